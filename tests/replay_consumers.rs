@@ -140,7 +140,7 @@ async fn an_earlier_record_that_is_held_is_named_and_not_taken_for_a_failure() {
 }
 
 /// Where the records show before the end of their transaction does, Kafka 4.4's share consumer meets that by itself, and then
-/// fetches no more until its `poll` is over (docs/troubleshooting.md).
+/// fetches no more until its `poll` is over (docs/replay-states.md).
 #[tokio::test]
 async fn a_consumer_in_an_endless_poll_gets_every_step_where_its_group_reads_committed_records() {
     let dlq = json!({"groupConfig": {"share.isolation.level": "read_committed"}});
