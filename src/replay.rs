@@ -7,8 +7,8 @@
 //! - `messages`: which dead letters are meant, and what is sent for one
 
 pub mod controller;
-mod messages;
-mod preview;
+pub(crate) mod messages;
+pub(crate) mod preview;
 mod run;
 mod start;
 mod status;

@@ -2,7 +2,7 @@
 
 use std::io;
 use std::sync::Arc;
-use tokio_rustls::rustls::crypto::ring;
+use tokio_rustls::rustls::crypto::aws_lc_rs;
 use tokio_rustls::rustls::pki_types::pem::PemObject;
 use tokio_rustls::rustls::pki_types::{CertificateDer, PrivateKeyDer, UnixTime};
 use tokio_rustls::rustls::{self, CertificateError, ClientConfig, RootCertStore};
@@ -39,7 +39,7 @@ pub fn config(tls: &Tls) -> Result<Arc<ClientConfig>, TlsError> {
         Some(pem) => given(pem)?,
         None => of_the_system()?,
     };
-    let builder = ClientConfig::builder_with_provider(Arc::new(ring::default_provider()))
+    let builder = ClientConfig::builder_with_provider(Arc::new(aws_lc_rs::default_provider()))
         .with_safe_default_protocol_versions()
         .map_err(|error| TlsError::UseCa(error.to_string()))?
         .with_root_certificates(roots);

@@ -1,0 +1,1 @@
+//! kubectl redrive, as users run it.

@@ -1,0 +1,1 @@
+//! What the released version has stored and offered.

@@ -1,0 +1,1 @@
+//! Previews and replays on ordinary clusters, of specs as people type them.

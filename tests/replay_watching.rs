@@ -1,0 +1,1 @@
+//! Messages that settle or come back late.
