@@ -14,7 +14,10 @@ pub const MANAGER: &str = "redrive-cli";
 pub async fn pause(cluster: &Cluster, name: &str, suspend: bool) -> Result<End, Failure> {
     let name = change(cluster, name, json!({"suspend": suspend})).await?;
     let (is, way) = match suspend {
-        true => ("paused. What was sent is still watched", format!("Go on:   kubectl redrive resume {name}{}", cluster.flags)),
+        true => (
+            "paused. What was sent is still watched",
+            format!("Go on:   kubectl redrive resume {name}{}", cluster.flags),
+        ),
         false => ("going on", format!("Follow it:   kubectl redrive status {name} --watch{}", cluster.flags)),
     };
     println!("{name} is {is}.\n{way}");
@@ -29,7 +32,10 @@ pub async fn pace(cluster: &Cluster, name: &str, per_second: i32) -> Result<End,
 
 pub async fn cancel(cluster: &Cluster, name: &str) -> Result<End, Failure> {
     let name = change(cluster, name, json!({"cancel": true})).await?;
-    println!("{name} is cancelled: nothing more is sent.\nWhat it has sent:   kubectl redrive status {name}{}", cluster.flags);
+    println!(
+        "{name} is cancelled: nothing more is sent.\nWhat it has sent:   kubectl redrive status {name}{}",
+        cluster.flags
+    );
     Ok(End::Good)
 }
 

@@ -43,7 +43,9 @@ async fn operator(cluster: &Cluster) -> String {
         Ok(found) => found.items,
         Err(_) => return format!("You may not see the operator's Deployment. This is kubectl redrive {own}."),
     };
-    let Some(operator) = found.first() else { return "No operator is found: nothing is previewed or replayed without one.".into() };
+    let Some(operator) = found.first() else {
+        return "No operator is found: nothing is previewed or replayed without one.".into();
+    };
     let ready = operator.status.as_ref().and_then(|status| status.ready_replicas).unwrap_or(0);
     let version = operator.labels().get("app.kubernetes.io/version").map_or("of unknown version", String::as_str);
     let place = operator.namespace().unwrap_or_default();

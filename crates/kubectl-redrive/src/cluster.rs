@@ -31,7 +31,8 @@ impl Cluster {
         config.connect_timeout = Some(PATIENCE);
         impersonate(&mut config, access)?;
         let namespace = access.namespace.clone().unwrap_or_else(|| config.default_namespace.clone());
-        let client = Client::try_from(config).map_err(|error| Failure(format!("The kubeconfig can't be used: {error}")))?;
+        let client =
+            Client::try_from(config).map_err(|error| Failure(format!("The kubeconfig can't be used: {error}")))?;
         Ok(Self { client, namespace, everywhere: access.all_namespaces, flags: flags(access) })
     }
 
@@ -64,7 +65,9 @@ impl Cluster {
     pub async fn replay(&self, name: &str) -> Result<DLQReplay, Failure> {
         let of_queue = match self.api::<DLQReplay>().get_opt(name).await {
             Ok(Some(found)) => return Ok(found),
-            Ok(None) => self.list::<DLQReplay>("replays").await?.into_iter().filter(|one| one.spec.dlq_ref.name == name),
+            Ok(None) => {
+                self.list::<DLQReplay>("replays").await?.into_iter().filter(|one| one.spec.dlq_ref.name == name)
+            }
             Err(error) => return Err(Failure::of(&format!("see replay {name}"), &error)),
         };
         match of_queue.max_by_key(|one| one.creation_timestamp()) {
@@ -116,7 +119,8 @@ fn merged(paths: &str) -> Result<Kubeconfig, kube::config::KubeconfigError> {
 fn impersonate(config: &mut Config, access: &Access) -> Result<(), Failure> {
     let user = access.as_user.iter().map(|user| ("impersonate-user", user));
     for (name, value) in user.chain(access.as_groups.iter().map(|group| ("impersonate-group", group))) {
-        let value = HeaderValue::from_str(value).map_err(|_| Failure(format!("{value:?} is no name of a user or group")))?;
+        let value =
+            HeaderValue::from_str(value).map_err(|_| Failure(format!("{value:?} is no name of a user or group")))?;
         config.headers.push((HeaderName::from_static(name), value));
     }
     Ok(())
@@ -124,14 +128,19 @@ fn impersonate(config: &mut Config, access: &Access) -> Result<(), Failure> {
 
 fn flags(access: &Access) -> String {
     let given = [("-n", &access.namespace), ("--context", &access.context), ("--kubeconfig", &access.kubeconfig)];
-    let flag = |(name, value): (&str, &Option<String>)| value.as_ref().map(|value| format!(" {name} {}", quoted(value)));
+    let flag =
+        |(name, value): (&str, &Option<String>)| value.as_ref().map(|value| format!(" {name} {}", quoted(value)));
     given.into_iter().filter_map(flag).collect()
 }
 
 /// As a shell takes it.
 pub fn quoted(word: &str) -> String {
     let is_plain = |c: char| c.is_ascii_alphanumeric() || "-_./:@=,+".contains(c);
-    if !word.is_empty() && word.chars().all(is_plain) { word.into() } else { format!("'{}'", word.replace('\'', r"'\''")) }
+    if !word.is_empty() && word.chars().all(is_plain) {
+        word.into()
+    } else {
+        format!("'{}'", word.replace('\'', r"'\''"))
+    }
 }
 
 #[cfg(test)]
@@ -140,7 +149,9 @@ mod tests {
 
     #[test]
     fn a_printed_command_can_be_pasted() {
-        for (word, expected) in [("shop", "shop"), ("my file", "'my file'"), ("it's", r"'it'\''s'"), ("", "''"), ("$(id)", "'$(id)'")] {
+        for (word, expected) in
+            [("shop", "shop"), ("my file", "'my file'"), ("it's", r"'it'\''s'"), ("", "''"), ("$(id)", "'$(id)'")]
+        {
             assert_eq!(quoted(word), expected);
         }
     }

@@ -27,7 +27,9 @@ impl Failure {
 }
 
 pub fn not_installed() -> Failure {
-    Failure::new("Redrive is not installed in this cluster: it has no ShareGroupDLQs. Install it, or name another --context.")
+    Failure::new(
+        "Redrive is not installed in this cluster: it has no ShareGroupDLQs. Install it, or name another --context.",
+    )
 }
 
 pub fn unreachable(error: &impl fmt::Display) -> Failure {

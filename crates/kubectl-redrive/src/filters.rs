@@ -23,7 +23,8 @@ pub fn selection(filters: &Filters, now: Timestamp) -> Result<Option<Selection>,
 
 fn parse_cause(text: &str) -> Result<Cause, Failure> {
     let known = [Cause::Rejected, Cause::DeliveryLimit, Cause::Other];
-    let found = known.into_iter().find(|cause| cause.to_string().eq_ignore_ascii_case(&text.replace(['-', '_', ' '], "")));
+    let found =
+        known.into_iter().find(|cause| cause.to_string().eq_ignore_ascii_case(&text.replace(['-', '_', ' '], "")));
     found.ok_or_else(|| Failure(format!("--cause {text}: it is rejected, delivery-limit or other")))
 }
 
@@ -58,7 +59,8 @@ fn parse_time(flag: &str, text: &str, now: Timestamp) -> Result<Time, Failure> {
     }
     let ago = text.parse::<SignedDuration>().ok().or_else(|| days(text));
     let time = ago.filter(|ago| ago.is_positive()).and_then(|ago| now.checked_sub(ago).ok());
-    time.map(Time).ok_or_else(|| Failure(format!("{flag} {text}: write how long ago, such as 2h or 3d, or 2026-11-30T08:00:00Z")))
+    time.map(Time)
+        .ok_or_else(|| Failure(format!("{flag} {text}: write how long ago, such as 2h or 3d, or 2026-11-30T08:00:00Z")))
 }
 
 fn days(text: &str) -> Option<SignedDuration> {

@@ -25,7 +25,9 @@ where
 pub fn print_values(output: Option<Output>, mut objects: Vec<Value>, single: bool) -> Result<bool, Failure> {
     let whole = |objects: &mut Vec<Value>| match (single, objects.pop()) {
         (true, Some(object)) => object,
-        (_, last) => json!({"apiVersion": "v1", "kind": "List", "items": objects.drain(..).chain(last).collect::<Vec<_>>()}),
+        (_, last) => {
+            json!({"apiVersion": "v1", "kind": "List", "items": objects.drain(..).chain(last).collect::<Vec<_>>()})
+        }
     };
     match output {
         None | Some(Output::Wide) => return Ok(false),

@@ -108,7 +108,11 @@ fn returned(status: &DLQReplayStatus) -> Vec<String> {
 pub fn brief(replay: &DLQReplay, now: Timestamp) -> String {
     let status = replay.status.clone().unwrap_or_default();
     let progress = status.progress.clone().unwrap_or_default();
-    let ago = status.completion_time.as_ref().map(|time| format!("{} ago", span(now.duration_since(time.0)))).unwrap_or_default();
+    let ago = status
+        .completion_time
+        .as_ref()
+        .map(|time| format!("{} ago", span(now.duration_since(time.0))))
+        .unwrap_or_default();
     let sent = format!("{} of {}", progress.sent, progress.selected);
     match reason_of(&status.conditions) {
         Some(Reason::Sending | Reason::Settling) => format!("running, {sent}"),
@@ -139,7 +143,8 @@ mod tests {
         let mut status = json!({"conditions": [condition], "progress": all, "completionTime": "2026-12-24T11:48:00Z"});
         merge(&mut status["progress"], &progress);
         merge(&mut status, &more);
-        let object = json!({"metadata": {"name": "payments-k3f9"}, "spec": {"dlqRef": {"name": "payments"}}, "status": status});
+        let object =
+            json!({"metadata": {"name": "payments-k3f9"}, "spec": {"dlqRef": {"name": "payments"}}, "status": status});
         serde_json::from_value(object).expect("a DLQReplay")
     }
 
@@ -151,9 +156,7 @@ mod tests {
 
     #[test]
     fn a_running_replay_has_a_bar_for_each_step() {
-        let step = |number: i32, size: i64, sent: i64, settled: i64| {
-            json!({"number": number, "size": size, "sent": sent, "settled": settled, "returned": 0})
-        };
+        let step = |number: i32, size: i64, sent: i64, settled: i64| json!({"number": number, "size": size, "sent": sent, "settled": settled, "returned": 0});
         let mut first = step(1, 10, 10, 10);
         first["verdict"] = json!("Settled");
         let more = json!({"steps": [first], "step": step(2, 20, 20, 12)});

@@ -143,7 +143,9 @@ async fn silent(cluster: &Cluster, name: &str) -> Failure {
     // It would be previewed for nobody once the operator is back.
     let left = cluster.api::<DLQReplay>().delete(name, &DeleteParams::default()).await.err();
     let left = left.map(|_| format!(" {name} is left behind.")).unwrap_or_default();
-    Failure(format!("The operator does not answer.{left} Its pods:   kubectl get pods -A -l app.kubernetes.io/name=redrive"))
+    Failure(format!(
+        "The operator does not answer.{left} Its pods:   kubectl get pods -A -l app.kubernetes.io/name=redrive"
+    ))
 }
 
 fn preview_of(replay: &DLQReplay) -> Option<&Preview> {
@@ -162,7 +164,10 @@ fn is_startable(replay: &DLQReplay) -> bool {
 /// Problems first: what blocks, then what one should know.
 fn tell(replay: &DLQReplay, action: Action) {
     let Some(preview) = preview_of(replay).filter(|preview| preview.messages > 0) else {
-        return picture::draw(replay, Timestamp::now(), usize::MAX, "").iter().skip(1).for_each(|line| println!("{line}"));
+        return picture::draw(replay, Timestamp::now(), usize::MAX, "")
+            .iter()
+            .skip(1)
+            .for_each(|line| println!("{line}"));
     };
     for problem in &preview.problems {
         let mark = if problem.blocking { red("Stands in the way: ") } else { String::new() };

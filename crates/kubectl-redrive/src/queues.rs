@@ -36,7 +36,9 @@ pub async fn list(cluster: &Cluster, format: Option<Output>) -> Result<End, Fail
         println!("{}", nothing(cluster));
         return Ok(End::Good);
     }
-    queues.sort_by_key(|queue| (trouble(queue).is_none(), std::cmp::Reverse(open(queue)), queue.namespace(), queue.name_any()));
+    queues.sort_by_key(|queue| {
+        (trouble(queue).is_none(), std::cmp::Reverse(open(queue)), queue.namespace(), queue.name_any())
+    });
     let now = Timestamp::now();
     let rows: Vec<_> = queues.iter().map(|queue| row(queue, latest(queue, &replays), now)).collect();
     let first = usize::from(!cluster.everywhere);
@@ -57,7 +59,7 @@ fn nothing(cluster: &Cluster) -> String {
 
 fn row(queue: &ShareGroupDLQ, latest: Option<&DLQReplay>, now: Timestamp) -> Vec<String> {
     let backlog = queue.status.as_ref().and_then(|status| status.backlog.as_ref());
-    let since = backlog.and_then(|backlog| backlog.open_since.as_ref());
+    let since = backlog.and_then(|backlog| backlog.oldest_time.as_ref());
     let topic = queue.status.as_ref().and_then(|status| status.topic.as_ref());
     vec![
         queue.namespace().unwrap_or_default(),

@@ -38,7 +38,7 @@ pub async fn show(cluster: &Cluster, name: &str, format: Option<Output>) -> Resu
 
 fn state(queue: &ShareGroupDLQ, now: Timestamp) -> Vec<String> {
     let name = queue.name_any();
-    let since = queue.status.as_ref().and_then(|status| status.backlog.as_ref()).and_then(|of| of.open_since.as_ref());
+    let since = queue.status.as_ref().and_then(|status| status.backlog.as_ref()).and_then(|of| of.oldest_time.as_ref());
     let since = since.map(|since| format!(" The oldest is from {} ago.", age(since, now))).unwrap_or_default();
     let counted = match open(queue) {
         Some(0) => format!("No message is open in {name}."),

@@ -22,7 +22,8 @@ const GAP: usize = 3;
 
 /// A line for the titles and one for each row, none wider than `width`.
 pub fn draw(columns: &[Column], rows: &[Vec<String>], width: usize) -> Vec<String> {
-    let widest = |at: usize| rows.iter().map(|row| row[at].width()).chain([columns[at].title.width()]).max().unwrap_or(0);
+    let widest =
+        |at: usize| rows.iter().map(|row| row[at].width()).chain([columns[at].title.width()]).max().unwrap_or(0);
     let widths: Vec<usize> = (0..columns.len()).map(widest).collect();
     let mut shown: Vec<usize> = (0..columns.len()).collect();
     let needs = |shown: &[usize]| shown.iter().map(|at| widths[*at] + GAP).sum::<usize>().saturating_sub(GAP);
@@ -66,12 +67,15 @@ mod tests {
     const COLUMNS: [Column; 3] = [left("QUEUE", 0), right("OPEN"), left("LAST REPLAY", 1)];
 
     fn rows() -> Vec<Vec<String>> {
-        [["orders", "7", "2d ago, all 35 done"], ["payments", "412", "-"]].map(|row| row.map(String::from).to_vec()).to_vec()
+        [["orders", "7", "2d ago, all 35 done"], ["payments", "412", "-"]]
+            .map(|row| row.map(String::from).to_vec())
+            .to_vec()
     }
 
     #[test]
     fn numbers_stand_to_the_right() {
-        let expected = ["QUEUE      OPEN   LAST REPLAY", "orders        7   2d ago, all 35 done", "payments    412   -"];
+        let expected =
+            ["QUEUE      OPEN   LAST REPLAY", "orders        7   2d ago, all 35 done", "payments    412   -"];
         assert_eq!(draw(&COLUMNS, &rows(), 80), expected);
     }
 

@@ -69,7 +69,8 @@ mod tests {
 
     #[test]
     fn an_age_has_one_unit() {
-        let rows = [(-5, "0s"), (59, "59s"), (119, "119s"), (120, "2m"), (10_799, "179m"), (10_800, "3h"), (172_800, "2d")];
+        let rows =
+            [(-5, "0s"), (59, "59s"), (119, "119s"), (120, "2m"), (10_799, "179m"), (10_800, "3h"), (172_800, "2d")];
         for (seconds, expected) in rows {
             assert_eq!(span(SignedDuration::from_secs(seconds)), expected);
         }
