@@ -12,8 +12,8 @@ COPY src src
 COPY crates crates
 # Cargo wants to know that every target of the manifest is there.
 RUN mkdir tests && echo 'fn main() {}' > tests/main.rs \
- && cargo build --profile image --locked --bin redrive \
- && install -D target/image/redrive /out/usr/bin/redrive \
+ && cargo build --profile image --locked --workspace --bins \
+ && install -D -t /out/usr/bin target/image/redrive target/image/kubectl-redrive \
  && find /out -exec touch --date=@${SOURCE_DATE_EPOCH:-0} {} +
 
 FROM ${RUN_IMAGE}

@@ -4,6 +4,7 @@ SHELL := bash
 .DELETE_ON_ERROR:
 export REDRIVE_CACHE ?= $(CURDIR)/.cache
 
+target := $(abspath $(or $(CARGO_TARGET_DIR),target))
 cluster := $(REDRIVE_CACHE)/cluster
 helm := $(cluster)/bin/helm
 rust_tools := cargo cc c++ make
@@ -19,7 +20,7 @@ help:
 	@echo "make test-version KUBERNETES=1.30   the whole in short on that version of Kubernetes"
 	@echo "make bench             measures, beside Kafka's own tools (docs/performance.md)"
 	@echo "make test-environment  builds only what the tests and the demo run on"
-	@echo "make build             the operator: target/debug/redrive"
+	@echo "make build             the operator and the plugin: target/debug/redrive, target/debug/kubectl-redrive"
 	@echo "make crds              writes crds/ anew from crates/api, and manifests/policies.yaml from the chart"
 	@echo "make lint              format, clippy, the chart, and whether crds/ is up to date"
 	@echo "make clean             removes all that was built"
@@ -32,9 +33,9 @@ demo: tools
 # One summary at the end, whatever number of programs cargo runs the tests in. More of them at a time than there are cores, as
 # most of what a test does is wait for a broker or a consumer. The image is built and tried only where its base images are named.
 test: export RUST_TEST_THREADS ?= 10
-test: tools test-environment
+test: tools test-environment build
 	@{ cargo test --workspace --no-fail-fast; \
-	  [ -z "$${REDRIVE_BUILD_IMAGE:-}" ] || cargo test --test redrive -- image:: --ignored; } | awk ' \
+	  [ -z "$${REDRIVE_BUILD_IMAGE:-}" ] || cargo test --workspace --test redrive -- image:: --ignored; } | awk ' \
 	  { print; fflush() } \
 	  /^test .* ignored, / { left_out = left_out $$0 "\n" } \
 	  /^test result:/ { results = results $$0 "\n"; passed += $$4; failed += $$6; ignored += $$8 } \
@@ -46,11 +47,11 @@ test-version: export REDRIVE_CLUSTER = cluster-$(KUBERNETES)
 test-version: tools kafka
 	@[ -n "$(KUBERNETES)" ] || { echo "which? make test-version KUBERNETES=1.30" >&2; exit 1; }
 	@REDRIVE_KUBERNETES=$(KUBERNETES) tests/cluster/programs.sh $(REDRIVE_CACHE)/$(REDRIVE_CLUSTER) $(programs)
-	@cargo test --test redrive -- versions::
+	@cargo test --workspace --test redrive -- versions::
 
 # One after the other, as they share the machine. BENCH=declaring, BENCH=previewing or BENCH=sending does one of them. What is
 # measured is the program as the image has it, whose build takes nine minutes more.
-bench: export REDRIVE_OPERATOR ?= $(abspath $(or $(CARGO_TARGET_DIR),target))/image/redrive
+bench: export REDRIVE_OPERATOR ?= $(target)/image/redrive
 bench: tools test-environment
 	@cargo build --profile image --bin redrive
 	@cargo test --release --test redrive -- bench::$(BENCH) --ignored --nocapture --test-threads=1
@@ -67,29 +68,32 @@ kafka: | tools
 	@tests/kafka/build.sh $(REDRIVE_CACHE)/kafka
 
 build: rust-tools
-	@cargo build
+	@cargo build --workspace
 
 # The chart has a copy, as helm takes no files from beside it, and who may do what is made from the chart.
 # Versions of helm differ in the empty lines they leave.
 from_chart = $(helm) template redrive charts/redrive -n redrive-system --set policies.anyName=true \
   --api-versions admissionregistration.k8s.io/v1/MutatingAdmissionPolicy -s templates/$(1).yaml | sed '/^ *$$/d'
-crds: rust-tools helm
-	cargo run --quiet -- crds --write crds
+defaults = { echo '\# Made from values.yaml by `make crds`.'; sed '/^ *\#/d; /^$$/d' charts/redrive/values.yaml; }
+crds: build helm
+	$(defaults) > charts/redrive/files/defaults.yaml
+	$(target)/debug/redrive crds --write crds
 	cp crds/*.yaml charts/redrive/files/crds
 	$(call from_chart,policies) > manifests/policies.yaml
 	$(call from_chart,asker) > manifests/asker.yaml
 
-lint: lint-tools helm
+lint: lint-tools build helm
 	cargo fmt --check
 	cargo clippy --workspace --all-targets -- -D warnings
 	@generated=$$(mktemp -d); trap 'rm -rf "$$generated"' EXIT; \
-	cargo run --quiet -- crds --write "$$generated"; \
+	$(target)/debug/redrive crds --write "$$generated"; \
 	for crds in crds charts/redrive/files/crds; do \
 	  diff -ru --exclude=Kustomization $$crds "$$generated" || { echo "$$crds is not up to date: make crds" >&2; exit 1; }; \
 	done
 	for made in policies asker; do \
 	  $(call from_chart,$$made) | diff -u manifests/$$made.yaml - || { echo "manifests/$$made.yaml is not up to date: make crds" >&2; exit 1; }; \
 	done
+	$(defaults) | diff -u charts/redrive/files/defaults.yaml - || { echo "the chart's defaults are not up to date: make crds" >&2; exit 1; }
 	$(helm) lint --strict charts/redrive
 
 clean:

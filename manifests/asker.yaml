@@ -5,7 +5,8 @@ apiVersion: admissionregistration.k8s.io/v1
 kind: MutatingAdmissionPolicy
 metadata:
   name: redrive-asker
-  labels: {app.kubernetes.io/name: redrive}
+  labels:
+    app.kubernetes.io/name: redrive
 spec:
   failurePolicy: Fail
   reinvocationPolicy: Never
@@ -44,6 +45,7 @@ apiVersion: admissionregistration.k8s.io/v1
 kind: MutatingAdmissionPolicyBinding
 metadata:
   name: redrive-asker
-  labels: {app.kubernetes.io/name: redrive}
+  labels:
+    app.kubernetes.io/name: redrive
 spec:
   policyName: redrive-asker

@@ -7,8 +7,9 @@ resources:
 - rbac.yaml
 - deployment.yaml
 - service.yaml
+- guards.yaml
 - policies.yaml
-# Records who has started a replay. Kubernetes 1.36 or newer takes it; on an older one all else would be applied, and kubectl then fail:
+# Records who started a replay. apply.sh adds it where the API server takes it; from Kubernetes 1.36 on it can stand here:
 # - asker.yaml
 # So that a namePrefix or nameSuffix of yours does not part the policies from their bindings, which would switch them off.
 configurations:

@@ -34,14 +34,17 @@ rules:
 - apiGroups: [""]
   resources: [namespaces]
   verbs: [get]
-# To know what is asked for. delete: what has outlived its ttlSecondsAfterFinished.
+# To know what is asked for. delete: what has outlived its ttlSecondsAfterFinished, and old queries.
 - apiGroups: [redrive.dev]
-  resources: [dlqreplays]
+  resources: [dlqreplays, dlqqueries]
   verbs: [get, list, watch, delete]
 # To tell what was found and done.
 - apiGroups: [redrive.dev]
   resources: [sharegroupdlqs/status, dlqreplays/status]
   verbs: [patch]
+- apiGroups: [redrive.dev]
+  resources: [dlqqueries/status]
+  verbs: [patch, update]
 # To tell the main turns in the object's namespace. patch: the same again counts up one Event.
 - apiGroups: [events.k8s.io]
   resources: [events]

@@ -6,7 +6,9 @@ use crate::support::{Cluster, Kafka, Operator, Story, accept, message, until};
 use serde_json::{Value, json};
 use std::path::Path;
 
-fn chart() -> String {
+const IMAGE: &str = "--set=image.repository=redrive";
+
+pub fn chart() -> String {
     Path::new(env!("CARGO_MANIFEST_DIR")).join("charts/redrive").to_string_lossy().into_owned()
 }
 
@@ -185,7 +187,7 @@ async fn with_the_rights_for_one_namespace_the_main_job_is_done_and_nothing_is_f
     cluster.namespace(name).await;
     let only_here = format!("watchNamespaces={{{name}}}");
     let chart = chart();
-    let install = ["install", "redrive", &chart, "-n", name, "--set", "crds.install=false", "--set", &only_here];
+    let install = ["install", "redrive", &chart, IMAGE, "-n", name, "--set", "crds.install=false", "--set", &only_here];
     cluster.helm(&install).await.expect("it is installed");
     let roles = cluster.kubectl(&["get", "clusterroles,clusterrolebindings", "-o", "name"]).await.expect("the roles");
     assert!(!roles.contains("redrive"), "{roles}");
@@ -303,13 +305,13 @@ async fn objects_and_crds_outlive_an_upgrade_and_an_uninstallation() {
     let cluster = Cluster::bare().await;
     let (chart, before) = (chart(), chart_before());
     let before = before.path().to_string_lossy();
-    let install = ["install", "redrive", &before, "-n", "redrive-system", "--create-namespace"];
+    let install = ["install", "redrive", &before, IMAGE, "-n", "redrive-system", "--create-namespace"];
     cluster.helm(&install).await.expect("it is installed");
     cluster.kubectl(&["wait", "--for=condition=Established", "crd", "--all", "--timeout=30s"]).await.expect("CRDs");
     let object = r#"{"apiVersion": "redrive.dev/v1alpha1", "kind": "ShareGroupDLQ", "metadata": {"name": "orders", "namespace": "default"},
         "spec": {"kafka": {"bootstrapServers": "kafka:9092"}, "groupId": "orders", "topic": {}}}"#;
     cluster.kubectl_with(&["apply", "-f", "-"], object).await.expect("the object is taken");
-    let upgrade = ["upgrade", "redrive", &chart, "-n", "redrive-system", "--set", "replicas=3"];
+    let upgrade = ["upgrade", "redrive", &chart, IMAGE, "-n", "redrive-system", "--set", "replicas=3"];
     cluster.helm(&upgrade).await.expect("it is upgraded");
     let replicas = ["get", "deployment", "redrive", "-n", "redrive-system", "-o", "jsonpath={.spec.replicas}"];
     assert_eq!(cluster.kubectl(&replicas).await, Ok("3".into()));
@@ -327,6 +329,6 @@ async fn objects_and_crds_outlive_an_upgrade_and_an_uninstallation() {
     cluster.kubectl(&replicas).await.expect_err("the operator is gone");
     let group = ["get", "sharegroupdlq", "orders", "-o", "jsonpath={.spec.groupId}"];
     assert_eq!(cluster.kubectl(&group).await, Ok("orders".into()));
-    let again = ["install", "redrive", &chart, "-n", "redrive-system"];
+    let again = ["install", "redrive", &chart, IMAGE, "-n", "redrive-system"];
     cluster.helm(&again).await.expect("it is installed again, with the CRDs that are there");
 }

@@ -42,7 +42,10 @@ async fn the_api_server_takes_the_installation_and_every_example() {
     let remove = ["delete", "-k", &manifests, "-l", "app.kubernetes.io/name=redrive"];
     cluster.kubectl(&remove).await.expect("all but the CRDs are removed");
     let install = ["install", "redrive", &chart.to_string_lossy(), "-n", "redrive-system", "--create-namespace"];
-    cluster.helm(&[&install[..], &["--take-ownership"]].concat()).await.expect("the release takes over the CRDs");
+    cluster
+        .helm(&[&install[..], &["--take-ownership", "--set=image.repository=redrive"]].concat())
+        .await
+        .expect("the release takes over the CRDs");
     cluster.kubectl(&["get", "sharegroupdlq", "orders", "-n", "shop"]).await.expect("the object is still there");
 }
 

@@ -42,7 +42,8 @@ async fn installed_by_the_chart_it_replays_what_it_declared_for_those_who_may() 
 
 async fn install(cluster: &Cluster) {
     let chart = Path::new(env!("CARGO_MANIFEST_DIR")).join("charts/redrive").to_string_lossy().into_owned();
-    let install = ["install", "redrive", &chart, "-n", NAMESPACE, "--create-namespace"];
+    let install =
+        ["install", "redrive", &chart, "-n", NAMESPACE, "--create-namespace", "--set=image.repository=redrive"];
     cluster.helm(&install).await.expect("it is installed");
     cluster.kubectl(&["wait", "--for=condition=Established", "crd", "--all", "--timeout=30s"]).await.expect("CRDs");
     for role in ["previewer", "replayer"] {

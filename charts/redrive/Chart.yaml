@@ -22,3 +22,8 @@ annotations:
       name: dlqreplays.redrive.dev
       displayName: Replay of dead letters
       description: Previews a replay, then runs exactly what was previewed
+    - kind: DLQQuery
+      version: v1alpha1
+      name: dlqqueries.redrive.dev
+      displayName: Query of dead letters
+      description: Lists, counts or shows dead letters without changing them

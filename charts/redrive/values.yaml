@@ -1,12 +1,22 @@
-# The operator's image; there is no published one yet.
+# A section with nothing under it has its defaults. docs/install.md has examples.
+
 image:
-  repository: redrive
+  # Required: there is no published image, so build and push your own.
+  repository: ""
   # Absent: the chart's appVersion.
   tag: ""
   # Wins over the tag: sha256:...
   digest: ""
   pullPolicy: IfNotPresent
 imagePullSecrets: []
+
+# In place of "redrive" in names and in the label app.kubernetes.io/name.
+nameOverride: ""
+# What the names of all objects begin with. Absent: the release's name, with "redrive" in it.
+fullnameOverride: ""
+# For every object, pods included.
+commonLabels: {}
+commonAnnotations: {}
 
 # One acts, by a Lease; the others take over when it goes.
 replicas: 2
@@ -32,7 +42,15 @@ operator:
   # What is logged: redrive=debug for more. Absent: info.
   log: ""
 
+# Added to the operator's container and pod, as Kubernetes writes them.
+extraArgs: []
+extraEnv: []
+extraVolumes: []
+extraVolumeMounts: []
+
 serviceAccount:
+  # With false, name one that exists. It still gets the operator's rights.
+  create: true
   # Absent: the release's name.
   name: ""
   annotations: {}
@@ -40,6 +58,10 @@ serviceAccount:
 # Secrets with credentials for Kafka are read in the namespaces of the objects that name them. Set to false where no object names
 # one, or where you give that right yourself.
 readSecrets: true
+
+# The right to write Strimzi's KafkaTopics, which spec.topic.provisioner: KafkaTopic needs.
+topicOperator:
+  enabled: true
 
 # Who may preview and replay is decided by verbs of their own (docs/permissions.md), by admission policies of the API server. Without
 # them, who may write a DLQReplay may replay.
@@ -49,9 +71,19 @@ policies:
   # that are changed after they were rendered.
   anyName: false
 
+# Unlike other sections, null or empty means no requests and no limits.
 resources:
   requests: {cpu: 50m, memory: 128Mi}
   limits: {memory: 512Mi}
+
+# Yours are merged with these. Set a field to null to remove it.
+podSecurityContext:
+  runAsNonRoot: true
+  seccompProfile: {type: RuntimeDefault}
+securityContext:
+  allowPrivilegeEscalation: false
+  readOnlyRootFilesystem: true
+  capabilities: {drop: [ALL]}
 
 podAnnotations: {}
 podLabels: {}
@@ -68,8 +100,30 @@ podDisruptionBudget:
 networkPolicy:
   enabled: true
 
-# For the Prometheus operator, whose CRDs must be there.
+# For the Prometheus operator, whose CRDs must be there. Enable one of the two.
 serviceMonitor:
   enabled: false
   interval: 30s
   labels: {}
+  relabelings: []
+  metricRelabelings: []
+podMonitor:
+  enabled: false
+  interval: 30s
+  labels: {}
+  relabelings: []
+  metricRelabelings: []
+
+# The web dashboard as a Deployment. It has no rights of its own: it acts with each user's token (docs/dashboard.md).
+dashboard:
+  enabled: false
+  # The names by which browsers reach it, like redrive.example.com. localhost always works, for kubectl port-forward.
+  hosts: []
+  # The header in which a login proxy brings the user's token.
+  tokenHeader: Authorization
+  # Shown on each page.
+  clusterName: ""
+  replicas: 1
+  resources:
+    requests: {cpu: 20m, memory: 64Mi}
+    limits: {memory: 256Mi}

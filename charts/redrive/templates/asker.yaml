@@ -1,24 +1,23 @@
-{{/* As a hook the beta is no part of the release, which could be neither upgraded nor removed once the API server has the beta no more.
-With the version after it the release takes the same objects over. */}}
-{{- define "redrive.asker.beta" }}
-  annotations:
-    helm.sh/hook: post-install,post-upgrade
-    helm.sh/hook-delete-policy: before-hook-creation
-    meta.helm.sh/release-name: {{ .Release.Name | quote }}
-    meta.helm.sh/release-namespace: {{ .Release.Namespace | quote }}
-{{- end }}
+{{- include "redrive.defaults" . }}
 {{- $name := include "redrive.name" . }}
 {{- $api := "admissionregistration.k8s.io/v1" }}
 {{- $beta := not (.Capabilities.APIVersions.Has (print $api "/MutatingAdmissionPolicy")) }}
-{{- if $beta }}{{ $api = print $api "beta1" }}{{ end }}
+{{- $metadata := include "redrive.plainMetadata" . }}
+{{- if $beta }}
+  {{- $api = print $api "beta1" }}
+  {{- /* As a hook the beta is no part of the release, which could be neither upgraded nor removed once the API server has the beta no
+  more. With the version after it the release takes the same objects over. */}}
+  {{- $hook := dict "helm.sh/hook" "post-install,post-upgrade" "helm.sh/hook-delete-policy" "before-hook-creation" }}
+  {{- $owner := dict "meta.helm.sh/release-name" .Release.Name "meta.helm.sh/release-namespace" .Release.Namespace }}
+  {{- $metadata = include "redrive.plainMetadataWith" (list . (dict "app.kubernetes.io/managed-by" "Helm") (merge $hook $owner)) }}
+{{- end }}
 {{- if and .Values.policies.enabled (.Capabilities.APIVersions.Has (print $api "/MutatingAdmissionPolicy")) }}
 # Records who has started a replay, whatever an annotation says beforehand.
 apiVersion: {{ $api }}
 kind: MutatingAdmissionPolicy
 metadata:
   name: {{ $name }}-asker
-  labels: {app.kubernetes.io/name: redrive{{ if $beta }}, app.kubernetes.io/managed-by: Helm{{ end }}}
-  {{- if $beta }}{{ include "redrive.asker.beta" . }}{{ end }}
+  {{- $metadata | nindent 2 }}
 spec:
   failurePolicy: Fail
   reinvocationPolicy: Never
@@ -56,8 +55,7 @@ apiVersion: {{ $api }}
 kind: MutatingAdmissionPolicyBinding
 metadata:
   name: {{ $name }}-asker
-  labels: {app.kubernetes.io/name: redrive{{ if $beta }}, app.kubernetes.io/managed-by: Helm{{ end }}}
-  {{- if $beta }}{{ include "redrive.asker.beta" . }}{{ end }}
+  {{- $metadata | nindent 2 }}
 spec:
   policyName: {{ $name }}-asker
   {{- include "redrive.where" . | nindent 2 }}

@@ -1,7 +1,9 @@
+{{- include "redrive.defaults" . }}
 {{- if .Values.crds.install }}
-{{- $metadata := printf "\nmetadata:\n  labels:\n%s\n" (include "redrive.labels" . | indent 4) }}
 {{- range $path, $_ := .Files.Glob "files/crds/*.yaml" }}
+{{- $crd := $.Files.Get $path | fromYaml }}
+{{- $_ := merge $crd.metadata (include "redrive.metadata" $ | fromYaml) }}
 ---
-{{ $.Files.Get $path | replace "\nmetadata:\n" $metadata }}
+{{ toYaml $crd }}
 {{- end }}
 {{- end }}

@@ -1,34 +1,38 @@
+{{- include "redrive.defaults" . }}
+{{- /* A flag that is given twice, or at odds with the rights, would only show as a pod that crashes. */}}
+{{- range .Values.extraArgs }}
+  {{- $flag := regexFind "^--[a-z-]+" . | trimPrefix "--" }}
+  {{- $value := $flag | replace "-" "_" | camelcase | untitle }}
+  {{- if hasKey $.Values.operator $value }}{{ fail (printf "extraArgs has --%s: set operator.%s instead" $flag $value) }}{{ end }}
+  {{- with get (dict "namespaces" "watchNamespaces" "lease-name" "fullnameOverride") $flag }}
+    {{- fail (printf "extraArgs has --%s: set %s instead" $flag .) }}
+  {{- end }}
+{{- end }}
 apiVersion: apps/v1
 kind: Deployment
 metadata:
   name: {{ include "redrive.name" . }}
-  namespace: {{ .Release.Namespace }}
-  labels: {{- include "redrive.labels" . | nindent 4 }}
+  namespace: {{ .Release.Namespace | quote }}
+  {{- include "redrive.metadata" . | nindent 2 }}
 spec:
   replicas: {{ .Values.replicas }}
   selector:
     matchLabels: {{- include "redrive.selector" . | nindent 6 }}
   template:
     metadata:
-      labels:
-        {{- include "redrive.selector" . | nindent 8 }}
-        {{- with .Values.podLabels }}
-        {{- toYaml . | nindent 8 }}
-        {{- end }}
-      {{- with .Values.podAnnotations }}
-      annotations: {{- toYaml . | nindent 8 }}
-      {{- end }}
+      {{- $labels := merge (include "redrive.selector" . | fromYaml) .Values.podLabels }}
+      {{- include "redrive.plainMetadataWith" (list . $labels .Values.podAnnotations) | nindent 6 }}
     spec:
       serviceAccountName: {{ include "redrive.serviceAccount" . }}
+      # Also with a ServiceAccount of your own that mounts none by default.
+      automountServiceAccountToken: true
       {{- with .Values.imagePullSecrets }}
       imagePullSecrets: {{- toYaml . | nindent 6 }}
       {{- end }}
       {{- with .Values.priorityClassName }}
       priorityClassName: {{ . }}
       {{- end }}
-      securityContext:
-        runAsNonRoot: true
-        seccompProfile: {type: RuntimeDefault}
+      securityContext: {{- toYaml .Values.podSecurityContext | nindent 8 }}
       # Not both on one node, where there are others.
       topologySpreadConstraints:
       - maxSkew: 1
@@ -47,11 +51,10 @@ spec:
       {{- end }}
       containers:
       - name: redrive
-        {{- if .Values.image.digest }}
-        image: "{{ .Values.image.repository }}@{{ .Values.image.digest }}"
-        {{- else }}
-        image: "{{ .Values.image.repository }}:{{ .Values.image.tag | default .Chart.AppVersion }}"
+        {{- if not .Values.image.repository }}
+        # There is no published image: set image.repository to your own.
         {{- end }}
+        image: {{ include "redrive.image" . | quote }}
         imagePullPolicy: {{ .Values.image.pullPolicy }}
         args:
         - run
@@ -69,9 +72,17 @@ spec:
         - {{ printf "--required-prefix=%s" .requiredPrefix | quote }}
         {{- end }}
         {{- end }}
-        {{- with .Values.operator.log }}
+        {{- range .Values.extraArgs }}
+        - {{ quote . }}
+        {{- end }}
+        {{- if or .Values.operator.log .Values.extraEnv }}
         env:
+        {{- with .Values.operator.log }}
         - {name: RUST_LOG, value: {{ quote . }}}
+        {{- end }}
+        {{- with .Values.extraEnv }}
+        {{- toYaml . | nindent 8 }}
+        {{- end }}
         {{- end }}
         ports:
         - {name: http, containerPort: 8080}
@@ -85,7 +96,10 @@ spec:
         {{- with .Values.resources }}
         resources: {{- toYaml . | nindent 10 }}
         {{- end }}
-        securityContext:
-          allowPrivilegeEscalation: false
-          readOnlyRootFilesystem: true
-          capabilities: {drop: [ALL]}
+        securityContext: {{- toYaml .Values.securityContext | nindent 10 }}
+        {{- with .Values.extraVolumeMounts }}
+        volumeMounts: {{- toYaml . | nindent 8 }}
+        {{- end }}
+      {{- with .Values.extraVolumes }}
+      volumes: {{- toYaml . | nindent 6 }}
+      {{- end }}

@@ -1,10 +1,11 @@
+{{- include "redrive.defaults" . }}
 {{- if and .Values.podDisruptionBudget.enabled (gt (int .Values.replicas) 1) }}
 apiVersion: policy/v1
 kind: PodDisruptionBudget
 metadata:
   name: {{ include "redrive.name" . }}
-  namespace: {{ .Release.Namespace }}
-  labels: {{- include "redrive.labels" . | nindent 4 }}
+  namespace: {{ .Release.Namespace | quote }}
+  {{- include "redrive.metadata" . | nindent 2 }}
 spec:
   minAvailable: 1
   # Else a drain waits for ever for pods that run but are not ready, as they are while the CRDs are missing.
@@ -18,8 +19,8 @@ apiVersion: networking.k8s.io/v1
 kind: NetworkPolicy
 metadata:
   name: {{ include "redrive.name" . }}
-  namespace: {{ .Release.Namespace }}
-  labels: {{- include "redrive.labels" . | nindent 4 }}
+  namespace: {{ .Release.Namespace | quote }}
+  {{- include "redrive.metadata" . | nindent 2 }}
 spec:
   podSelector:
     matchLabels: {{- include "redrive.selector" . | nindent 6 }}

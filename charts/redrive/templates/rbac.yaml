@@ -1,19 +1,21 @@
+{{- include "redrive.defaults" . }}
+{{- if .Values.serviceAccount.create }}
 apiVersion: v1
 kind: ServiceAccount
 metadata:
   name: {{ include "redrive.serviceAccount" . }}
-  namespace: {{ .Release.Namespace }}
-  labels: {{- include "redrive.labels" . | nindent 4 }}
-  {{- with .Values.serviceAccount.annotations }}
-  annotations: {{- toYaml . | nindent 4 }}
-  {{- end }}
+  namespace: {{ .Release.Namespace | quote }}
+  {{- include "redrive.metadataWith" (list . dict .Values.serviceAccount.annotations) | nindent 2 }}
+{{- else if not .Values.serviceAccount.name }}
+{{- fail "serviceAccount.create is false: set serviceAccount.name to the ServiceAccount that the operator is to use" }}
+{{- end }}
 {{- if not .Values.watchNamespaces }}
 ---
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRole
 metadata:
   name: {{ include "redrive.name" . }}
-  labels: {{- include "redrive.labels" . | nindent 4 }}
+  {{- include "redrive.metadata" . | nindent 2 }}
 rules:
 {{ include "redrive.rules" . }}
 ---
@@ -21,7 +23,7 @@ apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRoleBinding
 metadata:
   name: {{ include "redrive.name" . }}
-  labels: {{- include "redrive.labels" . | nindent 4 }}
+  {{- include "redrive.metadata" . | nindent 2 }}
 roleRef:
   apiGroup: rbac.authorization.k8s.io
   kind: ClusterRole
@@ -29,7 +31,7 @@ roleRef:
 subjects:
 - kind: ServiceAccount
   name: {{ include "redrive.serviceAccount" . }}
-  namespace: {{ .Release.Namespace }}
+  namespace: {{ .Release.Namespace | quote }}
 {{- end }}
 {{- range .Values.watchNamespaces }}
 ---
@@ -38,7 +40,7 @@ kind: Role
 metadata:
   name: {{ include "redrive.name" $ }}
   namespace: {{ quote . }}
-  labels: {{- include "redrive.labels" $ | nindent 4 }}
+  {{- include "redrive.metadata" $ | nindent 2 }}
 rules:
 {{ include "redrive.rules" $ }}
 ---
@@ -47,7 +49,7 @@ kind: RoleBinding
 metadata:
   name: {{ include "redrive.name" $ }}
   namespace: {{ quote . }}
-  labels: {{- include "redrive.labels" $ | nindent 4 }}
+  {{- include "redrive.metadata" $ | nindent 2 }}
 roleRef:
   apiGroup: rbac.authorization.k8s.io
   kind: Role
@@ -55,15 +57,15 @@ roleRef:
 subjects:
 - kind: ServiceAccount
   name: {{ include "redrive.serviceAccount" $ }}
-  namespace: {{ $.Release.Namespace }}
+  namespace: {{ $.Release.Namespace | quote }}
 {{- end }}
 ---
 apiVersion: rbac.authorization.k8s.io/v1
 kind: Role
 metadata:
   name: {{ include "redrive.name" . }}-lease
-  namespace: {{ .Release.Namespace }}
-  labels: {{- include "redrive.labels" . | nindent 4 }}
+  namespace: {{ .Release.Namespace | quote }}
+  {{- include "redrive.metadata" . | nindent 2 }}
 rules:
 # A rule for create can't name the object.
 - apiGroups: [coordination.k8s.io]
@@ -78,8 +80,8 @@ apiVersion: rbac.authorization.k8s.io/v1
 kind: RoleBinding
 metadata:
   name: {{ include "redrive.name" . }}-lease
-  namespace: {{ .Release.Namespace }}
-  labels: {{- include "redrive.labels" . | nindent 4 }}
+  namespace: {{ .Release.Namespace | quote }}
+  {{- include "redrive.metadata" . | nindent 2 }}
 roleRef:
   apiGroup: rbac.authorization.k8s.io
   kind: Role
@@ -87,4 +89,4 @@ roleRef:
 subjects:
 - kind: ServiceAccount
   name: {{ include "redrive.serviceAccount" . }}
-  namespace: {{ .Release.Namespace }}
+  namespace: {{ .Release.Namespace | quote }}
