@@ -1,6 +1,6 @@
 //! The CustomResourceDefinitions, as Kubernetes takes them and as files.
 
-use super::{DLQReplay, ShareGroupDLQ};
+use super::{DLQQuery, DLQReplay, ShareGroupDLQ};
 use k8s_openapi::apiextensions_apiserver::pkg::apis::apiextensions::v1::CustomResourceDefinition;
 use kube::CustomResourceExt;
 use serde_json::Value;
@@ -21,9 +21,9 @@ const KEEP: [(&str, &str); 3] = [
     ("kustomize.toolkit.fluxcd.io/prune", "disabled"),
 ];
 
-/// Both CustomResourceDefinitions.
+/// All CustomResourceDefinitions.
 pub fn crds() -> Vec<CustomResourceDefinition> {
-    [ShareGroupDLQ::crd(), DLQReplay::crd()].map(forbid_null_status).map(keep).into()
+    [ShareGroupDLQ::crd(), DLQReplay::crd(), DLQQuery::crd()].map(forbid_null_status).map(keep).into()
 }
 
 fn keep(mut crd: CustomResourceDefinition) -> CustomResourceDefinition {
@@ -41,7 +41,7 @@ fn forbid_null_status(mut crd: CustomResourceDefinition) -> CustomResourceDefini
     crd
 }
 
-/// Both CustomResourceDefinitions in one YAML stream, for `kubectl apply -f -`.
+/// All CustomResourceDefinitions in one YAML stream, for `kubectl apply -f -`.
 pub fn crds_yaml() -> Result<String, PrintCrdError> {
     let files = crd_files()?;
     Ok(files.into_iter().map(|(_, yaml)| format!("---\n{yaml}")).collect())
@@ -82,7 +82,7 @@ mod tests {
     #[test]
     fn the_files_in_crds_are_those_of_the_types() {
         let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../crds");
-        for (name, yaml) in crd_files().expect("both resources can be written as YAML") {
+        for (name, yaml) in crd_files().expect("all resources can be written as YAML") {
             let committed = fs::read_to_string(folder.join(&name)).expect("crds/ has a file for each resource");
             assert!(committed == yaml, "crds/{name} differs from crates/api; write it anew: redrive crds --write crds");
         }

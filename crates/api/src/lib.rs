@@ -1,13 +1,15 @@
-//! The two resources as a user writes them, ShareGroupDLQ and DLQReplay: types, schema with CEL rules, conditions. No I/O, no client.
+//! The resources as a user writes them: types, schema with CEL rules, conditions. No I/O, no client.
 
 pub mod conditions;
 mod crds;
+pub mod dlq_query;
 pub mod dlq_replay;
 pub mod outcome;
 mod schema;
 pub mod share_group_dlq;
 
 pub use crds::{PrintCrdError, crd_files, crds, crds_yaml};
+pub use dlq_query::DLQQuery;
 pub use dlq_replay::*;
 pub use k8s_openapi::apimachinery::pkg::apis::meta::v1::{Condition, Time};
 pub use share_group_dlq::*;
