@@ -127,3 +127,26 @@ dashboard:
   resources:
     requests: {cpu: 20m, memory: 64Mi}
     limits: {memory: 256Mi}
+
+# Alerts, for the Prometheus operator (docs/monitoring.md).
+prometheusRule:
+  enabled: false
+  # Of the PrometheusRule, by which Prometheus finds it.
+  labels: {}
+  # Of each alert.
+  alertLabels: {}
+  # Names of alerts to leave out.
+  disabled: []
+  # Alert when a dead letter has been open this long.
+  openForSeconds: 14400
+  # Alert when retention will delete an open dead letter this soon.
+  expiresWithinSeconds: 86400
+  runbookUrl: https://github.com/redrive/redrive/blob/main/docs/monitoring.md
+
+# A ConfigMap for Grafana's sidecar.
+grafanaDashboard:
+  enabled: false
+  # Absent: the release's.
+  namespace: ""
+  labels: {grafana_dashboard: "1"}
+  annotations: {}

@@ -76,3 +76,16 @@ dashboard:
   resources:
     requests: {cpu: 20m, memory: 64Mi}
     limits: {memory: 256Mi}
+prometheusRule:
+  enabled: false
+  labels: {}
+  alertLabels: {}
+  disabled: []
+  openForSeconds: 14400
+  expiresWithinSeconds: 86400
+  runbookUrl: https://github.com/redrive/redrive/blob/main/docs/monitoring.md
+grafanaDashboard:
+  enabled: false
+  namespace: ""
+  labels: {grafana_dashboard: "1"}
+  annotations: {}

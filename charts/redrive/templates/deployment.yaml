@@ -89,6 +89,8 @@ spec:
         livenessProbe:
           httpGet: {path: /healthz, port: http}
           periodSeconds: 10
+          # A restart interrupts replays, so a pod that is only short of processor time gets longer than the default second.
+          timeoutSeconds: 5
         # Ready: the CRDs are there and the API server answers. Kafka plays no part, and neither does who leads.
         readinessProbe:
           httpGet: {path: /readyz, port: http}
