@@ -372,11 +372,21 @@ spec:
           status:
             default:
               observedGeneration: -1
-            description: What is so, as Redrive last saw it.
+            description: The state of topic, group and cluster when Redrive last looked.
             properties:
               backlog:
                 description: The dead letters in the topic.
                 properties:
+                  expiryTime:
+                    description: "From when Kafka may delete the oldest open one, by retention.ms of the topic. With retention.bytes it may go sooner. Absent: none is open, or the topic keeps them for ever."
+                    format: date-time
+                    type: string
+                  lastHour:
+                    description: Dead letters that came in the last hour, open or not.
+                    format: int64
+                    maximum: 9007199254740991
+                    minimum: 0
+                    type: integer
                   messages:
                     description: "Dead letters in the topic, whether replayed or not, duplicates and those of other groups included. Replaying takes none away: retention does."
                     format: int64
@@ -388,16 +398,17 @@ spec:
                     format: date-time
                     type: string
                   notReplayed:
-                    description: >-
-                      Of these, neither sent back to their source nor dismissed yet, by the ledger.
-                      The duplicate of a replayed dead letter counts, as do uncertain ones. Absent while
-                      the ledger can't tell.
+                    description: "The open ones: neither sent back to their source nor dismissed. Uncertain ones count, and so does the duplicate of a replayed dead letter. Absent while the ledger can't be read."
                     format: int64
                     maximum: 9007199254740991
                     minimum: 0
                     type: integer
+                  oldestOpenTime:
+                    description: "When the oldest open one was dead-lettered. Absent: none is open, or it is not known."
+                    format: date-time
+                    type: string
                   oldestTime:
-                    description: When the oldest was dead-lettered.
+                    description: When the oldest was dead-lettered, open or not.
                     format: date-time
                     type: string
                 required:
@@ -414,6 +425,16 @@ spec:
                     description: Id of the Kafka cluster.
                     maxLength: 249
                     type: string
+                  groupsWithoutDLQ:
+                    description: "Other share groups of the cluster that have no dead-letter topic: the messages that fail there are dropped. The first 20 by name, of those that the operator may describe."
+                    items:
+                      maxLength: 249
+                      minLength: 1
+                      type: string
+                    maxItems: 20
+                    minItems: 1
+                    type: array
+                    x-kubernetes-list-type: atomic
                   ledgerTopicId:
                     description: >-
                       Topic id of the ledger when it was first seen, as kafka-topics.sh prints it,
@@ -562,7 +583,7 @@ spec:
                     minLength: 1
                     type: string
                   origin:
-                    description: How the topic came to be, as far as Redrive is concerned.
+                    description: "Created: Redrive made the topic. Adopted: others made it, and Redrive changed it. Existing: Redrive left it as it is."
                     enum:
                     - Created
                     - Adopted

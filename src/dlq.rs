@@ -5,7 +5,6 @@
 
 mod apply;
 mod apply_error;
-mod broker_users;
 mod brokers;
 pub mod controller;
 mod finalizer;

@@ -101,8 +101,6 @@ async fn a_bad_dlq_is_refused_with_a_sentence() {
             "with bindingSecret, tls and sasl come from that Secret",
         ),
         ("no port", servers("kafka"), host_and_port),
-        ("a space", servers("a:9092, b:9092"), host_and_port),
-        ("a protocol", servers("PLAINTEXT://a:9092"), host_and_port),
         ("no server", servers(""), "spec.kafka.bootstrapServers"),
         (
             "a name no object has",

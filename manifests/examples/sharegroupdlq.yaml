@@ -14,3 +14,5 @@ spec:
   groupConfig:
     # The group's first consumer begins at the oldest record. By default it would skip what was sent before it came.
     share.auto.offset.reset: earliest
+    # Replays are sent in transactions. Without this, kafka-console-share-consumer.sh stalls after the first.
+    share.isolation.level: read_committed

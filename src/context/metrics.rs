@@ -1,5 +1,9 @@
-//! The operator's figures, in OpenMetrics. Labels stay few: only the backlog has one series per object.
+//! The operator's figures, in OpenMetrics.
 
+mod objects;
+
+use crate::api::{DLQReplay, ShareGroupDLQ};
+use objects::{Objects, Stores, Watched};
 use prometheus_client::encoding::{EncodeLabelSet, EncodeLabelValue, text};
 use prometheus_client::metrics::counter::Counter;
 use prometheus_client::metrics::family::Family;
@@ -32,9 +36,9 @@ struct ErrorLabels {
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Hash, EncodeLabelSet)]
-struct ObjectLabels {
-    namespace: String,
-    name: String,
+struct QueryLabels {
+    question: String,
+    reason: String,
 }
 
 /// All figures; clones count into the same ones.
@@ -46,14 +50,16 @@ pub struct Metrics {
     sent: Counter,
     settled: Counter,
     returned: Counter,
-    backlog: Family<ObjectLabels, Gauge>,
+    queries: Family<QueryLabels, Counter>,
+    answer_bytes: Counter,
+    objects: Objects,
     leader: Gauge,
 }
 
 impl Default for Metrics {
     fn default() -> Self {
         let mut registry = Registry::with_prefix("redrive");
-        let (reconciles, errors, backlog) = (Family::default(), Family::default(), Family::default());
+        let (reconciles, errors, objects) = (Family::default(), Family::default(), Objects::default());
         let (sent, settled, returned, leader) =
             (Counter::default(), Counter::default(), Counter::default(), Gauge::default());
         registry.register("reconciles", "Reconciles, by controller and outcome", reconciles.clone());
@@ -61,9 +67,13 @@ impl Default for Metrics {
         registry.register("messages_sent", "Messages sent by replays", sent.clone());
         registry.register("messages_settled", "Replayed messages a consumer has settled", settled.clone());
         registry.register("messages_returned", "Replayed messages that came back as dead letters", returned.clone());
-        registry.register("backlog_messages", "Dead letters in the topic of a ShareGroupDLQ", backlog.clone());
+        let (queries, answer_bytes) = (Family::default(), Counter::default());
+        registry.register("queries", "DLQQueries that ended, by question and reason", queries.clone());
+        registry.register("query_answer_bytes", "Bytes of the answers to DLQQueries", answer_bytes.clone());
+        registry.register_collector(Box::new(objects.clone()));
         registry.register("leader", "1 while this process leads", leader.clone());
-        Self { registry: Arc::new(registry), reconciles, errors, sent, settled, returned, backlog, leader }
+        let registry = Arc::new(registry);
+        Self { registry, reconciles, errors, sent, settled, returned, queries, answer_bytes, objects, leader }
     }
 }
 
@@ -89,24 +99,26 @@ impl Metrics {
         self.returned.inc_by(messages);
     }
 
-    /// The backlog of one ShareGroupDLQ; `None` once it can't be told any more.
-    pub fn backlog(&self, namespace: &str, name: &str, messages: Option<i64>) {
-        let labels = ObjectLabels { namespace: namespace.into(), name: name.into() };
-        match messages {
-            Some(messages) => {
-                self.backlog.get_or_create(&labels).set(messages);
-            }
-            None => {
-                self.backlog.remove(&labels);
-            }
-        }
+    pub fn answered(&self, question: &str, reason: &str, bytes: usize) {
+        self.queries.get_or_create(&QueryLabels { question: question.into(), reason: reason.into() }).inc();
+        self.answer_bytes.inc_by(bytes as u64);
+    }
+
+    /// These have their figures told for as long as this process leads.
+    pub fn watch_queues(&self, stores: Stores<ShareGroupDLQ>) {
+        self.objects.watched().queues = stores;
+    }
+
+    /// As [`Self::watch_queues`].
+    pub fn watch_replays(&self, stores: Stores<DLQReplay>) {
+        self.objects.watched().replays = stores;
     }
 
     /// Who does not lead does not look either: another process tells the backlogs then, and sums would count them twice.
     pub fn leads(&self, leading: bool) {
         self.leader.set(leading.into());
         if !leading {
-            self.backlog.clear();
+            *self.objects.watched() = Watched::default();
         }
     }
 
@@ -121,6 +133,20 @@ impl Metrics {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use kube::core::DeserializeGuard;
+    use kube::runtime::{reflector, watcher::Event};
+
+    fn queue(supported: &str) -> DeserializeGuard<ShareGroupDLQ> {
+        let condition = serde_json::json!({
+            "type": "Supported", "status": supported, "reason": "Any", "message": "", "lastTransitionTime": "2026-01-01T00:00:00Z",
+        });
+        let queue = serde_json::json!({
+            "metadata": {"name": "orders", "namespace": "shop"},
+            "spec": {"kafka": {"bootstrapServers": "kafka:9092"}, "groupId": "orders"},
+            "status": {"conditions": [condition], "backlog": {"messages": 40}},
+        });
+        DeserializeGuard(Ok(serde_json::from_value(queue).expect("a ShareGroupDLQ")))
+    }
 
     #[test]
     fn figures_appear_under_their_names() -> Result<(), fmt::Error> {
@@ -128,7 +154,9 @@ mod tests {
         metrics.reconciled("sharegroupdlq", Outcome::Changed);
         metrics.failed("sharegroupdlq", "KafkaUnreachable");
         metrics.sent(12);
-        metrics.backlog("shop", "orders", Some(40));
+        let (store, mut watch) = reflector::store();
+        metrics.watch_queues(vec![store]);
+        watch.apply_watcher_event(&Event::Apply(queue("True")));
         metrics.leads(true);
         let page = metrics.encode()?;
         for line in [
@@ -140,9 +168,9 @@ mod tests {
         ] {
             assert!(page.contains(line), "{line} is not in\n{page}");
         }
-        metrics.backlog("shop", "orders", None);
+        watch.apply_watcher_event(&Event::Apply(queue("False")));
         assert!(!metrics.encode()?.contains("orders"));
-        metrics.backlog("shop", "orders", Some(40));
+        watch.apply_watcher_event(&Event::Apply(queue("True")));
         metrics.leads(false);
         assert!(!metrics.encode()?.contains("orders"), "another process has the backlogs now");
         Ok(())

@@ -1,11 +1,10 @@
 //! What all objects of one Kafka cluster need to know about it, read once for all of them.
 
-use super::broker_users::BrokerUsers;
 use super::routes::{self, Route};
 use crate::context::InUse;
 use crate::kafka::TopicId;
-use crate::kafka::admin::{Admin, AdminError, Configs, TopicLookup};
-use crate::kafka::config;
+use crate::kafka::admin::{Admin, AdminError, TopicLookup};
+use crate::kafka::loss::{BrokerSettings, BrokerUsers};
 use crate::kafka::settings::Settings;
 use crate::kafka::share_groups::GroupKind;
 use std::collections::{BTreeMap, HashMap};
@@ -17,20 +16,6 @@ const FRESH: Duration = Duration::from_millis(500);
 
 /// All share groups, or all ACLs, are a lot to read, and only warnings rest on them.
 const SURROUNDINGS_FRESH: Duration = Duration::from_secs(10);
-
-/// How long the cluster's ACLs may take.
-const ACLS: Duration = Duration::from_secs(2);
-
-/// The settings of one broker that decide about dead letters.
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct BrokerSettings {
-    pub auto_create: bool,
-    pub prefix: String,
-    /// In bytes: what a topic takes that has no limit of its own.
-    pub largest_message: Option<i64>,
-    /// The authorizer may leave a topic that has no ACLs to everybody: that it is told so is seen, but not what.
-    pub may_be_open: bool,
-}
 
 #[derive(Clone, Debug, PartialEq)]
 pub struct ClusterFacts {
@@ -126,9 +111,7 @@ async fn read(
     surroundings: &mut Option<(Instant, Surroundings)>,
 ) -> Result<ClusterFacts, AdminError> {
     let cluster = admin.cluster().await?;
-    let names = [config::AUTO_CREATE, config::PREFIX, config::LARGEST_MESSAGE, config::OPEN_WITHOUT_ACL];
-    let configs = admin.broker_configs(&names).await?;
-    let brokers = configs.iter().map(|(id, configs)| (*id, BrokerSettings::from(configs))).collect();
+    let brokers = admin.broker_settings().await?;
     let groups = admin.groups().await?.into_iter().map(|group| (group.id, group.kind)).collect();
     let surroundings = match surroundings {
         Some((at, known)) if at.elapsed() < SURROUNDINGS_FRESH => known.clone(),
@@ -151,23 +134,9 @@ async fn look_around(
     before: Option<&Surroundings>,
 ) -> Result<Surroundings, AdminError> {
     let routes = Arc::new(routes::read(admin, groups).await?);
-    // Not every service that speaks Kafka's protocol shows its ACLs, and nothing else is to wait for them.
-    let broker_users = BrokerUsers::read(&admin.with_timeout(ACLS)).await.map(Arc::new).unwrap_or_else(|error| {
-        tracing::debug!(%error, "can't tell whether brokers may write dead letters");
-        before.map(|before| before.broker_users.clone()).unwrap_or_default()
-    });
+    let as_before = || before.map(|before| before.broker_users.clone()).unwrap_or_default();
+    let broker_users = BrokerUsers::read(admin).await.map_or_else(as_before, Arc::new);
     Ok(Surroundings { routes, broker_users })
-}
-
-impl From<&Configs> for BrokerSettings {
-    fn from(configs: &Configs) -> Self {
-        Self {
-            auto_create: configs.is_true(config::AUTO_CREATE),
-            prefix: configs.value(config::PREFIX).unwrap_or("").to_owned(),
-            largest_message: configs.number(config::LARGEST_MESSAGE),
-            may_be_open: configs.0.contains_key(config::OPEN_WITHOUT_ACL),
-        }
-    }
 }
 
 #[cfg(test)]

@@ -104,6 +104,7 @@ pub async fn run(context: Arc<Context>, shutdown: Shutdown) {
         sources.push(Source { api, store, writer, woken });
     }
     let (shared, memory, writes) = (Shared::default(), Memory::default(), Semaphore::new(WRITES));
+    context.metrics.watch_queues(stores.clone());
     let (began, register) = (Instant::now(), Register::new(stores));
     let controller = Arc::new(Controller { context, shared, memory, writes, began, register, wakes });
     let works =
@@ -257,7 +258,6 @@ impl Controller {
             Err(controller::Error::ObjectNotFound(finish)) => {
                 let namespace = finish.namespace.clone().unwrap_or_default();
                 self.memory.forget(&namespace, &finish.name);
-                self.context.metrics.backlog(&namespace, &finish.name, None);
             }
             Err(controller::Error::ReconcilerFailed(error, object)) => {
                 tracing::warn!(%error, %object, "reconcile failed, trying again");

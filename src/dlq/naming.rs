@@ -1,7 +1,7 @@
 //! How a dead-letter topic may be called.
 
-use super::brokers::BrokerSettings;
 use crate::api::ShareGroupDLQ;
+use crate::kafka::loss::BrokerSettings;
 use std::collections::BTreeMap;
 
 /// What each broker asks names to begin with. Where none asks for anything the operator does, so that no business topic can be

@@ -9,6 +9,7 @@ pub mod deletion;
 mod findings;
 mod group;
 mod identity;
+mod losses;
 mod provisioned;
 mod provisioner;
 mod refused_configs;
@@ -367,6 +368,7 @@ fn broker_status(object: &ShareGroupDLQ, observed: &Observed, seen: &Seen) -> Br
         topic_name_prefix: Some(naming::prefix(&cluster.brokers, &observed.required_prefix).to_owned()),
         auto_create_topics: Some(cluster.brokers.values().all(|broker| broker.auto_create)),
         ledger_topic_id: remembered_ledger(object, seen).map(topic_id_text),
+        ..Default::default()
     }
 }
 
@@ -405,7 +407,13 @@ fn backlog(object: &ShareGroupDLQ, seen: &Seen) -> StatusPart<Backlog> {
         (_, Some(Letters { messages, not_replayed, oldest, newest, .. })) => {
             let (oldest_time, newest_time) = (oldest.and_then(time), newest.and_then(time));
             let not_replayed = not_replayed.filter(|_| !is_lost);
-            StatusPart::Now(Backlog { messages: *messages, not_replayed, oldest_time, newest_time })
+            StatusPart::Now(Backlog {
+                messages: *messages,
+                not_replayed,
+                oldest_time,
+                newest_time,
+                ..Default::default()
+            })
         }
     }
 }

@@ -7,7 +7,7 @@ use crate::api::conditions::{self, ConditionStatus};
 use crate::api::{BrokerStatus, Condition, ShareGroupDLQ, ShareGroupDLQStatus, Time, TopicOrigin, TopicStatus};
 use crate::context::{Context, apply_status};
 use crate::kafka::topic_id_text;
-use kube::{Resource, ResourceExt};
+use kube::Resource;
 use std::collections::BTreeSet;
 
 /// Writes the status where it differs from what was `told`, by one server-side apply. Returns the object as written.
@@ -19,7 +19,7 @@ pub async fn report(
     applied: &Applied,
 ) -> Result<Option<ShareGroupDLQ>, kube::Error> {
     let verdict = verdict(plan, applied);
-    count(context, object, plan, &verdict);
+    count(context, &verdict);
     let status = status(object, plan, applied);
     let written = match told == Some(&status) {
         true => None,
@@ -104,15 +104,10 @@ fn updated<T: Clone>(before: Option<T>, told: &StatusPart<T>) -> Option<T> {
     }
 }
 
-fn count(context: &Context, object: &ShareGroupDLQ, plan: &Plan, verdict: &Verdict) {
+fn count(context: &Context, verdict: &Verdict) {
     let ready = verdict.ready();
     if !ready.is_true() && !is_pending(ready.reason) {
         context.metrics.failed(CONTROLLER, &ready.reason.to_string());
-    }
-    let (namespace, name) = (object.namespace().unwrap_or_default(), object.name_any());
-    match &plan.backlog {
-        StatusPart::Now(backlog) => context.metrics.backlog(&namespace, &name, Some(backlog.messages)),
-        StatusPart::Gone | StatusPart::AsBefore => context.metrics.backlog(&namespace, &name, None),
     }
 }
 

@@ -1,11 +1,15 @@
 //! Objects and observations to start tests from.
 
 use crate::api::ShareGroupDLQ;
-use crate::dlq::brokers::{BrokerSettings, ClusterFacts, Surroundings};
+use crate::dlq::brokers::{ClusterFacts, Surroundings};
 use crate::dlq::observed::{KafkaSeen, Letters, Mark, Observed, Recent, Seen};
 use crate::kafka::TopicId;
-use crate::kafka::admin::{AdminError, ConfigEntry, ConfigSource, Configs, Operations, Partition, Topic, TopicLookup};
+use crate::kafka::admin::{
+    Acl, AclOperation, AclPattern, AdminError, ConfigEntry, ConfigSource, Configs, Operations, Partition, Topic,
+    TopicLookup,
+};
 use crate::kafka::config;
+use crate::kafka::loss::{BrokerSettings, BrokerUsers};
 use crate::kafka::share_groups::GroupKind;
 use std::sync::Arc;
 
@@ -34,6 +38,18 @@ pub fn topic() -> Topic {
     let partition = |id| Partition { id, leader: Some(1), replicas: vec![1, 2], isr: vec![1, 2] };
     let operations = Operations::default();
     Topic { name: "dlq.orders".into(), id: TOPIC_ID, partitions: vec![partition(0), partition(1)], operations }
+}
+
+/// Those may act as brokers, and there is no ACL on any topic.
+pub fn broker_users(users: &[&str]) -> BrokerUsers {
+    let acl = |user: &&str| Acl {
+        pattern: AclPattern::Literal("kafka-cluster".into()),
+        principal: (*user).into(),
+        host: "*".into(),
+        operation: Some(AclOperation::ClusterAction),
+        allows: true,
+    };
+    BrokerUsers::new(users.iter().map(acl).collect(), vec![])
 }
 
 /// Two brokers, everything as `object` asks for.

@@ -1,10 +1,11 @@
 //! What does not make the object unready, but may lose dead letters or surprise.
 
-use super::{Reason, Warning, cycle, replicas, sources};
+use super::{Reason, Warning, cycle, losses, replicas, sources};
 use crate::api::{ACCEPT_LEDGER, AS_CLI, ShareGroupDLQ};
 use crate::dlq::observed::{Observed, Seen};
 use crate::dlq::peers::Peer;
 use crate::kafka::config;
+use crate::kafka::loss::Cause;
 use crate::kafka::topic_id_text;
 use kube::ResourceExt;
 use std::collections::{BTreeMap, BTreeSet};
@@ -12,7 +13,7 @@ use std::collections::{BTreeMap, BTreeSet};
 /// The gravest first: its reason is the condition's.
 pub fn of(object: &ShareGroupDLQ, observed: &Observed, seen: &Seen) -> Vec<Warning> {
     let rules = [
-        barred(seen),
+        barred(object, seen),
         ledger_lost(object, seen),
         ledger_hidden(seen),
         sources_hidden(object, seen),
@@ -91,20 +92,9 @@ fn ledger_lost(object: &ShareGroupDLQ, seen: &Seen) -> Option<Warning> {
     })
 }
 
-fn barred(seen: &Seen) -> Option<Warning> {
-    let (topic, cluster) = (&seen.topic_name, &seen.cluster);
-    let open = cluster.brokers.values().any(|broker| broker.may_be_open);
-    let users = cluster.surroundings.broker_users.barred_from(topic, open)?;
-    let users: Vec<_> = users.iter().map(String::as_str).collect();
-    Some(Warning {
-        reason: Reason::BrokersNotAuthorized,
-        message: format!(
-            "{}, whom ACLs let act as a broker, may not write to {topic}: if brokers do act so, and not as super users, every \
-             dead letter is lost. Grant it: kafka-acls.sh --bootstrap-server ... --add --allow-principal '{}' --operation Write --topic {topic}",
-            users.join(" or "),
-            users.join("' --allow-principal '"),
-        ),
-    })
+fn barred(object: &ShareGroupDLQ, seen: &Seen) -> Option<Warning> {
+    let loss = losses::by(Cause::Barred, object, seen)?;
+    Some(Warning { reason: Reason::BrokersNotAuthorized, message: loss.to_string() })
 }
 
 fn acls_hidden(seen: &Seen) -> Option<Warning> {

@@ -4,7 +4,7 @@ use super::{super::Condition, super::Time, schema};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-/// What is so, as Redrive last saw it.
+/// The state of topic, group and cluster when Redrive last looked.
 #[derive(JsonSchema, Serialize, Deserialize, Clone, Debug, Default, PartialEq)]
 #[serde(rename_all = "camelCase")]
 #[schemars(transform = schema::for_status, extend("default" = {"observedGeneration": -1}))]
@@ -82,6 +82,12 @@ pub struct BrokerStatus {
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schemars(length(max = 64))]
     pub ledger_topic_id: Option<String>,
+
+    /// Other share groups of the cluster that have no dead-letter topic: the messages that fail there are dropped. The first 20
+    /// by name, of those that the operator may describe.
+    #[serde(default, rename = "groupsWithoutDLQ", skip_serializing_if = "Vec::is_empty")]
+    #[schemars(length(min = 1, max = 20), inner(length(min = 1, max = 249)), extend("x-kubernetes-list-type" = "atomic"))]
+    pub groups_without_dlq: Vec<String>,
 }
 
 /// The dead-letter topic as it is.
@@ -107,7 +113,7 @@ pub struct TopicStatus {
     #[schemars(range(min = 0))]
     pub replication_factor: Option<i32>,
 
-    /// How the topic came to be, as far as Redrive is concerned.
+    /// Created: Redrive made the topic. Adopted: others made it, and Redrive changed it. Existing: Redrive left it as it is.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub origin: Option<TopicOrigin>,
 
@@ -163,13 +169,29 @@ pub struct Backlog {
     #[schemars(range(min = 0))]
     pub messages: i64,
 
-    /// Of these, neither sent back to their source nor dismissed yet, by the ledger. The duplicate of a replayed dead letter counts, as do uncertain
-    /// ones. Absent while the ledger can't tell.
+    /// The open ones: neither sent back to their source nor dismissed. Uncertain ones count, and so does the duplicate of a
+    /// replayed dead letter. Absent while the ledger can't be read.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schemars(range(min = 0))]
     pub not_replayed: Option<i64>,
 
-    /// When the oldest was dead-lettered.
+    /// When the oldest open one was dead-lettered. Absent: none is open, or it is not known.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schemars(with = "Option<schema::DateTime>")]
+    pub oldest_open_time: Option<Time>,
+
+    /// From when Kafka may delete the oldest open one, by retention.ms of the topic. With retention.bytes it may go sooner.
+    /// Absent: none is open, or the topic keeps them for ever.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schemars(with = "Option<schema::DateTime>")]
+    pub expiry_time: Option<Time>,
+
+    /// Dead letters that came in the last hour, open or not.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schemars(range(min = 0))]
+    pub last_hour: Option<i64>,
+
+    /// When the oldest was dead-lettered, open or not.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schemars(with = "Option<schema::DateTime>")]
     pub oldest_time: Option<Time>,

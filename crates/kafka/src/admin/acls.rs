@@ -21,6 +21,7 @@ const ALLOW: i8 = 3;
 pub enum AclOperation {
     All = 2,
     Write = 4,
+    Create = 5,
     ClusterAction = 9,
 }
 
@@ -55,26 +56,26 @@ pub struct Acl {
 }
 
 impl Admin {
-    /// Who is allowed `operation` on the cluster. `None`: one can't tell, as there is no authorizer, or it has no ACLs to show. This
-    /// takes Describe on the cluster.
-    pub async fn allowed_on_cluster(&self, operation: AclOperation) -> Result<Option<Vec<Acl>>, AdminError> {
-        self.acls(CLUSTER, operation as i8, ALLOW).await
+    /// Every ACL on the cluster. `None`: one can't tell, as there is no authorizer, or it has no ACLs to show. This takes Describe
+    /// on the cluster.
+    pub async fn cluster_acls(&self) -> Result<Option<Vec<Acl>>, AdminError> {
+        self.acls(CLUSTER).await
     }
 
-    /// Every ACL on topics; `None` as in [`Self::allowed_on_cluster`].
+    /// Every ACL on topics; `None` as in [`Self::cluster_acls`].
     pub async fn topic_acls(&self) -> Result<Option<Vec<Acl>>, AdminError> {
-        self.acls(TOPIC, ANY, ANY).await
+        self.acls(TOPIC).await
     }
 
-    async fn acls(&self, resource: i8, operation: i8, permission: i8) -> Result<Option<Vec<Acl>>, AdminError> {
+    async fn acls(&self, resource: i8) -> Result<Option<Vec<Acl>>, AdminError> {
         let request = DescribeAclsRequest::default()
             .with_resource_type_filter(resource)
             .with_resource_name_filter(None)
             .with_pattern_type_filter(ANY)
             .with_principal_filter(None)
             .with_host_filter(None)
-            .with_operation(operation)
-            .with_permission_type(permission);
+            .with_operation(ANY)
+            .with_permission_type(ANY);
         let is_final = |answer: &DescribeAclsResponse| settled(answer.error_code);
         let answer = self.connection.ask_until(Route::Any, &request, self.deadline(), is_final).await?;
         let refusal = Refusal::from_code(answer.error_code, answer.error_message.as_deref());
@@ -101,8 +102,8 @@ fn read(resource: &DescribeAclsResource) -> impl Iterator<Item = Acl> {
 }
 
 fn operation(code: i8) -> Option<AclOperation> {
-    use AclOperation::{All, ClusterAction, Write};
-    [All, Write, ClusterAction].into_iter().find(|operation| *operation as i8 == code)
+    use AclOperation::{All, ClusterAction, Create, Write};
+    [All, Write, Create, ClusterAction].into_iter().find(|operation| *operation as i8 == code)
 }
 
 #[cfg(test)]

@@ -69,6 +69,19 @@ impl Configs {
     pub fn number(&self, name: &str) -> Option<i64> {
         self.value(name)?.parse().ok()
     }
+
+    /// A topic's settings once these changes are made. What goes back to its default is not known, and left out.
+    pub fn after(mut self, changes: &[ConfigChange]) -> Self {
+        let entry =
+            |value: &str| ConfigEntry { value: Some(value.into()), is_default: false, source: ConfigSource::Topic };
+        for ConfigChange { name, value } in changes {
+            match value {
+                Some(value) => self.0.insert(name.clone(), entry(value.trim())),
+                None => self.0.remove(name),
+            };
+        }
+        self
+    }
 }
 
 /// Which settings of a resource are asked for: a topic has some forty, and mostly few of them matter.

@@ -75,7 +75,8 @@ impl AdminError {
 /// An operation of Kafka's ACLs on a topic or group, with the command that grants it.
 pub(crate) fn right_to(operation: &str, kind: &str, name: &str) -> String {
     format!(
-        "{operation} on {kind} {name} (kafka-acls.sh --bootstrap-server ... --add --allow-principal User:... --operation {operation} --{kind} {name})"
+        "{operation} on {kind} {name} (kafka-acls.sh --bootstrap-server ... --add --allow-principal User:... --operation {operation} --{kind} {})",
+        crate::loss::shell_word(name)
     )
 }
 

@@ -5,7 +5,9 @@ use kafka_protocol::messages::create_topics_request::{CreatableTopic, CreatableT
 use kafka_protocol::messages::create_topics_response::CreatableTopicResult;
 use kafka_protocol::messages::delete_topics_request::DeleteTopicState;
 use kafka_protocol::messages::delete_topics_response::DeletableTopicResult;
-use kafka_protocol::messages::{CreatePartitionsRequest, CreateTopicsRequest, DeleteTopicsRequest};
+use kafka_protocol::messages::{
+    CreatePartitionsRequest, CreateTopicsRequest, CreateTopicsResponse, DeleteTopicsRequest,
+};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Mutex, PoisonError};
 
@@ -54,6 +56,21 @@ impl Admin {
         };
         let made = self.find_made(made.into_iter().map(told).collect(), &begun, deadline).await;
         self.await_leaders(made, deadline).await
+    }
+
+    /// Why Kafka would refuse to create the topic. Nothing is created.
+    pub async fn try_topic(&self, new: &NewTopic) -> Result<Option<AdminError>, AdminError> {
+        let deadline = self.deadline();
+        let request = CreateTopicsRequest::default()
+            .with_topics(vec![creatable(new)])
+            .with_timeout_ms(deadline.milliseconds())
+            .with_validate_only(true);
+        let is_final = |answer: &CreateTopicsResponse| answer.topics.iter().all(|topic| settled(topic.error_code));
+        let answer = self.connection.ask_until(Route::Controller, &request, deadline, is_final).await?;
+        let refusal =
+            answer.topics.first().and_then(|of| Refusal::from_code(of.error_code, of.error_message.as_deref()));
+        let lasting = refusal.filter(|refusal| refusal.code != TOPIC_ALREADY_EXISTS && !refusal.is_passing());
+        Ok(lasting.map(|refusal| not_created(&new.name, refusal)))
     }
 
     async fn creation_round(

@@ -1,9 +1,11 @@
 //! The topic that holds the ledger: made, found, checked and read.
 
+mod creation;
+
 use super::codec;
 use super::error::LedgerError;
 use super::history::History;
-use crate::admin::{Admin, AdminError, Configs, NewTopic, OffsetSpec, Topic, TopicLookup};
+use crate::admin::{Admin, Configs, OffsetSpec, Topic, TopicLookup};
 use crate::config;
 use crate::reader::{Order, Reader};
 use crate::settings::Settings;
@@ -216,35 +218,6 @@ async fn look_up(admin: &Admin, name: &str) -> Result<Option<Topic>, LedgerError
     }
 }
 
-async fn create(admin: &Admin, spec: &LedgerSpec) -> Result<(), LedgerError> {
-    let new = NewTopic {
-        name: spec.topic.clone(),
-        partitions: Some(spec.partitions),
-        replication_factor: spec.replication_factor,
-        configs: configs(spec.replication_factor),
-    };
-    match admin.create_topic(&new).await {
-        Ok(_) => Ok(()),
-        // Another operator was first.
-        Err(AdminError::TopicExists { .. }) => Ok(()),
-        Err(source) => Err(LedgerError::CreateTopic { topic: spec.topic.clone(), source }),
-    }
-}
-
-fn configs(replication_factor: Option<i16>) -> BTreeMap<String, String> {
-    let mut configs = vec![
-        (config::CLEANUP, "compact".to_owned()),
-        (config::UNCLEAN_ELECTION, "false".to_owned()),
-        (config::MAX_MESSAGE, (MAX_ENTRY_BYTES + (1 << 20)).to_string()),
-        // Only closed segments are compacted; the default of 1 GiB would keep superseded entries for very long.
-        ("segment.bytes", (64 << 20).to_string()),
-    ];
-    // An entry outlives the loss of a broker, and the loss of a broker does not stop the writing.
-    let in_sync = replication_factor.map(|replicas| if replicas >= 3 { 2 } else { 1 });
-    configs.extend(in_sync.map(|replicas| (config::IN_SYNC, replicas.to_string())));
-    configs.into_iter().map(|(name, value)| (name.to_owned(), value)).collect()
-}
-
 /// Looks again after creating, and until every partition has a leader. A broker may still name a topic that is deleted, so one
 /// that was there may be missing the next time.
 async fn find_or_create(admin: &Admin, spec: &LedgerSpec) -> Result<Topic, LedgerError> {
@@ -255,7 +228,7 @@ async fn find_or_create(admin: &Admin, spec: &LedgerSpec) -> Result<Topic, Ledge
         match look_up(admin, &spec.topic).await? {
             Some(topic) if is_led(&topic) => return Ok(topic),
             Some(_) => {}
-            None => create(admin, spec).await?,
+            None => creation::create(admin, spec).await?,
         }
     }
     Err(LedgerError::AwaitLeaders { topic: spec.topic.clone(), waited: since.elapsed() })
@@ -274,9 +247,13 @@ async fn check(admin: &Admin, spec: &LedgerSpec, topic: &Topic) -> Result<(), Le
         let way_out = if refusal.is_not_authorized() { ". Grant DescribeConfigs on it" } else { "" };
         failed(format!("{refusal}{way_out}"))
     })?;
+    unfit(spec, topic, &configs).map_or(Ok(()), Err)
+}
+
+fn unfit(spec: &LedgerSpec, topic: &Topic, configs: &Configs) -> Option<LedgerError> {
     let replicas = topic.partitions.iter().map(|partition| partition.replicas.len()).min().unwrap_or(0);
-    let problem = config_problem(&configs).or_else(|| replica_problem(spec, replicas));
-    problem.map_or(Ok(()), |problem| Err(LedgerError::TrustTopic { topic: spec.topic.clone(), problem }))
+    let problem = config_problem(configs).or_else(|| replica_problem(spec, replicas))?;
+    Some(LedgerError::TrustTopic { topic: spec.topic.clone(), problem })
 }
 
 fn config_problem(configs: &Configs) -> Option<String> {

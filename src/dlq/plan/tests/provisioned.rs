@@ -10,7 +10,8 @@ fn provisioned(object: &mut ShareGroupDLQ, seen: &mut Seen) {
     object.spec.topic.provisioner = Provisioner::KafkaTopic;
     object.spec.topic.create = CreatePolicy::Always;
     object.spec.kafka.bootstrap_servers = None;
-    object.spec.kafka.strimzi_cluster = Some(StrimziCluster { name: "our".into(), listener: None });
+    object.spec.kafka.strimzi_cluster =
+        Some(serde_json::from_value::<StrimziCluster>(serde_json::json!({"name": "our"})).expect("a cluster"));
     seen.kafka_topic = Some(Ok(Resource::Absent { version: "v1" }));
 }
 

@@ -1,7 +1,6 @@
 //! What is warned of without being in the way.
 
 use super::*;
-use crate::dlq::broker_users::BrokerUsers;
 use crate::dlq::routes::Route;
 use crate::kafka::Span;
 
@@ -110,7 +109,7 @@ const WARNING_ROWS: &[WarningRow] = &[
     (
         "no user of the brokers may write to the topic",
         |_, seen| {
-            let broker_users = Arc::new(BrokerUsers::samples(&["User:a", "User:b"]));
+            let broker_users = Arc::new(samples::broker_users(&["User:a", "User:b"]));
             Arc::make_mut(&mut seen.cluster).surroundings.broker_users = broker_users;
         },
         Some((
