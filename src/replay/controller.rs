@@ -5,32 +5,30 @@
 mod backoff;
 mod cancel;
 mod cleanup;
+mod error;
 mod limits;
 mod previewing;
 mod runs;
+mod starting;
 
 use self::backoff::Backoff;
 use self::cancel::Cancels;
 use self::cleanup::time_left;
+use self::error::ReconcileError;
 use self::limits::ClusterLimits;
-use self::runs::{Runs, Slot};
+use self::runs::Runs;
 use super::messages::selection::Matcher;
 use super::preview::plan;
-use super::preview::quote::{self, Quoted, preview_of};
-use super::run;
+use super::preview::quote::preview_of;
 use super::run::place::{Source, Way};
 use super::run::requests;
-use super::start::{self, Decision, Queue, StartError};
-use super::status::next::{
-    find_wait, is_in_doubt, is_newer, is_previewed, is_spec_new, readiness, reason_of, was_begun,
-};
+use super::start::{self, Queue};
+use super::status::next::{is_in_doubt, is_newer, is_previewed, is_spec_new, readiness, reason_of, was_begun};
 use super::status::report;
 use super::status::writer::{self, is_turn, tell_turn};
 use super::{CONTROLLER, Guarded};
 use crate::api::outcome::Reason;
-use crate::api::{
-    ACCEPT_LEDGER, Action as Ask, DLQReplay, DLQReplaySpec, DLQReplayStatus, Preview, ShareGroupDLQ, conditions,
-};
+use crate::api::{ACCEPT_LEDGER, Action as Ask, DLQReplay, DLQReplaySpec, DLQReplayStatus, ShareGroupDLQ, conditions};
 use crate::context::{Context, Outcome, Shutdown, in_own_task, watch_config};
 use futures::future::BoxFuture;
 use futures::{FutureExt, StreamExt};
@@ -43,7 +41,6 @@ use kube::runtime::{Controller as Watcher, watcher};
 use std::collections::HashSet;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
-use thiserror::Error;
 use tokio::sync::Semaphore;
 
 /// ShareGroupDLQs that are asked for at the same time.
@@ -57,48 +54,6 @@ pub(super) const LOOK_AFTER: Duration = Duration::from_secs(60);
 /// So many times as long as after other failures one is left alone whose status is refused: each try may read the whole topic.
 const REFUSED: u32 = 10;
 const GONE: &str = "the ShareGroupDLQ was deleted while no operator ran this replay, and with it the way to Kafka: nothing more is sent. status.sent is as it was told last, the ledger has all of it";
-
-#[derive(Debug, Error)]
-pub(super) enum ReconcileError {
-    #[error("the API server refused or did not answer: {0}")]
-    AskApiServer(#[source] Box<kube::Error>),
-    #[error("the API server refuses the status: {0}")]
-    WriteStatus(String),
-    #[error("the lease was lost on the way")]
-    KeepLease,
-    #[error("the reconcile broke down")]
-    FinishReconcile,
-}
-
-impl From<kube::Error> for ReconcileError {
-    fn from(error: kube::Error) -> Self {
-        Self::AskApiServer(Box::new(error))
-    }
-}
-
-impl ReconcileError {
-    fn of_status(error: kube::Error) -> Self {
-        match error {
-            kube::Error::Api(answer) if writer::is_refusal(answer.code) => Self::WriteStatus(answer.message),
-            error => error.into(),
-        }
-    }
-
-    /// Whether the object was written to, or deleted, in the meantime: then it is looked at anew.
-    fn is_outdated(&self) -> bool {
-        let Self::AskApiServer(error) = self else { return false };
-        matches!(&**error, kube::Error::Api(answer) if answer.is_conflict() || answer.is_not_found())
-    }
-
-    fn kind(&self) -> &'static str {
-        match self {
-            Self::AskApiServer(_) => "AskApiServer",
-            Self::WriteStatus(_) => "StatusRefused",
-            Self::KeepLease => "KeepLease",
-            Self::FinishReconcile => "FinishReconcile",
-        }
-    }
-}
 
 pub(super) struct Controller {
     pub context: Arc<Context>,
@@ -273,82 +228,6 @@ impl Controller {
         }
     }
 
-    pub(super) async fn start(
-        &self,
-        object: &DLQReplay,
-        dlq: &ShareGroupDLQ,
-        queue: &Queue,
-    ) -> Result<Action, ReconcileError> {
-        if self.runs.is_stopping() {
-            return Ok(Action::await_change());
-        }
-        let begun = was_begun(object);
-        let quoted = match quote::quoted(&self.stores, object, begun) {
-            Ok(quoted) => quoted,
-            Err(message) => return self.finish(object, Reason::TokenUnknown, &message).await,
-        };
-        if let Some((reason, message)) = find_wait(object, dlq).filter(|_| !begun) {
-            return self.wait(object, reason, &message).await;
-        }
-        // What an earlier process had begun comes first, or messages that are left to it would be sent by both.
-        let unfinished = self.find_unfinished(object).filter(|_| !begun);
-        let claim = || self.runs.claim(object, &queue.cluster, &queue.dead_letter_topic, &queue.group);
-        let slot = match unfinished.map_or_else(claim, Err) {
-            Ok(slot) => slot,
-            Err(other) => {
-                let message = format!(
-                    "DLQReplay {other} of the same group or dead-letter topic is under way. This one follows it, if none of its messages were sent by then: else it ends as SelectionChanged"
-                );
-                return self.wait(object, Reason::WaitingForReplay, &message).await;
-            }
-        };
-        match start::decide(&self.context, queue, object, &quoted).boxed().await {
-            Ok(Decision::Run(job)) => self.carry_out(object, dlq, slot, *job, quoted).await,
-            Ok(Decision::End(reason, message)) => self.finish(object, reason, &message).await,
-            Err(error) => self.tell_no_start(object, &error).await,
-        }
-    }
-
-    async fn tell_no_start(&self, object: &DLQReplay, error: &StartError) -> Result<Action, ReconcileError> {
-        let reason = error.reason();
-        let message = format!("the replay can't begin yet: {error}. It is tried again by itself");
-        self.context.metrics.failed(CONTROLLER, &reason.to_string());
-        // A pause stays told as one, with the trouble.
-        let (reason, message) = match object.spec.suspend {
-            true => (Reason::Suspended, format!("suspended; {message}")),
-            false => (reason, message),
-        };
-        self.tell_wait(object, reason, &message).await?;
-        Ok(Action::requeue(self.backoff.failed(&object.uid().unwrap_or_default())))
-    }
-
-    async fn carry_out(
-        &self,
-        object: &DLQReplay,
-        dlq: &ShareGroupDLQ,
-        slot: Slot,
-        job: run::Job,
-        quoted: Quoted,
-    ) -> Result<Action, ReconcileError> {
-        let mut status = object.status.clone().unwrap_or_default();
-        if quoted.name.is_some() {
-            // What is run, in place of what this one showed.
-            status.preview = Some(Preview { quotes: quoted.name, ..quoted.preview });
-        }
-        let since = crate::api::Time(report::whole_second(Timestamp::now()));
-        status.owner = Some(crate::api::Owner { identity: self.context.leadership.identity().into(), since });
-        let (reason, message) = match (was_begun(object), job.start.dismisses) {
-            (true, _) => (Reason::Recovering, run::RECOVERING),
-            (false, true) => (Reason::Dismissing, run::DISMISSING),
-            (false, false) => (Reason::Sending, run::BEGINNING),
-        };
-        let object = self.write(object, status, reason, message).await?;
-        self.backoff.succeeded(&object.uid().unwrap_or_default());
-        let requests = requests::of(&object.spec, requests::state(Some(dlq)));
-        self.runs.start(self.context.clone(), object, slot, job, requests);
-        Ok(Action::requeue(LOOK_AFTER))
-    }
-
     pub(super) fn queue(&self, dlq: &ShareGroupDLQ) -> Option<Queue> {
         let topic = dlq.status.as_ref()?.topic.as_ref()?.name.clone();
         Some(Queue { dead_letter_topic: topic, ..self.queue_without_topic(dlq)? })
@@ -374,14 +253,6 @@ impl Controller {
             under_way: None,
             barred: requests::is_barred(dlq),
         })
-    }
-
-    /// Another DLQReplay of the same ShareGroupDLQ that was begun and has not ended.
-    fn find_unfinished(&self, object: &DLQReplay) -> Option<String> {
-        let unfinished = |other: &DLQReplay| other.uid() != object.uid() && other.is_under_way();
-        let of = || (object.namespace(), object.spec.dlq_ref.name.as_str());
-        let found = self.stores.iter().find_map(|store| referring_to(of(), store, unfinished).pop())?;
-        Some(format!("{}/{}", found.namespace().unwrap_or_default(), found.name_any()))
     }
 
     /// Whether a DLQReplay of it tells of messages that were sent or dismissed.
@@ -506,24 +377,4 @@ fn on_error(object: Arc<Guarded>, error: &ReconcileError, controller: Arc<Contro
     let ReconcileError::WriteStatus(why) = error else { return Action::requeue(pause) };
     writer::tell_refused(&controller.context, &*object, why);
     Action::requeue(REFUSED * pause)
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-    use kube::core::Status;
-
-    #[test]
-    fn what_is_refused_is_told_apart_from_what_was_overtaken() {
-        let table = [
-            (403, "Forbidden", "StatusRefused", false),
-            (422, "Invalid", "StatusRefused", false),
-            (409, "Conflict", "AskApiServer", true),
-        ];
-        for (code, reason, kind, is_outdated) in table {
-            let answer = Status::failure("why", reason).with_code(code);
-            let error = ReconcileError::of_status(kube::Error::Api(answer.boxed()));
-            assert_eq!((error.kind(), error.is_outdated()), (kind, is_outdated), "{code}");
-        }
-    }
 }

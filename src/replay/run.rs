@@ -11,6 +11,7 @@ mod dismiss;
 mod ending;
 mod error;
 mod figures;
+mod job;
 mod letters;
 #[cfg(test)]
 mod model;
@@ -23,8 +24,9 @@ mod recover;
 pub mod requests;
 mod route;
 mod sending;
-mod settle;
+mod settled;
 mod slice;
+mod step_size;
 mod steps;
 pub mod tails;
 mod takeover;
@@ -32,24 +34,22 @@ mod unsendable;
 pub mod watch;
 
 use self::account::Account;
-use self::canary::{Policy, Verdict};
+use self::canary::Verdict;
 use self::dismiss::Dismissing;
 use self::error::{Meaning, RunError};
 pub use self::figures::Figures;
+pub use self::job::Job;
 use self::owner::{OwnError, Owner};
-use self::place::Place;
 use self::progress::Progress;
+pub use self::requests::{DlqState, Requests};
 use self::route::Limits;
 pub use self::route::{BATCH_BYTES, Route, TargetPartitions};
 use self::steps::ActiveSteps;
 use self::tails::SentIndex;
-use self::watch::Settler;
 use super::now;
 use crate::api::StepVerdict;
 use crate::api::outcome::Reason;
-use crate::context::{Corrections, Leadership};
-use crate::kafka::TopicId;
-use crate::kafka::ledger::{End, Entry, Release, Replayed, Start};
+use crate::kafka::ledger::{End, Entry, Release};
 use crate::kafka::offset_set::by_partition::{self, count};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -58,95 +58,6 @@ use tokio::sync::watch::{Receiver, Sender};
 
 /// How long Kafka is left alone after it failed to answer.
 const RETRY: Duration = Duration::from_secs(2);
-
-/// What a replay is to do, fixed when it begins.
-pub struct Job {
-    pub place: Place,
-    pub leadership: Leadership,
-    pub corrections: Corrections,
-    /// The id of the Kafka cluster.
-    pub cluster: String,
-    /// The dead-letter topic's name.
-    pub dead_letter_topic: String,
-    /// The share group whose dead letters these are.
-    pub group: String,
-    /// The group whose progress settles a message; None: nobody is asked.
-    pub settler: Option<Settler>,
-    pub route: Route,
-    pub policy: Policy,
-    pub start: Start,
-    /// What earlier owners have sent, as far as the ledger had it.
-    pub known: (Account, SentIndex),
-    /// Whether the ledger knows it: an earlier owner has begun it.
-    pub begun: bool,
-    /// Whether the user was told so by an earlier owner, which did not live to see what became of the last messages.
-    pub is_cancelled: bool,
-    /// Whether another owner may carry on after an interruption.
-    pub resume: bool,
-    /// Whether the user has named the preview's token, and with it this very set of messages.
-    pub quotes_token: bool,
-    /// Whether messages that can't be sent are left out rather than stop it.
-    pub skip: bool,
-    pub include_replayed: bool,
-    /// What the ledger knew of earlier replays when the selection was looked at.
-    pub index: Replayed,
-}
-
-impl Job {
-    /// Every topic that must stay what it is, with its id.
-    fn topics(&self) -> BTreeMap<String, TopicId> {
-        let mut topics = self.route.ids.clone();
-        topics.insert(self.dead_letter_topic.clone(), self.place.dead_letter_topic);
-        topics
-    }
-
-    /// Whether a message that fails has to come back as a dead letter. Of another share group than the one that failed
-    /// AllAtOnce does not ask for any.
-    fn counts_on_dead_letters(&self) -> bool {
-        let of_own = |settler: &Settler| settler.group == self.group || !self.policy.all_at_once;
-        self.settler.as_ref().is_some_and(|settler| settler.is_share() && of_own(settler))
-    }
-
-    /// Why failures may have got lost while nobody looked, if this process has seen to that since.
-    fn find_corrected(&self) -> Option<String> {
-        let group = self.settler.as_ref().filter(|_| self.counts_on_dead_letters()).map(|settler| &settler.group);
-        let mut of = group.into_iter().chain([&self.dead_letter_topic]);
-        of.find_map(|of| self.corrections.since(&self.cluster, of, self.start.at))
-    }
-
-    /// The topics that messages go to.
-    fn targets(&self) -> BTreeSet<String> {
-        match &self.route.target {
-            Some(target) => BTreeSet::from([target.clone()]),
-            None => self.route.ids.keys().cloned().collect(),
-        }
-    }
-}
-
-/// How the ShareGroupDLQ stands, as far as a replay of it cares.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub enum DlqState {
-    #[default]
-    Ready,
-    /// Not known at the moment; nothing suggests that failures get lost.
-    Unknown,
-    /// A failure would get lost now.
-    Losing,
-    /// The same for the group's own failures: the brokers may not write its dead letters.
-    Barred,
-    Gone,
-}
-
-/// What the user and the cluster ask for at this moment.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub struct Requests {
-    pub suspend: bool,
-    pub cancel: bool,
-    pub per_second: u64,
-    pub dlq: DlqState,
-    /// The operator stops: finish the slice, hand over.
-    pub release: bool,
-}
 
 /// What a replay is doing or how it ended, with its figures.
 #[derive(Clone, Debug)]

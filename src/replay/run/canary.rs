@@ -1,11 +1,12 @@
-//! The canary: which step comes next, how large it is, and when to stop. Pure: no client, no clock.
+//! The canary: when the next step comes, and when to stop. Pure: no client, no clock.
 //!
 //! Ten messages, watch them settle, stop if any comes back or none settles, else twice as many, up to a cap.
 //! All at once is the same machine with a single step of everything.
 //! `next` is given what is so and answers with the one thing to do now; the caller does it, tells the outcome by one
 //! of the `record_*` calls, and asks again.
 
-use super::settle::{Cause, Standing};
+use super::settled::{Cause, Standing};
+use super::step_size::{self, Previous};
 use crate::api::StepVerdict;
 use crate::replay::Millis;
 
@@ -285,10 +286,9 @@ impl Canary {
         if self.policy.all_at_once {
             return self.remaining();
         }
-        // A step of which nothing could be sent has shown nothing.
-        let growth = |step: &Step| if step.group_was_empty || step.sent == 0 { 1 } else { 2 };
-        let wanted = self.step.as_ref().map_or(self.policy.initial_step, |s| s.size.saturating_mul(growth(s)));
-        wanted.min(self.policy.max_step)
+        let previous =
+            |step: &Step| Previous { size: step.size, sent: step.sent, group_was_empty: step.group_was_empty };
+        step_size::next(self.step.as_ref().map(previous), self.policy.initial_step, self.policy.max_step)
     }
 
     fn sending(&mut self, observation: &Observation, request: Request) -> Action {

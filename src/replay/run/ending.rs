@@ -207,7 +207,7 @@ pub fn interrupted(before: Option<&Claim>, account: &Account) -> String {
 mod tests {
     use super::*;
     use crate::kafka::offset_set::PartitionSets;
-    use crate::replay::run::settle::Cause;
+    use crate::replay::run::settled::Cause;
     use crate::replay::run::watch::WatchError;
 
     fn account() -> Account {

@@ -4,7 +4,7 @@
 
 use super::account::Account;
 use super::canary::{Action, Canary, Observation, Policy, Request};
-use super::settle::Standing;
+use super::settled::Standing;
 use super::steps::next_slice;
 use super::tails::SentIndex;
 use crate::kafka::ledger::{End, Entry, History, Intent, Move, Outcome, Release, Start, Uncertain};

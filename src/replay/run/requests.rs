@@ -1,7 +1,31 @@
 //! What a user and the ShareGroupDLQ ask of a running replay, from their objects. Pure.
 
-use super::{DlqState, Requests};
 use crate::api::{DLQReplaySpec, DlqReason, Kafka, ShareGroupDLQ, conditions};
+
+/// How the ShareGroupDLQ stands, as far as a replay of it cares.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub enum DlqState {
+    #[default]
+    Ready,
+    /// Not known at the moment; nothing suggests that failures get lost.
+    Unknown,
+    /// A failure would get lost now.
+    Losing,
+    /// The same for the group's own failures: the brokers may not write its dead letters.
+    Barred,
+    Gone,
+}
+
+/// What the user and the cluster ask for at this moment.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct Requests {
+    pub suspend: bool,
+    pub cancel: bool,
+    pub per_second: u64,
+    pub dlq: DlqState,
+    /// The operator stops: finish the slice, hand over.
+    pub release: bool,
+}
 
 pub fn of(spec: &DLQReplaySpec, dlq: DlqState) -> Requests {
     Requests {

@@ -1,31 +1,27 @@
-//! The steps of a running replay: one turn looks, asks the canary what to do, and does it.
+//! The steps of a running replay: what is kept of them, and the look at how their messages stand.
 
 mod resume;
+mod turn;
 
 pub(super) use self::resume::next_slice;
 
 use super::account::{Account, targets};
-use super::canary::{Action, Canary, Observation, Phase, Request, Step, Verdict};
+use super::canary::{Canary, Observation, Phase, Step};
 use super::clock::Clock;
-use super::ending;
 use super::figures::Figures;
 use super::letters::Letters;
 use super::pace::Pacer;
-use super::progress::SUSPENDED;
-use super::settle::{Cause, GroupSample, Sample, Standing, Watched};
+use super::settled::{Cause, GroupSample, Sample, Standing, Watched};
 use super::slice::SliceBuilder;
 use super::tails::{SentIndex, Tails};
 use super::unsendable::Unsendable;
 use super::watch::{self, Dropping, WatchError};
-use super::{DlqState, Job, Requests, Run, RunError};
+use super::{DlqState, Job, Requests, RunError};
 use crate::api::StepVerdict;
-use crate::api::outcome::Reason;
 use crate::kafka::TopicPartition;
-use crate::kafka::ledger::{Disturbed, Entry, Intent, Move, ReplayHistory, Settled};
+use crate::kafka::ledger::{Disturbed, Move, ReplayHistory, Settled};
 use crate::kafka::offset_set::PartitionSets;
 use crate::kafka::offset_set::by_partition::count;
-use crate::replay::now;
-use futures::FutureExt;
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 use tokio::time::Instant;
@@ -352,115 +348,3 @@ pub(super) fn check_sample(job: &Job, sample: &Sample) -> Result<(), WatchError>
         None => Ok(()),
     }
 }
-
-impl Run {
-    /// Looks, decides, acts.
-    pub(super) async fn turn(&mut self) -> Result<(), RunError> {
-        let requests = *self.requests.borrow_and_update();
-        // The ShareGroupDLQ may be another one of the name, made for another group while no operator ran.
-        if requests.dlq == DlqState::Gone || self.job.start.group != self.job.group {
-            self.end_with(Reason::DLQGone, ending::without_dlq(&self.account, &self.figures()));
-            return Ok(());
-        }
-        let Some(active) = &mut self.active else { return Ok(()) };
-        let busy = self.progress.busy("looking at how far the group is");
-        let (job, account, index) = (&self.job, &mut self.account, &self.index);
-        let seen = active.see(StepContext { job, account, index, requests }).boxed().await;
-        drop(busy);
-        let Some(observation) = self.unless_cancelled(seen, requests.cancel)? else { return Ok(()) };
-        let Some(active) = &mut self.active else { return Ok(()) };
-        let request = Request { suspend: requests.suspend, cancel: requests.cancel };
-        let (action, pause) = (active.canary.next(&observation, request, active.clock.now()), active.pause());
-        active.file_ended_step();
-        self.record_tails().await?;
-        self.record_standing(matches!(action, Action::Pause | Action::Hold)).await?;
-        self.tell(&action);
-        match action {
-            Action::BeginStep { number, size } => self.begin_step(number, size),
-            Action::Send { at_most } => self.send(at_most, requests).await?,
-            Action::Watch | Action::Pause | Action::Hold => self.rest(pause).await,
-            Action::Finish(verdict) => self.finish(&verdict),
-        }
-        Ok(())
-    }
-
-    /// A dead-letter topic that came into force on the way is looked at by the next owner too.
-    async fn record_tails(&mut self) -> Result<(), RunError> {
-        let Some(active) = &self.active else { return Ok(()) };
-        let tails = active.tails.starts();
-        if tails.len() <= self.job.start.tails.len() {
-            return Ok(());
-        }
-        self.job.start.tails = tails;
-        self.record(vec![Entry::Start(self.job.start.clone())]).await
-    }
-
-    /// The next owner is to know what this one has seen: what is settled, as a pause may outlast the retention of what was sent, and
-    /// what makes the group's offsets say nothing. Nothing is on its way now, and what is still to be sent gets an intent of its own.
-    async fn record_standing(&mut self, rests: bool) -> Result<(), RunError> {
-        let Some(active) = &mut self.active else { return Ok(()) };
-        let is_settled = active.settled.as_ref().is_some_and(|settled| rests && settled.slices > active.told.settled);
-        let is_disturbed = active.disturbance().is_some() && !active.told.disturbed;
-        // What is begun only after the rest has to be judged, and looked for, by what is so then.
-        let is_left = rests && active.intended > 0;
-        if !is_settled && !is_disturbed && !is_left {
-            return Ok(());
-        }
-        active.intended = 0;
-        let (step, size) = active.canary.step().map_or((0, 0), |step| (step.number, step.size));
-        let (uid, (settled, disturbed)) = (self.job.start.uid.clone(), active.for_next_owner());
-        let intent = Intent { uid, step, size, settled, disturbed, at: now(), ..Intent::default() };
-        self.record(vec![Entry::Intent(intent)]).await
-    }
-
-    fn begin_step(&mut self, number: u32, size: u64) {
-        if let Some(active) = &mut self.active {
-            active.canary.record_begun(number, size, active.clock.now());
-            active.intended = 0;
-        }
-    }
-
-    pub(super) fn tell(&self, action: &Action) {
-        let (sent, selected) = (count(&self.account.sent), count(&self.account.selected));
-        let (reason, what) = match action {
-            Action::BeginStep { .. } | Action::Send { .. } => (Reason::Sending, "sending"),
-            Action::Watch => (Reason::Settling, "all of the step is sent; waiting for the group to settle it"),
-            Action::Pause => (Reason::Suspended, SUSPENDED),
-            Action::Hold => (Reason::DLQNotReady, self.why_held()),
-            Action::Finish(_) => return,
-        };
-        let figures = self.figures();
-        let step = figures.step.as_ref().map_or(0, |step| step.number);
-        let warning = if figures.step.is_some_and(|step| step.group_was_empty) { GROUP_WAS_EMPTY } else { "" };
-        let what = match action {
-            Action::Hold => format!("{what}, so a failure could get lost: no further step before that is mended"),
-            Action::Watch => format!("{what}{}", self.why_unsettled()),
-            _ => what.to_string(),
-        };
-        self.publish(reason, format!("step {step}, {sent} of {selected} sent: {what}{warning}"));
-    }
-
-    /// Why the group can't settle all of the step any more: it is waited for what comes back.
-    fn why_unsettled(&self) -> String {
-        let disturbance = self.active.as_ref().and_then(|active| active.watched.disturbance());
-        disturbance.map(|cause| format!(", or to send some back as dead letters ({cause})")).unwrap_or_default()
-    }
-
-    fn why_held(&self) -> &str {
-        let dropping = self.active.as_ref().and_then(|active| active.dropping.as_ref());
-        dropping.map_or("the ShareGroupDLQ is not Ready", |dropping| &dropping.why)
-    }
-
-    pub(super) fn finish(&mut self, verdict: &Verdict) {
-        let (reason, message) =
-            ending::explain(verdict, &self.job.start.settling_group, &self.account, &self.figures());
-        self.end_with(reason, message);
-    }
-
-    pub(super) fn figures(&self) -> Figures {
-        self.active.as_ref().map(ActiveSteps::figures).unwrap_or_default()
-    }
-}
-
-const GROUP_WAS_EMPTY: &str =
-    ". GroupWasEmpty: the group's start offset moved while it had no member, so steps do not grow for now";

@@ -1,6 +1,6 @@
 //! Watching what was sent: how far the group that settles it is.
 
-use super::settle::{GroupSample, PartitionSample, Sample};
+use super::settled::{GroupSample, PartitionSample, Sample};
 use crate::kafka::admin::{Admin, AdminError, Configs, OffsetSpec, Refusal, Topic, TopicLookup};
 use crate::kafka::config;
 use crate::kafka::reader::ReadError;

@@ -7,7 +7,7 @@ use crate::kafka::offset_set::by_partition::count;
 use crate::replay::run::account::{Account, targets};
 use crate::replay::run::canary::{Canary, Step};
 use crate::replay::run::clock::Clock;
-use crate::replay::run::settle::{Sample, Watched};
+use crate::replay::run::settled::{Sample, Watched};
 use crate::replay::run::tails::Tails;
 use crate::replay::run::{Job, RunError};
 use std::collections::BTreeMap;
@@ -135,7 +135,7 @@ mod tests {
     use crate::kafka::ledger::{Intent, Move};
     use crate::kafka::offset_set::OffsetSet;
     use crate::kafka::{TopicId, TopicPartition};
-    use crate::replay::run::settle::{PartitionSample, Standing};
+    use crate::replay::run::settled::{PartitionSample, Standing};
 
     fn outcome(step: u32, slice: u32, from: i64) -> Outcome {
         let (at, set) = (TopicPartition::new("orders", 0), OffsetSet::from_iter(from..from + 10));
