@@ -10,6 +10,7 @@ mod limits;
 mod previewing;
 mod runs;
 mod starting;
+mod watching;
 
 use self::backoff::Backoff;
 use self::cancel::Cancels;
@@ -17,6 +18,7 @@ use self::cleanup::time_left;
 use self::error::ReconcileError;
 use self::limits::ClusterLimits;
 use self::runs::Runs;
+use self::watching::Watches;
 use super::messages::selection::Matcher;
 use super::preview::plan;
 use super::preview::quote::preview_of;
@@ -24,8 +26,8 @@ use super::run::place::{Source, Way};
 use super::run::requests;
 use super::start::{self, Queue};
 use super::status::next::{is_in_doubt, is_newer, is_previewed, is_spec_new, readiness, reason_of, was_begun};
-use super::status::report;
 use super::status::writer::{self, is_turn, tell_turn};
+use super::status::{report, watch};
 use super::{CONTROLLER, Guarded};
 use crate::api::outcome::Reason;
 use crate::api::{ACCEPT_LEDGER, Action as Ask, DLQReplay, DLQReplaySpec, DLQReplayStatus, ShareGroupDLQ, conditions};
@@ -61,6 +63,7 @@ pub(super) struct Controller {
     pub runs: Runs,
     pub backoff: Backoff,
     pub cancels: Cancels,
+    watches: Watches,
     /// What is asked of running replays waits for none of them.
     pub limits: ClusterLimits,
     questions: Semaphore,
@@ -89,7 +92,9 @@ pub async fn run(context: Arc<Context>, shutdown: Shutdown) {
     let (stores, watchers): (Vec<_>, Vec<_>) = watchers.into_iter().unzip();
     let (runs, backoff, cancels) = (Runs::default(), Backoff::default(), Cancels::default());
     let (limits, questions, written) = (ClusterLimits::default(), Semaphore::new(QUESTIONS), Mutex::default());
-    let controller = Arc::new(Controller { context, stores, runs, backoff, cancels, limits, questions, written });
+    let watches = Watches::default();
+    let controller =
+        Arc::new(Controller { context, stores, runs, backoff, cancels, watches, limits, questions, written });
     let works = watchers.into_iter().map(|watcher| {
         let counting = controller.clone();
         watcher
@@ -150,8 +155,9 @@ impl Controller {
         }
         if ended {
             let object = self.answer_new_spec(object).await?;
-            return match dlq.filter(|_| is_in_doubt(&object)) {
-                Some(dlq) => self.find_out(&object, &dlq).boxed().await,
+            return match dlq.as_ref().filter(|_| is_in_doubt(&object)) {
+                Some(dlq) => self.find_out(&object, dlq).boxed().await,
+                None if watch::is_active(&object) => self.watch_on(&object, dlq.as_ref()).boxed().await,
                 None => self.clean_up(&object).await,
             };
         }
@@ -298,6 +304,7 @@ impl Controller {
     ) -> Result<Action, ReconcileError> {
         let mut status = object.status.clone().unwrap_or_default();
         report::stop_step(&mut status);
+        watch::begin_unseen(&mut status, reason, message);
         let object = self.write(object, status, reason, message).await?;
         self.clean_up(&object).await
     }

@@ -5,9 +5,12 @@
 //! `Snapshot`s; who writes them down may be slow or cut off without holding up the replay.
 
 pub mod account;
+pub mod after_end;
 pub mod canary;
 mod clock;
+pub mod consumer_wait;
 mod dismiss;
+mod dropping;
 mod ending;
 mod error;
 mod figures;
@@ -37,7 +40,7 @@ use self::account::Account;
 use self::canary::Verdict;
 use self::dismiss::Dismissing;
 use self::error::{Meaning, RunError};
-pub use self::figures::Figures;
+pub use self::figures::{Figures, Outstanding};
 pub use self::job::Job;
 use self::owner::{OwnError, Owner};
 use self::progress::Progress;
@@ -67,6 +70,10 @@ pub struct Snapshot {
     pub account: Account,
     /// Absent where the steps are not known: another owner had them.
     pub figures: Option<Figures>,
+    /// Whether a group is asked what becomes of the messages.
+    pub is_checked: bool,
+    /// At the end, where it is known.
+    pub outstanding: Option<Outstanding>,
 }
 
 /// Why the task ended.
@@ -246,7 +253,10 @@ impl Run {
         // Not known where nobody watches any more.
         let figures = self.active.as_ref().map(ActiveSteps::figures);
         let watched = figures.map(|figures| [("settled", figures.settled), ("expired", figures.expired)]);
-        counts.into_iter().chain(watched.into_iter().flatten()).map(|(name, count)| (name.to_string(), count)).collect()
+        let doubted = self.outstanding().filter(|open| open.doubt.is_some());
+        let doubted = doubted.map(|open| (after_end::DOUBTED, count(&open.unsettled)));
+        let all = counts.into_iter().chain(watched.into_iter().flatten()).chain(doubted);
+        all.map(|(name, count)| (name.to_string(), count)).collect()
     }
 
     /// With Kafka in trouble. Perhaps nothing but a look has failed: then the next owner is to know that it was handed over.
@@ -269,7 +279,7 @@ impl Run {
             let in_doubt = std::mem::take(&mut self.account.in_doubt);
             by_partition::add(&mut self.account.uncertain, &in_doubt);
         }
-        let message = ending::of_error(reason, error, (&self.account, &self.figures()), &self.job.dead_letter_topic);
+        let message = ending::of_error(reason, error, &self.account, &self.job.dead_letter_topic);
         self.end_with(reason, message);
     }
 
@@ -291,7 +301,9 @@ impl Run {
         let unwritable = progress::find_unwritable(&self.job.place.admin, self.written_topics()).await;
         let (reason, trouble) = match unwritable {
             Some(topics) => (Reason::DLQNotReady, format!("no right to write to {topics} any more: grant it again")),
-            None if error.meaning() == Meaning::LostLease => (Reason::DLQNotReady, error.to_string()),
+            None if error.is_denied() || error.meaning() == Meaning::LostLease => {
+                (Reason::DLQNotReady, error.to_string())
+            }
             None => (Reason::KafkaUnreachable, error.to_string()),
         };
         let again = format!("Nothing more is sent before this works; it is tried again every {every} s");
@@ -324,6 +336,12 @@ impl Run {
 
     fn publish(&self, reason: Reason, message: String) {
         let figures = self.active.as_ref().map(ActiveSteps::figures);
-        self.progress.publish(Snapshot { reason, message, account: self.account.clone(), figures });
+        let (account, is_checked) = (self.account.clone(), self.job.settler.is_some());
+        let outstanding = if reason.is_final() { self.outstanding() } else { None };
+        self.progress.publish(Snapshot { reason, message, account, figures, is_checked, outstanding });
+    }
+
+    fn outstanding(&self) -> Option<Outstanding> {
+        self.active.as_ref()?.outstanding(&self.account, &self.index)
     }
 }

@@ -147,7 +147,7 @@ pub async fn decide(
         return Ok(Decision::Run(Box::new(job)));
     }
     if has_acted(object) {
-        let message = "the ledger has no entry of this DLQReplay, though it has sent or dismissed messages: what was replayed is not known any more, so nothing more is sent. See what happened to the ledger topic, then make a new DLQReplay";
+        let message = "the ledger has no entry of this DLQReplay, though it has sent or dismissed messages: what was replayed is not known any more, so nothing more is sent. See what happened to the ledger topic. A new DLQReplay would send those messages again: put status.sent and status.uncertain in its selection.excludeOffsets";
         return Ok(Decision::End(Reason::LedgerLost, message.into()));
     }
     let (observed, planned) =
@@ -288,7 +288,7 @@ pub fn has_acted(object: &DLQReplay) -> bool {
 
 fn explain_loss(object: &DLQReplay, ledger: &Ledger, loss: &str) -> String {
     format!(
-        "the ledger {} has lost entries: {loss}. What was replayed before is not known any more, so nothing is sent. Accept that, then make a new DLQReplay, which may send again what was replayed before: kubectl -n {} annotate sharegroupdlq {} --overwrite {AS_CLI} {ACCEPT_LEDGER}={}",
+        "the ledger {} has lost entries: {loss}. What was replayed before is not known any more, so nothing is sent. Once you accept that, a new DLQReplay may send again what was replayed before: put status.sent of earlier replays in its selection.excludeOffsets. To accept it: kubectl -n {} annotate sharegroupdlq {} --overwrite {AS_CLI} {ACCEPT_LEDGER}={}",
         ledger.topic,
         object.namespace().unwrap_or_default(),
         object.spec.dlq_ref.name,

@@ -31,6 +31,7 @@ pub enum Reason {
     MessagesReturned,
     NoneSettled,
     Unsettled,
+    SettledLate,
     Expired,
     Interrupted,
     Blocked,
@@ -53,7 +54,7 @@ pub enum Stage {
 }
 
 impl Reason {
-    pub const ALL: [Self; 29] = [
+    pub const ALL: [Self; 30] = [
         Self::Previewing,
         Self::WaitingForDLQ,
         Self::WaitingForReplay,
@@ -74,6 +75,7 @@ impl Reason {
         Self::MessagesReturned,
         Self::NoneSettled,
         Self::Unsettled,
+        Self::SettledLate,
         Self::Expired,
         Self::Interrupted,
         Self::Blocked,
@@ -106,6 +108,7 @@ impl Reason {
             Self::MessagesReturned
             | Self::NoneSettled
             | Self::Unsettled
+            | Self::SettledLate
             | Self::Expired
             | Self::Interrupted
             | Self::Blocked
@@ -118,7 +121,7 @@ impl Reason {
         }
     }
 
-    /// Whether nothing more will happen to the DLQReplay.
+    /// Whether nothing more will be sent. What was sent may still be watched.
     pub fn is_final(self) -> bool {
         !matches!(self.stage(), Stage::Working | Stage::Resting)
     }
@@ -197,7 +200,7 @@ pub fn is_newer(conditions: &[Condition]) -> bool {
     succeeded.is_some_and(|condition| condition.reason.parse::<Reason>().is_err())
 }
 
-/// Whether nothing more will happen, also where only a newer version knows why.
+/// Whether nothing more will be sent, also where only a newer version knows why.
 pub fn is_over(conditions: &[Condition]) -> bool {
     conditions::is_true(conditions, conditions::FINISHED)
 }
@@ -235,6 +238,7 @@ mod tests {
                 MessagesReturned,
                 NoneSettled,
                 Unsettled,
+                SettledLate,
                 Expired,
                 Interrupted,
                 Blocked,

@@ -5,6 +5,7 @@ use super::{Controller, Guarded, ReconcileError, SOON};
 use crate::api::DLQReplay;
 use crate::api::outcome::Reason;
 use crate::replay::start;
+use crate::replay::status::watch;
 use futures::future::BoxFuture;
 use kube::runtime::controller::Action;
 use kube::runtime::reflector::ObjectRef;
@@ -81,6 +82,8 @@ impl Controller {
         loop {
             limits.tick().await;
             self.runs.apply_spec(|uid, name| self.find(uid, name));
+            let is_watched = |now: Arc<Guarded>| now.0.as_ref().is_ok_and(watch::is_active);
+            self.watches.retain(|uid, name| self.find(uid, name).is_some_and(is_watched));
         }
     }
 

@@ -77,6 +77,13 @@ impl Account {
         self.returned.len() as u64
     }
 
+    /// Of what was sent, all but what came back.
+    pub fn not_returned(&self) -> PartitionSets {
+        let mut letters = self.sent.clone();
+        by_partition::subtract(&mut letters, &by_partition::of(self.returned.iter().copied()));
+        letters
+    }
+
     /// What is still to be dealt with.
     pub fn remaining(&self) -> PartitionSets {
         let mut left = self.selected.clone();

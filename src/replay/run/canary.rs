@@ -43,7 +43,7 @@ pub struct Observation {
     /// Whether the dead-letter topic and the group's settings are as they must be: while they are not, a failure could
     /// get lost, so nothing more is sent and nothing is judged.
     pub dlq_ready: bool,
-    /// Kafka could not be looked at for some time before, which does not count against the step's deadline.
+    /// The time since the last look does not count against the step's deadline: Kafka was away, or a consumer is waited for.
     pub blind: bool,
 }
 
@@ -190,11 +190,6 @@ impl Canary {
         self.sent
     }
 
-    /// Whether a group is asked what becomes of what is sent.
-    pub fn is_checked(&self) -> bool {
-        self.checked
-    }
-
     pub fn remaining(&self) -> u64 {
         self.selected.saturating_sub(self.sent + self.left_out)
     }
@@ -336,14 +331,15 @@ impl Canary {
                 (cause, false) => self.finish(Verdict::Unsettled(cause.clone()), Some(StepVerdict::NoneSettled)),
             };
         }
-        if self.remaining() == 0 {
-            return self.finish(Verdict::Unsettled(standing.cause.clone()), Some(StepVerdict::PartlySettled));
-        }
         let trusted = deadline - self.policy.step_timeout + self.policy.redelivery_time;
         if now < trusted {
             let action = if request.suspend { Action::Pause } else { Action::Watch };
             self.phase = Phase::Settling { deadline, last_observation: now };
+            self.step.iter_mut().for_each(|step| step.deadline = Some(trusted));
             return action;
+        }
+        if self.remaining() == 0 {
+            return self.finish(Verdict::Unsettled(standing.cause.clone()), Some(StepVerdict::PartlySettled));
         }
         self.close_step(StepVerdict::PartlySettled, observation, request)
     }

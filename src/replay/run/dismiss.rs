@@ -29,13 +29,13 @@ impl Run {
         let (done, selected) = (count(&self.account.dismissed), count(&self.account.selected));
         if requests.cancel {
             let message = format!(
-                "cancelled: {done} of {selected} marked as handled; the others are untouched. What is marked stays so; selection.includeReplayed selects it all the same"
+                "cancelled: {done} of {selected} marked as handled; the others are untouched. What is marked stays so"
             );
             self.end_with(Reason::Cancelled, message);
             return Ok(());
         }
         if requests.suspend {
-            let message = format!("suspended: {done} of {selected} marked as handled. Go on with spec.suspend: false");
+            let message = format!("suspended: {done} of {selected} marked as handled");
             self.publish(Reason::Suspended, message);
             self.rest(LOOK).await;
             return Ok(());

@@ -1,9 +1,9 @@
-//! How an end is told: its reason, and a sentence with what happened and the way out. Pure.
+//! How an end is told: its reason, and a sentence with what happened. Pure. What to do then is in `status::advice`.
 
 use super::account::Account;
 use super::canary::Verdict;
 use super::error::RunError;
-use super::figures::Figures;
+use super::figures::{Figures, Outstanding};
 use super::unsendable::name_offsets;
 use crate::api::outcome::Reason;
 use crate::kafka::ledger::{Claim, Start};
@@ -49,41 +49,48 @@ pub fn explain(verdict: &Verdict, group: &str, account: &Account, figures: &Figu
     let Tally { sent, selected, .. } = tally;
     let rest = tally.rest();
     match verdict {
-        Verdict::AllSettled => all_settled(&tally, figures),
+        Verdict::AllSettled => all_settled(&tally),
         Verdict::SentWithoutCheck => sent_without_check(&tally),
         Verdict::Returned => (Reason::MessagesReturned, returned(&tally)),
         Verdict::NoneSettled => (
             Reason::NoneSettled,
-            format!(
-                "none of the step's messages was settled in time ({sent} sent in all{rest}). See that the consumers of group {group} run, take messages, and poll for a second at most at a time (restart one that hangs in a longer poll), then make a new DLQReplay"
-            ),
+            format!("group {group} settled none of the step's messages in time ({sent} sent in all{rest})"),
         ),
         Verdict::Unsettled(cause) => (
             Reason::Unsettled,
-            format!(
-                "{} of {sent} sent messages are settled, of the others it is not known in time: {cause}{rest}. Nothing more is sent; make a new DLQReplay for the rest. What was sent is left out there: where it turns out not to be done, ask for it with selection.includeReplayed",
-                figures.settled
-            ),
+            format!("not all messages were seen to settle in time: {cause} ({sent} sent in all{rest})"),
         ),
         Verdict::Expired => (
             Reason::Expired,
             format!(
-                "{} sent messages were deleted from the target before the group had settled them, perhaps unread{rest}. Look at the target's retention",
+                "{} sent messages were deleted from the target before they were seen to settle, perhaps unread{rest}",
                 figures.expired
             ),
         ),
-        Verdict::Cancelled => {
-            (Reason::Cancelled, format!("cancelled: {sent} of {selected} sent{}{rest}", unwatched(figures)))
-        }
+        Verdict::Cancelled => (Reason::Cancelled, format!("cancelled: {sent} of {selected} sent{rest}")),
     }
 }
 
-/// What was sent last may still fail, and this replay will not tell.
-fn unwatched(figures: &Figures) -> String {
-    match figures.open {
-        0 => String::new(),
-        open => format!(", {open} of these not settled yet and not watched any more"),
+/// What an end for `reason` has turned into by now. None: it stands as it was told.
+pub fn revise(reason: Reason, group: &str, account: &Account, open: &Outstanding) -> Option<(Reason, String)> {
+    use Reason::{Expired, MessagesReturned, NoneSettled, SettledLate, Unsettled};
+    // Other ends were not decided by what became of the messages.
+    if !matches!(reason, NoneSettled | Unsettled | SettledLate | MessagesReturned | Expired) {
+        return None;
     }
+    let figures = Figures { expired: count(&open.expired), ..Figures::default() };
+    let verdict = match (account.returned(), figures.expired, count(&open.unsettled), count(&account.remaining())) {
+        (1.., ..) => Verdict::Returned,
+        (0, 1.., ..) => Verdict::Expired,
+        (0, 0, 1.., _) => return None,
+        (0, 0, 0, 1..) => return Some((SettledLate, settled_late(&Tally::of(account)))),
+        (0, 0, 0, 0) => Verdict::AllSettled,
+    };
+    Some(explain(&verdict, group, account, &figures))
+}
+
+fn settled_late(tally: &Tally<'_>) -> String {
+    format!("the replay stopped at a time-out, and all {} sent messages have settled since{}", tally.sent, tally.rest())
 }
 
 /// A good end, unless something is uncertain, or nothing could be sent.
@@ -95,33 +102,17 @@ fn well(reason: Reason, tally: &Tally<'_>, message: String) -> (Reason, String) 
             (Reason::Failed, format!("{message}{}. For the reasons see status.preview.problems", tally.rest()))
         }
         0 => (reason, format!("{message}{}", tally.rest())),
-        _ => (
-            Reason::Unsettled,
-            format!(
-                "{message}{}: readers with read_uncommitted may have seen those, others have not. Replay them with selection.includeReplayed once you know",
-                tally.rest()
-            ),
-        ),
+        _ => (Reason::Unsettled, format!("{message}{}", tally.rest())),
     }
 }
 
-fn all_settled(tally: &Tally<'_>, figures: &Figures) -> (Reason, String) {
-    let warning = match figures.group_was_empty {
-        true => {
-            ". GroupWasEmpty: the group's start offset passed some of them while it had no member, so they may have been skipped rather than read: see whether somebody altered its offsets"
-        }
-        false => "",
-    };
-    well(
-        Reason::AllSettled,
-        tally,
-        format!("all {} messages were sent and settled, and none came back{warning}", tally.sent),
-    )
+fn all_settled(tally: &Tally<'_>) -> (Reason, String) {
+    well(Reason::AllSettled, tally, format!("all {} messages were sent and settled, and none came back", tally.sent))
 }
 
 fn sent_without_check(tally: &Tally<'_>) -> (Reason, String) {
     let message = format!(
-        "all {} messages were sent; no group was asked what became of them. To have that checked, name one with spec.target.groupId",
+        "all {} messages were sent; no group was asked what became of them, as spec.target.groupId names none",
         tally.sent
     );
     well(Reason::SentWithoutCheck, tally, message)
@@ -131,40 +122,33 @@ fn returned(tally: &Tally<'_>) -> String {
     let account = tally.account;
     let first = account.told.first().map(|one| format!(" ({})", one.now.message)).unwrap_or_default();
     let (returned, sent, rest) = (account.returned(), tally.sent, tally.rest());
-    format!(
-        "{returned} of {sent} sent messages came back as dead letters{first}: the problem is still there{rest}. Mend the consumer, then make a new DLQReplay"
-    )
+    format!("{returned} of {sent} sent messages came back as dead letters{first}: the problem is still there{rest}")
 }
 
 /// An end by something that went wrong.
-pub fn of_error(
-    reason: Reason,
-    error: &RunError,
-    (account, figures): (&Account, &Figures),
-    dead_letter_topic: &str,
-) -> String {
+pub fn of_error(reason: Reason, error: &RunError, account: &Account, dead_letter_topic: &str) -> String {
     let mut tally = Tally::of(account);
     if error.lost_topic() == Some(dead_letter_topic) {
         tally.rest_is = "gone with it, unsent";
     }
     let way_out = match reason {
         Reason::TargetChanged => {
-            ". Nothing more is sent: see what happened to the topic, then make a new DLQReplay for what is still there"
+            ". Nothing more is sent: see what happened to the topic, then make a new DLQReplay, without selection.includeReplayed, for what is still there"
         }
         Reason::LedgerLost => {
-            ". Nothing more is sent: the condition Degraded of the ShareGroupDLQ has the command that accepts another ledger; then make a new DLQReplay"
+            ". Nothing more is sent: the condition Degraded of the ShareGroupDLQ has the command that accepts another ledger. After that, what was sent counts as not replayed: make a new DLQReplay only with status.sent and status.uncertain of this and earlier replays in selection.excludeOffsets"
         }
         _ => ". Nothing more is sent",
     };
-    let (sent, selected, open) = (tally.sent, tally.selected, unwatched(figures));
-    format!("{error} ({sent} of {selected} sent{open}{}){way_out}", tally.rest())
+    let (sent, selected) = (tally.sent, tally.selected);
+    format!("{error} ({sent} of {selected} sent{}){way_out}", tally.rest())
 }
 
 /// Another replay was faster while this one stood still.
 pub fn overtaken(by: &Start, account: &Account) -> String {
     let tally = Tally { rest_is: "not sent by this one", ..Tally::of(account) };
     format!(
-        "{}/{} has replayed or dismissed some of what was left since this one began: {} of {} sent{}. Make a new DLQReplay for what is still there",
+        "{}/{} has replayed or dismissed some of what was left since this one began: {} of {} sent{}",
         by.namespace,
         by.name,
         tally.sent,
@@ -174,13 +158,12 @@ pub fn overtaken(by: &Start, account: &Account) -> String {
 }
 
 /// The ShareGroupDLQ was deleted on the way.
-pub fn without_dlq(account: &Account, figures: &Figures) -> String {
+pub fn without_dlq(account: &Account) -> String {
     let tally = Tally::of(account);
     format!(
-        "the ShareGroupDLQ was deleted, so that nothing says any more whether a failure would be seen: {} of {} sent{}{}. Create it again, then make a new DLQReplay for the rest",
+        "the ShareGroupDLQ was deleted, so that nothing says any more whether a failure would be seen: {} of {} sent{}",
         tally.sent,
         tally.selected,
-        unwatched(figures),
         tally.rest()
     )
 }
@@ -196,7 +179,7 @@ pub fn interrupted(before: Option<&Claim>, account: &Account) -> String {
         None => "the operator process that ran this replay ended or lost its lease in the middle".to_string(),
     };
     format!(
-        "{how}: {} of {} sent{}. status.sent and status.uncertain list them; make a new DLQReplay for the rest",
+        "{how}: {} of {} sent{}. status.sent and status.uncertain list them",
         tally.sent,
         tally.selected,
         tally.rest()
@@ -236,32 +219,40 @@ mod tests {
             );
         }
         let error = RunError::Watch(WatchError::LoseTopic { topic: "orders".into() });
-        let message = of_error(Reason::TargetChanged, &error, (&account(), &figures), "dlq.orders");
+        let message = of_error(Reason::TargetChanged, &error, &account(), "dlq.orders");
         assert!(message.starts_with("topic orders was deleted or made anew"), "{message}");
         assert!(message.contains("(4 of 10 sent; the other 4 are untouched"), "{message}");
         assert!(message.contains("then make a new DLQReplay"), "{message}");
-        let message = of_error(Reason::TargetChanged, &error, (&account(), &figures), "orders");
+        let message = of_error(Reason::TargetChanged, &error, &account(), "orders");
         assert!(message.contains("(4 of 10 sent; the other 4 are gone with it, unsent"), "{message}");
     }
 
     #[test]
-    fn an_end_on_the_way_says_how_many_are_not_watched_any_more() {
-        let figures = Figures { settled: 1, open: 3, ..Figures::default() };
-        let (_, message) = explain(&Verdict::Cancelled, "orders", &account(), &figures);
-        let told = "4 of 10 sent, 3 of these not settled yet and not watched any more; the other 4 are untouched";
-        assert!(message.contains(told), "{message}");
-        let message = without_dlq(&account(), &figures);
-        assert!(message.contains(told), "{message}");
+    fn a_time_out_follows_what_becomes_of_the_messages_and_a_cancel_stays() {
+        let one = || PartitionSets::from([(0, (0..1).collect())]);
+        let mut whole = account();
+        whole.selected = whole.sent.clone();
+        let done = Outstanding::default;
+        let rows = [
+            (Reason::NoneSettled, account(), Outstanding { unsettled: one(), ..done() }, None),
+            (Reason::NoneSettled, account(), done(), Some(Reason::SettledLate)),
+            (Reason::Unsettled, whole.clone(), Outstanding { expired: one(), ..done() }, Some(Reason::Expired)),
+            (Reason::Unsettled, whole.clone(), done(), Some(Reason::AllSettled)),
+            (Reason::Cancelled, whole, done(), None),
+        ];
+        for (reason, account, open, expected) in rows {
+            assert_eq!(revise(reason, "orders", &account, &open).map(|(reason, _)| reason), expected, "{open:?}");
+        }
     }
 
     #[test]
-    fn a_good_end_warns_where_the_group_was_empty_and_is_none_where_something_is_uncertain() {
+    fn an_end_is_no_good_one_where_something_is_uncertain() {
         let mut account = account();
         account.sent = PartitionSets::from([(0, (0..8).collect())]);
-        let figures = Figures { group_was_empty: true, ..Figures::default() };
+        let figures = Figures::default();
         let (reason, message) = explain(&Verdict::AllSettled, "orders", &account, &figures);
         assert_eq!(reason, Reason::AllSettled);
-        assert!(message.contains("GroupWasEmpty") && message.contains("skipped: dead letters 8-9"), "{message}");
+        assert!(message.contains("skipped: dead letters 8-9"), "{message}");
         account.uncertain = PartitionSets::from([(0, [7].into_iter().collect())]);
         for verdict in [Verdict::AllSettled, Verdict::SentWithoutCheck] {
             assert_eq!(explain(&verdict, "orders", &account, &figures).0, Reason::Unsettled);

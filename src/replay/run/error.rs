@@ -2,12 +2,15 @@
 
 use super::letters::LettersError;
 use super::owner::OwnError;
+use super::recover::RecoverError;
 use super::route::FindTargetError;
 use super::slice::SliceError;
 use super::unsendable::{self, Unsendable};
 use super::watch::WatchError;
 use crate::api::outcome::Reason;
+use crate::kafka::admin::{AdminError, Refusal};
 use crate::kafka::ledger::LedgerError;
+use crate::kafka::reader::ReadError;
 use crate::kafka::sender::Refused;
 
 #[derive(Debug, thiserror::Error)]
@@ -54,6 +57,17 @@ impl RunError {
         ))
     }
 
+    /// Whether Kafka has answered, and a right is missing.
+    pub fn is_denied(&self) -> bool {
+        match self {
+            Self::Watch(error) => denies_watching(error),
+            Self::Own(error) => denies_owning(error),
+            Self::Slice(SliceError::FetchOriginals(error)) => denies_reading(error),
+            Self::Letters(error) | Self::Slice(SliceError::ReadLetters(error)) => denies_letters(error),
+            _ => false,
+        }
+    }
+
     /// The topic that was deleted or made anew, if that is what went wrong.
     pub fn lost_topic(&self) -> Option<&str> {
         match self {
@@ -93,5 +107,47 @@ fn of_owning(error: &OwnError) -> Meaning {
         },
         OwnError::Ledger(LedgerError::KeepTopic { .. }) => Meaning::End(Reason::LedgerLost),
         OwnError::ReadClaim | OwnError::Ledger(_) | OwnError::Recover(_) => Meaning::Wait,
+    }
+}
+
+fn denies_asking(error: &AdminError) -> bool {
+    error.refusal().is_some_and(Refusal::is_not_authorized)
+}
+
+fn denies_reading(error: &ReadError) -> bool {
+    match error {
+        ReadError::AskOffsets { source, .. } => denies_asking(source),
+        ReadError::ReadPartition { refusal, .. } => refusal.is_not_authorized(),
+        other => matches!(other, ReadError::Authorize { .. }),
+    }
+}
+
+fn denies_watching(error: &WatchError) -> bool {
+    match error {
+        WatchError::AskKafka(error) => denies_asking(error),
+        WatchError::ReadDeadLetters(error) => denies_reading(error),
+        WatchError::ReadOffsets { refusal, .. } => refusal.is_not_authorized(),
+        other => matches!(other, WatchError::SeeTopic { .. }),
+    }
+}
+
+fn denies_letters(error: &LettersError) -> bool {
+    match error {
+        LettersError::AskKafka(error) => denies_asking(error),
+        LettersError::ReadTopic(error) => denies_reading(error),
+        LettersError::ReadStart { refusal, .. } => refusal.is_not_authorized(),
+        other => matches!(other, LettersError::SeeTopic { .. }),
+    }
+}
+
+fn denies_owning(error: &OwnError) -> bool {
+    use OwnError::{Ledger, Recover};
+    match error {
+        OwnError::Send(error) => error.lacks_id().is_some() || error.refusal() == Some(Refused::Permission),
+        Ledger(LedgerError::ReadTopic(error)) | Recover(RecoverError::ScanTarget(error)) => denies_reading(error),
+        Ledger(LedgerError::AskOffsets { refusal, .. }) => refusal.is_not_authorized(),
+        Ledger(LedgerError::AuthorizeTopic { .. }) | Recover(RecoverError::SeeTopic { .. }) => true,
+        Recover(RecoverError::AskKafka(error)) => denies_asking(error),
+        _ => false,
     }
 }

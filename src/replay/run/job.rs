@@ -2,6 +2,7 @@
 
 use super::account::Account;
 use super::canary::Policy;
+use super::consumer_wait::ConsumerWait;
 use super::place::Place;
 use super::route::Route;
 use super::tails::SentIndex;
@@ -9,6 +10,7 @@ use super::watch::Settler;
 use crate::context::{Corrections, Leadership};
 use crate::kafka::TopicId;
 use crate::kafka::ledger::{Replayed, Start};
+use crate::replay::Millis;
 use std::collections::{BTreeMap, BTreeSet};
 
 pub struct Job {
@@ -25,6 +27,7 @@ pub struct Job {
     pub settler: Option<Settler>,
     pub route: Route,
     pub policy: Policy,
+    pub consumer_wait: ConsumerWait,
     pub start: Start,
     /// What earlier owners have sent, as far as the ledger had it.
     pub known: (Account, SentIndex),
@@ -59,10 +62,10 @@ impl Job {
     }
 
     /// Why failures may have got lost while nobody looked, if this process has seen to that since.
-    pub(super) fn find_corrected(&self) -> Option<String> {
+    pub(super) fn find_corrected(&self, since: Millis) -> Option<String> {
         let group = self.settler.as_ref().filter(|_| self.counts_on_dead_letters()).map(|settler| &settler.group);
         let mut of = group.into_iter().chain([&self.dead_letter_topic]);
-        of.find_map(|of| self.corrections.since(&self.cluster, of, self.start.at))
+        of.find_map(|of| self.corrections.since(&self.cluster, of, since))
     }
 
     /// The topics that messages go to.

@@ -28,6 +28,8 @@ pub enum LettersError {
     ReadStart { partition: TopicPartition, refusal: Refusal },
     #[error("topic {topic} was deleted or made anew since the replay was previewed")]
     LoseTopic { topic: String },
+    #[error("topic {topic} can't be looked at: grant Describe on it")]
+    SeeTopic { topic: String },
 }
 
 /// One of the frozen set's dead letters.
@@ -182,6 +184,7 @@ impl Letters {
                 let wanted = topic.partitions.iter().filter(|partition| self.wanted.contains_key(&partition.id));
                 Ok(wanted.map(|partition| TopicPartition::new(&self.topic, partition.id)).collect())
             }
+            Some(TopicLookup::NotAuthorized) => Err(LettersError::SeeTopic { topic: self.topic.clone() }),
             _ => Err(LettersError::LoseTopic { topic: self.topic.clone() }),
         }
     }

@@ -199,7 +199,7 @@ fn silence(waiting: &Waiting, suspend: bool, cause: Option<String>) -> (Reason, 
     }
 }
 
-pub const SUSPENDED: &str = "suspended: nothing is sent, what was sent is watched. Go on with spec.suspend: false";
+pub const SUSPENDED: &str = "suspended: nothing is sent, what was sent is watched";
 
 /// Those of the topics that may not be written to, where Kafka answers: what a transaction fails with does not say so.
 pub async fn find_unwritable(admin: &Admin, topics: BTreeSet<String>) -> Option<String> {

@@ -25,6 +25,8 @@ pub enum RecoverError {
     ScanTarget(#[from] ReadError),
     #[error("what the last owner sent can't be found out yet: {partition} has no readable end")]
     FindEnd { partition: TopicPartition },
+    #[error("what the last owner sent can't be found out yet: grant Describe on topic {topic}")]
+    SeeTopic { topic: String },
 }
 
 /// Messages of one replay that were begun and have no outcome.
@@ -72,6 +74,7 @@ async fn resolve_one(place: &Place, open: Open) -> Result<Option<Uncertain>, Rec
         let targets = open.intent.targets.iter().filter(|target| &target.topic == name);
         let spans = match topics.get(name) {
             Some(TopicLookup::Found(topic)) if !compacted.contains(name) => spans(place, topic, targets).await?,
+            Some(TopicLookup::NotAuthorized) => return Err(RecoverError::SeeTopic { topic: name.clone() }),
             _ => None,
         };
         match spans {

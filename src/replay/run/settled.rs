@@ -19,6 +19,7 @@ mod cause;
 
 pub use self::cause::Cause;
 use crate::kafka::offset_set::OffsetSet;
+use crate::kafka::offset_set::by_partition::count;
 use crate::kafka::{Coordinates, TopicId, TopicPartition};
 use std::collections::BTreeMap;
 
@@ -80,13 +81,18 @@ pub struct Watched {
     base: Sample,
     open: Offsets,
     settled: u64,
-    expired: u64,
+    expired: Offsets,
     /// What happened while messages were open. For good: a failure in that time may have got lost.
     disturbed: Option<Cause>,
     group_was_empty: bool,
 }
 
 impl Watched {
+    /// Messages that are judged from `base` on.
+    pub fn of(open: Offsets, base: Sample) -> Self {
+        Self { base, open, ..Self::default() }
+    }
+
     /// Takes in what is so before the next messages are sent: by that they are judged, unless some are open that were sent before.
     pub fn begin(&mut self, before: Sample) {
         if self.is_empty() {
@@ -119,7 +125,9 @@ impl Watched {
             self.add(partition.clone(), offsets);
         }
         self.settled += other.settled;
-        self.expired += other.expired;
+        for (partition, offsets) in other.expired {
+            self.expired.entry(partition).or_default().union_with(&offsets);
+        }
         self.disturbed = self.disturbed.take().or(other.disturbed);
         self.group_was_empty |= other.group_was_empty;
     }
@@ -143,12 +151,20 @@ impl Watched {
     /// As far as it was judged.
     pub fn standing(&self) -> Standing {
         let pending = self.open.values().map(OffsetSet::len).sum();
-        let (settled, expired, group_was_empty) = (self.settled, self.expired, self.group_was_empty);
+        let (settled, expired, group_was_empty) = (self.settled, count(&self.expired), self.group_was_empty);
         Standing { settled, expired, pending, group_was_empty, ..Standing::default() }
     }
 
     pub fn is_empty(&self) -> bool {
         self.open.values().all(OffsetSet::is_empty)
+    }
+
+    pub fn open(&self) -> &Offsets {
+        &self.open
+    }
+
+    pub fn expired(&self) -> &Offsets {
+        &self.expired
     }
 
     pub fn partitions(&self) -> impl Iterator<Item = &TopicPartition> {
@@ -157,7 +173,7 @@ impl Watched {
 
     /// Judges what is still open by the last two samples.
     pub fn judge(&mut self, before: &Sample, now: &Sample) -> Standing {
-        let first_look = self.settled == 0 && self.expired == 0;
+        let first_look = self.settled == 0 && count(&self.expired) == 0;
         let mut standing = Standing { surely_none: first_look, ..Standing::default() };
         let changed = self.base.group.find_change(&before.group, &now.group);
         let gone = || self.has_lost_start(before, now).then_some(GONE);
@@ -177,17 +193,17 @@ impl Watched {
                 (None, _) => Judged::undecided(Cause::Waiting),
             };
             self.settled += judged.settled.len();
-            self.expired += judged.expired.len();
+            self.expired.entry(partition.clone()).or_default().union_with(&judged.expired);
             open.subtract(&judged.settled);
             open.subtract(&judged.expired);
             standing.pending += open.len();
             standing.surely_none &= judged.surely_none;
-            if standing.cause == Cause::Waiting && !open.is_empty() {
+            if (standing.cause == Cause::Waiting || judged.cause.is_doubt()) && !open.is_empty() {
                 standing.cause = judged.cause;
             }
         }
         let group_was_empty = self.group_was_empty;
-        Standing { settled: self.settled, expired: self.expired, group_was_empty, ..standing }
+        Standing { settled: self.settled, expired: count(&self.expired), group_was_empty, ..standing }
     }
 
     /// Somebody has deleted the group's offsets, which can be done only while it has no member.

@@ -3,19 +3,21 @@
 mod resume;
 mod turn;
 
-pub(super) use self::resume::next_slice;
+pub(super) use self::resume::{find_dropped, next_slice, tails_of};
 
 use super::account::{Account, targets};
 use super::canary::{Canary, Observation, Phase, Step};
 use super::clock::Clock;
-use super::figures::Figures;
+use super::consumer_wait::ConsumerWait;
+use super::dropping::DropCheck;
+use super::figures::{Figures, Outstanding};
 use super::letters::Letters;
 use super::pace::Pacer;
-use super::settled::{Cause, GroupSample, Sample, Standing, Watched};
+use super::settled::{Cause, Sample, Standing, Watched};
 use super::slice::SliceBuilder;
 use super::tails::{SentIndex, Tails};
 use super::unsendable::Unsendable;
-use super::watch::{self, Dropping, WatchError};
+use super::watch::{self, WatchError};
 use super::{DlqState, Job, Requests, RunError};
 use crate::api::StepVerdict;
 use crate::kafka::TopicPartition;
@@ -33,8 +35,6 @@ pub(super) const LOOK: Duration = Duration::from_millis(250);
 const LOOK_AT_PARTITION: Duration = Duration::from_millis(10);
 /// A look that took longer than this says nothing of the time before: it does not count against the step's deadline.
 const SLOW: Duration = Duration::from_secs(5);
-/// For so long, and some seconds more, brokers try again to write a dead letter to a partition without a leader.
-const RETRIED: Duration = Duration::from_secs(20);
 /// Steps told in the status.
 const STEPS: usize = 20;
 
@@ -76,10 +76,8 @@ pub(super) struct ActiveSteps {
     pub suspects: Vec<Unsendable>,
     pub pacer: Pacer,
     steps: Vec<Step>,
-    /// Why a failure would get lost, at the last look.
-    dropping: Option<Dropping>,
-    /// When the last look began that found all in order.
-    in_order: Instant,
+    dropping: DropCheck,
+    consumer_wait: ConsumerWait,
     /// Kafka could not be looked at for some time, which does not count against the step's deadline.
     blind: bool,
     /// The last look took long.
@@ -126,8 +124,8 @@ impl ActiveSteps {
             suspects: Vec::new(),
             pacer: Pacer::default(),
             steps: Vec::new(),
-            dropping: None,
-            in_order: Instant::now(),
+            dropping: DropCheck::begin(),
+            consumer_wait: job.consumer_wait,
             blind: false,
             was_slow: false,
             seen: None,
@@ -174,15 +172,21 @@ impl ActiveSteps {
     pub fn figures(&self) -> Figures {
         let (now, earlier) = (&self.standing, &self.earlier_standing);
         let (settled, expired) = (self.settled(), now.expired + earlier.expired);
-        let sent = if self.canary.is_checked() { self.canary.sent() } else { 0 };
-        Figures {
-            settled,
-            expired,
-            open: sent.saturating_sub(settled + expired),
-            group_was_empty: now.group_was_empty || earlier.group_was_empty,
-            step: self.canary.step().cloned(),
-            steps: self.steps.clone(),
-        }
+        Figures { settled, expired, step: self.canary.step().cloned(), steps: self.steps.clone() }
+    }
+
+    /// None where the ledger has told of messages that these steps have not seen.
+    pub fn outstanding(&self, account: &Account, index: &SentIndex) -> Option<Outstanding> {
+        let mut all = self.earlier.clone();
+        all.absorb(self.watched.clone());
+        let causes = [&self.standing.cause, &self.earlier_standing.cause];
+        let doubt = all.disturbance().or(causes.into_iter().find(|cause| cause.is_doubt()));
+        (self.canary.sent() == count(&account.sent)).then(|| Outstanding {
+            unsettled: index.letters_at(all.open()),
+            expired: index.letters_at(all.expired()),
+            doubt: doubt.map(Cause::to_string),
+            group_was_empty: all.standing().group_was_empty,
+        })
     }
 
     /// The last look while it is fresh enough for sending on, else a new one.
@@ -212,12 +216,14 @@ impl ActiveSteps {
         let StepContext { job, account, index, requests } = look;
         let began = Instant::now();
         let partitions: BTreeSet<_> = self.watched.partitions().chain(self.earlier.partitions()).cloned().collect();
-        if partitions.is_empty() && self.dropping.is_some() {
+        if partitions.is_empty() && self.dropping.why().is_some() {
             // Otherwise nobody looks whether the group is in order again.
             self.before.group = sample(job, &partitions).await?.group;
         }
-        self.dropping = find_dropping(job, requests, &self.before.group).await?;
-        self.note_dropping(began);
+        if let Some(cause) = self.dropping.look(job, requests.dlq, &self.before.group).await? {
+            self.watched.disturb(cause.clone());
+            self.earlier.disturb(cause);
+        }
         watch::check_topics(&job.place.admin, &job.topics()).await?;
         if job.settler.is_some() && !partitions.is_empty() {
             let sample = sample(job, &partitions).await?;
@@ -235,6 +241,7 @@ impl ActiveSteps {
             self.before = sample;
             self.note_settled(account);
         }
+        self.consumer_wait.note(self.lacks_consumer(), self.clock.now());
         let is_slow = began.elapsed() > SLOW;
         // Two in a row: they take no less here, and the deadline has to come some time.
         let was_away = !std::mem::replace(&mut self.was_slow, is_slow) && is_slow;
@@ -243,25 +250,20 @@ impl ActiveSteps {
             standing: self.standing.clone(),
             earlier: self.earlier_standing.clone(),
             dlq_ready: self.is_dlq_ready(requests),
-            blind: std::mem::take(&mut self.blind) || was_away,
+            blind: std::mem::take(&mut self.blind) || was_away || self.consumer_wait.is_waiting(),
         };
         self.seen = Some((observation.clone(), Instant::now()));
         Ok(observation)
     }
 
-    fn note_dropping(&mut self, now: Instant) {
-        let Some(Dropping { why, is_retried }) = &self.dropping else {
-            self.in_order = now;
-            return;
-        };
-        if !is_retried || now - self.in_order > RETRIED {
-            self.watched.disturb(Cause::Dropped { why: why.clone() });
-            self.earlier.disturb(Cause::Dropped { why: why.clone() });
-        }
+    /// Whether all of the step is sent, and only a consumer is missing for it to settle.
+    fn lacks_consumer(&self) -> bool {
+        let is_sent = matches!(self.canary.phase(), Phase::Settling { .. });
+        is_sent && self.before.group.empty && !self.standing.cause.is_doubt()
     }
 
     fn is_dlq_ready(&self, requests: Requests) -> bool {
-        matches!(requests.dlq, DlqState::Ready | DlqState::Barred) && self.dropping.is_none()
+        matches!(requests.dlq, DlqState::Ready | DlqState::Barred) && self.dropping.why().is_none()
     }
 
     fn disturbance(&self) -> Option<Disturbed> {
@@ -298,6 +300,7 @@ impl ActiveSteps {
             return;
         }
         self.steps.push(step.clone());
+        self.consumer_wait.end_step();
         self.seen = None;
         let surplus = self.steps.len().saturating_sub(STEPS);
         self.steps.drain(..surplus);
@@ -307,23 +310,9 @@ impl ActiveSteps {
         earlier.expired += ended.expired;
         earlier.pending += ended.pending;
         earlier.group_was_empty |= ended.group_was_empty;
-        earlier.cause = ended.cause;
-    }
-}
-
-/// Why a failure would get lost now. Looked for before the offsets are: what these call done was done before the look ahead
-/// of this one.
-async fn find_dropping(job: &Job, requests: Requests, group: &GroupSample) -> Result<Option<Dropping>, WatchError> {
-    if requests.dlq == DlqState::Losing {
-        return Ok(Some(Dropping::at_once("the dead-letter topic or the group's settings for it were not in order")));
-    }
-    let is_own = job.settler.as_ref().is_some_and(|settler| settler.group == job.group);
-    if requests.dlq == DlqState::Barred && is_own {
-        return Ok(Some(Dropping::at_once("the brokers might not write to the dead-letter topic")));
-    }
-    match job.counts_on_dead_letters() {
-        true => watch::find_dropping(&job.place.admin, group).await,
-        false => Ok(None),
+        if ended.pending > 0 && !earlier.cause.is_doubt() {
+            earlier.cause = ended.cause;
+        }
     }
 }
 

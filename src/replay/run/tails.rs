@@ -1,11 +1,12 @@
 //! Messages that come back: every dead-letter topic of the settling group is read on from where it ended before the
 //! first send, for the coordinates of what was sent.
 
+use super::settled::Offsets;
 use super::watch::WatchError;
 use crate::kafka::admin::{Admin, OffsetSpec, Topic, TopicLookup};
 use crate::kafka::dead_letter::{self, DeadLetter};
 use crate::kafka::ledger::{Move, TailStart};
-use crate::kafka::offset_set::OffsetSet;
+use crate::kafka::offset_set::{OffsetSet, PartitionSets, by_partition};
 use crate::kafka::reader::{Order, Reader};
 use crate::kafka::settings::Settings;
 use crate::kafka::{Coordinates, Isolation, Span, TopicPartition};
@@ -34,6 +35,30 @@ impl SentIndex {
         }
     }
 
+    /// The dead letters that were sent to these offsets.
+    pub fn letters_at(&self, offsets: &Offsets) -> PartitionSets {
+        let asked = self.all_moves().filter_map(|one| Some((one, offsets.get(&one.target)?)));
+        let touched = asked.filter(|(one, offsets)| !offsets.is_disjoint(&one.target_offsets));
+        by_partition::of(touched.flat_map(|(one, offsets)| {
+            pairs(one).filter(|(_, offset)| offsets.contains(*offset)).map(|(letter, _)| (one.letter_partition, letter))
+        }))
+    }
+
+    /// The offsets that these dead letters were sent to.
+    pub fn offsets_of(&self, letters: &PartitionSets) -> Offsets {
+        let mut offsets = Offsets::new();
+        for one in self.all_moves() {
+            let asked = pairs(one).filter(|(letter, _)| by_partition::contains(letters, one.letter_partition, *letter));
+            offsets.entry(one.target.clone()).or_default().union_with(&asked.map(|(_, offset)| offset).collect());
+        }
+        offsets.retain(|_, offsets| !offsets.is_empty());
+        offsets
+    }
+
+    fn all_moves(&self) -> impl Iterator<Item = &Move> {
+        self.moves.values().flat_map(|to| &to.moves)
+    }
+
     /// The dead letter that was sent to exactly these coordinates: its partition and offset. Never a range: markers of
     /// transactions lie between, and the phantoms they give must not match.
     pub fn letter_sent_to(&self, target: &Coordinates) -> Option<(i32, i64)> {
@@ -43,6 +68,11 @@ impl SentIndex {
             Some((one.letter_partition, one.letters.nth(rank)?))
         })
     }
+}
+
+/// Each dead letter with the offset that it was sent to.
+fn pairs(one: &Move) -> impl Iterator<Item = (i64, i64)> {
+    one.letters.iter().zip(one.target_offsets.iter())
 }
 
 /// A message of ours that is a dead letter again.
@@ -132,7 +162,9 @@ impl Tails {
         sent: &SentIndex,
     ) -> Result<Vec<Returned>, WatchError> {
         let mut returned = Vec::new();
-        for tail in &mut self.tails {
+        // If one topic fails, what was found in the others has to be found again.
+        let mut tails = self.tails.clone();
+        for tail in &mut tails {
             tail.read(admin, settings, |letter| {
                 let letter = Some(letter).filter(|letter| letter.group == self.group);
                 let back = letter.and_then(|now| Some(Returned { letter: sent.letter_sent_to(&now.source)?, now }));
@@ -140,11 +172,12 @@ impl Tails {
             })
             .await?;
         }
+        self.tails = tails;
         Ok(returned)
     }
 }
 
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 struct Tail {
     start: TailStart,
     positions: BTreeMap<i32, i64>,
@@ -262,6 +295,9 @@ mod tests {
         let find = |offset| index.letter_sent_to(&Coordinates::new("orders", 0, offset));
         assert_eq!([100, 101, 102, 103].map(find), [Some((2, 7)), Some((2, 9)), None, Some((2, 8))]);
         assert_eq!([105, 106, 107].map(find), [Some((2, 11)), None, Some((2, 12))]);
+        let letters = PartitionSets::from([(2, set("8-9,12"))]);
+        let offsets = Offsets::from([(TopicPartition::new("orders", 0), set("101,103,107"))]);
+        assert_eq!((index.offsets_of(&letters), index.letters_at(&offsets)), (offsets, letters));
         assert_eq!(index.moves[&TopicPartition::new("orders", 0)].moves.len(), 2, "what follows is joined");
         assert_eq!(index.letter_sent_to(&Coordinates::new("orders", 1, 100)), None);
     }

@@ -204,7 +204,7 @@ fn run_before(replay: &ReplayHistory, start: &Start) -> (Reason, String) {
         left => (Reason::SelectionChanged, format!(", and left {left} of {} messages", count(&start.selected))),
     };
     let message = format!(
-        "a DLQReplay of this name and spec was run before{rest}; the object was made anew since, and nothing is sent. To replay what is there now, make one of another name"
+        "a DLQReplay of this name and spec was run before{rest}; the object was made anew since, and nothing is sent. To replay what is there now, make one of another name, without selection.includeReplayed"
     );
     (reason, message)
 }

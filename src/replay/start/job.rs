@@ -14,6 +14,7 @@ use crate::replay::preview::plan::{self, Planned};
 use crate::replay::preview::survey::Survey;
 use crate::replay::run::account::Account;
 use crate::replay::run::canary::Policy;
+use crate::replay::run::consumer_wait::ConsumerWait;
 use crate::replay::run::place::Place;
 use crate::replay::run::tails::SentIndex;
 use crate::replay::run::watch::Settler;
@@ -149,6 +150,7 @@ fn job(
         settler: known.settler,
         route,
         policy: known.policy,
+        consumer_wait: ConsumerWait::of(&spec.canary),
         index: history.index_of_current(&start.group, start.destination.topic.as_deref(), &start.topics),
         start,
         begun: known.begun,

@@ -38,8 +38,8 @@ pub fn readiness(dlq: &ShareGroupDLQ) -> String {
 /// Why a replay that has not begun is not to begin yet.
 pub fn find_wait(object: &DLQReplay, dlq: &ShareGroupDLQ) -> Option<(Reason, String)> {
     if object.spec.suspend {
-        let message = "suspended before anything was sent. Go on with spec.suspend: false";
-        return Some((Reason::Suspended, message.into()));
+        let message = format!("suspended before anything was sent. {}", super::advice::resume(object));
+        return Some((Reason::Suspended, message));
     }
     if dlq.metadata.deletion_timestamp.is_some() {
         let message = format!("ShareGroupDLQ {} is being deleted: nothing new begins", dlq.name_any());

@@ -8,7 +8,7 @@ use crate::replay::messages::selection;
 use crate::replay::run::account::Account;
 use crate::replay::run::canary::Step;
 use crate::replay::run::tails::Returned;
-use crate::replay::run::{Figures, Snapshot};
+use crate::replay::run::{Figures, Outstanding, Snapshot};
 use crate::replay::signed;
 use jiff::Timestamp;
 use std::collections::BTreeMap;
@@ -67,7 +67,7 @@ pub fn with_snapshot(
     generation: Option<i64>,
     now: Timestamp,
 ) -> DLQReplayStatus {
-    let Snapshot { reason, message, account, figures } = snapshot;
+    let Snapshot { reason, message, account, figures, .. } = snapshot;
     tell(&mut status, *reason, message, generation, now);
     tell_preview(&mut status, generation);
     status.start_time.get_or_insert(Time(whole_second(now)));
@@ -77,14 +77,16 @@ pub fn with_snapshot(
         status.step = figures.step.as_ref().map(step);
         status.steps = steps(std::mem::take(&mut status.steps), figures);
     }
-    list(&mut status, account);
+    list(&mut status, account, &Outstanding::default());
     status
 }
 
 /// The lists share what is left beside everything else.
-fn list(status: &mut DLQReplayStatus, account: &Account) {
+pub fn list(status: &mut DLQReplayStatus, account: &Account, outstanding: &Outstanding) {
     status.returned.clear();
     [&mut status.sent, &mut status.uncertain, &mut status.in_doubt].into_iter().for_each(Vec::clear);
+    status.unsettled = ranges(&outstanding.unsettled, LONGEST_LIST / 2).0;
+    status.expired = ranges(&outstanding.expired, LONGEST_LIST / 4).0;
     let each = (LARGEST.saturating_sub(size(status)) / 4).min(LONGEST_LIST);
     let (sent, whole) = ranges(&account.sent, each);
     status.sent = sent;
@@ -112,7 +114,7 @@ pub fn whole_second(time: Timestamp) -> Timestamp {
 }
 
 /// What is not known now stays as it was told last.
-fn progress(account: &Account, figures: Option<&Figures>, known: &Progress) -> Progress {
+pub fn progress(account: &Account, figures: Option<&Figures>, known: &Progress) -> Progress {
     let at_end = |name: &str| account.at_end.get(name).copied();
     let figure = |of: fn(&Figures) -> u64, name| figures.map(of).or_else(|| at_end(name)).map(signed);
     Progress {
@@ -120,6 +122,7 @@ fn progress(account: &Account, figures: Option<&Figures>, known: &Progress) -> P
         sent: signed(count(&account.sent)),
         uncertain: signed(count(&account.uncertain)),
         settled: figure(|figures| figures.settled, "settled").unwrap_or(known.settled),
+        unsettled: None,
         expired: figure(|figures| figures.expired, "expired").unwrap_or(known.expired),
         returned: signed(account.returned().max(at_end("returned").unwrap_or(0))).max(known.returned),
         skipped: signed(count(&account.skipped)),
@@ -187,7 +190,14 @@ mod tests {
     use crate::kafka::dead_letter::{self, DeadLetter};
 
     fn snapshot(account: Account) -> Snapshot {
-        Snapshot { reason: Reason::Sending, message: "step 1".into(), account, figures: Some(Figures::default()) }
+        Snapshot {
+            reason: Reason::Sending,
+            message: "step 1".into(),
+            account,
+            figures: Some(Figures::default()),
+            is_checked: true,
+            outstanding: None,
+        }
     }
 
     fn status(account: Account) -> DLQReplayStatus {

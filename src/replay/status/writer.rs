@@ -1,6 +1,6 @@
 //! Writes statuses of DLQReplays: at once where the reason turns, else at most once a second.
 
-use super::report;
+use super::{advice, report, watch};
 use crate::api::outcome::{self, Reason};
 use crate::api::{DLQReplay, DLQReplayStatus};
 use crate::context::{Context, apply_status};
@@ -10,7 +10,7 @@ use kube::{Resource, ResourceExt};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicI64, Ordering};
 use std::time::Duration;
-use tokio::sync::watch;
+use tokio::sync::watch::Receiver;
 use tokio::time::Instant;
 
 /// Between two writes that only tell new figures.
@@ -58,7 +58,7 @@ pub enum Followed {
 
 impl StatusWriter {
     /// Writes until the run is over and its last word is written, or this process may not act any more.
-    pub async fn follow(mut self, mut snapshots: watch::Receiver<Option<Snapshot>>) -> Followed {
+    pub async fn follow(mut self, mut snapshots: Receiver<Option<Snapshot>>) -> Followed {
         let mut next_write = Instant::now();
         loop {
             let over = snapshots.changed().await.is_err();
@@ -81,7 +81,7 @@ impl StatusWriter {
     }
 
     /// Returns when the run has turned to something else: then the figures at hand need not be written any more.
-    async fn overtaken(&self, snapshots: &mut watch::Receiver<Option<Snapshot>>) {
+    async fn overtaken(&self, snapshots: &mut Receiver<Option<Snapshot>>) {
         let turned = |snapshot: &Option<Snapshot>| snapshot.as_ref().map(|one| one.reason) != self.reason();
         if snapshots.wait_for(turned).await.is_err() {
             return;
@@ -139,7 +139,15 @@ impl StatusWriter {
     /// All there is to tell; after a refusal only the summary, beside the figures that were taken last.
     fn status(&self, before: &DLQReplayStatus, snapshot: &Snapshot, refusal: Option<&str>) -> DLQReplayStatus {
         let (generation, now) = (Some(self.generation.load(Ordering::Relaxed)), Timestamp::now());
-        let Some(refusal) = refusal else { return report::with_snapshot(before.clone(), snapshot, generation, now) };
+        let Some(refusal) = refusal else {
+            let mut status = report::with_snapshot(before.clone(), snapshot, generation, now);
+            if snapshot.reason.is_final() {
+                watch::begin(&mut status, snapshot);
+            }
+            let message = advice::add_to(&snapshot.message, snapshot.reason, &status, &self.object);
+            report::tell(&mut status, snapshot.reason, &message, generation, now);
+            return status;
+        };
         let mut status = before.clone();
         if snapshot.account.in_doubt.is_empty() {
             // Nobody is to find out what is known.
@@ -164,15 +172,21 @@ impl StatusWriter {
 
     /// Events for the main turns, and the figures.
     fn tell(&self, before: &DLQReplayStatus, now: &DLQReplayStatus, snapshot: &Snapshot) {
-        let (was, is) = (before.progress.clone().unwrap_or_default(), now.progress.clone().unwrap_or_default());
-        let grown = |was: i64, is: i64| u64::try_from(is - was).unwrap_or(0);
-        self.context.metrics.sent(grown(was.sent, is.sent));
-        self.context.metrics.settled(grown(was.settled, is.settled));
-        self.context.metrics.returned(grown(was.returned, is.returned));
+        count(&self.context, before, now);
         if is_turn(outcome::reason_of(&before.conditions), snapshot.reason) {
-            tell_turn(&self.context, &self.object, snapshot.reason, &snapshot.message);
+            let message = advice::add_to(&snapshot.message, snapshot.reason, now, &self.object);
+            tell_turn(&self.context, &self.object, snapshot.reason, &message);
         }
     }
+}
+
+/// Adds to the metrics what a status tells beyond the one before.
+pub fn count(context: &Context, before: &DLQReplayStatus, now: &DLQReplayStatus) {
+    let (was, is) = (before.progress.clone().unwrap_or_default(), now.progress.clone().unwrap_or_default());
+    let grown = |was: i64, is: i64| u64::try_from(is - was).unwrap_or(0);
+    context.metrics.sent(grown(was.sent, is.sent));
+    context.metrics.settled(grown(was.settled, is.settled));
+    context.metrics.returned(grown(was.returned, is.returned));
 }
 
 /// By Event and log: in the status it can't be told.

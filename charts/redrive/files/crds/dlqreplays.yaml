@@ -84,6 +84,12 @@ spec:
                   stepTimeoutSeconds: 60
                 description: Sizes and time-out of the steps.
                 properties:
+                  consumerWaitSeconds:
+                    description: "Seconds a step waits for a consumer while the group has none, on top of stepTimeoutSeconds. Absent: five times stepTimeoutSeconds."
+                    format: int32
+                    maximum: 86400
+                    minimum: 0
+                    type: integer
                   initialStepSize:
                     default: 10
                     description: Messages in the first step; no more than maxStepSize.
@@ -510,6 +516,34 @@ spec:
                 type: array
                 x-kubernetes-list-map-keys:
                 - type
+                x-kubernetes-list-type: map
+              expired:
+                description: "From the end on: dead-letter offsets of the messages in progress.expired. A very long list is cut."
+                items:
+                  description: Offsets of one partition of the dead-letter topic.
+                  properties:
+                    partition:
+                      description: Partition of the dead-letter topic.
+                      format: int32
+                      maximum: 1000000
+                      minimum: 0
+                      type: integer
+                    ranges:
+                      description: "Offsets, single or as inclusive ranges, separated by commas: 0-99,120."
+                      maxLength: 65536
+                      minLength: 1
+                      pattern: ^[0-9]{1,19}(-[0-9]{1,19})?(,[0-9]{1,19}(-[0-9]{1,19})?)*$
+                      type: string
+                  required:
+                  - partition
+                  - ranges
+                  type: object
+                  x-kubernetes-map-type: atomic
+                maxItems: 1000
+                minItems: 1
+                type: array
+                x-kubernetes-list-map-keys:
+                - partition
                 x-kubernetes-list-type: map
               inDoubt:
                 description: >-
@@ -997,6 +1031,12 @@ spec:
                     maximum: 9007199254740991
                     minimum: 0
                     type: integer
+                  unsettled:
+                    description: Sent, and not seen to settle, come back or expire. Told from the end on.
+                    format: int64
+                    maximum: 9007199254740991
+                    minimum: 0
+                    type: integer
                 required:
                 - expired
                 - inDoubt
@@ -1261,6 +1301,56 @@ spec:
                 x-kubernetes-list-map-keys:
                 - partition
                 x-kubernetes-list-type: map
+              unsettled:
+                description: "From the end on: dead-letter offsets of the messages in progress.unsettled. A very long list is cut."
+                items:
+                  description: Offsets of one partition of the dead-letter topic.
+                  properties:
+                    partition:
+                      description: Partition of the dead-letter topic.
+                      format: int32
+                      maximum: 1000000
+                      minimum: 0
+                      type: integer
+                    ranges:
+                      description: "Offsets, single or as inclusive ranges, separated by commas: 0-99,120."
+                      maxLength: 65536
+                      minLength: 1
+                      pattern: ^[0-9]{1,19}(-[0-9]{1,19})?(,[0-9]{1,19}(-[0-9]{1,19})?)*$
+                      type: string
+                  required:
+                  - partition
+                  - ranges
+                  type: object
+                  x-kubernetes-map-type: atomic
+                maxItems: 1000
+                minItems: 1
+                type: array
+                x-kubernetes-list-map-keys:
+                - partition
+                x-kubernetes-list-type: map
+              watch:
+                description: "The watch on messages that could still settle or come back when the replay ended. Absent: there is nothing to tell."
+                properties:
+                  active:
+                    description: "Messages can still settle or come back, and the status follows them. False: it will not change any more."
+                    type: boolean
+                  doubt:
+                    description: Why the group's offsets can't tell whether the unsettled messages were done.
+                    maxLength: 1024
+                    type: string
+                  groupWasEmpty:
+                    description: "The group's start offset passed messages while it had no member: they may have been skipped."
+                    type: boolean
+                  stoppedBecause:
+                    description: Why the replay stopped, as it was told then.
+                    maxLength: 2048
+                    type: string
+                required:
+                - active
+                - stoppedBecause
+                type: object
+                x-kubernetes-map-type: atomic
             type: object
         required:
         - spec

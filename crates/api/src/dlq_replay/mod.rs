@@ -291,6 +291,12 @@ pub struct Canary {
     #[serde(default = "default_step_timeout")]
     #[schemars(range(min = 1, max = 86400))]
     pub step_timeout_seconds: i32,
+
+    /// Seconds a step waits for a consumer while the group has none, on top of stepTimeoutSeconds. Absent: five times
+    /// stepTimeoutSeconds.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schemars(range(min = 0, max = 86400))]
+    pub consumer_wait_seconds: Option<i32>,
 }
 
 fn default_initial_step_size() -> i32 {
@@ -311,6 +317,7 @@ impl Default for Canary {
             initial_step_size: default_initial_step_size(),
             max_step_size: default_max_step_size(),
             step_timeout_seconds: default_step_timeout(),
+            consumer_wait_seconds: None,
         }
     }
 }

@@ -92,6 +92,47 @@ pub struct DLQReplayStatus {
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(length(min = 1, max = 50), extend("x-kubernetes-list-type" = "atomic"))]
     pub returned: Vec<Returned>,
+
+    /// From the end on: dead-letter offsets of the messages in progress.unsettled. A very long list is cut.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    #[schemars(
+        length(min = 1, max = 1000),
+        extend("x-kubernetes-list-type" = "map", "x-kubernetes-list-map-keys" = ["partition"])
+    )]
+    pub unsettled: Vec<PartitionRanges>,
+
+    /// From the end on: dead-letter offsets of the messages in progress.expired. A very long list is cut.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    #[schemars(
+        length(min = 1, max = 1000),
+        extend("x-kubernetes-list-type" = "map", "x-kubernetes-list-map-keys" = ["partition"])
+    )]
+    pub expired: Vec<PartitionRanges>,
+
+    /// The watch on messages that could still settle or come back when the replay ended. Absent: there is nothing to tell.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub watch: Option<Watch>,
+}
+
+/// The watch on what was sent, after the end of a replay.
+#[derive(JsonSchema, Serialize, Deserialize, Clone, Debug, Default, PartialEq, Eq)]
+#[serde(rename_all = "camelCase")]
+pub struct Watch {
+    /// Messages can still settle or come back, and the status follows them. False: it will not change any more.
+    pub active: bool,
+
+    /// Why the replay stopped, as it was told then.
+    #[schemars(length(max = 2048))]
+    pub stopped_because: String,
+
+    /// Why the group's offsets can't tell whether the unsettled messages were done.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schemars(length(max = 1024))]
+    pub doubt: Option<String>,
+
+    /// The group's start offset passed messages while it had no member: they may have been skipped.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub group_was_empty: bool,
 }
 
 /// The operator process that runs a replay.
@@ -126,6 +167,11 @@ pub struct Progress {
     /// Sent, and the group has done with them.
     #[schemars(range(min = 0))]
     pub settled: i64,
+
+    /// Sent, and not seen to settle, come back or expire. Told from the end on.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schemars(range(min = 0))]
+    pub unsettled: Option<i64>,
 
     /// Sent, and deleted by retention before the group had done with them.
     #[schemars(range(min = 0))]

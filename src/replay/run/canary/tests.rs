@@ -145,11 +145,9 @@ fn all_at_once_is_one_step_of_everything() {
     canary.record_slice(195, 0, 10);
     assert_eq!(canary.next(&observation(400, 95), calm(), 60_009), Action::Watch);
     let unsettled = Action::Finish(Verdict::Unsettled(Cause::Waiting));
-    assert_eq!(
-        seen_twice(&mut canary.clone(), &observation(400, 95), calm(), 60_010),
-        unsettled,
-        "with nothing left there is no longer wait"
-    );
+    let mut slow = canary.clone();
+    assert_eq!(seen_twice(&mut slow, &observation(400, 95), calm(), 60_010), Action::Watch, "as every other step");
+    assert_eq!(slow.next(&observation(400, 95), calm(), 150_010), unsettled);
     assert_eq!(canary.next(&observation(495, 0), calm(), 60_010), Action::Finish(Verdict::AllSettled));
 }
 

@@ -25,6 +25,13 @@ pub enum Cause {
     Recorded(String),
 }
 
+impl Cause {
+    /// Whether waiting does not help: the group's offsets may pass the messages without their being done.
+    pub fn is_doubt(&self) -> bool {
+        matches!(self, Self::BeyondEnd { .. } | Self::Changed { .. } | Self::Dropped { .. } | Self::Recorded(_))
+    }
+}
+
 impl fmt::Display for Cause {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
@@ -39,7 +46,7 @@ impl fmt::Display for Cause {
             ),
             Self::BeyondEnd { partition, offset } => write!(
                 f,
-                "BeyondEnd {offset}: the group's start offset on {partition} is {offset}, beyond the end of the log as these messages were sent, so that it skips them; set it back with kafka-share-groups --reset-offsets while no consumer runs"
+                "BeyondEnd {offset}: the group's start offset on {partition} is {offset}, beyond the end of the log as these messages were sent, so that it skips them; while no consumer runs, set it back with kafka-share-groups --reset-offsets --to-offset to the first record that was skipped, and no further"
             ),
             Self::OpenTransaction { partition } => {
                 write!(f, "OpenTransaction: an open transaction on {partition} holds the group back")

@@ -4,6 +4,7 @@ use super::{ActiveSteps, Cause, STEPS, sample};
 use crate::api::StepVerdict;
 use crate::kafka::ledger::{Disturbed, Outcome, ReplayHistory, Settled, Start, TailStart};
 use crate::kafka::offset_set::by_partition::count;
+use crate::replay::Millis;
 use crate::replay::run::account::{Account, targets};
 use crate::replay::run::canary::{Canary, Step};
 use crate::replay::run::clock::Clock;
@@ -15,20 +16,17 @@ use std::collections::BTreeMap;
 impl ActiveSteps {
     /// Goes on where another owner left off.
     pub async fn resume(job: &Job, account: &Account, history: &ReplayHistory) -> Result<Self, RunError> {
-        let tails = history.start.as_ref().map(|start| tail_starts(job, start)).unwrap_or_default();
-        let group = job.settler.as_ref().map_or(&job.group, |settler| &settler.group);
-        let mut tails = Tails::from(group, tails);
+        let tails = tails_of(job, history);
         let clock = Clock::start();
         let seen = sample(job, &history.sent_moves().map(|(one, ..)| one.target.clone()).collect()).await?;
         let (mut watched, mut earlier) = sent_before(history, &seen);
-        tails.go_on_at(settled_before(history).map(|settled| settled.tails.as_slice()).unwrap_or_default());
         let skipped = count(&job.start.skipped);
         let selected = count(&account.selected) - skipped;
         let already = account.already(history, skipped);
         let mut canary = Canary::resume(job.policy, selected, job.settler.is_some(), already, clock.now());
         recall_disturbance(history, &mut watched, &mut earlier);
         // After the look at what is so: a setting that was put back before it is noted by now.
-        if let Some(cause) = find_dropped(job, &tails, &seen) {
+        if let Some(cause) = find_dropped(job, &tails, &seen, job.start.at) {
             watched.disturb(cause.clone());
             earlier.disturb(cause);
         }
@@ -44,6 +42,15 @@ impl ActiveSteps {
     }
 }
 
+/// The dead-letter topics, from where a message of the replay may have come back.
+pub fn tails_of(job: &Job, history: &ReplayHistory) -> Tails {
+    let tails = history.start.as_ref().map(|start| tail_starts(job, start)).unwrap_or_default();
+    let group = job.settler.as_ref().map_or(&job.group, |settler| &settler.group);
+    let mut tails = Tails::from(group, tails);
+    tails.go_on_at(settled_before(history).map(|settled| settled.tails.as_slice()).unwrap_or_default());
+    tails
+}
+
 /// What an earlier owner has seen holds for the messages that were open then.
 fn recall_disturbance(history: &ReplayHistory, last: &mut Watched, earlier: &mut Watched) {
     let Some(intent) = &history.intent else { return };
@@ -55,11 +62,14 @@ fn recall_disturbance(history: &ReplayHistory, last: &mut Watched, earlier: &mut
 }
 
 /// Why failures may have got lost while no owner looked.
-fn find_dropped(job: &Job, tails: &Tails, now: &Sample) -> Option<Cause> {
+pub fn find_dropped(job: &Job, tails: &Tails, now: &Sample, since: Millis) -> Option<Cause> {
     let topic = &now.group.dead_letter_topic;
-    let is_other = job.counts_on_dead_letters() && !tails.starts().iter().any(|tail| &tail.topic == topic);
+    let read = tails.starts();
+    // None is read yet where the brokers create the topic with its first dead letter.
+    let is_known = read.iter().any(|tail| &tail.topic == topic) || (read.is_empty() && !topic.is_empty());
+    let is_other = job.counts_on_dead_letters() && !is_known;
     let unset = (is_other && topic.is_empty()).then(|| "the group had no dead-letter topic".to_owned());
-    let dropped = job.find_corrected().or(unset).map(|why| Cause::Dropped { why });
+    let dropped = job.find_corrected(since).or(unset).map(|why| Cause::Dropped { why });
     dropped.or_else(|| is_other.then_some(Cause::Changed { what: "group's dead-letter topic" }))
 }
 

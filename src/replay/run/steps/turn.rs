@@ -16,7 +16,7 @@ impl Run {
         let requests = *self.requests.borrow_and_update();
         // The ShareGroupDLQ may be another one of the name, made for another group while no operator ran.
         if requests.dlq == DlqState::Gone || self.job.start.group != self.job.group {
-            self.end_with(Reason::DLQGone, ending::without_dlq(&self.account, &self.figures()));
+            self.end_with(Reason::DLQGone, ending::without_dlq(&self.account));
             return Ok(());
         }
         let Some(active) = &mut self.active else { return Ok(()) };
@@ -97,15 +97,21 @@ impl Run {
         self.publish(reason, format!("step {step}, {sent} of {selected} sent: {what}{warning}"));
     }
 
-    /// Why the group can't settle all of the step any more: it is waited for what comes back.
+    /// What keeps the group from settling the step, as far as that is known.
     fn why_unsettled(&self) -> String {
+        if let Some(wait) = self.active.as_ref().map(|active| active.consumer_wait).filter(|wait| wait.is_waiting()) {
+            let (group, seconds) = (&self.job.start.settling_group, wait.seconds());
+            return format!(
+                ". Group {group} has no consumer: waiting up to {seconds} s for one (canary.consumerWaitSeconds)"
+            );
+        }
         let disturbance = self.active.as_ref().and_then(|active| active.watched.disturbance());
         disturbance.map(|cause| format!(", or to send some back as dead letters ({cause})")).unwrap_or_default()
     }
 
     fn why_held(&self) -> &str {
-        let dropping = self.active.as_ref().and_then(|active| active.dropping.as_ref());
-        dropping.map_or("the ShareGroupDLQ is not Ready", |dropping| &dropping.why)
+        let dropping = self.active.as_ref().and_then(|active| active.dropping.why());
+        dropping.unwrap_or("the ShareGroupDLQ is not Ready")
     }
 
     pub fn finish(&mut self, verdict: &Verdict) {

@@ -1,0 +1,89 @@
+//! Dead letters that get dropped, and rights that are taken away, while messages are watched.
+
+use super::{counts, impatient, restart, timed_out, until_status, until_told, watched_out};
+use crate::support::secured::{PASSWORD, Secured, USER};
+use crate::support::{Cluster, Kafka, Options, Story, accept, message, reason, reject};
+use serde_json::json;
+
+#[tokio::test]
+async fn what_was_open_while_dead_letters_were_dropped_after_the_end_never_counts_as_settled() {
+    let mut story = timed_out("watching-dropped", 10).await;
+    let off = json!({"errors.deadletterqueue.group.enable": "false"});
+    story
+        .clients
+        .ask("alterConfigs", json!({"resource": "TOPIC", "name": story.dead_letter_topic(), "set": off}))
+        .await;
+    until_told(&story, "Do not send them again yet").await;
+    restart(&mut story).await;
+    story.start_consumer(accept()).await;
+    let status = watched_out(&story).await;
+    assert_eq!(counts(&status), (10, 0, 0, Some(10)));
+    assert!(status.watch.and_then(|watch| watch.doubt).is_some_and(|doubt| doubt.contains("DeadLettersDropped")));
+}
+
+/// A share group that reads the topic of its name, and whose dead-letter topic the brokers have yet to create.
+async fn scratch_group(story: &Story, name: &str) {
+    story.clients.create_topic(name, 1, json!({})).await;
+    let set =
+        json!({"share.auto.offset.reset": "earliest", "errors.deadletterqueue.topic.name": format!("dlq.{name}")});
+    story.clients.ask("alterConfigs", json!({"resource": "GROUP", "name": name, "set": set})).await;
+    story.clients.start_share_consumer(name, name, name, json!({"default": "RENEW"})).await;
+}
+
+#[tokio::test]
+async fn another_groups_dead_letter_topic_may_appear_late_but_must_keep_the_brokers_prefix() {
+    let properties = "errors.deadletterqueue.auto.create.topics.enable=true\n".into();
+    let kafka = Kafka::own(Options { properties, ..Options::default() }).await;
+    let story = Story::with_one_partition_on(kafka, "watching-prefix", 10).await;
+    scratch_group(&story, "scratch-late").await;
+    let mut late = impatient();
+    late["target"] = json!({"topic": "scratch-late", "groupId": "scratch-late"});
+    story.create_replay("late", late).await;
+    let (_, status) = story.finished("late").await;
+    assert_eq!(counts(&status), (10, 0, 0, Some(10)), "{}", message(&status));
+    story.clients.change_rules("scratch-late", reject()).await;
+    story.until_replay("late", "the returns", |status| counts(status) == (10, 0, 10, Some(0))).await;
+
+    scratch_group(&story, "scratch-lost").await;
+    let target = json!({"topic": "scratch-lost", "groupId": "scratch-lost"});
+    story.create_replay("try", json!({"action": "Replay", "target": target})).await;
+    story.until_sent("try", 10).await;
+    let prefix = json!({"errors.deadletterqueue.topic.name.prefix": "dlq.watching"});
+    story.clients.ask("alterConfigs", json!({"resource": "BROKER", "name": "", "set": prefix})).await;
+    let held = until_status(&story, "the hold", |status| reason(status) == "DLQNotReady").await;
+    assert!(message(&held).contains("dlq.scratch-lost"), "{}", message(&held));
+    story.clients.change_rules("scratch-lost", reject()).await;
+    story.patch_replay("try", json!({"cancel": true})).await;
+    assert_eq!(counts(&watched_out(&story).await), (10, 0, 0, Some(10)), "lost, and not told as settled");
+}
+
+#[tokio::test]
+async fn a_right_that_is_taken_away_in_mid_run_is_not_told_as_kafka_being_unreachable() {
+    let name = "watching-right";
+    let authorizer = "authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer";
+    let properties = format!("{authorizer}\nsuper.users=User:ANONYMOUS\nallow.everyone.if.no.acl.found=true\n");
+    let secured = Secured::start(&properties).await;
+    let story = Story::begin_on(secured.kafka, name).await;
+    let data = json!({"ca.crt": secured.ca, "username": USER, "password": PASSWORD});
+    let secret = json!({"apiVersion": "v1", "kind": "Secret", "metadata": {"name": name}, "stringData": data});
+    let cluster = Cluster::shared().await;
+    cluster.kubectl_with(&["apply", "-n", name, "-f", "-"], &secret.to_string()).await.expect("the Secret is taken");
+    let kafka = json!({
+        "bootstrapServers": secured.address("SCRAM"),
+        "tls": {"caSecret": {"name": name}},
+        "sasl": {"mechanism": "SCRAM-SHA-512", "secret": {"name": name}},
+    });
+    let story = story.and_dead_letters(10, json!({"kafka": kafka})).await;
+    story.create_replay("try", json!({"action": "Replay"})).await;
+    for (resource, told) in [("TOPIC", "Describe on it"), ("GROUP", "on group watching-right")] {
+        until_status(&story, "a step to settle", |status| reason(status) == "Settling").await;
+        let acl =
+            json!({"resource": resource, "name": name, "operation": "DESCRIBE", "principal": format!("User:{USER}")});
+        story.clients.ask("deny", acl.clone()).await;
+        let is_told = |status: &_| reason(status) == "DLQNotReady" && message(status).contains(told);
+        until_status(&story, "the missing right", is_told).await;
+        story.clients.ask("withdraw", acl).await;
+    }
+    story.start_consumer(accept()).await;
+    assert_eq!(story.finished("try").await.0, "AllSettled");
+}
