@@ -129,6 +129,13 @@ impl Letters {
         self.ready.drain(..count.min(self.ready.len()));
     }
 
+    /// The same, but for those of `left`: they stay, and come next.
+    pub fn take_but(&mut self, count: usize, left: &PartitionSets) {
+        let stays = |due: &PendingLetter| left.get(&due.partition).is_some_and(|set| set.contains(due.offset));
+        let staying: Vec<_> = self.ready.drain(..count.min(self.ready.len())).filter(stays).collect();
+        staying.into_iter().rev().for_each(|due| self.ready.push_front(due));
+    }
+
     async fn read_on(&mut self) -> Result<(), LettersError> {
         if self.reader.is_none() {
             return self.open().await;
