@@ -91,7 +91,6 @@ spec:
                       causes:
                         description: Why the messages were dead-lettered.
                         items:
-                          description: Why a message was dead-lettered.
                           enum:
                           - Rejected
                           - DeliveryLimit
@@ -106,12 +105,18 @@ spec:
                         minProperties: 1
                         properties:
                           from:
-                            description: "The first moment. Absent: the beginning."
+                            description: "From this time on, with its zone. Example: 2026-12-24T19:00:00Z. Absent: the beginning."
                             format: date-time
+                            pattern: >-
+                              ^(write a time with its zone like
+                              2026-12-24T19:00:00Z){0}[-0-9]{10}[Tt][:0-9]{8}([.,][0-9]{1,9})?([Zz]|[-+][:0-9]{5})$
                             type: string
                           until:
-                            description: "The moment after the last. Absent: no end."
+                            description: "Before this time, with its zone. Example: 2026-12-24T21:00:00+01:00. Absent: no end."
                             format: date-time
+                            pattern: >-
+                              ^(write a time with its zone like
+                              2026-12-24T19:00:00Z){0}[-0-9]{10}[Tt][:0-9]{8}([.,][0-9]{1,9})?([Zz]|[-+][:0-9]{5})$
                             type: string
                         type: object
                         x-kubernetes-validations:
@@ -120,10 +125,14 @@ spec:
                           rule: "!has(self.from) || !has(self.until) || self.from < self.until"
                         - message: from and until must be before the year 9999; leave until out to have no end
                           rule: "[has(self.from) ? self.from : timestamp(0), has(self.until) ? self.until : timestamp(0)].all(time, time < timestamp('9999-01-01T00:00:00Z'))"
+                      errorContains:
+                        description: Text in the broker's error, the header __dlq.errors.message, in any letter case.
+                        maxLength: 256
+                        minLength: 1
+                        type: string
                       excludeOffsets:
                         description: Offsets in the dead-letter topic to leave out.
                         items:
-                          description: Offsets of one partition of the dead-letter topic.
                           properties:
                             partition:
                               description: Partition of the dead-letter topic.
@@ -135,8 +144,11 @@ spec:
                               description: "Offsets, single or as inclusive ranges, separated by commas: 0-99,120."
                               maxLength: 65536
                               minLength: 1
-                              pattern: ^[0-9]{1,19}(-[0-9]{1,19})?(,[0-9]{1,19}(-[0-9]{1,19})?)*$
-                              type: string
+                              minimum: 0
+                              pattern: >-
+                                ^(write offsets like
+                                0-99,120){0}(\s*[0-9]{1,19}\s*(-\s*[0-9]{1,19}\s*)?(,\s*|$))+$
+                              x-kubernetes-int-or-string: true
                           required:
                           - partition
                           - ranges
@@ -148,9 +160,8 @@ spec:
                         - partition
                         x-kubernetes-list-type: map
                       headers:
-                        description: Headers the original records must have, all of them.
+                        description: "Headers the original records must have, all of them. Example: [{name: tenant, value: acme}]."
                         items:
-                          description: A header of the original record.
                           properties:
                             name:
                               description: Key of the header.
@@ -160,7 +171,10 @@ spec:
                             value:
                               description: Its value, as UTF-8 text.
                               maxLength: 1024
-                              type: string
+                              x-kubernetes-int-or-string: true
+                              x-kubernetes-validations:
+                              - message: "put it in quotes: without them YAML reads a number, and 007 becomes 7"
+                                rule: type(self) == string
                           required:
                           - name
                           - value
@@ -173,13 +187,23 @@ spec:
                         x-kubernetes-list-type: map
                       includeReplayed:
                         default: false
-                        description: Also select messages that were replayed to this target or dismissed before.
+                        description: "Also select messages that were replayed to this target or dismissed before. Consumers then get them a second time. Default: false."
                         type: boolean
+                      keyEncoding:
+                        description: "How keys are written: Text (UTF-8), Hex (00000000000003e8) or Base64. Absent: Text."
+                        enum:
+                        - Text
+                        - Hex
+                        - Base64
+                        type: string
                       keys:
-                        description: Keys of the messages, as UTF-8 text.
+                        description: "Keys of the messages, written as keyEncoding says. Example: [\"cust-3\", \"4711\"]."
                         items:
                           maxLength: 1024
-                          type: string
+                          x-kubernetes-int-or-string: true
+                          x-kubernetes-validations:
+                          - message: "put it in quotes: without them YAML reads a number, and 007 becomes 7"
+                            rule: type(self) == string
                         maxItems: 1000
                         minItems: 1
                         type: array
@@ -197,7 +221,7 @@ spec:
                         minimum: 1
                         type: integer
                       messageContains:
-                        description: Text in the dead letter's header __dlq.errors.message.
+                        description: "As errorContains, but letter case counts. It does not look in the payload: payloadContains does."
                         maxLength: 256
                         minLength: 1
                         type: string
@@ -208,9 +232,8 @@ spec:
                         minimum: 1
                         type: integer
                       offsets:
-                        description: Offsets in the dead-letter topic.
+                        description: "Offsets in the dead-letter topic. Example: [{partition: 0, ranges: \"0-99,120\"}]."
                         items:
-                          description: Offsets of one partition of the dead-letter topic.
                           properties:
                             partition:
                               description: Partition of the dead-letter topic.
@@ -222,8 +245,11 @@ spec:
                               description: "Offsets, single or as inclusive ranges, separated by commas: 0-99,120."
                               maxLength: 65536
                               minLength: 1
-                              pattern: ^[0-9]{1,19}(-[0-9]{1,19})?(,[0-9]{1,19}(-[0-9]{1,19})?)*$
-                              type: string
+                              minimum: 0
+                              pattern: >-
+                                ^(write offsets like
+                                0-99,120){0}(\s*[0-9]{1,19}\s*(-\s*[0-9]{1,19}\s*)?(,\s*|$))+$
+                              x-kubernetes-int-or-string: true
                           required:
                           - partition
                           - ranges
@@ -234,6 +260,15 @@ spec:
                         x-kubernetes-list-map-keys:
                         - partition
                         x-kubernetes-list-type: map
+                      payloadContains:
+                        description: "Text in the message: its payload, its key or the value of a header. In any letter case, also within JSON escapes and common encodings."
+                        maxLength: 256
+                        minLength: 1
+                        nullable: true
+                        x-kubernetes-int-or-string: true
+                        x-kubernetes-validations:
+                        - message: "put it in quotes: without them YAML reads a number, and 007 becomes 7"
+                          rule: type(self) == string
                       sourcePartitions:
                         description: Partitions the messages came from.
                         items:
@@ -313,7 +348,7 @@ spec:
                     type: integer
                   order:
                     default: Newest
-                    description: Which come first, by the time they were dead-lettered.
+                    description: "Which come first, by the time they were dead-lettered. Default: Newest."
                     enum:
                     - Newest
                     - Oldest
@@ -330,7 +365,6 @@ spec:
                       causes:
                         description: Why the messages were dead-lettered.
                         items:
-                          description: Why a message was dead-lettered.
                           enum:
                           - Rejected
                           - DeliveryLimit
@@ -345,12 +379,18 @@ spec:
                         minProperties: 1
                         properties:
                           from:
-                            description: "The first moment. Absent: the beginning."
+                            description: "From this time on, with its zone. Example: 2026-12-24T19:00:00Z. Absent: the beginning."
                             format: date-time
+                            pattern: >-
+                              ^(write a time with its zone like
+                              2026-12-24T19:00:00Z){0}[-0-9]{10}[Tt][:0-9]{8}([.,][0-9]{1,9})?([Zz]|[-+][:0-9]{5})$
                             type: string
                           until:
-                            description: "The moment after the last. Absent: no end."
+                            description: "Before this time, with its zone. Example: 2026-12-24T21:00:00+01:00. Absent: no end."
                             format: date-time
+                            pattern: >-
+                              ^(write a time with its zone like
+                              2026-12-24T19:00:00Z){0}[-0-9]{10}[Tt][:0-9]{8}([.,][0-9]{1,9})?([Zz]|[-+][:0-9]{5})$
                             type: string
                         type: object
                         x-kubernetes-validations:
@@ -359,10 +399,14 @@ spec:
                           rule: "!has(self.from) || !has(self.until) || self.from < self.until"
                         - message: from and until must be before the year 9999; leave until out to have no end
                           rule: "[has(self.from) ? self.from : timestamp(0), has(self.until) ? self.until : timestamp(0)].all(time, time < timestamp('9999-01-01T00:00:00Z'))"
+                      errorContains:
+                        description: Text in the broker's error, the header __dlq.errors.message, in any letter case.
+                        maxLength: 256
+                        minLength: 1
+                        type: string
                       excludeOffsets:
                         description: Offsets in the dead-letter topic to leave out.
                         items:
-                          description: Offsets of one partition of the dead-letter topic.
                           properties:
                             partition:
                               description: Partition of the dead-letter topic.
@@ -374,8 +418,11 @@ spec:
                               description: "Offsets, single or as inclusive ranges, separated by commas: 0-99,120."
                               maxLength: 65536
                               minLength: 1
-                              pattern: ^[0-9]{1,19}(-[0-9]{1,19})?(,[0-9]{1,19}(-[0-9]{1,19})?)*$
-                              type: string
+                              minimum: 0
+                              pattern: >-
+                                ^(write offsets like
+                                0-99,120){0}(\s*[0-9]{1,19}\s*(-\s*[0-9]{1,19}\s*)?(,\s*|$))+$
+                              x-kubernetes-int-or-string: true
                           required:
                           - partition
                           - ranges
@@ -387,9 +434,8 @@ spec:
                         - partition
                         x-kubernetes-list-type: map
                       headers:
-                        description: Headers the original records must have, all of them.
+                        description: "Headers the original records must have, all of them. Example: [{name: tenant, value: acme}]."
                         items:
-                          description: A header of the original record.
                           properties:
                             name:
                               description: Key of the header.
@@ -399,7 +445,10 @@ spec:
                             value:
                               description: Its value, as UTF-8 text.
                               maxLength: 1024
-                              type: string
+                              x-kubernetes-int-or-string: true
+                              x-kubernetes-validations:
+                              - message: "put it in quotes: without them YAML reads a number, and 007 becomes 7"
+                                rule: type(self) == string
                           required:
                           - name
                           - value
@@ -412,13 +461,23 @@ spec:
                         x-kubernetes-list-type: map
                       includeReplayed:
                         default: false
-                        description: Also select messages that were replayed to this target or dismissed before.
+                        description: "Also select messages that were replayed to this target or dismissed before. Consumers then get them a second time. Default: false."
                         type: boolean
+                      keyEncoding:
+                        description: "How keys are written: Text (UTF-8), Hex (00000000000003e8) or Base64. Absent: Text."
+                        enum:
+                        - Text
+                        - Hex
+                        - Base64
+                        type: string
                       keys:
-                        description: Keys of the messages, as UTF-8 text.
+                        description: "Keys of the messages, written as keyEncoding says. Example: [\"cust-3\", \"4711\"]."
                         items:
                           maxLength: 1024
-                          type: string
+                          x-kubernetes-int-or-string: true
+                          x-kubernetes-validations:
+                          - message: "put it in quotes: without them YAML reads a number, and 007 becomes 7"
+                            rule: type(self) == string
                         maxItems: 1000
                         minItems: 1
                         type: array
@@ -436,7 +495,7 @@ spec:
                         minimum: 1
                         type: integer
                       messageContains:
-                        description: Text in the dead letter's header __dlq.errors.message.
+                        description: "As errorContains, but letter case counts. It does not look in the payload: payloadContains does."
                         maxLength: 256
                         minLength: 1
                         type: string
@@ -447,9 +506,8 @@ spec:
                         minimum: 1
                         type: integer
                       offsets:
-                        description: Offsets in the dead-letter topic.
+                        description: "Offsets in the dead-letter topic. Example: [{partition: 0, ranges: \"0-99,120\"}]."
                         items:
-                          description: Offsets of one partition of the dead-letter topic.
                           properties:
                             partition:
                               description: Partition of the dead-letter topic.
@@ -461,8 +519,11 @@ spec:
                               description: "Offsets, single or as inclusive ranges, separated by commas: 0-99,120."
                               maxLength: 65536
                               minLength: 1
-                              pattern: ^[0-9]{1,19}(-[0-9]{1,19})?(,[0-9]{1,19}(-[0-9]{1,19})?)*$
-                              type: string
+                              minimum: 0
+                              pattern: >-
+                                ^(write offsets like
+                                0-99,120){0}(\s*[0-9]{1,19}\s*(-\s*[0-9]{1,19}\s*)?(,\s*|$))+$
+                              x-kubernetes-int-or-string: true
                           required:
                           - partition
                           - ranges
@@ -473,6 +534,15 @@ spec:
                         x-kubernetes-list-map-keys:
                         - partition
                         x-kubernetes-list-type: map
+                      payloadContains:
+                        description: "Text in the message: its payload, its key or the value of a header. In any letter case, also within JSON escapes and common encodings."
+                        maxLength: 256
+                        minLength: 1
+                        nullable: true
+                        x-kubernetes-int-or-string: true
+                        x-kubernetes-validations:
+                        - message: "put it in quotes: without them YAML reads a number, and 007 becomes 7"
+                          rule: type(self) == string
                       sourcePartitions:
                         description: Partitions the messages came from.
                         items:
@@ -594,9 +664,7 @@ spec:
                 type: string
               observedGeneration:
                 default: 0
-                description: >-
-                  metadata.generation of the spec this status speaks about; -1 until the operator
-                  has seen the object.
+                description: "metadata.generation of the spec this status speaks about; -1 until the operator has seen the object. Default: 0."
                 format: int64
                 maximum: 9007199254740991
                 minimum: -1

@@ -51,15 +51,11 @@ spec:
             properties:
               copyRecords:
                 default: false
-                description: >-
-                  Keep a copy of key and value in the dead letter
-                  (errors.deadletterqueue.copy.record.enable of the group). A message above max.message.bytes of the dead-letter
-                  topic gets none. Where that is not set here, a topic that Redrive makes has room
-                  for the largest; of another one the condition Degraded warns if it has too little.
+                description: "Keep a copy of key and value in the dead letter (errors.deadletterqueue.copy.record.enable of the group). A message above max.message.bytes of the dead-letter topic gets none. Where that is not set here, a topic that Redrive makes has room for the largest; of another one the condition Degraded warns if it has too little. Default: false."
                 type: boolean
               deletionPolicy:
                 default: Retain
-                description: "What becomes of topic and group configs when this object is deleted. Retain: left as they are. Delete: the group configs are reset and the topic is deleted with all dead letters in it, if Redrive created or adopted it and nobody else uses it; with topic.provisioner KafkaTopic the KafkaTopic, if Redrive made it. While Kafka can't be reached the object then stays (Ready: DeletionBlocked), until the annotation redrive.dev/orphan: \"true\" leaves both as they are."
+                description: "What becomes of topic and group configs when this object is deleted. Retain: left as they are. Delete: the group configs are reset and the topic is deleted with all dead letters in it, if Redrive created or adopted it and nobody else uses it; with topic.provisioner KafkaTopic the KafkaTopic, if Redrive made it. While Kafka can't be reached the object then stays (Ready: DeletionBlocked), until the annotation redrive.dev/orphan: \"true\" leaves both as they are. Default: Retain."
                 enum:
                 - Retain
                 - Delete
@@ -187,14 +183,14 @@ spec:
                             type: string
                           passwordKey:
                             default: password
-                            description: The key of the password.
+                            description: "The key of the password. Default: password."
                             maxLength: 253
                             minLength: 1
                             pattern: ^[-._a-zA-Z0-9]+$
                             type: string
                           usernameKey:
                             default: username
-                            description: The key of the user name.
+                            description: "The key of the user name. Default: username."
                             maxLength: 253
                             minLength: 1
                             pattern: ^[-._a-zA-Z0-9]+$
@@ -255,14 +251,14 @@ spec:
                         properties:
                           certKey:
                             default: user.crt
-                            description: The key of the certificate.
+                            description: "The key of the certificate. Default: user.crt."
                             maxLength: 253
                             minLength: 1
                             pattern: ^[-._a-zA-Z0-9]+$
                             type: string
                           keyKey:
                             default: user.key
-                            description: The key of the private key.
+                            description: "The key of the private key. Default: user.key."
                             maxLength: 253
                             minLength: 1
                             pattern: ^[-._a-zA-Z0-9]+$
@@ -286,7 +282,7 @@ spec:
                   rule: "!has(self.bindingSecret) || (!has(self.tls) && !has(self.sasl))"
               suspend:
                 default: false
-                description: Observe and report, change nothing in Kafka.
+                description: "Observe and report, change nothing in Kafka. Default: false."
                 type: boolean
               topic:
                 default:
@@ -297,7 +293,7 @@ spec:
                 properties:
                   adopt:
                     default: false
-                    description: Whether an existing topic may be changed to serve as the dead-letter topic.
+                    description: "Whether an existing topic may be changed to serve as the dead-letter topic. Default: false."
                     type: boolean
                   config:
                     additionalProperties:
@@ -318,7 +314,7 @@ spec:
                       rule: "!('errors.deadletterqueue.group.enable' in self)"
                   create:
                     default: FollowBroker
-                    description: "Whether to create the topic. FollowBroker: only while the brokers' own errors.deadletterqueue.auto.create.topics.enable is true. Always: whatever the brokers say. Never: wait for somebody else to make it."
+                    description: "Whether to create the topic. FollowBroker: only while the brokers' own errors.deadletterqueue.auto.create.topics.enable is true. Always: whatever the brokers say. Never: wait for somebody else to make it. Default: FollowBroker."
                     enum:
                     - FollowBroker
                     - Always
@@ -342,7 +338,7 @@ spec:
                     type: integer
                   provisioner:
                     default: Admin
-                    description: "What makes and changes the topic. Admin: Redrive, by Kafka's own API. KafkaTopic: Strimzi's Topic Operator, from a KafkaTopic in this namespace that Redrive writes; it needs kafka.strimziCluster."
+                    description: "What makes and changes the topic. Admin: Redrive, by Kafka's own API. KafkaTopic: Strimzi's Topic Operator, from a KafkaTopic in this namespace that Redrive writes; it needs kafka.strimziCluster. Default: Admin."
                     enum:
                     - Admin
                     - KafkaTopic
@@ -528,7 +524,6 @@ spec:
               sources:
                 description: "The topics the group reads, or was seen to read before. A dead letter names its source by name only, and a topic made anew counts its offsets from 0 again: by this a replay knows which topic was meant."
                 items:
-                  description: A topic the group reads.
                   properties:
                     id:
                       description: Kafka's id of the topic, as kafka-topics.sh prints it.

@@ -68,7 +68,7 @@ fn full_status() -> Value {
         "preview": {
             "token": TOKEN, "takenAt": time, "evaluationTime": time, "ledgerAsOf": time,
             "bounds": [{"partition": 0, "from": 0, "until": 1200}],
-            "summary": "1200 messages; 1 target missing",
+            "summary": "1200 messages; 1 target missing", "destination": "scratch",
             "messages": 1200, "entries": 1203,
             "problems": [{"type": "TargetMissing", "blocking": true, "messages": 40, "message": "topic payments does not exist"}],
             "targets": [{
@@ -178,10 +178,10 @@ async fn a_bad_replay_is_refused_with_a_sentence() {
             "spec.selection.offsets in body should have at least 1 items",
         ),
         ("no ranges", ranges(""), bad_ranges),
-        ("ranges with a space", ranges("1, 2"), bad_ranges),
+        ("ranges without a comma", ranges("1 2"), "write offsets like 0-99,120"),
         ("an open range", ranges("5-"), bad_ranges),
         ("a negative offset", ranges("-5"), bad_ranges),
-        ("a comma too many", ranges("1,2,"), bad_ranges),
+        ("a comma alone", ranges(","), bad_ranges),
         ("an offset beyond 64 bits", ranges("10000000000000000000000"), bad_ranges),
         (
             "a partition twice",
@@ -255,6 +255,37 @@ async fn a_bad_replay_is_refused_with_a_sentence() {
 }
 
 #[tokio::test]
+async fn a_selection_is_taken_as_people_type_it_or_refused_with_the_form() {
+    let (_, objects) = objects("api-replay-typed").await;
+    let ranges = |ranges: Value| json!({"selection": {"offsets": [{"partition": 0, "ranges": ranges}]}});
+    let from = |time: &str| json!({"selection": {"deadLettered": {"from": time}}});
+    let mut rows = vec![
+        ("one offset as a number", ranges(json!(5)), TAKEN),
+        ("a negative number", ranges(json!(-5)), "greater than or equal to 0"),
+        ("a key as a number", json!({"selection": {"keys": [4711]}}), "put it in quotes"),
+        ("a text as a number", json!({"selection": {"payloadContains": 4711}}), "put it in quotes"),
+        ("an empty text", json!({"selection": {"payloadContains": ""}}), "at least 1 chars"),
+        ("a value as a number", json!({"selection": {"headers": [{"name": "x", "value": 1}]}}), "put it in quotes"),
+    ];
+    rows.extend(["0-9, 20", "0 - 9", "0-9,", "0-9\n"].map(|typed| (typed, ranges(json!(typed)), TAKEN)));
+    let times = ["2026-12-24", "2026-12-24T19:02:43", "2026-12-24 19:02:43Z", "2026-12-24T19:02:43.1234567890123Z"];
+    rows.extend(times.map(|typed| (typed, from(typed), "like 2026-12-24T19:00:00Z")));
+    objects.try_new(&good(), rows).await;
+}
+
+#[tokio::test]
+async fn a_start_whose_token_field_is_mistyped_is_refused() {
+    let (cluster, objects) = objects("api-replay-mistyped").await;
+    objects.apply("wide", &good()).await.expect("a good object");
+    for field in ["previewtoken", "PreviewToken", "preview_token", "preview-token", "token"] {
+        let patch = format!("spec: {{action: Replay, {field}: {TOKEN}}}");
+        let start = ["-n", "api-replay-mistyped", "patch", "dlqreplay", "wide", "--type=merge", "-p", &patch];
+        let refusal = cluster.kubectl(&start).await.expect_err(field);
+        assert!(refusal.contains("write previewToken"), "{refusal}");
+    }
+}
+
+#[tokio::test]
 async fn a_good_replay_is_taken() {
     let (_, objects) = objects("api-replay-good").await;
     let rows = vec![
@@ -300,9 +331,15 @@ async fn a_replay_changes_only_where_and_when_it_may() {
             json!({"dlqRef": {"name": "b"}}),
             "dlqRef cannot change; make a new DLQReplay",
         ),
-        ("a reason later", none.clone(), json!({"reason": "a"}), "reason cannot change"),
-        ("another reason", json!({"reason": "a"}), json!({"reason": "b"}), "reason cannot change"),
-        ("no reason any more", json!({"reason": "a"}), json!({"reason": null}), "reason cannot change"),
+        ("a reason later", none.clone(), json!({"reason": "a", "action": "Replay"}), TAKEN),
+        ("a reason after the start", replay.clone(), json!({"reason": "a"}), "reason cannot change"),
+        ("another reason", json!({"reason": "a", "action": "Replay"}), json!({"reason": "b"}), "reason cannot change"),
+        (
+            "no reason any more",
+            json!({"reason": "a", "action": "Replay"}),
+            json!({"reason": null}),
+            "reason cannot change",
+        ),
         ("a selection later", none.clone(), json!({"selection": {"limit": 1}}), "selection cannot change"),
         (
             "another selection",
@@ -484,10 +521,18 @@ async fn kubectl_shows_a_replay() {
         table.lines().map(|line| line.split_whitespace().map(str::to_owned).collect::<Vec<_>>()).collect::<Vec<_>>()
     };
     let table = shown(&["get", "replay"]).await;
-    assert_eq!(table[0], ["NAME", "STATE", "STEP", "SENT", "SETTLED", "RETURNED", "SELECTED", "AGE"]);
-    assert_eq!(table[1][..7], ["orders-fixed", "MessagesReturned", "1", "10", "8", "2", "1200"]);
+    assert_eq!(
+        table[0],
+        ["NAME", "STATE", "STEP", "SENT", "SETTLED", "RETURNED", "SELECTED", "REMAINING", "QUEUE", "TO", "AGE", "WHY"]
+    );
+    assert_eq!(
+        table[1][..10],
+        ["orders-fixed", "MessagesReturned", "1", "10", "8", "2", "1200", "1190", "orders", "scratch"]
+    );
+    assert_eq!(table[1][11..].join(" "), "fixed in 1.4.2");
     let wide = shown(&["get", "dlqreplays", "-o", "wide"]).await;
-    assert_eq!((wide[0][7].as_str(), wide[1][7].as_str()), ("TOKEN", TOKEN));
+    assert!(wide[0].contains(&"TOKEN".into()) && wide[1].contains(&TOKEN.into()), "{wide:?}");
+    assert!(shown(&["explain", "replay.spec.messagesPerSecond"]).await.concat().join(" ").contains("Default: 100."));
     assert_eq!(shown(&["get", "redrive"]).await.len(), 2);
     for path in ["spec.canary.stepTimeoutSeconds", "spec.selection.deadLettered", "status.preview.problems"] {
         let explained = cluster.kubectl(&["explain", &format!("replay.{path}")]).await.expect("an explanation");

@@ -26,7 +26,7 @@ fn at(topic: &Topic, partition: i32) -> Arc<TopicPartition> {
 
 fn outgoing(topic: &Topic, partition: i32, value: &str) -> Outgoing {
     let value = Some(value.as_bytes().to_vec().into());
-    Outgoing { to: at(topic, partition), key: None, value, headers: Vec::new() }
+    Outgoing::new(at(topic, partition), None, value, Vec::new())
 }
 
 fn nothing(_: &[Acknowledged]) -> Vec<Outgoing> {
@@ -54,7 +54,7 @@ fn peculiar(topic: &Topic) -> Vec<Outgoing> {
     for (key, value) in parts.iter().flat_map(|key| parts.iter().map(move |value| (key, value))) {
         for headers in [Vec::new(), headers.clone()] {
             let (key, value) = (key.map(Bytes::copy_from_slice), value.map(Bytes::copy_from_slice));
-            records.push(Outgoing { to: at(topic, 2), key, value, headers });
+            records.push(Outgoing::new(at(topic, 2), key, value, headers));
         }
     }
     records
@@ -87,7 +87,7 @@ async fn the_closing_records_are_in_the_same_transaction() {
         let closing = move |acks: &[Acknowledged]| {
             let offsets: Vec<i64> = acks.iter().map(|ack| ack.offset).collect();
             let value = Some(format!("{offsets:?}").into());
-            vec![Outgoing { to: ledger, key: None, value, headers: Vec::new() }]
+            vec![Outgoing::new(ledger, None, value, Vec::new())]
         };
         let (again, sent, closed) = sender.take().unwrap().transact(records, closing).await.unwrap();
         sender = Some(again);

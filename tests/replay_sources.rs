@@ -70,7 +70,7 @@ async fn records_in_the_place_of_messages_are_not_taken_for_them_where_the_ledge
     let preview = status.preview.expect("a preview");
     assert_eq!(problem(&preview, ProblemType::SourceRecreated).messages, 4);
     assert!(
-        preview.summary.contains("2 dead letters of messages that were replayed since, left out"),
+        preview.summary.contains("2 dead letters of messages that were replayed before, left out"),
         "{}",
         preview.summary
     );
@@ -152,6 +152,8 @@ async fn copies_from_a_topic_that_is_deleted_go_to_another_once_the_user_names_i
 #[tokio::test]
 async fn records_of_aborted_transactions_and_newer_ones_of_the_same_key_are_told() {
     let story = Story::begin("sources-warn").await;
+    let compact = json!({"resource": "TOPIC", "name": "sources-warn", "set": {"cleanup.policy": "compact"}});
+    story.clients.ask("alterConfigs", compact).await;
     story.apply_dlq(json!({})).await;
     story.until_dlq("Ready", "True").await;
     let record =

@@ -42,7 +42,7 @@ async fn by_key_a_record_goes_where_the_java_client_sends_that_key() {
     let expected: BTreeMap<Vec<u8>, i32> =
         keys.iter().enumerate().map(|(i, key)| (key.clone().into_bytes(), java(i))).collect();
     for (key, partition) in &expected {
-        assert_eq!(partitioner::by_key(key, 7), *partition, "{}", String::from_utf8_lossy(key));
+        assert_eq!(partitioner::KeyHash::Murmur2.partition(key, 7), *partition, "{}", String::from_utf8_lossy(key));
     }
     story.apply_dlq(json!({})).await;
     story.until_dlq("Ready", "True").await;
@@ -116,10 +116,11 @@ async fn an_ordinary_consumer_group_settles_what_it_has_committed() {
 }
 
 #[tokio::test]
-async fn a_consumer_group_that_has_committed_nothing_blocks() {
+async fn a_consumer_group_without_members_that_has_committed_nothing_blocks() {
     let story = Story::with_dead_letters("targets-uncommitted", 3).await;
     story.clients.create_topic("targets-uncommitted-scratch", 1, json!({})).await;
     start_committed(&story.clients, "targets-uncommitted-g", "targets-uncommitted-scratch", 1, "consumer").await;
+    story.clients.ask("stopConsumer", json!({"name": "targets-uncommitted-g"})).await;
     story.clients.ask("growPartitions", json!({"topic": "targets-uncommitted-scratch", "partitions": 3})).await;
     let target = json!({"topic": "targets-uncommitted-scratch", "groupId": "targets-uncommitted-g"});
     story.create_replay("try", json!({"action": "Replay", "target": target})).await;

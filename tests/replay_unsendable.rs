@@ -119,7 +119,14 @@ async fn the_context_headers_that_go_along_count_for_the_size_a_target_takes() {
     story.clients.ask("produce", json!({"topic": name, "records": [record]})).await;
     story.reject_until(1).await;
     // Without them, and with all else that is added, it would fit.
-    story.clients.create_topic("unsendable-context-to", 1, json!({"max.message.bytes": "2500"})).await;
+    story
+        .clients
+        .create_topic(
+            "unsendable-context-to",
+            1,
+            json!({"max.message.bytes": "2500", "compression.type": "uncompressed"}),
+        )
+        .await;
     for (headers, problem) in [("Keep", true), ("Drop", false)] {
         let target = json!({"topic": "unsendable-context-to", "errorHeaders": headers});
         let name = headers.to_lowercase();
@@ -140,7 +147,14 @@ async fn a_record_that_is_too_large_for_its_target_is_named_or_skipped_and_small
     story.clients.ask("produce", json!({"topic": "unsendable-large", "records": records})).await;
     story.reject_until(60).await;
     // Three ordinary records make up more than a batch may be here.
-    story.clients.create_topic("unsendable-large-small", 2, json!({"max.message.bytes": "3000"})).await;
+    story
+        .clients
+        .create_topic(
+            "unsendable-large-small",
+            2,
+            json!({"max.message.bytes": "3000", "compression.type": "uncompressed"}),
+        )
+        .await;
     let target = json!({"topic": "unsendable-large-small"});
     let spec = |skip: &str| {
         json!({
@@ -192,7 +206,7 @@ async fn a_target_that_turns_stricter_in_mid_run_costs_only_what_it_refuses() {
     });
     story.create_replay("try", spec).await;
     story.until_replay("try", "something sent", |status| progress(status).1 >= 2).await;
-    let set = json!({"max.message.bytes": "5000"});
+    let set = json!({"max.message.bytes": "5000", "compression.type": "uncompressed"});
     story.clients.ask("alterConfigs", json!({"resource": "TOPIC", "name": "unsendable-turned-to", "set": set})).await;
     story.patch_replay("try", json!({"messagesPerSecond": 100})).await;
     let (reason, status) = story.finished("try").await;

@@ -3,4 +3,5 @@
 pub mod letter;
 pub mod original;
 pub mod outgoing;
+pub mod search;
 pub mod selection;

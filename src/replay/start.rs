@@ -85,6 +85,8 @@ async fn preview_without(
         keeps_error_headers: spec.target.as_ref().is_some_and(|target| target.keeps_error_headers()),
         settling_group: spec.target.as_ref().and_then(|target| target.settling_group()),
         sources: &queue.sources,
+        trusted: &spec.trust_sources,
+        may_go_by_key: spec.target.is_some(),
         bounds: earlier.map(|preview| preview.bounds.iter().map(span).collect()),
         left_out,
     };
@@ -231,6 +233,9 @@ fn find_obstacle(
     }
     if planned.preview.problems.iter().any(|problem| problem.blocking) {
         return Some((Reason::Blocked, blocked(&quoted.preview.problems, &planned.preview.problems)));
+    }
+    if planned.skipped == observed.survey.selected {
+        return Some((Reason::NothingSelected, planned.preview.summary.clone()));
     }
     // Who names no token has seen no preview, and asks for what is there.
     let shown = spec.preview_token.as_ref().map(|_| &quoted.preview);

@@ -37,8 +37,7 @@ async fn filled(name: &str, count: usize, size: usize) -> Story {
     let value = bytes::Bytes::from(vec![b'v'; size]);
     let places = [0, 1].map(|partition| Arc::new(TopicPartition::new(name, partition)));
     for _ in 0..count.div_ceil(CHUNK) {
-        let record =
-            |i: usize| Outgoing { to: places[i % 2].clone(), key: None, value: Some(value.clone()), headers: vec![] };
+        let record = |i: usize| Outgoing::new(places[i % 2].clone(), None, Some(value.clone()), vec![]);
         let (filling, places, _) =
             sender.transact((0..CHUNK).map(record).collect(), |_| Vec::new()).await.expect("records");
         let letters = places.iter().map(|at| letter(&story, at.to.partition, at.offset)).collect();
@@ -58,7 +57,7 @@ fn letter(story: &Story, partition: i32, offset: i64) -> Outgoing {
         header("__dlq.errors.delivery.count", "1".into()),
         header("__dlq.errors.message", "Offset rejected by client.".into()),
     ];
-    Outgoing { to: TopicPartition::new(story.dead_letter_topic(), 0).into(), key: None, value: None, headers }
+    Outgoing::new(TopicPartition::new(story.dead_letter_topic(), 0).into(), None, None, headers)
 }
 
 /// What Kafka's own tool prints.

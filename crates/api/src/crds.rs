@@ -97,6 +97,7 @@ mod tests {
             Some("string") => &["maxLength"],
             Some("object") if field["additionalProperties"].is_object() => &["minProperties", "maxProperties"],
             Some("object" | "boolean") => &[],
+            None if field["x-kubernetes-int-or-string"] == true => &["maxLength"],
             other => return vec![format!("{path}: type {other:?}")],
         };
         let missing =

@@ -81,10 +81,25 @@ schemas! {
         ],
     };
 
-    /// Inclusive ranges of offsets. A pattern, not a rule: 1000 texts of 64 KiB are too much for the cost budget of CEL.
+    /// Inclusive ranges of offsets. A pattern, not a rule: 1000 texts of 64 KiB are too much for the cost budget of CEL. The API
+    /// server prints the pattern as its error, so that begins with a sentence, which is matched zero times.
     Ranges = {
-        "type": "string", "minLength": 1, "maxLength": 65536,
-        "pattern": "^[0-9]{1,19}(-[0-9]{1,19})?(,[0-9]{1,19}(-[0-9]{1,19})?)*$",
+        "x-kubernetes-int-or-string": true, "minLength": 1, "maxLength": 65536, "minimum": 0,
+        "pattern": r"^(write offsets like 0-99,120){0}(\s*[0-9]{1,19}\s*(-\s*[0-9]{1,19}\s*)?(,\s*|$))+$",
+    };
+
+    /// A point in time that a user types. No rule is asked about a wrong format, so the pattern shows the form.
+    TypedTime = {
+        "type": "string", "format": "date-time",
+        "pattern": r"^(write a time with its zone like 2026-12-24T19:00:00Z){0}[-0-9]{10}[Tt][:0-9]{8}([.,][0-9]{1,9})?([Zz]|[-+][:0-9]{5})$",
+    };
+
+    /// Text that may look like a number. A number is let in only to be refused with a sentence.
+    Text = {
+        "x-kubernetes-int-or-string": true, "maxLength": 1024,
+        "x-kubernetes-validations": [
+            {"rule": "type(self) == string", "message": "put it in quotes: without them YAML reads a number, and 007 becomes 7"},
+        ],
     };
 
     /// The token of a preview: its version and a hash.
@@ -105,6 +120,39 @@ pub fn for_kubernetes(schema: &mut Schema) {
     forbid_null(keywords);
     bound_number(keywords);
     join_lines(keywords);
+    describe(keywords);
+}
+
+/// `kubectl patch` drops a field it does not know, with a mere warning. A start that lost its token so would send another set than
+/// the one quoted: these spellings are known, to be refused.
+pub fn refuse_mistyped_token(schema: &mut Schema) {
+    // kube also transforms a schema of each single field that has a rule.
+    let fields = schema.get_mut("properties").and_then(Value::as_object_mut);
+    let Some(fields) = fields.filter(|fields| fields.contains_key("previewToken")) else { return };
+    for name in ["previewtoken", "PreviewToken", "Previewtoken", "preview_token", "preview-token", "token"] {
+        let refused = serde_json::json!({
+            "type": "string", "maxLength": 80, "description": "Refused: write previewToken.",
+            "x-kubernetes-validations": [{"rule": "false", "message": "write previewToken; nothing is sent"}],
+        });
+        fields.insert(name.into(), refused);
+    }
+}
+
+/// `kubectl explain` shows no defaults, and shows the description of a list's items after that of the list.
+fn describe(keywords: &mut Map<String, Value>) {
+    if let Some(Value::Object(items)) = keywords.get_mut("items") {
+        items.remove("description");
+    }
+    let default = match keywords.get("default") {
+        Some(Value::String(text)) => text.clone(),
+        Some(value @ (Value::Number(_) | Value::Bool(_))) => value.to_string(),
+        _ => return,
+    };
+    if let Some(Value::String(description)) = keywords.get_mut("description")
+        && !description.contains("Default: ")
+    {
+        *description += &format!(" Default: {default}.");
+    }
 }
 
 /// The same for a status. The operator writes each part of it as a whole, so the API server need not keep account of who owns which

@@ -22,6 +22,8 @@ pub fn compacts(policy: &str) -> bool {
 }
 /// Topic: the largest batch it takes, in bytes.
 pub const MAX_MESSAGE: &str = "max.message.bytes";
+/// Topic: how brokers store batches; with `uncompressed` they unpack each one.
+pub const COMPRESSION: &str = "compression.type";
 /// Topic: how long records are kept, in milliseconds; -1: for ever.
 pub const RETENTION: &str = "retention.ms";
 /// Topic: how many replicas have to be in sync for it to take records.

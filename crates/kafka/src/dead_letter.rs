@@ -155,7 +155,7 @@ mod tests {
             (MESSAGE, DELIVERY_LIMIT),
         ];
         let headers = headers.map(|(key, value)| Header::new(key, Some(value.as_bytes())));
-        Record { partition: 1, offset: 7, timestamp: 99, key: None, value: None, headers: headers.into() }
+        Record { partition: 1, offset: 7, timestamp: 99, key: None, value: None, headers: headers.into(), codec: None }
     }
 
     fn with(header: &str, value: Option<&[u8]>) -> Record {

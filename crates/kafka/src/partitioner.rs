@@ -1,14 +1,50 @@
-//! Which partition the Java client's producer chooses for a key, so that a record sent by us lies where one sent by it would.
+//! Which partition a producer chooses for a key, so that a record sent by us lies where one sent by it would.
+
+use serde::{Deserialize, Serialize};
 
 /// Kafka's own seed and constants of murmur2 (`org.apache.kafka.common.utils.Utils`).
 const SEED: u32 = 0x9747_b28c;
 const MIX: u32 = 0x5bd1_e995;
 const SHIFT: u32 = 24;
 
-/// The partition of a key, of `partitions`. An empty key is a key; a record without one is up to its sender.
-pub fn by_key(key: &[u8], partitions: i32) -> i32 {
-    let positive = (murmur2(key) & 0x7fff_ffff).cast_signed();
-    positive % partitions.max(1)
+/// The default of a family of clients.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub enum KeyHash {
+    /// Java's.
+    #[default]
+    Murmur2,
+    /// librdkafka's.
+    Crc32,
+    /// Sarama's.
+    Fnv1a,
+}
+
+impl KeyHash {
+    pub const ALL: [Self; 3] = [Self::Murmur2, Self::Crc32, Self::Fnv1a];
+
+    /// The number whose remainder is the partition.
+    pub fn of(self, key: &[u8]) -> u32 {
+        match self {
+            Self::Murmur2 => murmur2(key) & 0x7fff_ffff,
+            Self::Crc32 => crc32(key),
+            Self::Fnv1a => fnv1a(key).cast_signed().unsigned_abs(),
+        }
+    }
+
+    /// The partition of a key, of `partitions`. An empty key is a key; a record without one is up to its sender.
+    pub fn partition(self, key: &[u8], partitions: i32) -> i32 {
+        (self.of(key) % partitions.max(1).cast_unsigned()).cast_signed()
+    }
+}
+
+fn crc32(data: &[u8]) -> u32 {
+    let mut crc = flate2::Crc::new();
+    crc.update(data);
+    crc.sum()
+}
+
+fn fnv1a(data: &[u8]) -> u32 {
+    data.iter().fold(0x811c_9dc5, |hash, byte| (hash ^ u32::from(*byte)).wrapping_mul(0x0100_0193))
 }
 
 fn murmur2(data: &[u8]) -> u32 {
@@ -50,7 +86,7 @@ mod tests {
     fn every_key_has_a_partition() {
         for key in [b"".as_slice(), b"a", b"ab", b"abc", b"abcd", b"\xff\xff\xff\xff\xff"] {
             for partitions in [1, 2, 3, 7, 1000] {
-                assert!((0..partitions).contains(&by_key(key, partitions)));
+                assert!(KeyHash::ALL.iter().all(|hash| (0..partitions).contains(&hash.partition(key, partitions))));
             }
         }
     }

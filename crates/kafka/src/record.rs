@@ -1,8 +1,11 @@
 //! A Kafka record as it is: null and empty told apart, headers in order, nothing assumed to be text.
 
 mod batch;
+mod compress;
 
 pub use batch::{BatchWriter, Producer};
+pub(crate) use compress::SNAPPY_BLOCKS;
+pub use compress::{Codec, Compressed};
 
 use bytes::{Bytes, BytesMut};
 
@@ -37,6 +40,8 @@ pub struct Record {
     pub key: Option<Bytes>,
     pub value: Option<Bytes>,
     pub headers: Vec<Header>,
+    /// That of the batch it was read from.
+    pub codec: Option<Codec>,
 }
 
 impl Record {

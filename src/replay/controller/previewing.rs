@@ -10,8 +10,8 @@ use crate::replay::preview::quote;
 use crate::replay::start::{self, Before, Queue, StartError};
 use crate::replay::status::next::{how_to_start, next};
 use crate::replay::status::report;
-use kube::ResourceExt;
 use kube::runtime::controller::Action;
+use kube::{Resource, ResourceExt};
 use std::time::Duration;
 
 impl Controller {
@@ -48,9 +48,18 @@ impl Controller {
         let mut status = object.status.clone().unwrap_or_default();
         let selected = preview.messages;
         status.progress = Some(Progress { selected, remaining: selected, ..Default::default() });
+        let words = preview.selection.clone().filter(|_| selected > 0);
         status.preview = Some(preview);
         report::tell_preview(&mut status, object.metadata.generation);
         self.write(object, status, reason, &message).await?;
+        if let Some(words) = words {
+            self.context.events.normal(
+                &object.object_ref(&()),
+                "Previewed",
+                "Preview",
+                format!("{selected} selected: {words}"),
+            );
+        }
         self.backoff.succeeded(&object.uid().unwrap_or_default());
         Ok(if reason == Reason::Previewing { Action::requeue(Duration::ZERO) } else { Action::await_change() })
     }

@@ -36,8 +36,6 @@ pub struct RecordFacts {
     /// Absent where there is nothing to compare it with.
     pub content: Option<Fingerprint>,
     pub key: Option<Key>,
-    /// Whether the selection's keys and headers match.
-    pub matches: bool,
 }
 
 /// Stands for a key, where keeping it would take too much memory.
@@ -57,13 +55,12 @@ impl Key {
 
 impl RecordFacts {
     /// `compare`: whether there are copies to compare it with.
-    pub fn of(record: &Record, matches: bool, compare: bool) -> Self {
+    pub fn of(record: &Record, compare: bool) -> Self {
         Self {
             timestamp: record.timestamp,
             size: record.framed_size(),
             content: compare.then(|| fingerprint(record)),
             key: Key::of(record),
-            matches,
         }
     }
 }
@@ -112,9 +109,14 @@ pub fn find(claim: LetterFacts, there: Option<&RecordFacts>, now: Millis) -> Fou
     Found { payload, replaced }
 }
 
-/// Whether a record is newer than the dead letter that names it. A time in the future tells nothing but a wrong clock.
+/// Whether a record is newer than the dead letter that names it. A time that cannot be tells nothing but a wrong clock.
 fn is_newer(record: Millis, dead_letter: Millis, now: Millis) -> bool {
-    record > dead_letter + CLOCKS && !is_implausible(record, now)
+    record > dead_letter.saturating_add(CLOCKS) && !is_implausible(record, now) && !is_too_early(dead_letter)
+}
+
+/// Whether a dead letter's time is before 2020, when no broker wrote any.
+pub fn is_too_early(dead_letter: Millis) -> bool {
+    dead_letter < 1_577_836_800_000
 }
 
 /// Whether a time is later than it can be.
@@ -127,17 +129,26 @@ mod tests {
     use super::*;
     use bytes::Bytes;
 
-    const NOW: Millis = 1_000_000;
+    const START: Millis = 1_790_000_000_000;
+    const NOW: Millis = START + 1_000_000;
 
     fn record(timestamp: Millis, value: &str) -> RecordFacts {
         let value = Some(value.as_bytes().to_vec().into());
-        let record = Record { partition: 0, offset: 0, timestamp, key: None, value, headers: vec![] };
-        RecordFacts::of(&record, true, true)
+        let record = Record {
+            partition: 0,
+            offset: 0,
+            timestamp: START + timestamp,
+            key: None,
+            value,
+            headers: vec![],
+            codec: None,
+        };
+        RecordFacts::of(&record, true)
     }
 
     fn claim(copy: Option<&str>) -> LetterFacts {
         LetterFacts {
-            at: 500_000,
+            at: START + 500_000,
             copy: copy.and_then(|value| record(0, value).content),
             source_is_other: false,
             source_is_same: false,
@@ -152,6 +163,7 @@ mod tests {
             (claim(None), Some(record(505_000, "a")), Original, false),
             (claim(None), Some(record(511_000, "a")), Unavailable, true),
             (claim(None), Some(record(2_000_000, "a")), Original, false),
+            (LetterFacts { at: 5, ..claim(None) }, Some(record(499_000, "a")), Original, false),
             (claim(None), None, Unavailable, false),
             (claim(Some("a")), Some(record(499_000, "a")), Original, false),
             (claim(Some("a")), Some(record(499_000, "b")), Copy, true),
@@ -176,6 +188,7 @@ mod tests {
             key: key.map(Bytes::copy_from_slice),
             value: value.map(Bytes::copy_from_slice),
             headers: vec![],
+            codec: None,
         };
         let contents = [
             record(None, None),

@@ -9,7 +9,7 @@ use std::fmt::{self, Write};
 use std::sync::Arc;
 
 /// All headers Redrive adds begin so. A record that is replayed again gets new ones in their place.
-const OURS: &[u8] = b"redrive.";
+pub const OURS: &[u8] = b"redrive.";
 /// The context headers the broker writes into a dead letter begin so (KIP-1191).
 pub const ERRORS: &[u8] = b"__dlq.errors.";
 
@@ -77,7 +77,7 @@ impl<'p> RecordBuilder<'p> {
         ]);
         let time = timestamp.filter(|time| *time >= 0);
         headers.extend(time.map(|time| self.header(ORIGINAL_TIMESTAMP, format_args!("{time}"))));
-        Outgoing { to, key, value, headers }
+        Outgoing::new(to, key, value, headers)
     }
 
     fn header(&mut self, key: &'static str, value: fmt::Arguments<'_>) -> Header {
@@ -91,12 +91,12 @@ impl<'p> RecordBuilder<'p> {
 }
 
 /// Bytes by which a record sent alone in a batch is larger than it was among others, at most: the batch's own, and our
-/// headers with the names in them.
-pub fn most_added(names: [&str; 3]) -> usize {
+/// headers with names of these lengths in them.
+pub fn most_added(names: [usize; 3]) -> usize {
     const KEYS: [&str; 5] = [REPLAYED_FROM, DEAD_LETTER, REPLAY, ATTEMPT, ORIGINAL_TIMESTAMP];
     /// Partition and offset twice, the replay's uid, an attempt and a time, and the lengths of five headers.
     const NUMBERS: usize = 200;
-    let text: usize = KEYS.iter().chain(&names).map(|text| text.len()).sum();
+    let text: usize = KEYS.iter().map(|key| key.len()).chain(names).sum();
     BATCH_OVERHEAD + NUMBERS + text
 }
 
@@ -126,7 +126,7 @@ mod tests {
     }
 
     fn record(headers: Vec<Header>) -> Record {
-        Record { partition: 2, offset: 77, timestamp: 500, key: None, value: Some(Bytes::new()), headers }
+        Record { partition: 2, offset: 77, timestamp: 500, key: None, value: Some(Bytes::new()), headers, codec: None }
     }
 
     fn provenance() -> Provenance {

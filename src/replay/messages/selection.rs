@@ -1,19 +1,46 @@
 //! Which dead letters a DLQReplay is about. Pure.
 
-use crate::api::{self, Cause};
+use super::outgoing::{ERRORS, OURS};
+use super::search::Search;
+use crate::api::{self, Cause, KeyEncoding};
 use crate::kafka::dead_letter::{self, DeadLetter};
 use crate::kafka::offset_set::{ParseOffsets, PartitionSets, parse_ranges};
 use crate::kafka::record::Record;
 use crate::kafka::{Coordinates, Span};
-use std::collections::BTreeMap;
+use base64::Engine;
+use base64::prelude::BASE64_STANDARD_NO_PAD;
+use std::collections::{BTreeMap, BTreeSet};
 use std::ops::RangeInclusive;
 
 #[derive(Debug, thiserror::Error)]
-#[error("spec.selection.{field}: the ranges of partition {partition} can't be read: {source}")]
-pub struct ParseSelectionError {
-    field: &'static str,
-    partition: i32,
-    source: ParseOffsets,
+pub enum ParseSelectionError {
+    #[error("spec.selection.{field}: the ranges of partition {partition} can't be read: {source}")]
+    ReadRanges { field: &'static str, partition: i32, source: ParseOffsets },
+    #[error(
+        "spec.selection.keys[{index}] is not {encoding:?}; correct it, or choose another spec.selection.keyEncoding"
+    )]
+    ReadKey { index: usize, encoding: KeyEncoding },
+    #[error("spec.selection.{field} can't be looked for: {source}; try a shorter text")]
+    Search { field: &'static str, source: regex::Error },
+}
+
+/// A part of a selection that leaves a dead letter out.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Filter {
+    Offsets,
+    ExcludeOffsets,
+    Causes,
+    MessageContains,
+    ErrorContains,
+    MinDeliveries,
+    SourceTopics,
+    SourcePartitions,
+    DeadLettered,
+    MaxAttempts,
+    Keys,
+    HeaderNames,
+    HeaderValues,
+    PayloadContains,
 }
 
 /// A selection as it is asked for each dead letter.
@@ -22,6 +49,9 @@ pub struct Matcher {
     asked: api::Selection,
     offsets: Option<Ranges>,
     excluded: Ranges,
+    keys: BTreeSet<Vec<u8>>,
+    in_payload: Option<Search>,
+    in_error: Option<Search>,
 }
 
 /// Ranges by partition, in ascending order and apart from each other.
@@ -32,7 +62,14 @@ impl Matcher {
         let asked = selection.cloned().unwrap_or_default();
         let offsets = parse("offsets", &asked.offsets)?;
         let excluded = parse("excludeOffsets", &asked.exclude_offsets)?;
-        Ok(Self { offsets: Some(offsets).filter(|ranges| !ranges.is_empty()), excluded, asked })
+        Ok(Self {
+            offsets: Some(offsets).filter(|ranges| !ranges.is_empty()),
+            excluded,
+            keys: keys(&asked)?,
+            in_payload: search("payloadContains", asked.payload_contains.as_deref())?,
+            in_error: search("errorContains", asked.error_contains.as_deref())?,
+            asked,
+        })
     }
 
     /// Whether messages are selected that were replayed before.
@@ -45,15 +82,24 @@ impl Matcher {
         self.asked.limit.map(|limit| limit.unsigned_abs().into())
     }
 
-    /// Whether every part of the selection matches that the dead letter tells by itself.
-    pub fn matches(&self, letter: &DeadLetter) -> bool {
+    /// The first part of the selection that does not match what the dead letter tells by itself.
+    pub fn miss(&self, letter: &DeadLetter) -> Option<Filter> {
         let asked = &self.asked;
-        self.matches_offset(letter)
-            && one_of(&asked.causes, &cause(letter.cause))
-            && asked.message_contains.as_ref().is_none_or(|text| letter.message.contains(text.as_str()))
-            && asked.min_deliveries.is_none_or(|least| letter.deliveries.is_some_and(|count| count >= least))
-            && self.matches_source(&letter.source)
-            && self.matches_time(letter.timestamp)
+        let within = |of: &Ranges| of.get(&letter.partition).is_some_and(|ranges| contains(ranges, letter.offset));
+        first_miss([
+            (Filter::Offsets, self.offsets.as_ref().is_none_or(within)),
+            (Filter::ExcludeOffsets, !within(&self.excluded)),
+            (Filter::Causes, one_of(&asked.causes, &cause(letter.cause))),
+            (
+                Filter::MessageContains,
+                asked.message_contains.as_deref().is_none_or(|text| letter.message.contains(text)),
+            ),
+            (Filter::ErrorContains, self.in_error.as_ref().is_none_or(|text| text.finds(letter.message.as_bytes()))),
+            (Filter::MinDeliveries, letter.deliveries >= asked.min_deliveries),
+            (Filter::SourceTopics, one_of(&asked.source_topics, &letter.source.topic)),
+            (Filter::SourcePartitions, one_of(&asked.source_partitions, &letter.source.partition)),
+            (Filter::DeadLettered, self.matches_time(letter.timestamp)),
+        ])
     }
 
     /// Whether messages from there are asked for.
@@ -81,35 +127,58 @@ impl Matcher {
         spans.iter().flat_map(excluded).collect()
     }
 
-    /// Whether the selection is about what only the record itself tells: its key and headers.
+    /// Whether the selection is about what only the record itself tells: its key, headers and payload.
     pub fn asks_for_content(&self) -> bool {
-        !self.asked.keys.is_empty() || !self.asked.headers.is_empty()
+        !self.keys.is_empty() || !self.asked.headers.is_empty() || self.in_payload.is_some()
     }
 
-    /// Whether key and headers of the original match.
-    pub fn matches_original(&self, original: &Record) -> bool {
-        let has = |asked: &api::HeaderMatch| {
-            let of_key = original.headers.iter().filter(|header| header.key == asked.name.as_bytes());
-            of_key.into_iter().any(|header| header.value.as_deref() == Some(asked.value.as_bytes()))
+    /// The first part about key, headers and payload that does not match.
+    pub fn content_miss(&self, record: &Record) -> Option<Filter> {
+        let has = |asked: &api::HeaderMatch, any_value: bool| {
+            let mut named = record.headers.iter().filter(|header| header.key == asked.name.as_bytes());
+            named.any(|header| any_value || header.value.as_deref() == Some(asked.value.as_bytes()))
         };
-        self.matches_key(original) && self.asked.headers.iter().all(has)
+        first_miss([
+            (Filter::Keys, self.matches_key(record)),
+            (Filter::HeaderNames, self.asked.headers.iter().all(|asked| has(asked, true))),
+            (Filter::HeaderValues, self.asked.headers.iter().all(|asked| has(asked, false))),
+            (Filter::PayloadContains, self.matches_text(record)),
+        ])
     }
 
-    /// Whether the copy in the dead letter matches. The broker copies no headers, so where some are asked for only another key
-    /// tells.
+    /// A header's name that differs from one asked for by letter case or a slip.
+    pub fn near_header(&self, record: &Record) -> Option<String> {
+        let is_near = |name: &&str| {
+            let near = |asked: &str| strsim::osa_distance(&asked.to_lowercase(), &name.to_lowercase()) <= 2;
+            let asked = || self.asked.headers.iter().map(|asked| asked.name.as_str());
+            asked().all(|asked| asked != *name)
+                && asked().any(|asked| asked.len().abs_diff(name.len()) <= 4 && near(asked))
+        };
+        record.headers.iter().filter_map(|header| str::from_utf8(&header.key).ok()).find(is_near).map(str::to_owned)
+    }
+
+    /// Whether the copy in the dead letter matches. The broker copies no headers, so where some are asked for it can only tell
+    /// that it does not.
     pub fn matches_copy(&self, copy: &Record) -> Option<bool> {
-        let matches = self.matches_key(copy);
+        let matches = self.copy_miss(copy).is_none();
         (!matches || self.asked.headers.is_empty()).then_some(matches)
     }
 
-    fn matches_key(&self, record: &Record) -> bool {
-        let keys = &self.asked.keys;
-        keys.is_empty() || record.key.as_ref().is_some_and(|key| keys.iter().any(|asked| asked.as_bytes() == key))
+    pub fn copy_miss(&self, copy: &Record) -> Option<Filter> {
+        first_miss([(Filter::Keys, self.matches_key(copy)), (Filter::PayloadContains, self.matches_text(copy))])
     }
 
-    fn matches_offset(&self, letter: &DeadLetter) -> bool {
-        let within = |of: &Ranges| of.get(&letter.partition).is_some_and(|ranges| contains(ranges, letter.offset));
-        self.offsets.as_ref().is_none_or(within) && !within(&self.excluded)
+    fn matches_key(&self, record: &Record) -> bool {
+        self.keys.is_empty() || record.key.as_deref().is_some_and(|key| self.keys.contains(key))
+    }
+
+    /// The headers that brokers and replays add are no part of the message.
+    fn matches_text(&self, record: &Record) -> bool {
+        let Some(text) = &self.in_payload else { return true };
+        let own =
+            record.headers.iter().filter(|header| !header.key.starts_with(OURS) && !header.key.starts_with(ERRORS));
+        let parts = [&record.value, &record.key].into_iter().chain(own.map(|header| &header.value));
+        parts.flatten().any(|bytes| text.finds(bytes))
     }
 
     fn matches_time(&self, timestamp: i64) -> bool {
@@ -120,9 +189,36 @@ impl Matcher {
     }
 }
 
+fn first_miss<const N: usize>(parts: [(Filter, bool); N]) -> Option<Filter> {
+    parts.into_iter().find(|(_, matches)| !matches).map(|(filter, _)| filter)
+}
+
+fn search(field: &'static str, text: Option<&str>) -> Result<Option<Search>, ParseSelectionError> {
+    text.map(Search::new).transpose().map_err(|source| ParseSelectionError::Search { field, source })
+}
+
+fn keys(asked: &api::Selection) -> Result<BTreeSet<Vec<u8>>, ParseSelectionError> {
+    let encoding = asked.key_encoding.unwrap_or_default();
+    let read =
+        |(index, text): (usize, &String)| key(text, encoding).ok_or(ParseSelectionError::ReadKey { index, encoding });
+    asked.keys.iter().enumerate().map(read).collect()
+}
+
+/// As tools print them: hex with 0x, spaces, colons or the dashes of a UUID; base64 of either alphabet, padded or not.
+fn key(text: &str, encoding: KeyEncoding) -> Option<Vec<u8>> {
+    let digits = text.replace(char::is_whitespace, "");
+    match encoding {
+        KeyEncoding::Text => Some(text.into()),
+        KeyEncoding::Hex => hex::decode(digits.to_lowercase().replace("0x", "").replace([':', '-'], "")).ok(),
+        KeyEncoding::Base64 => {
+            BASE64_STANDARD_NO_PAD.decode(digits.trim_end_matches('=').replace('-', "+").replace('_', "/")).ok()
+        }
+    }
+}
+
 fn parse(field: &'static str, list: &[api::PartitionRanges]) -> Result<Ranges, ParseSelectionError> {
     let parse = |one: &api::PartitionRanges| {
-        let error = |source| ParseSelectionError { field, partition: one.partition, source };
+        let error = |source| ParseSelectionError::ReadRanges { field, partition: one.partition, source };
         Ok((one.partition, merged(parse_ranges(&one.ranges).map_err(error)?)))
     };
     list.iter().map(parse).collect()
@@ -201,7 +297,7 @@ mod tests {
     fn matches(selection: Value) -> bool {
         let selection: api::Selection = serde_json::from_value(selection).expect("a selection");
         let matcher = Matcher::new(Some(&selection)).expect("ranges that can be read");
-        matcher.matches(&letter()) && matcher.matches_attempts(1)
+        matcher.miss(&letter()).is_none() && matcher.matches_attempts(1)
     }
 
     #[test]
@@ -248,12 +344,17 @@ mod tests {
             key: Some("k1".into()),
             value: None,
             headers: vec![header("tenant", Some("acme")), header("tenant", Some("other")), header("trace", None)],
+            codec: None,
         };
         let tenant = |value: &str| json!({"name": "tenant", "value": value});
         let table = [
             (json!({}), true, Some(true)),
             (json!({"keys": ["k0", "k1"]}), true, Some(true)),
             (json!({"keys": ["k"]}), false, Some(false)),
+            (json!({"keys": ["0x6B 31"], "keyEncoding": "Hex"}), true, Some(true)),
+            (json!({"keys": ["azE"], "keyEncoding": "Base64"}), true, Some(true)),
+            (json!({"payloadContains": "K1"}), true, Some(true)),
+            (json!({"payloadContains": "k2"}), false, Some(false)),
             (json!({"headers": [tenant("acme")]}), true, None),
             (json!({"headers": [tenant("other")]}), true, None),
             (json!({"headers": [tenant("none")]}), false, None),
@@ -264,7 +365,7 @@ mod tests {
         for (selection, by_original, by_copy) in table {
             let selection: api::Selection = serde_json::from_value(selection).expect("a selection");
             let matcher = Matcher::new(Some(&selection)).expect("ranges that can be read");
-            let matches = (matcher.matches_original(&original), matcher.matches_copy(&original));
+            let matches = (matcher.content_miss(&original).is_none(), matcher.matches_copy(&original));
             assert_eq!(matches, (by_original, by_copy), "{selection:?}");
         }
     }

@@ -1,5 +1,7 @@
 //! Everything a preview is made from: the look at Kafka, without judgement. Nothing is changed, not even created.
 
+mod dormant;
+mod glimpse;
 mod newer;
 mod pass;
 mod past;
@@ -21,6 +23,7 @@ use crate::kafka::ledger::{History, Ledger};
 use crate::kafka::share_groups::{GroupKind, Reader as GroupReader, ShareGroup};
 use crate::kafka::{Span, TopicPartition};
 use crate::replay::messages::selection::Matcher;
+use jiff::{SignedDuration, SpanRelativeTo};
 use std::collections::{BTreeMap, BTreeSet};
 
 /// What is so.
@@ -38,6 +41,8 @@ pub struct Observed {
     pub topics: BTreeMap<String, TopicFacts>,
     /// The groups that read the targets.
     pub readers: Vec<GroupReader>,
+    /// Those of them that have read nothing for long.
+    pub dormant: BTreeSet<String>,
     /// The failing group, with all that it reads: where else could its dead letters come from? And those that may settle.
     pub groups: BTreeMap<String, GroupFacts>,
     /// The topics where the groups' dead letters go.
@@ -64,6 +69,14 @@ impl GroupFacts {
     pub fn commits(&self) -> bool {
         matches!(self.kind, Some(GroupKind::Consumer | GroupKind::Classic))
     }
+
+    /// Whether a share group reads a record of that age in a partition where it has no start offset yet.
+    pub fn reaches_back(&self, age: SignedDuration) -> bool {
+        let reset = self.configs.value(config::OFFSET_RESET).unwrap_or_default().trim();
+        let span = reset.strip_prefix("by_duration:").and_then(|span| span.parse::<jiff::Span>().ok());
+        let back = span.and_then(|span| span.to_duration(SpanRelativeTo::days_are_24_hours()).ok());
+        reset == "earliest" || back.is_some_and(|back| back > age)
+    }
 }
 
 /// Looks at everything.
@@ -89,10 +102,12 @@ pub async fn look(at: &Scope<'_>, matcher: Matcher) -> Result<Observed, ObserveE
     let targets = targets(at, &survey);
     let newer_keys = newer::count(at.settings, &topics, &survey, &targets).await?;
     let readers = if targets.is_empty() { Vec::new() } else { admin.readers(&targets).await? };
-    let groups = groups(at, &readers, &partitions(&topics, &targets)).await?;
+    let partitions = partitions(&topics, &targets);
+    let groups = groups(at, &readers, &partitions).await?;
     let failure_topics = groups.values().filter_map(dead_letter_topic_of).map(str::to_string).collect();
     Ok(Observed {
         cluster_id: cluster.id,
+        dormant: dormant::find(admin, &readers, &partitions).await?,
         unverifying_brokers: find_unverifying(admin).await?,
         failure_topics: look_up(admin, &failure_topics).await?,
         groups,

@@ -6,6 +6,7 @@ mod summary;
 mod targets;
 #[cfg(test)]
 mod tests;
+mod words;
 
 use super::observe::Observed;
 use super::survey::{Sample, Survey};
@@ -15,6 +16,7 @@ use crate::kafka::admin::Configs;
 use crate::kafka::ledger::Ledger;
 use crate::kafka::offset_set::PartitionSets;
 use crate::kafka::offset_set::by_partition::count;
+use crate::kafka::partitioner::KeyHash;
 use crate::kafka::{Span, TopicId};
 use crate::replay::messages::selection;
 use crate::replay::run::canary::Policy;
@@ -81,6 +83,7 @@ pub fn plan(asked: &Asked<'_>, observed: &Observed) -> Result<Planned, MakeToken
         settling_group: settling_group.as_deref(),
     });
     let problems = bounded::problems(problems);
+    let selection = words::selection(asked.spec, &observed.survey, &targets);
     let preview = Preview {
         token: token(asked, observed)?,
         taken_at: Time(asked.now),
@@ -88,7 +91,9 @@ pub fn plan(asked: &Asked<'_>, observed: &Observed) -> Result<Planned, MakeToken
         quotes: None,
         ledger_as_of: observed.ledger.as_ref().filter(|_| asked.knows_ledger()).map(|_| Time(asked.now)),
         bounds: observed.bounds.iter().map(bounds).collect(),
-        summary: summary::summary(&observed.survey, &problems, &targets, &skipped, sendable, asked.under_way),
+        summary: summary::summary(&observed.survey, &problems, &selection, &skipped, sendable, asked.under_way),
+        selection: Some(selection),
+        destination: words::destination(&targets),
         messages: signed(observed.survey.messages),
         entries: signed(observed.survey.entries),
         breakdown: breakdown(&observed.survey),
@@ -157,8 +162,16 @@ pub fn target(spec: &api::DLQReplaySpec) -> Option<&String> {
     spec.target.as_ref().and_then(|target| target.topic.as_ref())
 }
 
+pub fn key_hash(spec: &api::DLQReplaySpec) -> Option<KeyHash> {
+    Some(match spec.target.as_ref()?.key_hash? {
+        api::KeyHash::Murmur2 => KeyHash::Murmur2,
+        api::KeyHash::Crc32 => KeyHash::Crc32,
+        api::KeyHash::Fnv1a => KeyHash::Fnv1a,
+    })
+}
+
 fn time(millis: i64) -> Time {
-    Time(Timestamp::from_second(millis.div_euclid(1000)).unwrap_or_default())
+    Time(super::misses::time(millis))
 }
 
 fn bounds(span: &Span) -> api::Bounds {
@@ -197,6 +210,7 @@ fn sample(asked: &Asked<'_>, one: &Sample) -> api::SampleMessage {
     api::SampleMessage {
         partition: letter.partition,
         offset: letter.offset,
+        source: Some(letter.source.to_string()),
         target: target(asked.spec).unwrap_or(&letter.source.topic).clone(),
         cause: selection::cause(letter.cause),
         message: api::clip(&one.message, api::CLIPPED_MESSAGE),

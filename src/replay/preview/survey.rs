@@ -2,6 +2,7 @@
 //!
 //! Memory follows the number of partitions, causes and hours, not the number of dead letters: the sets are compressed.
 
+use super::misses::Misses;
 use crate::kafka::dead_letter::{Cause, DeadLetter};
 use crate::kafka::offset_set::{OffsetSet, PartitionSets, by_partition};
 use crate::kafka::{Coordinates, TopicPartition};
@@ -89,6 +90,14 @@ pub struct Entry<'a> {
     pub key: Option<Key>,
     /// The content that would be sent, where it is the dead letter's copy.
     pub copy: Option<Fingerprint>,
+    /// The original's, in milliseconds since the epoch.
+    pub time: Option<i64>,
+    /// That of the record in its place, where nothing but this time says that it is another one.
+    pub newer_time: Option<i64>,
+    /// Which hashes of its key lead to the partition it was in.
+    pub follows: Option<[bool; 3]>,
+    /// Compaction has removed its record.
+    pub superseded: bool,
     /// That record is of a transaction that was aborted.
     pub aborted: bool,
     /// The time of the message or of its dead letter cannot be.
@@ -102,8 +111,40 @@ pub struct Entry<'a> {
     pub origin: Option<(i32, i64)>,
 }
 
+impl Entry<'_> {
+    pub fn new(found: Found) -> Self {
+        Self {
+            message: "",
+            found,
+            key: None,
+            copy: None,
+            time: None,
+            newer_time: None,
+            follows: None,
+            superseded: false,
+            aborted: false,
+            implausible: false,
+            expires_soon: false,
+            too_large: false,
+            keyless: false,
+            earlier: None,
+            origin: None,
+        }
+    }
+}
+
+/// Dead letters of one source topic that are older than the records they name.
+#[derive(Clone, Debug)]
+pub struct Suspects {
+    pub letters: PartitionSets,
+    /// Of the first, in milliseconds since the epoch.
+    pub letter_time: i64,
+    pub record_time: i64,
+}
+
 #[derive(Clone, Debug, Default)]
 pub struct Survey {
+    pub misses: Misses,
     /// Dead letters that match, more than one for a message included.
     pub entries: u64,
     /// Distinct messages that match.
@@ -155,6 +196,16 @@ pub struct Survey {
     pub replaced: PartitionSets,
     /// The same with a copy, which is sent.
     pub replaced_with_copy: PartitionSets,
+    /// Those of `replaced` of which that is a guess, by source topic.
+    pub suspects: BTreeMap<String, Suspects>,
+    /// Those of `unavailable` that compaction has removed.
+    pub superseded: PartitionSets,
+    /// For each hash, the keys that were in another partition than it leads to.
+    pub off_hash: [u64; 3],
+    /// The time of the oldest original, in milliseconds since the epoch.
+    pub oldest: Option<i64>,
+    /// Messages that were delivered as often as the group allows.
+    pub over_limit: u64,
     pub too_large: PartitionSets,
     pub keyless: PartitionSets,
     pub aborted: u64,
@@ -197,9 +248,7 @@ impl Survey {
             }
             note(self.replayed_by.entry(earlier.uid.clone()).or_default(), &letter);
         }
-        self.aborted += u64::from(entry.aborted);
-        self.implausible += u64::from(entry.implausible);
-        self.expires_soon += u64::from(entry.expires_soon);
+        self.count_traits(&letter, &entry);
         note(&mut self.selected, &letter);
         note(self.letters.entry(source).or_default(), &letter);
         self.keys.note(&letter.source, entry.key);
@@ -268,6 +317,21 @@ impl Survey {
         groups
     }
 
+    fn count_traits(&mut self, letter: &Letter, entry: &Entry<'_>) {
+        self.aborted += u64::from(entry.aborted);
+        self.implausible += u64::from(entry.implausible);
+        self.expires_soon += u64::from(entry.expires_soon);
+        self.over_limit += u64::from(letter.cause == Cause::DeliveryLimit);
+        self.oldest = entry.time.filter(|time| *time >= 0).into_iter().chain(self.oldest).min();
+        for (off, follows) in self.off_hash.iter_mut().zip(entry.follows.into_iter().flatten()) {
+            *off += u64::from(!follows);
+        }
+        if let Some(record_time) = entry.newer_time {
+            let first = Suspects { letters: PartitionSets::new(), letter_time: letter.timestamp, record_time };
+            note(&mut self.suspects.entry(letter.source.topic.clone()).or_insert(first).letters, letter);
+        }
+    }
+
     fn count_payload(&mut self, letter: &Letter, entry: &Entry<'_>) {
         match (entry.found.payload, entry.found.replaced) {
             (Payload::Original, _) => self.original += 1,
@@ -280,6 +344,9 @@ impl Survey {
             (Payload::Unavailable, true) => note(&mut self.replaced, letter),
             (Payload::Unavailable, false) => {
                 note(&mut self.unavailable, letter);
+                if entry.superseded {
+                    note(&mut self.superseded, letter);
+                }
                 if letter.cause == Cause::DeliveryLimit {
                     note(&mut self.doubtful, letter);
                 }
@@ -367,19 +434,7 @@ mod tests {
     }
 
     fn entry(payload: Payload, earlier: Option<Earlier>) -> Entry<'static> {
-        Entry {
-            message: "why",
-            found: Found { payload, replaced: false },
-            key: None,
-            copy: None,
-            aborted: false,
-            implausible: false,
-            expires_soon: false,
-            too_large: false,
-            keyless: false,
-            earlier,
-            origin: None,
-        }
+        Entry { earlier, ..Entry::new(Found { payload, replaced: false }) }
     }
 
     #[test]
@@ -472,6 +527,7 @@ mod tests {
             key: Some(key.into()),
             value: None,
             headers: vec![],
+            codec: None,
         };
         let mut survey = Survey::default();
         for (offset, key) in [(1, "a"), (5, "a"), (3, "b")] {

@@ -263,7 +263,7 @@ mod tests {
         let header = |(name, value): (&str, &str)| Header::new(format!("__dlq.errors.{name}"), Some(value.as_bytes()));
         for (offset, attempt) in [(1, 1), (2, 2)] {
             let headers = told.map(header).into();
-            let record = Record { partition: 0, offset, timestamp: 0, key: None, value: None, headers };
+            let record = Record { partition: 0, offset, timestamp: 0, key: None, value: None, headers, codec: None };
             assert_eq!(letters().found(record).expect("a dead letter").letter.attempt, attempt);
         }
     }

@@ -5,8 +5,10 @@ use crate::api::Partitioning;
 use crate::kafka::admin::{Admin, AdminError, Configs};
 use crate::kafka::config;
 use crate::kafka::offset_set::{PartitionSets, by_partition};
+use crate::kafka::partitioner::KeyHash;
+use crate::kafka::record::{BATCH_OVERHEAD, Codec, Compressed};
 use crate::kafka::sender::Outgoing;
-use crate::kafka::{Coordinates, TopicId, TopicPartition, partitioner};
+use crate::kafka::{Coordinates, TopicId, TopicPartition};
 use crate::replay::messages::letter::Letter;
 use crate::replay::messages::outgoing::Provenance;
 use std::collections::{BTreeMap, BTreeSet};
@@ -25,6 +27,9 @@ pub struct Route {
     /// Another topic than each message's own, if one was asked for.
     pub target: Option<String>,
     pub partitioning: Partitioning,
+    pub key_hash: KeyHash,
+    /// Whether a record keeps the time of its original.
+    pub keep_time: bool,
     /// Whether the dead letters' context headers are sent along.
     pub keep_error_headers: bool,
     /// Ids of all source and target topics, by name.
@@ -52,7 +57,7 @@ impl Route {
         let (original, count) = (letter.source.partition, places.len() as i32);
         let partition = match key {
             _ if self.keeps_number(original, count) => original,
-            Some(key) => partitioner::by_key(key, count),
+            Some(key) => self.key_hash.partition(key, count),
             None => original % count,
         };
         Ok(places[partition as usize].clone())
@@ -112,6 +117,8 @@ struct Limit {
     batch_bytes: usize,
     /// A compacted topic refuses a record without a key.
     needs_key: bool,
+    /// Not where brokers unpack what they get.
+    takes_compressed: bool,
 }
 
 /// Why a target would refuse a record.
@@ -121,6 +128,8 @@ pub enum Unfit {
     TooLarge { topic: String, bytes: usize, limit: usize },
     #[error("it has no key, and {topic} is compacted")]
     Keyless { topic: String },
+    #[error("it has to be compressed, which failed: {0}")]
+    Compress(String),
 }
 
 /// As the brokers have it where a topic's own setting can't be read.
@@ -138,7 +147,18 @@ impl Limits {
         self.0.values().map(|limit| limit.batch_bytes).min().unwrap_or(BATCH_BYTES)
     }
 
-    pub fn check(&self, record: &Outgoing) -> Result<(), Unfit> {
+    /// The record as its target takes it: compressed, if it is too large otherwise. `was`: how its original was.
+    pub fn fit(&self, mut record: Outgoing, was: Option<Codec>) -> Result<Outgoing, Unfit> {
+        let is_tight = |limit: &&Limit| limit.takes_compressed && record.batch_bytes() > limit.batch_bytes;
+        if let Some(limit) = self.0.get(&record.to.topic).filter(is_tight) {
+            let room = limit.batch_bytes.saturating_sub(BATCH_OVERHEAD);
+            let compressed = Compressed::of(record.key.as_deref(), record.value.as_deref(), &record.headers, was, room);
+            record.compressed = Some(Box::new(compressed.map_err(|error| Unfit::Compress(error.to_string()))?));
+        }
+        self.check(&record).map(|()| record)
+    }
+
+    fn check(&self, record: &Outgoing) -> Result<(), Unfit> {
         let (topic, bytes) = (&record.to.topic, record.batch_bytes());
         let Some(limit) = self.0.get(topic) else { return Ok(()) };
         if bytes > limit.batch_bytes {
@@ -155,7 +175,11 @@ impl Limit {
     fn of(configs: &Configs) -> Self {
         let bytes = configs.number(config::MAX_MESSAGE).and_then(|bytes| usize::try_from(bytes).ok());
         let needs_key = configs.value(config::CLEANUP).is_some_and(|policy| policy.contains("compact"));
-        Self { batch_bytes: bytes.unwrap_or(BATCH_BYTES), needs_key }
+        Self {
+            batch_bytes: bytes.unwrap_or(BATCH_BYTES),
+            needs_key,
+            takes_compressed: configs.value(config::COMPRESSION) != Some("uncompressed"),
+        }
     }
 }
 
@@ -169,6 +193,8 @@ pub mod samples {
             provenance: Provenance { dead_letter_topic: "dlq".into(), replay: "r".into() },
             target: None,
             partitioning: Partitioning::Source,
+            key_hash: KeyHash::Murmur2,
+            keep_time: false,
             keep_error_headers: false,
             ids: BTreeMap::from([("orders".into(), TopicId::from_u128(1))]),
             places: TargetPartitions::new(BTreeMap::from([("orders".into(), 6), ("scratch".into(), 3)])),
@@ -202,7 +228,7 @@ mod tests {
 
     #[test]
     fn source_keeps_the_number_and_goes_by_key_where_there_is_no_such_partition() {
-        let by_key = |key: &[u8], count| partitioner::by_key(key, count);
+        let by_key = |key: &[u8], count| KeyHash::Murmur2.partition(key, count);
         let table = [
             (Partitioning::Source, None, 5, Some("k"), 5),
             (Partitioning::Source, None, 5, None, 5),
@@ -236,12 +262,17 @@ mod tests {
 
     #[test]
     fn what_a_target_would_refuse_is_known_beforehand() {
-        let limits = Limits(BTreeMap::from([("small".into(), Limit { batch_bytes: 100, needs_key: true })]));
-        let record = |topic: &str, key: Option<&str>, bytes| Outgoing {
-            to: Arc::new(TopicPartition::new(topic, 0)),
-            key: key.map(|key| key.as_bytes().to_vec().into()),
-            value: Some(vec![0; bytes].into()),
-            headers: vec![],
+        let limits = Limits(BTreeMap::from([(
+            "small".into(),
+            Limit { batch_bytes: 100, needs_key: true, takes_compressed: true },
+        )]));
+        let record = |topic: &str, key: Option<&str>, bytes| {
+            Outgoing::new(
+                Arc::new(TopicPartition::new(topic, 0)),
+                key.map(|key| key.as_bytes().to_vec().into()),
+                Some(vec![0; bytes].into()),
+                vec![],
+            )
         };
         assert_eq!(limits.check(&record("small", Some("k"), 10)), Ok(()));
         assert_eq!(limits.check(&record("small", None, 10)), Err(Unfit::Keyless { topic: "small".into() }));

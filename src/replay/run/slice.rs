@@ -244,12 +244,13 @@ fn record(
     let payload = payload?;
     let (Payload::Original(record) | Payload::Copy(record)) = &payload;
     let to = routing.route.choose(letter, record.key.as_deref())?;
+    let (codec, timestamp) =
+        (record.codec, Some(record.timestamp).filter(|time| routing.route.keep_time && *time >= 0));
     let record = match payload {
-        Payload::Original(original) => maker.of_original(letter, original, to),
+        Payload::Original(original) => Outgoing { timestamp, ..maker.of_original(letter, original, to) },
         Payload::Copy(copy) => maker.of_copy(letter, copy, to),
     };
-    routing.limits.check(&record)?;
-    Ok(record)
+    Ok(routing.limits.fit(record, codec)?)
 }
 
 /// The ledger's account of a slice: its letters and where they were acknowledged, in the same order.
@@ -280,7 +281,7 @@ mod tests {
 
     fn record(value: &str) -> Record {
         let value = Some(value.as_bytes().to_vec().into());
-        Record { partition: 0, offset: 7, timestamp: -1, key: None, value, headers: vec![] }
+        Record { partition: 0, offset: 7, timestamp: -1, key: None, value, headers: vec![], codec: None }
     }
 
     fn found(copy: Option<&str>) -> Found {

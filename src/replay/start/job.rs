@@ -134,6 +134,8 @@ fn job(
         provenance,
         target: start.destination.topic.clone(),
         partitioning: if start.destination.by_key { Partitioning::Key } else { Partitioning::Source },
+        key_hash: start.destination.key_hash.unwrap_or_default(),
+        keep_time: start.destination.original_time,
         keep_error_headers: start.destination.error_headers,
         ids: known.ids,
         places: TargetPartitions::new(known.partitions),
@@ -195,5 +197,7 @@ pub fn destination(spec: &DLQReplaySpec) -> Destination {
         by_key: target.partitioning == Partitioning::Key,
         error_headers: target.keeps_error_headers(),
         is_elsewhere: false,
+        key_hash: plan::key_hash(spec),
+        original_time: target.keeps_time(),
     }
 }

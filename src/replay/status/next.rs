@@ -5,7 +5,6 @@ use crate::api::{
     AS_CLI, Action as Ask, DLQReplay, DLQReplayStatus, DlqReason, Preview, ProblemType, ShareGroupDLQ, clip, conditions,
 };
 use kube::ResourceExt;
-use serde_json::json;
 
 pub fn reason_of(object: &DLQReplay) -> Option<Reason> {
     object.status.as_ref().and_then(|status| outcome::reason_of(&status.conditions))
@@ -81,21 +80,22 @@ pub fn next(object: &DLQReplay, preview: &Preview) -> (Reason, String) {
 }
 
 pub fn how_to_start(object: &DLQReplay, preview: &Preview) -> String {
-    let patch = json!({"spec": {"action": "Replay", "previewToken": preview.token}});
-    let command = format!(
-        "kubectl -n {} patch dlqreplay {} {AS_CLI} --type merge -p '{patch}'",
-        object.namespace().unwrap_or_default(),
-        object.name_any()
-    );
+    let (namespace, name, token) = (object.namespace().unwrap_or_default(), object.name_any(), &preview.token);
+    // YAML needs no inner quotes, which the shells of Windows would take away.
+    let patch = format!("spec: {{action: Replay, previewToken: {token}}}");
+    let command = format!("kubectl -n {namespace} patch dlqreplay {name} {AS_CLI} --type merge -p \"{patch}\"");
+    let short = format!("With the plugin: `kubectl redrive start {name} -n {namespace} --token {token}`");
     let blocking = preview.problems.iter().filter(|problem| problem.blocking);
     let types: Vec<String> = blocking.map(|problem| problem.type_.to_string()).collect();
     if types.is_empty() {
-        return with_summary(preview, &format!("Replay exactly this: {command}"));
+        return with_summary(preview, &format!("{short}. Replay exactly this: {command}"));
     }
     let blocked = format!("As it stands a replay would be blocked ({})", types.join(", "));
     let way = match types.contains(&ProblemType::TargetIsDeadLetterTopic.to_string()) {
         true => "Make a new DLQReplay with another target".to_owned(),
-        false => format!("Once that is mended (another target or selection takes a new DLQReplay): {command}"),
+        false => {
+            format!("Mend that first; another target or selection takes a new DLQReplay. {short}. Without: {command}")
+        }
     };
     with_summary(preview, &format!("{blocked}. {way}"))
 }
@@ -110,6 +110,7 @@ fn with_summary(preview: &Preview, way: &str) -> String {
 mod tests {
     use super::*;
     use crate::api::{DLQReplaySpec, Problem};
+    use serde_json::json;
 
     fn preview(problems: Vec<Problem>) -> Preview {
         let time = "2026-01-01T00:00:00Z";
@@ -124,11 +125,11 @@ mod tests {
         let object = DLQReplay::new("first", DLQReplaySpec::preview_of("orders"));
         let start = ": kubectl -n  patch dlqreplay first --field-manager=redrive-cli --type merge -p";
         let (lost, warning) = (ProblemType::PayloadUnavailable, ProblemType::HeadersLost);
-        let mended = "(PayloadUnavailable). Once that is mended (another target or selection takes a new DLQReplay)";
-        let rows = [(warning, "5 messages. Replay exactly this"), (lost, mended)];
+        let mended = "(PayloadUnavailable). Mend that first";
+        let rows = [(warning, "5 messages. With the plugin: `kubectl redrive start first"), (lost, mended)];
         for (type_, before) in rows {
             let (reason, told) = next(&object, &preview(vec![Problem::new(type_, 2, "gone")]));
-            assert!(reason == Reason::AwaitingReplay && told.contains(&format!("{before}{start}")), "{told}");
+            assert!(reason == Reason::AwaitingReplay && told.contains(before) && told.contains(start), "{told}");
         }
         // Its target is fixed: no command mends that.
         let told =
@@ -151,7 +152,7 @@ mod tests {
         for problems in [vec![], vec![Problem::new(ProblemType::TargetMissing, 2, "gone")]] {
             let told = how_to_start(&object, &Preview { summary: "ä".repeat(4096), ..preview(problems) });
             assert_eq!(told.chars().count(), conditions::LONGEST_MESSAGE);
-            assert!(told.contains("…. ") && told.ends_with(r#""previewToken":"pv1-0000000000000000"}}'"#), "{told}");
+            assert!(told.contains("…. ") && told.ends_with("previewToken: pv1-0000000000000000}\""), "{told}");
         }
     }
 

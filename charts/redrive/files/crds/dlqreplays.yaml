@@ -37,6 +37,19 @@ spec:
     - jsonPath: .status.progress.selected
       name: Selected
       type: integer
+    - jsonPath: .status.progress.remaining
+      name: Remaining
+      type: integer
+    - jsonPath: .spec.dlqRef.name
+      name: Queue
+      type: string
+    - jsonPath: .status.preview.destination
+      name: To
+      type: string
+    - jsonPath: .status.progress.dismissed
+      name: Dismissed
+      priority: 1
+      type: integer
     - jsonPath: .status.preview.token
       name: Token
       priority: 1
@@ -44,6 +57,9 @@ spec:
     - jsonPath: .metadata.creationTimestamp
       name: Age
       type: date
+    - jsonPath: .spec.reason
+      name: Why
+      type: string
     name: v1alpha1
     schema:
       openAPIV3Schema:
@@ -57,9 +73,23 @@ spec:
 
               What is not marked "can change" below is fixed at creation: the preview speaks about exactly this object.
             properties:
+              PreviewToken:
+                description: "Refused: write previewToken."
+                maxLength: 80
+                type: string
+                x-kubernetes-validations:
+                - message: write previewToken; nothing is sent
+                  rule: "false"
+              Previewtoken:
+                description: "Refused: write previewToken."
+                maxLength: 80
+                type: string
+                x-kubernetes-validations:
+                - message: write previewToken; nothing is sent
+                  rule: "false"
               action:
                 default: Preview
-                description: "Preview: look, change nothing. Replay: send. Dismiss: mark as handled, send nothing. Can change from Preview to one of the others, never back."
+                description: "Preview: look, change nothing. Replay: send. Dismiss: mark as handled, send nothing. Can change from Preview to one of the others, never back. Default: Preview."
                 enum:
                 - Preview
                 - Replay
@@ -68,7 +98,8 @@ spec:
               allowOtherReaders:
                 description: >-
                   Groups that did not fail and may receive the messages too; any other reader of
-                  a target blocks. Can change until action is Replay or Dismiss.
+                  a target blocks. cache-* stands for all that begin with cache-; a real star at
+                  the end is written \*. Can change until action is Replay or Dismiss.
                 items:
                   maxLength: 249
                   minLength: 1
@@ -92,21 +123,21 @@ spec:
                     type: integer
                   initialStepSize:
                     default: 10
-                    description: Messages in the first step; no more than maxStepSize.
+                    description: "Messages in the first step; no more than maxStepSize. Default: 10."
                     format: int32
                     maximum: 1000000
                     minimum: 1
                     type: integer
                   maxStepSize:
                     default: 1000
-                    description: Messages in a step at most; steps double up to it.
+                    description: "Messages in a step at most; steps double up to it. Default: 1000."
                     format: int32
                     maximum: 1000000
                     minimum: 1
                     type: integer
                   stepTimeoutSeconds:
                     default: 60
-                    description: Seconds a step has to settle, counted from the last acknowledged send.
+                    description: "Seconds a step has to settle, counted from the last acknowledged send. Default: 60."
                     format: int32
                     maximum: 86400
                     minimum: 1
@@ -118,7 +149,7 @@ spec:
                   rule: self == oldSelf
               cancel:
                 default: false
-                description: Stop for good. Can be set at any time; true is final.
+                description: "Stop for good. Can be set at any time; true is final. Default: false."
                 type: boolean
                 x-kubernetes-validations:
                 - message: cancel is final; make a new DLQReplay for the rest
@@ -142,14 +173,14 @@ spec:
                   rule: self == oldSelf
               messagesPerSecond:
                 default: 100
-                description: Messages sent per second at most; 1000000 is no limit. Can change at any time.
+                description: "Messages sent per second at most; 1000000 is no limit. Can change at any time. Default: 100."
                 format: int32
                 maximum: 1000000
                 minimum: 1
                 type: integer
               onInterruption:
                 default: Stop
-                description: "What to do when the operator process that runs the replay dies. Stop: report Interrupted. Resume: the next one carries on."
+                description: "What to do when the operator process that runs the replay dies. Stop: report Interrupted. Resume: the next one carries on. Default: Stop."
                 enum:
                 - Stop
                 - Resume
@@ -160,11 +191,18 @@ spec:
                   rule: self == oldSelf
               onUnsendable:
                 default: Fail
-                description: "What to do if a message cannot be sent. Fail: nothing is sent, or nothing more where it turns out on the way. Skip: the others are. Can change until action is Replay or Dismiss."
+                description: "What to do if a message cannot be sent. Fail: do not start, or stop there. Skip: leave it in the queue and send the others. Can change until action is Replay or Dismiss. Default: Fail."
                 enum:
                 - Fail
                 - Skip
                 type: string
+              preview-token:
+                description: "Refused: write previewToken."
+                maxLength: 80
+                type: string
+                x-kubernetes-validations:
+                - message: write previewToken; nothing is sent
+                  rule: "false"
               previewToken:
                 description: "Run or dismiss exactly what the preview with this token showed (status.preview.token of a DLQReplay in this namespace). Set together with action: Replay or Dismiss, fixed from then on."
                 maxLength: 80
@@ -173,8 +211,24 @@ spec:
                 x-kubernetes-validations:
                 - message: "not a preview token: quote status.preview.token of a DLQReplay, pv1- followed by 16 to 64 hexadecimal digits"
                   rule: self.matches('^pv1-[0-9a-f]{16,64}$')
+              preview_token:
+                description: "Refused: write previewToken."
+                maxLength: 80
+                type: string
+                x-kubernetes-validations:
+                - message: write previewToken; nothing is sent
+                  rule: "false"
+              previewtoken:
+                description: "Refused: write previewToken."
+                maxLength: 80
+                type: string
+                x-kubernetes-validations:
+                - message: write previewToken; nothing is sent
+                  rule: "false"
               reason:
-                description: Why, in your words; kept in the ledger.
+                description: >-
+                  Why, in your words; kept in the ledger. Can change until action is Replay or
+                  Dismiss, and together with it.
                 maxLength: 1024
                 minLength: 1
                 type: string
@@ -184,7 +238,6 @@ spec:
                   causes:
                     description: Why the messages were dead-lettered.
                     items:
-                      description: Why a message was dead-lettered.
                       enum:
                       - Rejected
                       - DeliveryLimit
@@ -199,12 +252,18 @@ spec:
                     minProperties: 1
                     properties:
                       from:
-                        description: "The first moment. Absent: the beginning."
+                        description: "From this time on, with its zone. Example: 2026-12-24T19:00:00Z. Absent: the beginning."
                         format: date-time
+                        pattern: >-
+                          ^(write a time with its zone like
+                          2026-12-24T19:00:00Z){0}[-0-9]{10}[Tt][:0-9]{8}([.,][0-9]{1,9})?([Zz]|[-+][:0-9]{5})$
                         type: string
                       until:
-                        description: "The moment after the last. Absent: no end."
+                        description: "Before this time, with its zone. Example: 2026-12-24T21:00:00+01:00. Absent: no end."
                         format: date-time
+                        pattern: >-
+                          ^(write a time with its zone like
+                          2026-12-24T19:00:00Z){0}[-0-9]{10}[Tt][:0-9]{8}([.,][0-9]{1,9})?([Zz]|[-+][:0-9]{5})$
                         type: string
                     type: object
                     x-kubernetes-validations:
@@ -213,10 +272,14 @@ spec:
                       rule: "!has(self.from) || !has(self.until) || self.from < self.until"
                     - message: from and until must be before the year 9999; leave until out to have no end
                       rule: "[has(self.from) ? self.from : timestamp(0), has(self.until) ? self.until : timestamp(0)].all(time, time < timestamp('9999-01-01T00:00:00Z'))"
+                  errorContains:
+                    description: Text in the broker's error, the header __dlq.errors.message, in any letter case.
+                    maxLength: 256
+                    minLength: 1
+                    type: string
                   excludeOffsets:
                     description: Offsets in the dead-letter topic to leave out.
                     items:
-                      description: Offsets of one partition of the dead-letter topic.
                       properties:
                         partition:
                           description: Partition of the dead-letter topic.
@@ -228,8 +291,11 @@ spec:
                           description: "Offsets, single or as inclusive ranges, separated by commas: 0-99,120."
                           maxLength: 65536
                           minLength: 1
-                          pattern: ^[0-9]{1,19}(-[0-9]{1,19})?(,[0-9]{1,19}(-[0-9]{1,19})?)*$
-                          type: string
+                          minimum: 0
+                          pattern: >-
+                            ^(write offsets like
+                            0-99,120){0}(\s*[0-9]{1,19}\s*(-\s*[0-9]{1,19}\s*)?(,\s*|$))+$
+                          x-kubernetes-int-or-string: true
                       required:
                       - partition
                       - ranges
@@ -241,9 +307,8 @@ spec:
                     - partition
                     x-kubernetes-list-type: map
                   headers:
-                    description: Headers the original records must have, all of them.
+                    description: "Headers the original records must have, all of them. Example: [{name: tenant, value: acme}]."
                     items:
-                      description: A header of the original record.
                       properties:
                         name:
                           description: Key of the header.
@@ -253,7 +318,10 @@ spec:
                         value:
                           description: Its value, as UTF-8 text.
                           maxLength: 1024
-                          type: string
+                          x-kubernetes-int-or-string: true
+                          x-kubernetes-validations:
+                          - message: "put it in quotes: without them YAML reads a number, and 007 becomes 7"
+                            rule: type(self) == string
                       required:
                       - name
                       - value
@@ -266,13 +334,23 @@ spec:
                     x-kubernetes-list-type: map
                   includeReplayed:
                     default: false
-                    description: Also select messages that were replayed to this target or dismissed before.
+                    description: "Also select messages that were replayed to this target or dismissed before. Consumers then get them a second time. Default: false."
                     type: boolean
+                  keyEncoding:
+                    description: "How keys are written: Text (UTF-8), Hex (00000000000003e8) or Base64. Absent: Text."
+                    enum:
+                    - Text
+                    - Hex
+                    - Base64
+                    type: string
                   keys:
-                    description: Keys of the messages, as UTF-8 text.
+                    description: "Keys of the messages, written as keyEncoding says. Example: [\"cust-3\", \"4711\"]."
                     items:
                       maxLength: 1024
-                      type: string
+                      x-kubernetes-int-or-string: true
+                      x-kubernetes-validations:
+                      - message: "put it in quotes: without them YAML reads a number, and 007 becomes 7"
+                        rule: type(self) == string
                     maxItems: 1000
                     minItems: 1
                     type: array
@@ -290,7 +368,7 @@ spec:
                     minimum: 1
                     type: integer
                   messageContains:
-                    description: Text in the dead letter's header __dlq.errors.message.
+                    description: "As errorContains, but letter case counts. It does not look in the payload: payloadContains does."
                     maxLength: 256
                     minLength: 1
                     type: string
@@ -301,9 +379,8 @@ spec:
                     minimum: 1
                     type: integer
                   offsets:
-                    description: Offsets in the dead-letter topic.
+                    description: "Offsets in the dead-letter topic. Example: [{partition: 0, ranges: \"0-99,120\"}]."
                     items:
-                      description: Offsets of one partition of the dead-letter topic.
                       properties:
                         partition:
                           description: Partition of the dead-letter topic.
@@ -315,8 +392,11 @@ spec:
                           description: "Offsets, single or as inclusive ranges, separated by commas: 0-99,120."
                           maxLength: 65536
                           minLength: 1
-                          pattern: ^[0-9]{1,19}(-[0-9]{1,19})?(,[0-9]{1,19}(-[0-9]{1,19})?)*$
-                          type: string
+                          minimum: 0
+                          pattern: >-
+                            ^(write offsets like
+                            0-99,120){0}(\s*[0-9]{1,19}\s*(-\s*[0-9]{1,19}\s*)?(,\s*|$))+$
+                          x-kubernetes-int-or-string: true
                       required:
                       - partition
                       - ranges
@@ -327,6 +407,15 @@ spec:
                     x-kubernetes-list-map-keys:
                     - partition
                     x-kubernetes-list-type: map
+                  payloadContains:
+                    description: "Text in the message: its payload, its key or the value of a header. In any letter case, also within JSON escapes and common encodings."
+                    maxLength: 256
+                    minLength: 1
+                    nullable: true
+                    x-kubernetes-int-or-string: true
+                    x-kubernetes-validations:
+                    - message: "put it in quotes: without them YAML reads a number, and 007 becomes 7"
+                      rule: type(self) == string
                   sourcePartitions:
                     description: Partitions the messages came from.
                     items:
@@ -351,7 +440,7 @@ spec:
                 type: object
               strategy:
                 default: Canary
-                description: "Canary: a few first, then twice as many, stop when one comes back. AllAtOnce: one step."
+                description: "Canary: a few first, then twice as many, stop when one comes back. AllAtOnce: one step. Default: Canary."
                 enum:
                 - Canary
                 - AllAtOnce
@@ -362,7 +451,7 @@ spec:
                   rule: self == oldSelf
               suspend:
                 default: false
-                description: "Pause: nothing more is sent; what was sent is still watched. Can change at any time."
+                description: "Pause: nothing more is sent; what was sent is still watched. Can change at any time. Default: false."
                 type: boolean
               target:
                 description: "Where to. Absent: each message goes to the topic it came from."
@@ -377,12 +466,25 @@ spec:
                     description: "The group whose progress settles a message. Absent or empty: the group of the ShareGroupDLQ for the source, the only live share group of the topic otherwise, or the only live consumer group where there is no share group."
                     maxLength: 249
                     type: string
+                  keyHash:
+                    description: "How a key leads to a partition. Murmur2: as Java and KafkaJS. Crc32: as librdkafka (C, .NET, Python, node-rdkafka). Fnv1a: as Sarama (Go). Absent: Murmur2."
+                    enum:
+                    - Murmur2
+                    - Crc32
+                    - Fnv1a
+                    type: string
                   partitioning:
                     default: Source
-                    description: "Source: the partition number the message had, by key where the target has no such partition. Key: by the key, as the Java client does."
+                    description: "Source: the partition number the message had, by key where the target has no such partition. Key: always by the key. Default: Source."
                     enum:
                     - Source
                     - Key
+                    type: string
+                  timestamp:
+                    description: "The time of a replayed record: Now, or that of the Original. Retention counts from it, so an old record may be deleted before it is read. Absent: Now."
+                    enum:
+                    - Now
+                    - Original
                     type: string
                   topic:
                     description: "The topic. Absent: each message goes to the topic it came from."
@@ -395,6 +497,31 @@ spec:
                     - message: names that start with __ belong to Kafka itself
                       rule: "!self.startsWith('__')"
                 type: object
+              token:
+                description: "Refused: write previewToken."
+                maxLength: 80
+                type: string
+                x-kubernetes-validations:
+                - message: write previewToken; nothing is sent
+                  rule: "false"
+              trustSources:
+                description: >-
+                  Source topics that you know were not deleted and made anew, though their
+                  records' times suggest it (SourceRecreated). Can change until action is Replay or
+                  Dismiss.
+                items:
+                  maxLength: 249
+                  minLength: 1
+                  type: string
+                  x-kubernetes-validations:
+                  - message: "not a legal Kafka topic name: use letters, digits, '.', '_' and '-'"
+                    rule: self.matches('^[a-zA-Z0-9._-]*$') && !(self in ['.', '..'])
+                  - message: names that start with __ belong to Kafka itself
+                    rule: "!self.startsWith('__')"
+                maxItems: 256
+                minItems: 1
+                type: array
+                x-kubernetes-list-type: set
               ttlSecondsAfterFinished:
                 description: "Seconds after which a finished DLQReplay is deleted; an unused preview counts from its takenAt. Absent: kept. Can change at any time."
                 format: int32
@@ -406,11 +533,11 @@ spec:
             type: object
             x-kubernetes-validations:
             - fieldPath: .reason
-              message: reason cannot change; make a new DLQReplay
+              message: "reason cannot change once action is Replay or Dismiss: the ledger has it"
               reason: FieldValueForbidden
               rule: >-
-                has(self.reason) == has(oldSelf.reason) && (!has(self.reason) || self.reason ==
-                oldSelf.reason)
+                oldSelf.action == 'Preview' || (has(self.reason) == has(oldSelf.reason) &&
+                (!has(self.reason) || self.reason == oldSelf.reason))
             - fieldPath: .selection
               message: selection cannot change, the preview is about it; make a new DLQReplay
               reason: FieldValueForbidden
@@ -458,6 +585,14 @@ spec:
                 DLQReplay
               reason: FieldValueForbidden
               rule: oldSelf.action == 'Preview' || self.onUnsendable == oldSelf.onUnsendable
+            - fieldPath: .trustSources
+              message: >-
+                trustSources cannot change once action is Replay or Dismiss; make a new
+                DLQReplay
+              reason: FieldValueForbidden
+              rule: >-
+                oldSelf.action == 'Preview' || (has(self.trustSources) ==
+                has(oldSelf.trustSources) && (!has(self.trustSources) || self.trustSources == oldSelf.trustSources))
           status:
             default:
               observedGeneration: -1
@@ -520,7 +655,6 @@ spec:
               expired:
                 description: "From the end on: dead-letter offsets of the messages in progress.expired. A very long list is cut."
                 items:
-                  description: Offsets of one partition of the dead-letter topic.
                   properties:
                     partition:
                       description: Partition of the dead-letter topic.
@@ -532,8 +666,11 @@ spec:
                       description: "Offsets, single or as inclusive ranges, separated by commas: 0-99,120."
                       maxLength: 65536
                       minLength: 1
-                      pattern: ^[0-9]{1,19}(-[0-9]{1,19})?(,[0-9]{1,19}(-[0-9]{1,19})?)*$
-                      type: string
+                      minimum: 0
+                      pattern: >-
+                        ^(write offsets like
+                        0-99,120){0}(\s*[0-9]{1,19}\s*(-\s*[0-9]{1,19}\s*)?(,\s*|$))+$
+                      x-kubernetes-int-or-string: true
                   required:
                   - partition
                   - ranges
@@ -550,7 +687,6 @@ spec:
                   Dead-letter offsets whose sending the broker has not confirmed or denied yet.
                   Never selected again before it has.
                 items:
-                  description: Offsets of one partition of the dead-letter topic.
                   properties:
                     partition:
                       description: Partition of the dead-letter topic.
@@ -562,8 +698,11 @@ spec:
                       description: "Offsets, single or as inclusive ranges, separated by commas: 0-99,120."
                       maxLength: 65536
                       minLength: 1
-                      pattern: ^[0-9]{1,19}(-[0-9]{1,19})?(,[0-9]{1,19}(-[0-9]{1,19})?)*$
-                      type: string
+                      minimum: 0
+                      pattern: >-
+                        ^(write offsets like
+                        0-99,120){0}(\s*[0-9]{1,19}\s*(-\s*[0-9]{1,19}\s*)?(,\s*|$))+$
+                      x-kubernetes-int-or-string: true
                   required:
                   - partition
                   - ranges
@@ -628,7 +767,6 @@ spec:
                   bounds:
                     description: The part of the dead-letter topic that was looked at.
                     items:
-                      description: Offsets of one partition of the dead-letter topic that were looked at.
                       properties:
                         from:
                           description: The first offset.
@@ -662,7 +800,6 @@ spec:
                   breakdown:
                     description: How many of which kind, most frequent first, 20 rows at most.
                     items:
-                      description: Messages of one kind.
                       properties:
                         cause:
                           description: Why they were dead-lettered.
@@ -696,6 +833,10 @@ spec:
                     minItems: 1
                     type: array
                     x-kubernetes-list-type: atomic
+                  destination:
+                    description: The topic that the messages go to; of several, the first and how many more.
+                    maxLength: 300
+                    type: string
                   entries:
                     description: "Their dead letters: a broker may write more than one for a message."
                     format: int64
@@ -703,7 +844,7 @@ spec:
                     minimum: 0
                     type: integer
                   evaluationTime:
-                    description: The moment for which times in the selection were judged.
+                    description: The same as takenAt.
                     format: date-time
                     type: string
                   ledgerAsOf:
@@ -745,7 +886,6 @@ spec:
                   problems:
                     description: What would go wrong, blocking problems first.
                     items:
-                      description: Something that would go wrong, or that one should know.
                       properties:
                         blocking:
                           description: Whether it keeps a replay from starting.
@@ -786,6 +926,10 @@ spec:
                           - TimestampsImplausible
                           - NewerRecordSameKey
                           - AbortedOriginal
+                          - Superseded
+                          - KeyHashDiffers
+                          - OriginalTimestamps
+                          - ClusterNotReady
                           type: string
                       required:
                       - blocking
@@ -798,13 +942,14 @@ spec:
                     type: array
                     x-kubernetes-list-type: atomic
                   quotes:
-                    description: "Name of the DLQReplay whose token this one quotes: its selection and target are what was looked at."
+                    description: >-
+                      The other DLQReplay that spec.previewToken is from. Its selection and target
+                      are used.
                     maxLength: 253
                     type: string
                   sample:
                     description: Some of the messages, 20 at most.
                     items:
-                      description: One selected message.
                       properties:
                         attempt:
                           description: The attempt this replay would be, counted from 1.
@@ -849,6 +994,10 @@ spec:
                           description: When it was last replayed.
                           format: date-time
                           type: string
+                        source:
+                          description: "Where the message was when it failed: topic-partition@offset."
+                          maxLength: 300
+                          type: string
                         target:
                           description: Topic it would go to.
                           maxLength: 249
@@ -866,6 +1015,10 @@ spec:
                     minItems: 1
                     type: array
                     x-kubernetes-list-type: atomic
+                  selection:
+                    description: "Selection and target in words, such as: every dead letter of the group, back to orders."
+                    maxLength: 1024
+                    type: string
                   summary:
                     description: The preview in one line; leads with what would go wrong.
                     maxLength: 4096
@@ -877,7 +1030,6 @@ spec:
                   targets:
                     description: Where the messages would go.
                     items:
-                      description: A topic the messages would go to.
                       properties:
                         authorized:
                           description: Whether the credentials of the ShareGroupDLQ may write to it.
@@ -888,7 +1040,6 @@ spec:
                         groups:
                           description: Every group that reads it, or did and kept its offsets.
                           items:
-                            description: A group that reads a target.
                             properties:
                               groupId:
                                 description: Id of the group.
@@ -1052,7 +1203,6 @@ spec:
               returned:
                 description: Messages that were sent and dead-lettered again, the first 50.
                 items:
-                  description: A message that was sent and dead-lettered again.
                   properties:
                     cause:
                       description: Why it was dead-lettered again.
@@ -1111,7 +1261,6 @@ spec:
               sent:
                 description: Dead-letter offsets sent so far, complete unless sentTruncated is true.
                 items:
-                  description: Offsets of one partition of the dead-letter topic.
                   properties:
                     partition:
                       description: Partition of the dead-letter topic.
@@ -1123,8 +1272,11 @@ spec:
                       description: "Offsets, single or as inclusive ranges, separated by commas: 0-99,120."
                       maxLength: 65536
                       minLength: 1
-                      pattern: ^[0-9]{1,19}(-[0-9]{1,19})?(,[0-9]{1,19}(-[0-9]{1,19})?)*$
-                      type: string
+                      minimum: 0
+                      pattern: >-
+                        ^(write offsets like
+                        0-99,120){0}(\s*[0-9]{1,19}\s*(-\s*[0-9]{1,19}\s*)?(,\s*|$))+$
+                      x-kubernetes-int-or-string: true
                   required:
                   - partition
                   - ranges
@@ -1208,7 +1360,6 @@ spec:
               steps:
                 description: The last 20 steps, oldest first.
                 items:
-                  description: One step of a canary.
                   properties:
                     deadline:
                       description: When the step times out; known once all of it is sent.
@@ -1276,7 +1427,6 @@ spec:
               uncertain:
                 description: "Dead-letter offsets of an aborted slice: readers with read_uncommitted may have seen them. Not sent again unless includeReplayed."
                 items:
-                  description: Offsets of one partition of the dead-letter topic.
                   properties:
                     partition:
                       description: Partition of the dead-letter topic.
@@ -1288,8 +1438,11 @@ spec:
                       description: "Offsets, single or as inclusive ranges, separated by commas: 0-99,120."
                       maxLength: 65536
                       minLength: 1
-                      pattern: ^[0-9]{1,19}(-[0-9]{1,19})?(,[0-9]{1,19}(-[0-9]{1,19})?)*$
-                      type: string
+                      minimum: 0
+                      pattern: >-
+                        ^(write offsets like
+                        0-99,120){0}(\s*[0-9]{1,19}\s*(-\s*[0-9]{1,19}\s*)?(,\s*|$))+$
+                      x-kubernetes-int-or-string: true
                   required:
                   - partition
                   - ranges
@@ -1304,7 +1457,6 @@ spec:
               unsettled:
                 description: "From the end on: dead-letter offsets of the messages in progress.unsettled. A very long list is cut."
                 items:
-                  description: Offsets of one partition of the dead-letter topic.
                   properties:
                     partition:
                       description: Partition of the dead-letter topic.
@@ -1316,8 +1468,11 @@ spec:
                       description: "Offsets, single or as inclusive ranges, separated by commas: 0-99,120."
                       maxLength: 65536
                       minLength: 1
-                      pattern: ^[0-9]{1,19}(-[0-9]{1,19})?(,[0-9]{1,19}(-[0-9]{1,19})?)*$
-                      type: string
+                      minimum: 0
+                      pattern: >-
+                        ^(write offsets like
+                        0-99,120){0}(\s*[0-9]{1,19}\s*(-\s*[0-9]{1,19}\s*)?(,\s*|$))+$
+                      x-kubernetes-int-or-string: true
                   required:
                   - partition
                   - ranges

@@ -35,13 +35,18 @@ use serde::{Deserialize, Serialize};
     printcolumn = r#"{"name": "Settled", "type": "integer", "jsonPath": ".status.progress.settled"}"#,
     printcolumn = r#"{"name": "Returned", "type": "integer", "jsonPath": ".status.progress.returned"}"#,
     printcolumn = r#"{"name": "Selected", "type": "integer", "jsonPath": ".status.progress.selected"}"#,
+    printcolumn = r#"{"name": "Remaining", "type": "integer", "jsonPath": ".status.progress.remaining"}"#,
+    printcolumn = r#"{"name": "Queue", "type": "string", "jsonPath": ".spec.dlqRef.name"}"#,
+    printcolumn = r#"{"name": "To", "type": "string", "jsonPath": ".status.preview.destination"}"#,
+    printcolumn = r#"{"name": "Dismissed", "type": "integer", "jsonPath": ".status.progress.dismissed", "priority": 1}"#,
     printcolumn = r#"{"name": "Token", "type": "string", "jsonPath": ".status.preview.token", "priority": 1}"#,
-    printcolumn = r#"{"name": "Age", "type": "date", "jsonPath": ".metadata.creationTimestamp"}"#
+    printcolumn = r#"{"name": "Age", "type": "date", "jsonPath": ".metadata.creationTimestamp"}"#,
+    printcolumn = r#"{"name": "Why", "type": "string", "jsonPath": ".spec.reason"}"#
 )]
 #[serde(rename_all = "camelCase")]
-#[schemars(transform = schema::for_kubernetes)]
-#[x_kube(validation = Rule::new("has(self.reason) == has(oldSelf.reason) && (!has(self.reason) || self.reason == oldSelf.reason)")
-    .message("reason cannot change; make a new DLQReplay")
+#[schemars(transform = schema::for_kubernetes, transform = schema::refuse_mistyped_token)]
+#[x_kube(validation = Rule::new("oldSelf.action == 'Preview' || (has(self.reason) == has(oldSelf.reason) && (!has(self.reason) || self.reason == oldSelf.reason))")
+    .message("reason cannot change once action is Replay or Dismiss: the ledger has it")
     .field_path(".reason")
     .reason(Reason::FieldValueForbidden))]
 #[x_kube(validation = Rule::new("has(self.selection) == has(oldSelf.selection) && (!has(self.selection) || self.selection == oldSelf.selection)")
@@ -76,6 +81,10 @@ use serde::{Deserialize, Serialize};
     .message("onUnsendable cannot change once action is Replay or Dismiss; make a new DLQReplay")
     .field_path(".onUnsendable")
     .reason(Reason::FieldValueForbidden))]
+#[x_kube(validation = Rule::new("oldSelf.action == 'Preview' || (has(self.trustSources) == has(oldSelf.trustSources) && (!has(self.trustSources) || self.trustSources == oldSelf.trustSources))")
+    .message("trustSources cannot change once action is Replay or Dismiss; make a new DLQReplay")
+    .field_path(".trustSources")
+    .reason(Reason::FieldValueForbidden))]
 pub struct DLQReplaySpec {
     /// The ShareGroupDLQ in this namespace whose dead letters are replayed.
     #[x_kube(validation = Rule::new("self == oldSelf")
@@ -94,7 +103,7 @@ pub struct DLQReplaySpec {
     #[schemars(with = "Option<schema::PreviewToken>")]
     pub preview_token: Option<String>,
 
-    /// Why, in your words; kept in the ledger.
+    /// Why, in your words; kept in the ledger. Can change until action is Replay or Dismiss, and together with it.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schemars(length(min = 1, max = 1024))]
     pub reason: Option<String>,
@@ -107,8 +116,8 @@ pub struct DLQReplaySpec {
     #[serde(skip_serializing_if = "Option::is_none")]
     pub target: Option<Target>,
 
-    /// Groups that did not fail and may receive the messages too; any other reader of a target blocks. Can change until
-    /// action is Replay or Dismiss.
+    /// Groups that did not fail and may receive the messages too; any other reader of a target blocks. cache-* stands for
+    /// all that begin with cache-; a real star at the end is written \*. Can change until action is Replay or Dismiss.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(
         with = "Vec<schema::GroupId>",
@@ -116,6 +125,12 @@ pub struct DLQReplaySpec {
         extend("x-kubernetes-list-type" = "set")
     )]
     pub allow_other_readers: Vec<String>,
+
+    /// Source topics that you know were not deleted and made anew, though their records' times suggest it (SourceRecreated). Can
+    /// change until action is Replay or Dismiss.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    #[schemars(with = "Vec<schema::TopicName>", length(min = 1, max = 256), extend("x-kubernetes-list-type" = "set"))]
+    pub trust_sources: Vec<String>,
 
     /// Canary: a few first, then twice as many, stop when one comes back. AllAtOnce: one step.
     #[serde(default)]
@@ -136,8 +151,8 @@ pub struct DLQReplaySpec {
     #[schemars(range(min = 1, max = 1000000))]
     pub messages_per_second: i32,
 
-    /// What to do if a message cannot be sent. Fail: nothing is sent, or nothing more where it turns out on the way. Skip: the
-    /// others are. Can change until action is Replay or Dismiss.
+    /// What to do if a message cannot be sent. Fail: do not start, or stop there. Skip: leave it in the queue and send the
+    /// others. Can change until action is Replay or Dismiss.
     #[serde(default)]
     pub on_unsendable: OnUnsendable,
 
@@ -188,6 +203,7 @@ impl DLQReplaySpec {
             selection: None,
             target: None,
             allow_other_readers: Vec::new(),
+            trust_sources: Vec::new(),
             strategy: Strategy::default(),
             canary: Canary::default(),
             messages_per_second: default_pace(),
@@ -226,9 +242,19 @@ pub struct Target {
     #[schemars(with = "Option<schema::TopicName>")]
     pub topic: Option<String>,
 
-    /// Source: the partition number the message had, by key where the target has no such partition. Key: by the key, as the Java client does.
+    /// Source: the partition number the message had, by key where the target has no such partition. Key: always by the key.
     #[serde(default)]
     pub partitioning: Partitioning,
+
+    /// How a key leads to a partition. Murmur2: as Java and KafkaJS. Crc32: as librdkafka (C, .NET, Python, node-rdkafka). Fnv1a: as
+    /// Sarama (Go). Absent: Murmur2.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub key_hash: Option<KeyHash>,
+
+    /// The time of a replayed record: Now, or that of the Original. Retention counts from it, so an old record may be deleted
+    /// before it is read. Absent: Now.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub timestamp: Option<RecordTime>,
 
     /// Drop or Keep the headers __dlq.errors.*. Absent: Drop to the source, Keep to another topic.
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -247,6 +273,10 @@ impl Target {
         self.error_headers.map_or(self.topic.is_some(), |headers| headers == ErrorHeaders::Keep)
     }
 
+    pub fn keeps_time(&self) -> bool {
+        self.timestamp == Some(RecordTime::Original)
+    }
+
     /// The group asked for by name, if any.
     pub fn settling_group(&self) -> Option<&str> {
         self.group_id.as_deref().filter(|id| !id.is_empty())
@@ -258,6 +288,19 @@ pub enum Partitioning {
     #[default]
     Source,
     Key,
+}
+
+#[derive(JsonSchema, Serialize, Deserialize, Clone, Copy, Debug, PartialEq, Eq)]
+pub enum KeyHash {
+    Murmur2,
+    Crc32,
+    Fnv1a,
+}
+
+#[derive(JsonSchema, Serialize, Deserialize, Clone, Copy, Debug, PartialEq, Eq)]
+pub enum RecordTime {
+    Now,
+    Original,
 }
 
 #[derive(JsonSchema, Serialize, Deserialize, Clone, Copy, Debug, PartialEq, Eq)]

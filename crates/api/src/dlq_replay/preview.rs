@@ -19,11 +19,11 @@ pub struct Preview {
     #[schemars(with = "schema::DateTime")]
     pub taken_at: Time,
 
-    /// The moment for which times in the selection were judged.
+    /// The same as takenAt.
     #[schemars(with = "schema::DateTime")]
     pub evaluation_time: Time,
 
-    /// Name of the DLQReplay whose token this one quotes: its selection and target are what was looked at.
+    /// The other DLQReplay that spec.previewToken is from. Its selection and target are used.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schemars(length(max = 253))]
     pub quotes: Option<String>,
@@ -44,6 +44,16 @@ pub struct Preview {
     /// The preview in one line; leads with what would go wrong.
     #[schemars(length(max = 4096))]
     pub summary: String,
+
+    /// Selection and target in words, such as: every dead letter of the group, back to orders.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schemars(length(max = 1024))]
+    pub selection: Option<String>,
+
+    /// The topic that the messages go to; of several, the first and how many more.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schemars(length(max = 300))]
+    pub destination: Option<String>,
 
     /// Distinct messages selected.
     #[schemars(range(min = 0))]
@@ -230,6 +240,11 @@ pub struct SampleMessage {
     /// Offset of its dead letter.
     #[schemars(range(min = 0))]
     pub offset: i64,
+
+    /// Where the message was when it failed: topic-partition@offset.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schemars(length(max = 300))]
+    pub source: Option<String>,
 
     /// Topic it would go to.
     #[schemars(length(max = 249))]

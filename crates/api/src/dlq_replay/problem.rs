@@ -57,10 +57,14 @@ pub enum ProblemType {
     TimestampsImplausible,
     NewerRecordSameKey,
     AbortedOriginal,
+    Superseded,
+    KeyHashDiffers,
+    OriginalTimestamps,
+    ClusterNotReady,
 }
 
 impl ProblemType {
-    pub const ALL: [Self; 23] = [
+    pub const ALL: [Self; 27] = [
         Self::TargetMissing,
         Self::NotAuthorized,
         Self::PayloadUnavailable,
@@ -84,6 +88,10 @@ impl ProblemType {
         Self::TimestampsImplausible,
         Self::NewerRecordSameKey,
         Self::AbortedOriginal,
+        Self::Superseded,
+        Self::KeyHashDiffers,
+        Self::OriginalTimestamps,
+        Self::ClusterNotReady,
     ];
 
     /// Whether it keeps a replay from starting; the others warn.
@@ -101,7 +109,8 @@ impl ProblemType {
             | Self::SourceRecreated
             | Self::UnknownSource
             | Self::NoSettlingGroup
-            | Self::TargetIsDeadLetterTopic => true,
+            | Self::TargetIsDeadLetterTopic
+            | Self::ClusterNotReady => true,
             Self::NoLiveConsumers
             | Self::AlreadyReplayed
             | Self::HeadersLost
@@ -111,7 +120,10 @@ impl ProblemType {
             | Self::PartitionsDiffer
             | Self::TimestampsImplausible
             | Self::NewerRecordSameKey
-            | Self::AbortedOriginal => false,
+            | Self::AbortedOriginal
+            | Self::Superseded
+            | Self::KeyHashDiffers
+            | Self::OriginalTimestamps => false,
         }
     }
 }
@@ -129,6 +141,6 @@ mod tests {
     #[test]
     fn some_problems_block_and_others_warn() {
         let (blocking, warning): (Vec<_>, Vec<_>) = ProblemType::ALL.into_iter().partition(|problem| problem.blocks());
-        assert_eq!((blocking.len(), warning.len()), (13, 10));
+        assert_eq!((blocking.len(), warning.len()), (14, 13));
     }
 }

@@ -3,14 +3,15 @@
 use super::{super::Time, schema};
 use kube::KubeSchema;
 use schemars::JsonSchema;
-use serde::{Deserialize, Serialize};
+use serde::{Deserialize, Deserializer, Serialize};
+use serde_json::Value;
 use std::fmt;
 
 /// Which messages; every part must match. Within a list one match is enough, but for headers, which must all be there.
 #[derive(JsonSchema, Serialize, Deserialize, Clone, Debug, Default, PartialEq)]
 #[serde(rename_all = "camelCase")]
 pub struct Selection {
-    /// Offsets in the dead-letter topic.
+    /// Offsets in the dead-letter topic. Example: [{partition: 0, ranges: "0-99,120"}].
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(
         length(min = 1, max = 1000),
@@ -31,7 +32,18 @@ pub struct Selection {
     #[schemars(length(min = 1, max = 8), extend("x-kubernetes-list-type" = "set"))]
     pub causes: Vec<Cause>,
 
-    /// Text in the dead letter's header __dlq.errors.message.
+    /// Text in the message: its payload, its key or the value of a header. In any letter case, also within JSON escapes and common
+    /// encodings.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schemars(with = "Option<schema::Text>", extend("minLength" = 1, "maxLength" = 256))]
+    pub payload_contains: Option<String>,
+
+    /// Text in the broker's error, the header __dlq.errors.message, in any letter case.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schemars(length(min = 1, max = 256))]
+    pub error_contains: Option<String>,
+
+    /// As errorContains, but letter case counts. It does not look in the payload: payloadContains does.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schemars(length(min = 1, max = 256))]
     pub message_contains: Option<String>,
@@ -68,16 +80,20 @@ pub struct Selection {
     #[serde(skip_serializing_if = "Option::is_none")]
     pub dead_lettered: Option<Period>,
 
-    /// Keys of the messages, as UTF-8 text.
+    /// Keys of the messages, written as keyEncoding says. Example: ["cust-3", "4711"].
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(
+        with = "Vec<schema::Text>",
         length(min = 1, max = 1000),
-        inner(length(max = 1024)),
         extend("x-kubernetes-list-type" = "set")
     )]
     pub keys: Vec<String>,
 
-    /// Headers the original records must have, all of them.
+    /// How keys are written: Text (UTF-8), Hex (00000000000003e8) or Base64. Absent: Text.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub key_encoding: Option<KeyEncoding>,
+
+    /// Headers the original records must have, all of them. Example: [{name: tenant, value: acme}].
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(
         length(min = 1, max = 64),
@@ -85,7 +101,7 @@ pub struct Selection {
     )]
     pub headers: Vec<HeaderMatch>,
 
-    /// Also select messages that were replayed to this target or dismissed before.
+    /// Also select messages that were replayed to this target or dismissed before. Consumers then get them a second time.
     #[serde(default)]
     pub include_replayed: bool,
 
@@ -105,7 +121,20 @@ pub struct PartitionRanges {
 
     /// Offsets, single or as inclusive ranges, separated by commas: 0-99,120.
     #[schemars(with = "schema::Ranges")]
+    #[serde(deserialize_with = "text_or_number")]
     pub ranges: String,
+}
+
+fn text_or_number<'de, D: Deserializer<'de>>(from: D) -> Result<String, D::Error> {
+    Value::deserialize(from).map(|value| value.as_str().map_or_else(|| value.to_string(), str::to_owned))
+}
+
+#[derive(JsonSchema, Serialize, Deserialize, Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub enum KeyEncoding {
+    #[default]
+    Text,
+    Hex,
+    Base64,
 }
 
 /// Why a message was dead-lettered.
@@ -135,14 +164,14 @@ impl fmt::Display for Cause {
 #[x_kube(validation = Rule::new("[has(self.from) ? self.from : timestamp(0), has(self.until) ? self.until : timestamp(0)].all(time, time < timestamp('9999-01-01T00:00:00Z'))")
     .message("from and until must be before the year 9999; leave until out to have no end"))]
 pub struct Period {
-    /// The first moment. Absent: the beginning.
+    /// From this time on, with its zone. Example: 2026-12-24T19:00:00Z. Absent: the beginning.
     #[serde(skip_serializing_if = "Option::is_none")]
-    #[schemars(with = "Option<schema::DateTime>")]
+    #[schemars(with = "Option<schema::TypedTime>")]
     pub from: Option<Time>,
 
-    /// The moment after the last. Absent: no end.
+    /// Before this time, with its zone. Example: 2026-12-24T21:00:00+01:00. Absent: no end.
     #[serde(skip_serializing_if = "Option::is_none")]
-    #[schemars(with = "Option<schema::DateTime>")]
+    #[schemars(with = "Option<schema::TypedTime>")]
     pub until: Option<Time>,
 }
 
@@ -155,6 +184,6 @@ pub struct HeaderMatch {
     pub name: String,
 
     /// Its value, as UTF-8 text.
-    #[schemars(length(max = 1024))]
+    #[schemars(with = "schema::Text")]
     pub value: String,
 }

@@ -91,6 +91,12 @@ pub struct Destination {
     /// Whether it is known that none of the messages came from that topic.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub is_elsewhere: bool,
+    /// Absent: that of the Java client.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub key_hash: Option<crate::partitioner::KeyHash>,
+    /// Whether a record keeps the time of its original.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub original_time: bool,
 }
 
 impl Destination {

@@ -29,12 +29,12 @@ use crate::{TopicId, TopicPartition};
 impl Entry {
     /// The record to be sent, in the same transaction as what the entry is about.
     pub fn outgoing(&self, ledger: &Ledger, dlq: TopicId) -> Outgoing {
-        Outgoing {
-            to: TopicPartition::new(&ledger.topic, ledger.partition_of(dlq)).into(),
-            key: Some(self.key(dlq).into()),
-            value: Some(codec::encode(self).into()),
-            headers: Vec::new(),
-        }
+        Outgoing::new(
+            TopicPartition::new(&ledger.topic, ledger.partition_of(dlq)).into(),
+            Some(self.key(dlq).into()),
+            Some(codec::encode(self).into()),
+            Vec::new(),
+        )
     }
 
     /// The record to be written outside of any transaction, and so without cutting off an owner that sends.

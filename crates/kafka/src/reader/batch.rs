@@ -4,7 +4,7 @@
 
 use super::batch_error::{self, BatchError};
 use super::codec;
-use crate::record::{Header, Record};
+use crate::record::{Codec, Header, Record};
 use bytes::{Buf, Bytes};
 
 /// Bytes up to the length, which counts what follows it.
@@ -87,6 +87,7 @@ impl Batch {
             Parts(codec::decompress(self.attributes & CODEC, self.checked.slice(HEAD - MAGIC - 1 - 4..))?);
         // A record and a header take a few bytes there, and many times that here.
         let mut room = Room(batch_error::MOST);
+        let codec = Codec::numbered(self.attributes & CODEC);
         for _ in 0..self.count {
             let mut body = Parts(records.sized()?.ok_or(BatchError::ReadLength)?);
             body.take(1)?;
@@ -96,7 +97,7 @@ impl Batch {
                 room.take::<Record>(1)?;
                 let timestamp = if self.attributes & APPEND_TIME != 0 { self.latest_time } else { time };
                 let (key, value) = (body.sized()?, body.sized()?);
-                give(Record { partition, offset, timestamp, key, value, headers: body.headers(&mut room)? });
+                give(Record { partition, offset, timestamp, key, value, headers: body.headers(&mut room)?, codec });
             }
         }
         Ok(())

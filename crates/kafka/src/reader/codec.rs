@@ -1,11 +1,9 @@
 //! Takes records out of their compression, up to a size: a few bytes can stand for gigabytes.
 
 use super::batch_error::{BatchError, MOST};
+use crate::record::SNAPPY_BLOCKS;
 use bytes::Bytes;
 use std::io::{self, Read};
-
-/// Snappy as Java writes it begins so, with two version numbers after it, and then has blocks with their sizes before them.
-const BLOCKS: &[u8] = b"\x82SNAPPY\0";
 
 pub(super) fn decompress(codec: u16, bytes: Bytes) -> Result<Bytes, BatchError> {
     let packed = &bytes[..];
@@ -42,10 +40,10 @@ fn snappy(packed: &[u8]) -> Result<Bytes, BatchError> {
 }
 
 fn blocks(packed: &[u8]) -> Option<Vec<&[u8]>> {
-    if !packed.starts_with(BLOCKS) {
+    if !packed.starts_with(SNAPPY_BLOCKS) {
         return Some(vec![packed]);
     }
-    let (mut rest, mut blocks) = (packed.get(BLOCKS.len() + 8..)?, Vec::new());
+    let (mut rest, mut blocks) = (packed.get(SNAPPY_BLOCKS.len() + 8..)?, Vec::new());
     while let Some((size, more)) = rest.split_first_chunk::<4>() {
         let (block, after) = more.split_at_checked(u32::from_be_bytes(*size) as usize)?;
         blocks.push(block);

@@ -1,6 +1,6 @@
-//! Record batches as producers write them: record format v2 (KIP-98), uncompressed.
+//! Record batches as producers write them: record format v2 (KIP-98).
 
-use super::{BATCH_OVERHEAD, Header, header_size, part, varint_size};
+use super::{BATCH_OVERHEAD, Compressed, Header, header_size, part, varint_size};
 use bytes::{BufMut, Bytes, BytesMut};
 
 const MAGIC: u8 = 2;
@@ -13,6 +13,7 @@ const CHECKED: usize = 21;
 /// Where the offset of the last record is, less that of the first, and the number of records.
 const LAST_DELTA: usize = 23;
 const COUNT: usize = 57;
+const LATEST_TIME: usize = 35;
 
 /// Who writes, so that a batch which comes twice is known as one (KIP-98).
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -26,10 +27,12 @@ pub struct Producer {
 pub struct BatchWriter {
     out: BytesMut,
     count: i32,
+    first_time: i64,
+    latest_time: i64,
 }
 
 impl BatchWriter {
-    /// `time`, in milliseconds since the epoch, is that of all records. `sequence`: the number of the first among all that this
+    /// `time`, in milliseconds since the epoch, is that of the first record. `sequence`: the number of the first among all that this
     /// producer has written to the partition. Without a producer the batch is in no transaction.
     pub fn new(time: i64, producer: Option<Producer>, sequence: i32) -> Self {
         let mut out = BytesMut::with_capacity(BATCH_OVERHEAD);
@@ -52,7 +55,7 @@ impl BatchWriter {
         out.put_i16(epoch);
         out.put_i32(sequence);
         out.put_i32(0);
-        Self { out, count: 0 }
+        Self { out, count: 0, first_time: time, latest_time: time }
     }
 
     /// Has room for so many more bytes, so that they need not be moved on the way.
@@ -69,14 +72,30 @@ impl BatchWriter {
         self.count
     }
 
+    /// The only record of this batch.
+    pub fn put_compressed(&mut self, record: &Compressed) {
+        self.out[CHECKED + 1] |= record.codec as u8;
+        self.out.put_slice(&record.bytes);
+        self.count = 1;
+    }
+
+    /// A record of the same time as the first.
     pub fn push(&mut self, key: Option<&[u8]>, value: Option<&[u8]>, headers: &[Header]) {
+        self.push_at(self.first_time, key, value, headers);
+    }
+
+    pub fn push_at(&mut self, time: i64, key: Option<&[u8]>, value: Option<&[u8]>, headers: &[Header]) {
+        self.latest_time = self.latest_time.max(time);
+        let later = time - self.first_time;
         let headers_size: usize = headers.iter().map(header_size).sum();
         let (delta, count) = (i64::from(self.count), headers.len() as i64);
-        let size = 2 + varint_size(delta) + part(key) + part(value) + varint_size(count) + headers_size;
+        let size =
+            1 + varint_size(later) + varint_size(delta) + part(key) + part(value) + varint_size(count) + headers_size;
         self.out.reserve(varint_size(size as i64) + size);
         self.number(size as i64);
-        // Attributes, of which there are none, and the time less that of the batch.
-        self.out.put_u16(0);
+        // Attributes, of which there are none.
+        self.out.put_u8(0);
+        self.number(later);
         self.number(delta);
         self.bytes(key);
         self.bytes(value);
@@ -93,6 +112,7 @@ impl BatchWriter {
         self.set(LENGTH_END - 4, length);
         self.set(LAST_DELTA, self.count - 1);
         self.set(COUNT, self.count);
+        self.out[LATEST_TIME..][..8].copy_from_slice(&self.latest_time.to_be_bytes());
         let checksum = crc32c::crc32c(&self.out[CHECKED..]);
         self.set(CHECKSUM, checksum.cast_signed());
         self.out.freeze()

@@ -22,7 +22,7 @@ use self::leaders::{Leaders, Outcomes, Rejected};
 use self::queue::{Batches, Queue, Sequences};
 use super::TopicPartition;
 use super::connection::{Connection, Deadline};
-use super::record::{BATCH_OVERHEAD, Header, Producer, framed_size, size};
+use super::record::{BATCH_OVERHEAD, Compressed, Header, Producer, framed_size, size};
 use super::settings::Settings;
 use bytes::Bytes;
 use std::collections::BTreeSet;
@@ -38,12 +38,20 @@ pub struct Outgoing {
     pub key: Option<Bytes>,
     pub value: Option<Bytes>,
     pub headers: Vec<Header>,
+    /// Milliseconds since the epoch. Absent: when it is sent.
+    pub timestamp: Option<i64>,
+    /// What is sent in place of key, value and headers. Boxed, as few have it.
+    pub compressed: Option<Box<Compressed>>,
 }
 
 impl Outgoing {
-    /// Bytes of an uncompressed batch that holds this record alone.
+    pub fn new(to: Arc<TopicPartition>, key: Option<Bytes>, value: Option<Bytes>, headers: Vec<Header>) -> Self {
+        Self { to, key, value, headers, timestamp: None, compressed: None }
+    }
+
+    /// Bytes of a batch that holds this record alone.
     pub fn batch_bytes(&self) -> usize {
-        BATCH_OVERHEAD + self.framed_size()
+        BATCH_OVERHEAD + self.compressed.as_ref().map_or_else(|| self.framed_size(), |record| record.bytes.len())
     }
 
     fn framed_size(&self) -> usize {

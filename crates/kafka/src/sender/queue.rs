@@ -11,8 +11,8 @@ use std::sync::Arc;
 /// Bytes that are on their way together, for all partitions: requests have a limit.
 const MOST_TOGETHER: usize = 16 << 20;
 
-/// Bytes by which a record is larger than it would be as the first of its batch: its place, and the size of that.
-const MOST_PLACE: usize = 4;
+/// Bytes by which a record is larger than it would be as the first of its batch: its place, its time, and the size of these.
+const MOST_PLACE: usize = 13;
 
 /// The numbers by which brokers know what they have already, by partition: of the next record that a producer writes.
 #[derive(Default)]
@@ -45,17 +45,29 @@ struct Waiting {
 }
 
 impl Waiting {
+    fn next<'r>(&self, records: &'r [Outgoing]) -> &'r Outgoing {
+        &records[self.places[self.taken]]
+    }
+
     /// Puts in as many as fit, and one at least.
-    fn fill(&self, writer: &mut BatchWriter, records: &[Outgoing], largest: usize) {
+    fn fill(&self, writer: &mut BatchWriter, records: &[Outgoing], largest: usize, now: i64) {
         let next = self.places[self.taken..].iter().map(|place| &records[*place]);
+        if let Some(compressed) = &self.next(records).compressed {
+            return writer.put_compressed(compressed);
+        }
         // Records of one partition are mostly of one size.
-        let each = next.clone().next().map_or(0, Outgoing::framed_size) + 8;
+        let each = self.next(records).framed_size() + 8;
         writer.reserve((next.len() * each).min(largest.max(each)));
-        for record in next {
+        for record in next.take_while(|record| record.compressed.is_none()) {
             if writer.count() > 0 && writer.size() + record.framed_size() + MOST_PLACE > largest {
                 break;
             }
-            writer.push(record.key.as_deref(), record.value.as_deref(), &record.headers);
+            writer.push_at(
+                record.timestamp.unwrap_or(now),
+                record.key.as_deref(),
+                record.value.as_deref(),
+                &record.headers,
+            );
         }
     }
 }
@@ -99,8 +111,9 @@ impl<'r> Queue<'r> {
             if size >= MOST_TOGETHER {
                 break;
             }
-            let mut writer = BatchWriter::new(time, Some(producer), sequences.next(at));
-            waiting.fill(&mut writer, self.records, largest);
+            let first_time = waiting.next(self.records).timestamp.unwrap_or(time);
+            let mut writer = BatchWriter::new(first_time, Some(producer), sequences.next(at));
+            waiting.fill(&mut writer, self.records, largest, time);
             let records = waiting.taken..waiting.taken + writer.count() as usize;
             (waiting.taken, size) = (records.end, size + writer.size());
             sequences.advance(at, writer.count());
@@ -143,7 +156,7 @@ mod tests {
     const US: Producer = Producer { id: 7, epoch: 3 };
 
     fn record(to: &Arc<TopicPartition>, bytes: usize) -> Outgoing {
-        Outgoing { to: to.clone(), key: None, value: Some(vec![b'v'; bytes].into()), headers: vec![] }
+        Outgoing::new(to.clone(), None, Some(vec![b'v'; bytes].into()), vec![])
     }
 
     /// Sizes of the values, and the sequence number of the first record.

@@ -22,6 +22,14 @@ impl Admin {
         committed.remove(group).unwrap_or_else(|| Ok(Committed::new()))
     }
 
+    /// The same of several groups, in common calls.
+    pub async fn consumer_groups_offsets(
+        &self,
+        groups: &BTreeSet<String>,
+    ) -> Result<BTreeMap<String, Result<Committed, AdminError>>, AdminError> {
+        self.committed_within(groups, self.deadline()).await
+    }
+
     /// Groups that do not exist are left out.
     pub(super) async fn committed_within(
         &self,

@@ -1,4 +1,5 @@
 //! Whether newer records have the keys of selected messages: replaying an older state after a newer one may undo it.
+//! Only in compacted topics: elsewhere a key is mostly a customer or a device, and always has newer records.
 
 use super::scope::ObserveError;
 use super::topics::TopicFacts;
@@ -65,7 +66,7 @@ pub(super) fn spans(
 ) -> BTreeMap<String, Vec<Span>> {
     let mut spans: BTreeMap<String, Vec<Span>> = BTreeMap::new();
     for partition in survey.keys.partitions().filter(|partition| targets.contains(&partition.topic)) {
-        let facts = topics.get(&partition.topic).filter(|facts| facts.is_readable());
+        let facts = topics.get(&partition.topic).filter(|facts| facts.is_readable() && facts.is_compacted());
         let extent = facts.and_then(|facts| facts.extents.get(&partition.partition));
         let oldest = survey.keys.of(partition).and_then(|keys| keys.values().min());
         if let (Some(extent), Some(oldest)) = (extent, oldest) {

@@ -5,25 +5,28 @@
 #[cfg(test)]
 mod tests;
 
+use super::glimpse::{Glimpse, Wanted};
 use super::past::Past;
 use super::topics::{TopicFacts, look_up};
 use super::{ObserveError, Scope};
 use crate::kafka::dead_letter::{self, Cause, DeadLetter};
 use crate::kafka::offset_set::{PartitionSets, by_partition};
 use crate::kafka::reader::{Fetched, Fetcher, Order, Reader};
-use crate::kafka::record::{Header, Record, framed_size, header_size};
+use crate::kafka::record::{Header, Record, header_size};
 use crate::kafka::{Coordinates, Isolation, Span};
 use crate::replay::Millis;
 use crate::replay::messages::letter::Letter;
-use crate::replay::messages::original::{
-    self, Fingerprint, Found, Key, LetterFacts, Payload, RecordFacts, fingerprint,
-};
+use crate::replay::messages::original::{self, Found, LetterFacts, Payload};
 use crate::replay::messages::outgoing;
-use crate::replay::messages::selection::Matcher;
+use crate::replay::messages::selection::{Filter, Matcher};
 use crate::replay::now;
 use crate::replay::preview::survey::{Earlier, Entry, Survey};
 use bytes::BytesMut;
 use std::collections::BTreeMap;
+use std::sync::OnceLock;
+
+/// The longest name of a topic.
+const LONGEST_NAME: usize = 249;
 
 pub struct Pass<'a> {
     at: &'a Scope<'a>,
@@ -34,6 +37,8 @@ pub struct Pass<'a> {
     now: i64,
     /// Dead letters that were left out because their messages were sent by way of earlier ones.
     answered: PartitionSets,
+    /// What a header that no record has may have been meant to be.
+    near_header: OnceLock<String>,
     pub survey: Survey,
     pub topics: BTreeMap<String, TopicFacts>,
 }
@@ -41,31 +46,22 @@ pub struct Pass<'a> {
 /// A dead letter of which everything matches that it tells itself.
 struct Candidate {
     letter: DeadLetter,
-    copy: Option<Copy>,
+    /// The message as the dead letter holds it: without headers.
+    copy: Option<Record>,
     earlier: Option<Earlier>,
     /// Bytes of its context headers that would be sent along.
     context: usize,
 }
 
-/// The message as the dead letter holds it.
-#[derive(Clone, Copy)]
-struct Copy {
-    content: Fingerprint,
-    key: Option<Key>,
-    size: usize,
-    /// Whether it has the key asked for. It has no headers, so where these are asked for it may not tell.
-    matches: Option<bool>,
-}
-
 /// The originals of a batch that are there.
 struct Originals {
-    committed: Fetched<RecordFacts>,
+    committed: Fetched<Glimpse>,
     /// Of transactions that are open or were aborted.
-    others: Fetched<RecordFacts>,
+    others: Fetched<Glimpse>,
 }
 
 impl Originals {
-    fn get(&self, source: &Coordinates) -> Option<&RecordFacts> {
+    fn get(&self, source: &Coordinates) -> Option<&Glimpse> {
         self.committed.get(source).or_else(|| self.others.get(source))
     }
 }
@@ -74,7 +70,18 @@ impl<'a> Pass<'a> {
     pub fn new(at: &'a Scope<'a>, matcher: Matcher, past: &'a Past) -> Self {
         let (committed, all) = (Fetcher::of_committed(at.settings), Fetcher::new(at.settings));
         let (survey, topics) = (Survey::default(), BTreeMap::new());
-        Self { at, matcher, past, committed, all, now: now(), answered: PartitionSets::new(), survey, topics }
+        Self {
+            at,
+            matcher,
+            past,
+            committed,
+            all,
+            now: now(),
+            answered: PartitionSets::new(),
+            near_header: OnceLock::new(),
+            survey,
+            topics,
+        }
     }
 
     pub async fn over(&mut self, spans: Vec<Span>) -> Result<(), ObserveError> {
@@ -87,7 +94,7 @@ impl<'a> Pass<'a> {
         while let Some(batch) = reader.next_batch().await {
             let candidates = self.choose(batch?);
             self.look_up_sources(&candidates).await?;
-            let originals = self.record_facts(&candidates).await?;
+            let originals = self.originals(&candidates).await?;
             for candidate in candidates {
                 if self.matcher.limit().is_some_and(|limit| self.survey.messages >= limit) {
                     return Ok(());
@@ -95,6 +102,7 @@ impl<'a> Pass<'a> {
                 self.add(candidate, &originals);
             }
         }
+        self.survey.misses.near_header = self.near_header.take();
         Ok(())
     }
 
@@ -105,7 +113,7 @@ impl<'a> Pass<'a> {
         while let Some(batch) = reader.next_batch().await {
             let excluded: Vec<_> = batch?.iter().filter_map(|record| self.read_excluded(record)).collect();
             self.look_up_sources(&excluded).await?;
-            let originals = self.record_facts(&excluded).await?;
+            let originals = self.originals(&excluded).await?;
             excluded.iter().for_each(|candidate| self.exclude(candidate, &originals));
         }
         Ok(())
@@ -118,8 +126,9 @@ impl<'a> Pass<'a> {
 
     fn exclude(&mut self, candidate: &Candidate, originals: &Originals) {
         let Candidate { letter, copy, .. } = candidate;
-        let found = self.find(letter, *copy, originals.get(&letter.source));
-        let copy = copy.filter(|_| found.payload == Payload::Copy).map(|copy| copy.content);
+        let copy = copy.as_ref().map(original::fingerprint);
+        let found = self.find(letter, copy, originals.get(&letter.source));
+        let copy = copy.filter(|_| found.payload == Payload::Copy);
         let origin = self.past.origin(letter).filter(|_| !found.replaced);
         self.survey.exclude(letter, found.payload, copy.as_ref(), origin);
     }
@@ -140,7 +149,8 @@ impl<'a> Pass<'a> {
                 return None;
             }
         };
-        if !self.matcher.matches(&letter) {
+        if let Some(filter) = self.matcher.miss(&letter) {
+            self.survey.misses.add(filter, &letter);
             return None;
         }
         if self.past.is_in_doubt(&letter) {
@@ -156,12 +166,9 @@ impl<'a> Pass<'a> {
     }
 
     fn candidate(&self, letter: DeadLetter, record: &Record, earlier: Option<Earlier>) -> Candidate {
-        let copy = letter.has_copy.then(|| Copy {
-            content: fingerprint(record),
-            key: Key::of(record),
-            size: framed_size(record.key.as_deref(), record.value.as_deref(), &[]),
-            matches: self.matcher.matches_copy(record),
-        });
+        let content =
+            || Record { key: record.key.clone(), value: record.value.clone(), headers: Vec::new(), ..*record };
+        let copy = letter.has_copy.then(content);
         Candidate { copy, earlier, letter, context: self.context(record) }
     }
 
@@ -179,15 +186,40 @@ impl<'a> Pass<'a> {
 
     /// What is there now at the candidates' sources. A lock that timed out over a transaction marker leaves a dead letter
     /// of no message, and compaction takes messages away, so being in the log is not enough.
-    async fn record_facts(&self, candidates: &[Candidate]) -> Result<Originals, ObserveError> {
+    async fn originals(&self, candidates: &[Candidate]) -> Result<Originals, ObserveError> {
         let sources = || candidates.iter().map(|candidate| &candidate.letter.source).filter(|at| self.can_be_read(at));
-        let compare = candidates.iter().any(|candidate| candidate.copy.is_some());
-        let record_facts = |record: Record, _: &mut BytesMut| {
-            RecordFacts::of(&record, self.matcher.matches_original(&record), compare)
-        };
-        let committed = self.committed.fetch_as(sources().filter(|at| self.is_stable(at)), record_facts).await?;
-        let others = self.all.fetch_as(sources().filter(|at| committed.get(at).is_none()), record_facts).await?;
+        let wanted = self.wanted(candidates);
+        let glimpse = |record: Record, _: &mut BytesMut| self.glimpse(&record, wanted);
+        let committed = self.committed.fetch_as(sources().filter(|at| self.is_stable(at)), glimpse).await?;
+        let others = self.all.fetch_as(sources().filter(|at| committed.get(at).is_none()), glimpse).await?;
         Ok(Originals { committed, others })
+    }
+
+    fn wanted(&self, candidates: &[Candidate]) -> Wanted {
+        let context = candidates.iter().map(|candidate| candidate.context).max().unwrap_or(0);
+        let smallest = self.topics.values().filter_map(TopicFacts::most_bytes).min();
+        Wanted {
+            fingerprint: candidates.iter().any(|candidate| candidate.copy.is_some()),
+            hashes: self.at.may_go_by_key,
+            room: smallest
+                .map_or(usize::MAX, |most| (most as usize).saturating_sub(self.added(LONGEST_NAME) + context)),
+        }
+    }
+
+    /// Bytes that a replay adds to a record from a topic with a name of that length.
+    fn added(&self, source: usize) -> usize {
+        outgoing::most_added([self.at.dead_letter_topic.len(), source, self.at.replay.len()])
+    }
+
+    fn glimpse(&self, original: &Record, wanted: Wanted) -> Glimpse {
+        let miss = self.matcher.content_miss(original);
+        if miss == Some(Filter::HeaderNames)
+            && self.near_header.get().is_none()
+            && let Some(name) = self.matcher.near_header(original)
+        {
+            self.near_header.get_or_init(|| name);
+        }
+        Glimpse::of(original, miss, wanted)
     }
 
     fn can_be_read(&self, source: &Coordinates) -> bool {
@@ -200,62 +232,94 @@ impl<'a> Pass<'a> {
     }
 
     fn add(&mut self, candidate: Candidate, originals: &Originals) {
-        let Candidate { letter, copy, earlier, context } = candidate;
-        let (committed, there) = (originals.committed.get(&letter.source), originals.get(&letter.source));
-        if there.is_none() && self.is_phantom(&letter) {
+        let letter = &candidate.letter;
+        let there = originals.get(&letter.source);
+        if there.is_none() && self.is_phantom(letter) {
             self.survey.phantoms += 1;
             return;
         }
-        let found = self.find(&letter, copy, there);
+        let found = self.find(letter, candidate.copy.as_ref().map(original::fingerprint), there);
         // Where a message was before its topic was made anew a copy of another one may be.
-        let attempts = if found.replaced { 0 } else { self.past.attempts(&letter) };
-        let original = there.filter(|_| found.payload == Payload::Original).copied();
-        let copy = copy.filter(|_| found.payload == Payload::Copy);
-        if !self.matcher.matches_attempts(attempts) || !self.matches_content(&letter.source, original, copy) {
+        let attempts = if found.replaced { 0 } else { self.past.attempts(letter) };
+        if !self.matcher.matches_attempts(attempts) {
+            return self.survey.misses.add(Filter::MaxAttempts, letter);
+        }
+        let record = if found.payload == Payload::Original { there.copied() } else { self.glimpse_copy(&candidate) };
+        if !self.matches_content(&candidate, found.payload, record) {
             return;
         }
-        let earlier = earlier.or_else(|| self.past.earlier_of_message(&letter, found.replaced));
+        let earlier = candidate.earlier.clone().or_else(|| self.past.earlier_of_message(letter, found.replaced));
         if let Some(earlier) = earlier.as_ref().filter(|_| !self.matcher.includes_replayed()) {
-            self.survey.leave_out_replayed(&letter.source, earlier);
+            return self.survey.leave_out_replayed(&letter.source, earlier);
+        }
+        let origin = self.past.origin(letter).filter(|_| !found.replaced);
+        if origin.is_some_and(|origin| !self.matcher.includes_replayed() && self.was_answered(letter, origin)) {
             return;
         }
-        let origin = self.past.origin(&letter).filter(|_| !found.replaced);
-        if let Some(origin) = origin.filter(|_| !self.matcher.includes_replayed())
-            && self.was_answered(&letter, origin)
-        {
-            return;
-        }
-        let key = original.map(|original| original.key).or(copy.map(|copy| copy.key));
-        let size = original.map(|original| original.size).or(copy.map(|copy| copy.size));
-        let times = [Some(letter.timestamp), original.map(|original| original.timestamp)];
+        let earlier = earlier.or_else(|| self.past.came_back(letter).filter(|_| !found.replaced));
         let message = letter.message.clone();
-        let entry = Entry {
-            message: &message,
-            found,
-            key: key.flatten().filter(|_| !found.replaced),
-            copy: copy.map(|copy| copy.content),
-            aborted: original.is_some() && committed.is_none() && self.is_stable(&letter.source),
-            implausible: times.into_iter().flatten().any(|time| original::is_implausible(time, self.now)),
-            expires_soon: original.is_some_and(|original| self.expires_soon(&letter, original.timestamp)),
-            too_large: size.is_some_and(|size| self.is_too_large(&letter, size + context)),
-            keyless: key == Some(None) && self.target_of(&letter).is_some_and(TopicFacts::is_compacted),
-            earlier: earlier.or_else(|| self.past.came_back(&letter).filter(|_| !found.replaced)),
-            origin,
-        };
-        self.survey.add(Letter::new(letter, attempts + 1), entry);
+        let entry = Entry { message: &message, earlier, origin, ..self.examine(&candidate, found, record, originals) };
+        self.survey.add(Letter::new(candidate.letter, attempts + 1), entry);
     }
 
-    /// Whether key and headers match, as far as they can be looked at.
-    fn matches_content(&mut self, source: &Coordinates, original: Option<RecordFacts>, copy: Option<Copy>) -> bool {
-        let matches = original.map(|original| original.matches).or(copy.and_then(|copy| copy.matches));
-        let is_hidden = matches.is_none() && self.matcher.asks_for_content();
+    fn glimpse_copy(&self, candidate: &Candidate) -> Option<Glimpse> {
+        let copy = candidate.copy.as_ref()?;
+        Some(Glimpse::of(copy, self.matcher.copy_miss(copy), self.wanted(std::slice::from_ref(candidate))))
+    }
+
+    /// What is to be said of the `record` that would be sent, or of its absence.
+    fn examine(
+        &self,
+        candidate: &Candidate,
+        found: Found,
+        record: Option<Glimpse>,
+        originals: &Originals,
+    ) -> Entry<'static> {
+        let (letter, source) = (&candidate.letter, &candidate.letter.source);
+        let (there, target) = (originals.get(source), self.target_of(letter));
+        let time = record.filter(|_| found.payload == Payload::Original).map(|record| record.facts.timestamp);
+        let added = self.added(source.topic.len()) + candidate.context;
+        let is_guess = found.replaced && record.is_none() && !self.past.is_source_other(letter);
+        let is_ahead = [letter.timestamp].into_iter().chain(time).any(|time| original::is_implausible(time, self.now));
+        Entry {
+            key: record.and_then(|record| record.facts.key).filter(|_| !found.replaced),
+            copy: record.and_then(|record| record.facts.content).filter(|_| found.payload == Payload::Copy),
+            time,
+            newer_time: there.filter(|_| is_guess).map(|record| record.facts.timestamp),
+            follows: record.and_then(|record| self.follows(source, record.hashes?)),
+            superseded: there.is_none() && self.is_gap(letter) && self.is_compacted(source),
+            aborted: time.is_some() && originals.committed.get(source).is_none() && self.is_stable(source),
+            implausible: is_ahead || original::is_too_early(letter.timestamp),
+            expires_soon: time.is_some_and(|time| self.expires_soon(letter, time)),
+            too_large: record.zip(target).is_some_and(|(record, target)| !record.fits(target, added)),
+            keyless: record.is_some_and(|record| record.facts.key.is_none())
+                && target.is_some_and(TopicFacts::is_compacted),
+            ..Entry::new(found)
+        }
+    }
+
+    /// Which of the hashes lead to the partition that the message was in.
+    fn follows(&self, source: &Coordinates, hashes: [u32; 3]) -> Option<[bool; 3]> {
+        let partitions = self.topics.get(&source.topic)?.extents.len() as u32;
+        (partitions > 1).then(|| hashes.map(|hash| (hash % partitions).cast_signed() == source.partition))
+    }
+
+    /// Whether key, headers and payload match, as far as they can be looked at.
+    fn matches_content(&mut self, candidate: &Candidate, payload: Payload, record: Option<Glimpse>) -> bool {
+        if let Some(filter) = record.and_then(|record| record.miss) {
+            self.survey.misses.add(filter, &candidate.letter);
+            return false;
+        }
+        let by_copy = || candidate.copy.as_ref().and_then(|copy| self.matcher.matches_copy(copy));
+        let is_hidden = self.matcher.asks_for_content() && payload != Payload::Original && by_copy().is_none();
         if is_hidden {
+            let source = &candidate.letter.source;
             let may_be_there = |facts: &TopicFacts| facts.is_hidden() || facts.holds(source);
             let facts = self.topics.get(&source.topic);
             let is_closed = facts.is_some_and(|facts| facts.is_closed() && may_be_there(facts));
             self.survey.leave_out_unmatched(source, is_closed);
         }
-        matches.unwrap_or(!is_hidden)
+        !is_hidden
     }
 
     /// Whether the message was sent to the target by way of the dead letter that it had before it came back as this one.
@@ -271,35 +335,36 @@ impl<'a> Pass<'a> {
         was_answered
     }
 
-    fn find(&self, letter: &DeadLetter, copy: Option<Copy>, there: Option<&RecordFacts>) -> Found {
+    fn find(&self, letter: &DeadLetter, copy: Option<original::Fingerprint>, there: Option<&Glimpse>) -> Found {
         let facts = self.topics.get(&letter.source.topic);
         let past_end = facts.is_some_and(|facts| facts.ends_before(&letter.source));
         let source_is_other = past_end || self.past.is_source_other(letter);
         let source_is_same = self.past.is_source_same(letter);
-        let claim =
-            LetterFacts { at: letter.timestamp, copy: copy.map(|copy| copy.content), source_is_other, source_is_same };
-        original::find(claim, there, self.now)
+        let claim = LetterFacts { at: letter.timestamp, copy, source_is_other, source_is_same };
+        original::find(claim, there.map(|record| &record.facts), self.now)
     }
 
     fn target_of(&self, letter: &DeadLetter) -> Option<&TopicFacts> {
         self.topics.get(self.at.target.unwrap_or(&letter.source.topic))
     }
 
-    /// A dead letter of an offset that holds no record is nobody's message; one with a copy was somebody's.
+    /// Whether finding no record means that the offset holds none. A dead letter with a copy was somebody's message all the same.
+    fn is_gap(&self, letter: &DeadLetter) -> bool {
+        self.can_be_read(&letter.source) && !letter.has_copy
+    }
+
+    /// A lock that timed out over a transaction's marker leaves a dead letter of nobody's message.
     fn is_phantom(&self, letter: &DeadLetter) -> bool {
-        let in_log = self.topics.get(&letter.source.topic).is_some_and(|facts| facts.holds(&letter.source));
-        in_log && self.can_be_read(&letter.source) && !letter.has_copy && letter.cause == Cause::DeliveryLimit
+        self.is_gap(letter) && letter.cause == Cause::DeliveryLimit && !self.is_compacted(&letter.source)
+    }
+
+    fn is_compacted(&self, source: &Coordinates) -> bool {
+        self.topics.get(&source.topic).is_some_and(TopicFacts::is_compacted)
     }
 
     /// Whether retention takes the original within the last tenth of its time.
     fn expires_soon(&self, letter: &DeadLetter, timestamp: Millis) -> bool {
         let retention = self.topics.get(&letter.source.topic).and_then(TopicFacts::retention);
-        retention.is_some_and(|retention| timestamp >= 0 && timestamp + retention - retention / 10 <= self.now)
-    }
-
-    fn is_too_large(&self, letter: &DeadLetter, size: usize) -> bool {
-        let names = [self.at.dead_letter_topic, &letter.source.topic, self.at.replay];
-        let most = self.target_of(letter).and_then(TopicFacts::most_bytes);
-        most.is_some_and(|most| (size + outgoing::most_added(names)) as u64 > most)
+        retention.is_some_and(|retention| timestamp >= 0 && self.now - timestamp >= retention - retention / 10)
     }
 }

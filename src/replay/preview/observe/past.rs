@@ -54,7 +54,8 @@ impl Past {
     /// `current`: ids of the topics that the history and the ShareGroupDLQ name, as far as they exist.
     pub fn new(at: &Scope<'_>, history: &History, current: &BTreeMap<String, TopicId>) -> Self {
         let index = history.index_of_current(at.group, at.target, current);
-        let identities = Identities::new(history, at.sources, current);
+        let mut identities = Identities::new(history, at.sources, current);
+        identities.same_since.extend(at.trusted.iter().map(|topic| (topic.clone(), i64::MIN)));
         Self { index, left_out: at.left_out.clone(), identities }
     }
 

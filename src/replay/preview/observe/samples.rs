@@ -87,6 +87,7 @@ pub fn observed(letters: &[(&str, Range<i64>)]) -> Observed {
         newer_keys: None,
         topics,
         readers: Vec::new(),
+        dormant: [].into(),
         groups: BTreeMap::from([("orders".into(), group)]),
         failure_topics: BTreeMap::from([(
             "dlq.orders".into(),

@@ -46,6 +46,10 @@ pub struct Scope<'a> {
     pub settling_group: Option<&'a str>,
     /// What the ShareGroupDLQ knows of the topics that messages are from.
     pub sources: &'a [SourceStatus],
+    /// Those that the user knows were not made anew.
+    pub trusted: &'a [String],
+    /// Whether it may matter how keys are hashed.
+    pub may_go_by_key: bool,
     /// The part of the dead-letter topic to look at; absent: all there is now.
     pub bounds: Option<Vec<Span>>,
     /// Dead letters that count as in doubt, whatever is known of them.

@@ -74,11 +74,11 @@ impl TopicFacts {
         self.extents.get(&at.partition).is_some_and(|extent| at.offset >= extent.end)
     }
 
-    fn value(&self, name: &str) -> Option<&str> {
+    pub fn value(&self, name: &str) -> Option<&str> {
         self.configs.as_ref().and_then(|configs| configs.value(name))
     }
 
-    fn number(&self, name: &str) -> Option<i64> {
+    pub fn number(&self, name: &str) -> Option<i64> {
         self.configs.as_ref().and_then(|configs| configs.number(name))
     }
 }

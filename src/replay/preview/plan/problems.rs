@@ -3,6 +3,7 @@
 
 mod groups;
 mod messages;
+mod readers;
 mod warnings;
 
 use super::{Asked, target};
@@ -46,8 +47,8 @@ const OF_MESSAGES: [fn(&Case<'_>) -> Vec<Finding>; 8] = [
     messages::unknown_source,
 ];
 
-const OF_ALL: [fn(&Case<'_>) -> Vec<Problem>; 17] = [
-    groups::other_readers,
+const OF_ALL: [fn(&Case<'_>) -> Vec<Problem>; 20] = [
+    readers::other_readers,
     groups::dead_letters_would_be_lost,
     groups::group_not_initialised,
     groups::no_settling_group,
@@ -64,6 +65,9 @@ const OF_ALL: [fn(&Case<'_>) -> Vec<Problem>; 17] = [
     warnings::timestamps_implausible,
     warnings::newer_record_same_key,
     warnings::aborted_original,
+    warnings::superseded,
+    warnings::key_hash_differs,
+    warnings::original_timestamps,
 ];
 
 pub fn find(case: &Case<'_>) -> Found {
@@ -71,7 +75,9 @@ pub fn find(case: &Case<'_>) -> Found {
     let mut findings: Vec<Finding> = OF_MESSAGES.iter().flat_map(|rule| rule(case)).collect();
     // These are about what is selected.
     let of_all: Vec<Problem> = OF_ALL.iter().filter(|_| messages > 0).flat_map(|rule| rule(case)).collect();
-    let mut unsendable = PartitionSets::new();
+    let superseded =
+        if spec.action == Action::Dismiss { PartitionSets::new() } else { case.observed.survey.superseded.clone() };
+    let mut unsendable = superseded.clone();
     findings.iter().for_each(|finding| by_partition::add(&mut unsendable, &finding.letters));
     // Where nothing would be left to send, leaving out is no way out. What is only marked as handled need not be sent.
     let left = messages.saturating_sub(count(&unsendable));
@@ -83,7 +89,7 @@ pub fn find(case: &Case<'_>) -> Found {
     let is_enough = is_way_out && !skips && !of_all.iter().any(|problem| problem.blocking);
     Found {
         problems: findings.into_iter().map(|finding| finding.problem).chain(of_all).collect(),
-        skipped: if skips { unsendable } else { PartitionSets::new() },
+        skipped: if skips { unsendable } else { superseded },
         sendable: is_enough.then_some(left),
     }
 }

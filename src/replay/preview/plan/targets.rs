@@ -3,7 +3,6 @@
 use super::{Asked, target};
 use crate::api::{GroupType, PreviewTarget, TargetGroup};
 use crate::kafka::TopicPartition;
-use crate::kafka::config;
 use crate::kafka::offset_set::by_partition::count;
 use crate::kafka::share_groups::{GroupKind, Reader};
 use crate::replay::preview::observe::{GroupFacts, Observed, TopicFacts};
@@ -89,7 +88,7 @@ fn will_receive(reader: &Reader, facts: Option<&GroupFacts>, topic: &str) -> boo
         return true;
     };
     let has_place = facts.offsets.iter().any(|(partition, offset)| partition.topic == topic && offset.is_some());
-    reader.members > 0 || has_place || facts.configs.value(config::OFFSET_RESET) == Some("earliest")
+    reader.members > 0 || has_place || facts.reaches_back(jiff::SignedDuration::ZERO)
 }
 
 fn group(reader: &Reader, will_receive: bool) -> TargetGroup {

@@ -11,7 +11,7 @@ const REJECTED: &str = "Offset rejected by client.";
 const DELIVERY_LIMIT: &str = "Offset delivery count exceeded the threshold.";
 
 /// When the dead letters were written.
-const AT: i64 = 1_000_000;
+const AT: i64 = 1_700_000_000_000;
 
 /// What a pass meets: dead letters of messages from `orders-0`, that topic, and the records that it still has.
 struct World {
@@ -23,7 +23,7 @@ struct World {
 
 fn record(offset: i64, timestamp: i64, key: Option<&'static str>) -> Record {
     let value = key.map(Into::into);
-    Record { partition: 0, offset, timestamp, key: key.map(Into::into), value, headers: vec![] }
+    Record { partition: 0, offset, timestamp, key: key.map(Into::into), value, headers: vec![], codec: None }
 }
 
 /// A dead letter, of the message that was at `source`. `copy`: its key, if it holds one.
@@ -64,6 +64,8 @@ impl World {
             keeps_error_headers: false,
             settling_group: None,
             sources: &[],
+            trusted: &[],
+            may_go_by_key: false,
             bounds: None,
             left_out: PartitionSets::new(),
         };
@@ -73,7 +75,11 @@ impl World {
         let record_facts = |record: &Record| {
             (
                 Coordinates::new("orders", 0, record.offset),
-                RecordFacts::of(record, matcher.matches_original(record), true),
+                Glimpse::of(
+                    record,
+                    matcher.content_miss(record),
+                    Wanted { fingerprint: true, hashes: false, room: usize::MAX },
+                ),
             )
         };
         let originals =
@@ -120,10 +126,11 @@ fn keys_and_headers_that_can_not_be_looked_at_are_counted_by_the_reason() {
 
 #[test]
 fn newer_records_of_a_copys_key_are_looked_for_where_it_goes_back_to_its_topic_and_that_may_be_read() {
-    let topic = |log| samples::facts("orders", log, &[]);
+    let topic = |log| samples::facts("orders", log, &[("cleanup.policy", "compact")]);
     let rows = [
         (topic(0..100), "orders", true),
         (topic(0..100), "scratch", false),
+        (samples::facts("orders", 0..100, &[]), "orders", false),
         (samples::closed(topic(0..100)), "orders", false),
         // It ends before the message: it is another topic today.
         (topic(0..5), "orders", false),

@@ -1,40 +1,11 @@
 //! Problems about the groups that read the targets.
 
 use super::{Case, problem, target};
-use crate::api::{Partitioning, PreviewTarget, Problem, ProblemType, Strategy, TargetGroup};
+use crate::api::{Partitioning, PreviewTarget, Problem, ProblemType, Strategy, Target, clip};
 use crate::kafka::TopicPartition;
-use crate::kafka::config;
 use crate::replay::preview::observe::dead_letter_topic_of;
+use jiff::SignedDuration;
 use std::collections::BTreeSet;
-
-pub(super) fn other_readers(case: &Case<'_>) -> Vec<Problem> {
-    // Where another group is to settle them on the source topic, the group that failed them gets them all the same.
-    let is_own = |group: &str| group == case.asked.group && target(case.asked.spec).is_none();
-    let allowed = |group: &str| {
-        case.settling_group.map_or_else(|| is_own(group), |settling| settling == group)
-            || case.asked.spec.allow_other_readers.iter().any(|allowed| allowed == group)
-    };
-    let is_other = |group: &&TargetGroup| group.will_receive && !allowed(&group.group_id);
-    let read = || case.targets.iter().filter(|target| target.groups.iter().any(|group| is_other(&group)));
-    let others: BTreeSet<(&str, String)> = read()
-        .flat_map(|target| target.groups.iter().filter(is_other))
-        .map(|group| {
-            let members = if group.members == 1 { "1 member".into() } else { format!("{} members", group.members) };
-            (group.group_id.as_str(), format!("{} ({:?}, {members})", group.group_id, group.type_))
-        })
-        .collect();
-    if others.is_empty() {
-        return Vec::new();
-    }
-    let messages: u64 = read().map(|target| target.messages.unsigned_abs()).sum();
-    let (ids, told): (Vec<_>, Vec<_>) = others.into_iter().unzip();
-    let message = format!(
-        "other readers would receive the messages too: {}; if they may, set spec.allowOtherReaders: [{}]. Readers without a group can't be seen",
-        told.join(", "),
-        ids.join(", ")
-    );
-    vec![problem(ProblemType::OtherReaders, messages, message)]
-}
 
 /// A message that fails again must be seen to come back, or a canary would look healthy while it loses messages. An
 /// ordinary consumer group has no dead letters; of another share group AllAtOnce does not ask for any, but reads what there are.
@@ -108,26 +79,53 @@ fn why_lost(case: &Case<'_>, group: &str, own: bool) -> Option<String> {
 pub(super) fn group_not_initialised(case: &Case<'_>) -> Vec<Problem> {
     let Some(group) = case.settling_group else { return Vec::new() };
     let Some(facts) = case.observed.groups.get(group) else { return Vec::new() };
-    if facts.configs.value(config::OFFSET_RESET) == Some("earliest") {
-        return Vec::new();
-    }
     let started = |partition: &TopicPartition| facts.offsets.get(partition).is_some_and(Option::is_some);
-    let missing: Vec<String> =
-        target_partitions(case).into_iter().filter(|partition| !started(partition)).map(|p| p.to_string()).collect();
-    if missing.is_empty() {
+    let missing: Vec<_> = target_partitions(case).into_iter().filter(|partition| !started(partition)).collect();
+    if missing.is_empty() || facts.reaches_back(age_when_sent(case)) {
         return Vec::new();
     }
-    let missing = missing.join(", ");
-    let message = if facts.commits() {
+    let named = clip(&missing.iter().map(ToString::to_string).collect::<Vec<_>>().join(", "), 300);
+    // A member that reads has its position, though many clients commit none before their first record.
+    let reads = facts.commits() && case.targets.iter().all(|target| target.live_consumers > 0);
+    let message = if reads {
         format!(
-            "group {group} has no committed offset on {missing}, so that it may begin at the latest, skipping what is sent; let it read and commit there first"
+            "group {group} has no committed offset on {named}. Its running consumers get the messages; one that restarts just then may skip them, unless its auto.offset.reset is earliest"
+        )
+    } else if facts.commits() {
+        format!(
+            "group {group} has no committed offset on {named} and no member, so it may skip what is sent; start its consumers first"
         )
     } else {
         format!(
-            "group {group} has no start offset on {missing} and would begin at the latest, skipping what is sent; set the group's config share.auto.offset.reset to earliest (spec.groupConfig of its ShareGroupDLQ)"
+            "group {group} has no start offset on {named} and would skip what is sent; in spec.groupConfig of its ShareGroupDLQ set share.auto.offset.reset to {}",
+            harmless_reset(case, &missing)
         )
     };
-    vec![problem(ProblemType::GroupNotInitialised, case.observed.survey.messages, message)]
+    vec![Problem {
+        blocking: !reads,
+        ..problem(ProblemType::GroupNotInitialised, case.observed.survey.messages, message)
+    }]
+}
+
+/// Of the oldest record that would be sent.
+pub(super) fn age_when_sent(case: &Case<'_>) -> SignedDuration {
+    let keeps_time = case.asked.spec.target.as_ref().is_some_and(Target::keeps_time);
+    let oldest = case.observed.survey.oldest.filter(|_| keeps_time);
+    SignedDuration::from_millis(oldest.map_or(0, |time| (case.asked.now.as_millisecond() - time).max(0)))
+}
+
+/// `earliest` would give the group all that the partitions hold already.
+fn harmless_reset(case: &Case<'_>, partitions: &[TopicPartition]) -> String {
+    let extent = |at: &TopicPartition| case.observed.topics.get(&at.topic)?.extents.get(&at.partition);
+    match partitions.iter().filter_map(extent).map(|extent| extent.end - extent.start).sum::<i64>() {
+        0 => "earliest".into(),
+        older => {
+            let minutes = age_when_sent(case).as_mins() + 10;
+            format!(
+                "by_duration:PT{minutes}M. It then also reads the last {minutes} minutes there; with earliest, all {older} older records"
+            )
+        }
+    }
 }
 
 /// Where messages can land: the partitions they came from, or all of a target to which keys lead.
@@ -154,10 +152,13 @@ pub(super) fn no_settling_group(case: &Case<'_>) -> Vec<Problem> {
         return Vec::new();
     };
     let live = case.observed.readers.iter().filter(|reader| reader.members > 0);
-    let message = format!(
-        "{} live groups read {topic}, so it is not clear whose progress settles a message; name it with spec.target.groupId, or replay with strategy: AllAtOnce",
-        live.count()
-    );
+    let cause = match live.count() {
+        0 => format!(
+            "no live group reads {topic}, so nobody would tell whether a message is done; start a consumer there"
+        ),
+        count => format!("{count} live groups read {topic}; name the one to wait for with spec.target.groupId"),
+    };
+    let message = format!("{cause}, or send without that check by strategy: AllAtOnce");
     vec![problem(ProblemType::NoSettlingGroup, case.observed.survey.messages, message)]
 }
 
@@ -166,7 +167,7 @@ pub(super) fn no_live_consumers(case: &Case<'_>) -> Vec<Problem> {
     let idle = case.targets.iter().filter(|target| target.exists && target.live_consumers == 0);
     let make = |target: &PreviewTarget| {
         let message = format!(
-            "no member of group {group} reads {} now ({} messages); start its consumers first, or the first step times out",
+            "no member of group {group} reads {} now ({} messages); start its consumers, or the replay waits for them",
             target.topic, target.messages
         );
         problem(ProblemType::NoLiveConsumers, target.messages.unsigned_abs(), message)

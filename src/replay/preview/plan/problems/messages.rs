@@ -6,7 +6,9 @@ use crate::kafka::TopicPartition;
 use crate::kafka::offset_set::PartitionSets;
 use crate::kafka::offset_set::by_partition::{self, count};
 use crate::replay::messages::selection::exclusion;
+use crate::replay::preview::misses::time;
 use crate::replay::preview::observe::TopicFacts;
+use crate::replay::preview::survey::Suspects;
 use std::collections::BTreeSet;
 
 pub(super) fn target_missing(case: &Case<'_>) -> Vec<Finding> {
@@ -84,10 +86,8 @@ fn is_closed(case: &Case<'_>, topic: &str) -> bool {
 }
 
 pub(super) fn payload_unavailable(case: &Case<'_>) -> Vec<Finding> {
-    let mut gone = case.observed.survey.unavailable.clone();
-    for (partition, kept) in letters_from(case, |source| is_closed(case, &source.topic)) {
-        gone.entry(partition).or_default().subtract(&kept);
-    }
+    let closed = letters_from(case, |source| is_closed(case, &source.topic));
+    let gone = without(&case.observed.survey.unavailable, [&closed, &case.observed.survey.superseded]);
     of_letters(ProblemType::PayloadUnavailable, &gone, |count, exclude| {
         format!(
             "{count} messages are gone from their source topic and their dead letters hold no copy; leave them out with {exclude}, and set copyRecords: true for the future"
@@ -98,7 +98,7 @@ pub(super) fn payload_unavailable(case: &Case<'_>) -> Vec<Finding> {
 pub(super) fn too_large(case: &Case<'_>) -> Vec<Finding> {
     of_letters(ProblemType::TooLarge, &case.observed.survey.too_large, |count, exclude| {
         format!(
-            "{count} messages are larger, with the headers of a replay and uncompressed, than their target's max.message.bytes allows; raise that, or leave them out with {exclude}"
+            "{count} messages are larger, with the headers of a replay, than their target's max.message.bytes allows, and compressing does not help; raise that, or leave them in the queue with {exclude}"
         )
     })
 }
@@ -112,11 +112,30 @@ pub(super) fn key_required(case: &Case<'_>) -> Vec<Finding> {
 }
 
 pub(super) fn source_recreated(case: &Case<'_>) -> Vec<Finding> {
-    of_letters(ProblemType::SourceRecreated, &case.observed.survey.replaced, |count, exclude| {
+    let survey = &case.observed.survey;
+    let certain = without(&survey.replaced, survey.suspects.values().map(|suspects| &suspects.letters));
+    let certain = of_letters(ProblemType::SourceRecreated, &certain, |count, exclude| {
         format!(
-            "{count} dead letters name a place in their source topic where another record is now, or none yet: the topic was made anew since, and they hold no copy; leave them out with {exclude}"
+            "{count} dead letters name a place in their source topic where another record is now, or none yet: the topic was made anew since, and they hold no copy; leave them in the queue with {exclude}"
+        )
+    });
+    certain.into_iter().chain(survey.suspects.iter().flat_map(maybe_recreated)).collect()
+}
+
+fn maybe_recreated((topic, suspects): (&String, &Suspects)) -> Vec<Finding> {
+    of_letters(ProblemType::SourceRecreated, &suspects.letters, |count, exclude| {
+        format!(
+            "topic {topic} may have been made anew. This is a guess: {count} records are newer than their dead letters (a record of {}, its dead letter of {}), which also happens when a producer's clock or event time is ahead. If it is the same topic, set spec.trustSources: [{topic}]. If not, these are other records: leave them in the queue with {exclude}",
+            time(suspects.record_time),
+            time(suspects.letter_time)
         )
     })
+}
+
+fn without<'a>(letters: &PartitionSets, others: impl IntoIterator<Item = &'a PartitionSets>) -> PartitionSets {
+    let mut left = letters.clone();
+    others.into_iter().flatten().for_each(|(partition, other)| left.entry(*partition).or_default().subtract(other));
+    left
 }
 
 pub(super) fn unknown_source(case: &Case<'_>) -> Vec<Finding> {

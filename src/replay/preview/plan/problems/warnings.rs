@@ -1,8 +1,12 @@
 //! What one should know, and what keeps nothing from starting.
 
+use super::groups::age_when_sent;
 use super::{Case, problem, some, target};
-use crate::api::{Partitioning, Problem, ProblemType};
+use crate::api::{Canary, Partitioning, PreviewTarget, Problem, ProblemType, Target};
 use crate::kafka::offset_set::by_partition::count;
+use crate::kafka::partitioner::KeyHash;
+use crate::replay::preview::observe::TopicFacts;
+use crate::replay::preview::plan::key_hash;
 use crate::replay::run::canary::Policy;
 
 pub(super) fn already_replayed(case: &Case<'_>) -> Vec<Problem> {
@@ -51,11 +55,14 @@ pub(super) fn duplicate_entries(case: &Case<'_>) -> Vec<Problem> {
     })
 }
 
+/// It matters where consumers crashed or hung before, and somebody has shortened the time-out.
 pub(super) fn step_timeout_short(case: &Case<'_>) -> Vec<Problem> {
     let Policy { step_timeout, redelivery_time, .. } = case.policy;
     let commits =
         case.settling_group.and_then(|group| case.observed.groups.get(group)).is_some_and(|group| group.commits());
-    some(u64::from(step_timeout < redelivery_time && !commits && case.settling_group.is_some()), |_| {
+    let is_shortened = case.asked.spec.canary.step_timeout_seconds < Canary::default().step_timeout_seconds;
+    let matters = is_shortened && case.observed.survey.over_limit > 0;
+    some(u64::from(matters && step_timeout < redelivery_time && !commits && case.settling_group.is_some()), |_| {
         let message = format!(
             "a consumer that crashes needs {} s (delivery limit x lock duration) before its message comes back, more than canary.stepTimeoutSeconds: {}",
             redelivery_time / 1000,
@@ -81,10 +88,76 @@ pub(super) fn partitions_differ(case: &Case<'_>) -> Vec<Problem> {
     })
 }
 
+pub(super) fn key_hash_differs(case: &Case<'_>) -> Vec<Problem> {
+    let by_key = case.asked.spec.target.as_ref().is_some_and(|target| target.partitioning == Partitioning::Key);
+    if !by_key && partitions_differ(case).is_empty() {
+        return Vec::new();
+    }
+    let chosen = key_hash(case.asked.spec).unwrap_or_default();
+    let off = |hash: KeyHash| case.observed.survey.off_hash[hash as usize];
+    some(off(chosen), |count| {
+        let message = match KeyHash::ALL.into_iter().find(|hash| off(*hash) == 0) {
+            Some(hash) => format!(
+                "the keys in the source follow the hash {hash:?}, and this replay uses {chosen:?}; to keep each key with its other records, make a DLQReplay with target.keyHash: {hash:?}"
+            ),
+            None => format!(
+                "the keys in the source follow no known hash, or partitions were added: by {chosen:?} a message may land apart from the other records of its key"
+            ),
+        };
+        problem(ProblemType::KeyHashDiffers, count, message)
+    })
+}
+
+/// Blocks where the target would refuse the records, or could delete them before anybody has read them.
+pub(super) fn original_timestamps(case: &Case<'_>) -> Vec<Problem> {
+    let keeps_time = case.asked.spec.target.as_ref().is_some_and(Target::keeps_time);
+    let of_target = |target: &PreviewTarget| {
+        let facts = case.observed.topics.get(&target.topic)?;
+        let (blocking, message) = fate_of_old_records(&target.topic, facts, age_when_sent(case).as_millis() as i64)?;
+        Some(Problem { blocking, ..Problem::new(ProblemType::OriginalTimestamps, target.messages, message) })
+    };
+    let copies = some(case.observed.survey.copy_only, |count| {
+        let message = format!("{count} messages get the present time, as a copy does not have the original's");
+        problem(ProblemType::OriginalTimestamps, count, message)
+    });
+    case.targets.iter().filter_map(of_target).chain(copies).filter(|_| keeps_time).collect()
+}
+
+fn fate_of_old_records(topic: &str, facts: &TopicFacts, age: i64) -> Option<(bool, String)> {
+    const OLDEST: &str = "message.timestamp.before.max.ms";
+    const WAY_OUT: &str = "raise that, or make a DLQReplay without target.timestamp";
+    const CENTURY: i64 = 100 * 365 * 86_400_000;
+    if facts.value("message.timestamp.type") == Some("LogAppendTime") {
+        return Some((
+            false,
+            format!("{topic} gives every record the present time (message.timestamp.type: LogAppendTime)"),
+        ));
+    }
+    if facts.number(OLDEST).is_some_and(|most| age > most) {
+        return Some((true, format!("{topic} refuses records as old as these ({OLDEST}); {WAY_OUT}")));
+    }
+    let left = jiff::SignedDuration::from_mins((facts.retention().filter(|millis| *millis < CENTURY)? - age) / 60_000);
+    Some(match left.is_positive() {
+        true => (false, format!("retention counts from the original times: {topic} may delete the oldest in {left:#}")),
+        false => {
+            (true, format!("{topic} could delete records unread, as they are older than its retention.ms; {WAY_OUT}"))
+        }
+    })
+}
+
+pub(super) fn superseded(case: &Case<'_>) -> Vec<Problem> {
+    some(count(&case.observed.survey.superseded), |count| {
+        let message = format!(
+            "{count} messages are superseded: compaction removed them, as newer records have their keys. They are skipped, and stay open until they are dismissed"
+        );
+        problem(ProblemType::Superseded, count, message)
+    })
+}
+
 pub(super) fn timestamps_implausible(case: &Case<'_>) -> Vec<Problem> {
     some(case.observed.survey.implausible, |count| {
         let message = format!(
-            "{count} messages or their dead letters have times in the future: a clock is wrong, and a source topic that was made anew could be missed; look at status.preview.sample"
+            "{count} messages or their dead letters have impossible times (in the future, or decades ago), so a source topic that was made anew could be missed; if it was not, all is well"
         );
         problem(ProblemType::TimestampsImplausible, count, message)
     })
@@ -93,7 +166,7 @@ pub(super) fn timestamps_implausible(case: &Case<'_>) -> Vec<Problem> {
 pub(super) fn newer_record_same_key(case: &Case<'_>) -> Vec<Problem> {
     some(case.observed.newer_keys.unwrap_or(0), |count| {
         let message = format!(
-            "{count} keys have newer records in the source topic: where a record is a state, replaying the older one may undo the newer"
+            "the source topic is compacted and has newer records for {count} of the keys: a replayed record takes the place of the newer one"
         );
         problem(ProblemType::NewerRecordSameKey, count, message)
     })

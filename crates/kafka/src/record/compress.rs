@@ -1,0 +1,116 @@
+//! Compresses a record that its topic would not take as it is.
+
+use super::{BATCH_OVERHEAD, BatchWriter, Header};
+use bytes::Bytes;
+use std::io::{self, Write};
+
+/// Snappy as Java writes it begins so, with two version numbers after it, and then has blocks with their sizes before them.
+pub(crate) const SNAPPY_BLOCKS: &[u8] = b"\x82SNAPPY\0";
+
+/// Above the defaults of producers, which makes room for the headers of a replay.
+const LEVEL: u8 = 9;
+
+/// How a batch is compressed, by its number in the batch's attributes.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Codec {
+    Gzip = 1,
+    Snappy = 2,
+    Lz4 = 3,
+    Zstd = 4,
+}
+
+/// One record, ready for a batch of its own.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Compressed {
+    pub codec: Codec,
+    pub bytes: Bytes,
+}
+
+impl Compressed {
+    /// As the record `was`, since its consumers can read that. Where that is more than `room` bytes, gzip is tried too: every
+    /// client knows it.
+    pub fn of(
+        key: Option<&[u8]>,
+        value: Option<&[u8]>,
+        headers: &[Header],
+        was: Option<Codec>,
+        room: usize,
+    ) -> io::Result<Self> {
+        let mut writer = BatchWriter::new(0, None, 0);
+        writer.push(key, value, headers);
+        let plain = writer.finish().slice(BATCH_OVERHEAD..);
+        let by = |codec: Codec| codec.compress(&plain).map(|bytes| Self { codec, bytes: bytes.into() });
+        let first = by(was.unwrap_or(Codec::Gzip))?;
+        if first.bytes.len() <= room || first.codec == Codec::Gzip {
+            return Ok(first);
+        }
+        Ok(std::cmp::min_by_key(first, by(Codec::Gzip)?, |one| one.bytes.len()))
+    }
+}
+
+impl Codec {
+    const ALL: [Self; 4] = [Self::Gzip, Self::Snappy, Self::Lz4, Self::Zstd];
+
+    pub(crate) fn numbered(number: u16) -> Option<Self> {
+        Self::ALL.into_iter().find(|codec| *codec as u16 == number)
+    }
+
+    fn compress(self, plain: &[u8]) -> io::Result<Vec<u8>> {
+        match self {
+            Self::Gzip => gzip(plain),
+            Self::Snappy => snappy(plain),
+            Self::Lz4 => lz4(plain),
+            Self::Zstd => zstd::bulk::compress(plain, LEVEL.into()),
+        }
+    }
+}
+
+fn gzip(plain: &[u8]) -> io::Result<Vec<u8>> {
+    let mut out = flate2::write::GzEncoder::new(Vec::new(), flate2::Compression::new(LEVEL.into()));
+    out.write_all(plain)?;
+    out.finish()
+}
+
+fn snappy(plain: &[u8]) -> io::Result<Vec<u8>> {
+    let mut out = [SNAPPY_BLOCKS, &1_u32.to_be_bytes(), &1_u32.to_be_bytes()].concat();
+    for block in plain.chunks(64 << 10) {
+        let block = snap::raw::Encoder::new().compress_vec(block)?;
+        out.extend((block.len() as u32).to_be_bytes());
+        out.extend(block);
+    }
+    Ok(out)
+}
+
+/// Kafka reads no blocks that depend on each other.
+fn lz4(plain: &[u8]) -> io::Result<Vec<u8>> {
+    let mut out = lz4::EncoderBuilder::new()
+        .level(LEVEL.into())
+        .block_mode(lz4::BlockMode::Independent)
+        .block_checksum(lz4::liblz4::BlockChecksum::NoBlockChecksum)
+        .checksum(lz4::ContentChecksum::NoChecksum)
+        .build(Vec::new())?;
+    out.write_all(plain)?;
+    let (bytes, finished) = out.finish();
+    finished.map(|()| bytes)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use kafka_protocol::records::RecordBatchDecoder;
+
+    #[test]
+    fn another_implementation_reads_a_record_in_the_codec_that_it_had() {
+        let value = b"order ".repeat(30_000);
+        for was in Codec::ALL.map(Some).into_iter().chain([None]) {
+            let compressed = Compressed::of(None, Some(&value), &[], was, 20_000).expect("compressed");
+            assert_eq!(compressed.codec, was.unwrap_or(Codec::Gzip));
+            let mut writer = BatchWriter::new(5, None, 0);
+            writer.put_compressed(&compressed);
+            let read = RecordBatchDecoder::decode(&mut writer.finish()).expect("a batch").records;
+            assert_eq!((read.len(), read[0].timestamp, read[0].value.as_deref()), (1, 5, Some(&value[..])));
+        }
+        let tight = Compressed::of(None, Some(&value), &[], Some(Codec::Snappy), 1_000).expect("compressed");
+        assert_eq!(tight.codec, Codec::Gzip);
+    }
+}
