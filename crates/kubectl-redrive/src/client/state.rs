@@ -1,0 +1,173 @@
+//! Where a replay stands, in plain words. Pure.
+
+use super::words::{counted, number};
+use jiff::{SignedDuration, Timestamp};
+use redrive_api::dlq_query::Activity;
+use redrive_api::outcome::{self, Reason};
+use redrive_api::{Action, Condition, DLQReplay, DLQReplaySpec, Preview, Progress, Step, Strategy};
+use redrive_api::{Problem, ProblemType, REPLAY_REQUESTED_BY, conditions};
+
+fn conditions(replay: &DLQReplay) -> &[Condition] {
+    replay.status.as_ref().map(|status| status.conditions.as_slice()).unwrap_or_default()
+}
+
+/// None: not looked at yet, or a reason of a newer version.
+pub fn reason(replay: &DLQReplay) -> Option<Reason> {
+    outcome::reason_of(conditions(replay))
+}
+
+/// What the operator says of it.
+pub fn message(replay: &DLQReplay) -> &str {
+    conditions::find(conditions(replay), conditions::SUCCEEDED).map_or("", |told| &told.message)
+}
+
+pub fn is_over(replay: &DLQReplay) -> bool {
+    outcome::is_over(conditions(replay))
+}
+
+/// Started, and not ended. It may be paused, or wait.
+pub fn is_running(replay: &DLQReplay) -> bool {
+    replay.spec.action != Action::Preview && !is_over(replay)
+}
+
+/// Whether the status speaks of the spec as it is now.
+pub fn is_heard(replay: &DLQReplay) -> bool {
+    is_over(replay) || replay.status.as_ref().is_some_and(|of| of.observed_generation == replay.metadata.generation)
+}
+
+/// Whether the preview of the spec as it is now is there, or never will be.
+pub fn is_previewed(replay: &DLQReplay) -> bool {
+    let is_current = |told: &Condition| told.status == "True" && told.observed_generation == replay.metadata.generation;
+    is_over(replay) || conditions::find(conditions(replay), conditions::PREVIEWED).is_some_and(is_current)
+}
+
+pub fn preview(replay: &DLQReplay) -> Option<&Preview> {
+    replay.status.as_ref()?.preview.as_ref()
+}
+
+pub fn progress(replay: &DLQReplay) -> Progress {
+    replay.status.as_ref().and_then(|status| status.progress.clone()).unwrap_or_default()
+}
+
+/// When it started, or else when it was made.
+pub fn began(replay: &DLQReplay) -> Option<Timestamp> {
+    let started = replay.status.as_ref().and_then(|status| status.start_time.as_ref());
+    started.or(replay.metadata.creation_timestamp.as_ref()).map(|time| time.0)
+}
+
+pub fn requested_by(replay: &DLQReplay) -> Option<&str> {
+    replay.metadata.annotations.as_ref()?.get(REPLAY_REQUESTED_BY).map(String::as_str)
+}
+
+pub fn is_blocked(preview: &Preview) -> bool {
+    preview.problems.iter().any(|problem| problem.blocking)
+}
+
+/// Whether it is about single messages, so that `onUnsendable: Skip` sends the others.
+pub fn is_skippable(problem: &Problem, preview: &Preview) -> bool {
+    use ProblemType::*;
+    let kinds =
+        [TargetMissing, NotAuthorized, PayloadUnavailable, TooLarge, KeyRequired, SourceRecreated, UnknownSource];
+    kinds.contains(&problem.type_) && problem.messages < preview.messages
+}
+
+/// The steps that the status still has, and the one in hand.
+pub fn steps(replay: &DLQReplay) -> Vec<&Step> {
+    let Some(status) = &replay.status else { return Vec::new() };
+    let in_hand = status.step.iter().filter(|step| status.steps.last().is_none_or(|last| last.number < step.number));
+    status.steps.iter().chain(in_hand).collect()
+}
+
+/// The sizes of the steps in which so many messages go if all goes well.
+pub fn planned_steps(spec: &DLQReplaySpec, messages: i64) -> impl Iterator<Item = i64> + use<> {
+    let (mut size, most) = match spec.strategy {
+        Strategy::Canary => (spec.canary.initial_step_size.into(), spec.canary.max_step_size.into()),
+        Strategy::AllAtOnce => (messages, messages),
+    };
+    let mut left = messages;
+    std::iter::from_fn(move || {
+        let step = size.min(most).min(left);
+        (size, left) = (step * 2, left - step);
+        (step > 0).then_some(step)
+    })
+}
+
+/// A guess from the last step that ended, and never less than the pace allows.
+pub fn time_left(replay: &DLQReplay) -> Option<SignedDuration> {
+    let [.., before, last] = steps(replay)[..] else { return None };
+    let took = last.started_at.as_ref()?.0.duration_since(before.started_at.as_ref()?.0).as_secs();
+    let Progress { remaining, .. } = progress(replay);
+    let by_consumers = remaining.saturating_mul(took).checked_div(before.size)?;
+    let seconds = by_consumers.max(remaining.checked_div(replay.spec.messages_per_second.into())?);
+    let goes_on = matches!(reason(replay), Some(Reason::Sending | Reason::Settling));
+    (goes_on && seconds > 0).then(|| SignedDuration::from_secs(seconds))
+}
+
+/// `70 of 408 sent, 54 done, none came back`, and whatever else became of any.
+pub fn tally(progress: &Progress) -> String {
+    let [selected, sent, settled] = [progress.selected, progress.sent, progress.settled].map(number);
+    let returned = if progress.returned == 0 { "none".into() } else { number(progress.returned) };
+    let others = [
+        (progress.skipped, "skipped"),
+        (progress.uncertain, "uncertain"),
+        (progress.expired, "deleted before they were done"),
+    ];
+    let others =
+        others.iter().filter(|(count, _)| *count > 0).map(|(count, what)| format!("{} {what}", number(*count)));
+    let main = format!("{sent} of {selected} sent, {settled} done, {returned} came back");
+    [main].into_iter().chain(others).collect::<Vec<_>>().join(", ")
+}
+
+/// A few words, for a list.
+pub fn brief(replay: &DLQReplay) -> String {
+    match conditions::find(conditions(replay), conditions::SUCCEEDED).filter(|_| is_heard(replay)) {
+        Some(told) => in_brief(&told.reason, &progress(replay)),
+        None => "waits for the operator".into(),
+    }
+}
+
+/// The same of an entry of the ledger.
+pub fn brief_activity(activity: &Activity) -> String {
+    let [selected, sent, dismissed] = [activity.selected, activity.sent, activity.dismissed].map(u64::cast_signed);
+    let Some(end) = &activity.end else {
+        return format!("not ended, {} of {}", number(sent + dismissed), number(selected));
+    };
+    let returned = end.counts.get("returned").map_or(0, |count| count.cast_signed());
+    in_brief(&end.reason, &Progress { selected, sent, returned, dismissed: Some(dismissed), ..Progress::default() })
+}
+
+fn in_brief(reason: &str, progress: &Progress) -> String {
+    let part = format!("{} of {}", number(progress.sent), number(progress.selected));
+    match reason.parse() {
+        Ok(_) if progress.returned > 0 => format!("stopped, {} came back", number(progress.returned)),
+        Ok(Reason::AwaitingReplay) => format!("preview of {}", counted(progress.selected, "message")),
+        Ok(Reason::AllSettled) if progress.sent == progress.selected => format!("all {} done", number(progress.sent)),
+        Ok(Reason::AllSettled) => format!("{part} done"),
+        Ok(Reason::Dismissed) => format!("{} dismissed", number(progress.dismissed.unwrap_or_default())),
+        Ok(known) if progress.sent == 0 => word(known).into(),
+        Ok(known) => format!("{}, {part} sent", word(known)),
+        Err(_) => format!("{reason}, {part} sent"),
+    }
+}
+
+pub fn word(reason: Reason) -> &'static str {
+    match reason {
+        Reason::Previewing => "starting",
+        Reason::WaitingForDLQ | Reason::DLQNotReady => "waits for the queue",
+        Reason::WaitingForReplay => "waits for another replay",
+        Reason::KafkaUnreachable => "waits for Kafka",
+        Reason::Dismissing => "dismissing",
+        Reason::Recovering => "recovering",
+        Reason::AwaitingReplay => "not started",
+        Reason::Suspended => "paused",
+        Reason::AllSettled => "done",
+        Reason::SentWithoutCheck => "unchecked",
+        Reason::NothingSelected | Reason::AlreadyReplayed => "nothing to do",
+        Reason::Dismissed => "dismissed",
+        Reason::Cancelled => "cancelled",
+        Reason::Interrupted => "interrupted",
+        Reason::Blocked => "blocked",
+        other if other.is_final() => "stopped",
+        _ => "running",
+    }
+}
