@@ -90,6 +90,7 @@ pub async fn run(context: Arc<Context>, shutdown: Shutdown) {
         })
         .collect();
     let (stores, watchers): (Vec<_>, Vec<_>) = watchers.into_iter().unzip();
+    context.metrics.watch_replays(stores.clone());
     let (runs, backoff, cancels) = (Runs::default(), Backoff::default(), Cancels::default());
     let (limits, questions, written) = (ClusterLimits::default(), Semaphore::new(QUESTIONS), Mutex::default());
     let watches = Watches::default();
