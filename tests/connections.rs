@@ -1,5 +1,10 @@
 //! Connections that are secured: every way in, everything that can be wrong with it, and credentials that change.
 
+mod as_saved;
+mod as_typed;
+mod certificates;
+mod strimzi;
+
 use crate::support::secured::{PASSWORD, Secured, USER};
 use crate::support::tokens::{CLIENT, SECRET, Tokens};
 use crate::support::{Kafka, Operator, Options, Story, accept, message, reason, until};
@@ -19,7 +24,10 @@ struct World {
 
 impl World {
     async fn begin(name: &str) -> Self {
-        let secured = Secured::start("").await;
+        Self::begin_on(Secured::start("").await, name).await
+    }
+
+    async fn begin_on(secured: Secured, name: &str) -> Self {
         let world = Self { story: Story::begin_on(secured.kafka, name).await, secured };
         let Secured { ca, other_ca, client, .. } = &world.secured;
         world.put("ca", json!({"ca.crt": ca, "ca.p12": "binary"})).await;
@@ -34,9 +42,20 @@ impl World {
     }
 
     async fn put_labelled(&self, name: &str, data: Value, labels: Value) {
+        self.put_secret(name, json!({"metadata": {"labels": labels}, "stringData": data})).await;
+    }
+
+    /// As `--from-file` does.
+    async fn put_files(&self, name: &str, files: &[(&str, &[u8])]) {
+        let data = files.iter().map(|(key, bytes)| (*key, json!(k8s_openapi::ByteString(bytes.to_vec()))));
+        self.put_secret(name, json!({"data": data.collect::<Value>()})).await;
+    }
+
+    async fn put_secret(&self, name: &str, mut secret: Value) {
         let api: Api<Secret> =
             Api::namespaced(crate::support::Cluster::shared().await.client().await, &self.story.namespace);
-        let secret = json!({"apiVersion": "v1", "kind": "Secret", "metadata": {"name": name, "labels": labels}, "stringData": data});
+        (secret["apiVersion"], secret["kind"], secret["metadata"]["name"]) =
+            (json!("v1"), json!("Secret"), json!(name));
         api.patch(name, &PatchParams::apply("test").force(), &Patch::Apply(secret)).await.expect("the Secret is taken");
     }
 
@@ -52,11 +71,14 @@ impl World {
 
     /// Reason and message of Ready, once the reason is as expected.
     async fn until_ready_is(&self, name: &str, expected: &str) -> String {
-        let look = || async {
-            let dlq = self.story.dlqs().get(name).await.expect("the ShareGroupDLQ");
-            ready(&dlq).unwrap_or_default()
-        };
-        until(&format!("{name}: {expected}"), look, |(reason, _)| reason == expected).await.1
+        self.until_told(name, expected, "").await
+    }
+
+    /// Waits until Ready has that reason and says so.
+    async fn until_told(&self, name: &str, expected: &str, words: &str) -> String {
+        let look = async || ready(&self.story.dlqs().get(name).await.expect("the ShareGroupDLQ")).unwrap_or_default();
+        let is_so = |(reason, message): &(String, String)| reason == expected && message.contains(words);
+        until(&format!("{name}: {expected}, {words}"), look, is_so).await.1
     }
 
     /// Through tokens from that path of the server.
@@ -309,7 +331,7 @@ async fn a_strimzi_cluster_and_a_binding_bring_all_of_the_connection() {
 async fn whatever_is_wrong_has_a_reason_and_a_way_out_of_its_own_and_is_mended_by_itself() {
     let world = World::begin("connections-wrong").await;
     world.put("wrong", json!({"username": USER, "password": "wrong horse"})).await;
-    world.put("line", json!({"username": USER, "password": format!("{PASSWORD}\n")})).await;
+    world.put("line", json!({"username": USER, "password": format!("{PASSWORD}\nmore")})).await;
     world.put("no-certificate", json!({"ca.crt": "nothing"})).await;
     let address = |listener: &str| json!(world.secured.address(listener));
     let tls = json!({"bootstrapServers": address("TLS"), "tls": {"caSecret": {"name": "ca"}}});
@@ -317,7 +339,7 @@ async fn whatever_is_wrong_has_a_reason_and_a_way_out_of_its_own_and_is_mended_b
     let scram = |change: &[(&str, Value)]| with(world.scram(), change);
     let table = [
         ("password", scram(&[("/sasl/secret", json!({"name": "wrong"}))]), "KafkaAuthFailed", "spec.kafka.sasl"),
-        ("line-break", scram(&[("/sasl/secret", json!({"name": "line"}))]), "SecretInvalid", "echo -n"),
+        ("line-break", scram(&[("/sasl/secret", json!({"name": "line"}))]), "SecretInvalid", "several lines"),
         (
             "mechanism",
             scram(&[("/bootstrapServers", address("PLAIN")), ("/tls", Value::Null)]),
@@ -332,7 +354,7 @@ async fn whatever_is_wrong_has_a_reason_and_a_way_out_of_its_own_and_is_mended_b
             "certificate",
             with(tls.clone(), &[("/bootstrapServers", address("MUTUAL"))]),
             "KafkaAuthFailed",
-            "clientSecret",
+            "wants a client certificate: set spec.kafka.tls.clientSecret",
         ),
         (
             "plain-at-tls",

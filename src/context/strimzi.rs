@@ -1,16 +1,18 @@
-//! Strimzi's API, and a `Kafka` resource of it as a connection: the address that its status tells, and the cluster's CA.
+//! Strimzi's API, and a `Kafka` resource of it as a connection: a listener's address, and whom to trust there.
 
 use super::connect_error::ConnectError;
 use super::object;
-use crate::api::{CaSecret, Kafka, StrimziCluster, Tls};
+use crate::api::StrimziCluster;
 use kube::api::{ApiResource, DynamicObject, GroupVersionKind};
-use kube::{Api, Client};
+use kube::{Api, Client, ResourceExt};
 use serde_json::Value;
 
 pub const GROUP: &str = "kafka.strimzi.io";
 /// Strimzi 0.49 and later, and those before.
 pub const VERSIONS: [&str; 2] = ["v1", "v1beta2"];
-const FIELD: &str = "spec.kafka.strimziCluster";
+pub(super) const FIELD: &str = "spec.kafka.strimziCluster";
+/// By this annotation of a `Kafka` its owner lets other namespaces name it.
+const ALLOWED: &str = "redrive.dev/allowed-namespaces";
 
 /// Strimzi's objects of one kind in one namespace.
 pub fn api(client: &Client, namespace: &str, version: &str, kind: &str) -> Api<DynamicObject> {
@@ -18,26 +20,53 @@ pub fn api(client: &Client, namespace: &str, version: &str, kind: &str) -> Api<D
     Api::namespaced_with(client.clone(), namespace, &resource)
 }
 
-/// `kafka` with the address in place of the cluster's name, and the cluster's CA where the listener wants TLS and no other CA is
-/// named.
-pub async fn connection(
-    client: &Client,
-    namespace: &str,
-    cluster: &StrimziCluster,
-    kafka: &Kafka,
-) -> Result<Kafka, ConnectError> {
-    for version in VERSIONS {
-        let denied = |denial| ConnectError::denied(FIELD, format!("Kafka {}", cluster.name), denial);
-        // Where that version is not served, another may have it.
-        let found = object::get(&api(client, namespace, version, "Kafka"), &cluster.name).await;
-        if let Some(found) = found.map_err(denied)? {
-            return read(&found.data, namespace, cluster, kafka);
-        }
-    }
-    Err(ConnectError::FindCluster { cluster: cluster.name.clone() })
+#[derive(Debug, PartialEq, Eq)]
+pub(super) struct Listener {
+    pub name: String,
+    pub address: String,
+    pub is_tls: bool,
+    /// Rather than one that the cluster's CA has signed.
+    pub has_own_certificate: bool,
+    /// What the status tells clients to trust, in PEM.
+    pub certificates: Vec<String>,
 }
 
-fn read(found: &Value, namespace: &str, cluster: &StrimziCluster, kafka: &Kafka) -> Result<Kafka, ConnectError> {
+/// The listener that an object in namespace `from` names.
+pub(super) async fn listener(client: &Client, from: &str, cluster: &StrimziCluster) -> Result<Listener, ConnectError> {
+    let namespace = cluster.namespace.as_deref().unwrap_or(from);
+    match find(client, namespace, &cluster.name).await? {
+        Some(found) if namespace == from || allows(&found, from) => read(&found.data, namespace, cluster),
+        None if namespace == from => Err(ConnectError::FindCluster { cluster: cluster.name.clone() }),
+        _ => Err(not_allowed(&cluster.name, namespace, from)),
+    }
+}
+
+async fn find(client: &Client, namespace: &str, name: &str) -> Result<Option<DynamicObject>, ConnectError> {
+    let denied = |denial| ConnectError::denied(FIELD, format!("Kafka {name}"), denial);
+    for version in VERSIONS {
+        // Where that version is not served, another may have it.
+        if let Some(found) = object::get(&api(client, namespace, version, "Kafka"), name).await.map_err(denied)? {
+            return Ok(Some(found));
+        }
+    }
+    Ok(None)
+}
+
+fn allows(kafka: &DynamicObject, namespace: &str) -> bool {
+    let allowed = kafka.annotations().get(ALLOWED).map_or("", String::as_str);
+    allowed.split(|letter: char| letter == ',' || letter.is_whitespace()).any(|one| one == namespace || one == "*")
+}
+
+/// The same whether it is there or not: that is its owner's to tell. The command does not overwrite what others were granted.
+fn not_allowed(name: &str, namespace: &str, from: &str) -> ConnectError {
+    let reason = format!(
+        "namespace {namespace} has no Kafka {name} that allows namespace {from} to use it. Its owner adds {from} to the list in \
+         its annotation, or begins one: kubectl -n {namespace} annotate kafka {name} {ALLOWED}={from}"
+    );
+    ConnectError::GetLeave { field: FIELD, reason }
+}
+
+fn read(found: &Value, namespace: &str, cluster: &StrimziCluster) -> Result<Listener, ConnectError> {
     let trouble = |reason: String| ConnectError::FindListener { cluster: cluster.name.clone(), reason };
     let listeners = list(&found["spec"]["kafka"]["listeners"]);
     let name = |listener: &Value| listener["name"].as_str().unwrap_or_default().to_owned();
@@ -56,18 +85,17 @@ fn read(found: &Value, namespace: &str, cluster: &StrimziCluster, kafka: &Kafka)
     };
     let told = list(&found["status"]["listeners"]).iter().find(|told| name(told) == name(chosen));
     let address = told.and_then(|told| told["bootstrapServers"].as_str()).map(str::to_owned);
-    let address = address
-        .or_else(|| service(chosen, namespace, cluster))
-        .ok_or_else(|| ConnectError::AwaitAddress { cluster: cluster.name.clone(), listener: name(chosen) })?;
-    let tls = match (&kafka.tls, chosen["tls"] == true) {
-        (tls, false) => tls.clone(),
-        (tls, true) => {
-            let ca = CaSecret { name: format!("{}-cluster-ca-cert", cluster.name), key: None };
-            let tls = tls.clone().unwrap_or_default();
-            Some(Tls { ca_secret: Some(tls.ca_secret.unwrap_or(ca)), ..tls })
-        }
-    };
-    Ok(Kafka { bootstrap_servers: Some(address), tls, strimzi_cluster: None, ..kafka.clone() })
+    let address = address.or_else(|| service(chosen, namespace, cluster)).ok_or_else(|| {
+        ConnectError::AwaitAddress { cluster: cluster.name.clone(), what: "an address", listener: name(chosen) }
+    })?;
+    let certificates = told.map(|told| list(&told["certificates"])).unwrap_or_default();
+    Ok(Listener {
+        name: name(chosen),
+        address,
+        is_tls: chosen["tls"] == true,
+        has_own_certificate: chosen["configuration"]["brokerCertChainAndKey"].is_object(),
+        certificates: certificates.iter().filter_map(Value::as_str).map(str::to_owned).collect(),
+    })
 }
 
 /// The address that Strimzi gives an internal listener. The status lacks all of them while the cluster is paused, or not ready.
@@ -100,29 +128,22 @@ mod tests {
     }
 
     fn cluster(listener: Option<&str>) -> StrimziCluster {
-        StrimziCluster { name: "c".into(), listener: listener.map(str::to_owned) }
+        StrimziCluster { name: "c".into(), namespace: None, listener: listener.map(str::to_owned) }
     }
 
     #[test]
-    fn a_listener_brings_its_address_and_the_clusters_ca_where_it_wants_tls() {
-        let plain = read(&found(), "ns", &cluster(Some("plain")), &Kafka::default()).unwrap();
-        assert_eq!((plain.bootstrap_servers.as_deref(), plain.tls), (Some("c-kafka-bootstrap.ns.svc:9092"), None));
-        let tls = read(&found(), "ns", &cluster(Some("tls")), &Kafka::default()).unwrap().tls.unwrap();
-        assert_eq!(tls.ca_secret.map(|ca| ca.name), Some("c-cluster-ca-cert".into()));
-        let own = Kafka {
-            tls: Some(Tls { ca_secret: Some(CaSecret { name: "own".into(), key: None }), client_secret: None }),
-            ..Kafka::default()
-        };
-        let tls = read(&found(), "ns", &cluster(Some("tls")), &own).unwrap().tls.unwrap();
-        assert_eq!(tls.ca_secret.map(|ca| ca.name), Some("own".into()));
+    fn a_listener_brings_its_address_and_whether_it_wants_tls() {
+        let plain = read(&found(), "ns", &cluster(Some("plain"))).unwrap();
+        assert_eq!((plain.address.as_str(), plain.is_tls), ("c-kafka-bootstrap.ns.svc:9092", false));
+        assert!(read(&found(), "ns", &cluster(Some("tls"))).unwrap().is_tls);
     }
 
     #[test]
     fn a_cluster_that_is_not_ready_keeps_the_address_of_an_internal_listener() {
         let mut found = found();
         found["status"] = json!({"conditions": [{"type": "ReconciliationPaused", "status": "True"}]});
-        let tls = read(&found, "ns", &cluster(Some("tls")), &Kafka::default()).unwrap();
-        assert_eq!(tls.bootstrap_servers.as_deref(), Some("c-kafka-bootstrap.ns.svc:9093"));
+        let tls = read(&found, "ns", &cluster(Some("tls"))).unwrap();
+        assert_eq!(tls.address, "c-kafka-bootstrap.ns.svc:9093");
     }
 
     #[test]
@@ -132,7 +153,7 @@ mod tests {
             (Some("other"), "no listener other (it has plain, tls, outside)"),
             (Some("outside"), "does not tell an address of its listener outside yet"),
         ] {
-            let error = read(&found(), "ns", &cluster(listener), &Kafka::default()).unwrap_err().to_string();
+            let error = read(&found(), "ns", &cluster(listener)).unwrap_err().to_string();
             assert!(error.contains(told), "{error}");
         }
     }

@@ -88,7 +88,7 @@ impl Secured {
 }
 
 /// As Java reads such files, a line break in a value is an escape.
-fn value(pem: &str) -> String {
+pub fn value(pem: &str) -> String {
     pem.replace("\r\n", "\n").replace('\n', "\\n")
 }
 

@@ -42,7 +42,8 @@ impl Tokens {
         tokens
     }
 
-    /// `/token` gives good tokens, `/old` such as have expired; anything else is a page for people.
+    /// `/token` gives good tokens, `/old` such as have expired, `/literal` good ones without decoding the credentials;
+    /// anything else is a page for people.
     pub fn url(&self, path: &str) -> String {
         format!("https://127.0.0.1:{}{path}", self.port)
     }
@@ -54,13 +55,13 @@ impl Tokens {
 
 async fn answer(State(tokens): State<Tokens>, request: Request) -> Response {
     let path = request.uri().path().to_owned();
-    let credentials = format!("{CLIENT}:{}", "s3cret%3A+with%2Bspace");
+    let credentials = format!("{CLIENT}:{}", if path == "/literal" { SECRET } else { "s3cret%3A+with%2Bspace" });
     let basic = format!("Basic {}", BASE64_STANDARD.encode(credentials));
     let is_known =
         request.headers().get(header::AUTHORIZATION).is_some_and(|given| given.as_bytes() == basic.as_bytes());
     let form = axum::body::to_bytes(request.into_body(), 1 << 16).await.expect("a form");
     let form = String::from_utf8(form.to_vec()).expect("text");
-    if !matches!(path.as_str(), "/token" | "/old") {
+    if !matches!(path.as_str(), "/token" | "/old" | "/literal") {
         return "<html>Welcome</html>".into_response();
     }
     if !is_known {

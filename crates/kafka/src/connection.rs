@@ -19,6 +19,7 @@ mod rounds;
 mod sasl;
 mod scram;
 mod text;
+mod throttle;
 mod tls;
 mod transport;
 
@@ -28,7 +29,8 @@ mod tests;
 pub use deadline::Deadline;
 pub use error::ConnectionError;
 pub use refusal::Refusal;
-pub use tls::{TlsError, check as check_tls};
+pub use throttle::{Throttle, Throttles};
+pub use tls::{TlsError, check_ca, check_identity, check_system_roots};
 
 pub(super) use call::Call;
 pub(super) use deadline::Pauses;
@@ -145,7 +147,7 @@ impl Connection {
         let patience = if route == Route::Controller { deadline } else { deadline.half() };
         match C::STALLS {
             true => self.attempt_twice(&address, call, patience).await,
-            false => self.attempt_at(&address, Lane::USUAL, call, patience).await,
+            false => self.attempt_at(&address, Lane::of::<C>(), call, patience).await,
         }
     }
 
@@ -176,7 +178,14 @@ impl Connection {
         deadline: Deadline,
     ) -> Result<C::Answer, ConnectionError> {
         let pool = &self.0.pool;
+        // A call of several requests may have spent its time on the throttle times of those before.
+        let is_throttled = self.0.heard.throttles.asking.is_recent();
+        let deadline = if is_throttled { deadline.later(throttle::GRACE) } else { deadline };
         let link = pool.link(address, lane, deadline).await?;
+        // This one may last minutes, in which whoever asks has more to do than wait.
+        if lane == Lane::MUTATING && link.muted() > deadline.remaining() {
+            return Err(ConnectionError::AwaitQuota { api: C::name() });
+        }
         let outcome = link.ask(call, deadline).await;
         if let Err(error) = &outcome
             && !matches!(error, ConnectionError::AgreeVersion { .. } | ConnectionError::WriteRequest { .. })
@@ -237,6 +246,11 @@ impl Connection {
             *self.0.heard.addresses() = known.brokers.values().cloned().collect();
         }
         known.controller = Some(answer.controller_id.0).filter(|id| *id >= 0);
+    }
+
+    /// Closes the connections that brokers have muted for longer than that.
+    pub fn close_muted(&self, longer_than: Duration) {
+        self.0.pool.close_muted(longer_than);
     }
 
     pub fn forget_brokers(&self) {

@@ -7,6 +7,7 @@ mod endpoint;
 
 pub use endpoint::{Endpoint, EndpointError};
 
+use super::settings::slips;
 use super::settings::tls::{Hidden, Tls};
 use serde::Deserialize;
 use std::hash::{Hash, Hasher};
@@ -63,6 +64,8 @@ pub struct Issuer {
 struct Held {
     token: Option<Token>,
     failure: Option<(Instant, TokenError)>,
+    /// Which spelling of the credentials it took: servers lock a client out that keeps failing.
+    spelling: usize,
 }
 
 /// All that decides which token one gets.
@@ -111,7 +114,7 @@ impl Issuer {
         if let Some((_, error)) = held.failure.as_ref().filter(|(at, _)| *at > asked) {
             return Err(error.clone());
         }
-        let answer = self.fetch().await;
+        let answer = self.fetch_either_way(&mut held.spelling).await;
         held.take_in(answer, Instant::now())
     }
 
@@ -120,12 +123,34 @@ impl Issuer {
         self.held.lock().await.token = None;
     }
 
-    async fn fetch(&self) -> Result<Token, TokenError> {
-        let Request { endpoint, tls, client_id, client_secret, scope, audience } = &*self.request;
+    pub fn is_secure(&self) -> bool {
+        self.request.endpoint.is_secure()
+    }
+
+    async fn fetch_either_way(&self, spelling: &mut usize) -> Result<Token, TokenError> {
+        let spellings = endpoint::spellings(&self.client_id, self.request.client_secret.reveal());
+        let first = self.fetch(&spellings[*spelling]).await;
+        let other = (*spelling + 1) % spellings.len();
+        if other == *spelling || !matches!(first, Err(TokenError::BeTrusted { .. })) {
+            return first;
+        }
+        match self.fetch(&spellings[other]).await {
+            // The first refusal may be of something else, such as the scope, and then says more.
+            Err(TokenError::BeTrusted { reason, .. })
+                if reason.starts_with("401") || reason.contains("invalid_client") =>
+            {
+                first
+            }
+            second => second.inspect(|_| *spelling = other),
+        }
+    }
+
+    async fn fetch(&self, credentials: &str) -> Result<Token, TokenError> {
+        let Request { endpoint, tls, scope, audience, .. } = &*self.request;
         let mut form = vec![("grant_type", "client_credentials")];
         form.extend(scope.as_deref().map(|scope| ("scope", scope)));
         form.extend(audience.as_deref().map(|audience| ("audience", audience)));
-        let asked = endpoint.post(tls, (client_id, client_secret.reveal()), &form);
+        let asked = endpoint.post(tls, credentials, &form);
         let silent = || EndpointError::Reach(format!("no answer within {} s", PATIENCE.as_secs()));
         let answer = tokio::time::timeout(PATIENCE, asked).await.unwrap_or_else(|_| Err(silent()));
         let (status, body) = answer.map_err(|error| self.unanswered(error))?;
@@ -146,6 +171,8 @@ impl Issuer {
     }
 
     fn refused(&self, reason: String) -> TokenError {
+        let secret = self.request.client_secret.reveal();
+        let reason = reason + &slips::of([("client id", &self.client_id), ("client secret", secret)]);
         TokenError::BeTrusted { endpoint: self.request.endpoint.to_string(), client: self.client_id.clone(), reason }
     }
 
@@ -159,7 +186,7 @@ impl Held {
     fn take_in(&mut self, answer: Result<Token, TokenError>, now: Instant) -> Result<Token, TokenError> {
         let error = match answer {
             Ok(token) => {
-                *self = Self { token: Some(token.clone()), failure: None };
+                (self.token, self.failure) = (Some(token.clone()), None);
                 return Ok(token);
             }
             Err(error) => error,
@@ -237,7 +264,7 @@ mod tests {
         let after = |seconds| began + Duration::from_secs(seconds);
         let away = || Err(TokenError::ReachEndpoint { endpoint: "sso".into(), reason: "refused".into() });
         let token = read(br#"{"access_token": "a", "expires_in": 100}"#, began).unwrap();
-        let mut held = Held { token: Some(token.clone()), failure: None };
+        let mut held = Held { token: Some(token.clone()), ..Held::default() };
         assert_eq!(held.take_in(away(), after(80)).unwrap().old_from, after(90));
         assert_eq!(held.take_in(away(), after(98)).unwrap().old_from, after(99));
         assert!(held.take_in(away(), after(99)).is_err());

@@ -1,10 +1,11 @@
 //! How a Kafka cluster is reached.
 
+pub(crate) mod slips;
 pub mod tls;
 
 pub use tls::{Hidden, Identity, Tls};
 
-use super::connection::Address;
+use super::connection::{Address, Throttles};
 use super::oauth::Issuer;
 use std::hash::{Hash, Hasher};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -24,14 +25,17 @@ pub struct Settings {
     pub heard: Heard,
 }
 
-/// Where the cluster's brokers were last; clones share it. Whoever connects anew may find the bootstrap servers down, and the
-/// others not. Nobody has set it, so that all are equal.
+/// What connections have heard of the cluster; clones share it. Nobody has set it, so that all are equal.
 #[derive(Clone, Debug, Default)]
-pub struct Heard(Arc<Mutex<Vec<Address>>>);
+pub struct Heard {
+    /// Where the brokers were last. Whoever connects anew may find the bootstrap servers down, and the others not.
+    addresses: Arc<Mutex<Vec<Address>>>,
+    pub throttles: Arc<Throttles>,
+}
 
 impl Heard {
     pub(super) fn addresses(&self) -> MutexGuard<'_, Vec<Address>> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+        self.addresses.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 
@@ -82,10 +86,26 @@ impl Mechanism {
 
 pub const OAUTHBEARER: &str = "OAUTHBEARER";
 
+const PLAIN_ENDPOINT: &str = "the client secret and the token travel in clear text, without TLS. Use https in spec.kafka.sasl.oauth.tokenEndpoint";
+
 impl Settings {
     pub fn plaintext(bootstrap: impl Into<String>) -> Self {
         let (bootstrap_servers, client_id) = (bootstrap.into(), CLIENT_ID.into());
         Self { bootstrap_servers, tls: None, sasl: None, client_id, heard: Heard::default() }
+    }
+
+    /// What anybody on the network can read of the credentials, and the way out. SCRAM never sends its password.
+    pub fn exposure(&self) -> Option<String> {
+        let what = match (self.sasl.as_ref()?, &self.tls) {
+            (Sasl::Password(Credentials { mechanism: Mechanism::Plain, .. }), None) => "password",
+            (Sasl::Token(_), None) => "token",
+            (Sasl::Token(issuer), Some(_)) if !issuer.is_secure() => return Some(PLAIN_ENDPOINT.into()),
+            _ => return None,
+        };
+        Some(format!(
+            "the {what} goes to Kafka in clear text, without TLS. Use a listener with TLS and set spec.kafka.tls: {{}} (tls: \
+             with nothing under it counts as absent), or securityProtocol SASL_SSL in a bindingSecret"
+        ))
     }
 }
 
@@ -97,7 +117,7 @@ mod tests {
         let identity = Identity { certificates: "cert".into(), key: Hidden::new("private") };
         let (username, password) = ("redrive".into(), Hidden::new("secret"));
         let sasl = Sasl::Password(Credentials { mechanism: Mechanism::ScramSha512, username, password });
-        let tls = Tls { ca: Some("ca".into()), identity: Some(identity) };
+        let tls = Tls { ca: Some("ca".into()), identity: Some(identity), ..Tls::default() };
         Settings { tls: Some(tls), sasl: Some(sasl), ..Settings::plaintext("a:9092,b:9092") }
     }
 

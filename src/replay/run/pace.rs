@@ -42,6 +42,11 @@ impl Pacer {
         }
     }
 
+    /// The last one was cut short after so many: no more are read for the next.
+    pub fn fit(&mut self, sent: u64) {
+        self.most = Some(sent.max(1));
+    }
+
     /// When the next slice may begin. A new pace counts from the last slice on, not from the next.
     pub fn next_at(&self, per_second: u64) -> Millis {
         if per_second >= UNLIMITED || self.last_sent == 0 {
@@ -56,6 +61,12 @@ impl Pacer {
         (self.last_sent, self.last_began) = (sent, began);
         self.most = self.most.map(|most| 2 * most).filter(|most| *most < MOST);
     }
+}
+
+/// Kafka's console share consumer fetches 500 records at a time, and stalls when that leaves a transaction's marker alone. So a
+/// slice is none that gives each of up to ten partitions just that many.
+pub fn off_full_fetches(size: u64) -> u64 {
+    if size.is_multiple_of(500) && (500..=5000).contains(&size) { size - 100 } else { size }
 }
 
 #[cfg(test)]

@@ -5,6 +5,8 @@
 use super::account::{Account, targets};
 use super::canary::Action;
 use super::owner::OwnError;
+use super::pace;
+use super::place::Place;
 use super::slice::{self, Routing, Slice};
 use super::steps::{ActiveSteps, LOOK, Recorded, check_sample, sample};
 use super::unsendable::{Unsendable, Why};
@@ -32,6 +34,11 @@ const FAST: u64 = 10_000;
 impl Run {
     pub(super) async fn send(&mut self, at_most: u64, requests: Requests) -> Result<(), RunError> {
         let Some(active) = &mut self.active else { return Ok(()) };
+        let throttled = self.job.place.settings.heard.throttles.writing.remaining();
+        if !throttled.is_zero() && active.intended > 0 {
+            self.rest(throttled.min(LOOK)).await;
+            return Ok(());
+        }
         if active.intended == 0 {
             active.skip_what_is_gone(&self.job).await?;
             let seconds = active.pause().as_secs().max(SECONDS);
@@ -49,7 +56,7 @@ impl Run {
             return Ok(());
         }
         let most = if active.careful > 0 { 1 } else { active.pacer.size(requests.per_second) };
-        let size = most.min(at_most).min(active.intended) as usize;
+        let size = pace::off_full_fetches(most.min(at_most).min(active.intended)) as usize;
         let busy = self.progress.busy("reading the original messages");
         let routing = Routing { route: &self.job.route, limits: &self.limits };
         let slice = active.builder.next(routing, size).await?;
@@ -152,11 +159,13 @@ impl Run {
         let entries = move |acknowledged: &[Acknowledged]| {
             let moves = slice::moves(&route, &sent, acknowledged);
             let outcome = Outcome { uid, step, slice: number, moves, skipped: left_out, at: now() };
+            // What is left of a slice that was cut short still needs the intent before.
+            let intent = intent.filter(|_| acknowledged.len() == sent.len());
             [Entry::Outcome(outcome)].into_iter().chain(intent.map(Entry::Intent)).collect()
         };
         let _busy = self.progress.busy(format!("sending {} messages", letters.len()));
         let routing = Routing { route: &self.job.route, limits: &self.limits };
-        let ahead = active.pacer.size(requests.per_second).min(left) as usize;
+        let ahead = pace::off_full_fetches(active.pacer.size(requests.per_second).min(left)) as usize;
         let prepare = async {
             if requests.per_second >= FAST && active.careful == 0 && ahead > 0 {
                 active.builder.prepare(routing, dealt_with, ahead).await?;
@@ -171,9 +180,13 @@ impl Run {
         self.owner = Some(owner);
         self.account.in_doubt.clear();
         let moves = slice::moves(&self.job.route, &letters, &acknowledged);
-        self.note_sent(&moves, &skipped, dealt_with as u64, began);
-        if let (Some(active), Some(intended)) = (&mut self.active, intended) {
-            active.intended = intended;
+        let unsent = slice::unsent(&letters, &acknowledged);
+        active.builder.done(dealt_with, &unsent);
+        self.note_sent(&moves, &skipped, dealt_with as u64 - by_partition::count(&unsent), began);
+        match &mut self.active {
+            Some(active) if !unsent.is_empty() => active.note_cut(acknowledged.len() as u64),
+            Some(active) => active.intended = intended.unwrap_or(active.intended),
+            None => {}
         }
         self.check_commit(&moves).await?;
         prepared
@@ -187,7 +200,6 @@ impl Run {
         self.account.add_skipped(skipped);
         let Some(active) = &mut self.active else { return };
         let sent = moves.iter().map(|one| one.letters.len()).sum();
-        active.builder.done(dealt_with as usize);
         active.intended -= dealt_with.min(active.intended);
         active.careful -= dealt_with.min(active.careful);
         active.slices += 1;
@@ -236,8 +248,23 @@ impl Run {
         }
         match found.get(&ledger.topic) {
             Some(TopicLookup::Found(topic)) if topic.id == ledger.id => Ok(()),
+            Some(TopicLookup::NotAuthorized) => Err(WatchError::SeeTopic { topic: ledger.topic.clone() }.into()),
             _ => Err(RunError::LoseLedger { topic: ledger.topic.clone() }),
         }
+    }
+}
+
+impl Place {
+    /// What to tell while Kafka holds the replay back. Only the quota on requests throttles all kinds of calls.
+    pub fn throttled(&self) -> Option<&'static str> {
+        let throttles = &self.settings.heard.throttles;
+        let is_asking = throttles.asking.is_recent() || self.admin.is_throttled();
+        let quotas = [
+            (is_asking, "throttled by a quota of Kafka on requests (request_percentage)"),
+            (throttles.writing.is_recent(), "throttled by a quota of Kafka on writing (producer_byte_rate)"),
+            (throttles.reading.is_recent(), "throttled by a quota of Kafka on reading (consumer_byte_rate)"),
+        ];
+        quotas.into_iter().find_map(|(holds, words)| holds.then_some(words))
     }
 }
 
@@ -259,6 +286,12 @@ impl ActiveSteps {
             found.retain(|one| by_partition::contains(&left, one.partition, one.offset));
         }
         (!found.is_empty()).then_some(found)
+    }
+
+    /// A slice was cut short after so many messages. An intent that was to go with it is not recorded.
+    fn note_cut(&mut self, sent: u64) {
+        self.pacer.fit(sent);
+        self.told = Recorded::default();
     }
 
     /// The log of a target goes on beyond what was acknowledged.

@@ -125,9 +125,13 @@ impl SliceBuilder {
         self.ahead = Some(slice);
     }
 
-    /// The first `count` letters are done with.
-    pub fn done(&mut self, count: usize) {
-        self.letters.take(count);
+    /// The first `count` letters are done with, but for the `unsent` among them.
+    pub fn done(&mut self, count: usize, unsent: &PartitionSets) {
+        self.letters.take_but(count, unsent);
+        if !unsent.is_empty() {
+            // It would overtake them.
+            self.ahead = None;
+        }
     }
 
     /// Bit by bit, as how large the messages are is seen only when they are there.
@@ -253,10 +257,18 @@ fn record(
     Ok(routing.limits.fit(record, codec)?)
 }
 
-/// The ledger's account of a slice: its letters and where they were acknowledged, in the same order.
+/// What is left of a slice that was cut short.
+pub fn unsent(letters: &[Arc<Letter>], acknowledged: &[Acknowledged]) -> PartitionSets {
+    let mut sent = acknowledged.iter().map(|one| one.place).peekable();
+    let unsent = letters.iter().enumerate().filter(|(place, _)| sent.next_if_eq(place).is_none());
+    by_partition::of(unsent.map(|(_, letter)| (letter.partition, letter.offset)))
+}
+
+/// The ledger's account of a slice: those of its letters that were acknowledged, and where.
 pub fn moves(route: &Route, letters: &[Arc<Letter>], acknowledged: &[Acknowledged]) -> Vec<Move> {
     let mut moves = Moves::new(route.topic_ids());
-    for (letter, acknowledged) in letters.iter().zip(acknowledged) {
+    for acknowledged in acknowledged {
+        let letter = &letters[acknowledged.place];
         moves.add(Sent {
             letter_partition: letter.partition,
             letter_offset: letter.offset,

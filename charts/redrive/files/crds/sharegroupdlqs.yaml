@@ -107,16 +107,18 @@ spec:
                     - name
                     type: object
                   bootstrapServers:
-                    description: "Brokers to ask first: host:port, separated by commas without spaces."
+                    description: "Brokers to ask first, separated by commas, spaces or line breaks. Example: kafka-0:9092, kafka-1:9092. A prefix such as SASL_SSL:// is ignored: tls and sasl say what is spoken."
                     maxLength: 4096
                     minLength: 1
                     type: string
                     x-kubernetes-validations:
                     - message: >-
-                        bootstrapServers is host:port, several of them separated by commas without
-                        spaces
+                        bootstrapServers is host:port, or several of them separated by commas, as
+                        kafka-0:9092, kafka-1:9092
                       rule: >-
-                        self.matches('^([a-zA-Z0-9._-]+|\\[[0-9a-fA-F:.]+\\]):[0-9]{1,5}(,([a-zA-Z0-9._-]+|\\[[0-9a-fA-F:.]+\\]):[0-9]{1,5})*$')
+                        self.matches('^[,\\s\\pZ]*(([a-zA-Z0-9_-]+://)?([a-zA-Z0-9._-]+|\\[[0-9a-fA-F:.]+\\]):[0-9]+([,\\s\\pZ]+|$))+$') && !self.matches('https?://')
+                    - message: a port in bootstrapServers is a number from 1 to 65535
+                      rule: "!self.matches(':(0+|[0-9]{6,}|[7-9][0-9]{4}|6[6-9][0-9]{3}|65[6-9][0-9]{2}|655[4-9][0-9]|6553[6-9])([,\\\\s\\\\pZ]|$)')"
                   sasl:
                     description: "Absent: no user name, or the one of the client certificate."
                     properties:
@@ -140,7 +142,7 @@ spec:
                             description: "Certificates to trust at an https tokenEndpoint. Absent: the system's roots."
                             properties:
                               key:
-                                description: "The key to trust. Absent: every key that ends in .crt."
+                                description: "The key to trust. Absent: every key that ends in .crt, or else in .pem or .cer."
                                 maxLength: 253
                                 minLength: 1
                                 pattern: ^[-._a-zA-Z0-9]+$
@@ -207,8 +209,8 @@ spec:
                       rule: (self.mechanism == 'OAUTHBEARER') == has(self.oauth)
                   strimziCluster:
                     description: >-
-                      A Strimzi Kafka resource in this namespace. Its CA is trusted where tls names
-                      no other.
+                      A Strimzi Kafka resource. Its listener's certificates are trusted where tls
+                      names no CA.
                     properties:
                       listener:
                         description: "Name of one of its listeners. Absent: its only internal listener."
@@ -222,6 +224,12 @@ spec:
                         minLength: 1
                         pattern: ^[a-z0-9]([-a-z0-9]*[a-z0-9])?(\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*$
                         type: string
+                      namespace:
+                        description: "Its namespace. Absent: this one. A Kafka in another one has to name this namespace in its annotation redrive.dev/allowed-namespaces. Secrets and KafkaTopics are always those of this namespace."
+                        maxLength: 63
+                        minLength: 1
+                        pattern: ^[a-z0-9]([-a-z0-9]*[a-z0-9])?$
+                        type: string
                     required:
                     - name
                     type: object
@@ -232,7 +240,7 @@ spec:
                         description: "Certificates to trust. Absent: the system's roots."
                         properties:
                           key:
-                            description: "The key to trust. Absent: every key that ends in .crt."
+                            description: "The key to trust. Absent: every key that ends in .crt, or else in .pem or .cer."
                             maxLength: 253
                             minLength: 1
                             pattern: ^[-._a-zA-Z0-9]+$
@@ -251,14 +259,14 @@ spec:
                         properties:
                           certKey:
                             default: user.crt
-                            description: "The key of the certificate. Default: user.crt."
+                            description: "The key of the certificate. In a Secret of type kubernetes.io/tls, tls.crt is found by itself. Default: user.crt."
                             maxLength: 253
                             minLength: 1
                             pattern: ^[-._a-zA-Z0-9]+$
                             type: string
                           keyKey:
                             default: user.key
-                            description: "The key of the private key. Default: user.key."
+                            description: "The key of the private key. In a Secret of type kubernetes.io/tls, tls.key is found by itself. Default: user.key."
                             maxLength: 253
                             minLength: 1
                             pattern: ^[-._a-zA-Z0-9]+$

@@ -14,14 +14,17 @@ use serde::{Deserialize, Serialize};
     .message("with bindingSecret, tls and sasl come from that Secret; leave them out")
     .reason(Reason::FieldValueForbidden))]
 pub struct Kafka {
-    /// Brokers to ask first: host:port, separated by commas without spaces.
+    /// Brokers to ask first, separated by commas, spaces or line breaks. Example: kafka-0:9092, kafka-1:9092. A prefix such as
+    /// SASL_SSL:// is ignored: tls and sasl say what is spoken.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schemars(length(min = 1, max = 4096))]
-    #[x_kube(validation = Rule::new(r"self.matches('^([a-zA-Z0-9._-]+|\\[[0-9a-fA-F:.]+\\]):[0-9]{1,5}(,([a-zA-Z0-9._-]+|\\[[0-9a-fA-F:.]+\\]):[0-9]{1,5})*$')")
-        .message("bootstrapServers is host:port, several of them separated by commas without spaces"))]
+    #[x_kube(validation = Rule::new(r"self.matches('^[,\\s\\pZ]*(([a-zA-Z0-9_-]+://)?([a-zA-Z0-9._-]+|\\[[0-9a-fA-F:.]+\\]):[0-9]+([,\\s\\pZ]+|$))+$') && !self.matches('https?://')")
+        .message("bootstrapServers is host:port, or several of them separated by commas, as kafka-0:9092, kafka-1:9092"))]
+    #[x_kube(validation = Rule::new(r"!self.matches(':(0+|[0-9]{6,}|[7-9][0-9]{4}|6[6-9][0-9]{3}|65[6-9][0-9]{2}|655[4-9][0-9]|6553[6-9])([,\\s\\pZ]|$)')")
+        .message("a port in bootstrapServers is a number from 1 to 65535"))]
     pub bootstrap_servers: Option<String>,
 
-    /// A Strimzi Kafka resource in this namespace. Its CA is trusted where tls names no other.
+    /// A Strimzi Kafka resource. Its listener's certificates are trusted where tls names no CA.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub strimzi_cluster: Option<StrimziCluster>,
 
@@ -38,13 +41,19 @@ pub struct Kafka {
     pub sasl: Option<Sasl>,
 }
 
-/// A Strimzi Kafka resource in this namespace.
+/// A Strimzi Kafka resource.
 #[derive(JsonSchema, Serialize, Deserialize, Clone, Debug, PartialEq)]
 #[serde(rename_all = "camelCase")]
 pub struct StrimziCluster {
     /// Name of the Kafka resource.
     #[schemars(with = "schema::ResourceName")]
     pub name: String,
+
+    /// Its namespace. Absent: this one. A Kafka in another one has to name this namespace in its annotation
+    /// redrive.dev/allowed-namespaces. Secrets and KafkaTopics are always those of this namespace.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schemars(length(min = 1, max = 63), regex(pattern = "^[a-z0-9]([-a-z0-9]*[a-z0-9])?$"))]
+    pub namespace: Option<String>,
 
     /// Name of one of its listeners. Absent: its only internal listener.
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -82,7 +91,7 @@ pub struct CaSecret {
     #[schemars(with = "schema::ResourceName")]
     pub name: String,
 
-    /// The key to trust. Absent: every key that ends in .crt.
+    /// The key to trust. Absent: every key that ends in .crt, or else in .pem or .cer.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schemars(with = "Option<schema::SecretKey>")]
     pub key: Option<String>,
@@ -96,12 +105,12 @@ pub struct ClientSecret {
     #[schemars(with = "schema::ResourceName")]
     pub name: String,
 
-    /// The key of the certificate.
+    /// The key of the certificate. In a Secret of type kubernetes.io/tls, tls.crt is found by itself.
     #[serde(default = "user_crt")]
     #[schemars(with = "schema::SecretKey")]
     pub cert_key: String,
 
-    /// The key of the private key.
+    /// The key of the private key. In a Secret of type kubernetes.io/tls, tls.key is found by itself.
     #[serde(default = "user_key")]
     #[schemars(with = "schema::SecretKey")]
     pub key_key: String,

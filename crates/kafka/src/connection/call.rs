@@ -21,6 +21,8 @@ pub trait Call: Send + Sync {
     /// these go over connections of their own, and are asked again on another one where an answer does not come soon. Only
     /// for what changes nothing.
     const STALLS: bool = false;
+    /// Whether it writes records beside other calls. A quota on writing mutes the whole connection, so it gets one of its own.
+    const WRITES_BESIDE: bool = matches!(Self::API, ApiKey::Produce);
 
     fn write(&self, out: &mut BytesMut, version: i16) -> Result<(), String>;
     fn read(answer: &mut Guarded, version: i16) -> Result<Self::Answer, String>;

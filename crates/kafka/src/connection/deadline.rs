@@ -23,12 +23,17 @@ impl Deadline {
 
     /// The same in milliseconds, as requests tell brokers how long they may take.
     pub fn milliseconds(self) -> i32 {
-        i32::try_from(self.remaining().as_millis()).unwrap_or(i32::MAX)
+        i32::try_from(self.remaining().max(SHORTEST_ATTEMPT).as_millis()).unwrap_or(i32::MAX)
     }
 
     /// This deadline, or `time` from now if that is earlier.
     pub fn sooner(self, time: Duration) -> Self {
         Self(self.0.min(Instant::now() + time))
+    }
+
+    /// This deadline, or `time` from now if that is later.
+    pub fn later(self, time: Duration) -> Self {
+        Self(self.0.max(Instant::now() + time))
     }
 
     /// Half of the time that is left: what one attempt may take where another broker could do it as well.

@@ -6,7 +6,7 @@ use thiserror::Error;
 
 #[derive(Clone, Debug, PartialEq, Eq, Error)]
 pub enum ConnectionError {
-    #[error("\"{server}\" in the bootstrap servers is not host:port")]
+    #[error("\"{server}\" in the bootstrap servers is not host:port, with a port from 1 to 65535")]
     ParseBootstrap { server: String },
     #[error("no bootstrap server is given")]
     FindBootstrap,
@@ -16,6 +16,8 @@ pub enum ConnectionError {
     ReachBroker { address: String, reason: String },
     #[error("Kafka broker {address} did not answer {api} within {}", seconds(.after))]
     AwaitAnswer { address: String, api: String, after: Duration },
+    #[error("{api} is throttled by a quota: wait, or raise controller_mutation_rate of this user")]
+    AwaitQuota { api: String },
     #[error("the connection to Kafka broker {address} broke: {reason}")]
     KeepConnection { address: String, reason: String },
     #[error(
@@ -61,6 +63,7 @@ impl ConnectionError {
             Self::ParseBootstrap { .. }
             | Self::FindBootstrap
             | Self::FindBroker { .. }
+            | Self::AwaitQuota { .. }
             | Self::GetToken(_)
             | Self::WriteRequest { .. } => "",
         }

@@ -13,13 +13,14 @@ use std::sync::{Arc, Mutex, OnceLock, PoisonError};
 use std::time::{Duration, Instant};
 use tokio::io::{AsyncRead, AsyncWrite, AsyncWriteExt};
 use tokio::sync::{mpsc, oneshot};
-use tokio::time::timeout_at;
+use tokio::time::{sleep, timeout_at};
 use tokio_rustls::rustls;
 
 use super::call::{Call, FIRST_VERSION, frame, read_answer};
 use super::frame::{MOST_AT_FIRST, MOST_RECORDS, read_frame};
 use super::open_error::OpenError;
 use super::sasl::Proof;
+use super::throttle::{self, Throttle, Throttles};
 use super::transport::{Address, Transport, open};
 use super::{ConnectionError, Deadline, sasl, tls};
 use crate::settings::{Sasl, Settings};
@@ -33,12 +34,16 @@ const CONNECT_TIMEOUT: Duration = Duration::from_secs(5);
 /// The answer to ApiVersions of a broker that does not know the version asked for.
 const UNSUPPORTED_VERSION: i16 = 35;
 
+const WANTS_CERTIFICATE: &str = "this listener wants a client certificate: set spec.kafka.tls.clientSecret (in a bindingSecret, \
+    ssl.keystore.crt and ssl.keystore.key)";
+
 type Answered = oneshot::Sender<Bytes>;
-/// By correlation id, with the largest answer that is taken.
-type Waiting = Mutex<HashMap<i32, (u64, Answered)>>;
+/// What was asked, and in which version, by correlation id.
+type Unanswered = HashMap<i32, (ApiKey, i16, Answered)>;
+type Waiting = Mutex<Unanswered>;
 
 struct Request {
-    api: i16,
+    api: ApiKey,
     version: i16,
     body: BytesMut,
     answered: Answered,
@@ -52,6 +57,8 @@ pub struct Link {
     requests: mpsc::Sender<Request>,
     /// Requests without an answer yet, also those whose callers are gone.
     waiting: Arc<Waiting>,
+    /// The broker reads nothing from this connection until it is over.
+    throttle: Arc<Throttle>,
     /// Why it ended, once it has.
     ended: Arc<OnceLock<String>>,
     /// When the broker wants to hear again who we are (KIP-368): a new connection says so.
@@ -68,8 +75,9 @@ impl Link {
         let deadline = deadline.sooner(CONNECT_TIMEOUT);
         let began = Instant::now();
         let opening = async {
-            let mut stream = open(address, settings.tls.as_ref()).await.map_err(|error| failed(address, error))?;
-            let versions = agree_on_versions(&mut stream, address, &settings.client_id).await?;
+            let mut stream =
+                open(address, settings.tls.as_ref()).await.map_err(|error| failed(address, settings, error))?;
+            let versions = agree_on_versions(&mut stream, address, settings).await?;
             let lifetime = match &proof {
                 Some(proof) => sasl::authenticate(&mut stream, address, &settings.client_id, proof).await?,
                 None => None,
@@ -96,8 +104,14 @@ impl Link {
         let (requests, queue) = mpsc::channel(QUEUE);
         let ended = Arc::new(OnceLock::new());
         let waiting = Arc::new(Waiting::default());
-        tokio::spawn(serve(stream, queue, settings.client_id.clone(), Arc::clone(&waiting), Arc::clone(&ended)));
-        Link { address: address.clone(), versions, requests, waiting, ended, old_from: None }
+        let throttle = Arc::new(Throttle::default());
+        tokio::spawn(serve(stream, queue, settings.clone(), waiting.clone(), throttle.clone(), ended.clone()));
+        Link { address: address.clone(), versions, requests, waiting, throttle, ended, old_from: None }
+    }
+
+    /// For how long the broker still reads nothing from it.
+    pub fn muted(&self) -> Duration {
+        self.throttle.remaining()
     }
 
     pub fn unanswered(&self) -> usize {
@@ -108,20 +122,26 @@ impl Link {
         !self.requests.is_closed() && self.old_from.is_none_or(|old| Instant::now() < old)
     }
 
-    /// Sends one request and waits for its answer. Nothing is sent any more once the caller is gone.
+    /// Sends one request and waits for its answer. Nothing is sent any more once the caller is gone. Throttle times do not
+    /// count as silence: they put the deadline off.
     pub async fn ask<C: Call>(&self, call: &C, deadline: Deadline) -> Result<C::Answer, ConnectionError> {
         let version = self.agreed_version::<C>()?;
         let mut body = BytesMut::new();
         call.write(&mut body, version).map_err(|reason| ConnectionError::WriteRequest { api: C::name(), reason })?;
         let began = Instant::now();
-        let answer = match timeout_at(deadline.into(), self.exchange(C::API as i16, version, body)).await {
-            Ok(answer) => answer?,
-            Err(_) => return Err(self.no_answer::<C>(began.elapsed())),
+        let mut exchange = std::pin::pin!(self.exchange(C::API, version, body));
+        let answer = loop {
+            let until = self.throttle.extend(deadline.into());
+            match timeout_at(until, &mut exchange).await {
+                Ok(answer) => break answer?,
+                Err(_) if self.throttle.extend(until) > until => {}
+                Err(_) => return Err(self.no_answer::<C>(began.elapsed())),
+            }
         };
         read_answer::<C>(answer, version).map_err(|reason| self.unreadable::<C>(reason))
     }
 
-    async fn exchange(&self, api: i16, version: i16, body: BytesMut) -> Result<Bytes, ConnectionError> {
+    async fn exchange(&self, api: ApiKey, version: i16, body: BytesMut) -> Result<Bytes, ConnectionError> {
         let (answered, answer) = oneshot::channel();
         let request = Request { api, version, body, answered };
         self.requests.send(request).await.map_err(|_| self.broken())?;
@@ -164,19 +184,22 @@ async fn forget_token(settings: &Settings) {
     }
 }
 
-fn failed(address: &Address, error: OpenError) -> ConnectionError {
+fn failed(address: &Address, settings: &Settings, error: OpenError) -> ConnectionError {
     let (address, reason) = (address.to_string(), error.to_string());
     match error {
         OpenError::Connect(_) => ConnectionError::ReachBroker { address, reason },
         OpenError::Trust(_) => ConnectionError::TrustBroker { address, reason },
-        OpenError::BeTrusted(_) => ConnectionError::Authenticate { address, reason },
+        OpenError::ShowCertificate(_) if settings.tls.as_ref().is_some_and(|tls| tls.identity.is_none()) => {
+            ConnectionError::Authenticate { address, reason: WANTS_CERTIFICATE.into() }
+        }
+        OpenError::BeTrusted(_) | OpenError::ShowCertificate(_) => ConnectionError::Authenticate { address, reason },
     }
 }
 
 /// The first exchange broke: a broker that wants a client certificate says so only here.
-fn broken_at_first(address: &Address, error: io::Error) -> ConnectionError {
+fn broken_at_first(address: &Address, settings: &Settings, error: io::Error) -> ConnectionError {
     let alert = matches!(tls::rustls_error(&error), Some(rustls::Error::AlertReceived(_)));
-    failed(address, if alert { tls::explain(error) } else { OpenError::Connect(error) })
+    failed(address, settings, if alert { tls::explain(error) } else { OpenError::Connect(error) })
 }
 
 /// The highest version both sides know.
@@ -190,14 +213,14 @@ fn agree(offered: Option<(i16, i16)>, known: (i16, i16)) -> Option<i16> {
 async fn agree_on_versions(
     stream: &mut Box<dyn Transport>,
     address: &Address,
-    client_id: &str,
+    settings: &Settings,
 ) -> Result<BTreeMap<i16, (i16, i16)>, ConnectionError> {
     let api = ApiVersionsRequest::name();
     let unreadable =
         |reason: String| ConnectionError::ReadAnswer { address: address.to_string(), api: api.clone(), reason };
-    let broken = |error: io::Error| broken_at_first(address, error);
-    let request =
-        versions_request(client_id).map_err(|reason| ConnectionError::WriteRequest { api: api.clone(), reason })?;
+    let broken = |error: io::Error| broken_at_first(address, settings, error);
+    let request = versions_request(&settings.client_id)
+        .map_err(|reason| ConnectionError::WriteRequest { api: api.clone(), reason })?;
     stream.write_all(&request).await.map_err(broken)?;
     stream.flush().await.map_err(broken)?;
     let (_, answer) = read_frame(stream, |_| MOST_AT_FIRST).await.map_err(broken)?;
@@ -209,6 +232,7 @@ async fn agree_on_versions(
             known: FIRST_VERSION.to_string(),
         });
     }
+    settings.heard.throttles.asking.note(throttle::time_in(&answer, ApiKey::ApiVersions, FIRST_VERSION));
     let answer = read_answer::<ApiVersionsRequest>(answer, FIRST_VERSION).map_err(unreadable)?;
     spoken(&answer).map_err(unreadable)
 }
@@ -237,14 +261,15 @@ pub fn api_versions() -> ApiVersionsRequest {
 async fn serve(
     stream: Box<dyn Transport>,
     mut queue: mpsc::Receiver<Request>,
-    client_id: String,
+    settings: Settings,
     waiting: Arc<Waiting>,
+    throttle: Arc<Throttle>,
     ended: Arc<OnceLock<String>>,
 ) {
     let (reading, writing) = tokio::io::split(stream);
     let reason = tokio::select! {
-        reason = write_requests(writing, &mut queue, &client_id, &waiting) => reason,
-        reason = read_answers(reading, &waiting) => reason,
+        reason = write_requests(writing, &mut queue, &settings.client_id, &waiting, &throttle) => reason,
+        reason = read_answers(reading, &waiting, &throttle, &settings.heard.throttles) => reason,
     };
     // The reason first: callers look for it as soon as their channel closes.
     if let Err(unused) = ended.set(reason) {
@@ -259,19 +284,23 @@ async fn write_requests(
     queue: &mut mpsc::Receiver<Request>,
     client_id: &str,
     waiting: &Waiting,
+    throttle: &Throttle,
 ) -> String {
     let mut correlation = 0_i32;
     while let Some(request) = queue.recv().await {
+        let muted = throttle.remaining();
+        if !muted.is_zero() {
+            sleep(muted).await;
+        }
         if request.answered.is_closed() {
             continue;
         }
         correlation = correlation.wrapping_add(1);
-        let framed = match frame(request.api, request.version, correlation, client_id, &request.body) {
+        let framed = match frame(request.api as i16, request.version, correlation, client_id, &request.body) {
             Ok(framed) => framed,
             Err(reason) => return reason,
         };
-        let most = if request.api == ApiKey::Fetch as i16 { MOST_RECORDS } else { MOST_FACTS };
-        locked(waiting).insert(correlation, (most, request.answered));
+        locked(waiting).insert(correlation, (request.api, request.version, request.answered));
         if let Err(error) = stream.write_all(&framed).await {
             return error.to_string();
         }
@@ -283,21 +312,32 @@ async fn write_requests(
 }
 
 /// Ends with the reason why no more can be read.
-async fn read_answers(mut stream: impl AsyncRead + Unpin, waiting: &Waiting) -> String {
-    let most = |correlation| locked(waiting).get(&correlation).map_or(MOST_FACTS, |(most, _)| *most);
+async fn read_answers(
+    mut stream: impl AsyncRead + Unpin,
+    waiting: &Waiting,
+    own: &Throttle,
+    all: &Throttles,
+) -> String {
+    let most = |correlation| match locked(waiting).get(&correlation) {
+        Some((ApiKey::Fetch, ..)) => MOST_RECORDS,
+        _ => MOST_FACTS,
+    };
     loop {
         let (correlation, answer) = match read_frame(&mut stream, most).await {
             Ok(read) => read,
             Err(error) => return error.to_string(),
         };
-        match locked(waiting).remove(&correlation) {
-            // The caller may have gone meanwhile; its answer then goes too.
-            Some((_, answered)) => drop(answered.send(answer)),
-            None => return format!("an answer came to request {correlation}, which was never made"),
-        }
+        let Some((api, version, answered)) = locked(waiting).remove(&correlation) else {
+            return format!("an answer came to request {correlation}, which was never made");
+        };
+        let time = throttle::time_in(&answer, api, version);
+        own.note(time);
+        all.note(api, time);
+        // The caller may have gone meanwhile; its answer then goes too.
+        drop(answered.send(answer));
     }
 }
 
-fn locked(waiting: &Waiting) -> std::sync::MutexGuard<'_, HashMap<i32, (u64, Answered)>> {
+fn locked(waiting: &Waiting) -> std::sync::MutexGuard<'_, Unanswered> {
     waiting.lock().unwrap_or_else(PoisonError::into_inner)
 }

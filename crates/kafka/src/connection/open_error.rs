@@ -12,4 +12,7 @@ pub enum OpenError {
     /// The broker does not take what we have shown.
     #[error("{0}")]
     BeTrusted(String),
+    /// The same where it says that it is about the client certificate.
+    #[error("{0}")]
+    ShowCertificate(String),
 }

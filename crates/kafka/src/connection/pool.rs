@@ -7,7 +7,7 @@ use tokio::time::{Instant, timeout_at};
 
 use super::link::{Link, too_slow};
 use super::transport::Address;
-use super::{ConnectionError, Deadline};
+use super::{Call, ConnectionError, Deadline, throttle};
 use crate::settings::Settings;
 
 #[derive(Debug)]
@@ -25,6 +25,17 @@ impl Lane {
     pub const USUAL: Self = Self(0);
     /// For calls that may stall.
     pub const SIDE: [Self; 2] = [Self(1), Self(2)];
+    /// For calls with quotas of their own, whose throttle times are not to hold up all others.
+    const WRITING: Self = Self(3);
+    pub const MUTATING: Self = Self(4);
+
+    pub fn of<C: Call>() -> Self {
+        match (C::WRITES_BESIDE, throttle::is_mutation(C::API)) {
+            (true, _) => Self::WRITING,
+            (_, true) => Self::MUTATING,
+            _ => Self::USUAL,
+        }
+    }
 }
 
 #[derive(Debug, Default)]
@@ -77,6 +88,12 @@ impl Pool {
         state.failure = Some((Instant::now(), error.clone()));
         if state.link.as_ref().is_some_and(|held| Arc::ptr_eq(held, link)) {
             state.link = None;
+        }
+    }
+
+    pub fn close_muted(&self, longer_than: Duration) {
+        for slot in self.slots.lock().unwrap_or_else(PoisonError::into_inner).values() {
+            slot.state().link.take_if(|link| link.muted() > longer_than);
         }
     }
 

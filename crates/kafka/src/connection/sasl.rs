@@ -11,7 +11,7 @@ use super::frame::{MOST_AT_FIRST, read_frame};
 use super::scram::{First, Hash};
 use super::transport::{Address, Transport};
 use crate::oauth::Token;
-use crate::settings::{Credentials, Mechanism, OAUTHBEARER, Sasl};
+use crate::settings::{Credentials, Mechanism, OAUTHBEARER, Sasl, slips};
 
 /// The only version of SaslHandshake that is followed by SaslAuthenticate. It is older than flexible versions (KIP-482).
 const HANDSHAKE_VERSION: i16 = 1;
@@ -51,11 +51,7 @@ pub async fn authenticate(
     exchange.agree(proof.mechanism()).await?;
     match proof {
         Proof::Token(token) => exchange.bearer(token).await,
-        Proof::Password(of) => match of.mechanism {
-            Mechanism::Plain => exchange.plain(of).await,
-            Mechanism::ScramSha256 => exchange.scram(of, Hash::Sha256).await,
-            Mechanism::ScramSha512 => exchange.scram(of, Hash::Sha512).await,
-        },
+        Proof::Password(of) => exchange.password(of).await,
     }?;
     Ok(exchange.lifetime)
 }
@@ -84,6 +80,18 @@ impl Exchange<'_> {
                 offered.join(", ")
             ),
         }))
+    }
+
+    async fn password(&mut self, of: &Credentials) -> Result<(), ConnectionError> {
+        let mut outcome = match of.mechanism {
+            Mechanism::Plain => self.plain(of).await,
+            Mechanism::ScramSha256 => self.scram(of, Hash::Sha256).await,
+            Mechanism::ScramSha512 => self.scram(of, Hash::Sha512).await,
+        };
+        if let Err(ConnectionError::Authenticate { reason, .. }) = &mut outcome {
+            reason.push_str(&slips::of([("user name", &of.username), ("password", of.password.reveal())]));
+        }
+        outcome
     }
 
     async fn plain(&mut self, of: &Credentials) -> Result<(), ConnectionError> {

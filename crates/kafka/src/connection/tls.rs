@@ -1,81 +1,89 @@
 //! TLS as the wire client speaks it: by rustls, which the Kubernetes client brings along.
 
+mod pem;
+mod trust;
+
 use std::io;
 use std::sync::Arc;
 use tokio_rustls::rustls::crypto::aws_lc_rs;
-use tokio_rustls::rustls::pki_types::pem::PemObject;
-use tokio_rustls::rustls::pki_types::{CertificateDer, PrivateKeyDer, UnixTime};
-use tokio_rustls::rustls::{self, CertificateError, ClientConfig, RootCertStore};
+use tokio_rustls::rustls::pki_types::UnixTime;
+use tokio_rustls::rustls::sign::{CertifiedKey, SingleCertAndKey};
+use tokio_rustls::rustls::{self, AlertDescription, CertificateError, ClientConfig};
 
+use self::trust::Trust;
 use super::open_error::OpenError;
 use crate::settings::{Identity, Tls};
 
-/// What of the settings can't be used. Says nothing of what they hold.
+const ALGORITHMS: &str = "RSA from 2048 bits, ECDSA on P-256, P-384 or P-521, or Ed25519";
+
+/// What is wrong with a file, in words that follow its name. Says nothing of what it holds.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum TlsError {
-    #[error("the CA holds no certificate in PEM")]
-    FindCa,
-    #[error("the CA is no PEM: each BEGIN and each END needs a line of its own, with base64 between them")]
-    ReadCa,
-    #[error("the CA can't be used: {0}")]
-    UseCa(String),
-    #[error("the system has no root certificates")]
+    #[error("holds no certificate in PEM: {0}")]
+    FindCertificate(&'static str),
+    #[error("holds a certificate that is damaged or cut off; copy it anew")]
+    ReadCertificate,
+    #[error("holds no private key in PEM: {0}")]
+    FindKey(&'static str),
+    #[error("holds a private key{0} that can't be used; it has to be {ALGORITHMS}")]
+    UseKey(&'static str),
+    #[error("holds a private key that belongs to none of the certificates beside it; take both from the same issue")]
+    MatchKey,
+    #[error("is not set, and the system has no root certificates; name a Secret with the CA there")]
     FindRoots,
-    #[error("the client certificate is none in PEM")]
-    FindCertificate,
-    #[error("the private key is none in PEM, or is protected by a password")]
-    FindKey,
-    #[error("the client certificate and its key can't be used together: {0}")]
-    UseIdentity(String),
 }
 
-/// Whether the settings can be used at all; what a broker says to them is seen when it is asked.
-pub fn check(tls: &Tls) -> Result<(), TlsError> {
-    config(tls).map(drop)
+/// Whether it can be used at all; what a broker says to it is seen when it is asked.
+pub fn check_ca(pem: &str) -> Result<(), TlsError> {
+    Trust::new(&Tls { ca: Some(pem.into()), ..Tls::default() }).map(drop)
 }
 
-pub fn config(tls: &Tls) -> Result<Arc<ClientConfig>, TlsError> {
-    let roots = match &tls.ca {
-        Some(pem) => given(pem)?,
-        None => of_the_system()?,
-    };
+pub fn check_system_roots() -> Result<(), TlsError> {
+    Trust::new(&Tls::default()).map(drop)
+}
+
+pub fn check_identity(identity: &Identity) -> Result<(), TlsError> {
+    shown(identity).map(drop)
+}
+
+pub fn config(tls: &Tls) -> Result<Arc<ClientConfig>, String> {
+    let trust = Trust::new(tls).map_err(|error| format!("the CA {error}"))?;
+    let shown = tls.identity.as_ref().map(shown).transpose().map_err(|error| format!("the client's Secret {error}"))?;
     let builder = ClientConfig::builder_with_provider(Arc::new(aws_lc_rs::default_provider()))
         .with_safe_default_protocol_versions()
-        .map_err(|error| TlsError::UseCa(error.to_string()))?
-        .with_root_certificates(roots);
-    let config = match &tls.identity {
-        Some(identity) => {
-            let (certificates, key) = shown(identity)?;
-            builder
-                .with_client_auth_cert(certificates, key)
-                .map_err(|error| TlsError::UseIdentity(error.to_string()))?
-        }
+        .map_err(|error| error.to_string())?
+        .dangerous()
+        .with_custom_certificate_verifier(Arc::new(trust));
+    Ok(Arc::new(match shown {
+        Some(shown) => builder.with_client_cert_resolver(Arc::new(SingleCertAndKey::from(shown))),
         None => builder.with_no_client_auth(),
-    };
-    Ok(Arc::new(config))
+    }))
 }
 
-fn given(pem: &str) -> Result<RootCertStore, TlsError> {
-    let mut roots = RootCertStore::empty();
-    for certificate in CertificateDer::pem_slice_iter(pem.as_bytes()) {
-        // What the reader says of it shows bytes of it, which may be a key's.
-        let certificate = certificate.map_err(|_| TlsError::ReadCa)?;
-        roots.add(certificate).map_err(|error| TlsError::UseCa(error.to_string()))?;
-    }
-    if roots.is_empty() { Err(TlsError::FindCa) } else { Ok(roots) }
+/// The key's own certificate comes first, wherever the file has it.
+fn shown(identity: &Identity) -> Result<CertifiedKey, TlsError> {
+    let (mut chain, key) = (pem::certificates(&identity.certificates)?, pem::key(identity.key.reveal())?);
+    let key = aws_lc_rs::sign::any_supported_type(&key).map_err(|_| TlsError::UseKey(on_curve(key.secret_der())))?;
+    let public = key.public_key().ok_or(TlsError::MatchKey)?.to_vec();
+    // By its bytes: rustls reads no certificate of version 1, which openssl makes and brokers take.
+    let own = chain.iter().position(|certificate| contains(certificate, &public)).ok_or(TlsError::MatchKey)?;
+    chain[..=own].reverse();
+    Ok(CertifiedKey::new(chain, key))
 }
 
-fn of_the_system() -> Result<RootCertStore, TlsError> {
-    let mut roots = RootCertStore::empty();
-    roots.add_parsable_certificates(rustls_native_certs::load_native_certs().certs);
-    if roots.is_empty() { Err(TlsError::FindRoots) } else { Ok(roots) }
+fn contains(bytes: &[u8], part: &[u8]) -> bool {
+    bytes.windows(part.len()).any(|window| window == part)
 }
 
-fn shown(identity: &Identity) -> Result<(Vec<CertificateDer<'static>>, PrivateKeyDer<'static>), TlsError> {
-    let certificates = CertificateDer::pem_slice_iter(identity.certificates.as_bytes()).collect::<Result<Vec<_>, _>>();
-    let certificates = certificates.ok().filter(|all| !all.is_empty()).ok_or(TlsError::FindCertificate)?;
-    let key = PrivateKeyDer::from_pem_slice(identity.key.reveal().as_bytes()).map_err(|_| TlsError::FindKey)?;
-    Ok((certificates, key))
+/// Names a curve that rustls lacks, by its object identifier.
+fn on_curve(der: &[u8]) -> &'static str {
+    let curves: [(&[u8], _); 4] = [
+        (b"\x06\x05\x2b\x81\x04\x00\x0a", " on the curve secp256k1"),
+        (b"\x06\x05\x2b\x81\x04\x00\x21", " on the curve P-224"),
+        (b"\x06\x09\x2b\x24\x03\x03\x02\x08\x01\x01", " on a Brainpool curve"),
+        (b"\x06\x03\x2b\x65\x71", " on the curve Ed448"),
+    ];
+    curves.into_iter().find(|(id, _)| contains(der, id)).map_or("", |(_, name)| name)
 }
 
 const NO_TLS: &str = "it does not speak TLS there; it may be a plaintext listener";
@@ -86,6 +94,9 @@ pub fn explain(error: io::Error) -> OpenError {
         Some(rustls::Error::InvalidCertificate(why)) => {
             OpenError::Trust(format!("its certificate is not trusted ({})", doubt(why)))
         }
+        Some(rustls::Error::AlertReceived(
+            alert @ (AlertDescription::BadCertificate | AlertDescription::CertificateRequired),
+        )) => OpenError::ShowCertificate(format!("it wants a client certificate of a CA that it trusts ({alert:?})")),
         Some(rustls::Error::AlertReceived(alert)) => {
             OpenError::BeTrusted(format!("it ends the TLS handshake ({alert:?})"))
         }
@@ -101,7 +112,26 @@ fn doubt(why: &CertificateError) -> String {
     match why {
         CertificateError::ExpiredContext { not_after, .. } => format!("it expired at {}", time(*not_after)),
         CertificateError::NotValidYetContext { not_before, .. } => format!("it is valid from {}", time(*not_before)),
-        other => format!("{other:?}"),
+        CertificateError::UnknownIssuer => "no CA that is trusted has signed it".into(),
+        CertificateError::NotValidForNameContext { expected, .. } => {
+            format!("its subjectAltName does not have {}; the common name does not count", expected.to_str())
+        }
+        CertificateError::UnsupportedSignatureAlgorithmContext { signature_algorithm_id: id, .. }
+        | CertificateError::UnsupportedSignatureAlgorithmForPublicKeyContext { public_key_algorithm_id: id, .. } => {
+            format!(
+                "its signature{} can't be checked; it has to be by {ALGORITHMS}, with SHA-256 or more",
+                on_curve(id)
+            )
+        }
+        other => match trust::cause(other) {
+            Some(webpki::Error::CaUsedAsEndEntity) => {
+                "it is a CA's certificate, and not itself among those that are trusted".into()
+            }
+            Some(webpki::Error::UnsupportedCertVersion) => {
+                "it is of X.509 version 1; issue it with a subjectAltName".into()
+            }
+            _ => other.to_string(),
+        },
     }
 }
 
@@ -132,7 +162,7 @@ mod tests {
                 CertificateError::NotValidYetContext { time, not_before: new_year },
                 "it is valid from 2026-01-01T00:00:00Z",
             ),
-            (CertificateError::UnknownIssuer, "UnknownIssuer"),
+            (CertificateError::UnknownIssuer, "no CA that is trusted has signed it"),
         ];
         for (why, words) in table {
             assert_eq!(told(why), format!("its certificate is not trusted ({words})"));
@@ -141,13 +171,10 @@ mod tests {
 
     #[test]
     fn what_is_no_certificate_is_told_without_showing_it() {
-        let tls = |ca: &str| Tls { ca: Some(ca.into()), identity: None };
-        assert_eq!(config(&tls("my password")).err(), Some(TlsError::FindCa));
+        assert!(matches!(check_ca("my password"), Err(TlsError::FindCertificate(_))));
         let broken = "-----BEGIN CERTIFICATE-----\nAAAA\n-----END CERTIFICATE-----\n";
-        assert!(matches!(config(&tls(broken)), Err(TlsError::UseCa(_))));
-        let key_on_one_line = "-----BEGIN PRIVATE KEY-----\\nMIGHAgEA\\n-----END PRIVATE KEY-----\\n";
-        assert_eq!(config(&tls(key_on_one_line)).err(), Some(TlsError::ReadCa));
+        assert_eq!(check_ca(broken), Err(TlsError::ReadCertificate));
         let identity = Identity { certificates: "none".into(), key: Hidden::new("none") };
-        assert_eq!(shown(&identity).err(), Some(TlsError::FindCertificate));
+        assert!(matches!(check_identity(&identity), Err(TlsError::FindCertificate(_))));
     }
 }

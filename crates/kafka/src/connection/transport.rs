@@ -30,16 +30,19 @@ impl Address {
         Self { host: host.into(), port }
     }
 
-    /// Reads `host:port,host:port`; an IPv6 address stands in brackets.
+    /// Reads `host:port,host:port`; an IPv6 address stands in brackets. As with Kafka's own client, spaces and line breaks may
+    /// stand between them, and a listener's name before each, which means nothing.
     pub fn parse_list(servers: &str) -> Result<Vec<Address>, ConnectionError> {
-        let named = servers.split(',').map(str::trim).filter(|server| !server.is_empty());
+        let named =
+            servers.split(|letter: char| letter == ',' || letter.is_whitespace()).filter(|server| !server.is_empty());
         let addresses = named.map(Self::parse).collect::<Result<Vec<_>, _>>()?;
         if addresses.is_empty() { Err(ConnectionError::FindBootstrap) } else { Ok(addresses) }
     }
 
     fn parse(server: &str) -> Result<Address, ConnectionError> {
         let bad = || ConnectionError::ParseBootstrap { server: server.into() };
-        let (host, port) = server.rsplit_once(':').ok_or_else(bad)?;
+        let address = server.split_once("://").map_or(server, |(_, address)| address);
+        let (host, port) = address.rsplit_once(':').ok_or_else(bad)?;
         let port = port.parse().map_err(|_| bad())?;
         let host = match host.strip_prefix('[') {
             Some(bracketed) => bracketed.strip_suffix(']').ok_or_else(bad)?,
@@ -69,7 +72,7 @@ pub async fn open(address: &Address, security: Option<&Tls>) -> Result<Box<dyn T
     let stream = connect(address).await?;
     stream.set_nodelay(true)?;
     let Some(security) = security else { return Ok(Box::new(stream)) };
-    let config = tls::config(security).map_err(|error| OpenError::Trust(error.to_string()))?;
+    let config = tls::config(security).map_err(OpenError::Trust)?;
     let name = ServerName::try_from(address.host.clone()).map_err(|error| OpenError::Trust(error.to_string()))?;
     match TlsConnector::from(config).connect(name, stream).await {
         Ok(stream) => Ok(Box::new(stream)),
@@ -101,14 +104,14 @@ mod tests {
 
     #[test]
     fn bootstrap_lists_are_read() {
-        let parsed = Address::parse_list(" a:1, b.example:9092 ,[::1]:3,").unwrap();
+        let parsed = Address::parse_list(" SASL_SSL://a:1\r\nb.example:9092 ,[::1]:3,").unwrap();
         assert_eq!(parsed.iter().map(Address::to_string).collect::<Vec<_>>(), ["a:1", "b.example:9092", "[::1]:3"]);
     }
 
     #[test]
     fn bad_bootstrap_lists_say_what_is_wrong() {
         assert_eq!(Address::parse_list(" , "), Err(ConnectionError::FindBootstrap));
-        for server in ["a", "a:", "a:0", ":1", "a:b", "a:70000", "::1:3", "[::1:3", "PLAINTEXT://a:1"] {
+        for server in ["a", "a:", "a:0", ":1", "a:b", "a:70000", "::1:3", "[::1:3", "PLAINTEXT://a"] {
             let error = Address::parse_list(server).unwrap_err();
             assert_eq!(error, ConnectionError::ParseBootstrap { server: server.into() });
         }

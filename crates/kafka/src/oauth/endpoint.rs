@@ -47,12 +47,12 @@ impl Endpoint {
     pub(super) async fn post(
         &self,
         tls: &Tls,
-        (id, secret): (&str, &str),
+        credentials: &str,
         form: &[(&str, &str)],
     ) -> Result<(StatusCode, Bytes), EndpointError> {
         let stream = open(&self.address(), self.is_secure().then_some(tls)).await.map_err(unopened)?;
         let (mut sender, connection) = http1::handshake(TokioIo::new(stream)).await.map_err(broken)?;
-        let request = self.request((id, secret), form)?;
+        let request = self.request(credentials, form)?;
         let asking = async {
             let answer = sender.send_request(request).await.map_err(broken)?;
             let status = answer.status();
@@ -72,12 +72,8 @@ impl Endpoint {
         }
     }
 
-    fn request(
-        &self,
-        (id, secret): (&str, &str),
-        form: &[(&str, &str)],
-    ) -> Result<Request<Full<Bytes>>, EndpointError> {
-        let credentials = BASE64_STANDARD.encode(format!("{}:{}", encoded(id), encoded(secret)));
+    fn request(&self, credentials: &str, form: &[(&str, &str)]) -> Result<Request<Full<Bytes>>, EndpointError> {
+        let credentials = BASE64_STANDARD.encode(credentials);
         let body = form_urlencoded::Serializer::new(String::new()).extend_pairs(form).finish();
         let path = self.0.path_and_query().map_or("/", |path| path.as_str());
         let request = Request::post(path)
@@ -95,6 +91,14 @@ impl fmt::Display for Endpoint {
     }
 }
 
+/// Id and secret for HTTP Basic: encoded as RFC 6749 wants them, and, where that differs, as they are. Kafka's own client sends
+/// them so, and some servers take nothing else.
+pub(super) fn spellings(id: &str, secret: &str) -> Vec<String> {
+    let mut spellings = vec![format!("{}:{}", encoded(id), encoded(secret)), format!("{id}:{secret}")];
+    spellings.dedup();
+    spellings
+}
+
 fn encoded(text: &str) -> String {
     form_urlencoded::byte_serialize(text.as_bytes()).collect()
 }
@@ -103,7 +107,7 @@ fn unopened(error: OpenError) -> EndpointError {
     match error {
         OpenError::Connect(error) => EndpointError::Reach(error.to_string()),
         OpenError::Trust(reason) => EndpointError::Trust(reason),
-        OpenError::BeTrusted(reason) => EndpointError::Reach(reason),
+        OpenError::BeTrusted(reason) | OpenError::ShowCertificate(reason) => EndpointError::Reach(reason),
     }
 }
 
@@ -131,7 +135,7 @@ mod tests {
     #[test]
     fn credentials_are_encoded_before_they_are_joined() {
         let endpoint = Endpoint::parse("https://sso.example/token").unwrap();
-        let request = endpoint.request(("a:b", "ä c"), &[("scope", "x y")]).unwrap();
+        let request = endpoint.request(&spellings("a:b", "ä c")[0], &[("scope", "x y")]).unwrap();
         let header = request.headers()[AUTHORIZATION].to_str().unwrap().strip_prefix("Basic ").unwrap();
         assert_eq!(BASE64_STANDARD.decode(header).unwrap(), b"a%3Ab:%C3%A4+c");
     }

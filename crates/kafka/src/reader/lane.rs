@@ -23,6 +23,10 @@ const GAP_BYTES: i64 = 128 << 10;
 const LEAST: usize = 16 << 10;
 /// How large a record is taken to be before any was seen.
 const FIRST_GUESS: i64 = 1000;
+/// How long a quota may let nothing through. A batch that is larger than some ten seconds of it never comes.
+const THROTTLED_PATIENCE: Duration = Duration::from_secs(120);
+const STARVED: &str =
+    "throttled by a quota that lets no batch of records through; raise consumer_byte_rate of this user";
 
 /// What to make of offsets that are not in the log.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -67,6 +71,8 @@ pub(super) struct Piece {
 struct Silence {
     since: Instant,
     fault: Option<String>,
+    /// Answers that a quota has left empty.
+    throttled: u32,
 }
 
 impl Lane {
@@ -80,10 +86,10 @@ impl Lane {
 
     /// The next piece; none once all that is wanted was there. Not to be dropped before it has ended, or a piece is lost.
     pub(super) async fn next(&mut self) -> Result<Option<Piece>, ReadError> {
-        let mut silence = Silence { since: Instant::now(), fault: None };
+        let mut silence = Silence { since: Instant::now(), fault: None, throttled: 0 };
         while !self.cursor.is_done() {
             let at = self.at();
-            match self.source.fetch(&at, self.want()).await {
+            match self.source.fetch(&at, self.want(silence.throttled)).await {
                 Ok(given) => {
                     let end = given.end;
                     let piece = self.take(given).map_err(|source| ReadError::ReadBatch { at: self.at(), source })?;
@@ -104,11 +110,13 @@ impl Lane {
         Ok(None)
     }
 
-    fn want(&self) -> Want {
+    /// Half as much for each answer that was `throttled`: a quota gives all that is asked for, or nothing.
+    fn want(&self, throttled: u32) -> Want {
         let most = i64::try_from(self.manner.most).unwrap_or(i64::MAX) / self.each;
         let near = self.cursor.ahead(GAP_BYTES / self.each, most.max(1));
         // Batches are fetched whole, and not all records are of the same size.
         let bytes = usize::try_from(near * self.each * 5 / 4).unwrap_or(self.manner.most);
+        let bytes = bytes.min(self.manner.most).checked_shr(throttled).unwrap_or(0);
         let wait = if self.manner.outside == Outside::Matters { PAUSE } else { Duration::ZERO };
         Want { most: bytes.clamp(LEAST.min(self.manner.most), self.manner.most), wait }
     }
@@ -165,6 +173,7 @@ impl Silence {
                 return Err(ReadError::FindTopic { at: at.clone() });
             }
             Trouble::Missing => {}
+            Trouble::Throttled => (self.throttled, self.fault) = (self.throttled + 1, Some(STARVED.into())),
             Trouble::Passing(why) => self.fault = Some(why),
         }
         sleep(PAUSE).await;
@@ -173,6 +182,7 @@ impl Silence {
 
     fn check(&self, patience: Duration, at: Coordinates) -> Result<(), ReadError> {
         let waited = self.since.elapsed();
+        let patience = if self.throttled > 0 { patience.max(THROTTLED_PATIENCE) } else { patience };
         match waited < patience {
             true => Ok(()),
             false => Err(ReadError::AwaitRecords { at, waited, fault: self.fault.clone() }),

@@ -62,6 +62,8 @@ pub(super) struct Given {
 pub(super) enum Trouble {
     /// It may be over at the next try.
     Passing(String),
+    /// A quota holds it back. The next request waits for the throttle time by itself.
+    Throttled,
     /// The topic or partition is not there, or not known yet.
     Missing,
     /// The offset is below the log start or beyond the end.
@@ -83,7 +85,7 @@ impl Source {
 
     pub(super) async fn fetch(&self, at: &Coordinates, want: Want) -> Result<Given, Trouble> {
         let outcome = self.attempt(at, want).await;
-        if outcome.is_err() {
+        if !matches!(outcome, Ok(_) | Err(Trouble::Throttled)) {
             self.known().topics.remove(&at.topic);
         }
         outcome
@@ -172,8 +174,10 @@ fn partition_of(answer: FetchResponse, at: &Coordinates) -> Result<PartitionData
         return Err(trouble(refusal, at));
     }
     let partition = answer.responses.into_iter().flat_map(|topic| topic.partitions).next();
-    // As a broker answers that holds us back for a quota.
-    let partition = partition.ok_or_else(|| Trouble::Passing("the broker gives nothing for now".into()))?;
+    let partition = partition.ok_or_else(|| match answer.throttle_time_ms {
+        1.. => Trouble::Throttled,
+        _ => Trouble::Passing("the broker gives nothing for now".into()),
+    })?;
     Refusal::from_code(partition.error_code, None).map_or(Ok(partition), |refusal| Err(trouble(refusal, at)))
 }
 

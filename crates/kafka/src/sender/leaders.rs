@@ -15,9 +15,13 @@ use futures::future::join_all;
 use kafka_protocol::messages::produce_request::{PartitionProduceData, TopicProduceData};
 use kafka_protocol::messages::{ApiKey, ProduceRequest, ProduceResponse, TransactionalId};
 use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
 
 /// Connections to each broker, which works on one request of a connection at a time.
 const WAYS: usize = 3;
+/// An open transaction waits for no longer throttle time: it holds up readers, and brokers would abort it. What ends it goes over a
+/// new connection, and the time is waited for before the next slice.
+const LONGEST_THROTTLE: Duration = Duration::from_secs(1);
 
 /// The offset of a batch's first record, or what the leader has against it.
 pub(super) type Outcome = Result<i64, Rejected>;
@@ -61,6 +65,7 @@ impl Leaders {
         open: BTreeSet<TopicPartition>,
         deadline: Deadline,
     ) -> Steps {
+        self.ways.iter().for_each(|way| way.connection.close_muted(LONGEST_THROTTLE));
         let finder = &self.ways[0];
         let (by_leader, without) = match finder.by_leader(&open, deadline).await {
             Ok(found) => found,
@@ -104,6 +109,7 @@ impl Call for Produce {
     type Answer = ProduceResponse;
     const API: ApiKey = ApiKey::Produce;
     const VERSIONS: (i16, i16) = (9, 11);
+    const WRITES_BESIDE: bool = false;
 
     fn write(&self, out: &mut BytesMut, version: i16) -> Result<(), String> {
         self.0.write(out, version)

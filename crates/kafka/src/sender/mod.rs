@@ -21,7 +21,7 @@ use self::error::what_refused;
 use self::leaders::{Leaders, Outcomes, Rejected};
 use self::queue::{Batches, Queue, Sequences};
 use super::TopicPartition;
-use super::connection::{Connection, Deadline};
+use super::connection::{Connection, Deadline, Throttles};
 use super::record::{BATCH_OVERHEAD, Compressed, Header, Producer, framed_size, size};
 use super::settings::Settings;
 use bytes::Bytes;
@@ -67,6 +67,8 @@ impl Outgoing {
 /// Where the broker put a record.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Acknowledged {
+    /// Which of the records it is.
+    pub place: usize,
     pub to: Arc<TopicPartition>,
     pub offset: i64,
 }
@@ -75,6 +77,8 @@ pub struct Acknowledged {
 pub const TRANSACTION_TIMEOUT: Duration = Duration::from_secs(20);
 /// How long the brokers may take to acknowledge a slice. Below the transaction's time, so that there is some left to commit.
 const ACKNOWLEDGE_WITHIN: Duration = Duration::from_secs(12);
+/// With less of that time left a slice is cut short.
+const TIME_TO_END: Duration = Duration::from_secs(8);
 /// A topic may allow less than a mebibyte, and a batch is refused as a whole: so batches stay well below.
 const CAREFUL_BATCH: usize = 128 << 10;
 /// Where it is known what the topics take: larger ones cost brokers less for each record.
@@ -95,6 +99,8 @@ pub struct Sender {
     transactional_id: String,
     /// A request to commit the last transaction may still arrive.
     has_stray_commit: bool,
+    /// What makes it cut slices short. None: it sends them whole.
+    yields_to: Option<Arc<Throttles>>,
 }
 
 impl Sender {
@@ -103,11 +109,14 @@ impl Sender {
     /// # Errors
     /// [`SendError::Own`] if the coordinator does not answer in 15 s or refuses.
     pub async fn own(settings: &Settings, transactional_id: &str) -> Result<Self, SendError> {
-        Self::own_for(settings, transactional_id, CAREFUL_BATCH).await
+        Ok(Self { yields_to: None, ..Self::own_for(settings, transactional_id, CAREFUL_BATCH).await? })
     }
 
     /// The same for topics of which it is known how large a batch they take, in bytes: a broker refuses a batch as a whole,
     /// so no batch of several records is larger than `largest_batch`.
+    ///
+    /// This sender cuts a slice short when brokers throttle it or are slow: it commits what is written by then, the first records
+    /// of each partition. The others are not acknowledged and have not left the process. Its user waits for the throttle time.
     pub async fn own_for(settings: &Settings, transactional_id: &str, largest_batch: usize) -> Result<Self, SendError> {
         let mut coordinator = Coordinator::new(Connection::new(settings), transactional_id);
         let transactional_id = transactional_id.to_owned();
@@ -117,7 +126,16 @@ impl Sender {
         };
         let (leaders, sequences) = (Leaders::new(settings), Sequences::default());
         let largest_batch = largest_batch.clamp(1, LARGEST_BATCH);
-        Ok(Self { coordinator, leaders, producer, sequences, largest_batch, transactional_id, has_stray_commit: false })
+        Ok(Self {
+            coordinator,
+            leaders,
+            producer,
+            sequences,
+            largest_batch,
+            transactional_id,
+            has_stray_commit: false,
+            yields_to: Some(settings.heard.throttles.clone()),
+        })
     }
 
     /// One transaction: sends `records`, waits for every acknowledgement, gives them to `closing` in the same order, sends the
@@ -155,8 +173,10 @@ impl Sender {
             // Each epoch counts from 0.
             (self.sequences, self.has_stray_commit) = (Sequences::default(), false);
         }
-        let sent = self.send(records, &mut extent, deadline).await?;
-        let closed = self.send(&closing(&sent), &mut extent, deadline).await?;
+        let throttles = self.yields_to.clone();
+        let is_held_up = |by: &Throttles| !by.writing.remaining().is_zero() || deadline.remaining() < TIME_TO_END;
+        let sent = self.send(records, &mut extent, deadline, || throttles.as_deref().is_some_and(is_held_up)).await?;
+        let closed = self.send(&closing(&sent), &mut extent, deadline, || false).await?;
         if !extent.is_empty() {
             // Here a task that nobody waits for any more ends; it would not before it has written the request to commit.
             tokio::task::yield_now().await;
@@ -172,6 +192,7 @@ impl Sender {
         records: &[Outgoing],
         extent: &mut BTreeSet<Arc<TopicPartition>>,
         deadline: Deadline,
+        must_end: impl Fn() -> bool,
     ) -> Result<Vec<Acknowledged>, SendError> {
         let mut queue = Queue::new(records);
         let new: BTreeSet<_> = queue.partitions().filter(|at| !extent.contains(*at)).cloned().collect();
@@ -189,6 +210,10 @@ impl Sender {
             let (outcomes, next) = tokio::join!(leaders.write(&id, &batches, deadline), prepare);
             take(&mut queue, &batches, outcomes)?;
             batches = next;
+            if must_end() {
+                queue.cut_short(&batches, sequences);
+                batches = queue.next_batches(producer, sequences, largest, now());
+            }
         }
         Ok(queue.finish())
     }

@@ -14,6 +14,10 @@ const MOST_TOGETHER: usize = 16 << 20;
 /// Bytes by which a record is larger than it would be as the first of its batch: its place, its time, and the size of these.
 const MOST_PLACE: usize = 13;
 
+/// Of so many records for one partition the last goes in a batch of its own. Share consumers fetch whole batches, and Kafka's console
+/// consumer stalls when a fetch ends just before a transaction's marker.
+const LAST_ALONE_FROM: usize = 100;
+
 /// The numbers by which brokers know what they have already, by partition: of the next record that a producer writes.
 #[derive(Default)]
 pub(super) struct Sequences(HashMap<TopicPartition, i32>);
@@ -51,7 +55,8 @@ impl Waiting {
 
     /// Puts in as many as fit, and one at least.
     fn fill(&self, writer: &mut BatchWriter, records: &[Outgoing], largest: usize, now: i64) {
-        let next = self.places[self.taken..].iter().map(|place| &records[*place]);
+        let end = self.places.len() - usize::from(self.places.len() >= LAST_ALONE_FROM);
+        let next = self.places[self.taken..end.max(self.taken + 1)].iter().map(|place| &records[*place]);
         if let Some(compressed) = &self.next(records).compressed {
             return writer.put_compressed(compressed);
         }
@@ -122,6 +127,17 @@ impl<'r> Queue<'r> {
         batches
     }
 
+    /// Takes back `unsent`, the batches made last, and gives up what still waits, but for a last record that has to go alone.
+    pub(super) fn cut_short(&mut self, unsent: &Batches, sequences: &mut Sequences) {
+        for (at, waiting) in &mut self.partitions {
+            if let Some(batch) = unsent.get(at) {
+                waiting.taken = batch.records.start;
+                sequences.advance(at, -(batch.records.len() as i32));
+            }
+            waiting.places.truncate(waiting.taken + usize::from(waiting.taken + 1 >= LAST_ALONE_FROM));
+        }
+    }
+
     /// The place, among all records, of the first for that partition.
     pub(super) fn first_of(&self, at: &TopicPartition) -> usize {
         self.partitions.get(at).and_then(|waiting| waiting.places.first()).copied().unwrap_or(0)
@@ -140,10 +156,10 @@ impl<'r> Queue<'r> {
         places.zip(offset..).for_each(|(place, offset)| self.offsets[*place] = offset);
     }
 
-    /// Where each record is, in their order.
+    /// Where each record is that was written, in their order.
     pub(super) fn finish(self) -> Vec<Acknowledged> {
-        let place = |(record, offset): (&Outgoing, i64)| Acknowledged { to: record.to.clone(), offset };
-        self.records.iter().zip(self.offsets).map(place).collect()
+        let written = self.offsets.into_iter().enumerate().filter(|(_, offset)| *offset >= 0);
+        written.map(|(place, offset)| Acknowledged { place, to: self.records[place].to.clone(), offset }).collect()
     }
 }
 
@@ -196,6 +212,21 @@ mod tests {
             let batch = &queue.next_batches(US, &mut sequences, largest, 1)[&at];
             assert!(batch.bytes.len() <= largest && batch.records.len() > 70, "{largest}: {}", batch.bytes.len());
         }
+    }
+
+    #[test]
+    fn a_slice_that_is_cut_short_leaves_no_gap_in_the_numbers_and_ends_with_a_record_alone() {
+        let at = Arc::new(TopicPartition::new("orders", 0));
+        let records = vec![record(&at, 50); 900];
+        let (mut queue, mut sequences) = (Queue::new(&records), Sequences::default());
+        let [first, unsent] = [(); 2].map(|()| queue.next_batches(US, &mut sequences, 10_000, 1));
+        queue.cut_short(&unsent, &mut sequences);
+        let [last, none] = [(); 2].map(|()| queue.next_batches(US, &mut sequences, 10_000, 1));
+        let written = first[&at].records.len();
+        assert_eq!((read(&last[&at]), none.len()), ((vec![50], written as i32), 0));
+        queue.acknowledge(&at, &first[&at], 0);
+        queue.acknowledge(&at, &last[&at], 500);
+        assert!(queue.finish().iter().map(|one| one.place).eq(0..=written));
     }
 
     #[test]

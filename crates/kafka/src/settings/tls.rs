@@ -22,10 +22,12 @@ impl fmt::Debug for Hidden {
     }
 }
 
-#[derive(Clone, Debug, PartialEq, Eq, Hash)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
 pub struct Tls {
     /// Certificates in PEM, one after the other. None: the system's roots.
     pub ca: Option<String>,
+    /// Whether the system's roots are trusted beside `ca`.
+    pub with_system_roots: bool,
     /// What is shown to the broker. None: nothing.
     pub identity: Option<Identity>,
 }

@@ -1,0 +1,48 @@
+//! A whole connection in one Secret, as the Service Binding specification and Strimzi's KafkaAccess have it.
+
+use super::{ConnectError, Values, system_roots};
+use crate::kafka::settings::{Credentials, Hidden, Mechanism, Sasl, Settings, Tls};
+
+pub fn settings(binding: &Values) -> Result<Settings, ConnectError> {
+    let servers = binding.text("bootstrapServers")?;
+    let (is_tls, is_sasl) = protocol(binding)?;
+    let tls = is_tls.then(|| tls(binding)).transpose()?;
+    let sasl = is_sasl.then(|| sasl(binding)).transpose()?;
+    Ok(Settings { tls, sasl, ..Settings::plaintext(servers.trim()) })
+}
+
+/// Whether TLS and whether SASL is spoken. A slip must not lead to a connection without one of them: it would show the password.
+fn protocol(binding: &Values) -> Result<(bool, bool), ConnectError> {
+    let key = "securityProtocol";
+    if !binding.has(key) {
+        return Ok((false, false));
+    }
+    match binding.word(key)?.as_str() {
+        "PLAINTEXT" => Ok((false, false)),
+        "SSL" => Ok((true, false)),
+        "SASL_PLAINTEXT" => Ok((false, true)),
+        "SASL_SSL" => Ok((true, true)),
+        _ => Err(binding.unusable(key, "is none of PLAINTEXT, SSL, SASL_PLAINTEXT and SASL_SSL")),
+    }
+}
+
+fn tls(binding: &Values) -> Result<Tls, ConnectError> {
+    let (ca, certificates) = ("ssl.truststore.crt", "ssl.keystore.crt");
+    let ca = binding.has(ca).then(|| binding.ca(ca)).transpose()?;
+    if ca.is_none() {
+        system_roots("ssl.truststore.crt of spec.kafka.bindingSecret")?;
+    }
+    let identity = binding.has(certificates).then(|| binding.identity(certificates, "ssl.keystore.key")).transpose()?;
+    Ok(Tls { ca, identity, with_system_roots: false })
+}
+
+fn sasl(binding: &Values) -> Result<Sasl, ConnectError> {
+    let mechanism = match binding.word("saslMechanism")?.as_str() {
+        "PLAIN" => Mechanism::Plain,
+        "SCRAM_SHA_256" => Mechanism::ScramSha256,
+        "SCRAM_SHA_512" => Mechanism::ScramSha512,
+        _ => return Err(binding.unusable("saslMechanism", "is none of PLAIN, SCRAM-SHA-256 and SCRAM-SHA-512")),
+    };
+    let username = binding.line(if binding.has("username") { "username" } else { "user" })?;
+    Ok(Sasl::Password(Credentials { mechanism, username, password: Hidden::new(binding.line("password")?) }))
+}
