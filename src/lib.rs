@@ -3,6 +3,7 @@
 pub mod context;
 pub mod dlq;
 pub mod operator;
+pub mod query;
 pub mod replay;
 
 pub use redrive_api as api;

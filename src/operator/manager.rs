@@ -6,7 +6,7 @@ use crate::context::{Clusters, Config, Connections, Context, Corrections, Events
 use crate::dlq;
 use crate::operator::health::{self, Health};
 use crate::operator::lease::{Candidate, Term};
-use crate::replay;
+use crate::{query, replay};
 use futures::FutureExt;
 use futures::future::select_ok;
 use kube::api::ListParams;
@@ -238,6 +238,7 @@ fn start(context: &Arc<Context>, shutdown: &Shutdown) -> JoinSet<()> {
     let mut controllers = JoinSet::new();
     controllers.spawn(dlq::controller::run(context.clone(), shutdown.clone()));
     controllers.spawn(replay::controller::run(context.clone(), shutdown.clone()));
+    controllers.spawn(query::controller::run(context.clone(), shutdown.clone()));
     controllers
 }
 

@@ -67,6 +67,39 @@ spec:
   validationActions: [Deny]
   {{- include "redrive.where" . | nindent 2 }}
 ---
+# Who may see what is in messages. A question cannot change, so its creation is all there is to check.
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingAdmissionPolicy
+metadata:
+  name: {{ $name }}-queries
+  labels: {app.kubernetes.io/name: redrive}
+spec:
+  failurePolicy: Fail
+  matchConstraints:
+    matchPolicy: Equivalent
+    namespaceSelector: {}
+    objectSelector: {}
+    resourceRules:
+    - apiGroups: [redrive.dev]
+      apiVersions: ["*"]
+      resources: [dlqqueries]
+      operations: [CREATE]
+      scope: "*"
+  validations:
+  - expression: "authorizer.group('redrive.dev').resource('sharegroupdlqs').namespace(request.namespace).name(object.spec.dlqRef.name).check('preview').allowed()"
+    messageExpression: "request.userInfo.username + ' may not preview: the verb preview on sharegroupdlqs/' + object.spec.dlqRef.name + ' (redrive.dev) is not granted'"
+    reason: Forbidden
+---
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingAdmissionPolicyBinding
+metadata:
+  name: {{ $name }}-queries
+  labels: {app.kubernetes.io/name: redrive}
+spec:
+  policyName: {{ $name }}-queries
+  validationActions: [Deny]
+  {{- include "redrive.where" . | nindent 2 }}
+---
 # The operator logs in with what a Secret holds, wherever the object says: that is for those who may read the Secret.
 apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicy
@@ -126,7 +159,7 @@ spec:
     resourceRules:
     - apiGroups: [redrive.dev]
       apiVersions: ["*"]
-      resources: [dlqreplays/status, sharegroupdlqs/status]
+      resources: [dlqqueries/status, dlqreplays/status, sharegroupdlqs/status]
       operations: [UPDATE]
       scope: "*"
   validations:
@@ -171,6 +204,9 @@ rules:
 - apiGroups: [redrive.dev]
   resources: [dlqreplays]
   verbs: [create, update, patch, delete]
+- apiGroups: [redrive.dev]
+  resources: [dlqqueries]
+  verbs: [get, list, watch, create, delete]
 - apiGroups: [redrive.dev]
   resources: [sharegroupdlqs]
   verbs: [preview]

@@ -10,12 +10,13 @@ pub mod samples;
 mod scope;
 mod topics;
 
+pub use pass::stepwise::{Checked, Opened, Slot, Stepwise};
+pub use past::Past;
 pub use scope::{ObserveError, Scope};
-pub use topics::{Extent, TopicFacts};
+pub use topics::{Extent, TopicFacts, extents};
 
 use self::pass::Pass;
-use self::past::Past;
-use self::topics::{extents, look_up};
+use self::topics::look_up;
 use super::survey::Survey;
 use crate::kafka::admin::{Admin, AdminError, Configs, Refusal, Topic, TopicLookup};
 use crate::kafka::config;
@@ -127,7 +128,7 @@ pub fn dead_letter_topic_of(group: &GroupFacts) -> Option<&str> {
     group.configs.value(config::TOPIC_NAME).filter(|name| !name.is_empty())
 }
 
-fn span((partition, extent): (&i32, &Extent)) -> Span {
+pub fn span((partition, extent): (&i32, &Extent)) -> Span {
     Span { partition: *partition, from: extent.start, until: extent.end }
 }
 
@@ -140,7 +141,7 @@ fn clip(bounds: &[Span], there: &BTreeMap<i32, Extent>) -> Vec<Span> {
     clipped.filter(|span| span.from < span.until).collect()
 }
 
-async fn find_dead_letter_topic(at: &Scope<'_>) -> Result<Topic, ObserveError> {
+pub async fn find_dead_letter_topic(at: &Scope<'_>) -> Result<Topic, ObserveError> {
     let topic = at.dead_letter_topic;
     match at.admin.topics(&BTreeSet::from([topic.to_string()])).await?.remove(topic) {
         Some(TopicLookup::Found(topic)) => Ok(topic),

@@ -2,6 +2,7 @@
 //!
 //! Memory follows the batch: of the originals only a glimpse is kept, however large they are.
 
+pub mod stepwise;
 #[cfg(test)]
 mod tests;
 

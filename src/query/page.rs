@@ -1,0 +1,43 @@
+//! One page of an answer, and how it is made to fit a status.
+
+use super::error::QueryError;
+use crate::api::dlq_query::{LARGEST_ANSWER, Recipient};
+use serde::Serialize;
+
+/// Bytes of JSON in a page, however well they compress.
+const LARGEST_JSON: usize = 4 << 20;
+
+pub struct Page<A = String> {
+    pub answer: A,
+    pub cursor: Option<String>,
+    pub scanned: i64,
+    pub remaining: i64,
+}
+
+/// The page of `rows` rows, or of half as many until it fits; sealed where there is a recipient.
+pub fn fit<A: Serialize>(
+    to: Option<&Recipient>,
+    mut rows: usize,
+    page_of: impl Fn(usize) -> Page<A>,
+) -> Result<Page, QueryError> {
+    loop {
+        let Page { answer, cursor, scanned, remaining } = page_of(rows);
+        if let Some(answer) = encode(to, &answer)? {
+            return Ok(Page { answer, cursor, scanned, remaining });
+        }
+        rows /= 2;
+        if rows == 0 {
+            return Err(QueryError::FitPage);
+        }
+    }
+}
+
+fn encode(to: Option<&Recipient>, answer: &impl Serialize) -> Result<Option<String>, QueryError> {
+    let json = serde_json::to_string(answer)?;
+    let text = match to {
+        _ if json.len() > LARGEST_JSON => return Ok(None),
+        Some(recipient) => recipient.seal(json.as_bytes())?,
+        None => json,
+    };
+    Ok(Some(text).filter(|text| text.len() <= LARGEST_ANSWER))
+}
