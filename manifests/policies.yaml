@@ -27,6 +27,9 @@ rules:
   resources: [dlqreplays]
   verbs: [create, update, patch, delete]
 - apiGroups: [redrive.dev]
+  resources: [dlqqueries]
+  verbs: [get, list, watch, create, delete]
+- apiGroups: [redrive.dev]
   resources: [sharegroupdlqs]
   verbs: [preview]
 ---
@@ -44,6 +47,9 @@ rules:
 - apiGroups: [redrive.dev]
   resources: [dlqreplays]
   verbs: [create, update, patch, delete]
+- apiGroups: [redrive.dev]
+  resources: [dlqqueries]
+  verbs: [get, list, watch, create, delete]
 - apiGroups: [redrive.dev]
   resources: [sharegroupdlqs]
   verbs: [preview]
@@ -67,6 +73,9 @@ rules:
   resources: [dlqreplays]
   verbs: [create, update, patch, delete]
 - apiGroups: [redrive.dev]
+  resources: [dlqqueries]
+  verbs: [get, list, watch, create, delete]
+- apiGroups: [redrive.dev]
   resources: [sharegroupdlqs]
   verbs: [preview]
 - apiGroups: [redrive.dev]
@@ -85,7 +94,8 @@ apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicy
 metadata:
   name: redrive-replays
-  labels: {app.kubernetes.io/name: redrive}
+  labels:
+    app.kubernetes.io/name: redrive
 spec:
   failurePolicy: Fail
   matchConstraints:
@@ -134,12 +144,38 @@ spec:
     reason: Forbidden
 ---
 # Source: redrive/templates/policies.yaml
+# Who may see what is in messages. A question cannot change, so its creation is all there is to check.
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingAdmissionPolicy
+metadata:
+  name: redrive-queries
+  labels:
+    app.kubernetes.io/name: redrive
+spec:
+  failurePolicy: Fail
+  matchConstraints:
+    matchPolicy: Equivalent
+    namespaceSelector: {}
+    objectSelector: {}
+    resourceRules:
+    - apiGroups: [redrive.dev]
+      apiVersions: ["*"]
+      resources: [dlqqueries]
+      operations: [CREATE]
+      scope: "*"
+  validations:
+  - expression: "authorizer.group('redrive.dev').resource('sharegroupdlqs').namespace(request.namespace).name(object.spec.dlqRef.name).check('preview').allowed()"
+    messageExpression: "request.userInfo.username + ' may not preview: the verb preview on sharegroupdlqs/' + object.spec.dlqRef.name + ' (redrive.dev) is not granted'"
+    reason: Forbidden
+---
+# Source: redrive/templates/policies.yaml
 # The operator logs in with what a Secret holds, wherever the object says: that is for those who may read the Secret.
 apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicy
 metadata:
   name: redrive-secrets
-  labels: {app.kubernetes.io/name: redrive}
+  labels:
+    app.kubernetes.io/name: redrive
 spec:
   failurePolicy: Fail
   matchConstraints:
@@ -172,7 +208,8 @@ apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicy
 metadata:
   name: redrive-status
-  labels: {app.kubernetes.io/name: redrive}
+  labels:
+    app.kubernetes.io/name: redrive
 spec:
   failurePolicy: Fail
   matchConstraints:
@@ -182,7 +219,7 @@ spec:
     resourceRules:
     - apiGroups: [redrive.dev]
       apiVersions: ["*"]
-      resources: [dlqreplays/status, sharegroupdlqs/status]
+      resources: [dlqqueries/status, dlqreplays/status, sharegroupdlqs/status]
       operations: [UPDATE]
       scope: "*"
   validations:
@@ -195,7 +232,8 @@ apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicyBinding
 metadata:
   name: redrive-replays
-  labels: {app.kubernetes.io/name: redrive}
+  labels:
+    app.kubernetes.io/name: redrive
 spec:
   policyName: redrive-replays
   validationActions: [Deny]
@@ -204,8 +242,20 @@ spec:
 apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicyBinding
 metadata:
+  name: redrive-queries
+  labels:
+    app.kubernetes.io/name: redrive
+spec:
+  policyName: redrive-queries
+  validationActions: [Deny]
+---
+# Source: redrive/templates/policies.yaml
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingAdmissionPolicyBinding
+metadata:
   name: redrive-secrets
-  labels: {app.kubernetes.io/name: redrive}
+  labels:
+    app.kubernetes.io/name: redrive
 spec:
   policyName: redrive-secrets
   validationActions: [Deny]
@@ -215,7 +265,8 @@ apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicyBinding
 metadata:
   name: redrive-status
-  labels: {app.kubernetes.io/name: redrive}
+  labels:
+    app.kubernetes.io/name: redrive
 spec:
   policyName: redrive-status
   validationActions: [Deny]

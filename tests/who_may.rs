@@ -5,6 +5,7 @@ use serde_json::{Value, json};
 use std::path::Path;
 
 const NAMESPACE: &str = "who-may";
+const IMAGE: &str = "--set=image.repository=redrive";
 const OPERATOR: &str = "system:serviceaccount:who-may:who-redrive";
 
 /// A user, what further rights beside writing DLQReplays, and their statuses, the user has.
@@ -38,7 +39,7 @@ impl World {
         let chart = Path::new(env!("CARGO_MANIFEST_DIR")).join("charts/redrive").to_string_lossy().into_owned();
         let only_here = format!("watchNamespaces={{{NAMESPACE}}}");
         let install = ["install", "who", &chart, "-n", NAMESPACE, "--set", "crds.install=false", "--set", &only_here];
-        cluster.helm(&install).await.expect("it is installed");
+        cluster.helm(&[&install[..], &[IMAGE]].concat()).await.expect("it is installed");
         for (user, rights) in USERS {
             let binding = json!({
                 "apiVersion": "rbac.authorization.k8s.io/v1", "kind": "RoleBinding",
@@ -48,7 +49,7 @@ impl World {
             });
             let role = format!(
                 "{{apiVersion: rbac.authorization.k8s.io/v1, kind: Role, metadata: {{name: {user}, namespace: {NAMESPACE}}}, rules: \
-                 [{{apiGroups: [redrive.dev], resources: [dlqreplays, dlqreplays/status, sharegroupdlqs/status], verbs: [get, list, create, update, patch, delete]}}, \
+                 [{{apiGroups: [redrive.dev], resources: [dlqqueries, dlqqueries/status, dlqreplays, dlqreplays/status, sharegroupdlqs/status], verbs: [get, list, create, update, patch, delete]}}, \
                  {{apiGroups: [redrive.dev], resources: [sharegroupdlqs], verbs: [create]}}]}}\n---\n\
                  {{apiVersion: rbac.authorization.k8s.io/v1, kind: Role, metadata: {{name: {user}-more, namespace: {NAMESPACE}}}, rules: {rights}}}\n---\n{binding}\n---\n{}",
                 json!({
@@ -125,6 +126,23 @@ impl World {
         let patch = ["patch", "sharegroupdlq", "told", "--subresource", "status", "--type", "merge", "-p", &patch];
         let answer = self.cluster.kubectl(&[&["-n", NAMESPACE, "--as", user][..], &patch].concat()).await;
         check("a status of a ShareGroupDLQ by a user", answer, Some("only the operator"));
+    }
+
+    async fn questions_take_the_verb_preview(&self) {
+        let ask = async |user: &str, dlq: &str| {
+            let spec = json!({"dlqRef": {"name": dlq}, "groups": {}});
+            let object = json!({"apiVersion": "redrive.dev/v1alpha1", "kind": "DLQQuery", "metadata": {"name": user}, "spec": spec});
+            self.cluster.kubectl_with(&["-n", NAMESPACE, "create", "--as", user, "-f", "-"], &object.to_string()).await
+        };
+        check("nina asks", ask("nina", "orders").await, Some("the verb preview on sharegroupdlqs/orders"));
+        check("pia asks about another queue", ask("pia", "others").await, Some("sharegroupdlqs/others"));
+        check("pia asks", ask("pia", "orders").await, None);
+        let patch = ["patch", "dlqquery", "pia", "--subresource=status", "--type=merge", "-p", "status: {answer: x}"];
+        check(
+            "an answer by a user",
+            self.cluster.kubectl(&[&["-n", NAMESPACE, "--as", "nina"][..], &patch].concat()).await,
+            Some("only the operator"),
+        );
     }
 
     async fn asked_by(&self, name: &str) -> String {
@@ -205,6 +223,7 @@ async fn each_path_to_a_replay_asks_for_its_rights_and_who_asked_is_recorded() {
     let open = json!({"bootstrapServers": "elsewhere:9092"});
     check("nina needs none", world.declare("nina", &open).await, None);
     world.tell_dlq("nina").await;
+    world.questions_take_the_verb_preview().await;
     let label = json!({"metadata": {"labels": {"team": "shop"}}});
     check("metadata is nobody's replay", world.patch("nina", "p", label).await, None);
 
@@ -221,7 +240,11 @@ async fn each_path_to_a_replay_asks_for_its_rights_and_who_asked_is_recorded() {
 const ROLES: [&str; 4] = ["viewer", "previewer", "replayer", "admin"];
 
 /// Verb and resource, and whom of `ROLES` they are allowed.
-const ALLOWED: [(&str, &str, [bool; 4]); 9] = [
+const ALLOWED: [(&str, &str, [bool; 4]); 13] = [
+    ("get", "dlqqueries", [false, true, true, true]),
+    ("watch", "dlqqueries", [false, true, true, true]),
+    ("create", "dlqqueries", [false, true, true, true]),
+    ("delete", "dlqqueries", [false, true, true, true]),
     ("list", "sharegroupdlqs", [true, true, true, true]),
     ("watch", "dlqreplays", [true, true, true, true]),
     ("create", "dlqreplays", [false, true, true, true]),
@@ -249,7 +272,7 @@ async fn the_roles_that_come_along_allow_what_their_names_say() {
     let cluster = Cluster::bare().await;
     let chart = Path::new(env!("CARGO_MANIFEST_DIR")).join("charts/redrive").to_string_lossy().into_owned();
     let install = ["install", "redrive", &chart, "-n", "redrive-system", "--create-namespace"];
-    cluster.helm(&install).await.expect("it is installed");
+    cluster.helm(&[&install[..], &[IMAGE]].concat()).await.expect("it is installed");
     for role in ROLES {
         let (of, user) = (format!("--clusterrole=redrive-{role}"), format!("--user={role}"));
         let bind = ["create", "rolebinding", role, "-n", "default", &of, &user];

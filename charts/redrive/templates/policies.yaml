@@ -1,3 +1,4 @@
+{{- include "redrive.defaults" . }}
 {{- $name := include "redrive.name" . }}
 {{- /* Defaults of the API server are written out: Argo CD would take them for a difference that no sync removes. */}}
 {{- if .Values.policies.enabled }}
@@ -9,7 +10,7 @@ apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicy
 metadata:
   name: {{ $name }}-replays
-  labels: {app.kubernetes.io/name: redrive}
+  {{- include "redrive.plainMetadata" . | nindent 2 }}
 spec:
   failurePolicy: Fail
   matchConstraints:
@@ -61,7 +62,7 @@ apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicyBinding
 metadata:
   name: {{ $name }}-replays
-  labels: {app.kubernetes.io/name: redrive}
+  {{- include "redrive.plainMetadata" . | nindent 2 }}
 spec:
   policyName: {{ $name }}-replays
   validationActions: [Deny]
@@ -72,7 +73,7 @@ apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicy
 metadata:
   name: {{ $name }}-queries
-  labels: {app.kubernetes.io/name: redrive}
+  {{- include "redrive.plainMetadata" . | nindent 2 }}
 spec:
   failurePolicy: Fail
   matchConstraints:
@@ -94,7 +95,7 @@ apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicyBinding
 metadata:
   name: {{ $name }}-queries
-  labels: {app.kubernetes.io/name: redrive}
+  {{- include "redrive.plainMetadata" . | nindent 2 }}
 spec:
   policyName: {{ $name }}-queries
   validationActions: [Deny]
@@ -105,7 +106,7 @@ apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicy
 metadata:
   name: {{ $name }}-secrets
-  labels: {app.kubernetes.io/name: redrive}
+  {{- include "redrive.plainMetadata" . | nindent 2 }}
 spec:
   failurePolicy: Fail
   matchConstraints:
@@ -135,7 +136,7 @@ apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicyBinding
 metadata:
   name: {{ $name }}-secrets
-  labels: {app.kubernetes.io/name: redrive}
+  {{- include "redrive.plainMetadata" . | nindent 2 }}
 spec:
   policyName: {{ $name }}-secrets
   validationActions: [Deny]
@@ -149,7 +150,7 @@ apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicy
 metadata:
   name: {{ $name }}-status
-  labels: {app.kubernetes.io/name: redrive}
+  {{- include "redrive.plainMetadata" . | nindent 2 }}
 spec:
   failurePolicy: Fail
   matchConstraints:
@@ -175,7 +176,7 @@ apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicyBinding
 metadata:
   name: {{ $name }}-status
-  labels: {app.kubernetes.io/name: redrive}
+  {{- include "redrive.plainMetadata" . | nindent 2 }}
 spec:
   policyName: {{ $name }}-status
   validationActions: [Deny]
@@ -188,14 +189,11 @@ apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRole
 metadata:
   name: {{ $name }}-{{ $role }}
-  labels:
-    app.kubernetes.io/name: redrive
-    {{- if eq $role "viewer" }}
-    rbac.authorization.k8s.io/aggregate-to-view: "true"
-    {{- end }}
-    {{- if eq $role "admin" }}
-    rbac.authorization.k8s.io/aggregate-to-admin: "true"
-    {{- end }}
+  {{- $labels := dict }}
+  {{- with get (dict "viewer" "view" "admin" "admin") $role }}
+  {{- $labels = dict (print "rbac.authorization.k8s.io/aggregate-to-" .) "true" }}
+  {{- end }}
+  {{- include "redrive.plainMetadataWith" (list $ $labels dict) | nindent 2 }}
 rules:
 - apiGroups: [redrive.dev]
   resources: [sharegroupdlqs, dlqreplays]
