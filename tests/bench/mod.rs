@@ -2,6 +2,7 @@
 //! right, and so are no part of `make test`.
 
 mod declaring;
+mod querying;
 
 use crate::support::{AS_SHIPPED, Kafka, Operator, Options, Story, java, message, reason, until_within};
 use redrive::api::DLQReplayStatus;
