@@ -36,7 +36,7 @@ use std::env;
 use std::path::{Path, PathBuf};
 
 /// Where the programs of the environment are built to.
-fn cache(folder: &str) -> PathBuf {
+pub fn cache(folder: &str) -> PathBuf {
     let cache = env::var_os("REDRIVE_CACHE").map(PathBuf::from);
     let found = cache.unwrap_or_else(|| Path::new(env!("CARGO_MANIFEST_DIR")).join(".cache")).join(folder);
     assert!(found.exists(), "{} is missing: run `make test-environment`", found.display());
