@@ -61,6 +61,7 @@ pub async fn run(config: Config) -> Result<(), RunError> {
     let (metrics, health) = (Metrics::default(), Health::new(config.lease_duration()));
     let identity = config.identity.clone().unwrap_or_else(unique_identity);
     tracing::info!(version = env!("CARGO_PKG_VERSION"), %identity, %address, "redrive starts");
+    tokio::spawn(config.clone().warn_of_missing_namespaces(client.clone()));
 
     let served = health::serve(listener, health.clone(), metrics.clone());
     let (clusters, connections) = (Clusters::default(), Connections::new(config.resync()));
