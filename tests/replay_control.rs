@@ -406,7 +406,7 @@ async fn drop_dead_letters(name: &str, changes: bool) {
         story.clients.ask("alterConfigs", change).await;
     };
     consent("false").await;
-    let held = |status: &redrive::api::DLQReplayStatus| message(status).contains("did not take dead letters");
+    let held = |status: &redrive::api::DLQReplayStatus| message(status).contains("does not take dead letters");
     story.until_replay("try", "that no step follows", held).await;
     consent("true").await;
     let _next = match changes {

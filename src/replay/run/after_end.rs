@@ -89,7 +89,7 @@ impl AfterEnd {
 
     /// First the offsets, then the dead-letter topics: a record leaves the lag only once its dead letter is written.
     pub async fn look(&mut self, reason: Reason, dlq: DlqState) -> Result<Finding<'_>, WatchError> {
-        let dropped = self.dropping.look(&self.job, dlq, &self.before.group).await?;
+        let dropped = self.dropping.look(&self.job, dlq, &self.before).await?;
         if let Some(cause) = dropped.or_else(|| find_dropped(&self.job, &self.tails, &self.before, self.from.ended)) {
             self.watched.disturb(cause);
         }

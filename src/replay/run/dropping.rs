@@ -1,56 +1,67 @@
 //! Whether the brokers drop the settling group's dead letters: then a message that failed looks done.
+//!
+//! The rule is in `kafka::loss`. Here is when a replay asks it.
 
 use super::job::Job;
 use super::requests::DlqState;
-use super::settled::{Cause, GroupSample};
-use super::watch::{self, Dropping, WatchError};
+use super::settled::{Cause, Sample};
+use super::watch::WatchError;
+use crate::kafka::loss::{Brokers, Loss};
+use futures::FutureExt;
 use std::time::Duration;
 use tokio::time::Instant;
 
 /// For so long, and some seconds more, brokers try again to write a dead letter to a partition without a leader.
 const RETRIED: Duration = Duration::from_secs(20);
+/// Asking every broker is dear: while the group does not move, the answers serve for so long.
+const KEPT: Duration = Duration::from_secs(2);
+const TOLD_BY_DLQ: &str = "the ShareGroupDLQ tells that dead letters are lost";
 
 pub struct DropCheck {
-    /// At the last look.
-    found: Option<Dropping>,
+    /// As of the last look.
+    loss: Option<Loss>,
     /// When the last look began that found all in order.
     in_order: Instant,
+    asked: Option<Asked>,
+}
+
+struct Asked {
+    brokers: Brokers,
+    at: Instant,
+    /// How far the group was before that.
+    after: Sample,
 }
 
 impl DropCheck {
     pub fn begin() -> Self {
-        Self { found: None, in_order: Instant::now() }
+        Self { loss: None, in_order: Instant::now(), asked: None }
     }
 
-    /// Why a failure would get lost, as of the last look.
-    pub fn why(&self) -> Option<&str> {
-        self.found.as_ref().map(|found| found.why.as_str())
+    pub fn loss(&self) -> Option<&Loss> {
+        self.loss.as_ref()
     }
 
-    /// Gives a cause if a failure may be lost by now.
-    pub async fn look(&mut self, job: &Job, dlq: DlqState, group: &GroupSample) -> Result<Option<Cause>, WatchError> {
+    /// Gives a cause if a failure may be lost by now. To be called after a sample is taken, and before it settles anything.
+    pub async fn look(&mut self, job: &Job, dlq: DlqState, sample: &Sample) -> Result<Option<Cause>, WatchError> {
         let began = Instant::now();
-        self.found = find_dropping(job, dlq, group).await?;
-        if self.found.is_none() {
+        let Some(settler) = job.settler.as_ref().filter(|_| job.counts_on_dead_letters()) else { return Ok(None) };
+        self.loss = self.find_loss(job, &settler.group, sample).boxed().await?;
+        if self.loss.is_none() {
             self.in_order = began;
         }
-        let lost = self.found.as_ref().filter(|found| !found.is_retried || began - self.in_order > RETRIED);
-        Ok(lost.map(|found| Cause::Dropped { why: found.why.clone() }))
+        let lost = self.loss.as_ref().filter(|loss| !loss.is_retried() || began - self.in_order > RETRIED);
+        // It looks at other moments, and may have seen what was over by this one.
+        let is_told = settler.group == job.group && dlq == DlqState::Losing;
+        let why = lost.map(|loss| loss.why.as_str()).or(is_told.then_some(TOLD_BY_DLQ));
+        Ok(why.map(|why| Cause::Dropped { why: why.into() }))
     }
-}
 
-/// Why a failure would get lost now. Looked for before the offsets are: what these call done was done before the look ahead
-/// of this one.
-async fn find_dropping(job: &Job, dlq: DlqState, group: &GroupSample) -> Result<Option<Dropping>, WatchError> {
-    if dlq == DlqState::Losing {
-        return Ok(Some(Dropping::at_once("the dead-letter topic or the group's settings for it were not in order")));
-    }
-    let is_own = job.settler.as_ref().is_some_and(|settler| settler.group == job.group);
-    if dlq == DlqState::Barred && is_own {
-        return Ok(Some(Dropping::at_once("the brokers might not write to the dead-letter topic")));
-    }
-    match job.counts_on_dead_letters() {
-        true => watch::find_dropping(&job.place.admin, group).await,
-        false => Ok(None),
+    async fn find_loss(&mut self, job: &Job, group: &str, sample: &Sample) -> Result<Option<Loss>, WatchError> {
+        let admin = &job.place.admin;
+        let asked = match self.asked.take().filter(|asked| asked.after == *sample && asked.at.elapsed() < KEPT) {
+            Some(asked) => asked,
+            None => Asked { brokers: admin.broker_facts().await?, at: Instant::now(), after: sample.clone() },
+        };
+        Ok(admin.losses_under(&self.asked.insert(asked).brokers, group).await?.into_iter().next())
     }
 }

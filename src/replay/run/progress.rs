@@ -174,15 +174,31 @@ pub async fn tell_silence(
         let suspend = requests.borrow().suspend;
         if let Some(waiting) = progress.unanswered() {
             place.renew();
-            let cause = explain(&place.admin, topics).await;
+            let cause = if place.throttled().is_some() { None } else { explain(&place.admin, topics).await };
             // It may have answered in the meantime.
             if progress.unanswered().is_some() {
-                let (reason, message) = silence(&waiting, requests.borrow().suspend, cause);
+                let suspend = requests.borrow().suspend;
+                let (reason, message) = match place.throttled() {
+                    Some(why) => {
+                        progress.heard();
+                        throttled(&waiting, suspend, progress.told(), why)
+                    }
+                    None => silence(&waiting, suspend, cause),
+                };
                 progress.say(reason, message);
             }
         } else if suspend && progress.told() != Some(Reason::Suspended) && progress.waits(HEARD_WITHIN) {
             progress.say(Reason::Suspended, SUSPENDED.into());
         }
+    }
+}
+
+/// A broker that holds back its answers for a quota is not unreachable.
+fn throttled(waiting: &Waiting, suspend: bool, told: Option<Reason>, why: &str) -> (Reason, String) {
+    let at_work = told.filter(|told| !matches!(told, Reason::KafkaUnreachable | Reason::Suspended));
+    match suspend {
+        true => (Reason::Suspended, format!("{SUSPENDED}; {why}")),
+        false => (at_work.unwrap_or(Reason::Sending), format!("{}: {why}", waiting.what)),
     }
 }
 

@@ -11,8 +11,6 @@ pub enum DlqState {
     Unknown,
     /// A failure would get lost now.
     Losing,
-    /// The same for the group's own failures: the brokers may not write its dead letters.
-    Barred,
     Gone,
 }
 
@@ -59,9 +57,7 @@ pub fn state(dlq: Option<&ShareGroupDLQ>) -> DlqState {
         let found = conditions::find(conditions, type_).filter(|condition| condition.status == "False");
         found.is_some_and(|condition| DlqReason::LOSING.iter().any(|reason| reason.to_string() == condition.reason))
     };
-    if is_barred(dlq) {
-        DlqState::Barred
-    } else if conditions::is_true(conditions, conditions::READY) {
+    if conditions::is_true(conditions, conditions::READY) {
         DlqState::Ready
     } else if [conditions::SUPPORTED, conditions::TOPIC_READY].iter().any(losing) {
         DlqState::Losing
@@ -106,11 +102,6 @@ mod tests {
         for (ready, reason, expected) in rows {
             assert_eq!(state(Some(&dlq(ready, reason))), expected, "{reason}");
         }
-        let mut barred = dlq("True", "Exists");
-        let conditions = &mut barred.status.get_or_insert_default().conditions;
-        let degraded = Condition { type_: conditions::DEGRADED.into(), ..conditions[0].clone() };
-        conditions.push(Condition { reason: DlqReason::BrokersNotAuthorized.to_string(), ..degraded });
-        assert_eq!(state(Some(&barred)), DlqState::Barred);
         assert_eq!(state(None), DlqState::Gone);
     }
 }

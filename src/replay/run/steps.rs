@@ -216,11 +216,7 @@ impl ActiveSteps {
         let StepContext { job, account, index, requests } = look;
         let began = Instant::now();
         let partitions: BTreeSet<_> = self.watched.partitions().chain(self.earlier.partitions()).cloned().collect();
-        if partitions.is_empty() && self.dropping.why().is_some() {
-            // Otherwise nobody looks whether the group is in order again.
-            self.before.group = sample(job, &partitions).await?.group;
-        }
-        if let Some(cause) = self.dropping.look(job, requests.dlq, &self.before.group).await? {
+        if let Some(cause) = self.dropping.look(job, requests.dlq, &self.before).await? {
             self.watched.disturb(cause.clone());
             self.earlier.disturb(cause);
         }
@@ -263,7 +259,7 @@ impl ActiveSteps {
     }
 
     fn is_dlq_ready(&self, requests: Requests) -> bool {
-        matches!(requests.dlq, DlqState::Ready | DlqState::Barred) && self.dropping.why().is_none()
+        requests.dlq == DlqState::Ready && self.dropping.loss().is_none()
     }
 
     fn disturbance(&self) -> Option<Disturbed> {

@@ -1,7 +1,7 @@
 //! Watching what was sent: how far the group that settles it is.
 
 use super::settled::{GroupSample, PartitionSample, Sample};
-use crate::kafka::admin::{Admin, AdminError, Configs, OffsetSpec, Refusal, Topic, TopicLookup};
+use crate::kafka::admin::{Admin, AdminError, OffsetSpec, Refusal, TopicLookup};
 use crate::kafka::config;
 use crate::kafka::reader::ReadError;
 use crate::kafka::share_groups::{GroupKind, ShareOffset, ShareOffsets};
@@ -140,61 +140,6 @@ fn offset(of: &Offsets, partition: &TopicPartition) -> Result<i64, WatchError> {
     }
 }
 
-/// Why the brokers can't write a dead letter now. Told in the past tense: it is a part of what is said afterwards too.
-#[derive(Debug)]
-pub struct Dropping {
-    pub why: String,
-    /// They try again for half a minute before they drop it.
-    pub is_retried: bool,
-}
-
-impl Dropping {
-    pub fn at_once(why: impl Into<String>) -> Self {
-        Self { why: why.into(), is_retried: false }
-    }
-}
-
-/// What keeps the brokers from writing the group's dead letters now, if anything does.
-pub async fn find_dropping(admin: &Admin, group: &GroupSample) -> Result<Option<Dropping>, WatchError> {
-    let topic = &group.dead_letter_topic;
-    if group.share_version < 2 {
-        return Ok(Some(Dropping::at_once("the cluster's share.version was below 2")));
-    } else if topic.is_empty() {
-        return Ok(Some(Dropping::at_once("the group had no dead-letter topic")));
-    }
-    let names = BTreeSet::from([topic.to_string()]);
-    let keys = [config::CONSENT, config::CLEANUP, config::IN_SYNC];
-    let (topics, mut configs) = tokio::try_join!(admin.topics(&names), admin.topic_configs_named(&names, &keys))?;
-    let found = match topics.get(topic) {
-        Some(TopicLookup::Found(found)) => found,
-        Some(TopicLookup::NotAuthorized) => return Err(WatchError::SeeTopic { topic: topic.clone() }),
-        _ => return Ok(Some(Dropping::at_once(format!("the dead-letter topic {topic} did not exist")))),
-    };
-    Ok(match configs.remove(topic) {
-        Some(Ok(configs)) => why_dropped(found, &configs),
-        Some(Err(refusal)) if !refusal.is_unknown() => {
-            Some(Dropping::at_once(format!("the configs of {topic} could not be read ({refusal})")))
-        }
-        _ => None,
-    })
-}
-
-fn why_dropped(topic: &Topic, configs: &Configs) -> Option<Dropping> {
-    let name = &topic.name;
-    let needed = configs.number(config::IN_SYNC).and_then(|needed| usize::try_from(needed).ok()).unwrap_or(1);
-    let why = if !configs.is_true(config::CONSENT) {
-        format!("{name} did not take dead letters (errors.deadletterqueue.group.enable was not true)")
-    } else if configs.value(config::CLEANUP).is_some_and(config::compacts) {
-        format!("{name} was compacted, and took no dead letters without a key")
-    } else if let Some(partitions) = topic.list(|one| one.is_below(needed)) {
-        format!("partitions {partitions} of {name} had fewer replicas in sync than min.insync.replicas ({needed})")
-    } else {
-        let partitions = topic.list(|one| one.leader.is_none())?;
-        return Some(Dropping { why: format!("partitions {partitions} of {name} had no leader"), is_retried: true });
-    };
-    Some(Dropping::at_once(why))
-}
-
 /// Fails if a topic is not the one it was: under another id it is another topic.
 pub async fn check_topics(admin: &Admin, expected: &BTreeMap<String, TopicId>) -> Result<(), WatchError> {
     let found = admin.topics(&expected.keys().cloned().collect()).await?;
@@ -215,44 +160,4 @@ pub async fn ends(
 ) -> Result<BTreeMap<TopicPartition, i64>, WatchError> {
     let ends = admin.offsets(partitions, OffsetSpec::Latest, Isolation::ReadUncommitted).await?;
     partitions.iter().map(|partition| Ok((partition.clone(), offset(&ends, partition)?))).collect()
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-    use crate::kafka::admin::{ConfigEntry, ConfigSource, Operations, Partition};
-
-    #[test]
-    fn without_consent_or_enough_replicas_in_sync_dead_letters_are_dropped() {
-        let configs = |consent: &str, cleanup: &str, in_sync: &str| {
-            let entry = |value: &str| {
-                let (value, source) = (Some(value.to_string()), ConfigSource::Topic);
-                ConfigEntry { value, is_default: false, source }
-            };
-            let named = [(config::CONSENT, consent), (config::CLEANUP, cleanup), (config::IN_SYNC, in_sync)];
-            Configs(named.into_iter().map(|(name, value)| (name.to_string(), entry(value))).collect())
-        };
-        let topic = |leader, isr: &[i32]| {
-            let other = Partition { id: 0, leader: Some(1), replicas: vec![1], isr: vec![1] };
-            let partitions = vec![other, Partition { id: 1, leader, replicas: vec![1, 2, 3], isr: isr.into() }];
-            Topic { name: "dlq".into(), id: TopicId::nil(), partitions, operations: Operations::default() }
-        };
-        let rows = [
-            (configs("true", "delete", "2"), topic(Some(1), &[1, 2]), None),
-            (configs("false", "delete", "2"), topic(Some(1), &[1, 2]), Some("did not take dead letters")),
-            (configs("true", "compact,delete", "2"), topic(Some(1), &[1, 2]), Some("was compacted")),
-            (
-                configs("true", "delete", "2"),
-                topic(Some(1), &[1]),
-                Some("partitions 1 of dlq had fewer replicas in sync"),
-            ),
-            (configs("true", "delete", "1"), topic(None, &[1]), Some("partitions 1 of dlq had no leader")),
-        ];
-        for (configs, topic, expected) in rows {
-            let found = why_dropped(&topic, &configs);
-            let told = found.as_ref().map(|found| found.why.as_str()).unwrap_or_default();
-            assert!(found.is_some() == expected.is_some() && told.contains(expected.unwrap_or_default()), "{found:?}");
-            assert_eq!(found.as_ref().is_some_and(|found| found.is_retried), told.contains("no leader"));
-        }
-    }
 }

@@ -57,7 +57,7 @@ impl fmt::Display for Cause {
             Self::Recorded(cause) => f.write_str(cause),
             Self::Dropped { why } => write!(
                 f,
-                "DeadLettersDropped: in the middle of the step {why}, so that a message which failed then may be lost rather than done"
+                "DeadLettersDropped: for a time the brokers did not take dead letters ({why}), so a message that failed then may be lost rather than done"
             ),
         }
     }

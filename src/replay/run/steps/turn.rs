@@ -10,6 +10,11 @@ use crate::replay::run::progress::SUSPENDED;
 use crate::replay::run::{DlqState, Figures, Run, RunError, ending};
 use futures::FutureExt;
 
+const SETTLING: &str = "all of the step is sent; waiting for the group to settle it";
+const HELD: &str = "so a failure could get lost: no further step before that is mended";
+const GROUP_WAS_EMPTY: &str =
+    ". GroupWasEmpty: the group's start offset moved while it had no member, so steps do not grow for now";
+
 impl Run {
     /// Looks, decides, acts.
     pub async fn turn(&mut self) -> Result<(), RunError> {
@@ -80,21 +85,20 @@ impl Run {
     pub fn tell(&self, action: &Action) {
         let (sent, selected) = (count(&self.account.sent), count(&self.account.selected));
         let (reason, what) = match action {
-            Action::BeginStep { .. } | Action::Send { .. } => (Reason::Sending, "sending"),
-            Action::Watch => (Reason::Settling, "all of the step is sent; waiting for the group to settle it"),
-            Action::Pause => (Reason::Suspended, SUSPENDED),
+            Action::BeginStep { .. } | Action::Send { .. } => (Reason::Sending, format!("sending{}", self.why_slow())),
+            Action::Watch => (Reason::Settling, format!("{SETTLING}{}{}", self.why_slow(), self.why_unsettled())),
+            Action::Pause => (Reason::Suspended, SUSPENDED.into()),
             Action::Hold => (Reason::DLQNotReady, self.why_held()),
             Action::Finish(_) => return,
         };
         let figures = self.figures();
         let step = figures.step.as_ref().map_or(0, |step| step.number);
         let warning = if figures.step.is_some_and(|step| step.group_was_empty) { GROUP_WAS_EMPTY } else { "" };
-        let what = match action {
-            Action::Hold => format!("{what}, so a failure could get lost: no further step before that is mended"),
-            Action::Watch => format!("{what}{}", self.why_unsettled()),
-            _ => what.to_string(),
-        };
         self.publish(reason, format!("step {step}, {sent} of {selected} sent: {what}{warning}"));
+    }
+
+    fn why_slow(&self) -> String {
+        self.job.place.throttled().map(|why| format!("; {why}")).unwrap_or_default()
     }
 
     /// What keeps the group from settling the step, as far as that is known.
@@ -109,9 +113,11 @@ impl Run {
         disturbance.map(|cause| format!(", or to send some back as dead letters ({cause})")).unwrap_or_default()
     }
 
-    fn why_held(&self) -> &str {
-        let dropping = self.active.as_ref().and_then(|active| active.dropping.why());
-        dropping.unwrap_or("the ShareGroupDLQ is not Ready")
+    fn why_held(&self) -> String {
+        match self.active.as_ref().and_then(|active| active.dropping.loss()) {
+            Some(loss) => format!("{}, {HELD}. {}", loss.why, loss.way_out),
+            None => format!("the ShareGroupDLQ is not Ready, {HELD}"),
+        }
     }
 
     pub fn finish(&mut self, verdict: &Verdict) {
@@ -124,6 +130,3 @@ impl Run {
         self.active.as_ref().map(ActiveSteps::figures).unwrap_or_default()
     }
 }
-
-const GROUP_WAS_EMPTY: &str =
-    ". GroupWasEmpty: the group's start offset moved while it had no member, so steps do not grow for now";
