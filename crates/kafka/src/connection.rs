@@ -31,6 +31,8 @@ pub use error::ConnectionError;
 pub use refusal::Refusal;
 pub use throttle::{Throttle, Throttles};
 pub use tls::{TlsError, check_ca, check_identity, check_system_roots};
+#[cfg(feature = "simulation")]
+pub use transport::{NETWORK, Transport};
 
 pub(super) use call::Call;
 pub(super) use deadline::Pauses;

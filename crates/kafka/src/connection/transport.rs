@@ -67,8 +67,16 @@ pub trait Transport: AsyncRead + AsyncWrite + Send + Unpin {}
 
 impl<T: AsyncRead + AsyncWrite + Send + Unpin> Transport for T {}
 
+/// Connects to a port in place of TCP, once it is set.
+#[cfg(feature = "simulation")]
+pub static NETWORK: std::sync::OnceLock<fn(u16) -> Box<dyn Transport>> = std::sync::OnceLock::new();
+
 /// Opens the stream, with its TLS handshake. SASL comes after the versions are agreed on, in the link's opening.
 pub async fn open(address: &Address, security: Option<&Tls>) -> Result<Box<dyn Transport>, OpenError> {
+    #[cfg(feature = "simulation")]
+    if let Some(connect) = NETWORK.get() {
+        return Ok(connect(address.port));
+    }
     let stream = connect(address).await?;
     stream.set_nodelay(true)?;
     let Some(security) = security else { return Ok(Box::new(stream)) };
