@@ -1,5 +1,7 @@
 //! The Helm chart: the API server takes what it renders, every value counts, and with the rights it gives the operator works.
 
+mod values;
+
 use crate::dlq::World;
 use crate::support::strimzi::{self, TopicOperator};
 use crate::support::{Cluster, Kafka, Operator, Story, accept, message, until};
@@ -8,6 +10,8 @@ use std::path::Path;
 
 const IMAGE: &str = "--set=image.repository=redrive";
 
+static MUTATING: tokio::sync::OnceCell<Option<String>> = tokio::sync::OnceCell::const_new();
+
 pub fn chart() -> String {
     Path::new(env!("CARGO_MANIFEST_DIR")).join("charts/redrive").to_string_lossy().into_owned()
 }
@@ -15,8 +19,8 @@ pub fn chart() -> String {
 async fn render(cluster: &Cluster, values: &[&str]) -> Result<String, String> {
     let chart = chart();
     let mut arguments = vec!["template", "dead", &chart, "--namespace", "default"];
-    let mutating = cluster.mutating_policies().await.expect("it has them");
-    arguments.extend(["--api-versions", &mutating]);
+    let mutating = MUTATING.get_or_init(|| cluster.mutating_policies()).await;
+    arguments.extend(["--api-versions", mutating.as_deref().expect("it has them")]);
     values.iter().for_each(|value| arguments.extend(["--set", value]));
     cluster.helm(&arguments).await
 }
@@ -50,6 +54,12 @@ async fn its_labels_are_taken_whatever_the_version_and_the_release_are() {
     cluster.kubectl_with(&dry, &rendered).await.expect("the API server takes them");
 }
 
+/// The objects of a YAML stream, whether or not the API server knows their kinds.
+pub fn documents(yaml: &str) -> Vec<Value> {
+    let all = yaml.split("\n---\n").map(|text| serde_saphyr::from_str::<Value>(text).expect("YAML"));
+    all.filter(Value::is_object).collect()
+}
+
 async fn parsed(cluster: &Cluster, manifests: &str) -> Vec<Value> {
     let parse = ["create", "--dry-run=client", "-o", "json", "-f", "-"];
     printed(&cluster.kubectl_with(&parse, manifests).await.expect("JSON"))
@@ -79,7 +89,7 @@ async fn neither_argo_cd_nor_helm_nor_flux_deletes_its_crds() {
         "helm.sh/resource-policy": "keep",
         "kustomize.toolkit.fluxcd.io/prune": "disabled",
     });
-    assert_eq!(annotations, [keep.clone(), keep]);
+    assert_eq!(annotations, vec![keep; redrive::api::crds().len()]);
 }
 
 #[tokio::test]
@@ -107,77 +117,6 @@ async fn the_operator_has_the_same_rights_by_the_chart_and_by_the_manifests() {
         let of_chart = rules(kind, &rendered).await;
         assert!(!of_chart.is_empty(), "{kind}");
         assert_eq!(of_chart, rules(kind, &manifests).await, "{kind}");
-    }
-}
-
-#[tokio::test]
-async fn every_value_counts() {
-    let cluster = Cluster::shared().await;
-    let table: [(&str, &str, bool); 38] = [
-        ("image.repository=registry.example/redrive", "image: \"registry.example/redrive:0.1.0\"", true),
-        ("image.tag=1.2.3", "image: \"redrive:1.2.3\"", true),
-        (
-            "image.digest=sha256:aaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaa",
-            "image: \"redrive@sha256:aaaa",
-            true,
-        ),
-        ("image.pullPolicy=Always", "imagePullPolicy: Always", true),
-        ("imagePullSecrets[0].name=pull", "- name: pull", true),
-        ("replicas=3", "replicas: 3", true),
-        ("replicas=1", "kind: PodDisruptionBudget", false),
-        ("watchNamespaces={a,b}", "--namespaces=a,b", true),
-        ("watchNamespaces={a,b}", "kind: ClusterRole", false),
-        ("watchNamespaces={no,de}", "namespace: \"no\"", true),
-        ("crds.install=false", "kind: CustomResourceDefinition", false),
-        ("operator.ledgerTopic=our.ledger", "--ledger-topic=our.ledger", true),
-        ("operator.ledgerPartitions=3", "--ledger-partitions=3", true),
-        ("operator.ledgerReplicationFactor=3", "--ledger-replication-factor=3", true),
-        ("operator.requiredPrefix=dead.", "--required-prefix=dead.", true),
-        ("operator.requiredPrefix=", "\"--required-prefix=\"", true),
-        ("operator.resyncSeconds=30", "--resync-seconds=30", true),
-        ("operator.leaseSeconds=10", "--lease-seconds=10", true),
-        ("operator.logFormat=text", "--log-format=text", true),
-        ("operator.log=redrive=debug", "{name: RUST_LOG, value: \"redrive=debug\"}", true),
-        ("serviceAccount.name=other", "serviceAccountName: other", true),
-        ("serviceAccount.annotations.team=shop", "team: shop", true),
-        ("readSecrets=false", "[secrets]", false),
-        ("policies.enabled=false", "kind: ValidatingAdmissionPolicy", false),
-        ("policies.anyName=true", "system:serviceaccount:default:dead-redrive", false),
-        ("resources.limits.memory=1Gi", "memory: 1Gi", true),
-        ("podAnnotations.team=shop", "team: shop", true),
-        ("podLabels.team=shop", "team: shop", true),
-        ("nodeSelector.disk=ssd", "disk: ssd", true),
-        ("tolerations[0].key=spot", "- key: spot", true),
-        ("priorityClassName=high", "priorityClassName: high", true),
-        ("podDisruptionBudget.enabled=false", "unhealthyPodEvictionPolicy: AlwaysAllow", false),
-        ("networkPolicy.enabled=false", "kind: NetworkPolicy", false),
-        ("affinity.podAntiAffinity.x=y", "podAntiAffinity", true),
-        ("serviceMonitor.enabled=true", "kind: ServiceMonitor", true),
-        ("serviceMonitor.enabled=true", "matchLabels: {redrive.dev/release: \"dead\"}", true),
-        ("serviceMonitor.enabled=true,serviceMonitor.interval=7s", "interval: 7s", true),
-        ("serviceMonitor.enabled=true,serviceMonitor.labels.team=shop", "team: shop", true),
-    ];
-    let unchanged = render(cluster, &[]).await.expect("manifests");
-    assert!(unchanged.contains("\n    redrive.dev/release: \"dead\"\n"), "by that a ServiceMonitor finds the Service");
-    for (value, text, there) in table {
-        let rendered = render(cluster, &[value]).await.unwrap_or_else(|error| panic!("{value}: {error}"));
-        assert_eq!(rendered.contains(text), there, "{value}: {text}");
-        assert_eq!(unchanged.contains(text), !there, "without {value}: {text}");
-    }
-    let of_schema = "don't meet the specifications of the schema";
-    let refused = [
-        ("replicas=-1", of_schema),
-        ("replica=2", of_schema),
-        ("operator.leaseSeconds=1", of_schema),
-        ("image.digest=latest", of_schema),
-        ("watchNamespaces={A}", of_schema),
-        // To Helm that is a list with one empty name.
-        ("watchNamespaces={}", of_schema),
-        ("policies.anyName=true,watchNamespaces={a}", "leave one of them out"),
-    ];
-    for (value, told) in refused {
-        let error = render(cluster, &[value]).await.expect_err(value);
-        assert!(error.contains(told), "{value}: {error}");
     }
 }
 

@@ -3,6 +3,18 @@
 use crate::support::{Cluster, Operator, strimzi, until};
 use std::path::Path;
 
+const ASKER: &str = "mutatingadmissionpolicy,mutatingadmissionpolicybinding";
+
+/// Who starts a replay is recorded wherever that can be; elsewhere the installer is told.
+async fn install(cluster: &Cluster, folder: &Path) {
+    let output = cluster.user_command(&folder.join("apply.sh")).output().await.expect("it runs");
+    assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
+    let can = cluster.mutating_policies().await.is_some();
+    assert_eq!(cluster.kubectl(&["get", ASKER, "redrive-asker"]).await.is_ok(), can);
+    assert_eq!(String::from_utf8_lossy(&output.stdout).contains("is not recorded"), !can);
+    cluster.kubectl(&["get", "pdb,networkpolicy", "redrive", "-n", "redrive-system"]).await.expect("its guards");
+}
+
 #[tokio::test]
 async fn the_api_server_takes_the_installation_and_every_example() {
     // Its policies hold for the whole cluster, so it is one of the test's own.
@@ -18,7 +30,7 @@ async fn the_api_server_takes_the_installation_and_every_example() {
         let apply = [&["apply", "--server-side", "--validate=strict"], how, &[&path]].concat();
         cluster.kubectl(&apply).await.unwrap_or_else(|error| panic!("{path}: {error}"))
     };
-    take(&["-k"], &folder).await;
+    install(&cluster, &folder).await;
     cluster.kubectl(&["wait", "--for=condition=Established", "crd", "--all", "--timeout=30s"]).await.expect("CRDs");
     operator.until_ready().await;
     strimzi::kafka_users(&cluster).await;
@@ -37,10 +49,13 @@ async fn the_api_server_takes_the_installation_and_every_example() {
     take(&["-n", "shop", "-f"], &folder.join("examples/sharegroupdlq.yaml")).await;
     only_the_operator_writes_a_status(&cluster).await;
 
-    // The way from there to Helm, as the README has it.
+    // The way from there to Helm, as docs/uninstall.md has it.
     let (manifests, chart) = (folder.to_string_lossy(), folder.with_file_name("charts/redrive"));
     let remove = ["delete", "-k", &manifests, "-l", "app.kubernetes.io/name=redrive"];
     cluster.kubectl(&remove).await.expect("all but the CRDs are removed");
+    if cluster.mutating_policies().await.is_some() {
+        cluster.kubectl(&["delete", ASKER, "redrive-asker"]).await.expect("the policy is removed");
+    }
     let install = ["install", "redrive", &chart.to_string_lossy(), "-n", "redrive-system", "--create-namespace"];
     cluster
         .helm(&[&install[..], &["--take-ownership", "--set=image.repository=redrive"]].concat())
@@ -61,7 +76,13 @@ async fn a_policy_that_kustomize_renames_keeps_its_binding() {
     let build = ["kustomize", "--load-restrictor=LoadRestrictionsNone", &folder];
     let built = Cluster::shared().await.kubectl(&build).await.expect("it can be built");
     let bound: Vec<_> = built.lines().filter_map(|line| line.trim().strip_prefix("policyName: ")).collect();
-    assert_eq!(bound, ["our-redrive-asker", "our-redrive-replays", "our-redrive-secrets", "our-redrive-status"]);
+    let policies = crate::chart::documents(&built);
+    let policies =
+        policies.iter().filter(|one| one["kind"].as_str().is_some_and(|kind| kind.ends_with("AdmissionPolicy")));
+    assert_eq!(bound, policies.filter_map(|policy| policy["metadata"]["name"].as_str()).collect::<Vec<_>>());
+    for name in ["our-redrive-asker", "our-redrive-replays", "our-redrive-secrets", "our-redrive-status"] {
+        assert!(bound.contains(&name), "{name} in {bound:?}");
+    }
 }
 
 /// Whatever it is called, and whatever another ServiceAccount of that name may do in a namespace of its own.

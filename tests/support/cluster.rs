@@ -22,7 +22,7 @@ const KEEPER: &str =
 pub struct Cluster {
     kubeconfig: PathBuf,
     /// Holds the stdin that keeps the cluster alive.
-    _keeper: Child,
+    _keeper: Option<Child>,
 }
 
 static SHARED: OnceCell<Cluster> = OnceCell::const_new();
@@ -50,6 +50,20 @@ impl Cluster {
         cluster
     }
 
+    /// The one that tests/node/run.sh has started around this run.
+    pub fn with_nodes() -> Self {
+        let kubeconfig = std::env::var_os("REDRIVE_NODES_KUBECONFIG").expect("run this by `make test-pods`");
+        Self { kubeconfig: kubeconfig.into(), _keeper: None }
+    }
+
+    /// A program that finds this cluster and its kubectl as it would in a user's shell.
+    pub fn user_command(&self, program: &Path) -> tokio::process::Command {
+        let mut command = tokio::process::Command::new(program);
+        let path = format!("{}:{}", tool("").display(), std::env::var("PATH").expect("a PATH"));
+        command.env("KUBECONFIG", &self.kubeconfig).env("PATH", path);
+        command
+    }
+
     fn start_in(folder: &Path) -> Self {
         let mut command = Command::new("sh");
         command.arg("-c").arg(KEEPER).arg(tool("testcluster")).arg(folder);
@@ -60,7 +74,7 @@ impl Cluster {
         let lines = BufReader::new(keeper.stdout.take().expect("it is piped")).lines();
         let ready = lines.map_while(Result::ok).any(|line| line.starts_with("ready "));
         assert!(ready, "the API server did not start, see {}/log", folder.display());
-        Self { kubeconfig: folder.join("kubeconfig"), _keeper: keeper }
+        Self { kubeconfig: folder.join("kubeconfig"), _keeper: Some(keeper) }
     }
 
     /// A client of the calling test's own: its connections end with the test's runtime.
@@ -122,10 +136,9 @@ impl Cluster {
         command.stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::piped());
         let mut child = command.spawn().expect("it runs");
         let mut stdin = child.stdin.take().expect("it is piped");
-        // One that does not read its input to the end says why on stderr.
-        let _ = stdin.write_all(input.as_bytes()).await;
-        drop(stdin);
-        let output = child.wait_with_output().await.expect("it ends");
+        // Both at once, as it may fill its output before it has read all. One that stops reading says why on stderr.
+        let write = async move { stdin.write_all(input.as_bytes()).await };
+        let output = tokio::join!(write, child.wait_with_output()).1.expect("it ends");
         let text = |bytes: &[u8]| String::from_utf8_lossy(bytes).into_owned();
         if output.status.success() { Ok(text(&output.stdout)) } else { Err(text(&output.stderr)) }
     }
