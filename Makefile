@@ -11,16 +11,18 @@ rust_tools := cargo cc c++ make
 environment_tools := kubernetes openssl setpriv java javac mvn
 programs := etcd kube-apiserver kubectl kube-controller-manager helm
 
-.PHONY: help demo test test-version bench test-environment cluster helm kafka build crds lint clean tools rust-tools lint-tools
+.PHONY: help demo test test-pods test-version bench test-environment cluster helm kafka build dist crds lint clean tools rust-tools lint-tools
 
 help:
 	@echo "make demo              shows Redrive at work on a real API server and a real Kafka broker"
 	@echo "make demo KEEP=1       the same, and leaves it running"
 	@echo "make test              all tests"
+	@echo "make test-pods         the chart as real pods on two nodes; needs root and containerd"
 	@echo "make test-version KUBERNETES=1.30   the whole in short on that version of Kubernetes"
 	@echo "make bench             measures, beside Kafka's own tools (docs/performance.md)"
 	@echo "make test-environment  builds only what the tests and the demo run on"
 	@echo "make build             the operator and the plugin: target/debug/redrive, target/debug/kubectl-redrive"
+	@echo "make dist              the plugin for this machine, packed for krew, in dist/"
 	@echo "make crds              writes crds/ anew from crates/api, and manifests/policies.yaml from the chart"
 	@echo "make lint              format, clippy, the chart, and whether crds/ is up to date"
 	@echo "make clean             removes all that was built"
@@ -41,22 +43,35 @@ test: tools test-environment build
 	  /^test result:/ { results = results $$0 "\n"; passed += $$4; failed += $$6; ignored += $$8 } \
 	  END { printf "\n%s%sall tests: %d passed; %d failed; %d ignored\n", left_out, results, passed, failed, ignored }'
 
+# The upgrade begins at the released commit, which a shallow clone lacks. PODS=a_leader runs only the tests that begin so.
+has_release = $(shell git cat-file -t $$(cat tests/released/commit) 2>/dev/null)
+test-pods: tools
+	@tests/node/run.sh --check
+	@$(MAKE) --no-print-directory cluster kafka build programs="$(programs) kube-scheduler kube-proxy kubelet"
+	@$(if $(has_release),tests/released/build.sh $(REDRIVE_CACHE)/released,echo "The upgrade is left out: git fetch --unshallow")
+	@cargo test --workspace --test redrive --no-run
+	@tests/node/run.sh $(target)/debug cargo test --offline --workspace --test redrive -- pods::$(PODS) --ignored --test-threads=1 \
+	  $(if $(has_release),,--skip after_an_upgrade)
+
 # The whole in short on another version than `make test` has: KUBERNETES=1.30, as conda-forge has it, or KUBERNETES=go, the newest, built from
 # Go modules.
 test-version: export REDRIVE_CLUSTER = cluster-$(KUBERNETES)
 test-version: tools kafka
 	@[ -n "$(KUBERNETES)" ] || { echo "which? make test-version KUBERNETES=1.30" >&2; exit 1; }
 	@REDRIVE_KUBERNETES=$(KUBERNETES) tests/cluster/programs.sh $(REDRIVE_CACHE)/$(REDRIVE_CLUSTER) $(programs)
-	@cargo test --workspace --test redrive -- versions::
+	@cargo test --workspace --test redrive -- versions:: manifests::
 
-# One after the other, as they share the machine. BENCH=declaring, BENCH=previewing or BENCH=sending does one of them. What is
+# One after the other, as they share the machine. BENCH=declaring, previewing, querying or sending does one of them. What is
 # measured is the program as the image has it, whose build takes nine minutes more.
 bench: export REDRIVE_OPERATOR ?= $(target)/image/redrive
-bench: tools test-environment
+bench: tools cluster kafka
 	@cargo build --profile image --bin redrive
 	@cargo test --release --test redrive -- bench::$(BENCH) --ignored --nocapture --test-threads=1
 
 test-environment: tools cluster kafka
+	@tests/tools.sh prometheus promtool
+	@tests/dashboard/tools.sh
+	@tests/gitops/build.sh
 
 # Etcd, the Kubernetes API server and its controllers, kubectl and helm.
 cluster: | tools
@@ -69,6 +84,10 @@ kafka: | tools
 
 build: rust-tools
 	@cargo build --workspace
+
+dist: rust-tools
+	cargo build --locked --profile image -p kubectl-redrive
+	crates/kubectl-redrive/dist.sh $(target)/image/kubectl-redrive dist
 
 # The chart has a copy, as helm takes no files from beside it, and who may do what is made from the chart.
 # Versions of helm differ in the empty lines they leave.
@@ -98,7 +117,7 @@ lint: lint-tools build helm
 
 clean:
 	cargo clean
-	rm -rf .cache
+	rm -rf .cache dist
 
 tools: ; @tests/tools.sh $(rust_tools) $(environment_tools)
 rust-tools: ; @tests/tools.sh $(rust_tools)

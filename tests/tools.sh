@@ -14,6 +14,10 @@ how_to_get() {
     java | javac) echo "a JDK, 17 or newer: https://adoptium.net, apt-get install openjdk-17-jdk-headless" ;;
     mvn) echo "Maven: https://maven.apache.org, apt-get install maven" ;;
     cc | c++ | make) echo "a C and C++ compiler with make: apt-get install build-essential" ;;
+    prometheus | promtool) echo "Prometheus: apt-get install prometheus" ;;
+    nginx) echo "nginx: apt-get install nginx-light" ;;
+    chromium) echo "Chromium: apt-get install chromium, or name yours in CHROMIUM" ;;
+    node | npm) echo "Node.js with npm: https://nodejs.org" ;;
     *) echo "install $1" ;;
   esac
 }
