@@ -1,20 +1,76 @@
-//! The dashboard: pages rendered here from what the API server tells the one who looks.
+//! The dashboard: pages rendered here from what the API server tells the one who looks. It keeps no state but logins.
+//!
+//! A page is made of Kubernetes objects alone, so that it is there at once. What takes a question to the operator is a
+//! part with an address of its own. `assets/live.js` fetches both anew when `events` says that something changed.
 
-use crate::error::Failure;
+mod actions;
+mod activity;
+mod assets;
+mod check;
+mod events;
+mod flags;
+mod groups;
+mod guard;
+mod login;
+mod message;
+mod messages;
+mod options;
+mod page;
+mod params;
+mod pictures;
+mod preview;
+mod problems;
+mod queue;
+mod queues;
+mod replay;
+mod routes;
+mod standing;
+mod view;
+mod visit;
 
-#[derive(Clone, Debug, clap::Args)]
-pub struct Options {
-    /// Port to listen on. Without it, a free one
-    #[arg(long)]
-    port: Option<u16>,
-    /// The kubeconfig's context, to name in the pages.
-    #[arg(skip)]
-    pub context_name: Option<String>,
-    /// What printed commands need to mean the same cluster and user, such as ` --context prod`. Without the namespace.
-    #[arg(skip)]
-    pub flags: String,
+pub use options::Options;
+
+use crate::client::Failure;
+use login::Door;
+use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
+use std::{io, sync::Arc};
+use tokio::net::TcpListener;
+
+pub async fn run(config: kube::Config, options: Options) -> Result<(), Failure> {
+    let port = options.port;
+    let unusable = |error| Failure::new(format!("Can't listen on port {port}: {error}. Name another with --port."));
+    let listener = listen(&options).await.map_err(unusable)?;
+    let door = Arc::new(Door::new(config, options, listener.local_addr().map_err(unusable)?.port()));
+    door.open().await?;
+    // Streams of events never end, so there is nothing to wait for. Replays go on in the operator.
+    let ended = tokio::select! {
+        served = axum::serve(listener, routes::router(door)).into_future() => served,
+        interrupted = tokio::signal::ctrl_c() => interrupted,
+        terminated = terminated() => terminated,
+    };
+    ended.map_err(|error| Failure::new(format!("The dashboard stopped: {error}")))
 }
 
-pub async fn run(_config: kube::Config, options: Options) -> Result<(), Failure> {
-    Err(Failure::new(format!("The dashboard is not built yet: {:?}", (options.port, options.context_name, options.flags))))
+async fn listen(options: &Options) -> io::Result<TcpListener> {
+    let addresses: Vec<IpAddr> = match (options.address, options.shared) {
+        (Some(address), _) => vec![address],
+        // The first takes both families, where the pod has IPv6 at all.
+        (None, true) => vec![Ipv6Addr::UNSPECIFIED.into(), Ipv4Addr::UNSPECIFIED.into()],
+        (None, false) => vec![Ipv4Addr::LOCALHOST.into()],
+    };
+    let sockets: Vec<std::net::SocketAddr> = addresses.into_iter().map(|ip| (ip, options.port).into()).collect();
+    TcpListener::bind(sockets.as_slice()).await
+}
+
+/// The first process of a container has to ask for this signal.
+#[cfg(unix)]
+async fn terminated() -> io::Result<()> {
+    use tokio::signal::unix::{SignalKind, signal};
+    signal(SignalKind::terminate())?.recv().await;
+    Ok(())
+}
+
+#[cfg(not(unix))]
+async fn terminated() -> io::Result<()> {
+    std::future::pending().await
 }

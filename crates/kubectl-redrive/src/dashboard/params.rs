@@ -1,0 +1,53 @@
+//! The parameters of an address or a form.
+
+#[derive(Clone, Debug, Default)]
+pub struct Params(Vec<(String, String)>);
+
+impl Params {
+    /// A field that was left empty counts as absent.
+    pub fn parse(encoded: &str) -> Self {
+        Self(form_urlencoded::parse(encoded.as_bytes()).into_owned().filter(|(_, value)| !value.is_empty()).collect())
+    }
+
+    pub fn pairs(&self) -> &[(String, String)] {
+        &self.0
+    }
+
+    pub fn get(&self, name: &str) -> Option<&str> {
+        self.0.iter().find(|pair| pair.0 == name).map(|pair| pair.1.as_str())
+    }
+
+    pub fn text(&self, name: &str) -> &str {
+        self.get(name).unwrap_or_default()
+    }
+
+    pub fn has(&self, name: &str) -> bool {
+        self.get(name).is_some()
+    }
+
+    pub fn all(&self, name: &str) -> Vec<String> {
+        self.only(&[name]).0.into_iter().map(|pair| pair.1).collect()
+    }
+
+    pub fn only(&self, names: &[&str]) -> Self {
+        Self(self.0.iter().filter(|pair| names.contains(&pair.0.as_str())).cloned().collect())
+    }
+
+    pub fn without(&self, names: &[&str]) -> Self {
+        Self(self.0.iter().filter(|pair| !names.contains(&pair.0.as_str())).cloned().collect())
+    }
+
+    pub fn with(&self, name: &str, value: impl ToString) -> Self {
+        let mut changed = self.without(&[name]);
+        changed.0.extend(Some((name.to_owned(), value.to_string())).filter(|pair| !pair.1.is_empty()));
+        changed
+    }
+
+    /// The address of that path with these parameters.
+    pub fn at(&self, path: &str) -> String {
+        match form_urlencoded::Serializer::new(String::new()).extend_pairs(&self.0).finish().as_str() {
+            "" => path.into(),
+            encoded => format!("{path}?{encoded}"),
+        }
+    }
+}
