@@ -13,7 +13,7 @@ use std::time::Duration;
 pub struct Operator {
     process: Kept,
     log: PathBuf,
-    port: u16,
+    pub port: u16,
     /// Between the operator and the API server.
     pub api: ApiProxy,
     _folder: tempfile::TempDir,

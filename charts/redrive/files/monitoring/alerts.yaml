@@ -1,0 +1,94 @@
+# The alerts of templates/monitoring.yaml, which fills in the words in capitals.
+# Each leaves out the labels of the pod, so that it goes on when another pod leads.
+- alert: RedriveDeadLettersLost
+  expr: |-
+    count by (namespace, name, reason) (redrive_queue_ready{reason=~"LOSING_REASONS"})
+    unless on (namespace, name) redrive_queue_suspended == 1
+  for: 5m
+  labels: {severity: critical}
+  annotations:
+    summary: Brokers drop the messages that fail in a share group.
+    description: "{{ $labels.reason }}. For the way out: kubectl -n {{ $labels.namespace }} describe sharegroupdlq {{ $labels.name }}"
+
+- alert: RedriveDeadLettersExpireSoon
+  # Not before half their time is over: with a short retention every new dead letter would wake somebody.
+  expr: |-
+    min by (namespace, name) (
+      redrive_open_expiry_timestamp_seconds - time()
+      < clamp_max(time() - redrive_oldest_open_timestamp_seconds, EXPIRES_WITHIN_SECONDS)
+    )
+  for: 5m
+  labels: {severity: critical}
+  annotations:
+    summary: Retention is about to delete open dead letters.
+    description: "Replay them, or raise retention.ms: kubectl redrive show {{ $labels.name }} -n {{ $labels.namespace }}"
+
+- alert: RedriveDeadLettersWaiting
+  expr: time() - min by (namespace, name) (redrive_oldest_open_timestamp_seconds) > OPEN_FOR_SECONDS
+  for: 5m
+  labels: {severity: warning}
+  annotations:
+    summary: Dead letters wait to be replayed or dismissed.
+    description: "The oldest came {{ $value | humanizeDuration }} ago: kubectl redrive show {{ $labels.name }} -n {{ $labels.namespace }}"
+
+- alert: RedriveQueueNotReady
+  expr: |-
+    count by (namespace, name, reason) (redrive_queue_ready{reason!~"Ready|LOSING_REASONS"})
+    unless on (namespace, name) redrive_queue_suspended == 1
+  for: 15m
+  labels: {severity: warning}
+  annotations:
+    summary: A dead-letter queue does not work as declared.
+    description: "{{ $labels.reason }}. For the way out: kubectl -n {{ $labels.namespace }} describe sharegroupdlq {{ $labels.name }}"
+
+- alert: RedriveQueueDegraded
+  expr: |-
+    max by (namespace, name, reason) (
+      redrive_queue_degraded{reason=~"LedgerLost|NotAuthorized|UnderReplicated|PrefixDiffersBetweenBrokers|DeadLetterCycle|MessageSizeBelowSource"}
+    ) == 1
+    and on (namespace, name) redrive_queue_ready == 1
+  for: 30m
+  labels: {severity: warning}
+  annotations:
+    summary: A dead-letter queue works, but is at risk.
+    description: "{{ $labels.reason }}. For the way out: kubectl -n {{ $labels.namespace }} describe sharegroupdlq {{ $labels.name }}"
+
+- alert: RedriveReplayFailed
+  # For an hour, or until a later replay of the queue has settled. One that was refused before it sent anything does not count.
+  expr: |-
+    max by (namespace, name, reason) (
+      redrive_replay_end_timestamp_seconds{state="Failed", reason!~"Blocked|TokenUnknown|SelectionChanged"}
+    ) > time() - 3600
+    unless on (namespace, name) (
+      max by (namespace, name) (redrive_replay_end_timestamp_seconds{reason="AllSettled"})
+      > max by (namespace, name) (redrive_replay_end_timestamp_seconds{state="Failed", reason!~"Blocked|TokenUnknown|SelectionChanged"})
+    )
+  for: 10m
+  labels: {severity: warning}
+  annotations:
+    summary: A replay ended badly.
+    description: "{{ $labels.reason }}. Read its status before you send anything again: kubectl redrive show {{ $labels.name }} -n {{ $labels.namespace }}"
+
+- alert: RedriveReplayStuck
+  expr: max by (namespace, name) (redrive_replays{reason=~"WaitingForDLQ|DLQNotReady|KafkaUnreachable|Recovering"})
+  for: 15m
+  labels: {severity: warning}
+  annotations:
+    summary: A replay waits for Kafka or for its queue.
+    description: "It is one of {{ $labels.name }}: kubectl -n {{ $labels.namespace }} get dlqreplay"
+
+- alert: RedriveNoLeader
+  expr: absent(redrive_leader == 1)
+  for: 5m
+  labels: {severity: critical, namespace: "RELEASE_NAMESPACE"}
+  annotations:
+    summary: No operator is at work, or Prometheus does not reach it.
+    description: "Replays stand still, and Redrive's other alerts are silent: kubectl -n RELEASE_NAMESPACE get pods,lease"
+
+- alert: RedriveStatusStale
+  expr: sum by (kind) (increase(redrive_errors_total{kind=~"Watch|WriteStatus|AwaitAnswer|ReadLedger|ReadDeadLetter"}[10m])) > 1.5
+  for: 20m
+  labels: {severity: warning, namespace: "RELEASE_NAMESPACE"}
+  annotations:
+    summary: The operator can't keep statuses and figures up to date.
+    description: "It keeps failing at {{ $labels.kind }}. Its log in the namespace RELEASE_NAMESPACE says why."

@@ -1,0 +1,48 @@
+{{- include "redrive.defaults" . }}
+{{- if .Values.prometheusRule.enabled }}
+{{- $values := .Values.prometheusRule }}
+{{- $losing := list "ShareVersionTooLow" "PrefixMismatch" "InvalidTopicName" "CreationNotAllowed" "TopicMissing"
+  "NotEnabledForGroups" "CompactedTopic" "MessageSizeTooSmall" "UnderReplicated" "BrokersNotAuthorized" }}
+{{- $alerts := .Files.Get "files/monitoring/alerts.yaml"
+  | replace "LOSING_REASONS" (join "|" $losing)
+  | replace "OPEN_FOR_SECONDS" ($values.openForSeconds | int64 | toString)
+  | replace "EXPIRES_WITHIN_SECONDS" ($values.expiresWithinSeconds | int64 | toString)
+  | replace "RELEASE_NAMESPACE" .Release.Namespace
+  | fromYamlArray }}
+{{- $names := list }}
+{{- $rules := list }}
+{{- range $alerts }}
+  {{- $names = append $names .alert }}
+  {{- $runbook := dict "runbook_url" (printf "%s#%s" $values.runbookUrl (lower .alert)) }}
+  {{- if not (has .alert $values.disabled) }}
+    {{- $rules = append $rules (mergeOverwrite . (dict "labels" $values.alertLabels "annotations" $runbook)) }}
+  {{- end }}
+{{- end }}
+{{- range $values.disabled }}
+  {{- if not (has . $names) }}
+    {{- fail (printf "prometheusRule.disabled: there is no alert %s. There are: %s" . (join ", " $names)) }}
+  {{- end }}
+{{- end }}
+---
+apiVersion: monitoring.coreos.com/v1
+kind: PrometheusRule
+metadata:
+  name: {{ include "redrive.name" . | quote }}
+  namespace: {{ .Release.Namespace | quote }}
+  {{- include "redrive.metadataWith" (list . $values.labels dict) | nindent 2 }}
+spec:
+  groups:
+  - name: redrive
+    rules: {{- toYaml $rules | nindent 6 }}
+{{- end }}
+{{- if .Values.grafanaDashboard.enabled }}
+---
+apiVersion: v1
+kind: ConfigMap
+metadata:
+  name: {{ include "redrive.name" . }}-grafana
+  namespace: {{ .Values.grafanaDashboard.namespace | default .Release.Namespace | quote }}
+  {{- include "redrive.metadataWith" (list . .Values.grafanaDashboard.labels .Values.grafanaDashboard.annotations) | nindent 2 }}
+data:
+  redrive.json: | {{- .Files.Get "files/monitoring/grafana.json" | trim | nindent 4 }}
+{{- end }}

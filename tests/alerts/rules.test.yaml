@@ -1,0 +1,78 @@
+# For `promtool test rules`, beside the chart's rules as rules.json. Time begins at 0, with one sample a minute.
+rule_files: [rules.json]
+tests:
+- name: nothing fires in an hour of ordinary work
+  interval: 1m
+  input_series:
+  # The operator is upgraded: for a minute nobody leads.
+  - {series: 'redrive_leader{pod="a"}', values: 1x30 stale}
+  - {series: 'redrive_leader{pod="b"}', values: 0x31 1x30}
+  - {series: 'redrive_errors_total{kind="Watch"}', values: 0x10 3x20 5x30}
+  # A queue is declared. Later the brokers are restarted one by one.
+  - {series: 'redrive_queue_ready{namespace="shop",name="orders",reason="Creating"}', values: 0 stale}
+  - {series: 'redrive_queue_ready{namespace="shop",name="orders",reason="Ready"}', values: _ 1x38 stale _x3 1x17}
+  - {series: 'redrive_queue_ready{namespace="shop",name="orders",reason="KafkaUnreachable"}', values: _x40 0 0 stale}
+  - {series: 'redrive_queue_ready{namespace="shop",name="orders",reason="UnderReplicated"}', values: _x42 0 0 stale}
+  - {series: 'redrive_queue_degraded{namespace="shop",name="orders",reason="RetentionBelowSource"}', values: 1x39 stale}
+  - {series: 'redrive_queue_degraded{namespace="shop",name="orders",reason="UnderReplicated"}', values: _x40 1x15 stale}
+  # Another is suspended before it has a topic.
+  - {series: 'redrive_queue_ready{namespace="shop",name="carts",reason="CreationNotAllowed"}', values: 0x60}
+  - {series: 'redrive_queue_suspended{namespace="shop",name="carts",reason="Suspended"}', values: 1x60}
+  # Dead letters come, to a topic that keeps them for a day.
+  - {series: 'redrive_oldest_open_timestamp_seconds{namespace="shop",name="orders"}', values: _x5 300x55}
+  - {series: 'redrive_open_expiry_timestamp_seconds{namespace="shop",name="orders"}', values: _x5 86700x55}
+  # A canary comes back, the next replay settles, a stale preview is refused, and one is left lying.
+  - {series: 'redrive_replay_end_timestamp_seconds{namespace="shop",name="orders",state="Failed",reason="MessagesReturned"}', values: _x10 600x50}
+  - {series: 'redrive_replay_end_timestamp_seconds{namespace="shop",name="orders",state="Succeeded",reason="AllSettled"}', values: _x18 1080x42}
+  - {series: 'redrive_replay_end_timestamp_seconds{namespace="shop",name="orders",state="Failed",reason="SelectionChanged"}', values: _x20 1200x40}
+  - {series: 'redrive_replays{namespace="shop",name="orders",state="Resting",reason="AwaitingReplay"}', values: 1x60}
+  - {series: 'redrive_replays{namespace="shop",name="orders",state="Working",reason="KafkaUnreachable"}', values: _x40 1x3 stale}
+  promql_expr_test:
+  - {expr: 'count_over_time(ALERTS{alertstate="firing"}[1h])', eval_time: 1h, exp_samples: []}
+
+- name: each trouble fires its alert and no other
+  interval: 1m
+  input_series:
+  - {series: redrive_leader, values: 1x60}
+  - {series: 'redrive_queue_ready{name="prefix",reason="PrefixMismatch"}', values: 0x60}
+  - {series: 'redrive_queue_ready{name="barred",reason="BrokersNotAuthorized"}', values: 1x60}
+  - {series: 'redrive_queue_degraded{name="barred",reason="BrokersNotAuthorized"}', values: 1x60}
+  - {series: 'redrive_queue_ready{name="mistyped",reason="GroupNotSeen"}', values: 1x60}
+  # It goes on firing when another pod leads.
+  - {series: 'redrive_queue_ready{name="away",reason="KafkaUnreachable",pod="a"}', values: 0x37 stale}
+  - {series: 'redrive_queue_ready{name="away",reason="KafkaUnreachable",pod="b"}', values: _x38 0x22}
+  - {series: 'redrive_queue_ready{name="ledger",reason="Ready"}', values: 1x60}
+  - {series: 'redrive_queue_degraded{name="ledger",reason="LedgerLost"}', values: 1x60}
+  - {series: 'redrive_oldest_open_timestamp_seconds{name="old"}', values: -400000x60}
+  - {series: 'redrive_open_expiry_timestamp_seconds{name="old"}', values: 204800x60}
+  - {series: 'redrive_oldest_open_timestamp_seconds{name="brief"}', values: 0x60}
+  - {series: 'redrive_open_expiry_timestamp_seconds{name="brief"}', values: 3600x60}
+  - {series: 'redrive_replay_end_timestamp_seconds{name="back",state="Succeeded",reason="AllSettled"}', values: -60x60}
+  - {series: 'redrive_replay_end_timestamp_seconds{name="back",state="Failed",reason="MessagesReturned"}', values: 0x60}
+  - {series: 'redrive_replay_end_timestamp_seconds{name="yesterday",state="Failed",reason="Unsettled"}', values: -86400x60}
+  - {series: 'redrive_replays{name="stuck",state="Working",reason="DLQNotReady"}', values: 1x60}
+  - {series: 'redrive_errors_total{kind="WriteStatus"}', values: 0+1x60}
+  promql_expr_test:
+  - expr: count by (alertname, name) (ALERTS{alertstate="firing"})
+    eval_time: 40m
+    exp_samples:
+    - {value: 1, labels: '{alertname="RedriveDeadLettersLost",name="prefix"}'}
+    - {value: 1, labels: '{alertname="RedriveDeadLettersLost",name="barred"}'}
+    - {value: 1, labels: '{alertname="RedriveQueueNotReady",name="mistyped"}'}
+    - {value: 1, labels: '{alertname="RedriveQueueNotReady",name="away"}'}
+    - {value: 1, labels: '{alertname="RedriveQueueDegraded",name="ledger"}'}
+    - {value: 1, labels: '{alertname="RedriveDeadLettersWaiting",name="old"}'}
+    - {value: 1, labels: '{alertname="RedriveDeadLettersExpireSoon",name="brief"}'}
+    - {value: 1, labels: '{alertname="RedriveReplayFailed",name="back"}'}
+    - {value: 1, labels: '{alertname="RedriveReplayStuck",name="stuck"}'}
+    - {value: 1, labels: '{alertname="RedriveStatusStale"}'}
+
+- name: nobody leads, and then nobody answers
+  interval: 1m
+  input_series:
+  - {series: redrive_leader, values: 0x10 stale}
+  promql_expr_test:
+  - expr: count by (alertname, namespace) (ALERTS{alertstate="firing"} and ALERTS offset 10m)
+    eval_time: 18m
+    exp_samples:
+    - {value: 1, labels: '{alertname="RedriveNoLeader",namespace="default"}'}
