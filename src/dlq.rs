@@ -5,6 +5,7 @@
 
 mod apply;
 mod apply_error;
+mod backlog;
 mod brokers;
 pub mod controller;
 mod finalizer;
@@ -16,6 +17,7 @@ mod memory;
 mod naming;
 mod observe;
 mod observed;
+mod open_times;
 mod peers;
 mod plan;
 mod register;
@@ -24,6 +26,3 @@ mod routes;
 
 /// The controller's name in metrics.
 const CONTROLLER: &str = "sharegroupdlq";
-
-/// The first `share.version` with dead letters.
-const SHARE_VERSION: i16 = 2;

@@ -54,7 +54,8 @@ fn full_status() -> Value {
         },
         "topic": {"name": "dlq.orders", "id": "nQ9aDA-LS7iKHCpPajqPEA", "partitions": 3, "replicationFactor": 1, "origin": "Created"},
         "backlog": {
-            "messages": 120, "notReplayed": 20,
+            "messages": 120, "notReplayed": 20, "lastHour": 3,
+            "oldestOpenTime": "2020-11-01T12:00:00Z", "expiryTime": "2026-11-08T12:00:00Z",
             "oldestTime": "2026-11-01T00:00:00Z", "newestTime": "2026-11-02T00:00:00Z",
         },
         "sources": [{
@@ -165,30 +166,9 @@ async fn a_bad_dlq_is_refused_with_a_sentence() {
         ("no replica", topic(json!({"replicationFactor": 0})), &no_replica),
         ("2^31 replicas", topic(json!({"replicationFactor": 2_147_483_648_i64})), &many_replicas),
         (
-            "an empty config",
-            topic(json!({"config": {}})),
-            "spec.topic.config in body should have at least 1 properties",
-        ),
-        (
-            "a config with a capital",
-            topic(json!({"config": {"Retention": "1"}})),
-            "Retention: names of Kafka configs are lower-case letters",
-        ),
-        (
             "the consent of the topic",
             topic(json!({"config": {"errors.deadletterqueue.group.enable": "true"}})),
             "errors.deadletterqueue.group.enable is set by Redrive; leave it out",
-        ),
-        (
-            "digits of another script",
-            topic(json!({"config": {"retention.ms": "٥٠٠٠"}})),
-            "retention.ms: values of Kafka configs are ASCII letters, digits and signs",
-        ),
-        ("a number for a config", topic(json!({"config": {"retention.ms": 1}})), "spec.topic.config.retention.ms"),
-        (
-            "an empty group config",
-            json!({"groupConfig": {}}),
-            "spec.groupConfig in body should have at least 1 properties",
         ),
         (
             "the dead-letter topic as a config",
@@ -208,6 +188,15 @@ async fn a_bad_dlq_is_refused_with_a_sentence() {
 }
 
 #[tokio::test]
+async fn a_group_id_with_a_character_that_cannot_be_meant_is_refused() {
+    let (_, objects) = objects("api-dlq-pasted").await;
+    let ids = ["pay ", " pay", "pay\n", "pay\u{a0}", "p\u{200b}ay", "\u{feff}pay", "“pay”"];
+    objects
+        .try_new(&good(), ids.map(|id| (id, json!({"groupId": id}), "type the consumers' group.id anew")).into())
+        .await;
+}
+
+#[tokio::test]
 async fn a_good_dlq_is_taken() {
     let (_, objects) = objects("api-dlq-good").await;
     let servers = |servers: &str| json!({"kafka": {"bootstrapServers": servers}});
@@ -218,6 +207,8 @@ async fn a_good_dlq_is_taken() {
         ("a binding", json!({"kafka": {"bootstrapServers": null, "bindingSecret": {"name": "orders-kafka"}}}), TAKEN),
         ("TLS with the system's roots", json!({"kafka": {"tls": {}}}), TAKEN),
         ("a group id that is no topic name", json!({"groupId": "orders / eu"}), TAKEN),
+        ("a group id in another script", json!({"groupId": "Aufträge-注文"}), TAKEN),
+        ("empty configs", json!({"groupConfig": {}, "topic": {"config": {}}}), TAKEN),
         ("the largest numbers", json!({"topic": {"partitions": 100_000, "replicationFactor": 32767}}), TAKEN),
     ];
     objects.try_new(&good(), rows).await;
@@ -302,13 +293,15 @@ async fn kubectl_shows_a_dlq() {
     let (cluster, objects) = objects("api-dlq-table").await;
     objects.apply("orders", &full()).await.expect("a good object");
     objects.apply_status("orders", &full_status()).await.expect("a good status");
-    let row = ["orders", "False", "orders", "dlq.orders", "120", "TopicMissing"];
+    let wide = cluster.kubectl(&["get", "sgdlq", "-n", "api-dlq-table", "-o", "wide"]).await.expect("a table");
+    assert!(["BACKLOG", " 120 ", "2026-11-08T12:00:00Z"].iter().all(|word| wide.contains(word)), "{wide}");
+    let row = ["orders", "False", "orders", "dlq.orders", "20"];
     for name in ["sgdlq", "sharegroupdlq", "sharegroupdlqs.redrive.dev", "redrive"] {
         let table = cluster.kubectl(&["get", name, "-n", "api-dlq-table"]).await.expect("a table");
         let words = table.lines().map(|line| line.split_whitespace().collect::<Vec<_>>()).collect::<Vec<_>>();
-        assert_eq!(words[0], ["NAME", "READY", "GROUP", "TOPIC", "BACKLOG", "REASON", "AGE"], "{table}");
-        let shown = words[1][0].rsplit('/').next().into_iter().chain(words[1][1..6].iter().copied());
-        assert!(shown.eq(row), "{table}");
+        assert_eq!(words[0], ["NAME", "READY", "GROUP", "TOPIC", "OPEN", "SINCE", "REASON", "AGE"], "{table}");
+        let shown = words[1][0].rsplit('/').next().into_iter().chain(words[1][1..5].iter().copied());
+        assert!(shown.eq(row) && words[1][5].contains('y') && words[1][6] == "TopicMissing", "{table}");
     }
     let explained = cluster.kubectl(&["explain", "sgdlq.spec.topic.create"]).await.expect("an explanation");
     assert!(explained.contains("FollowBroker") && explained.contains("only while the brokers' own"), "{explained}");

@@ -390,7 +390,7 @@ async fn brokers_that_may_not_write_to_the_dead_letter_topic_are_told_before_the
     let listeners = &[("AMONG", "SASL_PLAINTEXT")];
     let kafka = Kafka::own(Options { listeners, properties, ..Options::default() }).await;
     let right = |resource: &str, of: &str, operation: &str| json!({"resource": resource, "name": of, "operation": operation, "principal": "User:broker"});
-    kafka.clients().ask("allow", right("CLUSTER", "kafka-cluster", "CLUSTER_ACTION")).await;
+    kafka.clients().ask("allow", right("CLUSTER", "kafka-cluster", "ALL")).await;
     // Without it they can't tell how far a group has got.
     kafka.clients().ask("allow", right("TOPIC", "*", "DESCRIBE")).await;
     let story = Story::begin_on(kafka, name).await;
@@ -398,6 +398,8 @@ async fn brokers_that_may_not_write_to_the_dead_letter_topic_are_told_before_the
     let told = until_told(&story, conditions::DEGRADED, "BrokersNotAuthorized").await;
     let way_out = "--allow-principal 'User:broker' --operation Write --topic dlq.permissions-brokers";
     assert!(told.contains(way_out), "{told}");
+
+    until_ready(&story, "BrokersNotAuthorized").await;
 
     // It is true: what is rejected now is lost.
     story.clients.produce(name, 4, 2).await;
@@ -415,6 +417,9 @@ async fn brokers_that_may_not_write_to_the_dead_letter_topic_are_told_before_the
     story.clients.produce(name, 4, 2).await;
     until("the dead letters", || story.dead_letters(), |letters| letters.len() == 4).await;
 
+    // The same where they are given ClusterAction alone.
+    story.clients.ask("allow", right("CLUSTER", "kafka-cluster", "CLUSTER_ACTION")).await;
+    story.clients.ask("withdraw", right("CLUSTER", "kafka-cluster", "ALL")).await;
     // A canary would look healthy while it loses messages.
     story.clients.ask("withdraw", right("TOPIC", &story.dead_letter_topic(), "WRITE")).await;
     until_told(&story, conditions::DEGRADED, "BrokersNotAuthorized").await;

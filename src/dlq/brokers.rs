@@ -4,10 +4,12 @@ use super::routes::{self, Route};
 use crate::context::InUse;
 use crate::kafka::TopicId;
 use crate::kafka::admin::{Admin, AdminError, TopicLookup};
+use crate::kafka::ledger::LedgerSpec;
 use crate::kafka::loss::{BrokerSettings, BrokerUsers};
+use crate::kafka::obstacles::Obstacle;
 use crate::kafka::settings::Settings;
 use crate::kafka::share_groups::GroupKind;
-use std::collections::{BTreeMap, HashMap};
+use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
@@ -16,6 +18,9 @@ const FRESH: Duration = Duration::from_millis(500);
 
 /// All share groups, or all ACLs, are a lot to read, and only warnings rest on them.
 const SURROUNDINGS_FRESH: Duration = Duration::from_secs(10);
+
+/// How long the look for obstacles may keep all objects waiting: it may need the controller, which the other looks do not.
+const OBSTACLES: Duration = Duration::from_secs(3);
 
 #[derive(Clone, Debug, PartialEq)]
 pub struct ClusterFacts {
@@ -29,6 +34,8 @@ pub struct ClusterFacts {
     pub ledger: Option<TopicId>,
     /// The ledger topic's name where it may not be seen: then one can't tell whether it is there.
     pub hidden_ledger: Option<String>,
+    /// The warning, where credentials go there in clear text.
+    pub exposure: Option<String>,
     pub surroundings: Surroundings,
 }
 
@@ -37,6 +44,9 @@ pub struct ClusterFacts {
 pub struct Surroundings {
     /// Where dead letters go, of every share group.
     pub routes: Arc<Vec<Route>>,
+    /// The share groups that have no dead-letter topic.
+    pub without_dlq: Arc<BTreeSet<String>>,
+    pub obstacles: Vec<Obstacle>,
     pub broker_users: Arc<BrokerUsers>,
 }
 
@@ -62,7 +72,7 @@ pub struct Facts {
 
 impl Facts {
     /// Failures are shared like answers: a cluster that is away is waited for once, not once per object.
-    pub async fn of(&self, settings: &Settings, admin: &Admin, ledger: &str) -> Answer {
+    pub async fn of(&self, settings: &Settings, admin: &Admin, ledger: &LedgerSpec) -> Answer {
         let slot = self.slot(settings);
         let mut slot = slot.lock().await;
         if let Some((until, answer)) = &slot.facts
@@ -71,7 +81,8 @@ impl Facts {
             return answer.clone();
         }
         let began = Instant::now();
-        let answer = Box::pin(read(admin, ledger, &mut slot.surroundings)).await.map(Arc::new).map_err(Arc::new);
+        let answer =
+            Box::pin(read(settings, admin, ledger, &mut slot.surroundings)).await.map(Arc::new).map_err(Arc::new);
         if let Ok(facts) = &answer {
             self.ids.put(settings.clone(), facts.id.clone());
         }
@@ -106,8 +117,9 @@ fn lasts(answer: &Answer, took: Duration) -> Duration {
 }
 
 async fn read(
+    settings: &Settings,
     admin: &Admin,
-    ledger: &str,
+    ledger: &LedgerSpec,
     surroundings: &mut Option<(Instant, Surroundings)>,
 ) -> Result<ClusterFacts, AdminError> {
     let cluster = admin.cluster().await?;
@@ -117,26 +129,31 @@ async fn read(
         Some((at, known)) if at.elapsed() < SURROUNDINGS_FRESH => known.clone(),
         _ => {
             let before = surroundings.as_ref().map(|(_, known)| known);
-            let seen = look_around(admin, &groups, before).await?;
+            let seen = look_around(admin, ledger, &groups, before).await?;
             surroundings.insert((Instant::now(), seen)).1.clone()
         }
     };
-    let looked_up = admin.topic(ledger).await?;
-    let hidden_ledger = (looked_up == TopicLookup::NotAuthorized).then(|| ledger.to_owned());
+    let looked_up = admin.topic(&ledger.topic).await?;
+    let hidden_ledger = (looked_up == TopicLookup::NotAuthorized).then(|| ledger.topic.clone());
     let ledger = looked_up.found().map(|topic| topic.id);
-    let (id, share_version) = (cluster.id, cluster.share_version);
-    Ok(ClusterFacts { id, share_version, brokers, groups, ledger, hidden_ledger, surroundings })
+    let (id, share_version, exposure) = (cluster.id, cluster.share_version, settings.exposure());
+    Ok(ClusterFacts { id, share_version, brokers, groups, ledger, hidden_ledger, exposure, surroundings })
 }
 
 async fn look_around(
     admin: &Admin,
+    ledger: &LedgerSpec,
     groups: &HashMap<String, GroupKind>,
     before: Option<&Surroundings>,
 ) -> Result<Surroundings, AdminError> {
-    let routes = Arc::new(routes::read(admin, groups).await?);
+    let (routes, without_dlq) = routes::read(admin, groups).await?;
     let as_before = || before.map(|before| before.broker_users.clone()).unwrap_or_default();
     let broker_users = BrokerUsers::read(admin).await.map_or_else(as_before, Arc::new);
-    Ok(Surroundings { routes, broker_users })
+    let obstacles = admin.with_timeout(OBSTACLES).replay_obstacles(ledger).await.unwrap_or_else(|error| {
+        tracing::warn!(%error, "can't tell whether Kafka would make the topics that replays need");
+        before.map(|before| before.obstacles.clone()).unwrap_or_default()
+    });
+    Ok(Surroundings { routes: Arc::new(routes), without_dlq: Arc::new(without_dlq), obstacles, broker_users })
 }
 
 #[cfg(test)]

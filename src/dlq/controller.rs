@@ -137,11 +137,17 @@ impl Controller {
             .await;
     }
 
-    /// A deleted object hands over to those that waited for it.
+    /// A deleted object hands over to those that waited for it. They hear of its changes too, for its `deletionPolicy`.
     fn track(&self, watch: usize, event: &Event<Guarded>) {
         self.register.note(watch, event);
         match event {
-            Event::Apply(DeserializeGuard(Ok(object))) => self.memory.arrived(object),
+            Event::Apply(guarded @ DeserializeGuard(Ok(object))) => {
+                self.memory.arrived(object);
+                if object.metadata.generation != object.status.as_ref().and_then(|status| status.observed_generation) {
+                    let (own, all) = (ObjectRef::from_obj(guarded), self.register.of_group(&object.spec.group_id));
+                    all.iter().filter(|place| place.1 != own).for_each(|rival| self.wake(rival));
+                }
+            }
             Event::Delete(finish) => {
                 self.wake(&(watch, ObjectRef::from_obj(finish)));
                 let Ok(finish) = &finish.0 else { return };

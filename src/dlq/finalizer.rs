@@ -5,10 +5,11 @@ use super::apply::Applied;
 use super::apply_error::ApplyError;
 use super::controller::{Controller, ReconcileError};
 use super::observed::Observed;
+use super::peers::is_orphaned;
 use super::plan::deletion::{self, DeletionStep};
 use super::plan::{self, Action as Change, Finding, Next, listed};
 use super::register::Guarded;
-use crate::api::{DLQReplay, DeletionPolicy, ORPHAN, ShareGroupDLQ, Time};
+use crate::api::{DLQReplay, DeletionPolicy, ShareGroupDLQ, Time};
 use crate::context::{Outcome, set_finalizers};
 use jiff::Timestamp;
 use k8s_openapi::api::core::v1::Namespace;
@@ -228,10 +229,6 @@ fn patience_left(object: &impl Held) -> Option<Duration> {
 
 fn is_held(object: &impl Held) -> bool {
     object.finalizers().iter().any(|finalizer| finalizer == FINALIZER)
-}
-
-fn is_orphaned(object: &impl Held) -> bool {
-    object.annotations().get(ORPHAN).is_some_and(|value| value == "true")
 }
 
 fn is_disabled(error: &ApplyError) -> bool {

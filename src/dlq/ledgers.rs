@@ -2,9 +2,11 @@
 //! yet, and which topics are Redrive's own.
 
 use super::observed::Mark;
+use super::open_times::FirstOpen;
 use crate::context::InUse;
 use crate::kafka::admin::Admin;
 use crate::kafka::ledger::{Done, Entry, Ledger, LedgerError, LedgerSpec, Owned};
+use crate::kafka::offset_set::OffsetSet;
 use crate::kafka::settings::Settings;
 use crate::kafka::{Span, TopicId};
 use std::sync::Arc;
@@ -18,10 +20,11 @@ const TRY_AGAIN: Duration = Duration::from_secs(600);
 const TRY_SOON: Duration = Duration::from_secs(15);
 
 /// What the ledger says of one dead-letter topic.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq)]
 pub struct LedgerView {
     /// Neither sent nor dismissed by any replay; all, where there is no ledger.
     pub not_replayed: i64,
+    pub first_open: FirstOpen,
     pub mark: Mark,
     /// Whether there is a ledger.
     pub exists: bool,
@@ -73,8 +76,9 @@ impl Ledgers {
         let slot = self.slot(settings);
         let mut known = slot.lock().await;
         Box::pin(known.look(settings, admin, ledger)).await?;
-        let not_replayed = spans.iter().map(|span| span.until - span.from - known.done_within(dlq, span)).sum();
-        Ok(LedgerView { not_replayed, mark: known.mark(dlq), exists: known.ledger.is_some() })
+        let not_replayed = spans.iter().map(|span| known.count_open(dlq, span)).sum();
+        let first_open = spans.iter().filter_map(|span| Some((span.partition, known.first_open(dlq, span)?))).collect();
+        Ok(LedgerView { not_replayed, first_open, mark: known.mark(dlq), exists: known.ledger.is_some() })
     }
 
     /// Writes down that the topic is Redrive's, in a ledger that is made where there is none. The ledger's id.
@@ -151,10 +155,20 @@ impl Known {
         Ok(())
     }
 
-    fn done_within(&self, dlq: TopicId, span: &Span) -> i64 {
+    fn count_open(&self, dlq: TopicId, span: &Span) -> i64 {
+        (span.until - span.from).saturating_sub_unsigned(self.done_within(dlq, span).len())
+    }
+
+    fn first_open(&self, dlq: TopicId, span: &Span) -> Option<i64> {
+        let mut open = OffsetSet::new();
+        open.insert_range(span.from..=span.until - 1);
+        open.subtract(&self.done_within(dlq, span));
+        open.first()
+    }
+
+    fn done_within(&self, dlq: TopicId, span: &Span) -> OffsetSet {
         let letters = self.done.of(dlq).and_then(|partitions| partitions.get(&span.partition));
-        let done = letters.map_or(0, |letters| letters.within(span.from, span.until).len());
-        i64::try_from(done).unwrap_or(i64::MAX)
+        letters.map(|letters| letters.within(span.from, span.until)).unwrap_or_default()
     }
 
     fn mark(&self, dlq: TopicId) -> Mark {

@@ -5,18 +5,19 @@ use super::group_topics::GroupTopics;
 use super::kafka_topic::{is_of, name_for};
 use super::kafka_topics::{KafkaTopicError, KafkaTopics, Resource};
 use super::ledgers::{LedgerView, Ledgers};
-use super::observed::{KafkaSeen, Letters, Mark, Observed, Recent, Seen, Users};
+use super::observed::{KafkaSeen, Mark, Observed, Recent, Seen, Users};
+use super::open_times::OpenTimes;
 use super::peers;
 use super::register::Register;
-use super::{CONTROLLER, naming, plan};
+use super::{CONTROLLER, backlog, naming, plan};
 use crate::api::{Condition, DeletionPolicy, DlqReason, Provisioner, ShareGroupDLQ, conditions};
 use crate::context::{ConnectError, Context};
-use crate::kafka::admin::{Admin, AdminError, ConfigNames, Configs, OffsetSpec, Position, Refusal, Topic, TopicLookup};
+use crate::kafka::admin::{Admin, AdminError, ConfigNames, Configs, Refusal, TopicLookup};
 use crate::kafka::config;
 use crate::kafka::ledger::LedgerError;
 use crate::kafka::settings::Settings;
 use crate::kafka::share_groups::GroupKind;
-use crate::kafka::{Span, TopicId, TopicPartition, topic_id_text};
+use crate::kafka::{Span, TopicId, topic_id_text};
 use futures::future::try_join_all;
 use kube::ResourceExt;
 use std::collections::{BTreeMap, BTreeSet};
@@ -26,12 +27,15 @@ use tokio::time::timeout;
 
 /// How long the backlog of an object that is deleted may take.
 const LAST_LOOK: Duration = Duration::from_secs(3);
+/// How long the oldest open dead letter may take to be read: what is to be mended waits meanwhile.
+const OPEN_TIME: Duration = Duration::from_secs(5);
 
 /// What is known for all objects together.
 #[derive(Clone, Default)]
 pub struct Shared {
     pub facts: Facts,
     pub ledgers: Ledgers,
+    pub open_times: OpenTimes,
     pub group_topics: GroupTopics,
     pub kafka_topics: KafkaTopics,
 }
@@ -73,7 +77,7 @@ async fn ask_kafka(context: &Context, shared: &Shared, object: &ShareGroupDLQ) -
         Err(error) => return KafkaSeen::NotAsked(error),
     };
     let admin = context.clusters.admin(&settings);
-    let cluster = match shared.facts.of(&settings, &admin, &context.config.ledger_topic).await {
+    let cluster = match shared.facts.of(&settings, &admin, &context.config.ledger()).await {
         Ok(cluster) => cluster,
         Err(error) => return KafkaSeen::Trouble(error),
     };
@@ -90,12 +94,35 @@ async fn ask_kafka(context: &Context, shared: &Shared, object: &ShareGroupDLQ) -
         let (all, going) = seen.backlog.as_ref().map_or((&[][..], &[][..]), |letters| (&letters.spans, &letters.going));
         let told = ask(all).await;
         let of_going = if going.is_empty() || told.is_none() { None } else { ask(going).await };
-        seen.track(told, of_going);
+        let oldest_open = oldest_open(context, shared, &settings, &seen, told.as_ref()).await;
+        seen.track(told.as_ref(), of_going, oldest_open);
     }
     if object.spec.topic.provisioner == Provisioner::KafkaTopic {
         seen.kafka_topic = Some(kafka_topic(context, &shared.kafka_topics, object, &seen.topic_name).await);
     }
     KafkaSeen::Seen(seen)
+}
+
+async fn oldest_open(
+    context: &Context,
+    shared: &Shared,
+    settings: &Settings,
+    seen: &Seen,
+    told: Option<&LedgerView>,
+) -> Option<i64> {
+    let (topic, letters) = (seen.topic.found()?, seen.backlog.as_ref()?);
+    let told = told.filter(|told| told.not_replayed > 0)?;
+    if told.not_replayed == letters.messages {
+        return letters.oldest;
+    }
+    let error = match timeout(OPEN_TIME, Box::pin(shared.open_times.oldest(settings, topic, &told.first_open))).await {
+        Ok(Ok(time)) => return time,
+        Ok(Err(error)) => error.to_string(),
+        Err(late) => late.to_string(),
+    };
+    tracing::warn!(topic = topic.name, error, "can't tell when the oldest open dead letter came");
+    context.metrics.failed(CONTROLLER, "ReadDeadLetter");
+    None
 }
 
 /// Of an object that is deleted the Secrets may be gone already: then with what they held last.
@@ -145,12 +172,13 @@ impl Seen {
     }
 
     /// Takes in what the ledger says, if it could be asked.
-    fn track(&mut self, told: Option<LedgerView>, of_going: Option<LedgerView>) {
+    fn track(&mut self, told: Option<&LedgerView>, of_going: Option<LedgerView>, oldest_open: Option<i64>) {
         // One that is gone since the cluster was looked at knows nothing, and is not to be made anew unheard.
         let is_gone = |told: &LedgerView| !told.exists && self.cluster.ledger.is_some();
         self.mark = told.filter(|told| !is_gone(told)).map_or(Mark::Unknown, |told| told.mark);
         if let Some(letters) = &mut self.backlog {
             letters.not_replayed = told.map(|told| told.not_replayed);
+            letters.oldest_open = oldest_open;
             letters.not_replayed_going = of_going.map(|told| told.not_replayed);
         }
     }
@@ -175,14 +203,16 @@ async fn read(
             let configs = admin.topic_config(&topic_name, plan::topic_keys(object, topic));
             let backlog = async {
                 match object.metadata.deletion_timestamp {
-                    None => backlog(admin, topic).await,
+                    None => backlog::read(admin, topic).await,
                     // It is told what went with it, but is not to wait for that.
-                    Some(_) => Ok(timeout(LAST_LOOK, backlog(admin, topic)).await.ok().and_then(Result::ok).flatten()),
+                    Some(_) => {
+                        Ok(timeout(LAST_LOOK, backlog::read(admin, topic)).await.ok().and_then(Result::ok).flatten())
+                    }
                 }
             };
             let (configs, mut backlog) = tokio::try_join!(configs, backlog)?;
             if let (Ok(configs), Some(letters), None) = (&configs, &mut backlog, &object.metadata.deletion_timestamp) {
-                letters.going = going(admin, topic, configs, letters).await?;
+                letters.going = backlog::going(admin, topic, configs, letters).await?;
             }
             (Some(configs), backlog)
         }
@@ -296,54 +326,6 @@ async fn read_sources(
     let placed = group_topics.of(admin, (&cluster.id, id), &group, anew).await?;
     let assigned = group.members.into_iter().flat_map(|member| member.partitions);
     Ok(assigned.map(|partition| partition.topic).chain(placed).collect())
-}
-
-async fn backlog(admin: &Admin, topic: &Topic) -> Result<Option<Letters>, AdminError> {
-    let partitions = topic.partitions.iter().map(|partition| TopicPartition::new(&topic.name, partition.id));
-    let partitions: BTreeSet<_> = partitions.collect();
-    let positions = |spec| admin.positions_of(partitions.clone(), spec);
-    let (starts, ends) = tokio::try_join!(positions(OffsetSpec::Earliest), positions(OffsetSpec::Latest))?;
-    let (Some(starts), Some(ends)) = (all(starts), all(ends)) else { return Ok(None) };
-    let ends = ends.into_iter().map(|(partition, end)| (partition, end.offset));
-    let spans = ends.zip(starts).map(|((partition, until), (_, start))| Span { partition, from: start.offset, until });
-    let spans: Vec<_> = spans.collect();
-    let messages = count(&spans);
-    if messages == 0 {
-        return Ok(Some(Letters { spans, ..Letters::default() }));
-    }
-    let (oldest, newest) = tokio::try_join!(positions(OffsetSpec::AtTime(0)), positions(OffsetSpec::Newest))?;
-    let (oldest, newest) = (times(oldest).min(), times(newest).max());
-    Ok(Some(Letters { messages, spans, oldest, newest, ..Letters::default() }))
-}
-
-/// Those that Kafka deletes before long.
-async fn going(admin: &Admin, topic: &Topic, configs: &Configs, letters: &Letters) -> Result<Vec<Span>, AdminError> {
-    let late = plan::late(configs, jiff::Timestamp::now().as_millisecond());
-    let Some(late) = late.filter(|late| letters.oldest.is_some_and(|oldest| oldest < *late)) else { return Ok(vec![]) };
-    let partition = |span: &Span| TopicPartition::new(&topic.name, span.partition);
-    let found = admin.positions_of(letters.spans.iter().map(partition).collect(), OffsetSpec::AtTime(late)).await?;
-    let old = |span: &Span| {
-        let first_young = found.get(&partition(span))?.as_ref().ok()?.offset;
-        let until = if first_young < 0 { span.until } else { first_young };
-        (until > span.from).then_some(Span { until, ..*span })
-    };
-    Ok(letters.spans.iter().filter_map(old).collect())
-}
-
-fn count(spans: &[Span]) -> i64 {
-    spans.iter().map(|span| span.until - span.from).sum()
-}
-
-type Positions = BTreeMap<TopicPartition, Result<Position, Refusal>>;
-
-/// By partition; none where one can't tell.
-fn all(positions: Positions) -> Option<Vec<(i32, Position)>> {
-    positions.into_iter().map(|(at, position)| Some((at.partition, position.ok()?))).collect()
-}
-
-/// Those of the records that were found.
-fn times(positions: Positions) -> impl Iterator<Item = i64> {
-    positions.into_values().flatten().map(|position| position.timestamp).filter(|time| *time >= 0)
 }
 
 #[cfg(test)]

@@ -119,5 +119,8 @@ pub struct Letters {
     pub not_replayed_going: Option<i64>,
     /// In milliseconds since the epoch.
     pub oldest: Option<i64>,
+    pub oldest_open: Option<i64>,
     pub newest: Option<i64>,
+    /// How many came in the last hour.
+    pub last_hour: Option<i64>,
 }

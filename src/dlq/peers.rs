@@ -1,7 +1,7 @@
 //! Other ShareGroupDLQs that touch what this one touches.
 
 use super::brokers::Facts;
-use crate::api::{DlqReason, ShareGroupDLQ, TopicOrigin, conditions};
+use crate::api::{DeletionPolicy, DlqReason, ORPHAN, ShareGroupDLQ, TopicOrigin, conditions};
 use crate::context::Connections;
 use crate::kafka::{TopicId, parse_topic_id};
 use kube::{Resource, ResourceExt};
@@ -11,8 +11,8 @@ type Age = (Option<jiff::Timestamp>, Option<String>);
 /// How another object stands to this one.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Peer {
-    /// Wants the same group of the same cluster. `shares`: the same topic too.
-    Rival { name: String, wins: bool, shares: bool },
+    /// Wants the same group of the same cluster. `shares`: the same topic too. `retains`: it leaves both when it goes.
+    Rival { name: String, wins: bool, shares: bool, retains: bool },
     /// Another group's dead letters go to the same topic. `rules`: it may change the topic, and this one may not: the two
     /// would undo each other's changes without end.
     Sharer { name: String, group: String, rules: bool },
@@ -60,11 +60,22 @@ fn stand(
         // to another that is deleted it is nobody.
         let counts = !leaves(other) || !(leaves(object) || is_stuck(other));
         let shares = name_of(other).is_none_or(|name| name == topic);
-        return (counts && is_here).then(|| Peer::Rival { name, wins: age(other) < age(object), shares });
+        let retains = retains(other);
+        return (counts && is_here).then(|| Peer::Rival { name, wins: age(other) < age(object), shares, retains });
     }
     let shares = topic_id.is_some() && (topic_of(other) == topic_id || (of_topic && is_here));
     let rules = may_change(other) && claim(other) < claim(object);
     (shares && !leaves(other)).then(|| Peer::Sharer { name, group: other.spec.group_id.clone(), rules })
+}
+
+fn retains(object: &ShareGroupDLQ) -> bool {
+    object.spec.deletion_policy == DeletionPolicy::Retain || is_orphaned(object) || object.retained_by().is_some()
+}
+
+/// Whether its annotation says to leave topic and group, however people write a yes.
+pub fn is_orphaned(object: &impl ResourceExt) -> bool {
+    let is_yes = |value: &String| ["true", "yes", "on", "1"].iter().any(|yes| value.trim().eq_ignore_ascii_case(yes));
+    object.annotations().get(ORPHAN).is_some_and(is_yes)
 }
 
 fn leaves(object: &ShareGroupDLQ) -> bool {

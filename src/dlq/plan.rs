@@ -4,6 +4,7 @@
 //! The order of safety: a group is pointed to a topic only once the topic was *seen* to accept its dead letters. So a
 //! topic that is changed is looked at again, and the group's turn comes on a later pass.
 
+mod backlog;
 mod cycle;
 pub mod deletion;
 mod findings;
@@ -20,6 +21,7 @@ mod sources;
 #[cfg(test)]
 mod tests;
 mod topic;
+mod unseen_group;
 mod values;
 mod warnings;
 
@@ -31,14 +33,15 @@ pub use topic::topic_keys;
 pub use values::listed;
 
 use super::kafka_topic::Declaration;
-use super::observed::{KafkaSeen, Letters, Observed, Seen};
+use super::naming;
+use super::observed::{KafkaSeen, Observed, Seen};
 use super::peers::Peer;
-use super::{SHARE_VERSION, naming};
 use crate::api::{
     ACCEPT_CLUSTER, ACCEPT_LEDGER, AS_CLI, Backlog, BrokerStatus, Provisioner, ShareGroupDLQ, ShareGroupDLQStatus,
     SourceStatus, Time, TopicStatus,
 };
 use crate::kafka::admin::{ConfigChange, NewTopic, TopicLookup};
+use crate::kafka::loss::Cause;
 use crate::kafka::{TopicId, parse_topic_id, topic_id_text};
 use kube::ResourceExt;
 
@@ -117,6 +120,7 @@ pub struct Plan {
     pub sources: Option<Vec<SourceStatus>>,
     /// The configs of the group that are ours to take back; `None`: as before.
     pub group_configs: Option<Vec<String>>,
+    pub retained_by: StatusPart<String>,
     /// What is to be told of a topic that others deleted.
     pub loss: Option<Loss>,
     /// Whether a topic that is created now can be written down in the ledger: not in one that is none of ours.
@@ -183,6 +187,7 @@ fn untouched(object: &ShareGroupDLQ, finding: Finding, next: Next) -> Plan {
         backlog: StatusPart::AsBefore,
         sources: None,
         group_configs: None,
+        retained_by: StatusPart::AsBefore,
         loss: None,
         has_ledger: false,
         next,
@@ -194,10 +199,11 @@ fn with_kafka(object: &ShareGroupDLQ, observed: &Observed, seen: &Seen) -> Plan 
         return untouched(object, changed, Next::Resync);
     }
     let broker = Some(broker_status(object, observed, seen));
-    let supported = supported(seen);
+    let retained_by = deletion::retained_by(observed);
+    let supported = supported(object, seen);
     if !supported.is_true() {
         let plan = untouched(object, supported, Next::Resync);
-        return Plan { broker, ..plan };
+        return Plan { broker, retained_by, ..plan };
     }
     let hold = hold(object, observed);
     let (topic, group, mut actions) = judge(object, observed, seen, hold.as_ref());
@@ -211,7 +217,7 @@ fn with_kafka(object: &ShareGroupDLQ, observed: &Observed, seen: &Seen) -> Plan 
     let next = next(hold.as_ref(), awaits_others, pending);
     let verdict = Verdict {
         supported,
-        topic: topic_finding,
+        topic: deletion::with_caution(topic_finding, object, seen),
         group,
         conflict: hold.as_ref().and_then(conflict),
         warnings: warnings::of(object, observed, seen),
@@ -226,12 +232,12 @@ fn with_kafka(object: &ShareGroupDLQ, observed: &Observed, seen: &Seen) -> Plan 
     let topic = topic::status(object, observed, seen, changes_topic);
     let backlog = match topic::holds_none(object, observed, seen, &verdict.topic) {
         true => StatusPart::Gone,
-        false => backlog(object, seen),
+        false => backlog::status(object, seen),
     };
     let sources = Some(identity::status(object, observed, seen));
     let loss = loss(object, seen);
     let has_ledger = seen.cluster.hidden_ledger.is_none() && remembered_ledger(object, seen) == seen.cluster.ledger;
-    Plan { actions, verdict, broker, topic, backlog, sources, group_configs, loss, has_ledger, next }
+    Plan { actions, verdict, broker, topic, backlog, sources, group_configs, retained_by, loss, has_ledger, next }
 }
 
 fn judge(
@@ -294,7 +300,7 @@ fn summary(object: &ShareGroupDLQ, seen: &Seen) -> String {
     if !seen.cluster.groups.contains_key(group) {
         return format!(
             "{summary}, once there is such a group: Kafka lists none of that name. If its consumers run, their group.id is not \
-             spec.groupId, or the operator lacks Describe on the group"
+             spec.groupId (see status.broker.groupsWithoutDLQ), or the operator lacks Describe on the group"
         );
     }
     if seen.sources.is_empty() {
@@ -312,18 +318,12 @@ fn awaits_others(object: &ShareGroupDLQ, topic: &Finding, actions: &[Action]) ->
     is_theirs && topic.outlook == Outlook::Waiting && !actions.iter().any(Action::concerns_topic)
 }
 
-fn supported(seen: &Seen) -> Finding {
+fn supported(object: &ShareGroupDLQ, seen: &Seen) -> Finding {
     let level = seen.cluster.share_version;
-    if level >= SHARE_VERSION {
-        return Finding::good(Reason::Supported, format!("share.version is {level}, every broker answers"));
+    match losses::by(Cause::ShareVersion, object, seen) {
+        Some(loss) => Finding::stuck(Reason::ShareVersionTooLow, loss.to_string()),
+        None => Finding::good(Reason::Supported, format!("share.version is {level}, every broker answers")),
     }
-    Finding::stuck(
-        Reason::ShareVersionTooLow,
-        format!(
-            "share.version is {level}: brokers drop the dead letters of every group below {SHARE_VERSION}. \
-             Raise it: kafka-features.sh --bootstrap-server ... upgrade --feature share.version={SHARE_VERSION}"
-        ),
-    )
 }
 
 /// Another cluster behind the same address is not touched before somebody says that it is meant.
@@ -355,7 +355,7 @@ fn conflict(hold: &Hold) -> Option<Finding> {
     let Hold::Rival(winner) = hold else { return None };
     let message = format!(
         "{winner} is older and has the same group of the same Kafka cluster, so nothing is changed for this one. \
-         Delete one of the two; one that is being deleted keeps the group until its replays have ended"
+         Delete this one: that removes nothing in Kafka. Or it takes over once the older one is gone"
     );
     Some(Finding::stuck(Reason::ResourceConflict, message))
 }
@@ -368,7 +368,7 @@ fn broker_status(object: &ShareGroupDLQ, observed: &Observed, seen: &Seen) -> Br
         topic_name_prefix: Some(naming::prefix(&cluster.brokers, &observed.required_prefix).to_owned()),
         auto_create_topics: Some(cluster.brokers.values().all(|broker| broker.auto_create)),
         ledger_topic_id: remembered_ledger(object, seen).map(topic_id_text),
-        ..Default::default()
+        groups_without_dlq: unseen_group::without_dlq(object, seen),
     }
 }
 
@@ -396,26 +396,6 @@ pub(super) fn remembered_ledger(object: &ShareGroupDLQ, seen: &Seen) -> Option<T
         None => before.is_some_and(|lost| *id == none_after(lost)),
     });
     if accepted { found } else { before.or(found) }
-}
-
-/// A ledger that was lost knows nothing of what was replayed: then `notReplayed` is left out.
-fn backlog(object: &ShareGroupDLQ, seen: &Seen) -> StatusPart<Backlog> {
-    let is_lost = remembered_ledger(object, seen) != seen.cluster.ledger;
-    match (&seen.topic, &seen.backlog) {
-        (TopicLookup::Missing, _) => StatusPart::Gone,
-        (_, None) => StatusPart::AsBefore,
-        (_, Some(Letters { messages, not_replayed, oldest, newest, .. })) => {
-            let (oldest_time, newest_time) = (oldest.and_then(time), newest.and_then(time));
-            let not_replayed = not_replayed.filter(|_| !is_lost);
-            StatusPart::Now(Backlog {
-                messages: *messages,
-                not_replayed,
-                oldest_time,
-                newest_time,
-                ..Default::default()
-            })
-        }
-    }
 }
 
 /// In whole seconds, as Kubernetes keeps times: a finer one would differ from what was written.

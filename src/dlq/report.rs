@@ -2,7 +2,7 @@
 
 use super::CONTROLLER;
 use super::apply::Applied;
-use super::plan::{Action, Next, Plan, StatusPart, Verdict, is_pending};
+use super::plan::{Action, Next, Plan, Reason, StatusPart, Verdict, is_pending};
 use crate::api::conditions::{self, ConditionStatus};
 use crate::api::{BrokerStatus, Condition, ShareGroupDLQ, ShareGroupDLQStatus, Time, TopicOrigin, TopicStatus};
 use crate::context::{Context, apply_status};
@@ -26,7 +26,10 @@ pub async fn report(
         false => Some(apply_status(context, object, None, &status).await?),
     };
     let condition = |type_| conditions::find(&status.conditions, type_);
-    if let Some(ready) = condition(conditions::READY).filter(|_| !is_pending(verdict.ready().reason)) {
+    // A warning that Ready shows has its Event by Degraded.
+    let reason = verdict.ready().reason;
+    let has_event = !is_pending(reason) && !Reason::GRAVE.contains(&reason);
+    if let Some(ready) = condition(conditions::READY).filter(|_| has_event) {
         tell(context, object, told, ready, plan.next == Next::BackOff);
     }
     if let Some(degraded) = condition(conditions::DEGRADED) {
@@ -69,6 +72,7 @@ fn status_at(object: &ShareGroupDLQ, plan: &Plan, applied: &Applied, now: &Time)
     }
     status.topic = topic(status.topic, plan, applied);
     status.backlog = updated(status.backlog, &plan.backlog);
+    status.retained_by = updated(status.retained_by, &plan.retained_by);
     status.sources = plan.sources.clone().unwrap_or(status.sources);
     status.group_configs = group_configs(status.group_configs, plan, applied);
     status

@@ -15,10 +15,15 @@ pub struct Route {
     pub dead_letter_topic: String,
 }
 
-/// Of all share groups that have a dead-letter topic and may be described.
-pub async fn read(admin: &Admin, groups: &HashMap<String, GroupKind>) -> Result<Vec<Route>, AdminError> {
+/// Of all share groups that may be described: their routes, and the names of those without a dead-letter topic.
+pub async fn read(
+    admin: &Admin,
+    groups: &HashMap<String, GroupKind>,
+) -> Result<(Vec<Route>, BTreeSet<String>), AdminError> {
     let share = groups.iter().filter(|(_, kind)| **kind == GroupKind::Share).map(|(group, _)| group.clone());
     let configs = admin.group_configs_named(&share.collect(), &[config::TOPIC_NAME]).await?;
+    let without = configs.iter().filter(|(_, configs)| configs.as_ref().is_ok_and(|of| letters_to(of).is_none()));
+    let without = without.map(|(group, _)| group.clone()).collect();
     let topic = |(group, configs): (String, Result<_, _>)| Some((group, letters_to(&configs.ok()?)?));
     let topics: BTreeMap<String, String> = configs.into_iter().filter_map(topic).collect();
     let mut reads = admin.share_group_topics(&topics.keys().cloned().collect()).await?;
@@ -26,7 +31,7 @@ pub async fn read(admin: &Admin, groups: &HashMap<String, GroupKind>) -> Result<
         let reads = reads.remove(&group)?;
         Some(Route { group, reads, dead_letter_topic })
     };
-    Ok(topics.into_iter().filter_map(route).collect())
+    Ok((topics.into_iter().filter_map(route).collect(), without))
 }
 
 fn letters_to(configs: &Configs) -> Option<String> {

@@ -81,6 +81,28 @@ async fn dead_letters_that_are_dealt_with_may_go() {
     until("no warning", degraded, |reason| reason == "RetentionBelowSource").await;
 }
 
+#[tokio::test]
+async fn since_and_until_when_follow_the_oldest_open_dead_letter() {
+    const HOUR: i64 = 3600;
+    let (name, now) = ("dlq-since", jiff::Timestamp::now().as_second());
+    let story = Story::begin(name).await;
+    let topic = json!({"create": "Always", "partitions": 1, "config": {"retention.ms": 24 * HOUR * 1000}});
+    story.apply_dlq(json!({"topic": topic})).await;
+    story.until_dlq("Ready", "True").await;
+    let old = [5, 3, 0].map(|hours| forged(name, name, 0, hours, json!({"timestamp": (now - hours * HOUR) * 1000})));
+    story.clients.ask("produce", json!({"topic": story.dead_letter_topic(), "records": old})).await;
+    let hours = |time: Option<redrive::api::Time>| time.map(|time| (time.0.as_second() - now) / HOUR);
+    let told = async || {
+        let backlog = story.backlog().await;
+        (hours(backlog.oldest_open_time), hours(backlog.expiry_time), backlog.last_hour)
+    };
+    until("the oldest", told, |told| *told == (Some(-5), Some(19), Some(1))).await;
+    story.create_replay("one", json!({"action": "Dismiss", "selection": {"limit": 1}})).await;
+    until("the next", told, |told| *told == (Some(-3), Some(21), Some(1))).await;
+    story.create_replay("rest", json!({"action": "Dismiss"})).await;
+    until("none", told, |told| *told == (None, None, Some(1))).await;
+}
+
 fn sent(step: u32, letters: std::ops::Range<i64>) -> Entry {
     let place = TopicPartition::new("orders", 0);
     let set = || OffsetSet::from_iter(letters.clone());

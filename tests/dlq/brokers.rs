@@ -1,8 +1,9 @@
 //! What the brokers allow, and what becomes of the objects while they are away.
 
 use super::world::{Ask, World, condition, ready, spare_broker};
-use crate::support::{Kafka, Operator, Options, until};
+use crate::support::{Kafka, Operator, Options, Story, reject, until};
 use redrive::api::{ShareGroupDLQ, conditions};
+use redrive::kafka::admin::Admin;
 use serde_json::json;
 
 #[tokio::test]
@@ -28,7 +29,7 @@ async fn the_brokers_prefix_and_auto_creation_are_followed() {
     let (_operator, clients) = (world.operator("a").await, kafka.clients());
     world.apply("letters", &kafka.direct(), json!({"topic": {"name": "dead.letters"}})).await;
     let object = world.reaches("letters", "PrefixMismatch").await;
-    assert!(ready(&object).is_some_and(|(_, message)| message.contains("does not begin with dlq.")));
+    assert!(ready(&object).is_some_and(|(_, message)| message.contains(r#"does not begin with "dlq.""#)));
 
     clients.configure("BROKER", "", PREFIX, Some("dead.")).await;
     world.reaches("letters", "CreationNotAllowed").await;
@@ -83,4 +84,30 @@ async fn kafka_away_is_told_in_one_series_and_recovers_by_itself() {
     kafka.restart(0).await;
     world.reaches("away", "Ready").await;
     assert_eq!(world.hears("away", "KafkaUnreachable").await.len(), 1);
+}
+
+#[tokio::test]
+async fn a_topic_that_a_broker_makes_anew_is_taken_over_and_mended() {
+    let (name, topic) = ("dlq-remade", "dlq.dlq-remade");
+    let properties = "errors.deadletterqueue.auto.create.topics.enable=true\n".into();
+    let kafka = Kafka::own(Options { properties, ..Options::default() }).await;
+    let (story, admin) = (Story::begin_on(kafka, name).await, Admin::connect(&kafka.settings()));
+    story.apply_dlq(json!({"topic": {"partitions": 3, "config": {"retention.ms": -1}}})).await;
+    story.until_dlq("Ready", "True").await;
+    // So that the broker is first.
+    story.operator.terminate();
+    story.operator.ended().await;
+    story.clients.ask("deleteTopic", json!({"topic": topic})).await;
+    let partitions = async || story.clients.topic(topic).await.and_then(|topic| topic["partitions"].as_u64());
+    until("the topic to be gone", partitions, Option::is_none).await;
+    assert_eq!(admin.dead_letter_losses(name).await.expect("an answer"), []);
+    story.clients.produce(name, 2, 2).await;
+    story.start_consumer(reject()).await;
+    until("the broker's topic", partitions, |count| *count == Some(1)).await;
+
+    let _operator = Operator::start(name, &[]).await;
+    until("its partitions", partitions, |count| *count == Some(3)).await;
+    until("its retention", || story.clients.config("TOPIC", topic, "retention.ms"), |is| is.as_deref() == Some("-1"))
+        .await;
+    until("the dead letters", || story.dead_letters(), |letters| letters.len() == 2).await;
 }

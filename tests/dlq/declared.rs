@@ -13,6 +13,9 @@ async fn a_suspended_object_is_observed_and_not_carried_out() {
     world.apply("suspend", &kafka.direct(), with(true)).await;
     let object = world.reaches("suspend", "Suspended").await;
     assert!(condition(&object, conditions::SUSPENDED).is_some_and(|(status, ..)| status == "True"));
+    for type_ in [conditions::STALLED, conditions::RECONCILING] {
+        assert!(condition(&object, type_).is_some_and(|(status, ..)| status == "False"), "{type_}");
+    }
     assert_eq!(kafka.clients().topic("dlq.suspend").await, None);
     world.apply("suspend", &kafka.direct(), with(false)).await;
     let object = world.reaches("suspend", "Ready").await;

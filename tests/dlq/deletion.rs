@@ -26,8 +26,8 @@ impl World {
         until(&format!("{name} to be gone"), look, Option::is_none).await;
     }
 
-    async fn orphan(&self, name: &str) {
-        let patch = Patch::Merge(json!({"metadata": {"annotations": {"redrive.dev/orphan": "true"}}}));
+    async fn orphan(&self, name: &str, value: &str) {
+        let patch = Patch::Merge(json!({"metadata": {"annotations": {"redrive.dev/orphan": value}}}));
         self.objects().patch(name, &PatchParams::default(), &patch).await.expect("it is annotated");
     }
 
@@ -142,7 +142,7 @@ async fn while_kafka_is_gone_a_deleted_object_waits_until_it_is_orphaned() {
     world.delete("waiting").await;
     world.until_blocked("orphan", "redrive.dev/orphan=true").await;
     world.until_blocked("waiting", "Kafka does not answer").await;
-    world.orphan("orphan").await;
+    world.orphan("orphan", "true").await;
     world.until_gone("orphan").await;
 
     kafka.restart(0).await;
@@ -264,4 +264,43 @@ async fn what_is_deleted_as_soon_as_it_is_made_leaves_nothing_behind() {
         until("that it has no topic", topic, Option::is_none).await;
         assert_eq!(clients.config("GROUP", name, TOPIC_NAME).await.unwrap_or_default(), "", "{name}");
     }
+}
+
+#[tokio::test]
+async fn a_winners_retain_outlives_it() {
+    let (kafka, world) = (Kafka::shared().await, World::new("dlq-pruned").await);
+    let (_operator, clients) = (world.operator("a").await, kafka.clients());
+    for (group, takes_over) in [("pruned-at-once", false), ("pruned-in-turn", true)] {
+        let (younger, topic) = (&format!("{group}-b"), format!("dlq.{group}"));
+        world.apply(group, &kafka.direct(), json!({"topic": {"create": "Always"}})).await;
+        let made = world.reaches(group, "Ready").await.metadata.creation_timestamp.expect("its age");
+        until("the next second", async || jiff::Timestamp::now().as_second(), |now| *now > made.0.as_second()).await;
+        world.apply(younger, &kafka.direct(), to_delete(json!({"groupId": group}))).await;
+        world.reaches(younger, "ResourceConflict").await;
+        if takes_over {
+            world.delete(group).await;
+            world.reaches(younger, "Ready").await;
+            world.delete(younger).await;
+        } else {
+            tokio::join!(world.delete(younger), world.delete(group));
+        }
+        world.until_gone(younger).await;
+        let kept = world.hears(younger, "TopicKept").await;
+        assert!(kept[0].note.as_ref().is_some_and(|note| note.contains("had them first")), "{kept:?}");
+        assert!(clients.topic(&topic).await.is_some());
+        assert_eq!(clients.config("GROUP", group, TOPIC_NAME).await, Some(topic));
+    }
+}
+
+#[tokio::test]
+async fn the_orphan_annotation_is_taken_in_any_case_and_another_value_is_told() {
+    let (name, kafka, world) = ("orphaned", Kafka::shared().await, World::new("dlq-orphaned").await);
+    let _operator = world.operator("a").await;
+    world.apply(name, &kafka.direct(), to_delete(json!({"suspend": true}))).await;
+    world.reaches(name, "Suspended").await;
+    world.delete(name).await;
+    world.orphan(name, "please").await;
+    world.until_blocked(name, r#"is "please", not true"#).await;
+    world.orphan(name, "True").await;
+    world.until_gone(name).await;
 }

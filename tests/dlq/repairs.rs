@@ -42,7 +42,8 @@ async fn drift_is_put_back_within_the_resync_time_and_told_once() {
 
 #[tokio::test]
 async fn an_object_at_rest_is_not_written() {
-    let (kafka, world) = (Kafka::shared().await, World::new("dlq-rest").await);
+    // The groups that other tests bring to the shared broker would be news.
+    let (kafka, world) = (super::spare_broker().await, World::new("dlq-rest").await);
     let operator = world.operator("a").await;
     world.apply("ready", &kafka.direct(), json!({"topic": {"create": "Always"}})).await;
     world.apply("unready", &kafka.direct(), json!({})).await;

@@ -11,7 +11,7 @@ fn warned(object: &ShareGroupDLQ) -> (String, String) {
 }
 
 impl World {
-    async fn warns(&self, name: &str, reason: &str, words: &[&str]) {
+    pub async fn warns(&self, name: &str, reason: &str, words: &[&str]) {
         let tells = |object: &ShareGroupDLQ| {
             let (first, message) = warned(object);
             first == reason && words.iter().all(|word| message.contains(word))

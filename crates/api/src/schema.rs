@@ -67,20 +67,6 @@ schemas! {
     /// The id of a group. Kafka allows any text; the bound is that of a topic name, which is made from it.
     GroupId = {"type": "string", "minLength": 1, "maxLength": 249};
 
-    /// Kafka configs by name. Values are text, as Kafka takes them.
-    Configs = {
-        "type": "object", "minProperties": 1, "maxProperties": 64,
-        "additionalProperties": {"type": "string", "maxLength": 1024},
-        "x-kubernetes-validations": [
-            {"rule": "self.all(name, name.matches('^[a-z0-9.]{1,128}$'))",
-             "messageExpression": "self.filter(name, !name.matches('^[a-z0-9.]{1,128}$'))[0] + ': names of Kafka configs are lower-case letters, digits and dots'",
-             "message": "names of Kafka configs are lower-case letters, digits and dots"},
-            {"rule": "self.all(name, self[name].matches('^[!-~\\\\s]*$'))",
-             "messageExpression": "self.filter(name, !self[name].matches('^[!-~\\\\s]*$'))[0] + ': values of Kafka configs are ASCII letters, digits and signs: Kafka takes others, but answers them in another spelling'",
-             "message": "values of Kafka configs are ASCII letters, digits and signs: Kafka takes others, but answers them in another spelling"},
-        ],
-    };
-
     /// Inclusive ranges of offsets. A pattern, not a rule: 1000 texts of 64 KiB are too much for the cost budget of CEL. The API
     /// server prints the pattern as its error, so that begins with a sentence, which is matched zero times.
     Ranges = {

@@ -78,6 +78,10 @@ impl Internal {
             return None;
         }
         let is_certain = *lookup == TopicLookup::Missing;
+        // A cluster that has lost one of its brokers for now is far likelier than one that never had enough.
+        if !is_certain && live > 1 {
+            return None;
+        }
         let unless = if is_certain { "" } else { ", unless it is there already (the operator may not describe it)" };
         let in_sync = in_sync.map(|name| format!(" and {name}=1")).unwrap_or_default();
         let message = format!(

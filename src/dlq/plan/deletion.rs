@@ -1,7 +1,7 @@
 //! What becomes of topic and group when an object with `deletionPolicy: Delete` is deleted.
 
 use super::{Action, Finding, Outlook, Plan, Reason, StatusPart, Warning, group, other_cluster, topic};
-use crate::api::{AS_CLI, ORPHAN, ShareGroupDLQ, TopicOrigin};
+use crate::api::{AS_CLI, DeletionPolicy, ORPHAN, ShareGroupDLQ, TopicOrigin, conditions};
 use crate::dlq::kafka_topics::Resource;
 use crate::dlq::observed::{KafkaSeen, Observed, Seen};
 use crate::dlq::peers::Peer;
@@ -21,13 +21,60 @@ pub enum DeletionStep {
 }
 
 pub fn next_step(object: &ShareGroupDLQ, observed: &Observed) -> DeletionStep {
-    let was_seen = object.status.as_ref().is_some_and(|status| status.broker.is_some());
+    if let Some(why) = without_claim(object, observed) {
+        return DeletionStep::Go { actions: vec![], kept: Some(format!("topic and group configs are kept: {why}")) };
+    }
     match &observed.kafka {
-        KafkaSeen::NotAsked(_) | KafkaSeen::Trouble(_) if !was_seen => nothing(),
+        KafkaSeen::NotAsked(_) | KafkaSeen::Trouble(_) if !was_seen(object) => nothing(),
         KafkaSeen::NotAsked(error) => not_yet(object, error),
         KafkaSeen::Trouble(error) => not_yet(object, error.as_ref()),
         KafkaSeen::Seen(seen) => with_kafka(object, observed, seen),
     }
+}
+
+fn was_seen(object: &ShareGroupDLQ) -> bool {
+    object.status.as_ref().is_some_and(|status| status.broker.is_some())
+}
+
+/// Why nothing is this object's to remove. Its own status tells: the one that held the group may have gone a moment ago.
+fn without_claim(object: &ShareGroupDLQ, observed: &Observed) -> Option<String> {
+    if let Some(older) = object.retained_by() {
+        return Some(format!("ShareGroupDLQ {older} had them first, and retains them"));
+    }
+    let ready = conditions::find(object.conditions(), conditions::READY);
+    let has_lost = ready.is_some_and(|ready| ready.reason == Reason::ResourceConflict.to_string());
+    let has_letters =
+        matches!(&observed.kafka, KafkaSeen::Seen(seen) if seen.backlog.as_ref().is_some_and(|of| of.messages > 0));
+    (has_lost || (has_letters && !was_seen(object))).then(|| "this ShareGroupDLQ did not hold the group".into())
+}
+
+/// The older object whose `Retain` holds for this one too. It stays told when that is gone: where both are deleted one after
+/// the other, this one holds the group in between.
+pub fn retained_by(observed: &Observed) -> StatusPart<String> {
+    let older = observed.peers.iter().filter_map(|peer| match peer {
+        Peer::Rival { name, wins: true, shares: true, retains } => Some((name, *retains)),
+        _ => None,
+    });
+    match older.max_by_key(|(_, retains)| *retains) {
+        Some((name, true)) => StatusPart::Now(name.clone()),
+        Some(_) => StatusPart::Gone,
+        None => StatusPart::AsBefore,
+    }
+}
+
+/// The ways out of these findings are to replace the object or to adopt the topic. With `Delete` either can cost the topic.
+pub fn with_caution(finding: Finding, object: &ShareGroupDLQ, seen: &Seen) -> Finding {
+    use Reason::{
+        AdoptionNotAllowed, CompactedTopic, MessageSizeTooSmall, NotEnabledForGroups, PrefixMismatch, SameAsSource,
+    };
+    let risky =
+        [AdoptionNotAllowed, CompactedTopic, MessageSizeTooSmall, NotEnabledForGroups, PrefixMismatch, SameAsSource];
+    let may_delete = object.spec.deletion_policy == DeletionPolicy::Delete && seen.topic.found().is_some();
+    if !(may_delete && risky.contains(&finding.reason)) {
+        return finding;
+    }
+    let caution = "First set spec.deletionPolicy to Retain: with Delete, a topic that Redrive made or adopted goes with this object";
+    Finding { message: format!("{}\n{caution}", finding.message), ..finding }
 }
 
 fn not_yet(object: &ShareGroupDLQ, error: &impl std::fmt::Display) -> DeletionStep {
@@ -42,7 +89,7 @@ pub fn busy(mut plan: Plan, running: &[String]) -> Plan {
     let names = running.join(", ");
     let message = format!(
         "DLQReplay {names} is still running: when it ends this object goes, and the topic with all dead letters in it, if \
-         that is Redrive's (spec.deletionPolicy is Delete). Cancel it to have that now"
+         that is Redrive's (spec.deletionPolicy is Delete). To keep the topic, set spec.deletionPolicy to Retain"
     );
     // A running replay is to hear first of what would make it lose messages.
     let graver =
@@ -74,8 +121,10 @@ fn nothing() -> DeletionStep {
 
 pub fn or_orphan(object: &impl ResourceExt) -> String {
     let (namespace, name) = (object.namespace().unwrap_or_default(), object.name_any());
+    let unread = object.annotations().get(ORPHAN).map(|value| format!(" ({ORPHAN} is \"{value:.40}\", not true)"));
+    let unread = unread.unwrap_or_default();
     format!(
-        ", or leave topic and group as they are: kubectl -n {namespace} annotate sharegroupdlq {name} --overwrite {AS_CLI} {ORPHAN}=true"
+        ", or leave topic and group as they are{unread}: kubectl -n {namespace} annotate sharegroupdlq {name} --overwrite {AS_CLI} {ORPHAN}=true"
     )
 }
 
@@ -88,8 +137,10 @@ fn with_kafka(object: &ShareGroupDLQ, observed: &Observed, seen: &Seen) -> Delet
         return step;
     }
     if object.spec.suspend {
-        let message =
-            format!("spec.suspend is true, so nothing is changed in Kafka. Set it to false{}", or_orphan(object));
+        let message = format!(
+            "spec.suspend is true, so nothing is changed in Kafka. Set it to false to have the topic deleted{}",
+            or_orphan(object)
+        );
         return blocked(Outlook::Stuck, message);
     }
     if seen.topic == TopicLookup::NotAuthorized || seen.group_configs.is_err() {
@@ -189,7 +240,7 @@ fn spare_unplaced(object: &ShareGroupDLQ, observed: &Observed, seen: &Seen) -> O
     }
     let kept = format!(
         "topic {topic} and the configs of group {group} are left as they are: ShareGroupDLQ {other} may need them, which has not \
-         reached its Kafka cluster yet. Once nobody needs them: kafka-topics.sh --bootstrap-server ... --delete --topic {topic}"
+         reached its Kafka cluster yet. The group still sends its dead letters there"
     );
     Some(DeletionStep::Go { actions: vec![], kept: Some(kept) })
 }
@@ -229,258 +280,4 @@ fn reset(object: &ShareGroupDLQ, seen: &Seen) -> Option<Action> {
 }
 
 #[cfg(test)]
-mod tests {
-    use super::*;
-    use crate::api::{BrokerStatus, TopicStatus};
-    use crate::dlq::kafka_topic::KafkaTopic;
-    use crate::dlq::observed::{Mark, Users};
-    use crate::dlq::plan::samples;
-    use std::sync::Arc;
-
-    type Change = fn(&mut ShareGroupDLQ, &mut Observed);
-
-    fn told(change: Change) -> String {
-        let mut object = samples::object();
-        let status = object.status.get_or_insert_default();
-        status.broker = Some(BrokerStatus { cluster_id: Some("c1".into()), ..Default::default() });
-        let (id, origin) = (Some(samples::TOPIC_ID.to_string()), Some(TopicOrigin::Created));
-        status.topic = Some(TopicStatus { name: "dlq.orders".into(), id, origin, ..Default::default() });
-        let mut observed = samples::in_order();
-        change(&mut object, &mut observed);
-        match next_step(&object, &observed) {
-            DeletionStep::Wait(finding) => format!("wait: {}", finding.message),
-            DeletionStep::Go { actions, kept } => {
-                let name = |action: &Action| match action {
-                    Action::AlterGroup { changes, .. } => format!("reset {}, ", crate::dlq::plan::listed(changes)),
-                    Action::DeleteTopic { topic, .. } => format!("delete {topic}, "),
-                    Action::DeleteKafkaTopic { name, .. } => format!("delete KafkaTopic {name}, "),
-                    other => panic!("{other:?}"),
-                };
-                format!("{}{}", actions.iter().map(name).collect::<String>(), kept.unwrap_or_default())
-            }
-        }
-    }
-
-    fn seen(observed: &mut Observed) -> &mut Seen {
-        let KafkaSeen::Seen(seen) = &mut observed.kafka else { panic!("Kafka was seen") };
-        seen
-    }
-
-    fn kafka_topic(is_ours: bool) -> Resource {
-        let topic = KafkaTopic { name: "dlq.orders".into(), uid: "k1".into(), is_ours, ..KafkaTopic::default() };
-        Resource::Found { version: "v1", topic: Box::new(topic) }
-    }
-
-    fn away(observed: &mut Observed) {
-        *observed = samples::unreachable();
-    }
-
-    const RESET: &str =
-        "reset errors.deadletterqueue.copy.record.enable (default), errors.deadletterqueue.topic.name (default), ";
-
-    /// What is so, and what becomes of it, with "reset, " for [`RESET`].
-    const CASES: [(&str, Change, &str); 19] = [
-        ("created", |_, _| {}, "reset, delete dlq.orders, "),
-        ("topic gone already", |_, observed| seen(observed).topic = TopicLookup::Missing, "reset, "),
-        (
-            "topic made anew by somebody",
-            |object, _| {
-                let topic = object.status.as_mut().and_then(|status| status.topic.as_mut());
-                topic.expect("a topic").id = Some("another".into());
-            },
-            "reset, ",
-        ),
-        (
-            "topic that was there before",
-            |object, _| {
-                let topic = object.status.as_mut().and_then(|status| status.topic.as_mut());
-                topic.expect("a topic").origin = Some(TopicOrigin::Existing);
-            },
-            "reset, ",
-        ),
-        (
-            "topic made for an object that is gone",
-            |object, observed| {
-                object.status.as_mut().expect("a status").topic = None;
-                seen(observed).mark = Mark::Created;
-            },
-            "reset, delete dlq.orders, ",
-        ),
-        (
-            "topic adopted for an object that is gone, while another uses it",
-            |object, observed| {
-                object.status.as_mut().expect("a status").topic = None;
-                seen(observed).mark = Mark::Adopted;
-                observed.peers = vec![Peer::Sharer { name: "shop/b".into(), group: "other".into(), rules: false }];
-            },
-            "reset, ",
-        ),
-        (
-            "configs that have left the spec",
-            |object, observed| {
-                object.status.as_mut().expect("a status").group_configs = vec!["a.b".into(), "gone".into()];
-                let set = [(config::TOPIC_NAME, "dlq.orders"), ("a.b", "1"), ("of.others", "1")];
-                seen(observed).group_configs = Ok(samples::configs(&set));
-            },
-            "reset a.b (default), errors.deadletterqueue.topic.name (default), delete dlq.orders, ",
-        ),
-        (
-            "another object has the group",
-            |_, observed| observed.peers = vec![Peer::Rival { name: "shop/b".into(), wins: false, shares: true }],
-            "",
-        ),
-        (
-            "another object has the group, with a topic of its own",
-            |_, observed| observed.peers = vec![Peer::Rival { name: "shop/b".into(), wins: false, shares: false }],
-            "topic dlq.orders is kept: ShareGroupDLQ shop/b has the group now, with another topic. Delete it once nobody \
-             needs what is in it: kafka-topics.sh --bootstrap-server ... --delete --topic dlq.orders",
-        ),
-        (
-            "another object uses the topic",
-            |_, observed| {
-                observed.peers = vec![Peer::Sharer { name: "shop/b".into(), group: "other".into(), rules: false }]
-            },
-            "reset, topic dlq.orders is kept: ShareGroupDLQ shop/b uses it",
-        ),
-        (
-            "an object that has not reached its cluster yet wants the group",
-            |_, observed| observed.peers = vec![Peer::Unplaced { name: "shop/b".into(), was_tried: true }],
-            "topic dlq.orders and the configs of group orders are left as they are: ShareGroupDLQ shop/b may need them, which \
-             has not reached its Kafka cluster yet. Once nobody needs them: kafka-topics.sh --bootstrap-server ... --delete \
-             --topic dlq.orders",
-        ),
-        (
-            "another group uses the topic",
-            |_, observed| {
-                let groups = ["b".to_owned(), "orders".to_owned()].into();
-                // What else there is does not matter then.
-                seen(observed).users = Some(Users { groups, hidden: Some("no right".into()) });
-            },
-            "reset, topic dlq.orders is kept: group b sends its dead letters there",
-        ),
-        (
-            "the group was pointed elsewhere",
-            |object, observed| {
-                object.spec.group_config.insert("never.set".into(), "1".into());
-                let set = [(config::TOPIC_NAME, "dlq.b"), (config::COPY, "true"), ("never.set", "2")];
-                seen(observed).group_configs = Ok(samples::configs(&set));
-            },
-            "delete dlq.orders, ",
-        ),
-        (
-            "a consumer group",
-            |_, observed| {
-                let cluster = Arc::make_mut(&mut seen(observed).cluster);
-                cluster.groups.insert("orders".into(), GroupKind::Consumer);
-            },
-            "delete dlq.orders, ",
-        ),
-        (
-            "by way of a KafkaTopic of ours",
-            |_, observed| seen(observed).kafka_topic = Some(Ok(kafka_topic(true))),
-            "reset, delete KafkaTopic dlq.orders, ",
-        ),
-        (
-            "by way of a KafkaTopic made for an object that is gone",
-            |object, observed| {
-                object.status.as_mut().expect("a status").topic = None;
-                let Resource::Found { version, mut topic } = kafka_topic(false) else { panic!("one is there") };
-                topic.is_redrives = true;
-                (seen(observed).mark, seen(observed).kafka_topic) =
-                    (Mark::Created, Some(Ok(Resource::Found { version, topic })));
-            },
-            "reset, delete KafkaTopic dlq.orders, ",
-        ),
-        (
-            "by way of a KafkaTopic of others",
-            |_, observed| seen(observed).kafka_topic = Some(Ok(kafka_topic(false))),
-            "reset, topic dlq.orders is kept: its KafkaTopic dlq.orders was not made for this ShareGroupDLQ",
-        ),
-        (
-            "by way of a KafkaTopic that is gone",
-            |_, observed| {
-                seen(observed).kafka_topic = Some(Ok(Resource::Absent { version: "v1" }));
-                seen(observed).topic = TopicLookup::Missing;
-            },
-            "reset, ",
-        ),
-        (
-            "Kafka was never there",
-            |object, observed| {
-                object.status = None;
-                away(observed);
-            },
-            "",
-        ),
-    ];
-
-    #[test]
-    fn only_what_is_ours_and_nobody_elses_goes() {
-        for (name, change, expected) in CASES {
-            assert_eq!(told(change).replace(RESET, "reset, "), expected, "{name}");
-        }
-    }
-
-    #[test]
-    fn what_stands_in_the_way_is_told_with_the_way_out() {
-        let rows: [(&str, Change, &str); 7] = [
-            (
-                "an object that takes its place",
-                |_, observed| observed.peers = vec![Peer::Unplaced { name: "shop/b".into(), was_tried: false }],
-                "ShareGroupDLQ shop/b asks for topic dlq.orders",
-            ),
-            ("Kafka is away", |_, observed| away(observed), "kafka:9092"),
-            (
-                "another cluster",
-                |_, observed| Arc::make_mut(&mut seen(observed).cluster).id = "c2".into(),
-                "accept-cluster=c2",
-            ),
-            (
-                "no right to look at the KafkaTopic",
-                |_, observed| {
-                    let (name, reason) = ("dlq.orders".into(), "forbidden".into());
-                    let denied = crate::dlq::kafka_topics::KafkaTopicError::GetLeave { verb: "get", name, reason };
-                    seen(observed).kafka_topic = Some(Err(denied));
-                },
-                "Grant it get, create, patch and delete on kafkatopics",
-            ),
-            (
-                "groups that may not be looked at",
-                |_, observed| {
-                    seen(observed).users = Some(Users { hidden: Some("no right".into()), ..Users::default() });
-                },
-                "no right. Grant the operator DescribeConfigs",
-            ),
-            ("suspended", |object, _| object.spec.suspend = true, "Set it to false"),
-            ("not allowed", |_, observed| seen(observed).topic = TopicLookup::NotAuthorized, "Grant it Describe"),
-        ];
-        for (name, change, word) in rows {
-            let told = told(change);
-            let way_out =
-                "annotate sharegroupdlq orders --overwrite --field-manager=redrive-cli redrive.dev/orphan=true";
-            assert!(told.starts_with("wait") && told.contains(word) && told.contains(way_out), "{name}: {told}");
-        }
-    }
-
-    #[test]
-    fn a_topic_that_was_to_be_adopted_is_not_told_as_adopted_while_the_object_waits_to_go() {
-        let (mut object, mut observed) = (samples::object(), samples::in_order());
-        object.spec.topic.adopt = true;
-        seen(&mut observed).topic_configs = Some(Ok(samples::configs(&[])));
-        let plan = crate::dlq::plan::plan(&object, &observed);
-        assert!(matches!(&plan.topic, StatusPart::Now(topic) if topic.origin == Some(TopicOrigin::Adopted)));
-        let DeletionStep::Wait(why) = blocked(Outlook::Waiting, String::new()) else { panic!("it waits") };
-        assert_eq!(waiting(plan, why).topic, StatusPart::AsBefore);
-    }
-
-    #[test]
-    fn while_a_replay_runs_the_object_stays_as_it_is() {
-        let (object, observed) = (samples::object(), samples::in_order());
-        let before = crate::dlq::plan::plan(&object, &observed);
-        let plan = busy(before.clone(), &["first".into()]);
-        assert_eq!((plan.verdict.ready(), plan.actions), (before.verdict.ready(), before.actions));
-        let warning = &plan.verdict.warnings[0];
-        assert_eq!(warning.reason, Reason::DeletionBlocked);
-        assert!(warning.message.contains("DLQReplay first is still running"));
-    }
-}
+mod tests;

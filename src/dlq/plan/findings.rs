@@ -39,7 +39,7 @@ fn way_out(error: &AdminError) -> &'static str {
             " See that the Secrets of spec.kafka.sasl and spec.kafka.tls.clientSecret hold what the brokers know of this user."
         }
         AdminError::TrustBroker { .. } => {
-            " See that spec.kafka.tls.caSecret holds the certificate of the CA that signed the brokers', and that this names the address."
+            " To trust another CA, put its certificate into a Secret and name that in spec.kafka.tls.caSecret."
         }
         AdminError::GetToken(error) => way_to_a_token(error),
         _ => "",
@@ -202,9 +202,10 @@ impl Verdict {
                 Reason::InvalidTopicName,
                 format!("{error}. Delete this ShareGroupDLQ and make one with another spec.topic.name"),
             ),
-            _ if reason == Reason::InvalidConfig && action.concerns_topic() => {
-                Finding::stuck(reason, format!("{error}. Correct in spec.topic what it names, or leave that out"))
-            }
+            _ if reason == Reason::InvalidConfig && action.concerns_topic() => Finding::stuck(
+                reason,
+                format!("{error}. Set in spec.topic a value that Kafka takes for what it names, or leave that out"),
+            ),
             _ => Finding::stuck(reason, error.to_string()),
         };
         if action.concerns_topic() {
@@ -223,16 +224,27 @@ impl Verdict {
     /// The worst of what Ready sums up.
     pub fn ready(&self) -> Finding {
         let parts = [self.conflict.as_ref(), Some(&self.supported), Some(&self.topic), Some(&self.group)];
-        let worst = parts.into_iter().flatten().find(|delete| !delete.is_true());
+        let worst = parts.into_iter().flatten().find(|part| !part.is_true());
         match worst {
             Some(worst) => Finding { status: ConditionStatus::False, ..worst.clone() },
+            None => self.as_declared(),
+        }
+    }
+
+    fn as_declared(&self) -> Finding {
+        match self.warnings.iter().find(|warning| Reason::GRAVE.contains(&warning.reason)) {
+            Some(grave) => Finding::good(grave.reason, grave.message.clone()),
             None => Finding::good(Reason::Ready, self.summary.clone()),
         }
     }
 
     /// Every condition, in the order in which they are read.
     pub fn conditions(&self) -> Vec<PlannedCondition> {
-        let ready = self.ready();
+        let mut ready = self.ready();
+        if self.suspended && self.conflict.is_none() {
+            // It rests, as asked: to GitOps tools it has neither failed nor is it at work.
+            ready.outlook = Outlook::Good;
+        }
         let told = |type_, finding: &Finding| PlannedCondition {
             type_,
             status: finding.status,
@@ -262,7 +274,7 @@ impl Verdict {
             type_: conditions::DEGRADED,
             status: ConditionStatus::from(!self.warnings.is_empty()),
             reason: self.warnings.first().map_or(Reason::NoWarnings, |warning| warning.reason),
-            message: messages.join("; "),
+            message: messages.join("\n"),
         }
     }
 

@@ -2,7 +2,7 @@
 
 use super::topic::was_in_order;
 use super::values::{self, changes, listed};
-use super::{Action, Finding, Hold, Reason};
+use super::{Action, Finding, Hold, Reason, refused_configs};
 use crate::api::{Condition, ShareGroupDLQ, conditions};
 use crate::dlq::observed::{Observed, Seen};
 use crate::kafka::admin::{ConfigChange, Configs, Refusal};
@@ -25,6 +25,9 @@ pub fn judge(
     let Ok(configs) = &seen.group_configs else {
         return (unreadable(group), vec![]);
     };
+    if let Some(mistake) = refused_configs::mistake("spec.groupConfig", &object.spec.group_config) {
+        return (mistake, vec![]);
+    }
     if let Some(refusal) = &seen.group_refusal {
         return (refused(group, refusal), vec![]);
     }
@@ -53,11 +56,9 @@ fn wanted<'a>(object: &'a ShareGroupDLQ, topic: &'a str) -> impl Iterator<Item =
     further(object).chain([(config::TOPIC_NAME, topic), (config::COPY, copy)])
 }
 
-/// The spec's own configs of the group. Names that are not the spec's to set are left out: they would send dead letters
-/// elsewhere.
+/// The spec's own configs of the group. Mistakes never reach Kafka: some would send dead letters elsewhere.
 fn further(object: &ShareGroupDLQ) -> impl Iterator<Item = (&str, &str)> {
-    let all = object.spec.group_config.iter().map(|(name, value)| (name.as_str(), value.as_str()));
-    all.filter(|(name, _)| !name.starts_with("errors.deadletterqueue."))
+    values::sound(&object.spec.group_config)
 }
 
 /// What has left the spec and is still set.
@@ -93,7 +94,7 @@ pub fn ours(object: &ShareGroupDLQ, seen: &Seen, group: &Finding, actions: &[Act
 
 /// The names of the group's configs that are the object's to set, or were.
 pub fn group_keys(object: &ShareGroupDLQ) -> BTreeSet<&str> {
-    let further = object.spec.group_config.keys().chain(known(object)).map(String::as_str);
+    let further = further(object).map(|(name, _)| name).chain(known(object).iter().map(String::as_str));
     further.chain([config::TOPIC_NAME, config::COPY]).collect()
 }
 
@@ -115,8 +116,8 @@ fn refused(group: &str, refusal: &Refusal) -> Finding {
 
 fn other_kind(group: &str, kind: &GroupKind) -> Finding {
     let message = format!(
-        "{group} is a group of kind {kind:?}, not a share group: it has no dead letters. Name a share group in a new \
-         ShareGroupDLQ, or delete that group: kafka-groups.sh --bootstrap-server ... --list"
+        "{group} is a group of kind {kind:?}, not a share group: it has no dead letters. Give the share consumers \
+         a group.id of their own, and name that in a new ShareGroupDLQ"
     );
     Finding::stuck(Reason::NotAShareGroup, message)
 }
@@ -148,7 +149,7 @@ fn corrected(group: &str, differing: &[ConfigChange]) -> Finding {
 fn held(differing: &[ConfigChange], topic: &Finding, serves: bool, hold: Option<&Hold>) -> Option<Finding> {
     match hold {
         Some(Hold::Rival(winner)) => {
-            let message = format!("the group's configs are left to {winner}. Delete one of the two");
+            let message = format!("the group's configs are left to {winner}, which is older");
             Some(Finding::stuck(Reason::ResourceConflict, message))
         }
         Some(Hold::Suspended) => {

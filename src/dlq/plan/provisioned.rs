@@ -6,11 +6,11 @@
 mod operator;
 
 use super::topic::{
-    absent, after, compacted, in_order, is_consent, lack, may_change, not_adopted, overdue, partitions, replication,
-    ruled, ruler, too_small, unchangeable, unreadable, unwilling, wanted, was_in_order,
+    absent, in_order, is_consent, lack, may_change, not_adopted, overdue, partitions, replication, ruled, ruler,
+    unchangeable, unreadable, unwilling, wanted, was_in_order,
 };
 use super::values::{changes, listed};
-use super::{Action, Finding, Reason, refused_configs, sources};
+use super::{Action, Finding, Reason, losses, sources};
 use crate::api::{CreatePolicy, ShareGroupDLQ, StrimziCluster, conditions};
 use crate::dlq::kafka_topic::{Declaration, KafkaTopic, is_of, name_for};
 use crate::dlq::kafka_topics::{KafkaTopicError, Resource};
@@ -167,20 +167,12 @@ impl Scene<'_> {
     fn fit(&self, topic: &Topic) -> Result<&Configs, Finding> {
         let Some(Ok(configs)) = &self.seen.topic_configs else { return Err(unreadable(&topic.name)) };
         let differing = changes(configs, wanted(self.object));
-        // Where a KafkaTopic has another policy, its topic operator is about to set it.
-        let policy = after(configs.value(config::CLEANUP), &differing, config::CLEANUP);
-        if policy.is_some_and(config::compacts) && !self.declares(config::CLEANUP) {
-            return Err(compacted(&topic.name));
+        // Where a KafkaTopic has another value, its topic operator is about to set it.
+        let losses = losses::after(&differing, self.object, self.seen);
+        if let Some((_, unfit)) = losses.iter().filter_map(losses::unfit).find(|(name, _)| !self.declares(name)) {
+            return Err(unfit);
         }
-        let limit = after(configs.value(config::MAX_MESSAGE), &differing, config::MAX_MESSAGE);
-        match limit.filter(|limit| {
-            refused_configs::takes_none(self.object, self.seen, limit) && !self.declares(config::MAX_MESSAGE)
-        }) {
-            Some(limit) => Err(too_small(&topic.name, limit)),
-            None => {
-                unchangeable(self.object, topic).map_or(Ok(configs), |obstacle| Err(first_of(obstacle, &differing)))
-            }
-        }
+        unchangeable(self.object, topic).map_or(Ok(configs), |obstacle| Err(first_of(obstacle, &differing)))
     }
 
     fn declares(&self, name: &str) -> bool {
@@ -290,7 +282,7 @@ impl Scene<'_> {
         let cluster = of.cluster.as_deref().unwrap_or("none");
         let message = format!(
             "there is a KafkaTopic {} in this namespace already, for topic {} of Kafka cluster {cluster}. Make a ShareGroupDLQ \
-             with another spec.topic.name, or delete or rename that KafkaTopic",
+             with another spec.topic.name. Leave that KafkaTopic: its topic would be deleted with it",
             of.name, of.topic
         );
         Finding::stuck(Reason::AdoptionNotAllowed, message)
@@ -318,7 +310,7 @@ impl Scene<'_> {
         let message = format!(
             "KafkaTopic {} has {cleanup}: {policy}. Brokers can't write dead letters without a key to a compacted topic, they \
              would be lost. Set {cleanup}: delete in spec.topic.config (with spec.topic.adopt true for a KafkaTopic that was \
-             here before), or in the KafkaTopic",
+             here before), or in the KafkaTopic. Kafka then deletes all in the topic that is older than its retention.ms",
             of.name,
             cleanup = config::CLEANUP
         );

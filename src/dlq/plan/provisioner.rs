@@ -7,7 +7,7 @@ use crate::kafka::admin::TopicLookup;
 
 /// The finding on the topic, and the actions that would mend it.
 pub fn judge(object: &ShareGroupDLQ, observed: &Observed, seen: &Seen) -> (Finding, Vec<Action>) {
-    let obstacle = topic::misnamed(observed, seen)
+    let obstacle = topic::misnamed(object, observed, seen)
         .or_else(|| topic::read_by_group(object, seen))
         .or_else(|| refused_configs::asked_for(object, seen));
     if let Some(obstacle) = obstacle {

@@ -1,32 +1,31 @@
 //! Configs of the spec under which brokers would drop every dead letter: refused before a topic is made or changed.
 
-use super::{Finding, Reason};
+use super::{Finding, Reason, losses, values};
 use crate::api::ShareGroupDLQ;
 use crate::dlq::observed::Seen;
+use crate::kafka::admin::ConfigChange;
 use crate::kafka::config;
+use crate::kafka::loss::Cause;
+use std::collections::BTreeMap;
 
-/// Bytes of the smallest dead letter, besides the names of group and source topic: six headers, their record and its batch.
-const LETTER: usize = 234;
-
-/// What the spec asks for that loses dead letters; the field is named.
+/// What the spec asks of the topic that loses dead letters, or can't be meant; the field is named.
 pub fn asked_for(object: &ShareGroupDLQ, seen: &Seen) -> Option<Finding> {
-    let asked = |name| object.spec.topic.config.get(name).map(String::as_str);
-    let compacted = asked(config::CLEANUP).filter(|policy| config::compacts(policy)).map(compacted);
-    let without_consent = || asked(config::CONSENT).filter(|consent| !consents(consent)).map(without_consent);
-    let too_small = || asked(config::MAX_MESSAGE).filter(|limit| takes_none(object, seen, limit)).map(too_small);
-    compacted.or_else(without_consent).or_else(too_small)
+    let asked = &object.spec.topic.config;
+    let changes: Vec<_> = asked.iter().map(|(name, value)| ConfigChange::set(name, value)).collect();
+    let losing = losses::after(&changes, object, seen).into_iter().find_map(|loss| match loss.cause {
+        Cause::Compacted => Some(compacted(asked.get(config::CLEANUP)?)),
+        Cause::NoConsent => Some(without_consent(asked.get(config::CONSENT)?)),
+        Cause::TooSmall => Some(too_small(asked.get(config::MAX_MESSAGE)?)),
+        _ => None,
+    });
+    losing.or_else(|| mistake("spec.topic.config", asked))
 }
 
-/// Of a value of `max.message.bytes`: even a dead letter without a copy, which has the names of group and source topic in it, does
-/// not fit.
-pub fn takes_none(object: &ShareGroupDLQ, seen: &Seen, limit: &str) -> bool {
-    let source = seen.sources.iter().map(String::len).max().unwrap_or(0);
-    let needed = LETTER.saturating_add(object.spec.group_id.len()).saturating_add(source);
-    limit.trim().parse::<i64>().is_ok_and(|limit| usize::try_from(limit).unwrap_or(0) < needed)
-}
-
-fn consents(value: &str) -> bool {
-    value.trim().eq_ignore_ascii_case("true")
+/// The first among the configs of that field. A consent that is given there does no harm.
+pub fn mistake(field: &str, configs: &BTreeMap<String, String>) -> Option<Finding> {
+    let mut configs = configs.iter().filter(|(name, _)| *name != config::CONSENT);
+    let (name, why) = configs.find_map(|(name, value)| Some((name, values::mistake(name, value)?)))?;
+    Some(Finding::stuck(Reason::InvalidConfig, format!("{field} has {name:.128}: {why}. Correct it, or leave it out")))
 }
 
 fn compacted(policy: &str) -> Finding {

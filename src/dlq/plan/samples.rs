@@ -62,6 +62,7 @@ pub fn seen() -> Seen {
         groups: [("orders".to_owned(), GroupKind::Share)].into(),
         ledger: None,
         hidden_ledger: None,
+        exposure: None,
         surroundings: Surroundings::default(),
     };
     Seen {
@@ -87,6 +88,8 @@ pub fn seen() -> Seen {
             going: vec![],
             not_replayed_going: None,
             oldest: Some(1_001),
+            oldest_open: Some(2_000),
+            last_hour: Some(40),
             newest: Some(2_999),
         }),
     }

@@ -12,6 +12,9 @@ const LAST_PART: i64 = 10;
 
 const MINUTE: i64 = 60_000;
 
+/// A retention of fifty years or more is a way to write "for ever".
+const FOR_EVER: i64 = 50 * 365 * 24 * 60 * MINUTE;
+
 /// Bytes that a dead letter may take beside its copy: the longest names that a group and a topic can have are in its headers.
 const HEADERS: i64 = 2048;
 
@@ -52,7 +55,7 @@ pub fn smaller(object: &ShareGroupDLQ, seen: &Seen) -> Option<Warning> {
 
 /// Dead letters that go while the messages they name are still there.
 pub fn briefer(seen: &Seen) -> Option<Warning> {
-    let kept = retention(configs(seen)?)?;
+    let kept = kept_for(seen)?;
     let longer = above(seen, config::RETENTION, |of_source| of_source < 0 || of_source > kept)?;
     Some(Warning {
         reason: Reason::RetentionBelowSource,
@@ -74,7 +77,7 @@ pub fn late(configs: &Configs, now: i64) -> Option<i64> {
 
 /// Without a figure that changes with time: a status is written only when it says anything new.
 pub fn expiring(seen: &Seen) -> Option<Warning> {
-    let kept = retention(configs(seen)?)?;
+    let kept = kept_for(seen)?;
     let letters = seen.backlog.as_ref().filter(|letters| !letters.going.is_empty())?;
     let which = match letters.not_replayed_going {
         Some(0) => return None,
@@ -92,6 +95,11 @@ pub fn expiring(seen: &Seen) -> Option<Warning> {
     })
 }
 
+/// The retention of the dead-letter topic.
+pub fn kept_for(seen: &Seen) -> Option<i64> {
+    retention(configs(seen)?)
+}
+
 fn configs(seen: &Seen) -> Option<&Configs> {
     match (&seen.topic, &seen.topic_configs) {
         (TopicLookup::Found(_), Some(Ok(configs))) => Some(configs),
@@ -102,7 +110,7 @@ fn configs(seen: &Seen) -> Option<&Configs> {
 /// In milliseconds; none where nothing is deleted by age.
 fn retention(configs: &Configs) -> Option<i64> {
     let deletes = configs.value(config::CLEANUP).is_none_or(|policy| policy.contains("delete"));
-    configs.number(config::RETENTION).filter(|kept| deletes && *kept >= 0)
+    configs.number(config::RETENTION).filter(|kept| deletes && (0..FOR_EVER).contains(kept))
 }
 
 /// The source topics whose value of a config is too much, listed with it.

@@ -141,7 +141,8 @@ fn ready_and_kstatus_never_contradict() {
         let plan = plan(&object, &observed);
         let is = |type_| status_of(&plan, type_) == Some(ConditionStatus::True);
         let ways = [conditions::READY, conditions::STALLED, conditions::RECONCILING].map(is);
-        assert_eq!(ways.iter().filter(|way| **way).count(), 1, "{}: {ways:?}", row.name);
+        let rests = object.spec.suspend && !is(conditions::READY);
+        assert_eq!(ways.iter().filter(|way| **way).count(), usize::from(!rests), "{}: {ways:?}", row.name);
     }
 }
 
@@ -421,7 +422,7 @@ fn a_correction_stays_told_until_the_spec_changes() {
 fn the_older_of_two_for_one_group_wins() {
     for wins in [true, false] {
         let (object, mut observed) = world(|_, seen| drifted(seen));
-        observed.peers = vec![Peer::Rival { name: "shop/first".into(), wins, shares: true }];
+        observed.peers = vec![Peer::Rival { name: "shop/first".into(), wins, shares: true, retains: false }];
         let plan = plan(&object, &observed);
         let (ready, actions) = (plan.verdict.ready(), named(&plan.actions));
         if wins {

@@ -2,7 +2,7 @@
 
 use super::values::{self, changes, listed};
 use super::{Action, Finding, Hold, Reason, StatusPart};
-use super::{refused_configs, replicas, sources};
+use super::{losses, sources};
 use crate::api::conditions;
 use crate::api::{CreatePolicy, Provisioner, ShareGroupDLQ, TopicOrigin, TopicStatus};
 use crate::dlq::kafka_topics::Resource;
@@ -11,40 +11,31 @@ use crate::dlq::observed::{Mark, Observed, Seen};
 use crate::dlq::peers::Peer;
 use crate::kafka::admin::{ConfigChange, ConfigNames, NewTopic, Topic, TopicLookup};
 use crate::kafka::config;
+use crate::kafka::loss::{Cause, create_command, name_brokers, shell_word};
 use crate::kafka::{parse_topic_id, topic_id_text};
 use std::collections::BTreeSet;
 
-/// Brokers drop the dead letters for a topic outside their prefix.
-pub fn misnamed(observed: &Observed, seen: &Seen) -> Option<Finding> {
-    let name = &seen.topic_name;
-    let objections = naming::objections(name, &seen.cluster.brokers, &observed.required_prefix);
-    if objections.is_empty() {
-        return None;
-    }
-    let (_, prefix) = objections.first_key_value()?;
-    let everywhere = objections.len() == seen.cluster.brokers.len();
-    let who = if everywhere { "the brokers".to_owned() } else { named(objections.keys()) };
-    let by_flag = seen.cluster.brokers.values().all(|broker| broker.prefix.is_empty());
-    let (rule, mend) = match by_flag {
-        true => (
-            "the operator's --required-prefix asks, and is left alone".to_owned(),
-            "or run the operator with another --required-prefix".to_owned(),
-        ),
-        false => (
-            format!("{} of {who} asks, its dead letters would be dropped", config::PREFIX),
-            format!("or change {} of the brokers", config::PREFIX),
+/// All that a broker sets on a dead-letter topic which it makes.
+const SET_BY_BROKERS: [&str; 2] = [config::CONSENT, "message.timestamp.type"];
+
+/// Brokers drop the dead letters for a topic outside their prefix. Where they have none, the operator's holds.
+pub fn misnamed(object: &ShareGroupDLQ, observed: &Observed, seen: &Seen) -> Option<Finding> {
+    let (name, prefix) = (&seen.topic_name, naming::prefix(&seen.cluster.brokers, &observed.required_prefix));
+    let replace = "replace this ShareGroupDLQ by one with another spec.topic.name";
+    let message = match losses::by(Cause::Prefix, object, seen) {
+        Some(loss) => format!("{loss}: {replace}. If the brokers' prefix was changed by mistake, put it back instead"),
+        None if name.starts_with(prefix) => return None,
+        None => format!(
+            "topic name {name} does not begin with {prefix:?}, as the operator's --required-prefix asks, and is left alone. Use a \
+             name such as {prefix}{name}: {replace}"
         ),
     };
-    let message = format!(
-        "topic name {name} does not begin with {prefix} as {rule}. \
-         Delete this ShareGroupDLQ and make one with another spec.topic.name, {mend}"
-    );
     Some(Finding::stuck(Reason::PrefixMismatch, message))
 }
 
 /// A group that reads its own dead letters makes more of them without end.
 pub fn read_by_group(object: &ShareGroupDLQ, seen: &Seen) -> Option<Finding> {
-    let (name, group) = (&seen.topic_name, &object.spec.group_id);
+    let (name, group) = (&seen.topic_name, shell_word(&object.spec.group_id));
     // While it can't be seen what the group reads, what was told of it holds.
     let told = conditions::find(object.conditions(), conditions::TOPIC_READY);
     let was_so = told.is_some_and(|told| told.reason == Reason::SameAsSource.to_string());
@@ -65,8 +56,10 @@ pub fn unreadable(name: &str) -> Finding {
 }
 
 pub fn illegal(name: &str) -> Finding {
-    let message =
-        format!("{name} is no legal topic name: letters, digits, '.', '_' and '-', at most 249. Set spec.topic.name");
+    let message = format!(
+        "{name:?} is no legal topic name: letters, digits, '.', '_' and '-', at most 249. It is made from spec.groupId: see that \
+         this is exactly the consumers' group.id. Set spec.topic.name only if it is"
+    );
     Finding::stuck(Reason::InvalidTopicName, message)
 }
 
@@ -85,25 +78,21 @@ pub fn missing(object: &ShareGroupDLQ, observed: &Observed, seen: &Seen) -> (Fin
 
 /// Where the brokers are followed and do not create dead-letter topics.
 pub fn unwilling(object: &ShareGroupDLQ, seen: &Seen) -> Option<Finding> {
-    let brokers = &seen.cluster.brokers;
-    let unwilling: Vec<_> = brokers.iter().filter(|(_, broker)| !broker.auto_create).map(|(id, _)| id).collect();
-    if object.spec.topic.create != CreatePolicy::FollowBroker || unwilling.is_empty() {
+    let unwilling = name_brokers(&seen.cluster.brokers, |broker| !broker.auto_create)?;
+    if object.spec.topic.create != CreatePolicy::FollowBroker {
         return None;
     }
     let message = format!(
-        "topic {} does not exist and {} is off on {}. Create it, set spec.topic.create to Always, or switch that on",
+        "topic {} does not exist and {} is off on {unwilling}. Set spec.topic.create to Always, or create it: {}",
         seen.topic_name,
         config::AUTO_CREATE,
-        named(unwilling)
+        create_command(&seen.topic_name)
     );
     Some(Finding::stuck(Reason::CreationNotAllowed, message))
 }
 
 pub fn absent(name: &str) -> Finding {
-    let message = format!(
-        "topic {name} does not exist. Create it: kafka-topics.sh --bootstrap-server ... --create --topic {name} --config {}=true",
-        config::CONSENT
-    );
+    let message = format!("topic {name} does not exist. Create it: {}", create_command(name));
     Finding::waiting(Reason::TopicMissing, message)
 }
 
@@ -120,8 +109,7 @@ fn new_topic(object: &ShareGroupDLQ, seen: &Seen) -> NewTopic {
 
 /// The configs the topic has to have: those of the spec, and its consent.
 pub fn wanted(object: &ShareGroupDLQ) -> impl Iterator<Item = (&str, &str)> {
-    let of_spec = object.spec.topic.config.iter().filter(|(name, _)| *name != config::CONSENT);
-    of_spec.map(|(name, value)| (name.as_str(), value.as_str())).chain([(config::CONSENT, "true")])
+    values::sound(&object.spec.topic.config).chain([(config::CONSENT, "true")])
 }
 
 /// The names of the topic's configs that matter here: those of the spec, and what tells whether dead letters get lost.
@@ -178,13 +166,8 @@ pub fn found(object: &ShareGroupDLQ, observed: &Observed, seen: &Seen, topic: &T
         differing.retain(|change| is_consent(change) && is_ours(object, observed, seen, topic));
         growth = None;
     }
-    let policy = after(configs.value(config::CLEANUP), &differing, config::CLEANUP);
-    if policy.is_some_and(config::compacts) {
-        return (compacted(&topic.name), vec![]);
-    }
-    let limit = after(configs.value(config::MAX_MESSAGE), &differing, config::MAX_MESSAGE);
-    if let Some(limit) = limit.filter(|limit| refused_configs::takes_none(object, seen, limit)) {
-        return (too_small(&topic.name, limit), vec![]);
+    if let Some((_, unfit)) = losses::after(&differing, object, seen).iter().find_map(losses::unfit) {
+        return (unfit, vec![]);
     }
     let mut actions = vec![];
     actions.extend(growth.map(|count| Action::GrowPartitions { topic: topic.name.clone(), count }));
@@ -279,29 +262,9 @@ pub fn not_adopted(
     Some(Finding::stuck(Reason::AdoptionNotAllowed, message))
 }
 
-pub fn compacted(name: &str) -> Finding {
-    let message = format!(
-        "topic {name} is compacted: brokers can't write dead letters without a key to it, they would be lost. Set \
-         {cleanup}: delete in spec.topic.config (with spec.topic.adopt true for a topic that was here before), or \
-         kafka-configs.sh --bootstrap-server ... --alter --topic {name} --add-config {cleanup}=delete",
-        cleanup = config::CLEANUP
-    );
-    Finding::stuck(Reason::CompactedTopic, message)
-}
-
-pub fn too_small(name: &str, limit: &str) -> Finding {
-    let message = format!(
-        "topic {name} has {size}: {limit}, so even a dead letter without a copy is too large for it and lost. Raise {size} in \
-         spec.topic.config (with spec.topic.adopt true for a topic that was here before), or kafka-configs.sh \
-         --bootstrap-server ... --alter --topic {name} --delete-config {size}",
-        size = config::MAX_MESSAGE
-    );
-    Finding::stuck(Reason::MessageSizeTooSmall, message)
-}
-
 /// A topic that is as declared takes dead letters, unless brokers are away.
 pub fn in_order(object: &ShareGroupDLQ, observed: &Observed, seen: &Seen, topic: &Topic) -> Finding {
-    if let Some(refusing) = replicas::refusing(seen, topic) {
+    if let Some(refusing) = losses::remaining(object, seen) {
         return refusing;
     }
     match origin(object, observed, seen, topic) {
@@ -330,7 +293,7 @@ pub fn held(finding: Finding, hold: Option<&Hold>, lacks: &[String]) -> Finding 
             Finding::stuck(Reason::Suspended, message)
         }
         Some(Hold::Rival(winner)) => {
-            Finding::stuck(Reason::ResourceConflict, format!("the topic is left to {winner}. Delete one of the two"))
+            Finding::stuck(Reason::ResourceConflict, format!("the topic is left to {winner}, which is older"))
         }
         None => finding,
     }
@@ -349,11 +312,11 @@ fn replaces_ours(object: &ShareGroupDLQ, topic: &Topic) -> bool {
     before.is_some_and(was_ours) && told(object, topic).is_none()
 }
 
-/// Whether a broker may have made the topic, for the dead letters that Redrive sends there. It sets the consent alone.
+/// Whether a broker may have made the topic, for the dead letters that Redrive sends there.
 fn is_made_by_broker(seen: &Seen) -> bool {
     let Some(Ok(configs)) = &seen.topic_configs else { return false };
-    let set = configs.0.keys().filter(|name| configs.is_set(name));
-    seen.cluster.brokers.values().any(|broker| broker.auto_create) && set.eq([config::CONSENT])
+    let has_more = configs.0.keys().any(|name| configs.is_set(name) && !SET_BY_BROKERS.contains(&name.as_str()));
+    seen.cluster.brokers.values().any(|broker| broker.auto_create) && configs.is_true(config::CONSENT) && !has_more
 }
 
 /// How the topic came to be, by its id: a topic made anew by somebody else is not ours any more. One that was made or adopted
@@ -427,11 +390,6 @@ pub fn was_in_order(object: &ShareGroupDLQ, observed: &Observed, type_: &str) ->
     }
 }
 
-pub fn after<'a>(is: Option<&'a str>, changes: &'a [ConfigChange], name: &str) -> Option<&'a str> {
-    let change = changes.iter().find(|change| change.name == name);
-    change.map_or(is, |change| change.value.as_deref())
-}
-
 pub fn partitions(topic: &Topic) -> i32 {
     i32::try_from(topic.partitions.len()).unwrap_or(i32::MAX)
 }
@@ -444,9 +402,4 @@ pub fn replication(object: &ShareGroupDLQ, topic: &Topic) -> i32 {
     let lags = topic.partitions.iter().any(|partition| partition.isr.len() < partition.replicas.len());
     let before = told(object, topic).and_then(|told| told.replication_factor);
     before.filter(|before| lags && *before < lowest).unwrap_or(lowest)
-}
-
-fn named<'a>(brokers: impl IntoIterator<Item = &'a i32>) -> String {
-    let ids: Vec<_> = brokers.into_iter().map(i32::to_string).collect();
-    format!("{} {}", if ids.len() == 1 { "broker" } else { "brokers" }, ids.join(", "))
 }

@@ -3,6 +3,27 @@
 use crate::kafka::admin::{ConfigChange, Configs};
 use std::collections::{BTreeMap, BTreeSet};
 
+/// What is wrong with a config of the spec, whatever Kafka would say.
+pub fn mistake(name: &str, value: &str) -> Option<&'static str> {
+    let is_of_names = |letter: u8| letter.is_ascii_lowercase() || letter.is_ascii_digit() || letter == b'.';
+    if !((1..=128).contains(&name.len()) && name.bytes().all(is_of_names)) {
+        Some("names of Kafka configs are lower-case letters, digits and dots")
+    } else if name.starts_with("errors.deadletterqueue.") {
+        Some("errors.deadletterqueue.* is set by Redrive")
+    } else if value.len() > 1024 || !value.is_ascii() {
+        // Kafka takes digits of other scripts, but answers them in another spelling.
+        Some("values of Kafka configs are ASCII letters, digits and signs, at most 1024")
+    } else {
+        None
+    }
+}
+
+/// Those without a mistake.
+pub fn sound(configs: &BTreeMap<String, String>) -> impl Iterator<Item = (&str, &str)> {
+    let all = configs.iter().map(|(name, value)| (name.as_str(), value.as_str()));
+    all.filter(|(name, value)| mistake(name, value).is_none())
+}
+
 /// What has to change for `configs` to have all of `wanted`.
 pub fn changes<'a>(configs: &Configs, wanted: impl IntoIterator<Item = (&'a str, &'a str)>) -> Vec<ConfigChange> {
     let differs = |(name, value): &(&str, &str)| !configs.value(name).is_some_and(|is| is_same(is, value));

@@ -1,11 +1,12 @@
 //! What does not make the object unready, but may lose dead letters or surprise.
 
-use super::{Reason, Warning, cycle, losses, replicas, sources};
+use super::{Reason, Warning, cycle, losses, replicas, sources, unseen_group};
 use crate::api::{ACCEPT_LEDGER, AS_CLI, ShareGroupDLQ};
 use crate::dlq::observed::{Observed, Seen};
 use crate::dlq::peers::Peer;
 use crate::kafka::config;
-use crate::kafka::loss::Cause;
+use crate::kafka::loss::{Cause, grant_command};
+use crate::kafka::obstacles::Needed;
 use crate::kafka::topic_id_text;
 use kube::ResourceExt;
 use std::collections::{BTreeMap, BTreeSet};
@@ -14,14 +15,19 @@ use std::collections::{BTreeMap, BTreeSet};
 pub fn of(object: &ShareGroupDLQ, observed: &Observed, seen: &Seen) -> Vec<Warning> {
     let rules = [
         barred(object, seen),
+        unmade(seen, Reason::InternalTopicMissing, &[Needed::GroupOffsets, Needed::ShareState, Needed::Transactions]),
+        unseen_group::warning(object, observed, seen),
         ledger_lost(object, seen),
+        unmade(seen, Reason::LedgerUnavailable, &[Needed::Ledger]),
         ledger_hidden(seen),
         sources_hidden(object, seen),
         replicas::lagging(seen),
         acls_hidden(seen),
+        doubted(object, seen),
         prefixes_differ(seen),
         going_round(object, seen),
         sources::expiring(seen),
+        exposed(seen),
         sources::smaller(object, seen),
         sources::briefer(seen),
         shared(object, observed, seen),
@@ -97,6 +103,37 @@ fn barred(object: &ShareGroupDLQ, seen: &Seen) -> Option<Warning> {
     Some(Warning { reason: Reason::BrokersNotAuthorized, message: loss.to_string() })
 }
 
+fn doubted(object: &ShareGroupDLQ, seen: &Seen) -> Option<Warning> {
+    let (topic, cluster) = (&seen.topic_name, &seen.cluster);
+    let users = cluster.surroundings.broker_users.doubted(topic, &cluster.brokers);
+    (!users.is_empty() && barred(object, seen).is_none()).then(|| Warning {
+        reason: Reason::BrokerRightsUnclear,
+        message: format!(
+            "{} may act as a broker (All on the cluster), but may not write to {topic}. If that is the brokers' user, every dead \
+             letter is lost. In that case: {}",
+            users.join(" or "),
+            grant_command(&users, topic)
+        ),
+    })
+}
+
+fn unmade(seen: &Seen, reason: Reason, needed: &[Needed]) -> Option<Warning> {
+    // Where a group has joined or read, the topic for that is there, though ACLs hide it.
+    let is_there = |needed| match needed {
+        Needed::GroupOffsets => !seen.cluster.groups.is_empty(),
+        Needed::ShareState => !seen.sources.is_empty(),
+        Needed::Transactions | Needed::Ledger => false,
+    };
+    let obstacles = seen.cluster.surroundings.obstacles.iter().filter(|of| needed.contains(&of.needed));
+    let messages: Vec<_> =
+        obstacles.filter(|of| of.is_certain || !is_there(of.needed)).map(|of| of.message.as_str()).collect();
+    (!messages.is_empty()).then(|| Warning { reason, message: messages.join("\n") })
+}
+
+fn exposed(seen: &Seen) -> Option<Warning> {
+    Some(Warning { reason: Reason::CredentialsInClearText, message: seen.cluster.exposure.clone()? })
+}
+
 fn acls_hidden(seen: &Seen) -> Option<Warning> {
     let why = seen.cluster.surroundings.broker_users.hidden()?;
     let message = format!("whether the brokers themselves may write dead letters is not known: {why}");
@@ -108,7 +145,8 @@ fn prefixes_differ(seen: &Seen) -> Option<Warning> {
     (prefixes.len() > 1).then(|| Warning {
         reason: Reason::PrefixDiffersBetweenBrokers,
         message: format!(
-            "the brokers' {} differ ({}): whether a dead letter is kept may depend on the broker. Set the same on all",
+            "the brokers' {} differ ({}): whether a dead letter is kept may depend on the broker. Set the same on all, \
+             one that the names of all dead-letter topics begin with",
             config::PREFIX,
             prefixes.iter().map(|prefix| format!("'{prefix}'")).collect::<Vec<_>>().join(", ")
         ),
@@ -130,7 +168,8 @@ fn shared(object: &ShareGroupDLQ, observed: &Observed, seen: &Seen) -> Option<Wa
     (!sharers.is_empty()).then(|| Warning {
         reason: Reason::SharedTopic,
         message: format!(
-            "{} also send dead letters to {}: the backlog counts those too. Give each group a topic of its own",
+            "{} also send dead letters to {}: the backlog counts those too. To count them apart, replay what is open, \
+             then give each group a topic of its own",
             sharers.join(", "),
             seen.topic_name
         ),

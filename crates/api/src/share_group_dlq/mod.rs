@@ -1,5 +1,6 @@
 //! ShareGroupDLQ: the dead-letter topic of one share group, and the group's settings that send dead letters there (KIP-1191).
 
+mod configs;
 mod kafka;
 mod reason;
 mod status;
@@ -29,9 +30,13 @@ use std::collections::BTreeMap;
     printcolumn = r#"{"name": "Ready", "type": "string", "jsonPath": ".status.conditions[?(@.type==\"Ready\")].status"}"#,
     printcolumn = r#"{"name": "Group", "type": "string", "jsonPath": ".spec.groupId"}"#,
     printcolumn = r#"{"name": "Topic", "type": "string", "jsonPath": ".status.topic.name"}"#,
-    printcolumn = r#"{"name": "Backlog", "type": "integer", "jsonPath": ".status.backlog.messages"}"#,
+    printcolumn = r#"{"name": "Open", "type": "integer", "jsonPath": ".status.backlog.notReplayed"}"#,
+    printcolumn = r#"{"name": "Since", "type": "date", "jsonPath": ".status.backlog.oldestOpenTime"}"#,
     printcolumn = r#"{"name": "Reason", "type": "string", "jsonPath": ".status.conditions[?(@.type==\"Ready\")].reason"}"#,
     printcolumn = r#"{"name": "Age", "type": "date", "jsonPath": ".metadata.creationTimestamp"}"#,
+    printcolumn = r#"{"name": "Backlog", "type": "integer", "priority": 1, "jsonPath": ".status.backlog.messages"}"#,
+    printcolumn = r#"{"name": "Expires", "type": "string", "priority": 1, "jsonPath": ".status.backlog.expiryTime"}"#,
+    printcolumn = r#"{"name": "Warning", "type": "string", "priority": 1, "jsonPath": ".status.conditions[?(@.type==\"Degraded\")].reason"}"#,
     validation = Rule::new("has(oldSelf.spec.topic.name) || !has(self.spec.topic.name) || !has(oldSelf.status) || !has(oldSelf.status.topic) || self.spec.topic.name == oldSelf.status.topic.name")
         .message("topic.name can only be set to the name already in use (status.topic.name)")
         .field_path(".spec.topic.name")
@@ -45,11 +50,13 @@ pub struct ShareGroupDLQSpec {
     /// How to reach Kafka.
     pub kafka: Kafka,
 
-    /// The share group whose dead letters are kept. Cannot change.
+    /// The share group whose dead letters are kept: the group.id of its consumers, letter for letter. Cannot change.
     #[schemars(with = "schema::GroupId")]
     #[x_kube(validation = Rule::new("self == oldSelf")
         .message("groupId cannot change; make a new ShareGroupDLQ")
         .reason(Reason::FieldValueForbidden))]
+    #[x_kube(validation = Rule::new(r"!self.matches(r'^ | $|[\p{C}\x{2018}-\x{201F}]|[^\P{Z} ]')")
+        .message("groupId has a space at its start or end, an invisible character or a curly quote; type the consumers' group.id anew"))]
     pub group_id: String,
 
     /// The dead-letter topic.
@@ -60,18 +67,16 @@ pub struct ShareGroupDLQSpec {
         .reason(Reason::FieldValueForbidden))]
     pub topic: TopicSpec,
 
-    /// Keep a copy of key and value in the dead letter (errors.deadletterqueue.copy.record.enable of the group). A message above
-    /// max.message.bytes of the dead-letter topic gets none. Where that is not set here, a topic that Redrive makes has room for the
-    /// largest; of another one the condition Degraded warns if it has too little.
+    /// Keep a copy of key and value in each dead letter, so that a message can be read and replayed after its source topic has
+    /// deleted it. A message above max.message.bytes of the dead-letter topic gets no copy. A topic that Redrive makes has room for
+    /// the largest; for another topic the condition Degraded warns.
     #[serde(default)]
     pub copy_records: bool,
 
-    /// Further configs of the share group to enforce, such as share.delivery.count.limit. What is taken out here goes back to its
-    /// default. What Kafka refuses is told in GroupConfigured.
-    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
-    #[schemars(with = "schema::Configs")]
-    #[x_kube(validation = Rule::new("self.all(name, !name.startsWith('errors.deadletterqueue.'))")
-        .message("errors.deadletterqueue.* is set from topic and copyRecords; leave it out"))]
+    /// Further configs of the share group, at most 64. Example: {share.delivery.count.limit: 3}. A config that you take out goes
+    /// back to its default. The condition GroupConfigured tells what Kafka refuses.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty", deserialize_with = "configs::read")]
+    #[schemars(schema_with = "configs::of_group")]
     pub group_config: BTreeMap<String, String>,
 
     /// What becomes of topic and group configs when this object is deleted. Retain: left as they are. Delete: the group
@@ -92,6 +97,11 @@ impl ShareGroupDLQ {
         self.status.as_ref().map(|status| status.conditions.as_slice()).unwrap_or_default()
     }
 
+    /// See [`ShareGroupDLQStatus::retained_by`].
+    pub fn retained_by(&self) -> Option<&str> {
+        self.status.as_ref()?.retained_by.as_deref()
+    }
+
     /// The same object with another status.
     pub fn with_status(&self, status: ShareGroupDLQStatus) -> Self {
         Self { metadata: self.metadata.clone(), spec: self.spec.clone(), status: Some(status) }
@@ -103,7 +113,7 @@ impl ShareGroupDLQ {
 #[serde(rename_all = "camelCase")]
 pub struct TopicSpec {
     /// Name of the topic; it has to begin with the brokers' prefix for dead-letter topics. Absent: that prefix followed by
-    /// groupId. Cannot change; where it was absent it can be set to the name in use.
+    /// groupId, as in dlq.orders. Cannot change; where it was absent it can be set to the name in use.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schemars(with = "Option<schema::TopicName>")]
     pub name: Option<String>,
@@ -113,7 +123,8 @@ pub struct TopicSpec {
     #[serde(default)]
     pub create: CreatePolicy,
 
-    /// Whether an existing topic may be changed to serve as the dead-letter topic.
+    /// Whether an existing topic may be changed to serve as the dead-letter topic. Once it is changed, deletionPolicy Delete
+    /// deletes it too.
     #[serde(default)]
     pub adopt: bool,
 
@@ -132,12 +143,10 @@ pub struct TopicSpec {
     #[schemars(range(min = 1, max = 32767))]
     pub replication_factor: Option<i32>,
 
-    /// Further configs of the topic to enforce, such as retention.ms. What is taken out here goes back to its default. A
-    /// cleanup.policy with compact is refused: such a topic takes no dead letters.
-    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
-    #[schemars(with = "schema::Configs")]
-    #[x_kube(validation = Rule::new("!('errors.deadletterqueue.group.enable' in self)")
-        .message("errors.deadletterqueue.group.enable is set by Redrive; leave it out"))]
+    /// Further configs of the topic, at most 64. Example: {retention.ms: 1209600000}. A config that you take out goes back to
+    /// its default. A cleanup.policy with compact is refused: such a topic takes no dead letters.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty", deserialize_with = "configs::read")]
+    #[schemars(schema_with = "configs::of_topic")]
     pub config: BTreeMap<String, String>,
 }
 

@@ -60,6 +60,15 @@ pub enum DlqReason {
     UnderReplicated,
     /// The brokers' own users lack Write on the topic.
     BrokersNotAuthorized,
+    /// Some of those who may be the brokers' users do.
+    BrokerRightsUnclear,
+    /// Kafka lists no such group, and another may be meant.
+    GroupNotSeen,
+    /// Kafka can't make a topic of its own that share groups or transactions need.
+    InternalTopicMissing,
+    /// Kafka would not make the ledger, or the one that is there is unfit.
+    LedgerUnavailable,
+    CredentialsInClearText,
     PrefixDiffersBetweenBrokers,
     DeadLetterCycle,
     SharedTopic,
@@ -74,6 +83,11 @@ pub enum DlqReason {
 }
 
 impl DlqReason {
+    /// Warnings that Ready gives as its reason while it is True, so that `kubectl get` shows them: topic and group are as
+    /// declared, and yet the queue may not do its job.
+    pub const GRAVE: [Self; 4] =
+        [Self::BrokersNotAuthorized, Self::InternalTopicMissing, Self::GroupNotSeen, Self::LedgerUnavailable];
+
     /// The reasons for which a broker drops dead letters, or may do so: a message that fails while one of them holds is lost.
     /// With `UnderReplicated` that depends on the partition, and on how long it lasts: a replay looks at that itself.
     pub const LOSING: [Self; 12] = [

@@ -52,6 +52,12 @@ pub struct ShareGroupDLQStatus {
         extend("x-kubernetes-list-type" = "set")
     )]
     pub group_configs: Vec<String>,
+
+    /// An older ShareGroupDLQ with deletionPolicy Retain that has or had the same group and topic. Its Retain outlives it:
+    /// deleting this object removes nothing in Kafka.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schemars(length(max = 317))]
+    pub retained_by: Option<String>,
 }
 
 /// The Kafka cluster and its settings for dead letters.

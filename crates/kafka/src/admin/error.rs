@@ -6,6 +6,8 @@ use crate::TopicId;
 use crate::connection::{ConnectionError, Refusal};
 use crate::oauth::TokenError;
 
+const THROTTLING_QUOTA_EXCEEDED: i16 = 89;
+
 #[derive(Clone, Debug, Error)]
 pub enum AdminError {
     #[error("Kafka does not answer: broker {address}: {reason}")]
@@ -94,6 +96,10 @@ impl From<ConnectionError> for AdminError {
             ConnectionError::AwaitAnswer { .. } | ConnectionError::KeepConnection { .. } => {
                 Self::Unreachable { address: error.address().into(), reason: error.reason() }
             }
+            ConnectionError::AwaitQuota { .. } => Self::Refused {
+                action: "change topics for now".into(),
+                refusal: Refusal::new(THROTTLING_QUOTA_EXCEEDED, Some(&error.to_string())),
+            },
             other => Self::UseConnection(other),
         }
     }

@@ -16,7 +16,8 @@ const PASSING: [&str; 3] = ["KafkaError", "InternalError", "InterruptedException
 
 const WAY_OUT: &str = "See that Strimzi's Topic Operator (entityOperator.topicOperator of the Kafka resource) runs and watches \
                        this namespace, and that the KafkaTopic is not paused (strimzi.io/pause-reconciliation, \
-                       strimzi.io/managed)";
+                       strimzi.io/managed). Read docs/strimzi.md before you set watchedNamespace: Strimzi may delete its \
+                       Entity Operator";
 
 /// Nothing where the topic is as the KafkaTopic says. `behind`: Kafka's topic is not as declared; `exists`: there is one.
 pub fn says(object: &ShareGroupDLQ, now: i64, of: &KafkaTopic, behind: bool, exists: bool) -> Option<Finding> {

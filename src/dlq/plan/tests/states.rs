@@ -104,7 +104,7 @@ pub(super) const ROWS: &[Row] = &[
         reason: Reason::PrefixMismatch,
         actions: &[],
         stalled: true,
-        tells: "broker 2 asks",
+        tells: "prefix of broker 2:",
     },
     Row {
         name: "illegal name",
@@ -361,7 +361,7 @@ pub(super) const ROWS: &[Row] = &[
         reason: Reason::MessageSizeTooSmall,
         actions: &[],
         stalled: true,
-        tells: "--delete-config max.message.bytes",
+        tells: "--add-config max.message.bytes",
     },
     Row {
         name: "compacted",
@@ -536,7 +536,7 @@ pub(super) const ROWS: &[Row] = &[
         },
         reason: Reason::Suspended,
         actions: &[],
-        stalled: true,
+        stalled: false,
         tells: "topic dlq.orders does not exist",
     },
     Row {
@@ -547,7 +547,7 @@ pub(super) const ROWS: &[Row] = &[
         },
         reason: Reason::Suspended,
         actions: &[],
-        stalled: true,
+        stalled: false,
         tells: "errors.deadletterqueue.topic.name=dlq.orders",
     },
     Row {

@@ -109,7 +109,7 @@ const WARNING_ROWS: &[WarningRow] = &[
     (
         "no user of the brokers may write to the topic",
         |_, seen| {
-            let broker_users = Arc::new(samples::broker_users(&["User:a", "User:b"]));
+            let broker_users = Arc::new(broker_users(&["User:a", "User:b"]));
             Arc::make_mut(&mut seen.cluster).surroundings.broker_users = broker_users;
         },
         Some((
