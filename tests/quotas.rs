@@ -82,6 +82,14 @@ async fn a_consumer_quota_that_comes_in_the_middle_of_a_replay_only_slows_it_dow
     is_only_slower(&story, 60, "consumer_byte_rate").await;
 }
 
+#[tokio::test]
+async fn under_a_request_quota_a_replay_is_slower_and_sends_all() {
+    let story = large_dead_letters("quota-asking", 10).await;
+    limit(story.kafka, "redrive", "request_percentage=0.5").await;
+    story.create_replay("try", all_at_once()).await;
+    is_only_slower(&story, 10, "request_percentage").await;
+}
+
 fn records(topic: &Topic, count: usize, bytes: usize) -> Vec<Outgoing> {
     let to = Arc::new(TopicPartition::new(&topic.name, 0));
     vec![Outgoing::new(to, None, Some(vec![b'v'; bytes].into()), vec![]); count]

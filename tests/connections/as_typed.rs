@@ -9,7 +9,7 @@ async fn bootstrap_servers_are_taken_as_kafkas_client_takes_them_and_no_port_tha
     let dlqs: Api<ShareGroupDLQ> = Api::namespaced(cluster.client().await, "default");
     let refusal = async |servers: &str| {
         let spec = json!({"kafka": {"bootstrapServers": servers}, "groupId": "typed"});
-        let object = json!({"apiVersion": "redrive.dev/v1alpha1", "kind": "ShareGroupDLQ", "spec": spec});
+        let object = json!({"apiVersion": "redrive.dev/v1alpha1", "kind": "ShareGroupDLQ", "metadata": {"name": "typed"}, "spec": spec});
         let answer = dlqs.patch("typed", &PatchParams::apply("test").dry_run(), &Patch::Apply(object)).await;
         answer.err().map(|error| error.to_string())
     };

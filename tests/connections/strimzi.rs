@@ -43,9 +43,9 @@ async fn a_cluster_in_another_namespace_is_used_only_while_its_owner_allows_it()
     let client = cluster.client().await;
     let _topic_operator = TopicOperator::start(&client, name, &world.secured.kafka.settings());
     let theirs = json!({"name": "our", "namespace": owner});
-    let mut kafka = through(theirs.clone(), "user");
-    kafka["bootstrapServers"] = Value::Null;
-    world.story.apply_dlq(json!({"kafka": kafka, "topic": {"provisioner": "KafkaTopic"}})).await;
+    world.apply(name, &through(theirs.clone(), "user")).await;
+    let by_strimzi = Patch::Merge(json!({"spec": {"topic": {"provisioner": "KafkaTopic"}}}));
+    world.story.dlqs().patch(name, &PatchParams::default(), &by_strimzi).await.expect("the change is taken");
     let grant = format!("-n {owner} annotate kafka our redrive.dev/allowed-namespaces={name}");
     let told = world.until_told(name, "NotAuthorized", &grant).await;
     world.apply("absent", &through(json!({"name": "absent", "namespace": owner}), "user")).await;
@@ -57,7 +57,7 @@ async fn a_cluster_in_another_namespace_is_used_only_while_its_owner_allows_it()
 
     kubectl(&grant).await;
     world.until_ready_is(name, "Ready").await;
-    strimzi::topics(&client, name).get(&world.story.dead_letter_topic()).await.expect("the KafkaTopic is the shop's");
+    strimzi::topics(&client, name).get(&format!("dlq.{name}-{name}")).await.expect("the KafkaTopic is the shop's");
     kubectl(&format!(
         "-n {owner} create secret generic admin --from-literal=username={USER} --from-literal=password={PASSWORD}"
     ))

@@ -20,6 +20,10 @@ pub enum ReadError {
     ReadBatch { at: Coordinates, source: BatchError },
     #[error("could not ask for the first and last offset of {at}: {source}")]
     AskOffsets { at: Coordinates, source: AdminError },
+    #[error(
+        "reading at {at} is throttled by a quota that lets no batch through; raise consumer_byte_rate or request_percentage of this user"
+    )]
+    AwaitQuota { at: Coordinates },
     #[error("nothing came from {at} on for {} s{}", waited.as_secs(), fault.as_ref().map(|fault| format!(": {fault}")).unwrap_or_default())]
     AwaitRecords { at: Coordinates, waited: Duration, fault: Option<String> },
 }

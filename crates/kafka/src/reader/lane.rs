@@ -25,8 +25,6 @@ const LEAST: usize = 16 << 10;
 const FIRST_GUESS: i64 = 1000;
 /// How long a quota may let nothing through. A batch that is larger than some ten seconds of it never comes.
 const THROTTLED_PATIENCE: Duration = Duration::from_secs(120);
-const STARVED: &str =
-    "throttled by a quota that lets no batch of records through; raise consumer_byte_rate of this user";
 
 /// What to make of offsets that are not in the log.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -97,7 +95,7 @@ impl Lane {
                         return Ok(piece);
                     }
                     if self.cursor.position() > at.offset {
-                        silence.since = Instant::now();
+                        (silence.since, silence.throttled) = (Instant::now(), 0);
                     } else if self.manner.outside == Outside::IsEmpty && at.offset >= end {
                         self.look_outside(&at).await?;
                     }
@@ -173,7 +171,7 @@ impl Silence {
                 return Err(ReadError::FindTopic { at: at.clone() });
             }
             Trouble::Missing => {}
-            Trouble::Throttled => (self.throttled, self.fault) = (self.throttled + 1, Some(STARVED.into())),
+            Trouble::Throttled => (self.throttled, self.fault) = (self.throttled + 1, None),
             Trouble::Passing(why) => self.fault = Some(why),
         }
         sleep(PAUSE).await;
@@ -185,6 +183,7 @@ impl Silence {
         let patience = if self.throttled > 0 { patience.max(THROTTLED_PATIENCE) } else { patience };
         match waited < patience {
             true => Ok(()),
+            false if self.throttled > 0 && self.fault.is_none() => Err(ReadError::AwaitQuota { at }),
             false => Err(ReadError::AwaitRecords { at, waited, fault: self.fault.clone() }),
         }
     }
