@@ -1,5 +1,7 @@
 //! Reading spans and single records off a real broker, where the log is not as plain as it could be.
 
+mod unpacking;
+
 use crate::kafka_tools::{Topic, collect, groups, in_transaction, offsets, values};
 use crate::support::{Kafka, until};
 use rdkafka::producer::Producer;

@@ -50,6 +50,7 @@ fn main() -> ExitCode {
 
 fn run(config: Config) -> Result<(), Box<dyn Error>> {
     let config = config.tidied()?;
+    redrive::kafka::reader::limit_unpacked(config.max_unpacked_mib);
     telemetry::start(config.log_format);
     let runtime = tokio::runtime::Builder::new_multi_thread().enable_all().thread_stack_size(STACK).build()?;
     let ran = runtime.block_on(manager::run(config));

@@ -3,6 +3,7 @@
 mod namespaces;
 
 use crate::kafka::ledger::LedgerSpec;
+use crate::kafka::reader::DEFAULT_UNPACKED_MIB;
 use clap::{Args, ValueEnum};
 use std::net::SocketAddr;
 use std::time::Duration;
@@ -40,6 +41,9 @@ pub struct Config {
     /// How often Kafka is compared with what is declared, in seconds
     #[arg(long, env = "REDRIVE_RESYNC_SECONDS", default_value_t = 60, value_parser = clap::value_parser!(u32).range(1..=86400))]
     pub resync_seconds: u32,
+    /// The most that one compressed batch of records may unpack to, in MiB. Raise the memory limit with it
+    #[arg(long, env = "REDRIVE_MAX_UNPACKED_MIB", default_value_t = DEFAULT_UNPACKED_MIB, value_parser = clap::value_parser!(u16).range(8..=1024))]
+    pub max_unpacked_mib: u16,
     /// Address of /healthz, /readyz and /metrics. Default: port 8080 of all addresses, IPv4 and IPv6
     #[arg(long, env = "REDRIVE_LISTEN", default_value = "[::]:8080")]
     pub listen: SocketAddr,

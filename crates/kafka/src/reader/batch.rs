@@ -2,8 +2,8 @@
 //!
 //! Anyone may have written them, so no length in them is believed before the bytes are there.
 
-use super::batch_error::{self, BatchError};
-use super::codec;
+use super::batch_error::BatchError;
+use super::{codec, limit};
 use crate::record::{Codec, Header, Record};
 use bytes::{Buf, Bytes};
 
@@ -86,7 +86,7 @@ impl Batch {
         let mut records =
             Parts(codec::decompress(self.attributes & CODEC, self.checked.slice(HEAD - MAGIC - 1 - 4..))?);
         // A record and a header take a few bytes there, and many times that here.
-        let mut room = Room(batch_error::MOST);
+        let mut room = Room(limit::structures());
         let codec = Codec::numbered(self.attributes & CODEC);
         for _ in 0..self.count {
             let mut body = Parts(records.sized()?.ok_or(BatchError::ReadLength)?);
@@ -236,7 +236,7 @@ pub(super) mod tests {
 
     #[test]
     fn a_few_bytes_that_stand_for_gigabytes_of_headers_are_refused() {
-        let many = batch_error::MOST / size_of::<Header>() + 1;
+        let many = limit::structures() / size_of::<Header>() + 1;
         let headers = (0..many).map(|number| (StrBytes::from_string(format!("{number:x}")), None)).collect();
         let record = Written { headers, ..written(0, -1, false) };
         assert_eq!(read(&mut log(&[record], Compression::Zstd), |_| true), Err(BatchError::BoundSize));

@@ -11,13 +11,10 @@ pub enum BatchError {
     #[error("it is compressed with codec {0}, which is not known here")]
     KnowCodec(u16),
     #[error(
-        "it takes more than {} MiB uncompressed, which no dead letter does: delete it with kafka-delete-records.sh, or let retention take it",
-        MOST >> 20
+        "it unpacks to more than {} MiB. If records of that size are meant, raise the operator's --max-unpacked-mib and its memory limit",
+        super::limit::unpacked() >> 20
     )]
     BoundSize,
     #[error("a length in it is impossible")]
     ReadLength,
 }
-
-/// Bytes of a batch uncompressed: a hundred times what brokers take by default.
-pub(super) const MOST: usize = 128 << 20;

@@ -1,6 +1,7 @@
 //! Takes records out of their compression, up to a size: a few bytes can stand for gigabytes.
 
-use super::batch_error::{BatchError, MOST};
+use super::batch_error::BatchError;
+use super::limit;
 use crate::record::SNAPPY_BLOCKS;
 use bytes::Bytes;
 use std::io::{self, Read};
@@ -19,9 +20,9 @@ pub(super) fn decompress(codec: u16, bytes: Bytes) -> Result<Bytes, BatchError> 
 
 fn unpack(from: io::Result<impl Read>) -> Result<Bytes, BatchError> {
     let mut plain = Vec::new();
-    let read = from.and_then(|from| from.take(MOST as u64 + 1).read_to_end(&mut plain));
+    let read = from.and_then(|from| from.take(limit::unpacked() as u64 + 1).read_to_end(&mut plain));
     match read.map_err(|error| BatchError::Decompress(error.to_string()))? {
-        size if size > MOST => Err(BatchError::BoundSize),
+        size if size > limit::unpacked() => Err(BatchError::BoundSize),
         _ => Ok(plain.into()),
     }
 }
@@ -31,7 +32,7 @@ fn snappy(packed: &[u8]) -> Result<Bytes, BatchError> {
     let failed = |error: snap::Error| BatchError::Decompress(error.to_string());
     let mut plain = Vec::new();
     for block in blocks(packed).ok_or(BatchError::ReadLength)? {
-        if plain.len() + snap::raw::decompress_len(block).map_err(failed)? > MOST {
+        if plain.len() + snap::raw::decompress_len(block).map_err(failed)? > limit::unpacked() {
             return Err(BatchError::BoundSize);
         }
         plain.extend(snap::raw::Decoder::new().decompress_vec(block).map_err(failed)?);
@@ -59,7 +60,7 @@ mod tests {
 
     #[test]
     fn what_grows_beyond_measure_is_refused() {
-        let zeros = vec![0; MOST + 1];
+        let zeros = vec![0; limit::unpacked() + 1];
         let zstd = zstd::encode_all(&zeros[..], 1).expect("compressed");
         let mut gzip = flate2::write::GzEncoder::new(Vec::new(), flate2::Compression::fast());
         gzip.write_all(&zeros).expect("compressed");

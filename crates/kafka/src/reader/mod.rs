@@ -11,11 +11,13 @@ mod cursor;
 mod error;
 mod fetcher;
 mod lane;
+mod limit;
 mod source;
 
 pub use batch_error::BatchError;
 pub use error::ReadError;
 pub use fetcher::{Fetched, Fetcher};
+pub use limit::{DEFAULT_UNPACKED_MIB, limit_unpacked};
 
 use crate::record::Record;
 use crate::settings::Settings;
