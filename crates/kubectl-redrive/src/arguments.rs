@@ -173,6 +173,9 @@ pub struct Start {
     /// The token of the preview that you saw. With it you are not asked
     #[arg(long)]
     pub token: Option<String>,
+    /// Mark its messages as handled, and send none
+    #[arg(long)]
+    pub dismiss: bool,
     #[command(flatten)]
     pub decisions: Decisions,
     #[command(flatten)]

@@ -5,7 +5,11 @@ use super::filters::by_partition;
 use super::{Cluster, Failure, FailureKind, Letters, state};
 use kube::ResourceExt;
 use redrive_api::dlq_query::{MessagesQuestion, SentQuestion};
+use redrive_api::outcome::Reason;
 use redrive_api::{Action, Bounds, DLQReplay, DLQReplaySpec, PartitionRanges, Selection};
+
+/// Of one partition in `selection.offsets`, in characters.
+const LONGEST_RANGES: usize = 65_536;
 
 impl Cluster {
     /// The spec of a preview of what that replay did not send, and what came back from it. None: it left nothing.
@@ -15,8 +19,17 @@ impl Cluster {
             let told = format!("{} has no rest: it is not a replay that has ended.", earlier.name_any());
             return Err(self.see_status(earlier, &told));
         }
+        if state::reason(earlier) == Some(Reason::LedgerLost) {
+            return Err(self.see_status(earlier, "The ledger no longer knows what was sent, so the rest is not known."));
+        }
         let previewed = self.previewed_spec(earlier).await?;
         let selection = self.left(earlier, &previewed).await?;
+        if selection.offsets.iter().any(|of| of.ranges.len() > LONGEST_RANGES) {
+            return Err(Failure::new(
+                "The rest is too scattered to be named in one DLQReplay. Use replay with the same filters and target, \
+                 but without --include-replayed. That leaves out what was sent, and also takes newer messages that match.",
+            ));
+        }
         // A selection without offsets would be every open message.
         Ok((!selection.offsets.is_empty()).then(|| DLQReplaySpec {
             selection: Some(selection),

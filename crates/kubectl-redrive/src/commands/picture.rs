@@ -14,8 +14,8 @@ const STEPS: usize = 8;
 const BAR: i64 = 10;
 /// Of the messages that came back.
 const NAMED: usize = 3;
-/// How the operator's messages end while a step takes its usual course. Any other is shown.
-const ROUTINE: [&str; 2] = ["sending", "waiting for the group to settle it"];
+/// What the operator says while a step takes its usual course. Whatever follows it is shown.
+const ROUTINE: [&str; 3] = ["getting ready to send", "sent: sending", "waiting for the group to settle it"];
 
 pub fn draw(cluster: &Cluster, replay: &DLQReplay, has_bars: bool) -> Page {
     if replay.spec.action == Action::Preview && state::is_previewed(replay) {
@@ -65,7 +65,7 @@ fn stands(step: &Step) -> String {
         Some(StepVerdict::Settled) => return "done".into(),
         Some(StepVerdict::Unchecked) => return "sent".into(),
         Some(_) => "not done by its end",
-        None => "with consumers",
+        None => "not done yet",
     };
     let parts = [
         (step.settled, "done"),
@@ -107,22 +107,24 @@ fn under_way(page: &mut Page, cluster: &Cluster, replay: &DLQReplay) {
 fn hold_up(cluster: &Cluster, replay: &DLQReplay) -> Option<String> {
     use Reason::*;
     let message = state::message(replay);
-    let is_routine = match state::reason(replay) {
-        Some(Previewing | AwaitingReplay | Dismissing | Suspended) => true,
-        Some(Sending | Settling) => ROUTINE.iter().any(|end| message.ends_with(end)),
-        _ => message.is_empty(),
+    let news = match state::reason(replay) {
+        Some(Previewing | AwaitingReplay | Dismissing | Suspended) => "",
+        _ => ROUTINE.iter().find_map(|routine| message.split_once(routine)).map_or(message, |(_, after)| after),
     };
-    (!is_routine).then(|| words::sentence(&cluster.retold(message)))
+    (!news.is_empty()).then(|| words::sentence(&cluster.retold(news.trim_start_matches(['.', ';', ',', ':', ' ']))))
 }
 
 fn ended(page: &mut Page, cluster: &Cluster, replay: &DLQReplay) {
     let (progress, told) = (state::progress(replay), words::sentence(&cluster.retold(state::message(replay))));
-    let is_clean = progress.settled == progress.selected && !told.contains("GroupWasEmpty");
+    // Where there is a doubt, the operator's own words say it.
+    let watch = replay.status.as_ref().and_then(|status| status.watch.clone()).unwrap_or_default();
+    let is_certain = !watch.group_was_empty && watch.doubt.is_none();
     match state::reason(replay) {
-        Some(Reason::AllSettled) if is_clean => {
+        Some(Reason::AllSettled) if is_certain && progress.settled == progress.selected => {
             page.toned(Tone::Good, format!("Done: {}. None came back.", counted(progress.sent, "message")))
         }
-        Some(Reason::MessagesReturned) => page.toned(Tone::Bad, stopped(&progress)),
+        Some(Reason::Dismissed) => page.toned(Tone::Good, figures(replay)),
+        Some(Reason::MessagesReturned) if is_certain => page.toned(Tone::Bad, stopped(&progress)),
         _ => page.toned(if Exit::of(replay) == Exit::Good { Tone::Plain } else { Tone::Warning }, told),
     };
     if progress.returned > 0 {

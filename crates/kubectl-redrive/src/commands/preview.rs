@@ -27,16 +27,25 @@ pub fn tell(cluster: &Cluster, replay: &DLQReplay, action: Action) -> Page {
     match open(replay) {
         None => page.text(sentence(&cluster.retold(state::message(replay)))),
         // What would go wrong in sending does not matter to what is not sent.
-        Some(preview) if action == Action::Dismiss => page.text(format!(
-            "{} would be marked as handled. Later replays leave them out.",
-            counted(preview.messages, "message")
-        )),
+        Some(preview) if action == Action::Dismiss => page.text(dismissal(&replay.spec, preview)),
         Some(preview) => {
             preview.problems.iter().for_each(|one| problem(&mut page, cluster, one, preview));
             page.text(cluster.retold(&extent(preview))).text(steps(&replay.spec, preview))
         }
     };
     page
+}
+
+fn dismissal(spec: &DLQReplaySpec, preview: &Preview) -> String {
+    let which = match &spec.selection {
+        None => "all that are open",
+        Some(selection) if selection.limit.is_some() => "the oldest that match",
+        Some(_) => "all that match",
+    };
+    format!(
+        "{} would be marked as handled: {which}. Later replays leave them out.",
+        counted(preview.messages, "message")
+    )
 }
 
 fn problem(page: &mut Page, cluster: &Cluster, problem: &Problem, preview: &Preview) {

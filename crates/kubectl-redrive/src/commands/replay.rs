@@ -43,6 +43,8 @@ pub async fn rest(session: &Session, asked: &Rest) -> Result<Exit, Failure> {
         let told = format!("{} has left nothing to send.", earlier.name_any());
         return session.printer.print_object(Page::new().text(told), &earlier).map(|()| Exit::Good);
     };
+    let told = format!("The rest of {}: what it left, and what came back from it.", earlier.name_any());
+    session.printer.stream().show(Page::new().text(told))?;
     asked.steps.apply(&mut spec);
     asked.decisions.apply(&mut spec);
     launch_new(session, spec, earlier.spec.action, asked.consent).await
@@ -53,7 +55,7 @@ pub async fn start(session: &Session, asked: &Start) -> Result<Exit, Failure> {
     let decided = session.cluster.decide(&found, &asked.decisions).await?;
     let launch = Launch {
         session,
-        action: Action::Replay,
+        action: if asked.dismiss { Action::Dismiss } else { Action::Replay },
         consent: Consent { yes: asked.consent.yes || asked.token.is_some(), ..asked.consent },
         token: asked.token.as_deref(),
         decisions: &asked.decisions,
@@ -117,10 +119,13 @@ impl Launch<'_> {
         // What blocked an older preview may be mended by now. The operator looks again before it sends.
         let is_binding = !state::is_previewed(&object) && self.action == Action::Replay;
         let taken = previewed(cluster, object).await?;
-        let page = preview::tell(cluster, &taken, self.action);
+        let mut page = preview::tell(cluster, &taken, self.action);
         let Some(shown) = preview::open(&taken).filter(|shown| !(is_binding && state::is_blocked(shown))) else {
             return printer.print_object(&page, &taken).map(|()| Answer::Impossible(Exit::of(&taken)));
         };
+        if self.action == Action::Replay && state::is_blocked(shown) {
+            page.text("The operator looks again at the start. If it is still blocked, nothing is sent.");
+        }
         // Who is asked has to see the preview, also with stdout in a file.
         let stream = if self.consent.yes || Stream::Out.is_terminal() { printer.stream() } else { Stream::Err };
         stream.show(&page)?;

@@ -78,6 +78,11 @@ fn wrap(text: &str, width: usize) -> Vec<String> {
         }
         line += piece;
         rest = after;
+        // A command ends its line, so that no word or full stop is copied with it.
+        if piece.trim().contains(' ') && !rest.is_empty() {
+            lines.push(line.trim_end_matches([' ', '.', ',', ';']).into());
+            line = "  ".into();
+        }
     }
     lines.push(line);
     lines
@@ -106,8 +111,8 @@ mod tests {
 
     #[test]
     fn sentences_are_wrapped_and_commands_are_not() {
-        let command = r#"kubectl patch x -p "spec: {a: 1, b: 2}" -n shop."#;
-        let lines = wrap(&format!("It is paused. Go on: {command} Or wait."), 14);
+        let command = r#"kubectl patch x -p "spec: {a: 1, b: 2}" -n shop"#;
+        let lines = wrap(&format!("It is paused. Go on: {command}. Or wait."), 14);
         assert_eq!(lines, ["It is paused.", "  Go on:", &format!("  {command}"), "  Or wait."]);
     }
 }
