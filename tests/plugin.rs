@@ -1,1 +1,7 @@
-//! kubectl redrive, as users run it.
+//! `kubectl redrive` as people run it: through kubectl, from a shell, on a terminal and without one.
+
+mod access;
+mod install;
+mod looking;
+mod replaying;
+mod user;

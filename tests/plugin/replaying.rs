@@ -1,0 +1,167 @@
+use super::user::{CTRL_C, User, advised, assert_says};
+use crate::support::{Story, accept, reject};
+use kube::ResourceExt;
+use serde_json::json;
+
+async fn objects(story: &Story) -> Vec<String> {
+    story.replays().list(&Default::default()).await.expect("the replays").iter().map(ResourceExt::name_any).collect()
+}
+
+/// How often the message with each of the keys k0, k1, ... was replayed, as an independent consumer finds it.
+async fn times_sent(story: &Story, keys: usize) -> Vec<usize> {
+    let mut found = story.clients.read(&story.name, "read_uncommitted").await;
+    found.retain(|record| record.header("redrive.replay").is_some());
+    (0..keys).map(|key| found.iter().filter(|record| record.key == Some(format!("k{key}").into())).count()).collect()
+}
+
+#[tokio::test]
+async fn an_incident_is_ended_by_the_commands_that_the_terminal_shows() {
+    let (story, user) = (Story::with_one_partition("kr-incident", 40).await, User::of("kr-incident").await);
+    story.start_consumer(reject()).await;
+    let mut terminal = user.types("replay kr-incident --first-step 1 --reason 'a guess'");
+    terminal.shows("Send 40 messages to kr-incident? [y/N]").await;
+    terminal.press("y\n");
+    let stopped = terminal.ends(2).await;
+    assert_says(&stopped, &["Stopped: 1 of 1 message came back. Not sent: 39. 0@40 rejected"]);
+    assert!(terminal.written().contains("\x1b[31mStopped"));
+    user.reads(advised(&stopped, "message"), 0, &["\"a guess\"). It came back.", "Key: k0"]).await;
+    let mut plain = user.on_terminal("NO_COLOR=1 kubectl redrive status kr-incident");
+    plain.ends(2).await;
+    assert!(!plain.written().contains('\x1b'));
+
+    story.clients.change_rules(&story.name, accept()).await;
+    let mut terminal = user.types(&format!("{} --first-step 10 --reason fixed", advised(&stopped, "rest")));
+    terminal.shows("Send 40 messages to kr-incident? [y/N]").await;
+    terminal.press("yes\n");
+    let screen = terminal.ends(0).await;
+    let drawn: Vec<_> = screen.lines().skip_while(|line| !line.ends_with("[y/N] yes")).skip(3).collect();
+    let steps = ["  10   ██████████   done", "  20   ██████████   done", "  10   ██████████   done"];
+    assert_eq!(drawn, [&steps[..], &["Done: 40 messages. None came back."]].concat());
+    assert_eq!(times_sent(&story, 40).await, [vec![2], vec![1; 39]].concat());
+
+    user.shell("kubectl delete dlqreplays --all", 0).await;
+    user.reads("log", 0, &["all 40 done fixed", "stopped, 1 came back a guess"]).await;
+}
+
+#[tokio::test]
+async fn the_rest_never_takes_other_messages_or_sends_one_twice() {
+    let (story, user) = (Story::with_one_partition("kr-rest", 80).await, User::of("kr-rest").await);
+    // More come back than a status lists. The consumer starts once all of the step is sent.
+    user.run("replay kr-rest --limit 70 --include-replayed --first-step 60 --yes --no-wait", 0).await;
+    let first = objects(&story).await.remove(0);
+    story.until_sent(&first, 60).await;
+    user.reads(&format!("rest {first} --yes"), 1, &["has no rest"]).await;
+    story.reject_until(140).await;
+    user.run("status kr-rest --watch", 2).await;
+    story.start_consumer(accept()).await;
+    user.reads(&format!("rest {first} --yes"), 0, &["Done: 70 messages."]).await;
+    user.run(&format!("rest {first} --yes"), 0).await;
+    user.reads("rest kr-rest --yes", 0, &["has left nothing"]).await;
+    assert_eq!(times_sent(&story, 80).await, [vec![2; 60], vec![1; 10], vec![0; 10]].concat());
+}
+
+#[tokio::test]
+async fn the_rest_of_a_blocked_replay_keeps_its_target_and_leaves_newer_dead_letters() {
+    let (story, user) = (Story::with_one_partition("kr-blocked", 4).await, User::of("kr-blocked").await);
+    let wish = "kr-blocked --to kr-scratch --strategy all-at-once";
+    user.reads(&format!("replay {wish} --yes"), 4, &["Blocked:", "kr-scratch"]).await;
+    let mut blocked = Vec::new();
+    for filter in ["--limit 1", "--message 0@3-9", ""] {
+        let shown = user.run(&format!("preview {wish} {filter}"), 4).await;
+        blocked.push(user.json(advised(&shown, "start"), 5).await["metadata"]["name"].clone());
+    }
+    story.clients.produce(&story.name, 2, 1).await;
+    story.reject_until(6).await;
+    story.clients.create_topic("kr-scratch", 1, json!({})).await;
+    user.reads(&format!("rest {} --yes", blocked[0]), 1, &["its limit may take other messages"]).await;
+    for (name, sent) in [(&blocked[1], 1), (&blocked[2], 4)] {
+        user.run(&format!("rest {name} --yes"), 0).await;
+        assert_eq!(story.clients.read("kr-scratch", "read_uncommitted").await.len(), sent);
+    }
+}
+
+#[tokio::test]
+async fn nothing_is_sent_without_a_yes_or_the_very_token() {
+    let (story, user) = (Story::with_one_partition("kr-consent", 3).await, User::of("kr-consent").await);
+    assert_says(&user.shell("echo y | kubectl redrive replay kr-consent", 1).await, &["3 messages", "Add --yes"]);
+    for keys in ["\n", "no\n", "\x04", CTRL_C] {
+        let mut terminal = user.types("replay kr-consent >log");
+        terminal.shows("up to 100 a second. Send 3 messages to kr-consent? [y/N]").await;
+        terminal.press(keys);
+        assert_says(&terminal.ends(5).await, &["Nothing was changed."]);
+    }
+    assert_eq!(objects(&story).await, [""; 0]);
+
+    let shown = user.run("preview kr-consent --key k1", 0).await;
+    let name = objects(&story).await.remove(0);
+    let other = user.json("preview kr-consent", 0).await["status"]["preview"]["token"].clone();
+    user.reads(&format!("start {name} --token {other}"), 1, &["another preview"]).await;
+    story.start_consumer(accept()).await;
+    let ended = user.json(&format!("{} --reason late", advised(&shown, "start")), 0).await;
+    assert_eq!((&ended["spec"]["reason"], ended["spec"].get("ttlSecondsAfterFinished")), (&json!("late"), None));
+    user.reads(advised(&shown, "start"), 1, &["was started already"]).await;
+    let shown = user.run("preview kr-consent", 0).await;
+    let ended = user.json(&format!("{} --dismiss", advised(&shown, "start")), 0).await;
+    assert_eq!(ended["status"]["progress"]["dismissed"], 2);
+    assert_eq!(times_sent(&story, 3).await, [0, 1, 0]);
+}
+
+#[tokio::test]
+async fn a_replay_outlives_ctrl_c_and_is_steered_by_the_name_of_its_queue() {
+    let (story, user) = (Story::with_one_partition("kr-steer", 30).await, User::of("kr-steer").await);
+    let mut terminal = user.types("replay kr-steer --yes --step-timeout 10m");
+    terminal.shows("10 of 30 sent, 0 done, none came back. Group kr-steer has no consumer").await;
+    terminal.press(CTRL_C);
+    let left = terminal.ends(3).await;
+    let piped = user.run(&format!("{} --timeout 1s", advised(&left, "status")), 3).await;
+    assert!(left.contains('░') && !piped.contains(['░', '\x1b']));
+    user.reads("pause kr-steer", 0, &["is paused: 10 of 30 sent"]).await;
+    assert_eq!(user.json("pace kr-steer 7", 0).await["spec"]["messagesPerSecond"], 7);
+    user.run(advised(&user.run("status kr-steer --watch", 4).await, "resume"), 0).await;
+    let name = objects(&story).await.remove(0);
+    assert_eq!(user.run("__complete cancel ''", 0).await, format!("{name}\n:4\n"));
+
+    story.create_replay("second", json!({"action": "Replay", "suspend": true})).await;
+    user.reads("cancel kr-steer", 1, &["Name one", "second", &name]).await;
+    assert_eq!(user.json("cancel second", 0).await["spec"]["cancel"], true);
+    user.reads("pause second", 1, &["has ended already"]).await;
+
+    let mut terminal = user.types("status kr-steer -w");
+    terminal.shows("Ctrl-C leaves it running.").await;
+    user.shell(&format!("kubectl delete dlqreplay {name}"), 0).await;
+    assert_says(&terminal.ends(5).await, &["was deleted"]);
+}
+
+#[tokio::test]
+async fn an_operator_that_is_down_is_named_and_nothing_is_claimed() {
+    let (story, user) = (Story::with_one_partition("kr-down", 3).await, User::of("kr-down").await);
+    story.create_replay("running", json!({"action": "Replay", "selection": {"limit": 1}})).await;
+    story.until_sent("running", 1).await;
+    story.operator.kill();
+    let mut terminal = user.types("replay kr-down --yes");
+    terminal.shows("Taking the preview.").await;
+    terminal.press(CTRL_C);
+    assert_says(&terminal.ends(5).await, &["Nothing was changed."]);
+    let silent = ["The operator does not answer.", "kubectl get pods"];
+    tokio::join!(
+        user.reads("", 0, &["kr-down"]),
+        user.reads("messages kr-down", 1, &silent),
+        user.reads("replay kr-down --yes", 1, &silent),
+        user.reads("check", 1, &silent),
+        user.reads("pause running", 3, &["has not confirmed it"]),
+    );
+    assert_eq!(objects(&story).await, ["running"]);
+}
+
+#[tokio::test]
+async fn the_commands_of_the_manual_work_in_their_order() {
+    let (story, user) = (Story::with_one_partition("kr-manual", 200).await, User::of("kr-manual").await);
+    story.start_consumer(accept()).await;
+    let manual = include_str!("../../docs/kubectl-redrive.md").replace("payments", "kr-manual");
+    for block in manual.split("```sh\n").skip(1).filter_map(|rest| rest.split("```").next()) {
+        let mut terminal = user.on_terminal(block);
+        terminal.press("y\n");
+        terminal.ends(0).await;
+    }
+    assert_eq!(times_sent(&story, 200).await, [vec![1; 3], vec![0], vec![1; 196]].concat());
+}
