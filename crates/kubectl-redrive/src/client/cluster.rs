@@ -69,8 +69,9 @@ impl Cluster {
 
     /// What the operator says, with its commands made to mean this cluster. It does not know the user's context.
     pub fn retold(&self, message: &str) -> String {
-        let plain = super::words::harmless(message).replace("kubectl -n ", &format!("kubectl{} -n ", self.flags));
-        plain.replace("kubectl redrive ", &format!("kubectl redrive{} ", self.flags))
+        let plain = super::words::harmless(message).replace("kubectl ", &format!("kubectl{} ", self.flags));
+        // kubectl takes no flags before the name of a plugin.
+        plain.replace(&format!("kubectl{} redrive ", self.flags), &format!("kubectl redrive{} ", self.flags))
     }
 
     pub fn api<K: Object>(&self) -> Api<K> {
