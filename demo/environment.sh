@@ -5,12 +5,12 @@
 repo=$(cd "$(dirname "${BASH_SOURCE[0]}")/.." && pwd)
 cache=${REDRIVE_CACHE:-$repo/.cache}
 kafka=$cache/kafka
-operator=$(cd "$repo" && realpath -m "${CARGO_TARGET_DIR:-target}/debug/redrive")
+programs=$(cd "$repo" && realpath -m "${CARGO_TARGET_DIR:-target}/debug")
 # Short: the path of a Unix socket ends at 107 bytes.
 work=$(mktemp -d /tmp/redrive-demo.XXXXXX)
 jvm=(java -Xmx256m -XX:+UseSerialGC -XX:TieredStopAtLevel=1 "-Dlog4j2.configurationFile=$kafka/log4j2.yaml" -Dlog.level=WARN)
 
-export PATH=$cache/cluster/bin:$PATH KUBECONFIG=$work/cluster/kubeconfig
+export PATH=$cache/cluster/bin:$programs:$PATH KUBECONFIG=$work/cluster/kubeconfig
 
 # start NAME COMMAND...: in the background. Its stdin is a pipe that stays open, NAME.in; its answers are in NAME.out.
 start() {
@@ -86,5 +86,5 @@ users: [{name: redrive, user: {token: "$(kubectl create token redrive -n redrive
 contexts: [{name: demo, context: {cluster: demo, user: redrive, namespace: redrive-system}}]
 current-context: demo
 K
-  start operator env "KUBECONFIG=$work/operator.kubeconfig" "$operator" run --listen=127.0.0.1:0 --resync-seconds=2
+  start operator env "KUBECONFIG=$work/operator.kubeconfig" "$programs/redrive" run --listen=127.0.0.1:0 --resync-seconds=2
 }

@@ -23,28 +23,10 @@ chapter() { echo; bold "== $*"; }
 say() { fold -s -w 100 <<<"$*"; }
 show() { bold "\$ $*"; eval "$*"; }
 shop() { demo/shop.sh "$work" "$@"; }
-# What a DLQReplay says of itself.
-told() { kubectl -n shop get dlqreplay "$1" -o "jsonpath={$2}"; }
-outcome() { told "$1" '.status.conditions[?(@.type=="Succeeded")].message'; }
-reason() { told "$1" '.status.conditions[?(@.type=="Succeeded")].reason'; }
-# The command that the preview ends with.
-start_command() { outcome "$1" | sed 's/.*Replay exactly this: //'; }
 until_backlog() {
   kubectl -n shop wait sharegroupdlq/orders "--for=jsonpath={.status.backlog.messages}=$1" --timeout=60s >/dev/null
 }
 until_condition() { kubectl -n shop wait "$1" "--for=condition=$2" --timeout=90s >/dev/null; }
-# Shows the rows of a DLQReplay as they change, until it has ended.
-follow() {
-  bold "\$ kubectl -n shop get dlqreplay $1 --watch"
-  exec 3< <(exec kubectl -n shop get dlqreplay "$1" --watch)
-  local watch=$! row
-  while IFS= read -r -t 90 row <&3; do
-    echo "$row"
-    if [ -n "$(told "$1" .status.completionTime)" ] && grep -qw "$(reason "$1")" <<<"$row"; then break; fi
-  done
-  kill "$watch"
-  exec 3<&-
-}
 # The story has to come true.
 expect() {
   [ "$1" = "$2" ] || { echo "expected $2, found $1" >&2; return 1; }
@@ -62,7 +44,7 @@ say "API server: $(kubectl config view -o jsonpath='{.clusters[0].cluster.server
 
 chapter "1. Install Redrive"
 show kubectl apply --server-side -k manifests
-kubectl wait crd/sharegroupdlqs.redrive.dev crd/dlqreplays.redrive.dev --for=condition=Established --timeout=30s >/dev/null
+kubectl wait crd --all --for=condition=Established --timeout=30s >/dev/null
 start_operator
 say "No pod runs on this API server, so the operator runs as a process, with the token of its ServiceAccount."
 
@@ -76,47 +58,35 @@ chapter "3. A bad day: 120 orders, and a consumer with a bug that rejects each o
 shop produce 120
 shop start broken
 until_backlog 120
-show kubectl -n shop get sharegroupdlq
-say "Kafka keeps 120 dead letters. On call, somebody stops the consumer:"
+say "On call, somebody stops the consumer, and looks:"
 shop stop
+show kubectl redrive -A
+show kubectl redrive messages orders -n shop --limit 3
+show kubectl redrive message orders "$(kubectl redrive messages orders -n shop --limit 1 -o name)" -n shop
 
 chapter "4. What would a replay do? A preview changes nothing"
-show kubectl apply -f manifests/examples/preview.yaml
-until_condition dlqreplay/orders-first Previewed
-show kubectl -n shop get dlqreplay
-say "Its summary leads with what would go wrong:"
-say "$(told orders-first .status.preview.summary)"
+show kubectl redrive preview orders -n shop | tee "$work/preview"
 say "The topics are as they were, and there is no other:"
 shop topics
 
 chapter "5. The consumer is started again, but the bug is still there. The replay goes ahead: a canary"
 shop start broken
-show "$(start_command orders-first)"
-follow orders-first
-expect "$(reason orders-first)" MessagesReturned
-say "$(outcome orders-first)"
+code=0
+show "$(grep -o 'kubectl redrive start .*' "$work/preview")" || code=$?
+expect "exit code $code" "exit code 2"
 until_backlog 130
 
-chapter "6. The bug is fixed: a new preview, and a replay of exactly what it shows"
+chapter "6. The bug is fixed: the rest, with those that came back"
 shop start fixed
-replay=$(sed -e 's/orders-first/orders-fixed/' -e '$a\  reason: fixed in 1.4.2' manifests/examples/preview.yaml | grep -v '^#')
-bold '$ kubectl apply -f - <<END'
-printf '%s\nEND\n' "$replay"
-kubectl apply -f - <<<"$replay"
-until_condition dlqreplay/orders-fixed Previewed
-say "$(told orders-fixed .status.preview.summary)"
-show "$(start_command orders-fixed)"
-follow orders-fixed
-expect "$(reason orders-fixed)" AllSettled
-say "$(outcome orders-fixed)"
-show "kubectl -n shop get dlqreplay orders-fixed -o custom-columns='STEPS:.status.steps[*].size,VERDICTS:.status.steps[*].verdict'"
+show "kubectl redrive rest orders -n shop --reason 'fixed in 1.4.2' --yes"
 
 chapter "7. What an independent consumer finds on the topic"
 shop report | tee "$work/report"
 expect "$(tail -n 1 "$work/report")" "shipped: 120 of 120 orders, 0 of them twice"
 say "No order was shipped twice, and none is missing: the ten of the first canary came back, and were sent again once the bug was fixed."
 
-chapter "8. The events"
+chapter "8. What was done and why, and the events"
+show kubectl redrive log -n shop
 show "kubectl -n shop get events --sort-by=.metadata.creationTimestamp \\
     -o custom-columns=OBJECT:.involvedObject.name,TYPE:.type,REASON:.reason,MESSAGE:.message | cut -c 1-120"
 
@@ -125,10 +95,11 @@ if [ -n "${KEEP:-}" ]; then
   trap - EXIT
   cat <<HELP
 All of it goes on running. To look around and try more:
-    export KUBECONFIG=$KUBECONFIG PATH=$cache/cluster/bin:\$PATH
-    kubectl -n shop describe dlqreplay orders-fixed
+    export KUBECONFIG=$KUBECONFIG PATH=$cache/cluster/bin:$programs:\$PATH
+    kubectl redrive show orders -n shop
+    kubectl redrive dashboard
     demo/shop.sh $work start broken; demo/shop.sh $work produce 50; kubectl -n shop get sharegroupdlq --watch
-    demo/shop.sh $work start fixed
+    demo/shop.sh $work start fixed; kubectl redrive replay orders -n shop
     demo/shop.sh $work report
 Kafka is at $bootstrap. Its own tools, as kafka-topics.sh and kafka-console-consumer.sh, are there as Java classes (others: ConfigCommand,
 consumer.ConsoleShareConsumer, consumer.group.ShareGroupCommand):
