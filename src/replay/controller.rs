@@ -258,7 +258,6 @@ impl Controller {
             accepted_ledger: dlq.annotations().get(ACCEPT_LEDGER).cloned(),
             was_used: self.has_acted(dlq),
             under_way: None,
-            barred: requests::is_barred(dlq),
         })
     }
 

@@ -90,11 +90,10 @@ async fn preview_without(
         bounds: earlier.map(|preview| preview.bounds.iter().map(span).collect()),
         left_out,
     };
-    let observed = observe::look(&at, matcher).await?;
+    let observed = observe::look(&at, matcher, &context.config.ledger()).await?;
     let renews = matches!(before, Before::Renew(_));
     let (now, under_way) = (whole_second(Timestamp::now()), queue.under_way.as_deref());
-    let (group, barred) = (&queue.group, queue.barred);
-    let asked = Asked { spec, group, now, earlier, renews, under_way, barred };
+    let asked = Asked { spec, group: &queue.group, now, earlier, renews, under_way };
     let planned = plan::plan(&asked, &observed)?;
     Ok((observed, planned))
 }
@@ -156,6 +155,10 @@ pub async fn decide(
         preview_cleared(context, queue, &name_of(object), &spec, Before::Run(&quoted.preview)).await?;
     if let Some(message) = find_ledger_loss(queue, object, &observed).await? {
         return Ok(Decision::End(Reason::LedgerLost, message));
+    }
+    // Mending this takes no other spec, so the replay waits for it.
+    if let Some(obstacle) = observed.obstacles.iter().find(|obstacle| obstacle.is_certain) {
+        return Err(StartError::WaitForCluster(obstacle.message.clone()));
     }
     if let Some((reason, message)) = find_obstacle(&spec, quoted, &observed, &planned) {
         return Ok(Decision::End(reason, message));

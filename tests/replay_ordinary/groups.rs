@@ -1,7 +1,7 @@
 //! Groups as other people's applications have them.
 
 use super::{assert_ends_as, assert_says, blocks, declared, now, preview, problem, produce};
-use crate::support::{Story, accept, until};
+use crate::support::{Story, accept, forged, java, message, reason, until};
 use rdkafka::consumer::{BaseConsumer, CommitMode, Consumer};
 use rdkafka::{ClientConfig, Offset, TopicPartitionList};
 use redrive::api::ProblemType;
@@ -68,4 +68,49 @@ async fn a_share_group_that_begins_some_time_back_is_not_blocked() {
         preview(&story, name, scratch(&story, name, reset, &format!("dlq.{name}")).await).await;
         assert_ends_as(&story, name, "AllSettled").await;
     }
+}
+
+#[tokio::test]
+async fn a_settling_group_whose_dead_letters_brokers_would_drop_blocks() {
+    let story = Story::with_dead_letters("groups-lossy", 4).await;
+    let rows = [("groups-lossy-a", "lossy-failures", "does not begin with"), ("groups-lossy-b", "dlq.lossy", "max.message.bytes")];
+    for (name, dead_letters, cause) in rows {
+        let spec = scratch(&story, name, "earliest", dead_letters).await;
+        let small = json!({"resource": "TOPIC", "name": dead_letters, "set": {"max.message.bytes": "100"}});
+        story.clients.ask("alterConfigs", small).await;
+        assert_says(&problem(&preview(&story, name, spec).await, ProblemType::DeadLettersWouldBeLost).message, cause);
+        assert_ends_as(&story, name, "Blocked").await;
+        assert_eq!(story.clients.read(name, "read_uncommitted").await, []);
+    }
+}
+
+#[tokio::test]
+async fn a_console_consumer_that_would_stall_is_told_before_the_start() {
+    let name = "groups-console";
+    let story = Story::with_dead_letters(name, 2).await;
+    let mut console = java();
+    console.args(["-XX:TieredStopAtLevel=1", "org.apache.kafka.tools.consumer.ConsoleShareConsumer"]);
+    console.args(["--bootstrap-server", &story.kafka.direct(), "--group", name, "--topic", name]);
+    let _console = tokio::process::Command::from(console).kill_on_drop(true).spawn().expect("java starts");
+    until_read(&story, name).await;
+    let seen = preview(&story, "look", json!({})).await;
+    assert_says(&problem(&seen, ProblemType::ConsumerMayStall).message, "share.isolation.level: read_committed");
+}
+
+#[tokio::test]
+async fn topics_that_the_cluster_would_not_make_are_named_by_the_preview_and_waited_for() {
+    let name = "groups-strict-small";
+    let story = Story::begin_on(crate::dlq::obstacles::strict_broker().await, name).await;
+    story.apply_dlq(json!({})).await;
+    story.until_dlq("Ready", "True").await;
+    story.clients.produce(name, 1, 1).await;
+    // No share consumer gets a message on this broker.
+    let letter = forged(name, name, 0, 0, json!({}));
+    story.clients.ask("produce", json!({"topic": story.dead_letter_topic(), "records": [letter]})).await;
+    let seen = preview(&story, "try", json!({"action": "Replay"})).await;
+    assert!(problem(&seen, ProblemType::ClusterNotReady).blocking);
+    assert_says(&seen.summary, "transaction.state.log.replication.factor");
+    assert_says(&seen.summary, "kafka-topics.sh");
+    let waiting = story.until_replay("try", "the wait", |status| reason(status) == "DLQNotReady").await;
+    assert_says(&message(&waiting.status.expect("a status")), "replication.factor=1");
 }

@@ -108,5 +108,5 @@ fn read_member(member: &described::Member) -> Member {
     let assigned = member.assignment.topic_partitions.iter();
     let partitions =
         assigned.flat_map(|topic| topic.partitions.iter().map(|p| TopicPartition::new(topic.topic_name.as_str(), *p)));
-    Member { partitions: partitions.collect() }
+    Member { client_id: member.client_id.to_string(), partitions: partitions.collect() }
 }

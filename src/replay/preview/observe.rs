@@ -20,7 +20,9 @@ use self::topics::look_up;
 use super::survey::Survey;
 use crate::kafka::admin::{Admin, AdminError, Configs, Refusal, Topic, TopicLookup};
 use crate::kafka::config;
-use crate::kafka::ledger::{History, Ledger};
+use crate::kafka::ledger::{History, Ledger, LedgerSpec};
+use crate::kafka::loss::{Brokers, Loss};
+use crate::kafka::obstacles::Obstacle;
 use crate::kafka::share_groups::{GroupKind, Reader as GroupReader, ShareGroup};
 use crate::kafka::{Span, TopicPartition};
 use crate::replay::messages::selection::Matcher;
@@ -50,6 +52,8 @@ pub struct Observed {
     pub failure_topics: BTreeMap<String, TopicFacts>,
     /// Brokers on which a fenced producer could still write.
     pub unverifying_brokers: Vec<i32>,
+    /// Topics that a replay needs, and that the cluster would not make.
+    pub obstacles: Vec<Obstacle>,
 }
 
 /// A group that may settle messages.
@@ -58,6 +62,8 @@ pub struct GroupFacts {
     /// Absent: there is no group of that name yet.
     pub kind: Option<GroupKind>,
     pub configs: Configs,
+    /// What makes brokers drop its dead letters.
+    pub losses: Vec<Loss>,
     /// Of a share group that exists.
     pub share: Option<ShareGroup>,
     /// Where the group is in the partitions of the targets: start offset, or committed offset. Of the failing group in each
@@ -80,8 +86,8 @@ impl GroupFacts {
     }
 }
 
-/// Looks at everything.
-pub async fn look(at: &Scope<'_>, matcher: Matcher) -> Result<Observed, ObserveError> {
+/// Looks at everything. `new_ledger`: what would be made where there is none.
+pub async fn look(at: &Scope<'_>, matcher: Matcher, new_ledger: &LedgerSpec) -> Result<Observed, ObserveError> {
     let admin = at.admin;
     let cluster = admin.cluster().await?;
     let dead_letter_topic = find_dead_letter_topic(at).await?;
@@ -111,6 +117,7 @@ pub async fn look(at: &Scope<'_>, matcher: Matcher) -> Result<Observed, ObserveE
         dormant: dormant::find(admin, &readers, &partitions).await?,
         unverifying_brokers: find_unverifying(admin).await?,
         failure_topics: look_up(admin, &failure_topics).await?,
+        obstacles: admin.replay_obstacles(new_ledger).await?,
         groups,
         dead_letter_topic,
         bounds,
@@ -188,11 +195,13 @@ async fn groups(
         names.iter().filter(|name| kind(name).is_none_or(|kind| kind == GroupKind::Share)).cloned().collect();
     let (mut described, configs) = tokio::try_join!(admin.share_groups(&share), admin.group_configs(&share))?;
     let mut configs = readable(configs)?;
+    let brokers = admin.broker_facts().await?;
     let mut groups = BTreeMap::new();
     for name in names {
         let mut facts = GroupFacts { kind: kind(&name), ..GroupFacts::default() };
         if share.contains(&name) {
             facts.configs = configs.remove(&name).unwrap_or_default();
+            facts.losses = losses(admin, &brokers, &name).await?;
             facts.share = described.remove(&name).flatten();
             let of = Some(partitions).filter(|_| name != at.group);
             let offsets = admin.share_group_offsets(&name, of).await?;
@@ -204,6 +213,14 @@ async fn groups(
         groups.insert(name, facts);
     }
     Ok(groups)
+}
+
+async fn losses(admin: &Admin, brokers: &Brokers, group: &str) -> Result<Vec<Loss>, AdminError> {
+    match admin.losses_under(brokers, group).await {
+        // The plan sees that in the topic's own facts, and tells it where it matters.
+        Err(error) if error.is_not_authorized() => Ok(Vec::new()),
+        seen => seen,
+    }
 }
 
 async fn find_unverifying(admin: &Admin) -> Result<Vec<i32>, AdminError> {

@@ -37,8 +37,6 @@ pub struct Asked<'a> {
     pub renews: bool,
     /// The replay that is under way on the same topic.
     pub under_way: Option<&'a str>,
-    /// Whether the brokers themselves may not write dead letters.
-    pub barred: bool,
 }
 
 impl Asked<'_> {

@@ -32,8 +32,6 @@ pub struct Queue {
     pub was_used: bool,
     /// The replay that is under way there.
     pub under_way: Option<String>,
-    /// Whether the brokers themselves may not write dead letters.
-    pub barred: bool,
 }
 
 pub fn place(queue: &Queue, ledger: Ledger, dead_letter_topic: TopicId) -> Place {
@@ -53,6 +51,8 @@ pub enum StartError {
     MakeToken(#[from] MakeTokenError),
     #[error(transparent)]
     ClearUp(#[from] OwnError),
+    #[error("{0}")]
+    WaitForCluster(String),
     #[error(
         "spec.kafka of the ShareGroupDLQ leads to Kafka cluster {found} now, and this replay was begun on {begun}, where the ledger has what was sent. Lead it back there"
     )]
@@ -70,7 +70,7 @@ impl StartError {
             Self::Observe(error) => error.is_unreachable(),
             Self::AskKafka(error) => error.is_unreachable(),
             Self::ReadLedger(error) => error.is_unreachable(),
-            Self::MakeToken(_) | Self::ClearUp(_) | Self::MeetOtherCluster { .. } => false,
+            Self::MakeToken(_) | Self::ClearUp(_) | Self::WaitForCluster(_) | Self::MeetOtherCluster { .. } => false,
         }
     }
 }

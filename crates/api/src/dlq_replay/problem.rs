@@ -61,10 +61,11 @@ pub enum ProblemType {
     KeyHashDiffers,
     OriginalTimestamps,
     ClusterNotReady,
+    ConsumerMayStall,
 }
 
 impl ProblemType {
-    pub const ALL: [Self; 27] = [
+    pub const ALL: [Self; 28] = [
         Self::TargetMissing,
         Self::NotAuthorized,
         Self::PayloadUnavailable,
@@ -92,6 +93,7 @@ impl ProblemType {
         Self::KeyHashDiffers,
         Self::OriginalTimestamps,
         Self::ClusterNotReady,
+Self::ConsumerMayStall,
     ];
 
     /// Whether it keeps a replay from starting; the others warn.
@@ -123,7 +125,7 @@ impl ProblemType {
             | Self::AbortedOriginal
             | Self::Superseded
             | Self::KeyHashDiffers
-            | Self::OriginalTimestamps => false,
+            | Self::OriginalTimestamps | Self::ConsumerMayStall => false,
         }
     }
 }
@@ -141,6 +143,6 @@ mod tests {
     #[test]
     fn some_problems_block_and_others_warn() {
         let (blocking, warning): (Vec<_>, Vec<_>) = ProblemType::ALL.into_iter().partition(|problem| problem.blocks());
-        assert_eq!((blocking.len(), warning.len()), (14, 13));
+        assert_eq!((blocking.len(), warning.len()), (14, 14));
     }
 }

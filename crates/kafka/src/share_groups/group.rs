@@ -11,5 +11,6 @@ pub struct ShareGroup {
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Member {
+    pub client_id: String,
     pub partitions: Vec<TopicPartition>,
 }

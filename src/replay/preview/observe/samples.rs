@@ -76,7 +76,7 @@ pub fn observed(letters: &[(&str, Range<i64>)]) -> Observed {
     survey.messages = by_partition::count(&survey.selected);
     survey.entries = survey.messages;
     let configs = configs(&[(config::TOPIC_NAME, "dlq.orders"), (config::OFFSET_RESET, "earliest")]);
-    let group = GroupFacts { kind: Some(GroupKind::Share), configs, share: None, offsets };
+    let group = GroupFacts { kind: Some(GroupKind::Share), configs, losses: Vec::new(), share: None, offsets };
     Observed {
         cluster_id: "c".into(),
         dead_letter_topic: topic("dlq.orders"),
@@ -93,6 +93,6 @@ pub fn observed(letters: &[(&str, Range<i64>)]) -> Observed {
             "dlq.orders".into(),
             facts("dlq.orders", 0..100, &[(config::CONSENT, "true")]),
         )]),
-        unverifying_brokers: Vec::new(),
+        unverifying_brokers: Vec::new(), obstacles: Vec::new(),
     }
 }

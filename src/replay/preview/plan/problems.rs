@@ -13,6 +13,7 @@ use crate::kafka::offset_set::{PartitionSets, by_partition};
 use crate::replay::preview::observe::Observed;
 use crate::replay::run::canary::Policy;
 use crate::replay::signed;
+use crate::kafka::obstacles::Obstacle;
 
 pub struct Case<'a> {
     pub asked: &'a Asked<'a>,
@@ -47,13 +48,15 @@ const OF_MESSAGES: [fn(&Case<'_>) -> Vec<Finding>; 8] = [
     messages::unknown_source,
 ];
 
-const OF_ALL: [fn(&Case<'_>) -> Vec<Problem>; 20] = [
+const OF_ALL: [fn(&Case<'_>) -> Vec<Problem>; 22] = [
     readers::other_readers,
     groups::dead_letters_would_be_lost,
     groups::group_not_initialised,
     groups::no_settling_group,
     groups::no_live_consumers,
     target_is_dead_letter_topic,
+    groups::consumer_may_stall,
+    cluster_not_ready,
     not_fenceable,
     ledger_unwritable,
     warnings::already_replayed,
@@ -120,6 +123,14 @@ fn ledger_unwritable(case: &Case<'_>) -> Vec<Problem> {
     let unwritable = case.observed.ledger.iter().filter(|ledger| !ledger.is_writable());
     let make = |ledger| problem(ProblemType::NotAuthorized, case.observed.survey.messages, super::unwritable(ledger));
     unwritable.map(make).collect()
+}
+
+fn cluster_not_ready(case: &Case<'_>) -> Vec<Problem> {
+    let tell = |obstacle: &Obstacle| Problem {
+        blocking: obstacle.is_certain,
+        ..problem(ProblemType::ClusterNotReady, case.observed.survey.messages, obstacle.message.clone())
+    };
+    case.observed.obstacles.iter().map(tell).collect()
 }
 
 fn not_fenceable(case: &Case<'_>) -> Vec<Problem> {

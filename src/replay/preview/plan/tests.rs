@@ -12,7 +12,7 @@ fn planned(more: &Value, observed: &Observed) -> Planned {
     more.as_object().into_iter().flatten().for_each(|(name, value)| spec[name] = value.clone());
     let spec: api::DLQReplaySpec = serde_json::from_value(spec).expect("a spec");
     let (group, now) = ("orders", Timestamp::UNIX_EPOCH);
-    let asked = Asked { spec: &spec, group, now, earlier: None, renews: false, under_way: None, barred: false };
+    let asked = Asked { spec: &spec, group, now, earlier: None, renews: false, under_way: None };
     plan(&asked, observed).expect("a plan")
 }
 

@@ -3,6 +3,7 @@
 use super::{Case, problem, target};
 use crate::api::{Partitioning, PreviewTarget, Problem, ProblemType, Strategy, Target, clip};
 use crate::kafka::TopicPartition;
+use crate::kafka::loss::Cause;
 use crate::replay::preview::observe::dead_letter_topic_of;
 use jiff::SignedDuration;
 use std::collections::BTreeSet;
@@ -20,14 +21,9 @@ pub(super) fn dead_letters_would_be_lost(case: &Case<'_>) -> Vec<Problem> {
     if commits || !counts_on_them {
         return Vec::new();
     }
-    let Some(why) = why_lost(case, group, own) else { return Vec::new() };
-    let way_out = if own {
-        "see the conditions of the ShareGroupDLQ".to_string()
-    } else {
-        format!("give group {group} a ShareGroupDLQ of its own, or replay with strategy: AllAtOnce")
-    };
-    let message = format!("{why}, so that messages which fail again would be lost; {way_out}");
-    vec![problem(ProblemType::DeadLettersWouldBeLost, case.observed.survey.messages, message)]
+    let Some((why, way_out, blocking)) = why_lost(case, group, own) else { return Vec::new() };
+    let message = format!("{why}, so messages that fail again would be lost. {way_out}");
+    vec![Problem { blocking, ..problem(ProblemType::DeadLettersWouldBeLost, case.observed.survey.messages, message) }]
 }
 
 /// Without these rights a replay would wait for them in the middle. `judges`: whether the topic's settings matter.
@@ -51,28 +47,35 @@ fn unseen(case: &Case<'_>, group: &str, judges: bool) -> Option<Problem> {
     Some(problem(ProblemType::NotAuthorized, case.observed.survey.messages, message))
 }
 
-fn why_lost(case: &Case<'_>, group: &str, own: bool) -> Option<String> {
-    let observed = case.observed;
-    let expected = &observed.dead_letter_topic.name;
-    if own && case.asked.barred {
-        return Some(format!("the brokers may not write to {expected}"));
-    }
-    let Some(named) = observed.groups.get(group).and_then(dead_letter_topic_of) else {
-        return Some(format!("group {group} has no dead-letter topic"));
-    };
-    if own && named != expected {
-        return Some(format!("group {group} sends its dead letters to {named} and not to {expected}"));
-    }
-    match observed.failure_topics.get(named) {
-        Some(facts) if facts.found().is_none() => Some(format!("group {group}'s dead-letter topic {named} is missing")),
-        Some(facts) if !facts.takes_dead_letters() => {
-            Some(format!("topic {named} does not take dead letters (errors.deadletterqueue.group.enable is not true)"))
+/// The cause, the way out, and whether it lasts: for brokers that are away a replay waits.
+fn why_lost<'c>(case: &Case<'c>, group: &str, own: bool) -> Option<(String, &'c str, bool)> {
+    const SEE_QUEUE: &str = "See the conditions of the ShareGroupDLQ";
+    let (facts, expected) = (case.observed.groups.get(group)?, &case.observed.dead_letter_topic.name);
+    match dead_letter_topic_of(facts) {
+        // Also a group of another kind, which has no losses to look at.
+        None => {
+            let way_out = if own { SEE_QUEUE } else { "Give that group a ShareGroupDLQ of its own" };
+            Some((format!("group {group} has no dead-letter topic"), way_out, true))
         }
-        Some(facts) if facts.is_compacted() => {
-            Some(format!("topic {named} is compacted and takes no dead letters without a key"))
+        Some(named) if own && named != expected => {
+            Some((format!("group {group} sends its dead letters to {named} and not to {expected}"), SEE_QUEUE, true))
         }
-        _ => None,
+        Some(_) => facts.losses.first().map(|loss| {
+            (loss.why.clone(), loss.way_out.as_str(), !matches!(loss.cause, Cause::BelowMinInSync | Cause::NoLeader))
+        }),
     }
+}
+
+/// Any consumer that polls without end stalls so, but only this one can be known from outside.
+pub(super) fn consumer_may_stall(case: &Case<'_>) -> Vec<Problem> {
+    let Some(facts) = case.settling_group.and_then(|group| case.observed.groups.get(group)) else { return Vec::new() };
+    let mut members = facts.share.iter().flat_map(|share| &share.members);
+    let has_console = members.any(|member| member.client_id.starts_with("console-share-consumer"));
+    if !has_console || facts.configs.value("share.isolation.level") == Some("read_committed") {
+        return Vec::new();
+    }
+    let message = "Kafka's console share consumer is in the group, and would stall after the first step; first set share.isolation.level: read_committed in spec.groupConfig of the ShareGroupDLQ";
+    vec![problem(ProblemType::ConsumerMayStall, case.observed.survey.messages, message.into())]
 }
 
 /// A group that begins at the latest offset skips what was sent before its first fetch.
@@ -167,7 +170,7 @@ pub(super) fn no_live_consumers(case: &Case<'_>) -> Vec<Problem> {
     let idle = case.targets.iter().filter(|target| target.exists && target.live_consumers == 0);
     let make = |target: &PreviewTarget| {
         let message = format!(
-            "no member of group {group} reads {} now ({} messages); start its consumers, or the replay waits for them",
+            "no member of group {group} reads {} now ({} messages); start its consumers: the first step waits for them for a while (canary.consumerWaitSeconds)",
             target.topic, target.messages
         );
         problem(ProblemType::NoLiveConsumers, target.messages.unsigned_abs(), message)
