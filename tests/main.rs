@@ -8,6 +8,7 @@ mod chart;
 mod connections;
 mod dashboard;
 mod dlq;
+mod docs;
 mod gitops;
 mod image;
 mod kafka_admin;

@@ -6,6 +6,7 @@ use redrive::context::Config;
 use redrive::operator::{manager, telemetry};
 use std::error::Error;
 use std::fs;
+use std::io::Write;
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 use std::time::Duration;
@@ -28,6 +29,8 @@ enum Command {
         #[arg(long, value_name = "DIR")]
         write: Option<PathBuf>,
     },
+    /// Print the API reference as Markdown
+    Reference,
 }
 
 /// Bytes. Without optimisation the run of a replay takes more than the 2 MiB that threads have by default.
@@ -38,6 +41,7 @@ fn main() -> ExitCode {
         Command::Run(config) => run(*config),
         Command::Crds { write: Some(folder) } => write_crds(&folder),
         Command::Crds { write: None } => print_crds(),
+        Command::Reference => write!(std::io::stdout(), "{}", api::reference()).map_err(Into::into),
     };
     match done {
         Ok(()) => ExitCode::SUCCESS,

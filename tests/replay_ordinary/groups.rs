@@ -73,7 +73,10 @@ async fn a_share_group_that_begins_some_time_back_is_not_blocked() {
 #[tokio::test]
 async fn a_settling_group_whose_dead_letters_brokers_would_drop_blocks() {
     let story = Story::with_dead_letters("groups-lossy", 4).await;
-    let rows = [("groups-lossy-a", "lossy-failures", "does not begin with"), ("groups-lossy-b", "dlq.lossy", "max.message.bytes")];
+    let rows = [
+        ("groups-lossy-a", "lossy-failures", "does not begin with"),
+        ("groups-lossy-b", "dlq.lossy", "max.message.bytes"),
+    ];
     for (name, dead_letters, cause) in rows {
         let spec = scratch(&story, name, "earliest", dead_letters).await;
         let small = json!({"resource": "TOPIC", "name": dead_letters, "set": {"max.message.bytes": "100"}});

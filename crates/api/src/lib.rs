@@ -5,6 +5,7 @@ mod crds;
 pub mod dlq_query;
 pub mod dlq_replay;
 pub mod outcome;
+mod reference;
 mod schema;
 pub mod share_group_dlq;
 
@@ -12,6 +13,7 @@ pub use crds::{PrintCrdError, crd_files, crds, crds_yaml};
 pub use dlq_query::DLQQuery;
 pub use dlq_replay::*;
 pub use k8s_openapi::apimachinery::pkg::apis::meta::v1::{Condition, Time};
+pub use reference::reference;
 pub use share_group_dlq::*;
 
 /// On a ShareGroupDLQ: the id of the Kafka cluster to accept in place of the one seen before.

@@ -93,7 +93,7 @@ impl ProblemType {
         Self::KeyHashDiffers,
         Self::OriginalTimestamps,
         Self::ClusterNotReady,
-Self::ConsumerMayStall,
+        Self::ConsumerMayStall,
     ];
 
     /// Whether it keeps a replay from starting; the others warn.
@@ -125,7 +125,8 @@ Self::ConsumerMayStall,
             | Self::AbortedOriginal
             | Self::Superseded
             | Self::KeyHashDiffers
-            | Self::OriginalTimestamps | Self::ConsumerMayStall => false,
+            | Self::OriginalTimestamps
+            | Self::ConsumerMayStall => false,
         }
     }
 }

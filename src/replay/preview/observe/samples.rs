@@ -93,6 +93,7 @@ pub fn observed(letters: &[(&str, Range<i64>)]) -> Observed {
             "dlq.orders".into(),
             facts("dlq.orders", 0..100, &[(config::CONSENT, "true")]),
         )]),
-        unverifying_brokers: Vec::new(), obstacles: Vec::new(),
+        unverifying_brokers: Vec::new(),
+        obstacles: Vec::new(),
     }
 }

@@ -8,12 +8,12 @@ mod warnings;
 
 use super::{Asked, target};
 use crate::api::{Action, OnUnsendable, PreviewTarget, Problem, ProblemType};
+use crate::kafka::obstacles::Obstacle;
 use crate::kafka::offset_set::by_partition::count;
 use crate::kafka::offset_set::{PartitionSets, by_partition};
 use crate::replay::preview::observe::Observed;
 use crate::replay::run::canary::Policy;
 use crate::replay::signed;
-use crate::kafka::obstacles::Obstacle;
 
 pub struct Case<'a> {
     pub asked: &'a Asked<'a>,
