@@ -44,6 +44,7 @@ mod replay_token;
 mod replay_topics;
 mod replay_unsendable;
 mod replay_watching;
+mod simulation;
 mod support;
 mod versions;
 mod who_may;

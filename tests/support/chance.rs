@@ -15,6 +15,10 @@ impl Chance {
         Self(seed)
     }
 
+    pub fn of(seed: u64) -> Self {
+        Self(seed)
+    }
+
     /// A chance of its own that follows from this one.
     pub fn fork(&mut self) -> Self {
         Self(self.next())

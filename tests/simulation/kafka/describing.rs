@@ -1,0 +1,165 @@
+//! The calls that describe brokers, topics and the group.
+
+use super::log::Log;
+use super::share_group::{DELIVERY_LIMIT, LOCK};
+use super::wire::{code, put_length, put_text, text};
+use super::{CLUSTER, DEAD_LETTERS, GROUP, Kafka, LEDGER, SOURCE};
+use bytes::BufMut;
+use kafka_protocol::ResponseError;
+use kafka_protocol::messages::describe_configs_response::{DescribeConfigsResourceResult, DescribeConfigsResult};
+use kafka_protocol::messages::metadata_response::{
+    MetadataResponseBroker, MetadataResponsePartition, MetadataResponseTopic,
+};
+use kafka_protocol::messages::share_group_describe_response::{Assignment, DescribedGroup, Member, TopicPartitions};
+use kafka_protocol::messages::*;
+
+const TOPIC: i8 = 2;
+const BROKER: i8 = 4;
+/// No error message, and no tagged fields.
+const NO_MORE: [u8; 2] = [0, 0];
+
+impl Kafka {
+    pub(super) fn metadata(&self, request: &MetadataRequest) -> MetadataResponse {
+        let (host, port) = self.address;
+        let broker = |id: i32| {
+            MetadataResponseBroker::default()
+                .with_node_id(id.into())
+                .with_host(text(host))
+                .with_port(i32::from(port) + id)
+        };
+        let names = request.topics.iter().flatten().filter_map(|topic| topic.name.as_ref());
+        MetadataResponse::default()
+            .with_cluster_id(Some(text(CLUSTER)))
+            .with_brokers(self.live_brokers().into_iter().map(broker).collect())
+            .with_topics(names.map(|name| self.describe_topic(name).with_name(Some(name.clone()))).collect())
+    }
+
+    fn describe_topic(&self, name: &str) -> MetadataResponseTopic {
+        let Some(topic) = self.topics.get(name) else {
+            return MetadataResponseTopic::default().with_error_code(ResponseError::UnknownTopicOrPartition.code());
+        };
+        let partition = |(log, index): (&Log, i32)| {
+            MetadataResponsePartition::default()
+                .with_partition_index(index)
+                .with_leader_id(BrokerId(if self.is_up(log.leader) { log.leader } else { -1 }))
+                .with_replica_nodes(vec![log.leader.into()])
+                .with_isr_nodes(vec![log.leader.into()])
+        };
+        MetadataResponseTopic::default()
+            .with_topic_id(topic.id)
+            .with_topic_authorized_operations(i32::MAX)
+            .with_partitions(topic.partitions.iter().zip(0..).map(partition).collect())
+    }
+
+    pub(super) fn find_coordinator(&self, request: &FindCoordinatorRequest) -> FindCoordinatorResponse {
+        let error = if self.is_up(self.coordinator) { 0 } else { ResponseError::CoordinatorNotAvailable.code() };
+        let found = find_coordinator_response::Coordinator::default()
+            .with_node_id(self.coordinator.into())
+            .with_error_code(error);
+        let all = request.coordinator_keys.iter().map(|key| found.clone().with_key(key.clone()));
+        FindCoordinatorResponse::default().with_coordinators(all.collect())
+    }
+
+    pub(super) fn describe_configs(&self, request: &DescribeConfigsRequest) -> DescribeConfigsResponse {
+        let results = request.resources.iter().map(|resource| {
+            let is_asked = |name: &str| {
+                resource.configuration_keys.as_ref().is_none_or(|keys| keys.iter().any(|key| key.as_str() == name))
+            };
+            let configs = self.configs(resource.resource_type, &resource.resource_name).into_iter();
+            let configs = configs.filter(|(name, _)| is_asked(name)).map(|(name, value)| {
+                DescribeConfigsResourceResult::default().with_name(text(name)).with_value(Some(text(&value)))
+            });
+            DescribeConfigsResult::default()
+                .with_resource_type(resource.resource_type)
+                .with_resource_name(resource.resource_name.clone())
+                .with_configs(configs.collect())
+        });
+        DescribeConfigsResponse::default().with_results(results.collect())
+    }
+
+    fn configs(&self, kind: i8, name: &str) -> Vec<(&'static str, String)> {
+        let group = &self.group;
+        match kind {
+            TOPIC => vec![
+                ("cleanup.policy", if name == LEDGER { "compact" } else { "delete" }.into()),
+                ("errors.deadletterqueue.group.enable", (name == DEAD_LETTERS && !group.drops_letters).to_string()),
+                ("max.message.bytes", "1048588".into()),
+                ("unclean.leader.election.enable", "false".into()),
+            ],
+            BROKER => vec![("transaction.partition.verification.enable", "true".into())],
+            _ => vec![
+                ("errors.deadletterqueue.topic.name", DEAD_LETTERS.into()),
+                ("share.auto.offset.reset", "earliest".into()),
+                ("share.delivery.count.limit", DELIVERY_LIMIT.to_string()),
+                ("share.record.lock.duration.ms", LOCK.to_string()),
+                (
+                    "share.isolation.level",
+                    if group.reads_committed { "read_committed" } else { "read_uncommitted" }.into(),
+                ),
+            ],
+        }
+    }
+
+    pub(super) fn list_groups(&self, broker: i32) -> ListGroupsResponse {
+        let group = list_groups_response::ListedGroup::default()
+            .with_group_id(text(GROUP).into())
+            .with_group_type(text("share"));
+        ListGroupsResponse::default().with_groups(if broker == self.coordinator { vec![group] } else { vec![] })
+    }
+
+    pub(super) fn describe_group(
+        &self,
+        broker: i32,
+        request: &ShareGroupDescribeRequest,
+    ) -> ShareGroupDescribeResponse {
+        assert_eq!(request.group_ids, [GroupId(text(GROUP))], "the model has one group");
+        let assigned =
+            TopicPartitions::default().with_topic_name(text(SOURCE).into()).with_partitions(self.source_partitions());
+        let member = Member::default().with_assignment(Assignment::default().with_topic_partitions(vec![assigned]));
+        let group = DescribedGroup::default()
+            .with_group_id(text(GROUP).into())
+            .with_error_code(code(&self.coordinates(broker)))
+            .with_group_epoch(self.group.epoch)
+            .with_members(if self.group.is_empty { vec![] } else { vec![member] });
+        ShareGroupDescribeResponse::default().with_groups(vec![group])
+    }
+
+    fn source_partitions(&self) -> Vec<i32> {
+        (0..self.topics[SOURCE].partitions.len() as i32).collect()
+    }
+
+    /// The answer in version 1, which has the lag.
+    pub(super) fn share_offsets(&self, broker: i32, request: &DescribeShareGroupOffsetsRequest) -> Vec<u8> {
+        let topics = match &request.groups[0].topics {
+            Some(topics) => topics.iter().map(|topic| (topic.topic_name.as_str(), topic.partitions.clone())).collect(),
+            None => vec![(SOURCE, self.source_partitions())],
+        };
+        let (mut out, throttle, groups) = (Vec::new(), 0, 1);
+        out.put_i32(throttle);
+        put_length(&mut out, groups);
+        put_text(&mut out, GROUP);
+        put_length(&mut out, topics.len());
+        topics.iter().for_each(|(name, partitions)| self.put_share_offsets(&mut out, name, partitions));
+        out.put_i16(code(&self.coordinates(broker)));
+        out.put_slice(&NO_MORE);
+        out.put_u8(0);
+        out
+    }
+
+    fn put_share_offsets(&self, out: &mut Vec<u8>, name: &str, partitions: &[i32]) {
+        let (topic, leader_epoch, error) = (&self.topics[name], 0, 0);
+        put_text(out, name);
+        out.put_slice(topic.id.as_bytes());
+        put_length(out, partitions.len());
+        for &partition in partitions {
+            let (start, lag) = self.group.offsets(topic.id, partition as usize, &topic.partitions[partition as usize]);
+            out.put_i32(partition);
+            out.put_i64(start);
+            out.put_i32(leader_epoch);
+            out.put_i64(lag);
+            out.put_i16(error);
+            out.put_slice(&NO_MORE);
+        }
+        out.put_u8(0);
+    }
+}

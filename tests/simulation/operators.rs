@@ -1,0 +1,180 @@
+//! Operator processes and their lease. Each process is a tokio runtime that runs the real controller of DLQReplays: it
+//! stands still while it is not run, and crashes by being dropped.
+
+use super::api_server::{ApiServer, NAMESPACE};
+use super::system::{self, Millis, now, tell};
+use clap::{Args, Command, FromArgMatches};
+use redrive::api;
+use redrive::context::{Config, Connections, Context, Events, Leadership, Metrics, Shutdown, Trigger};
+use std::sync::Arc;
+use std::time::Duration;
+use tokio::runtime::{Builder, Runtime};
+use tokio::sync::Notify;
+use tokio::task::JoinHandle;
+
+/// How long after a renewal others take the lease. Its holder gives it up sooner.
+const LEASE: Millis = 3000;
+const HELD: Millis = 2000;
+const RENEWAL: Millis = 500;
+/// From SIGTERM to the end.
+const GRACE: Millis = 6000;
+
+pub struct Operator {
+    runtime: Runtime,
+    idle: Arc<Notify>,
+    context: Context,
+    shutdown: (Trigger, Shutdown),
+    controller: Option<JoinHandle<()>>,
+    ends_at: Option<Millis>,
+    pub frozen_until: Millis,
+    /// Of its time of day.
+    pub skew: Millis,
+}
+
+pub struct Operators {
+    pub all: Vec<Operator>,
+    term: u64,
+    /// When the lease can be taken.
+    pub free_at: Millis,
+    config: Config,
+    way: api::Kafka,
+}
+
+impl Operators {
+    pub fn new(way: api::Kafka) -> Self {
+        let flags = Config::augment_args(Command::new("run")).get_matches_from(["run"]);
+        let config = Config::from_arg_matches(&flags).expect("the defaults");
+        Self { all: Vec::new(), term: 0, free_at: 0, config, way }
+    }
+
+    pub fn leader(&mut self) -> Option<&mut Operator> {
+        self.all.iter_mut().find(|operator| operator.term() == self.term)
+    }
+
+    pub fn crash_leader(&mut self) {
+        self.all.retain(|operator| operator.term() != self.term);
+    }
+
+    /// Renews the lease, or hands it on.
+    pub fn advance(&mut self, api: &ApiServer) {
+        if self.leader().is_some_and(|leader| leader.has_ended()) {
+            self.free_at = now();
+        }
+        self.all.retain(|operator| !operator.has_ended());
+        if now() >= self.free_at {
+            self.elect(api);
+        } else if now() >= self.free_at - LEASE + RENEWAL && self.leader().is_some_and(|leader| leader.renew()) {
+            self.free_at = now() + LEASE;
+        }
+    }
+
+    fn elect(&mut self, api: &ApiServer) {
+        (self.term, self.free_at) = (self.term + 1, now() + LEASE);
+        let waiting = self.all.iter().position(|operator| operator.is_awake() && operator.is_waiting());
+        let mut operator = match waiting {
+            Some(index) => self.all.remove(index),
+            None => Operator::start(&format!("operator-{}", self.term), &self.config, api),
+        };
+        operator.lead(self.term, self.way.clone());
+        self.all.push(operator);
+    }
+}
+
+impl Operator {
+    fn start(identity: &str, config: &Config, api: &ApiServer) -> Self {
+        let idle = Arc::new(Notify::new());
+        let parked = idle.clone();
+        let runtime =
+            Builder::new_current_thread().enable_time().on_thread_park(move || parked.notify_waiters()).build();
+        let runtime = runtime.expect("a runtime");
+        let context = runtime.block_on(async { context(identity, config, api) });
+        Self {
+            runtime,
+            idle,
+            context,
+            shutdown: Shutdown::new(),
+            controller: None,
+            ends_at: None,
+            frozen_until: 0,
+            skew: 0,
+        }
+    }
+
+    fn lead(&mut self, term: u64, way: api::Kafka) {
+        let before = &self.context.leadership;
+        tell(format!("{} leads, in term {term}", before.identity()));
+        self.context.leadership = Leadership::new(before.identity(), before.installation(), term, held_until());
+        let (context, shutdown) = (Arc::new(self.context.clone()), self.shutdown.1.clone());
+        self.controller = Some(self.runtime.spawn(async move {
+            context.connections.resolve(&context.client, NAMESPACE, &way).await.expect("no Secret is needed");
+            tokio::select! {
+                () = redrive::replay::controller::run(context.clone(), shutdown) => {}
+                () = context.leadership.lost() => {}
+            }
+        }));
+    }
+
+    /// Until every task waits.
+    pub fn run(&self) {
+        system::set_skew(self.skew);
+        self.runtime.block_on(async {
+            // The timers that are due fire here.
+            tokio::task::yield_now().await;
+            self.idle.notified().await;
+        });
+    }
+
+    pub fn term(&self) -> u64 {
+        self.context.leadership.term()
+    }
+
+    pub fn is_awake(&self) -> bool {
+        now() >= self.frozen_until
+    }
+
+    pub fn terminate(&mut self) {
+        self.shutdown.0.request();
+        self.ends_at.get_or_insert(now() + GRACE);
+    }
+
+    pub fn lose_lease(&self) {
+        self.context.leadership.end();
+    }
+
+    fn renew(&self) -> bool {
+        let renews = self.is_awake() && self.context.leadership.is_held();
+        if renews {
+            self.context.leadership.extend(held_until());
+        }
+        renews
+    }
+
+    fn is_waiting(&self) -> bool {
+        self.controller.as_ref().is_none_or(JoinHandle::is_finished)
+    }
+
+    fn has_ended(&self) -> bool {
+        self.ends_at.is_some_and(|end| now() >= end || self.is_waiting())
+    }
+}
+
+fn held_until() -> Duration {
+    Duration::from_millis((now() + HELD).unsigned_abs())
+}
+
+fn context(identity: &str, config: &Config, api: &ApiServer) -> Context {
+    let (client, metrics) = (api.client(), Metrics::default());
+    Context {
+        leadership: Leadership::new(identity, "simulation", 0, Duration::ZERO),
+        events: Events::new(client.clone(), identity, metrics.clone()),
+        watching: client.clone(),
+        client,
+        metrics,
+        config: config.clone(),
+        // No controller of ShareGroupDLQs keeps them fresh.
+        connections: Connections::new(Duration::from_secs(86_400)),
+        clusters: Default::default(),
+        corrections: Default::default(),
+        ownerships: Default::default(),
+    }
+}
