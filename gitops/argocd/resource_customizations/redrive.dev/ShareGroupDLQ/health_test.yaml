@@ -1,0 +1,9 @@
+tests:
+- inputPath: testdata/ready.yaml
+  healthStatus: {status: Healthy, message: "Ready: dead letters go to dlq.orders"}
+- inputPath: testdata/changed.yaml
+  healthStatus: {status: Progressing, message: "Waiting for the Redrive operator"}
+- inputPath: testdata/warned.yaml
+  healthStatus: {status: Healthy, message: "RetentionBelowSource: the source keeps messages longer"}
+- inputPath: testdata/stalled.yaml
+  healthStatus: {status: Degraded, message: "ResourceConflict: another one has the group"}

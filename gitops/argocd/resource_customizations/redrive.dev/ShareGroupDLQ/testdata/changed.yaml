@@ -1,0 +1,10 @@
+apiVersion: redrive.dev/v1alpha1
+kind: ShareGroupDLQ
+metadata: {name: orders, namespace: shop, generation: 2}
+spec:
+  groupId: orders
+  kafka: {bootstrapServers: "kafka:9092"}
+status:
+  observedGeneration: 1
+  conditions:
+  - {type: Ready, status: "True", reason: Ready, message: dead letters go to dlq.orders}
