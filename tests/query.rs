@@ -3,6 +3,7 @@
 mod history;
 mod life;
 mod lists;
+mod secrecy;
 
 use crate::support::{PATIENCE, Story, base64};
 use kube::runtime::wait::await_condition;

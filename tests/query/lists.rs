@@ -111,3 +111,15 @@ async fn large_messages_come_whole_in_parts_from_the_source_or_the_copy() {
     assert_eq!((copy.message.origin, copy.headers.len()), (Origin::Copy, 0));
     assert!(copy.message.value.expect("a value").bytes == noise);
 }
+
+#[tokio::test]
+async fn the_counts_of_several_pages_add_up() {
+    let story = Story::with_one_partition("query-counts", 3).await;
+    let letter = |i: i64| forged(&story.name, &format!("gone-{}", i % 120), 0, i, json!({"partition": 0}));
+    let records: Value = (0..240).map(letter).collect();
+    story.clients.ask("produce", json!({"topic": story.dead_letter_topic(), "records": records})).await;
+    let counted = ask::<GroupsQuestion>(&story, json!({})).await;
+    let counts: Vec<_> = counted.groups.iter().map(|group| group.count).collect();
+    assert_eq!(counts, [vec![3], vec![2; 120]].concat());
+    assert_eq!((counted.messages, counted.buckets.iter().map(|bucket| bucket.count).sum::<u64>()), (243, 243));
+}
