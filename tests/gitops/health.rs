@@ -68,7 +68,8 @@ async fn every_state_of_a_queue_has_its_health() {
         ("first", json!({}), ["Healthy", "Current"]),
         ("second", json!({}), ["Degraded", "Failed"]),
         ("first", json!({"suspend": true}), ["Suspended", "Current"]),
-        ("second", json!({"suspend": true}), ["Suspended", "InProgress"]),
+        ("second", json!({"suspend": true}), ["Degraded", "Failed"]),
+        ("unmade", json!({"groupId": "gitops-unmade", "suspend": true}), ["Suspended", "InProgress"]),
         ("unreachable", nowhere, ["Progressing", "InProgress"]),
     ] {
         let unseen = queues.apply(name, &with(&spec, change)).await.expect("it is taken");

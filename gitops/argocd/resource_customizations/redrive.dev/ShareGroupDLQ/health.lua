@@ -14,10 +14,10 @@ if summary == nil or status.observedGeneration ~= obj.metadata.generation then
 end
 
 local health = "Progressing"
-if holds("Suspended") then
-  health = "Suspended"
-elseif holds("Stalled") then
+if holds("Stalled") then
   health = "Degraded"
+elseif holds("Suspended") then
+  health = "Suspended"
 elseif holds("Ready") then
   -- A warning is shown, but holds up no sync: the consumers that end it may come in a later wave.
   health = "Healthy"
