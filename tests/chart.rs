@@ -36,7 +36,7 @@ async fn the_api_server_takes_what_it_renders_and_linting_finds_nothing() {
         let taken = cluster.kubectl_with(&dry, &rendered).await.unwrap_or_else(|error| panic!("{values:?}: {error}"));
         // What the API server adds to a policy would be a difference to Argo CD for ever.
         let written = policies(parsed(cluster, &rendered).await);
-        assert_eq!(written.len(), 8, "{values:?}");
+        assert_eq!(written.len(), 10, "{values:?}");
         assert_eq!(policies(printed(&taken)), written, "{values:?}");
     }
 }
