@@ -74,16 +74,20 @@ fn send_again(list: &str) -> String {
 }
 
 fn rest(reason: Reason, progress: &Progress, object: &DLQReplay) -> Option<String> {
+    // What fails on another topic may be a dead letter of another group, which no replay of this queue takes.
+    let is_elsewhere = object.spec.target.as_ref().is_some_and(|target| target.topic.is_some());
+    let back = if is_elsewhere { 0 } else { progress.returned };
     let lead = match reason {
         // Their messages have a way out of their own.
         Reason::LedgerLost | Reason::TargetChanged | Reason::Failed | Reason::Blocked => return None,
         _ if progress.sent + progress.uncertain == 0 && reason != Reason::Interrupted => return None,
         Reason::DLQGone => "With the ShareGroupDLQ in place again, replay the rest",
-        _ if progress.returned > 0 => "Mend the consumer, then replay what came back and the rest",
+        _ if back > 0 => "Mend the consumer, then replay what came back and the rest",
+        _ if progress.returned > 0 => "Mend the consumer, then replay what was not sent",
         Reason::NoneSettled | Reason::Unsettled => "Once the cause is gone, replay what was not sent",
         _ => "To replay what was not sent",
     };
-    (progress.remaining + progress.returned > 0).then(|| {
+    (progress.remaining + back > 0).then(|| {
         let name = named(object);
         format!("{lead}: kubectl redrive rest {name}, or {}", by_hand(object))
     })
