@@ -28,15 +28,30 @@ spec:
     - jsonPath: .status.topic.name
       name: Topic
       type: string
-    - jsonPath: .status.backlog.messages
-      name: Backlog
+    - jsonPath: .status.backlog.notReplayed
+      name: Open
       type: integer
+    - jsonPath: .status.backlog.oldestOpenTime
+      name: Since
+      type: date
     - jsonPath: .status.conditions[?(@.type=="Ready")].reason
       name: Reason
       type: string
     - jsonPath: .metadata.creationTimestamp
       name: Age
       type: date
+    - jsonPath: .status.backlog.messages
+      name: Backlog
+      priority: 1
+      type: integer
+    - jsonPath: .status.backlog.expiryTime
+      name: Expires
+      priority: 1
+      type: string
+    - jsonPath: .status.conditions[?(@.type=="Degraded")].reason
+      name: Warning
+      priority: 1
+      type: string
     name: v1alpha1
     schema:
       openAPIV3Schema:
@@ -51,7 +66,7 @@ spec:
             properties:
               copyRecords:
                 default: false
-                description: "Keep a copy of key and value in the dead letter (errors.deadletterqueue.copy.record.enable of the group). A message above max.message.bytes of the dead-letter topic gets none. Where that is not set here, a topic that Redrive makes has room for the largest; of another one the condition Degraded warns if it has too little. Default: false."
+                description: "Keep a copy of key and value in each dead letter, so that a message can be read and replayed after its source topic has deleted it. A message above max.message.bytes of the dead-letter topic gets no copy. A topic that Redrive makes has room for the largest; for another topic the condition Degraded warns. Default: false."
                 type: boolean
               deletionPolicy:
                 default: Retain
@@ -61,27 +76,27 @@ spec:
                 - Delete
                 type: string
               groupConfig:
-                additionalProperties:
-                  maxLength: 1024
-                  type: string
-                description: >-
-                  Further configs of the share group to enforce, such as
-                  share.delivery.count.limit. What is taken out here goes back to its default. What Kafka refuses is told
-                  in GroupConfigured.
+                description: "Further configs of the share group, at most 64. Example: {share.delivery.count.limit: 3}. A config that you take out goes back to its default. The condition GroupConfigured tells what Kafka refuses."
                 maxProperties: 64
-                minProperties: 1
+                properties:
+                  errors.deadletterqueue.copy.record.enable:
+                    description: "Not allowed here: Redrive sets it."
+                    maxLength: 1024
+                    type: string
+                    x-kubernetes-validations:
+                    - message: errors.deadletterqueue.* is set from topic and copyRecords; leave it out
+                      rule: "false"
+                  errors.deadletterqueue.topic.name:
+                    description: "Not allowed here: Redrive sets it."
+                    maxLength: 1024
+                    type: string
+                    x-kubernetes-validations:
+                    - message: errors.deadletterqueue.* is set from topic and copyRecords; leave it out
+                      rule: "false"
                 type: object
-                x-kubernetes-validations:
-                - message: names of Kafka configs are lower-case letters, digits and dots
-                  messageExpression: "self.filter(name, !name.matches('^[a-z0-9.]{1,128}$'))[0] + ': names of Kafka configs are lower-case letters, digits and dots'"
-                  rule: self.all(name, name.matches('^[a-z0-9.]{1,128}$'))
-                - message: "values of Kafka configs are ASCII letters, digits and signs: Kafka takes others, but answers them in another spelling"
-                  messageExpression: "self.filter(name, !self[name].matches('^[!-~\\\\s]*$'))[0] + ': values of Kafka configs are ASCII letters, digits and signs: Kafka takes others, but answers them in another spelling'"
-                  rule: self.all(name, self[name].matches('^[!-~\\s]*$'))
-                - message: errors.deadletterqueue.* is set from topic and copyRecords; leave it out
-                  rule: self.all(name, !name.startsWith('errors.deadletterqueue.'))
+                x-kubernetes-preserve-unknown-fields: true
               groupId:
-                description: The share group whose dead letters are kept. Cannot change.
+                description: "The share group whose dead letters are kept: the group.id of its consumers, letter for letter. Cannot change."
                 maxLength: 249
                 minLength: 1
                 type: string
@@ -89,6 +104,10 @@ spec:
                 - message: groupId cannot change; make a new ShareGroupDLQ
                   reason: FieldValueForbidden
                   rule: self == oldSelf
+                - message: >-
+                    groupId has a space at its start or end, an invisible character or a curly
+                    quote; type the consumers' group.id anew
+                  rule: "!self.matches(r'^ | $|[\\p{C}\\x{2018}-\\x{201F}]|[^\\P{Z} ]')"
               kafka:
                 description: How to reach Kafka.
                 properties:
@@ -301,25 +320,21 @@ spec:
                 properties:
                   adopt:
                     default: false
-                    description: "Whether an existing topic may be changed to serve as the dead-letter topic. Default: false."
+                    description: "Whether an existing topic may be changed to serve as the dead-letter topic. Once it is changed, deletionPolicy Delete deletes it too. Default: false."
                     type: boolean
                   config:
-                    additionalProperties:
-                      maxLength: 1024
-                      type: string
-                    description: "Further configs of the topic to enforce, such as retention.ms. What is taken out here goes back to its default. A cleanup.policy with compact is refused: such a topic takes no dead letters."
+                    description: "Further configs of the topic, at most 64. Example: {retention.ms: 1209600000}. A config that you take out goes back to its default. A cleanup.policy with compact is refused: such a topic takes no dead letters."
                     maxProperties: 64
-                    minProperties: 1
+                    properties:
+                      errors.deadletterqueue.group.enable:
+                        description: "Not allowed here: Redrive sets it."
+                        maxLength: 1024
+                        type: string
+                        x-kubernetes-validations:
+                        - message: errors.deadletterqueue.group.enable is set by Redrive; leave it out
+                          rule: "false"
                     type: object
-                    x-kubernetes-validations:
-                    - message: names of Kafka configs are lower-case letters, digits and dots
-                      messageExpression: "self.filter(name, !name.matches('^[a-z0-9.]{1,128}$'))[0] + ': names of Kafka configs are lower-case letters, digits and dots'"
-                      rule: self.all(name, name.matches('^[a-z0-9.]{1,128}$'))
-                    - message: "values of Kafka configs are ASCII letters, digits and signs: Kafka takes others, but answers them in another spelling"
-                      messageExpression: "self.filter(name, !self[name].matches('^[!-~\\\\s]*$'))[0] + ': values of Kafka configs are ASCII letters, digits and signs: Kafka takes others, but answers them in another spelling'"
-                      rule: self.all(name, self[name].matches('^[!-~\\s]*$'))
-                    - message: errors.deadletterqueue.group.enable is set by Redrive; leave it out
-                      rule: "!('errors.deadletterqueue.group.enable' in self)"
+                    x-kubernetes-preserve-unknown-fields: true
                   create:
                     default: FollowBroker
                     description: "Whether to create the topic. FollowBroker: only while the brokers' own errors.deadletterqueue.auto.create.topics.enable is true. Always: whatever the brokers say. Never: wait for somebody else to make it. Default: FollowBroker."
@@ -329,7 +344,7 @@ spec:
                     - Never
                     type: string
                   name:
-                    description: "Name of the topic; it has to begin with the brokers' prefix for dead-letter topics. Absent: that prefix followed by groupId. Cannot change; where it was absent it can be set to the name in use."
+                    description: "Name of the topic; it has to begin with the brokers' prefix for dead-letter topics. Absent: that prefix followed by groupId, as in dlq.orders. Cannot change; where it was absent it can be set to the name in use."
                     maxLength: 249
                     minLength: 1
                     type: string
@@ -529,6 +544,10 @@ spec:
                 maximum: 9007199254740991
                 minimum: -1
                 type: integer
+              retainedBy:
+                description: "An older ShareGroupDLQ with deletionPolicy Retain that has or had the same group and topic. Its Retain outlives it: deleting this object removes nothing in Kafka."
+                maxLength: 317
+                type: string
               sources:
                 description: "The topics the group reads, or was seen to read before. A dead letter names its source by name only, and a topic made anew counts its offsets from 0 again: by this a replay knows which topic was meant."
                 items:
