@@ -1,4 +1,4 @@
-// A person at a browser, who uses the keyboard only. With SHOTS=folder every audited screen is also saved there.
+// A person at a browser, who uses the keyboard only. With SHOTS=folder every audited screen is saved there, with its times.
 
 const assert = require("node:assert/strict");
 const fs = require("node:fs");
@@ -53,6 +53,7 @@ class Person {
   async tabTo(locator) {
     latest = this;
     const element = await locator.first().elementHandle();
+    await this.page.waitForLoadState();
     for (let presses = 0; presses < 200; presses++) {
       const place = await element.evaluate((it) => it.compareDocumentPosition(document.activeElement));
       if (place === 0) return;
@@ -94,17 +95,26 @@ class Person {
     const { page } = this;
     await page.waitForLoadState();
     await until("all parts", async () => (await page.locator("[aria-busy=true]").count()) === 0);
+    if (process.env.SHOTS) await this.noteTimes(screen);
     await page.evaluate(axe.source);
     for (const [size, colorScheme] of [[NARROW, "dark"], [WIDE, "light"]]) {
       await page.setViewportSize(size);
       await page.emulateMedia({ colorScheme });
-      if (process.env.SHOTS) await page.screenshot({ path: `${process.env.SHOTS}/${screen}-${colorScheme}.png`, fullPage: true, caret: "initial" });
+      if (process.env.SHOTS) await page.screenshot({ path: `${process.env.SHOTS}/${screen}-${colorScheme}.png`, caret: "initial" });
       const { violations } = await page.evaluate(() => axe.run({ resultTypes: ["violations"] }));
       this.complaints.push(...violations.map(({ id, nodes }) => `${screen}, ${colorScheme}: ${id} ${nodes[0].html}`));
       const width = await page.evaluate(() => document.documentElement.scrollWidth);
       if (width > size.width) this.complaints.push(`${screen} takes ${width} of ${size.width} px`);
     }
     assert.ok((await page.content()).length < 100_000, `${screen} is too large`);
+  }
+
+  async noteTimes(screen) {
+    const [answer, paint] = await this.page.evaluate(() => [
+      performance.getEntriesByType("navigation")[0].responseStart,
+      performance.getEntriesByName("first-contentful-paint")[0]?.startTime,
+    ].map(Math.round));
+    fs.appendFileSync(`${process.env.SHOTS}/times.txt`, `${screen}: answered after ${answer} ms, painted after ${paint} ms\n`);
   }
 
   async leave() {

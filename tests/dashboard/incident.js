@@ -23,17 +23,16 @@ async function failuresShowUpWithoutAReload() {
   me = await Person.at(await served.invitation(0));
   await me.sees("Nothing needs you", "Live");
   await produce(NAME, orders(1000, 6, "voucher"));
-  await until("6 open", async () => (await me.text("td.open")) === "6");
-  await me.sees("1 queue needs you");
-  await produce(NAME, orders(2000, 150, "sepa"));
-  await until("156 open", async () => (await me.text("td.open")) === "156");
+  await me.sees("1 queue needs you", "6 +6");
+  await produce(NAME, orders(2000, 630, "sepa"));
+  await me.sees("636 +636");
   await me.press(NAME);
-  await me.sees("156 messages are open", /Rejected by the consumer.* 150 Given up at the delivery limit.* 6 /);
+  await me.sees("636 messages are open", /Rejected by the consumer.* 630 Given up at the delivery limit.* 6 /);
 }
 
 async function messagesAreFoundAndRead() {
   await me.press("Older");
-  await me.sees("Newest", "order-2124");
+  await me.sees("Newest", "order-2604");
   await me.type("Failed since", "lately", "Enter");
   await me.sees("write how long ago");
   await me.type("Failed since", "2020-01-01 08:00");
@@ -41,28 +40,28 @@ async function messagesAreFoundAndRead() {
   await me.sees("all 6 that match", "--since=2020-01-01T08:00:00Z");
   assert.match(await paste(await me.command("messages")), /order-1005/);
   await me.press("Clear");
-  await me.press("order-2148");
-  await me.sees('"iban": null', "method sepa", "all 156 open");
+  await me.press("order-2628");
+  await me.sees('"iban": null', "method sepa", "all 636 open");
   await me.audit("queue");
-  assert.match(await paste(await me.command("message")), /"order": 2148/);
+  assert.match(await paste(await me.command("message")), /"order": 2628/);
   await me.press("Hex");
   await me.sees("7b 22 6f 72");
   await me.page.reload();
-  await me.sees("7b 22 6f 72", "order-2149");
+  await me.sees("7b 22 6f 72", "order-2629");
   await me.page.keyboard.press("Escape");
-  await until("focus on its row", async () => (await me.text(":focus")) === "order-2148");
+  await until("focus on its row", async () => (await me.text(":focus")) === "order-2628");
 }
 
 async function aReplayBeforeTheFixStopsAtItsFirstStep() {
   await me.press("Rejected by the consumer");
-  await me.press("Preview replay of this group of 150");
-  await me.sees(`Replay 150 messages to ${NAME}?`, "order-2000");
+  await me.press("Preview replay of this group of 630");
+  await me.sees(`Replay 630 messages to ${NAME}?`, "order-2000");
   await me.type("Reason", "Restarted the consumers", "Enter");
   await produce(NAME, orders(3000, 5, "sepa"));
   await me.sees("5 new since the preview");
   assert.equal((await replay()).spec.action, "Preview", "Enter in a field starts nothing");
-  await me.press("Replay 150 messages");
-  await me.sees("Mend the consumer first", "Sent, not seen done 0", "Restarted the consumers", "order-2000 came back");
+  await me.press("Replay 630 messages");
+  await me.sees("Mend the consumer first", "Preview the 630 left", "Restarted the consumers", "order-2000 came back");
   await me.audit("stopped");
   sent.push(...(await ask("replayed", NAME, me.name)));
   assert.ok(sent.length > 0 && sent.length <= 10);
@@ -71,9 +70,9 @@ async function aReplayBeforeTheFixStopsAtItsFirstStep() {
 async function anotherReaderTakesADecision() {
   await ask("rules", { default: "ACCEPT" });
   await ask("other reader", "checkout-analytics");
-  await me.press("Preview the 150 left");
+  await me.press("Preview the 630 left");
   await until("the other reader", async () => {
-    await me.sees(`Replay 150 messages to ${NAME}?`);
+    await me.sees(`Replay 630 messages to ${NAME}?`);
     if ((await me.text()).includes("Other readers")) return true;
     await Promise.all([me.page.waitForEvent("load"), me.press("Look again")]);
   });
@@ -83,21 +82,20 @@ async function anotherReaderTakesADecision() {
   await me.type("Messages a second", "1", "Enter");
   await me.sees("1 a second at most");
   await me.audit("preview");
-  await me.press("Replay 150 messages");
+  await me.press("Replay 630 messages");
   assert.equal(await me.page.locator(":focus").getAttribute("value"), "checkout-analytics");
   await me.tick("checkout-analytics may get these messages too");
   await me.type("Reason", "SEPA orders are accepted again since 1.4.2");
-  await me.press("Replay 150 messages");
-  await me.sees(`Replaying 150 messages to ${NAME}`, /Step \d of 4/);
+  await me.press("Replay 630 messages");
+  await me.sees(`Replaying 630 messages to ${NAME}`, /Step \d of 6/);
 }
 
 async function itIsSteered() {
   await me.press("Faster: 2 a second");
   await me.press("Faster: 4 a second");
-  await me.sees(/Step [34] of 4/);
+  await me.sees(/Step [3-6] of 6/);
   await me.press("Slower: 2 a second");
-  await me.press("Slower: 1 a second");
-  await me.sees("Pace 1 a second");
+  await me.sees("Pace 2 a second");
   await me.audit("running");
   await me.press("Pause");
   await me.sees("Paused.", "With the consumers 0");
@@ -126,13 +124,12 @@ async function afterACancelTheRestIsSentOnce() {
   await me.press(/Preview the \d+ left/);
   await me.press(/Replay \d+ messages/);
   await me.sees("Replaying");
-  await me.page.waitForLoadState();
   await me.press("Another pace");
   await me.type("Messages a second", "500", "Enter");
   await me.sees("Done. None came back.");
   const good = [...(await ask("replayed", NAME, cancelled)), ...(await ask("replayed", NAME, me.name))];
-  assert.equal(good.length, 150);
-  assert.equal(new Set([...sent, ...good]).size, sent.length + 150);
+  assert.equal(good.length, 630);
+  assert.equal(new Set([...sent, ...good]).size, sent.length + 630);
   await kubectl(`delete dlqreplay ${cancelled} -n ${NAME}`);
 }
 
@@ -163,7 +160,7 @@ async function theActivityOutlivesTheObjects() {
   await me.sees("Dismissal of 2 messages", /from the ledger SEPA orders are accepted again.*Cancelled/);
   await me.audit("activity");
   await me.type("Find in activity", "restarted", "Enter");
-  await me.sees(/End \S+ Replay of 150 messages to checkout Restarted the consumers/);
+  await me.sees(/End \S+ Replay of 630 messages to checkout Restarted the consumers/);
   await me.press(/^Check/);
   await me.sees(/replay messages Yes/i);
   await me.audit("check");

@@ -45,7 +45,7 @@ function produce(topic, records) {
 }
 
 async function until(what, look) {
-  for (const began = Date.now(); Date.now() - began < PATIENCE; await pause(150)) {
+  for (const began = Date.now(); Date.now() - began < PATIENCE; await pause(250)) {
     const seen = await look();
     if (seen) return seen;
   }

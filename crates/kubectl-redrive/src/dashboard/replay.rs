@@ -23,7 +23,7 @@ struct Replay<'a> {
     tone: Tone,
     lead: String,
     detail: String,
-    /// The operator's own words, where they say more than the figures.
+    /// The operator's own words.
     message: Option<String>,
     figures: Vec<(Tone, &'static str, String)>,
     steps: Vec<StepRow>,
@@ -152,7 +152,7 @@ fn figures(replay: &DLQReplay) -> Vec<(Tone, &'static str, String)> {
     }
     let of = state::progress(replay);
     let open = if state::is_over(replay) { "Sent, not seen done" } else { "With the consumers" };
-    let always = [
+    let usual = [
         (Tone::Good, "Done", of.settled),
         (Tone::Running, open, (of.sent - of.settled - of.returned - of.expired).max(0)),
         (Tone::Needs, "Came back", of.returned),
@@ -163,7 +163,9 @@ fn figures(replay: &DLQReplay) -> Vec<(Tone, &'static str, String)> {
         [("Left out", of.skipped), ("Perhaps sent", of.uncertain + in_doubt), ("Deleted before done", of.expired)];
     let seldom = seldom.into_iter().filter(|(_, count)| *count > 0).map(|(label, count)| (Tone::Plain, label, count));
     let unsent = (Tone::Ahead, if state::is_over(replay) { "Not sent" } else { "To go" }, of.remaining + on_the_way);
-    always.into_iter().chain([unsent]).chain(seldom).map(|(tone, label, count)| (tone, label, number(count))).collect()
+    let usual =
+        usual.into_iter().filter(|(tone, _, count)| *tone != Tone::Running || *count > 0 || !state::is_over(replay));
+    usual.chain([unsent]).chain(seldom).map(|(tone, label, count)| (tone, label, number(count))).collect()
 }
 
 /// The last steps and the next ones, and how many come after those.
