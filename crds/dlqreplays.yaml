@@ -930,6 +930,7 @@ spec:
                           - KeyHashDiffers
                           - OriginalTimestamps
                           - ClusterNotReady
+                          - ConsumerMayStall
                           type: string
                       required:
                       - blocking
