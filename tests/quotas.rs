@@ -85,7 +85,7 @@ async fn a_consumer_quota_that_comes_in_the_middle_of_a_replay_only_slows_it_dow
 #[tokio::test]
 async fn under_a_request_quota_a_replay_is_slower_and_sends_all() {
     let story = large_dead_letters("quota-asking", 10).await;
-    limit(story.kafka, "redrive", "request_percentage=0.5").await;
+    limit(story.kafka, "redrive", "request_percentage=0.2").await;
     story.create_replay("try", all_at_once()).await;
     is_only_slower(&story, 10, "request_percentage").await;
 }
