@@ -26,12 +26,16 @@ fn all_but(reserved: &[&str], message: &str) -> Schema {
         "x-kubernetes-validations": [{"rule": "false", "message": message}],
     });
     let properties: Map<_, _> = reserved.iter().map(|name| ((*name).to_owned(), refused.clone())).collect();
-    json_schema!({"type": "object", "maxProperties": 64, "x-kubernetes-preserve-unknown-fields": true, "properties": properties})
+    // Server-side apply makes a null of a map whose last entry is taken out.
+    json_schema!({
+        "type": "object", "nullable": true, "maxProperties": 64,
+        "x-kubernetes-preserve-unknown-fields": true, "properties": properties,
+    })
 }
 
 /// As the text that Kafka takes. A name without a value counts as absent.
 pub fn read<'de, D: Deserializer<'de>>(from: D) -> Result<BTreeMap<String, String>, D::Error> {
-    let all = BTreeMap::<String, Option<Value>>::deserialize(from)?;
+    let all = Option::<BTreeMap<String, Option<Value>>>::deserialize(from)?.unwrap_or_default();
     Ok(all.into_iter().filter_map(|(name, value)| Some((name, text(value?)))).collect())
 }
 
