@@ -79,7 +79,8 @@ async fn each_alert_has_its_runbook_and_can_be_labelled_or_left_out() {
 #[tokio::test]
 async fn prometheus_follows_an_incident_from_its_alerts_to_its_end() {
     let (name, values) = ("alerts", "prometheusRule.enabled=true,prometheusRule.openForSeconds=1");
-    let (story, world) = (Story::with_dead_letters(name, 4).await, World::new(name).await);
+    let story = Story::with_dead_letters(name, 4).await;
+    let world = World { client: Cluster::shared().await.client().await, namespace: name.into() };
     let prometheus = Prometheus::start(&story.operator, rule_file(values).await);
     prometheus.finds(r#"redrive_open_messages{namespace="alerts",name="alerts"} == 4"#).await;
     world.apply("misnamed", &story.kafka.direct(), json!({"topic": {"name": "failures"}})).await;
