@@ -23,7 +23,7 @@ help:
 	@echo "make test-environment  builds only what the tests and the demo run on"
 	@echo "make build             the operator and the plugin: target/debug/redrive, target/debug/kubectl-redrive"
 	@echo "make dist              the plugin for this machine, packed for krew, in dist/"
-	@echo "make crds              writes crds/ anew from crates/api, and manifests/policies.yaml from the chart"
+	@echo "make crds              writes crds/ and docs/api.md anew from crates/api, and manifests/policies.yaml from the chart"
 	@echo "make lint              format, clippy, the chart, and whether crds/ is up to date"
 	@echo "make clean             removes all that was built"
 
@@ -98,6 +98,7 @@ crds: build helm
 	$(defaults) > charts/redrive/files/defaults.yaml
 	$(target)/debug/redrive crds --write crds
 	cp crds/*.yaml charts/redrive/files/crds
+	$(target)/debug/redrive reference > docs/api.md
 	$(call from_chart,policies) > manifests/policies.yaml
 	$(call from_chart,asker) > manifests/asker.yaml
 

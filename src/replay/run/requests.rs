@@ -43,12 +43,6 @@ pub fn way(dlq: &ShareGroupDLQ) -> Option<(&str, &Kafka)> {
     is_seen.then_some((cluster, &dlq.spec.kafka))
 }
 
-/// Whether the brokers themselves may not write dead letters, as far as their ACLs tell. The ShareGroupDLQ is Ready all the same.
-pub fn is_barred(dlq: &ShareGroupDLQ) -> bool {
-    let degraded = conditions::find(dlq.conditions(), conditions::DEGRADED);
-    degraded.is_some_and(|told| told.status == "True" && told.reason == DlqReason::BrokersNotAuthorized.to_string())
-}
-
 /// How the ShareGroupDLQ stands. None: there is none any more.
 pub fn state(dlq: Option<&ShareGroupDLQ>) -> DlqState {
     let Some(dlq) = dlq else { return DlqState::Gone };
