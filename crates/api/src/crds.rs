@@ -102,7 +102,9 @@ mod tests {
         };
         let missing =
             wanted.iter().filter(|keyword| field.get(keyword).is_none()).map(|keyword| format!("{path}: no {keyword}"));
-        let null = field.get("nullable").map(|_| format!("{path}: nullable"));
+        // Server-side apply turns an emptied map of configs into null.
+        let is_configs = field["x-kubernetes-preserve-unknown-fields"] == true;
+        let null = field.get("nullable").filter(|_| !is_configs).map(|_| format!("{path}: nullable"));
         let parts = [("[]", &field["items"]), ("{}", &field["additionalProperties"])];
         let parts = parts.into_iter().filter(|(_, part)| part.is_object());
         let properties = field["properties"].as_object().into_iter().flatten();
