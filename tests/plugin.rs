@@ -3,5 +3,6 @@
 mod access;
 mod install;
 mod looking;
+mod manual;
 mod replaying;
 mod user;
