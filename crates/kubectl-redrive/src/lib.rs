@@ -2,14 +2,13 @@
 //! terminal that is closed, or another one beside it, makes no difference.
 
 mod arguments;
-pub mod client;
+mod client;
 mod commands;
 mod dashboard;
 mod terminal;
 
 use arguments::Arguments;
 use clap::Parser;
-use client as error;
 use commands::Exit;
 use std::process::ExitCode;
 use terminal::{Page, Stream};
