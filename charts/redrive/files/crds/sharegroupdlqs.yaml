@@ -78,6 +78,7 @@ spec:
               groupConfig:
                 description: "Further configs of the share group, at most 64. Example: {share.delivery.count.limit: 3}. A config that you take out goes back to its default. The condition GroupConfigured tells what Kafka refuses."
                 maxProperties: 64
+                nullable: true
                 properties:
                   errors.deadletterqueue.copy.record.enable:
                     description: "Not allowed here: Redrive sets it."
@@ -325,6 +326,7 @@ spec:
                   config:
                     description: "Further configs of the topic, at most 64. Example: {retention.ms: 1209600000}. A config that you take out goes back to its default. A cleanup.policy with compact is refused: such a topic takes no dead letters."
                     maxProperties: 64
+                    nullable: true
                     properties:
                       errors.deadletterqueue.group.enable:
                         description: "Not allowed here: Redrive sets it."
