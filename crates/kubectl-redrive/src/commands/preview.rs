@@ -1,10 +1,14 @@
-//! A preview in words, problems first. Pure.
+//! A preview in words, problems first.
 
-use crate::client::words::{counted, number, sentence};
+use crate::client::words::{ago, counted, number, sentence};
 use crate::client::{Cluster, state};
 use crate::terminal::{Page, Tone};
+use jiff::{SignedDuration, Timestamp};
 use kube::ResourceExt;
 use redrive_api::{Action, DLQReplay, DLQReplaySpec, OnUnsendable, Preview, Problem, ProblemType};
+
+/// An older preview is shown with its age: its problems may be gone.
+const FRESH: SignedDuration = SignedDuration::from_secs(10);
 
 /// The preview, and the command that starts it.
 pub fn offer(cluster: &Cluster, replay: &DLQReplay) -> Page {
@@ -23,7 +27,10 @@ pub fn open(replay: &DLQReplay) -> Option<&Preview> {
 }
 
 pub fn tell(cluster: &Cluster, replay: &DLQReplay, action: Action) -> Page {
-    let mut page = Page::new();
+    let (mut page, now) = (Page::new(), Timestamp::now());
+    if let Some(old) = open(replay).filter(|preview| now.duration_since(preview.taken_at.0) > FRESH) {
+        page.text(format!("As previewed {}:", ago(old.taken_at.0, now)));
+    }
     match open(replay) {
         None => page.text(sentence(&cluster.retold(state::message(replay)))),
         // What would go wrong in sending does not matter to what is not sent.
