@@ -31,8 +31,6 @@ fi
 create() { # CGROUP
   mkdir "$1"
   if [ -e "$1/tasks" ] && [ -e "$1/cpuset.cpus" ]; then cp "$1"/../cpuset.{cpus,mems} "$1"; fi
-  # By default its dozen programs together would get the processor time of one.
-  if [ -e "$1/cpu.shares" ]; then echo 8192 >"$1/cpu.shares"; fi
 }
 
 remove() { # CGROUP, once the kernel has ended its processes
