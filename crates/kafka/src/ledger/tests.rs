@@ -373,6 +373,7 @@ fn any_entry() -> impl Strategy<Value = Entry> {
                 by_key: dismisses,
                 error_headers: at % 3 == 0,
                 is_elsewhere: at % 5 == 0,
+                ..Destination::default()
             };
             let start = Start { skipped, dead_letter_topic, dismisses, destination, tails, ..start(&uid, "g") };
             Entry::Start(Start { name, requested_by: reason.clone(), reason, selected, at, ..start })
