@@ -96,6 +96,7 @@ fn facts(spec: &DLQReplaySpec, preview: &Preview, dismisses: bool) -> Vec<(&'sta
         ("Steps", steps(spec, preview.messages)),
         ("Pace", format!("{} a second at most, so about {least} or longer", words::number(pace))),
         ("Consumers", consumers.collect::<Vec<_>>().join(", ")),
+        ("May get them too", spec.allow_other_readers.join(", ")),
         ("Paused", if spec.suspend { "It starts paused, until somebody resumes it." } else { "" }.into()),
     ];
     sending.into_iter().chain(seen).collect()

@@ -97,6 +97,7 @@ fn title(replay: &DLQReplay) -> String {
     let to = view::to(&view::targets(replay));
     match (replay.spec.action, state::is_over(replay)) {
         (_, false) if state::preview(replay).is_none() => "Looking at the messages".into(),
+        (Action::Preview, true) => "This preview has ended".into(),
         (Action::Dismiss, false) => format!("Dismissing {}", view::messages(selected)),
         (Action::Dismiss, true) => format!("Dismissed {}", view::messages(dismissed.unwrap_or(0))),
         (_, false) => format!("Replaying {}{to}", view::messages(selected - skipped)),
