@@ -16,6 +16,11 @@ async fn an_incident_is_solved_in_the_browser_by_keyboard_alone() {
 }
 
 #[tokio::test]
+async fn ticked_messages_are_dismissed_and_the_activity_keeps_it() {
+    Stage::installed("dashboard-dismissal").await.play("dismissal").await;
+}
+
+#[tokio::test]
 async fn a_shared_dashboard_acts_with_each_users_rights_and_shows_messages_as_text() {
     Stage::installed("dashboard-shared").await.play("shared").await;
 }

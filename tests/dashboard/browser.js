@@ -32,8 +32,8 @@ class Person {
     return new URL(this.page.url()).pathname.split("/").pop();
   }
 
-  open(path) {
-    return this.page.goto(new URL(path, this.page.url()).href);
+  async open(path) {
+    await this.page.goto(new URL(path, this.page.url()).href);
   }
 
   async text(selector = "body") {

@@ -1,11 +1,10 @@
-// From the first failure to an empty queue, on one's own machine.
+// From the first failure to a replay that ends well, on one's own machine.
 
 const assert = require("node:assert/strict");
 const { Person, flow } = require("./browser");
-const { ask, base64, dashboard, get, grant, kubectl, paste, produce, until } = require("./stage");
+const { ask, base64, dashboard, get, grant, paste, produce, until } = require("./stage");
 
 const NAME = "checkout";
-const QUEUE = `/queues/${NAME}/${NAME}`;
 const sent = [];
 let served, me;
 
@@ -130,41 +129,6 @@ async function afterACancelTheRestIsSentOnce() {
   const good = [...(await ask("replayed", NAME, cancelled)), ...(await ask("replayed", NAME, me.name))];
   assert.equal(good.length, 630);
   assert.equal(new Set([...sent, ...good]).size, sent.length + 630);
-  await kubectl(`delete dlqreplay ${cancelled} -n ${NAME}`);
-}
-
-async function tickedMessagesAndThenAllAreDismissed() {
-  await me.open(QUEUE);
-  await me.sees("all 11 open");
-  await me.tick("Tick order-3004");
-  await me.press("order-3003");
-  await me.sees('"order": 3003');
-  await me.tick("Tick order-3003");
-  assert.equal(await me.button("all 11 open").count(), 0);
-  await me.audit("ticked");
-  await me.press("Dismiss 2 ticked");
-  await me.press("Dismiss 2 messages");
-  await me.sees("Dismissed 2 messages");
-  await me.open(QUEUE);
-  await me.press("Dismiss all 9 open");
-  await me.sees("Nothing is dismissed yet");
-  await paste(await me.command("start"));
-  await me.sees("Dismissed 9 messages");
-  await me.open(QUEUE);
-  await me.sees("No message is open", "shows up here");
-  await me.audit("queue-empty");
-}
-
-async function theActivityOutlivesTheObjects() {
-  await me.press(/^Activity/);
-  await me.sees("Dismissal of 2 messages", /from the ledger SEPA orders are accepted again.*Cancelled/);
-  await me.audit("activity");
-  await me.type("Find in activity", "restarted", "Enter");
-  await me.sees(/End \S+ Replay of 630 messages to checkout Restarted the consumers/);
-  await me.press(/^Check/);
-  await me.sees(/replay messages Yes/i);
-  await me.audit("check");
-  assert.equal((await me.download("Download a report")).subarray(0, 2).toString(), "PK");
   await me.leave();
   for (const group of [NAME, "checkout-analytics"]) await ask("stop reader", group);
 }
@@ -177,6 +141,4 @@ flow(
   itIsSteered,
   aSecondBrowserAndANewLeaderShowTheSame,
   afterACancelTheRestIsSentOnce,
-  tickedMessagesAndThenAllAreDismissed,
-  theActivityOutlivesTheObjects,
 );

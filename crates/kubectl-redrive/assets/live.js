@@ -155,7 +155,13 @@ document.addEventListener("change", ({ target: { form } }) => {
 // The second half of a double click on Pause would land on Resume.
 document.addEventListener("click", (event) => event.detail > 1 && event.target.closest(".head button") && event.preventDefault());
 document.addEventListener("submit", () => notice.replaceChildren());
-document.addEventListener("acted", refresh);
+document.addEventListener("acted", async () => {
+  await refresh();
+  // The button that was pressed may be gone. What comes next is at the top.
+  if (document.activeElement !== document.body) return;
+  main.focus();
+  scrollTo(0, 0);
+});
 document.addEventListener("visibilitychange", listen);
 addEventListener("popstate", refresh);
 document.addEventListener("DOMContentLoaded", () => {

@@ -55,7 +55,7 @@ pub async fn start(visit: Visit, form: String) -> Done {
     let decisions: Decisions = flags::read(&form)?;
     let preview = shown(&visit).await?;
     visit.cluster.start(&preview, form.text("token"), intent(&visit.params), &decisions).await?;
-    Ok(go_to(view::replay_path(&preview)))
+    Ok(refresh())
 }
 
 pub async fn steer(visit: Visit, form: String) -> Done {
@@ -68,7 +68,7 @@ pub async fn steer(visit: Visit, form: String) -> Done {
         _ => return Err(Failure::new("Ask for one of pause, resume, cancel and a pace.")),
     };
     visit.cluster.steer(&shown(&visit).await?, steer).await?;
-    Ok((StatusCode::NO_CONTENT, [("hx-trigger", r#"{"acted": {"target": "body"}}"#)]).into_response())
+    Ok(refresh())
 }
 
 pub async fn rest(visit: Visit) -> Done {
@@ -103,9 +103,9 @@ fn with_intent(intent: Action) -> Params {
 
 async fn show_preview(visit: &Visit, spec: DLQReplaySpec, intent: Action) -> Done {
     let made = visit.cluster.create_preview(spec).await?;
-    Ok(go_to(with_intent(intent).at(&view::replay_path(&made))))
+    Ok([("hx-redirect", with_intent(intent).at(&view::replay_path(&made)))].into_response())
 }
 
-fn go_to(address: String) -> Response {
-    [("hx-redirect", address)].into_response()
+fn refresh() -> Response {
+    (StatusCode::NO_CONTENT, [("hx-trigger", r#"{"acted": {"target": "body"}}"#)]).into_response()
 }

@@ -1,0 +1,60 @@
+// Giving messages up, and finding out later who did.
+
+const assert = require("node:assert/strict");
+const { Person, flow } = require("./browser");
+const { ask, dashboard, kubectl, paste, produce } = require("./stage");
+
+const NAME = "dashboard-dismissal";
+const QUEUE = `/queues/${NAME}/${NAME}`;
+let me;
+
+async function onlyTheTickedAreDismissed() {
+  await ask("consume", { default: "REJECT" });
+  await produce(NAME, Array.from({ length: 11 }, (_, i) => [`order-${3000 + i}`, `{"order":${3000 + i}}`]));
+  me = await Person.at(await (await dashboard(["dashboard"])).invitation(0));
+  await me.open(QUEUE);
+  await me.sees("all 11 open", "order-3010");
+  await ask("stop reader", NAME);
+  await me.tick("Tick order-3004");
+  await me.press("order-3003");
+  await me.sees('"order": 3003');
+  await me.tick("Tick order-3003");
+  assert.equal(await me.button("all 11 open").count(), 0);
+  await me.audit("ticked");
+  await me.press("Dismiss 2 ticked");
+  await me.type("Reason", "Test tenant");
+  await me.press("Dismiss 2 messages");
+  await me.sees("Dismissed 2 messages");
+  await kubectl(`delete dlqreplay ${me.name} -n ${NAME}`);
+  await me.open(QUEUE);
+  await me.sees("order-3005");
+  assert.doesNotMatch(await me.text(), /order-300[34]/);
+}
+
+async function theCommandOfAButtonDoesTheSame() {
+  await me.press("Dismiss all 9 open");
+  await me.sees("Nothing is dismissed yet");
+  await paste(await me.command("start"));
+  await me.sees("Dismissed 9 messages");
+  await me.open(QUEUE);
+  await me.sees("No message is open", "shows up here");
+  await me.audit("queue-empty");
+}
+
+async function theActivityOutlivesTheObjects() {
+  await me.press("All activity of this queue");
+  await me.sees("Dismissal of 9 messages", "Dismissal of 2 messages from the ledger Test tenant");
+  await me.audit("activity");
+  await me.type("Find in activity", "TENANT", "Enter");
+  await me.sees(/End [^/]* Dismissal of 2 messages/);
+}
+
+async function theInstallationIsChecked() {
+  await me.press(/^Check/);
+  await me.sees(/replay messages Yes/i);
+  await me.audit("check");
+  assert.equal((await me.download("Download a report")).subarray(0, 2).toString(), "PK");
+  await me.leave();
+}
+
+flow(onlyTheTickedAreDismissed, theCommandOfAButtonDoesTheSame, theActivityOutlivesTheObjects, theInstallationIsChecked);
