@@ -49,7 +49,12 @@ async fn many_objects_are_asked_about_together_and_idle_ones_write_nothing() {
 
     // Until what was changed a moment ago is not looked at again any sooner.
     looked_at(&operator, 4).await;
-    gate.requests();
+    // The Events of what was made are written one by one, behind the statuses.
+    let writes_events = async || {
+        looked_at(&operator, 1).await;
+        gate.requests().iter().any(|request| request.contains("/events"))
+    };
+    until("the last Event", writes_events, |writes| !writes).await;
     kafka.proxy.requests();
     looked_at(&operator, 3).await;
     let asked = kafka.proxy.requests();
