@@ -31,6 +31,25 @@ async function onlyTheTickedAreDismissed() {
   assert.doesNotMatch(await me.text(), /order-300[34]/);
 }
 
+async function aFewGoToAnotherTopicAndStayOpen() {
+  const topic = `${NAME}-scratch`;
+  await ask("kafka", "createTopic", { topic, partitions: 1, configs: {} });
+  await me.press("Preview replay of all 9 open");
+  await me.press("Send differently");
+  await me.type("To another topic", topic);
+  await me.type("Only this many", "3");
+  await me.tabTo(me.page.getByRole("combobox"));
+  await me.page.keyboard.press("ArrowDown");
+  await me.page.keyboard.press("Tab");
+  // What was typed has to outlast an update of the page.
+  await me.page.evaluate(() => new Promise((resolve) => document.addEventListener("htmx:afterSettle", () => resolve())));
+  await me.press("Preview with these settings");
+  await me.press(`Replay 3 messages to ${topic}`);
+  await me.sees("Replayed 3 messages", "Unchecked");
+  assert.equal((await ask("replayed", topic, me.name)).length, 3);
+  await me.open(QUEUE);
+}
+
 async function theCommandOfAButtonDoesTheSame() {
   await me.press("Dismiss all 9 open");
   await me.sees("Nothing is dismissed yet");
@@ -51,10 +70,16 @@ async function theActivityOutlivesTheObjects() {
 
 async function theInstallationIsChecked() {
   await me.press(/^Check/);
-  await me.sees(/replay messages Yes/i);
+  await me.sees(/replay messages OK/i);
   await me.audit("check");
   assert.equal((await me.download("Download a report")).subarray(0, 2).toString(), "PK");
   await me.leave();
 }
 
-flow(onlyTheTickedAreDismissed, theCommandOfAButtonDoesTheSame, theActivityOutlivesTheObjects, theInstallationIsChecked);
+flow(
+  onlyTheTickedAreDismissed,
+  aFewGoToAnotherTopicAndStayOpen,
+  theCommandOfAButtonDoesTheSame,
+  theActivityOutlivesTheObjects,
+  theInstallationIsChecked,
+);

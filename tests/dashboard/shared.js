@@ -110,6 +110,9 @@ async function aProxyBringsTheTokenOfAReplayer() {
   await other.press("Replay 5 messages");
   for (const person of [me, other]) await person.sees("Done. None came back.", "Left out 1", `Reason ${MARKUP}`);
   assert.equal((await ask("replayed", NAME, preview)).length, 5);
+  await other.open(`${QUEUE}?include-replayed=on&key=turned`);
+  await other.press("Preview replay of all 1 that match");
+  await other.sees("Send 1 message that had been dealt with already");
   await other.leave();
 }
 

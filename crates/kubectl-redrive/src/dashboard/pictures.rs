@@ -38,7 +38,9 @@ impl Bar {
 #[template(path = "times.html")]
 pub struct Times {
     columns: Vec<Column>,
-    from: String,
+    span: String,
+    /// A time of day, as the picture is drawn anew only when the messages change.
+    until: String,
     scale: String,
 }
 
@@ -78,7 +80,8 @@ impl Times {
         let each = words::span(SignedDuration::from_secs(stretch));
         Some(Self {
             columns: counts.into_iter().enumerate().filter(|(_, count)| *count > 0).map(column).collect(),
-            from: words::span(SignedDuration::from_secs(stretch * COLUMNS)),
+            span: words::span(SignedDuration::from_secs(stretch * COLUMNS)),
+            until: now.strftime("%R").to_string(),
             scale: format!("up to {} failed in {each}", words::number(most.cast_signed())),
         })
     }

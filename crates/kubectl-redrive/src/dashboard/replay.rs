@@ -153,17 +153,17 @@ fn figures(replay: &DLQReplay) -> Vec<(Tone, &'static str, String)> {
     }
     let of = state::progress(replay);
     let open = if state::is_over(replay) { "Sent, not seen done" } else { "With the consumers" };
-    let usual = [
-        (Tone::Good, "Done", of.settled),
-        (Tone::Running, open, (of.sent - of.settled - of.returned - of.expired).max(0)),
-        (Tone::Needs, "Came back", of.returned),
-    ];
     // While it runs, some are in doubt for a moment with every send.
     let (on_the_way, in_doubt) = if state::is_over(replay) { (0, of.in_doubt) } else { (of.in_doubt, 0) };
+    let usual = [
+        (Tone::Good, "Done", of.settled),
+        (Tone::Running, open, (of.sent - of.settled - of.returned - of.expired).max(0) + on_the_way),
+        (Tone::Needs, "Came back", of.returned),
+    ];
     let seldom =
         [("Left out", of.skipped), ("Perhaps sent", of.uncertain + in_doubt), ("Deleted before done", of.expired)];
     let seldom = seldom.into_iter().filter(|(_, count)| *count > 0).map(|(label, count)| (Tone::Plain, label, count));
-    let unsent = (Tone::Ahead, if state::is_over(replay) { "Not sent" } else { "To go" }, of.remaining + on_the_way);
+    let unsent = (Tone::Ahead, "Not sent", of.remaining);
     let usual =
         usual.into_iter().filter(|(tone, _, count)| *tone != Tone::Running || *count > 0 || !state::is_over(replay));
     usual.chain([unsent]).chain(seldom).map(|(tone, label, count)| (tone, label, number(count))).collect()
