@@ -84,7 +84,8 @@ schemas! {
     Text = {
         "x-kubernetes-int-or-string": true, "maxLength": 1024,
         "x-kubernetes-validations": [
-            {"rule": "type(self) == string", "message": "put it in quotes: without them YAML reads a number, and 007 becomes 7"},
+            // Not ==, which Kubernetes 1.30 prices by the largest possible text.
+            {"rule": "type(self) in [string]", "message": "put it in quotes: without them YAML reads a number, and 007 becomes 7"},
         ],
     };
 
