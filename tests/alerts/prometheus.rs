@@ -39,7 +39,8 @@ impl Prometheus {
             let answer = promtool(self.folder.path(), &["query", "instant", "-o", "json", &self.address, query]).await;
             answer.map(|answer| serde_json::from_str::<Vec<Value>>(&answer).expect("a list of series"))
         };
-        until(query, look, |found| found.as_ref().is_ok_and(|series| !series.is_empty())).await;
+        let found = until(query, look, |found| found.as_ref().is_ok_and(|series| !series.is_empty())).await;
+        found.expect("an answer");
     }
 }
 
