@@ -8,7 +8,7 @@ use redrive::kafka::reader::{Order, Reader};
 use redrive::kafka::sender::{Outgoing, Sender};
 use redrive::kafka::settings::Settings;
 use redrive::kafka::{Isolation, TopicPartition};
-use serde_json::{Value, json};
+use serde_json::json;
 use std::cell::Cell;
 use std::sync::Arc;
 use std::time::Duration;
@@ -52,42 +52,50 @@ async fn is_only_slower(story: &Story, count: i64, quota: &str) {
         status.completion_time.is_some()
     };
     story.until_replay_within(Duration::from_secs(300), "try", "its end", is_over).await;
+    all_arrives_once(story, count).await;
+    assert!(was_told.get(), "the state never named {quota}");
+}
+
+async fn all_arrives_once(story: &Story, count: i64) {
     let (reason, status) = story.finished("try").await;
     let progress = status.progress.clone().unwrap_or_default();
     assert_eq!((reason.as_str(), progress.sent, progress.uncertain), ("AllSettled", count, 0), "{}", message(&status));
     story.is_told_truly("try", &status).await;
-    assert!(was_told.get(), "the state never named {quota}");
 }
 
-fn all_at_once() -> Value {
-    json!({"action": "Replay", "strategy": "AllAtOnce", "messagesPerSecond": 1_000_000})
+async fn limit_in_mid_run(story: &Story, quota: &str) {
+    story.create_replay("try", json!({"action": "Replay", "messagesPerSecond": 1})).await;
+    story.until_sent("try", 1).await;
+    story.patch_replay("try", json!({"suspend": true})).await;
+    limit(story.kafka, "redrive", quota).await;
+    story.patch_replay("try", json!({"suspend": false, "messagesPerSecond": 100})).await;
 }
 
 #[tokio::test]
 async fn under_a_producer_quota_a_replay_is_slower_and_sends_all() {
     let story = large_dead_letters("quota-writing", 70).await;
     limit(story.kafka, "redrive", "producer_byte_rate=200000").await;
-    story.create_replay("try", all_at_once()).await;
+    story
+        .create_replay("try", json!({"action": "Replay", "strategy": "AllAtOnce", "messagesPerSecond": 1_000_000}))
+        .await;
     is_only_slower(&story, 70, "producer_byte_rate").await;
 }
 
 #[tokio::test]
 async fn a_consumer_quota_that_comes_in_the_middle_of_a_replay_only_slows_it_down() {
     let story = large_dead_letters("quota-reading", 60).await;
-    story.create_replay("try", json!({"action": "Replay", "messagesPerSecond": 1})).await;
-    story.until_sent("try", 1).await;
-    story.patch_replay("try", json!({"suspend": true})).await;
-    limit(story.kafka, "redrive", "consumer_byte_rate=250000").await;
-    story.patch_replay("try", json!({"suspend": false, "messagesPerSecond": 100})).await;
+    limit_in_mid_run(&story, "consumer_byte_rate=250000").await;
     is_only_slower(&story, 60, "consumer_byte_rate").await;
 }
 
+/// What such a quota lets through depends on the machine. So it is one that every machine exceeds, and is raised in the end.
 #[tokio::test]
-async fn under_a_request_quota_a_replay_is_slower_and_sends_all() {
-    let story = large_dead_letters("quota-asking", 10).await;
-    limit(story.kafka, "redrive", "request_percentage=0.2").await;
-    story.create_replay("try", all_at_once()).await;
-    is_only_slower(&story, 10, "request_percentage").await;
+async fn a_replay_names_a_request_quota_and_ends_well_once_that_is_raised() {
+    let story = large_dead_letters("quota-asking", 30).await;
+    limit_in_mid_run(&story, "request_percentage=0.001").await;
+    story.until_replay("try", "the quota", |status| message(status).contains("request_percentage")).await;
+    limit(story.kafka, "redrive", "request_percentage=1000").await;
+    all_arrives_once(&story, 30).await;
 }
 
 fn records(topic: &Topic, count: usize, bytes: usize) -> Vec<Outgoing> {
