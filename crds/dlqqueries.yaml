@@ -174,7 +174,7 @@ spec:
                               x-kubernetes-int-or-string: true
                               x-kubernetes-validations:
                               - message: "put it in quotes: without them YAML reads a number, and 007 becomes 7"
-                                rule: type(self) == string
+                                rule: type(self) in [string]
                           required:
                           - name
                           - value
@@ -203,7 +203,7 @@ spec:
                           x-kubernetes-int-or-string: true
                           x-kubernetes-validations:
                           - message: "put it in quotes: without them YAML reads a number, and 007 becomes 7"
-                            rule: type(self) == string
+                            rule: type(self) in [string]
                         maxItems: 1000
                         minItems: 1
                         type: array
@@ -268,7 +268,7 @@ spec:
                         x-kubernetes-int-or-string: true
                         x-kubernetes-validations:
                         - message: "put it in quotes: without them YAML reads a number, and 007 becomes 7"
-                          rule: type(self) == string
+                          rule: type(self) in [string]
                       sourcePartitions:
                         description: Partitions the messages came from.
                         items:
@@ -448,7 +448,7 @@ spec:
                               x-kubernetes-int-or-string: true
                               x-kubernetes-validations:
                               - message: "put it in quotes: without them YAML reads a number, and 007 becomes 7"
-                                rule: type(self) == string
+                                rule: type(self) in [string]
                           required:
                           - name
                           - value
@@ -477,7 +477,7 @@ spec:
                           x-kubernetes-int-or-string: true
                           x-kubernetes-validations:
                           - message: "put it in quotes: without them YAML reads a number, and 007 becomes 7"
-                            rule: type(self) == string
+                            rule: type(self) in [string]
                         maxItems: 1000
                         minItems: 1
                         type: array
@@ -542,7 +542,7 @@ spec:
                         x-kubernetes-int-or-string: true
                         x-kubernetes-validations:
                         - message: "put it in quotes: without them YAML reads a number, and 007 becomes 7"
-                          rule: type(self) == string
+                          rule: type(self) in [string]
                       sourcePartitions:
                         description: Partitions the messages came from.
                         items:

@@ -321,7 +321,7 @@ spec:
                           x-kubernetes-int-or-string: true
                           x-kubernetes-validations:
                           - message: "put it in quotes: without them YAML reads a number, and 007 becomes 7"
-                            rule: type(self) == string
+                            rule: type(self) in [string]
                       required:
                       - name
                       - value
@@ -350,7 +350,7 @@ spec:
                       x-kubernetes-int-or-string: true
                       x-kubernetes-validations:
                       - message: "put it in quotes: without them YAML reads a number, and 007 becomes 7"
-                        rule: type(self) == string
+                        rule: type(self) in [string]
                     maxItems: 1000
                     minItems: 1
                     type: array
@@ -415,7 +415,7 @@ spec:
                     x-kubernetes-int-or-string: true
                     x-kubernetes-validations:
                     - message: "put it in quotes: without them YAML reads a number, and 007 becomes 7"
-                      rule: type(self) == string
+                      rule: type(self) in [string]
                   sourcePartitions:
                     description: Partitions the messages came from.
                     items:
