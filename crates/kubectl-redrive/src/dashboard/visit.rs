@@ -16,8 +16,9 @@ use std::time::{Duration, Instant};
 
 /// How long a button goes by what was heard of a right. The API server decides each action anew.
 const RIGHTS_KEPT: Duration = Duration::from_secs(10);
-/// After this no further page of an answer is asked for.
+/// After this no further page of an answer is asked for, unless only few messages are left to look at.
 const SEARCH_TIME: Duration = Duration::from_secs(8);
+const FEW: i64 = 2000;
 /// Namespaces that are tried for a user who may not list queues in all at once.
 const TRIED_NAMESPACES: u32 = 100;
 pub const AT_ONCE: usize = 8;
@@ -76,7 +77,9 @@ impl Visit {
     /// As much of the answer as comes within some seconds.
     pub async fn search<Q: Question>(&self, queue: &str, question: Q) -> Result<Asking<Q>, Failure> {
         let (mut asking, began) = (Asking::new(queue, question), Instant::now());
-        while self.cluster.page(&mut asking, |_| ()).await? && began.elapsed() < SEARCH_TIME {}
+        while self.cluster.page(&mut asking, |_| ()).await?
+            && (began.elapsed() < SEARCH_TIME || asking.remaining <= FEW)
+        {}
         Ok(asking)
     }
 
