@@ -1,6 +1,8 @@
 //! The manifests for kubectl: the API server takes the whole installation, and every example.
 
 use crate::support::{Cluster, Operator, strimzi, until};
+use kube::api::{Api, Patch};
+use redrive::api::ShareGroupDLQ;
 use std::path::Path;
 
 const ASKER: &str = "mutatingadmissionpolicy,mutatingadmissionpolicybinding";
@@ -90,16 +92,15 @@ async fn only_the_operator_writes_a_status(cluster: &Cluster) {
     let bind =
         ["create", "rolebinding", "all", "--clusterrole=cluster-admin", "--serviceaccount=shop:redrive", "-n", "shop"];
     cluster.kubectl(&bind).await.expect("it may do all there");
-    let tell = async |account: &str| {
-        let status = r#"{"apiVersion": "redrive.dev/v1alpha1", "kind": "ShareGroupDLQ", "metadata": {"name": "orders", "namespace": "shop"},
-            "status": {"observedGeneration": 1}}"#;
-        let apply =
-            ["apply", "--server-side", "--subresource", "status", "--validate=false", "--as", account, "-f", "-"];
-        cluster.kubectl_with(&apply, status).await
+    cluster.kubectl(&["create", "serviceaccount", "redrive", "-n", "shop"]).await.expect("an account");
+    let tell = async |namespace: &str| {
+        let queues: Api<ShareGroupDLQ> = Api::namespaced(cluster.client_as(namespace, "redrive").await, "shop");
+        let status = Patch::Merge(serde_json::json!({"status": {"observedGeneration": 1}}));
+        queues.patch_status("orders", &Default::default(), &status).await.map_err(|error| error.to_string())
     };
-    let of_others = async || tell("system:serviceaccount:shop:redrive").await;
+    let of_others = async || tell("shop").await;
     // A policy counts a moment after it is made.
     let refused = until("that others are refused", of_others, Result::is_err).await.expect_err("refused");
     assert!(refused.contains("only the operator writes this status"), "{refused}");
-    tell("system:serviceaccount:redrive-system:redrive").await.expect("the operator may");
+    tell("redrive-system").await.expect("the operator may");
 }
