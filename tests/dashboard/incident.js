@@ -92,9 +92,9 @@ async function anotherReaderTakesADecision() {
 async function itIsSteered() {
   await me.press("Faster: 2 a second");
   await me.press("Faster: 4 a second");
-  await me.sees(/Step [3-6] of 6/);
+  await me.sees(/Step [4-6] of 6/);
   await me.press("Slower: 2 a second");
-  await me.sees("Pace 2 a second");
+  await me.sees("Pace 2 a second", /Step \d of 6/, / [1-9]\d+ done/);
   await me.audit("running");
   await me.press("Pause");
   await me.sees("Paused.", "With the consumers 0");
