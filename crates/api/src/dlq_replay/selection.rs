@@ -34,8 +34,8 @@ pub struct Selection {
 
     /// Text in the message: its payload, its key or the value of a header. In any letter case, also within JSON escapes and common
     /// encodings.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    #[schemars(with = "Option<schema::Text>", extend("minLength" = 1, "maxLength" = 256))]
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(with = "schema::Text", extend("minLength" = 1, "maxLength" = 256))]
     pub payload_contains: Option<String>,
 
     /// Text in the broker's error, the header __dlq.errors.message, in any letter case.
