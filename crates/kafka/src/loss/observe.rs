@@ -23,8 +23,8 @@ impl Admin {
 
     /// The dear part of [`Self::dead_letter_losses`], for those who ask often: every broker is asked.
     pub async fn broker_facts(&self) -> Result<Brokers, AdminError> {
-        let (cluster, settings, users) = tokio::join!(self.cluster(), self.broker_settings(), BrokerUsers::read(self));
-        Ok(Brokers { share_version: cluster?.share_version, settings: settings?, users: users.unwrap_or_default() })
+        let (cluster, settings, users) = tokio::join!(self.cluster(), self.broker_settings(), BrokerUsers::find(self));
+        Ok(Brokers { share_version: cluster?.share_version, settings: settings?, users: users? })
     }
 
     /// The rest of [`Self::dead_letter_losses`].

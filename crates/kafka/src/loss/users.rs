@@ -31,15 +31,19 @@ pub struct BrokerUsers {
 impl BrokerUsers {
     /// Of most clusters there are none, and one small question tells. `None`: there was no answer.
     pub async fn read(admin: &Admin) -> Option<Self> {
-        match Self::ask(&admin.with_timeout(PATIENCE)).await {
-            Ok(users) => Some(users),
-            Err(error) if error.is_not_authorized() => {
-                Some(Self { hidden: Some(error.to_string()), ..Self::default() })
+        let users = Self::find(&admin.with_timeout(PATIENCE)).await;
+        users.inspect_err(|error| tracing::debug!(%error, "can't tell whether brokers may write dead letters")).ok()
+    }
+
+    /// For a replay, which must not take silence for consent. A cluster that refuses to show its ACLs is no error.
+    pub(super) async fn find(admin: &Admin) -> Result<Self, AdminError> {
+        match Self::ask(admin).await {
+            Err(error) if error.is_not_authorized() => Ok(Self { hidden: Some(error.to_string()), ..Self::default() }),
+            Err(error) if !error.is_unreachable() => {
+                tracing::debug!(%error, "the cluster shows no ACLs");
+                Ok(Self::default())
             }
-            Err(error) => {
-                tracing::debug!(%error, "can't tell whether brokers may write dead letters");
-                None
-            }
+            answer => answer,
         }
     }
 
