@@ -43,6 +43,18 @@ async fn what_was_replayed_or_dismissed_does_not_count_as_left() {
 }
 
 #[tokio::test]
+async fn the_second_dead_letter_of_a_replayed_message_is_not_open() {
+    let name = "dlq-doubled";
+    let story = Story::with_dead_letters(name, 4).await;
+    let second = forged(name, name, 0, 0, json!({}));
+    story.clients.ask("produce", json!({"topic": story.dead_letter_topic(), "records": [second]})).await;
+    story.start_consumer(accept()).await;
+    story.create_replay("all", json!({"action": "Replay"})).await;
+    assert_eq!(story.finished("all").await.1.progress.map(|progress| progress.sent), Some(4));
+    story.until_backlog(5, 0).await;
+}
+
+#[tokio::test]
 async fn what_retention_has_taken_counts_neither_as_left_nor_as_selected() {
     let name = "dlq-retained";
     let story =

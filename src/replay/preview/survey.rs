@@ -175,6 +175,8 @@ pub struct Survey {
     pub replayed_by: BTreeMap<String, PartitionSets>,
     /// Dead letters for offsets that hold no record (transaction markers, compacted records).
     pub phantoms: u64,
+    /// These, and second dead letters of a message that is selected or was dealt with.
+    pub redundant: PartitionSets,
     /// Records in the dead-letter topic that are no dead letters, and the reason of the first.
     pub unreadable: u64,
     pub first_unreadable: Option<String>,
@@ -231,6 +233,7 @@ impl Survey {
             if is_double || can_be_sent {
                 note(&mut self.doubles, &letter);
             }
+            note(&mut self.redundant, &letter);
             return;
         }
         // The message may have come back more than once.
@@ -302,6 +305,10 @@ impl Survey {
     pub fn leave_out_unmatched(&mut self, source: &Coordinates, is_closed: bool) {
         let count = if is_closed { self.closed.entry(source.topic.clone()).or_default() } else { &mut self.unmatched };
         *count += 1;
+    }
+
+    pub fn note_redundant(&mut self, letter: &DeadLetter) {
+        self.redundant.entry(letter.partition).or_default().insert(letter.offset);
     }
 
     pub fn leave_out_unreadable(&mut self, why: impl ToString) {

@@ -43,10 +43,13 @@ pub async fn new_job(
         .unzip::<_, _, BTreeMap<_, _>, BTreeMap<_, _>>();
     // Nobody need settle what is not sent.
     let settling_group = planned.settling_group.filter(|_| spec.action != Action::Dismiss);
+    // Towards another topic, or beside replayed ones, a dead letter that is passed over may still be open.
+    let is_plain = target.is_none() && !spec.selection.as_ref().is_some_and(|selection| selection.include_replayed);
     let start = Start {
         selected: observed.survey.selected.clone(),
         skipped: planned.skipped,
         replaced: replaced(&observed.survey),
+        redundant: if is_plain { observed.survey.redundant.clone() } else { PartitionSets::new() },
         topics: ids.clone(),
         destination: Destination {
             is_elsewhere: target.is_some_and(|target| !came_from(&target)),

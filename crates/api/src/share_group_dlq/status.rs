@@ -175,8 +175,8 @@ pub struct Backlog {
     #[schemars(range(min = 0))]
     pub messages: i64,
 
-    /// The open ones: neither sent back to their source nor dismissed. Uncertain ones count, and so does the duplicate of a
-    /// replayed dead letter. Absent while the ledger can't be read.
+    /// The open ones: neither sent back to their source nor dismissed. Uncertain ones count, and so does a duplicate
+    /// that no replay has passed over yet. Absent while the ledger can't be read.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schemars(range(min = 0))]
     pub not_replayed: Option<i64>,

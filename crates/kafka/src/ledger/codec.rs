@@ -87,7 +87,7 @@ pub fn decode(dlq: TopicId, key: Option<&[u8]>, value: Option<&[u8]>) -> Result<
 pub fn decode_done(key: Option<&[u8]>, value: Option<&[u8]>) -> Result<Option<(TopicId, Entry)>, DecodeEntry> {
     let (topic, text) = read_key(key)?;
     match text.split('/').nth(1) {
-        Some("outcome" | "dismissed" | "owned") => Ok(Some((topic, decode_entry(topic, text, value)?))),
+        Some("start" | "outcome" | "dismissed" | "owned") => Ok(Some((topic, decode_entry(topic, text, value)?))),
         _ => Ok(None),
     }
 }

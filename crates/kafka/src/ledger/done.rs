@@ -11,8 +11,8 @@ use crate::settings::Settings;
 use crate::{Coordinates, Isolation, Span, TopicId};
 use std::collections::{BTreeMap, HashMap};
 
-/// The dead letters that some replay sent back to their source, with its transaction committed, or dismissed. Uncertain ones are not
-/// among them.
+/// The dead letters that some replay sent back to their source, with its transaction committed, or dismissed, or found
+/// redundant. Uncertain ones are not among them.
 #[derive(Clone, Debug, Default)]
 pub struct Done {
     /// Offsets in the ledger, by its partition.
@@ -58,6 +58,7 @@ impl Done {
             self.letters.entry(dlq).or_default().entry(partition).or_default().union_with(more);
         };
         match entry {
+            Entry::Start(start) => start.redundant.iter().for_each(|(partition, letters)| add(*partition, letters)),
             Entry::Outcome(outcome) => {
                 let back = outcome.moves.iter().filter(|of| of.is_to(None));
                 back.for_each(|of| add(of.letter_partition, &of.letters));

@@ -60,6 +60,9 @@ pub struct Start {
     /// Those whose source topic was made anew since they were dead-lettered: another message is, or will be, at their offsets.
     #[serde(default, skip_serializing_if = "PartitionSets::is_empty")]
     pub replaced: PartitionSets,
+    /// Dead letters that no replay will ever take: second ones of a message, and those of no message. They are not open.
+    #[serde(default, skip_serializing_if = "PartitionSets::is_empty")]
+    pub redundant: PartitionSets,
     /// Ids of the source and target topics by name: under another id it is another topic.
     pub topics: BTreeMap<String, TopicId>,
     /// Also that of an operator that did not write it, for messages that go elsewhere.

@@ -237,7 +237,7 @@ impl<'a> Pass<'a> {
         let there = originals.get(&letter.source);
         if there.is_none() && self.is_phantom(letter) {
             self.survey.phantoms += 1;
-            return;
+            return self.survey.note_redundant(letter);
         }
         let found = self.find(letter, candidate.copy.as_ref().map(original::fingerprint), there);
         // Where a message was before its topic was made anew a copy of another one may be.
@@ -251,6 +251,7 @@ impl<'a> Pass<'a> {
         }
         let earlier = candidate.earlier.clone().or_else(|| self.past.earlier_of_message(letter, found.replaced));
         if let Some(earlier) = earlier.as_ref().filter(|_| !self.matcher.includes_replayed()) {
+            self.survey.note_redundant(letter);
             return self.survey.leave_out_replayed(&letter.source, earlier);
         }
         let origin = self.past.origin(letter).filter(|_| !found.replaced);
