@@ -1,7 +1,7 @@
 //! The CustomResourceDefinitions, as Kubernetes takes them and as files.
 
 use super::{DLQQuery, DLQReplay, ShareGroupDLQ};
-use k8s_openapi::apiextensions_apiserver::pkg::apis::apiextensions::v1::CustomResourceDefinition;
+use k8s_openapi::apiextensions_apiserver::pkg::apis::apiextensions::v1::{CustomResourceDefinition, JSONSchemaProps};
 use kube::CustomResourceExt;
 use serde_json::Value;
 
@@ -23,7 +23,7 @@ const KEEP: [(&str, &str); 3] = [
 
 /// All CustomResourceDefinitions.
 pub fn crds() -> Vec<CustomResourceDefinition> {
-    [ShareGroupDLQ::crd(), DLQReplay::crd(), DLQQuery::crd()].map(forbid_null_status).map(keep).into()
+    [ShareGroupDLQ::crd(), DLQReplay::crd(), DLQQuery::crd()].map(forbid_null).map(keep).into()
 }
 
 fn keep(mut crd: CustomResourceDefinition) -> CustomResourceDefinition {
@@ -31,12 +31,16 @@ fn keep(mut crd: CustomResourceDefinition) -> CustomResourceDefinition {
     crd
 }
 
-/// kube makes the status nullable, and a `null` would stand in the way of its default.
-fn forbid_null_status(mut crd: CustomResourceDefinition) -> CustomResourceDefinition {
+/// kube makes the status nullable, and a `null` would stand in the way of its default. It does the same to optional fields that take
+/// a number or a text.
+fn forbid_null(mut crd: CustomResourceDefinition) -> CustomResourceDefinition {
     let schemas =
         crd.spec.versions.iter_mut().filter_map(|version| version.schema.as_mut()?.open_api_v3_schema.as_mut());
-    for status in schemas.filter_map(|schema| schema.properties.as_mut()?.get_mut("status")) {
-        status.nullable = None;
+    for (name, part) in schemas.flat_map(|schema| schema.properties.iter_mut().flatten()) {
+        forbid_null_texts(part);
+        if name == "status" {
+            part.nullable = None;
+        }
     }
     crd
 }
@@ -50,6 +54,13 @@ pub fn crds_yaml() -> Result<String, PrintCrdError> {
 /// The files in `crds/`: name and content of each.
 pub fn crd_files() -> Result<Vec<(String, String)>, PrintCrdError> {
     crds().iter().map(|crd| Ok((format!("{}.yaml", crd.spec.names.plural), yaml(crd)?))).collect()
+}
+
+fn forbid_null_texts(field: &mut JSONSchemaProps) {
+    if field.x_kubernetes_int_or_string == Some(true) {
+        field.nullable = None;
+    }
+    field.properties.iter_mut().flatten().for_each(|(_, inner)| forbid_null_texts(inner));
 }
 
 fn yaml(crd: &CustomResourceDefinition) -> Result<String, PrintCrdError> {
