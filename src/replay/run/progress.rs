@@ -21,6 +21,8 @@ const PATIENCE: Duration = Duration::from_secs(2);
 const SILENT_AFTER: Duration = Duration::from_secs(3);
 /// And this long for each of two in a row, so that one thing after the other that comes just in time is no way to say nothing.
 const SLOW_AFTER: Duration = Duration::from_secs(2);
+/// While it answers other questions, it is only slow for this long: a cluster's first transaction makes a topic of 50 partitions.
+const SLOW_UNTIL: Duration = Duration::from_secs(8);
 /// A pause is heard by the run itself within this time, if it does not wait for Kafka.
 const HEARD_WITHIN: Duration = Duration::from_millis(600);
 const LOOK: Duration = Duration::from_millis(200);
@@ -181,7 +183,13 @@ pub async fn tell_silence(
                 let (reason, message) = match place.throttled() {
                     Some(why) => {
                         progress.heard();
-                        throttled(&waiting, suspend, progress.told(), why)
+                        held_up(&waiting, suspend, progress.told(), why)
+                    }
+                    None if cause.is_none()
+                        && waiting.heard.elapsed() < SLOW_UNTIL
+                        && progress.told() != Some(Reason::KafkaUnreachable) =>
+                    {
+                        held_up(&waiting, suspend, progress.told(), "Kafka is slow")
                     }
                     None => silence(&waiting, suspend, cause),
                 };
@@ -193,8 +201,8 @@ pub async fn tell_silence(
     }
 }
 
-/// A broker that holds back its answers for a quota is not unreachable.
-fn throttled(waiting: &Waiting, suspend: bool, told: Option<Reason>, why: &str) -> (Reason, String) {
+/// A broker that is slow, or holds back its answers for a quota, is not unreachable.
+fn held_up(waiting: &Waiting, suspend: bool, told: Option<Reason>, why: &str) -> (Reason, String) {
     let at_work = told.filter(|told| !matches!(told, Reason::KafkaUnreachable | Reason::Suspended));
     match suspend {
         true => (Reason::Suspended, format!("{SUSPENDED}; {why}")),
