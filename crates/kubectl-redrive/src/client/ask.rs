@@ -52,6 +52,6 @@ impl From<AskError> for Failure {
     fn from(error: AskError) -> Self {
         let is_missing = matches!(&error, AskError::Refused { reason, .. } if reason.ends_with("NotFound"));
         let kind = if is_missing { FailureKind::NotFound } else { FailureKind::Refused };
-        kind.saying(format!("No answer: {error}"))
+        kind.saying(format!("{}: {error}", if is_missing { "Not found" } else { "No answer" }))
     }
 }

@@ -65,7 +65,7 @@ impl Failure {
 
 /// The outer errors of an HTTP client say little more than "client error".
 fn root_cause(error: &dyn Error) -> String {
-    error.source().map_or_else(|| error.to_string(), |source| root_cause(source))
+    error.source().map_or_else(|| error.to_string(), root_cause)
 }
 
 /// What the API server says after the names of the object and the policy.

@@ -133,6 +133,11 @@ pub fn brief_activity(activity: &Activity) -> String {
         return format!("not ended, {} of {}", number(sent + dismissed), number(selected));
     };
     let returned = end.counts.get("returned").map_or(0, |count| count.cast_signed());
+    // The ledger has the figures of the moment when it stopped.
+    let settled = end.counts.get("settled").map_or(0, |count| count.cast_signed());
+    if returned > 0 && returned + settled < sent {
+        return format!("stopped, {} or more came back", number(returned));
+    }
     in_brief(&end.reason, &Progress { selected, sent, returned, dismissed: Some(dismissed), ..Progress::default() })
 }
 

@@ -18,6 +18,8 @@ const QUEUES_AT_A_TIME: usize = 8;
 #[derive(Serialize)]
 struct Entry {
     queue: String,
+    /// By its object where that is still there: the ledger does not hear what settles or comes back after the end.
+    outcome: String,
     #[serde(flatten)]
     activity: Activity,
 }
@@ -31,6 +33,10 @@ pub async fn log(session: &Session, queue: Option<&str>, limit: u16) -> Result<E
     entries.sort_by_key(|entry| Reverse(entry.activity.started_at.0));
     let (mut page, has_more) = (Page::new(), entries.len() > limit.into());
     entries.truncate(limit.into());
+    for replay in session.cluster.replays(session.scope).await? {
+        let is_it = |entry: &&mut Entry| replay.metadata.uid.as_ref() == Some(&entry.activity.uid);
+        entries.iter_mut().filter(is_it).for_each(|entry| entry.outcome = state::brief(&replay));
+    }
     if !entries.is_empty() {
         page.table(table(session, &entries, queues.len() > 1));
     } else if exit == Exit::Good {
@@ -54,9 +60,11 @@ async fn gather(cluster: &Cluster, queues: &[ShareGroupDLQ], limit: i32) -> Resu
     let (mut entries, mut exit) = (Vec::new(), Exit::Good);
     while let Some((queue, answer)) = answers.next().await {
         match answer {
-            Ok(answer) => {
-                entries.extend(answer.replays.into_iter().map(|activity| Entry { queue: queue.clone(), activity }))
-            }
+            Ok(answer) => entries.extend(answer.replays.into_iter().map(|activity| Entry {
+                queue: queue.clone(),
+                outcome: state::brief_activity(&activity),
+                activity,
+            })),
             Err(failure) => {
                 Stream::Err.show(Page::new().text(format!("The log of {queue} is not shown. {failure}")))?;
                 exit = Exit::Error;
@@ -71,13 +79,13 @@ fn table(session: &Session, entries: &[Entry], has_queues: bool) -> Table {
     let queue = Spare("QUEUE").only_if(has_queues);
     let columns =
         [namespace, Name("REPLAY"), Spare("BY"), Spare("WHEN"), Name("END"), Spare("REASON"), queue, Wide("TO")];
-    let row = |Entry { queue, activity }: &Entry| {
+    let row = |Entry { queue, outcome, activity }: &Entry| {
         [
             activity.namespace.clone(),
             activity.name.clone(),
             or_dash(activity.by.as_ref()),
             ago(activity.started_at.0, Timestamp::now()),
-            state::brief_activity(activity),
+            outcome.clone(),
             or_dash(activity.reason.as_ref()),
             queue.clone(),
             activity.targets.join(","),

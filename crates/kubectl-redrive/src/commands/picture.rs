@@ -64,7 +64,7 @@ fn stands(step: &Step) -> String {
     let open = match step.verdict {
         Some(StepVerdict::Settled) => return "done".into(),
         Some(StepVerdict::Unchecked) => return "sent".into(),
-        Some(_) => "not done by its end",
+        Some(_) => "still out when the step ended",
         None => "not done yet",
     };
     let parts = [

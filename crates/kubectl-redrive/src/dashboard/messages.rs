@@ -99,7 +99,7 @@ fn row(message: &Message, params: &Params, path: &str) -> Row {
         key: message.key.as_ref().map_or(absent.into(), line),
         value: message.value.as_ref().map_or(absent.into(), line),
         mark: mark(message),
-        source: message.source.to_string(),
+        source: message.source.topic.clone(),
         failed: view::clock(message.dead_lettered_at.0),
     }
 }

@@ -82,7 +82,7 @@ impl Times {
             columns: counts.into_iter().enumerate().filter(|(_, count)| *count > 0).map(column).collect(),
             span: words::span(SignedDuration::from_secs(stretch * COLUMNS)),
             until: now.strftime("%R").to_string(),
-            scale: format!("up to {} failed in {each}", words::number(most.cast_signed())),
+            scale: format!("of these, up to {} in {each}", words::number(most.cast_signed())),
         })
     }
 }

@@ -31,7 +31,8 @@ pub fn summary(
     };
     // However many problems there are, what is selected is told.
     let wrong = (!wrong.is_empty()).then(|| clip(&wrong, LONGEST * 2 / 3));
-    let misses = survey.misses.explain().filter(|_| survey.messages == 0);
+    let matched = survey.messages + count(&survey.replayed_before) + count(&survey.dismissed_before);
+    let misses = survey.misses.explain().filter(|_| matched == 0);
     let way_out = sendable.map(|count| format!("spec.onUnsendable: Skip would send the {count} that can be"));
     let parts = wrong.into_iter().chain([what]).chain(misses).chain(way_out).chain(left_out(survey, under_way));
     clip(&parts.collect::<Vec<_>>().join("; "), LONGEST)

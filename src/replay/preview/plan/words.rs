@@ -11,6 +11,8 @@ const LONGEST: usize = 500;
 pub fn selection(spec: &DLQReplaySpec, survey: &Survey, targets: &[PreviewTarget]) -> String {
     let which = which(&spec.selection.clone().unwrap_or_default());
     let to = if spec.action == Action::Dismiss { "to be dismissed".into() } else { where_to(survey, targets) };
+    let has_closed = !survey.replayed_before.is_empty() || !survey.dismissed_before.is_empty();
+    let which = if has_closed { which.replacen("every ", "every remaining ", 1) } else { which };
     format!("{}, {}", clip(&which, LONGEST), clip(&to, LONGEST))
 }
 
@@ -28,7 +30,7 @@ fn which(asked: &Selection) -> String {
     let named = |count: usize, words: &str| (count > 0).then(|| words.to_owned());
     let period = asked.dead_lettered.clone().unwrap_or_default();
     let parts = [
-        named(asked.offsets.len(), "at the offsets named"),
+        named(asked.offsets.len(), "at chosen offsets"),
         named(asked.exclude_offsets.len(), "outside the excluded offsets"),
         any_of("with cause", &asked.causes),
         any_of("from topic", &asked.source_topics),
