@@ -165,3 +165,17 @@ async fn the_commands_of_the_manual_work_in_their_order() {
     }
     assert_eq!(times_sent(&story, 200).await, [vec![1; 3], vec![0], vec![1; 196]].concat());
 }
+
+#[tokio::test]
+async fn the_name_of_a_queue_means_neither_an_idle_namesake_nor_a_dismissal() {
+    let (story, user) = (Story::with_one_partition("kr-names", 30).await, User::of("kr-names").await);
+    story.create_replay("kr-names", json!({})).await;
+    story.create_replay("running", json!({"action": "Replay"})).await;
+    story.until_sent("running", 10).await;
+    user.reads("cancel kr-names", 1, &["Name the one that runs: running"]).await;
+    user.shell("kubectl delete dlqreplay kr-names", 0).await;
+    user.run("cancel kr-names", 0).await;
+    user.run("dismiss kr-names --message 0@29 --yes", 0).await;
+    story.start_consumer(accept()).await;
+    user.reads("rest kr-names --yes", 0, &["Done: 19 messages."]).await;
+}

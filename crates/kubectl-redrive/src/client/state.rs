@@ -145,6 +145,8 @@ fn in_brief(reason: &str, progress: &Progress) -> String {
     let part = format!("{} of {}", number(progress.sent), number(progress.selected));
     match reason.parse() {
         Ok(_) if progress.returned > 0 => format!("stopped, {} came back", number(progress.returned)),
+        Ok(_) if progress.expired > 0 => format!("stopped, {} expired", number(progress.expired)),
+        Ok(Reason::Expired) => "stopped, some expired".into(),
         Ok(Reason::AwaitingReplay) => format!("preview of {}", counted(progress.selected, "message")),
         Ok(Reason::AllSettled) if progress.sent == progress.selected => format!("all {} done", number(progress.sent)),
         Ok(Reason::AllSettled) => format!("{part} done"),

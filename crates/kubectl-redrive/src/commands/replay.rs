@@ -5,7 +5,7 @@ use super::{Exit, Session, preview, steer};
 use crate::arguments::{Consent, Dismiss, Rest, Start, Wish};
 use crate::client::words::sentence;
 use crate::client::{Cluster, Decisions, Failure, FailureKind, Filters, OPERATOR_TIMEOUT, state};
-use crate::terminal::{self, Live, Page, Stream};
+use crate::terminal::{self, Live, Page, Stream, Tone};
 use jiff::Timestamp;
 use kube::ResourceExt;
 use redrive_api::outcome::Reason;
@@ -38,13 +38,23 @@ pub async fn dismiss(session: &Session, asked: &Dismiss) -> Result<Exit, Failure
 }
 
 pub async fn rest(session: &Session, asked: &Rest) -> Result<Exit, Failure> {
-    let earlier = steer::find(&session.cluster, &asked.replay.name).await?;
+    let (cluster, is_replay) = (&session.cluster, |one: &DLQReplay| one.spec.action == Action::Replay);
+    let earlier = steer::find_among(cluster, &asked.replay.name, is_replay).await?;
+    let queue = &earlier.spec.dlq_ref.name;
     let Some(mut spec) = session.cluster.rest(&earlier).await? else {
-        let told = format!("{} has left nothing to send.", earlier.name_any());
+        let show = cluster.command(&format!("show {queue}"));
+        let told = format!("{} has left nothing to send. Other messages may be open:\n  {show}", earlier.name_any());
         return session.printer.print_object(Page::new().text(told), &earlier).map(|()| Exit::Good);
     };
     let told = format!("The rest of {}: what it left, and what came back from it.", earlier.name_any());
     session.printer.stream().show(Page::new().text(told))?;
+    if earlier.spec.selection.as_ref().is_some_and(|selection| selection.include_replayed) {
+        let list = cluster.command(&format!("messages {queue} --include-replayed"));
+        let told = format!(
+            "It also chose messages that were dismissed or replayed before. The rest does NOT send those. To choose them again:\n  {list}"
+        );
+        session.printer.stream().show(Page::new().toned(Tone::Warning, told))?;
+    }
     asked.steps.apply(&mut spec);
     asked.decisions.apply(&mut spec);
     launch_new(session, spec, earlier.spec.action, asked.consent).await

@@ -20,12 +20,17 @@ pub async fn steer(session: &Session, name: &str, steer: Steer) -> Result<Exit, 
 
 /// By its own name, or by that of its queue: then the one that runs, or else the last.
 pub async fn find(cluster: &Cluster, name: &str) -> Result<DLQReplay, Failure> {
+    find_among(cluster, name, |_| true).await
+}
+
+/// The same, where the name of a queue stands only for some of its objects.
+pub async fn find_among(cluster: &Cluster, name: &str, counts: fn(&DLQReplay) -> bool) -> Result<DLQReplay, Failure> {
     let missing = match cluster.replay(name).await {
         Err(failure) if failure.kind == FailureKind::NotFound => failure,
-        found => return found,
+        found => return unambiguous(cluster, found?, name).await,
     };
     let (queue, all) = (cluster.queue(name).await.map_err(|_| missing)?, cluster.replays(Scope::Namespace).await?);
-    let replays = queue::replays(&queue, &all);
+    let replays: Vec<_> = queue::replays(&queue, &all).into_iter().filter(|one| counts(one)).collect();
     let running: Vec<_> = replays.iter().filter(|one| state::is_running(one)).map(|one| one.name_any()).collect();
     if running.len() > 1 {
         return Err(Failure::new(format!(
@@ -38,6 +43,21 @@ pub async fn find(cluster: &Cluster, name: &str) -> Result<DLQReplay, Failure> {
         .copied()
         .cloned()
         .ok_or_else(|| Failure::new(format!("Queue {name} has no replay that was started.")))
+}
+
+/// Whoever types the name of a queue to stop its replay must not be told that an idle namesake has stopped.
+async fn unambiguous(cluster: &Cluster, named: DLQReplay, name: &str) -> Result<DLQReplay, Failure> {
+    if named.spec.dlq_ref.name != name {
+        return Ok(named);
+    }
+    let is_other = |one: &DLQReplay| one.spec.dlq_ref.name == name && one.name_any() != name && state::is_running(one);
+    match cluster.replays(Scope::Namespace).await?.into_iter().find(is_other) {
+        Some(other) if !state::is_running(&named) => Err(Failure::new(format!(
+            "{name} names both a queue and a DLQReplay that is not running. Name the one that runs: {}.",
+            other.name_any()
+        ))),
+        _ => Ok(named),
+    }
 }
 
 fn is_done(replay: &DLQReplay, steer: Steer) -> bool {

@@ -96,7 +96,9 @@ fn unbreakable(text: &str) -> usize {
     if ["kubectl ", ".sh ", "helm "].iter().any(|program| first.ends_with(program)) {
         for word in words {
             let is_quoted = ['\'', '"'].iter().any(|quote| text[..length].matches(*quote).count() % 2 == 1);
-            if !is_quoted && (word.starts_with('(') || text[..length].trim_end().ends_with(['.', ';', ',', ')'])) {
+            let so_far = text[..length].trim_end();
+            let has_ended = so_far.ends_with(['.', ';', ',', ')']) && !so_far.ends_with(" ...");
+            if !is_quoted && (word.starts_with('(') || has_ended) {
                 break;
             }
             length += word.len();
@@ -111,7 +113,7 @@ mod tests {
 
     #[test]
     fn sentences_are_wrapped_and_commands_are_not() {
-        let command = r#"kubectl patch x -p "spec: {a: 1, b: 2}" -n shop"#;
+        let command = r#"kubectl patch ... -p "spec: {a: 1, b: 2}" -n shop"#;
         let lines = wrap(&format!("It is paused. Go on: {command}. Or wait."), 14);
         assert_eq!(lines, ["It is paused.", "  Go on:", &format!("  {command}"), "  Or wait."]);
     }
