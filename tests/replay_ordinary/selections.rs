@@ -1,6 +1,6 @@
 //! What a selection finds, and what it says when it finds nothing.
 
-use super::{assert_says, declared, preview, produce};
+use super::{assert_ends_as, assert_says, declared, preview, produce};
 use crate::support::{Cluster, Story, accept, base64, message, until};
 use serde_json::json;
 
@@ -44,6 +44,7 @@ async fn a_selection_that_finds_nothing_says_which_part_left_all_out_and_what_th
         ),
         (json!({"headers": [{"name": "App-Id", "value": "id-1"}]}), "no header of that name; some have \"app.id\""),
         (json!({"headers": [{"name": "app.id", "value": "ID-1"}]}), "the header with another value"),
+        (json!({"excludeOffsets": [{"partition": 5, "ranges": 1}]}), "has no 5@1, so excluding it keeps nothing back"),
         (json!({"keys": ["6b31"]}), "selection.keyEncoding"),
         (json!({"causes": ["DeliveryLimit"]}), "their cause is Rejected"),
         (json!({"deadLettered": {"until": "2020-01-01T00:00:00Z"}}), "deadLettered left out 4: they are from 20"),
@@ -84,4 +85,18 @@ async fn the_printed_start_needs_no_inner_quotes_and_a_reason_can_go_with_it() {
     assert!(
         ledger.iter().flat_map(|entry| &entry.value).any(|value| String::from_utf8_lossy(value).contains("INC-77"))
     );
+}
+
+#[tokio::test]
+async fn a_message_that_came_back_is_sent_once_though_both_its_dead_letters_are_selected() {
+    let story = Story::with_dead_letters("typed-both", 4).await;
+    story.create_replay("first", json!({"action": "Replay"})).await;
+    story.until_sent("first", 4).await;
+    story.reject_until(8).await;
+    story.finished("first").await;
+    story.start_consumer(accept()).await;
+    preview(&story, "all", json!({"selection": {"includeReplayed": true}})).await;
+    assert_ends_as(&story, "all", "AllSettled").await;
+    let newer = [4, 5, 6, 7].map(|offset| format!("dlq.typed-both-0@{offset}"));
+    assert_eq!(story.replayed("typed-both", "all", "read_committed").await, newer);
 }

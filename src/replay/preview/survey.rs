@@ -167,6 +167,8 @@ pub struct Survey {
     pub last_replay: Option<Earlier>,
     /// Selected messages that came back from an earlier replay.
     pub came_back: u64,
+    /// Where those of them are that can be sent, dismissed since or not.
+    pub returns: Sources,
     /// Those that did not, and are included all the same: they would be there twice.
     pub repeated: u64,
     /// Those that were marked as handled, and are included all the same.
@@ -325,6 +327,9 @@ impl Survey {
     }
 
     fn count_traits(&mut self, letter: &Letter, entry: &Entry<'_>) {
+        if letter.attempt > 1 && entry.found.payload != Payload::Unavailable {
+            self.returns.entry(letter.source.topic_partition()).or_default().insert(letter.source.offset);
+        }
         self.aborted += u64::from(entry.aborted);
         self.implausible += u64::from(entry.implausible);
         self.expires_soon += u64::from(entry.expires_soon);

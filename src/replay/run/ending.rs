@@ -18,7 +18,7 @@ struct Tally<'a> {
     rest_is: &'static str,
 }
 
-const UNTOUCHED: &str = "untouched in the dead-letter topic";
+const UNTOUCHED: &str = "untouched by this replay";
 
 impl<'a> Tally<'a> {
     fn of(account: &'a Account) -> Self {

@@ -62,10 +62,11 @@ pub enum ProblemType {
     OriginalTimestamps,
     ClusterNotReady,
     ConsumerMayStall,
+    ExclusionUnused,
 }
 
 impl ProblemType {
-    pub const ALL: [Self; 28] = [
+    pub const ALL: [Self; 29] = [
         Self::TargetMissing,
         Self::NotAuthorized,
         Self::PayloadUnavailable,
@@ -94,6 +95,7 @@ impl ProblemType {
         Self::OriginalTimestamps,
         Self::ClusterNotReady,
         Self::ConsumerMayStall,
+        Self::ExclusionUnused,
     ];
 
     /// Whether it keeps a replay from starting; the others warn.
@@ -126,7 +128,8 @@ impl ProblemType {
             | Self::Superseded
             | Self::KeyHashDiffers
             | Self::OriginalTimestamps
-            | Self::ConsumerMayStall => false,
+            | Self::ConsumerMayStall
+            | Self::ExclusionUnused => false,
         }
     }
 }
@@ -144,6 +147,6 @@ mod tests {
     #[test]
     fn some_problems_block_and_others_warn() {
         let (blocking, warning): (Vec<_>, Vec<_>) = ProblemType::ALL.into_iter().partition(|problem| problem.blocks());
-        assert_eq!((blocking.len(), warning.len()), (14, 14));
+        assert_eq!((blocking.len(), warning.len()), (14, 15));
     }
 }

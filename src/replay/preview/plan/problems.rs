@@ -48,7 +48,7 @@ const OF_MESSAGES: [fn(&Case<'_>) -> Vec<Finding>; 8] = [
     messages::unknown_source,
 ];
 
-const OF_ALL: [fn(&Case<'_>) -> Vec<Problem>; 22] = [
+const OF_ALL: [fn(&Case<'_>) -> Vec<Problem>; 23] = [
     readers::other_readers,
     groups::dead_letters_would_be_lost,
     groups::group_not_initialised,
@@ -69,6 +69,7 @@ const OF_ALL: [fn(&Case<'_>) -> Vec<Problem>; 22] = [
     warnings::newer_record_same_key,
     warnings::aborted_original,
     warnings::superseded,
+    warnings::exclusion_unused,
     warnings::key_hash_differs,
     warnings::original_timestamps,
 ];
@@ -78,9 +79,12 @@ pub fn find(case: &Case<'_>) -> Found {
     let mut findings: Vec<Finding> = OF_MESSAGES.iter().flat_map(|rule| rule(case)).collect();
     // These are about what is selected.
     let of_all: Vec<Problem> = OF_ALL.iter().filter(|_| messages > 0).flat_map(|rule| rule(case)).collect();
-    let superseded =
-        if spec.action == Action::Dismiss { PartitionSets::new() } else { case.observed.survey.superseded.clone() };
-    let mut unsendable = superseded.clone();
+    let mut never_sent = PartitionSets::new();
+    if spec.action != Action::Dismiss {
+        by_partition::add(&mut never_sent, &case.observed.survey.superseded);
+        by_partition::add(&mut never_sent, &warnings::forerunners(case));
+    }
+    let mut unsendable = never_sent.clone();
     findings.iter().for_each(|finding| by_partition::add(&mut unsendable, &finding.letters));
     // Where nothing would be left to send, leaving out is no way out. What is only marked as handled need not be sent.
     let left = messages.saturating_sub(count(&unsendable));
@@ -92,7 +96,7 @@ pub fn find(case: &Case<'_>) -> Found {
     let is_enough = is_way_out && !skips && !of_all.iter().any(|problem| problem.blocking);
     Found {
         problems: findings.into_iter().map(|finding| finding.problem).chain(of_all).collect(),
-        skipped: if skips { unsendable } else { superseded },
+        skipped: if skips { unsendable } else { never_sent },
         sendable: is_enough.then_some(left),
     }
 }

@@ -26,7 +26,7 @@ pub fn summary(
         (0, _) => "no other dead letter matches".into(),
         (_, 0) => format!("{all}: {selection}"),
         (messages, skipped) => {
-            format!("{} of {all}: {selection}; the other {skipped} can't be sent and are skipped", messages - skipped)
+            format!("{} of {all}: {selection}; the other {skipped} are skipped", messages - skipped)
         }
     };
     // However many problems there are, what is selected is told.

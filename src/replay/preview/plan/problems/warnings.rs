@@ -3,7 +3,9 @@
 use super::groups::age_when_sent;
 use super::{Case, problem, some, target};
 use crate::api::{Canary, Partitioning, PreviewTarget, Problem, ProblemType, Target};
-use crate::kafka::offset_set::by_partition::count;
+use crate::kafka::ledger::Move;
+use crate::kafka::offset_set::by_partition::{self, count};
+use crate::kafka::offset_set::{PartitionSets, parse_ranges};
 use crate::kafka::partitioner::KeyHash;
 use crate::replay::preview::observe::TopicFacts;
 use crate::replay::preview::plan::key_hash;
@@ -11,15 +13,54 @@ use crate::replay::run::canary::Policy;
 
 pub(super) fn already_replayed(case: &Case<'_>) -> Vec<Problem> {
     let survey = &case.observed.survey;
+    let older = count(&forerunners(case));
     some(survey.selected_again(), |count| {
         let told = [
-            (survey.repeated, "messages were replayed before: their readers would get them A SECOND TIME"),
-            (survey.taken_up, "messages were dismissed before"),
-            (survey.came_back, "messages were replayed before and came back; see that the cause is fixed"),
+            (survey.repeated.saturating_sub(older), "replayed before: readers would get them A SECOND TIME"),
+            (older, "selected by an older dead letter too, which is skipped"),
+            (survey.taken_up, "dismissed before"),
+            (survey.came_back, "replayed before and came back; see that the cause is fixed"),
         ];
-        let told = told.iter().filter(|(count, _)| *count > 0).map(|(count, what)| format!("{count} {what}"));
+        let told = told.iter().filter(|(count, _)| *count > 0).map(|(count, what)| {
+            format!("{count} {} {what}", if *count == 1 { "message was" } else { "messages were" })
+        });
         problem(ProblemType::AlreadyReplayed, count, told.collect::<Vec<_>>().join("; "))
     })
+}
+
+/// Selected dead letters whose message was replayed, came back, and is selected by its newer dead letter too.
+pub(super) fn forerunners(case: &Case<'_>) -> PartitionSets {
+    let (observed, survey) = (case.observed, &case.observed.survey);
+    let id = |of: &Move| Some(observed.topics.get(&of.target.topic)?.found()?.id);
+    let replays = observed.history.replays.values().filter(|_| survey.repeated > 0);
+    let moves = replays.flat_map(|replay| replay.sent_moves().chain(replay.uncertain_moves())).map(|(of, ..)| of);
+    let moves =
+        moves.filter(|of| id(of) == Some(of.target_id)).filter_map(|of| Some((of, survey.returns.get(&of.target)?)));
+    let returned = moves.flat_map(|(of, returns)| {
+        let pairs = of.letters.iter().zip(of.target_offsets.iter());
+        pairs.filter(|(_, sent)| returns.contains(*sent)).map(|(letter, _)| (of.letter_partition, letter))
+    });
+    by_partition::of(
+        returned.filter(|(partition, letter)| by_partition::contains(&survey.selected, *partition, *letter)),
+    )
+}
+
+/// A mistyped offset would let the very message through that was to be kept back. An open end is meant for what comes later.
+pub(super) fn exclusion_unused(case: &Case<'_>) -> Vec<Problem> {
+    let is_beyond =
+        |partition, first| !case.observed.bounds.iter().any(|span| span.partition == partition && first < span.until);
+    let excluded = case.asked.spec.selection.iter().flat_map(|selection| &selection.exclude_offsets);
+    // The matcher has read these ranges before.
+    let mut ranges =
+        excluded.flat_map(|of| parse_ranges(&of.ranges).into_iter().flatten().map(|range| (of.partition, range)));
+    let unused = ranges.find(|(partition, range)| *range.end() < i64::MAX - 1 && is_beyond(*partition, *range.start()));
+    Vec::from_iter(unused.map(|(partition, range)| {
+        let message = format!(
+            "the dead-letter topic has no {partition}@{}, so excluding it keeps nothing back; check partition and offset",
+            range.start()
+        );
+        problem(ProblemType::ExclusionUnused, 0, message)
+    }))
 }
 
 pub(super) fn headers_lost(case: &Case<'_>) -> Vec<Problem> {
