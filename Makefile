@@ -34,7 +34,7 @@ demo: tools
 
 # One summary at the end, whatever number of programs cargo runs the tests in. More of them at a time than there are cores, as
 # most of what a test does is wait for a broker or a consumer. The image is built and tried only where its base images are named.
-test: export RUST_TEST_THREADS ?= 10
+test: export RUST_TEST_THREADS ?= 7
 test: tools test-environment build
 	@{ cargo test --workspace --no-fail-fast; \
 	  [ -z "$${REDRIVE_BUILD_IMAGE:-}" ] || cargo test --workspace --test redrive -- image:: --ignored; } | awk ' \

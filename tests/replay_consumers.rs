@@ -129,7 +129,8 @@ async fn a_consumer_that_holds_everything_settles_nothing_and_the_first_step_is_
 async fn an_earlier_record_that_is_held_is_named_and_not_taken_for_a_failure() {
     let story = story("consumers-blocked", 30, LONG).await;
     story.clients.produce(&story.name, 1, 1).await;
-    story.clients.start_share_consumer("consumers-blocked-holding", &story.name, &story.name, all("HOLD")).await;
+    let holds = accept_but("30", "RENEW");
+    story.clients.start_share_consumer("consumers-blocked-holding", &story.name, &story.name, holds).await;
     until_given(&story, "consumers-blocked-holding").await;
     story.start_consumer(accept()).await;
     story.create_replay("try", replay(3)).await;
