@@ -36,11 +36,11 @@ demo: tools
 # most of what a test does is wait for a broker or a consumer. The image is built and tried only where its base images are named.
 test: export RUST_TEST_THREADS ?= 7
 test: tools test-environment build
-	@{ cargo test --workspace --no-fail-fast; \
+	@{ tests/run.sh; \
 	  [ -z "$${REDRIVE_BUILD_IMAGE:-}" ] || cargo test --workspace --test redrive -- image:: --ignored; } | awk ' \
 	  { print; fflush() } \
 	  /^test .* ignored, / { left_out = left_out $$0 "\n" } \
-	  /^test result:/ { results = results $$0 "\n"; passed += $$4; failed += $$6; ignored += $$8 } \
+	  /^test result:/ && $$4 + $$6 + $$8 { results = results $$0 "\n"; passed += $$4; failed += $$6; ignored += $$8 } \
 	  END { printf "\n%s%sall tests: %d passed; %d failed; %d ignored\n", left_out, results, passed, failed, ignored }'
 
 # The upgrade begins at the released commit, which a shallow clone lacks. PODS=a_leader runs only the tests that begin so.

@@ -123,12 +123,12 @@ async fn an_end_that_could_not_be_told_is_told_once_the_right_to_is_back() {
 #[tokio::test]
 async fn two_replays_of_a_group_follow_each_other() {
     let story = Story::with_dead_letters("control-queue", 40).await;
-    story.start_consumer(accept()).await;
     story.create_replay("first", json!({"action": "Replay", "messagesPerSecond": 1, "selection": {"limit": 20}})).await;
     story.until_replay("first", "something sent", |status| status.progress.as_ref().is_some_and(|p| p.sent >= 1)).await;
     story.create_replay("second", json!({"action": "Replay"})).await;
     let waiting = story.until_replay("second", "waiting", |status| reason(status) == "WaitingForReplay").await;
     assert!(message(&waiting.status.expect("a status")).contains("control-queue/first"));
+    story.start_consumer(accept()).await;
     story.patch_replay("first", json!({"messagesPerSecond": 1000})).await;
     assert_eq!(story.finished("first").await.0, "AllSettled");
     let (reason, status) = story.finished("second").await;

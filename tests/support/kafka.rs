@@ -27,7 +27,7 @@ pub struct Options {
 }
 
 /// It begins quickly, and stays slow.
-const QUICK: [&str; 4] = ["-Xms64m", "-Xmx1g", "-XX:+UseSerialGC", "-XX:TieredStopAtLevel=1"];
+const QUICK: [&str; 4] = ["-Xms256m", "-Xmx1g", "-XX:+UseSerialGC", "-XX:TieredStopAtLevel=1"];
 /// What Kafka's own scripts give it.
 pub const AS_SHIPPED: [&str; 5] =
     ["-Xms1g", "-Xmx1g", "-XX:+UseG1GC", "-XX:MaxGCPauseMillis=20", "-XX:InitiatingHeapOccupancyPercent=35"];
