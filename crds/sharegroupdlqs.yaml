@@ -419,7 +419,7 @@ spec:
                     format: date-time
                     type: string
                   notReplayed:
-                    description: "The open ones: neither sent back to their source nor dismissed. Uncertain ones count, and so does the duplicate of a replayed dead letter. Absent while the ledger can't be read."
+                    description: "The open ones: neither sent back to their source nor dismissed. Uncertain ones count, and so does a duplicate that no replay has passed over yet. Absent while the ledger can't be read."
                     format: int64
                     maximum: 9007199254740991
                     minimum: 0

@@ -411,7 +411,6 @@ spec:
                     description: "Text in the message: its payload, its key or the value of a header. In any letter case, also within JSON escapes and common encodings."
                     maxLength: 256
                     minLength: 1
-                    nullable: true
                     x-kubernetes-int-or-string: true
                     x-kubernetes-validations:
                     - message: "put it in quotes: without them YAML reads a number, and 007 becomes 7"
@@ -931,6 +930,7 @@ spec:
                           - OriginalTimestamps
                           - ClusterNotReady
                           - ConsumerMayStall
+                          - ExclusionUnused
                           type: string
                       required:
                       - blocking
