@@ -13,11 +13,25 @@ static THREE: OnceCell<(&'static Kafka, Mutex<()>)> = OnceCell::const_new();
 
 /// Three brokers, shared by these tests; who holds the guard may kill one, and starts it again.
 pub async fn three_brokers() -> (&'static Kafka, MutexGuard<'static, ()>) {
-    let start = || async { (Kafka::lasting(Options { nodes: 3, ..Options::default() }).await, Mutex::new(())) };
+    let start = || async { (in_use().await, Mutex::new(())) };
     let (kafka, turn) = THREE.get_or_init(start).await;
     let guard = turn.lock().await;
     kafka.restart_all().await;
     (kafka, guard)
+}
+
+/// Kafka makes its internal topics at their first use, and can't while a broker is missing.
+async fn in_use() -> &'static Kafka {
+    let kafka = Kafka::lasting(Options { nodes: 3, ..Options::default() }).await;
+    let clients = kafka.clients();
+    clients.create_topic("warm-up", 1, json!({})).await;
+    clients.configure("GROUP", "warm-up", "share.auto.offset.reset", Some("earliest")).await;
+    clients.ask("produce", json!({"topic": "warm-up", "records": [{}], "transaction": "commit"})).await;
+    clients.start_share_consumer("warm-up", "warm-up", "warm-up", accept()).await;
+    let seen = || clients.ask("seen", json!({"name": "warm-up"}));
+    until("a delivery", seen, |seen| !seen["deliveries"][0].is_null()).await;
+    clients.stop_share_consumer("warm-up").await;
+    kafka
 }
 
 /// Index of the broker that leads a partition.

@@ -105,7 +105,7 @@ async fn a_token_whose_messages_were_replayed_is_refused_and_nothing_left_says_w
     story.create_replay("rest", json!({})).await;
     let (reason, status) = story.finished("rest").await;
     assert_eq!(reason, "NothingSelected");
-    assert!(message(&status).contains("4 dead letters of messages that were replayed since"), "{}", message(&status));
+    assert!(message(&status).contains("4 dead letters of messages that were replayed before"), "{}", message(&status));
 }
 
 #[tokio::test]

@@ -3,7 +3,7 @@
 
 use super::world::{Ask, CONSENT, TOPIC_NAME, World, condition, ready, spare_broker};
 use crate::replay_failover::three_brokers;
-use crate::support::{Cluster, Kafka, accept, until};
+use crate::support::{Cluster, Kafka, until};
 use redrive::api::{ShareGroupDLQ, conditions};
 use redrive::kafka::admin::Admin;
 use serde_json::json;
@@ -80,14 +80,6 @@ async fn two_groups_with_one_topic_are_told() {
 async fn a_missing_broker_and_one_that_differs_are_told_and_take_no_dead_letters_away() {
     let ((kafka, _turn), world) = (three_brokers().await, World::new("dlq-three").await);
     let (_operator, clients) = (world.operator("a").await, kafka.clients());
-    // On a cluster that was never used, a missing broker would also keep Kafka from making its internal topics.
-    clients.create_topic("three-used", 1, json!({})).await;
-    clients.configure("GROUP", "three-used", "share.auto.offset.reset", Some("earliest")).await;
-    clients.ask("produce", json!({"topic": "three-used", "records": [{}], "transaction": "commit"})).await;
-    clients.start_share_consumer("three-used", "three-used", "three-used", accept()).await;
-    let seen = || clients.ask("seen", json!({"name": "three-used"}));
-    until("a delivery", seen, |seen| !seen["deliveries"][0].is_null()).await;
-    clients.stop_share_consumer("three-used").await;
     world.apply("three", &kafka.direct(), json!({"topic": {"create": "Always"}})).await;
     world.reaches("three", "Ready").await;
     world.degraded("three", "NoWarnings").await;
