@@ -62,7 +62,7 @@ test-version: tools kafka
 	@cargo test --workspace --test redrive -- versions:: manifests::
 
 # One after the other, as they share the machine. BENCH=declaring, previewing, querying or sending does one of them. What is
-# measured is the program as the image has it, whose build takes nine minutes more.
+# measured is the program as the image has it, whose build takes ten minutes or more.
 bench: export REDRIVE_OPERATOR ?= $(target)/image/redrive
 bench: tools cluster kafka
 	@cargo build --profile image --bin redrive
