@@ -272,6 +272,8 @@ async fn what_was_settled_stays_so_for_the_next_owner_though_retention_has_taken
     story.create_replay("slow", json!({"action": "Replay", "messagesPerSecond": 10, "onInterruption": "Resume"})).await;
     story.until_sent("slow", 12).await;
     story.patch_replay("slow", json!({"suspend": true})).await;
+    // Between two steps all is settled too, but a slice may follow.
+    story.until_replay("slow", "a pause", |status| crate::support::reason(status) == "Suspended").await;
     // How many slices were sent, and how many of them are settled.
     let ledger = || async {
         let entries = story.clients.read(&story.ledger(), "read_committed").await;
