@@ -34,6 +34,7 @@ pub use ownership::Ownerships;
 pub use shutdown::{Shutdown, Trigger};
 pub use task::in_own_task;
 
+use crate::kafka::ledger::Histories;
 use kube::core::NamespaceResourceScope;
 use kube::core::error_boundary::InvalidObject;
 use kube::runtime::watcher;
@@ -60,6 +61,7 @@ pub struct Context {
     pub clusters: Clusters,
     pub connections: Connections,
     pub corrections: Corrections,
+    pub histories: Histories,
     pub ownerships: Ownerships,
 }
 

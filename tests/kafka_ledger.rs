@@ -1,31 +1,43 @@
 //! The ledger on a real broker: made once, read to its end, and never mistaken for another.
 
 use crate::kafka_tools::in_transaction;
-use crate::support::Kafka;
+use crate::support::{Kafka, until};
 use rdkafka::producer::{BaseRecord, Producer};
 use redrive::kafka::admin::Admin;
-use redrive::kafka::ledger::{Claim, Entry, Ledger, LedgerError, LedgerSpec, Move, Outcome, Start};
+use redrive::kafka::ledger::{Claim, Entry, Histories, History, Ledger, LedgerError, LedgerSpec, Move, Outcome, Start};
 use redrive::kafka::offset_set::{OffsetSet, PartitionSets};
 use redrive::kafka::sender::{Outgoing, SendError, Sender};
 use redrive::kafka::settings::Settings;
 use redrive::kafka::{TopicId, TopicPartition};
+use serde_json::json;
 use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
 use std::time::Duration;
 
 struct Lab {
     settings: Settings,
     admin: Admin,
     spec: LedgerSpec,
+    histories: Histories,
 }
 
 async fn lab(partitions: i32) -> Lab {
     let settings = Kafka::shared().await.settings();
     let admin = Admin::connect(&settings);
     let topic = format!("ledger.{}", uuid::Uuid::new_v4().simple());
-    Lab { settings, admin, spec: LedgerSpec { topic, partitions, replication_factor: Some(1) } }
+    Lab {
+        settings,
+        admin,
+        histories: Histories::default(),
+        spec: LedgerSpec { topic, partitions, replication_factor: Some(1) },
+    }
 }
 
 impl Lab {
+    async fn read(&self, ledger: &Ledger, dlq: TopicId) -> Result<Arc<History>, LedgerError> {
+        self.histories.read(ledger, &self.admin, &self.settings, dlq).await
+    }
+
     async fn ensure(&self) -> Ledger {
         Ledger::ensure(&self.admin, &self.spec).await.unwrap()
     }
@@ -117,7 +129,7 @@ async fn what_was_written_is_read_and_nothing_of_others() {
     let lab = lab(3).await;
     let ledger = lab.ensure().await;
     let (ours, others) = (TopicId::from_u128(30), TopicId::from_u128(33));
-    assert!(ledger.read(&lab.admin, &lab.settings, ours).await.unwrap().is_empty());
+    assert!(lab.read(&ledger, ours).await.unwrap().is_empty());
 
     let sender = lab.own(ours).await;
     let sender = write(sender, &ledger, ours, &[claim(2), start("a")]).await;
@@ -125,12 +137,32 @@ async fn what_was_written_is_read_and_nothing_of_others() {
     let sender = write(sender, &ledger, ours, &[outcome("a", 1), outcome("a", 2)]).await;
     drop((sender, other));
 
-    let history = ledger.read(&lab.admin, &lab.settings, ours).await.unwrap();
+    let history = lab.read(&ledger, ours).await.unwrap();
     assert_eq!(history.claim.as_ref().map(|claim| claim.term), Some(2));
     assert_eq!(history.replays.keys().collect::<Vec<_>>(), ["a"]);
     let replay = &history.replays["a"];
     assert_eq!(replay.start.as_ref().map(|start| Entry::Start(start.clone())), Some(start("a")));
     assert_eq!(replay.sent()[&0].to_ranges(), "100-299");
+}
+
+#[tokio::test]
+async fn a_history_that_is_read_on_is_that_of_a_first_reading_also_after_records_were_deleted() {
+    let (lab, dlq) = (lab(1).await, TopicId::from_u128(1));
+    let ledger = lab.ensure().await;
+    let afresh = async || Histories::default().read(&ledger, &lab.admin, &lab.settings, dlq).await.unwrap();
+    let mut sender = write(lab.own(dlq).await, &ledger, dlq, &[claim(1), start("a")]).await;
+    for step in 1..=3 {
+        sender = write(sender, &ledger, dlq, &[outcome("a", step)]).await;
+        let (one, other) = tokio::try_join!(lab.read(&ledger, dlq), lab.read(&ledger, dlq)).unwrap();
+        assert!(Arc::ptr_eq(&one, &other), "it is read once");
+        assert_eq!((one.entries, one), (2 + step as usize, afresh().await));
+    }
+
+    let (clients, topic) = (Kafka::shared().await.clients(), &ledger.topic);
+    clients.ask("alterConfigs", json!({"resource": "TOPIC", "name": topic, "set": {"cleanup.policy": "delete"}})).await;
+    let delete = || clients.try_ask("deleteRecords", json!({"topic": topic, "partition": 0, "before": 1}));
+    until("that the broker deletes", delete, Result::is_ok).await.unwrap();
+    assert_eq!(lab.read(&ledger, dlq).await.unwrap().claim, None);
 }
 
 #[tokio::test]
@@ -145,7 +177,7 @@ async fn an_entry_of_several_mebibytes_is_kept() {
     let size = frozen.outgoing(&ledger, dlq).value.unwrap().len();
     assert!(size > 5 << 20, "{size} bytes");
     write(lab.own(dlq).await, &ledger, dlq, std::slice::from_ref(&frozen)).await;
-    let history = ledger.read(&lab.admin, &lab.settings, dlq).await.unwrap();
+    let history = lab.read(&ledger, dlq).await.unwrap();
     assert_eq!(history.replays["large"].start.clone().map(Entry::Start), Some(frozen));
 }
 
@@ -160,7 +192,7 @@ async fn a_ledger_of_ten_thousand_entries_is_read_whole() {
     for slice in entries.chunks(100) {
         sender = write(sender, &ledger, dlq, slice).await;
     }
-    let history = ledger.read(&lab.admin, &lab.settings, dlq).await.unwrap();
+    let history = lab.read(&ledger, dlq).await.unwrap();
     assert_eq!(history.replays["a"].outcomes.len(), 10_000);
 }
 
@@ -181,13 +213,13 @@ async fn a_successor_reads_what_its_predecessor_left_and_not_what_it_left_open()
     }));
     is_reached.await.unwrap();
     let second = lab.own(dlq).await;
-    let history = ledger.read(&lab.admin, &lab.settings, dlq).await.unwrap();
-    assert_eq!(history.claim.map(|claim| claim.term), Some(1));
+    let history = lab.read(&ledger, dlq).await.unwrap();
+    assert_eq!(history.claim.as_ref().map(|claim| claim.term), Some(1));
     assert!(history.replays["a"].outcomes.is_empty());
     go.send(()).unwrap();
     assert!(matches!(first.await.unwrap().err(), Some(SendError::Fenced { .. })));
     write(second, &ledger, dlq, &[claim(2)]).await;
-    assert_eq!(ledger.read(&lab.admin, &lab.settings, dlq).await.unwrap().claim.map(|claim| claim.term), Some(2));
+    assert_eq!(lab.read(&ledger, dlq).await.unwrap().claim.as_ref().map(|claim| claim.term), Some(2));
 }
 
 #[tokio::test]
@@ -206,8 +238,8 @@ async fn reading_waits_for_open_transactions_of_others() {
         tokio::time::sleep(Duration::from_secs(1)).await;
         other.commit_transaction(Duration::from_secs(10)).unwrap();
     };
-    let (history, ()) = tokio::join!(ledger.read(&lab.admin, &lab.settings, ours), commit);
-    assert_eq!(history.unwrap().claim.map(|claim| claim.term), Some(7));
+    let (history, ()) = tokio::join!(lab.read(&ledger, ours), commit);
+    assert_eq!(history.unwrap().claim.as_ref().map(|claim| claim.term), Some(7));
 }
 
 #[tokio::test]
@@ -220,7 +252,7 @@ async fn a_ledger_made_anew_is_noticed() {
     crate::support::until("that it is gone", lookup, |lookup| lookup.found().is_none()).await;
     let again = lab.ensure().await;
     assert_ne!(again.id, ledger.id);
-    let error = ledger.read(&lab.admin, &lab.settings, TopicId::nil()).await.unwrap_err();
+    let error = lab.read(&ledger, TopicId::nil()).await.unwrap_err();
     assert!(matches!(error, LedgerError::KeepTopic { .. }), "{error}");
 }
 
@@ -233,6 +265,6 @@ async fn what_is_no_entry_is_an_error_that_says_where() {
     strange.value = Some(r#"{"v":2,"kind":"claim","entry":{}}"#.into());
     let (sender, sent, _) = lab.own(dlq).await.transact(vec![strange], |_| Vec::new()).await.unwrap();
     drop(sender);
-    let error = ledger.read(&lab.admin, &lab.settings, dlq).await.unwrap_err();
+    let error = lab.read(&ledger, dlq).await.unwrap_err();
     assert!(matches!(&error, LedgerError::DecodeEntry { at, .. } if at.offset == sent[0].offset), "{error}");
 }

@@ -222,6 +222,7 @@ impl Manager {
             clusters: self.clusters.clone(),
             connections: self.connections.clone(),
             corrections: self.corrections.clone(),
+            histories: Default::default(),
             ownerships: self.ownerships.clone(),
         }
     }

@@ -4,13 +4,14 @@ use super::error::QueryError;
 use crate::api::{ShareGroupDLQ, SourceStatus, conditions};
 use crate::context::Context;
 use crate::kafka::admin::Admin;
-use crate::kafka::ledger::{History, Ledger, ReplayHistory, Start};
+use crate::kafka::ledger::{Histories, History, Ledger, ReplayHistory, Start};
 use crate::kafka::settings::Settings;
 use crate::kafka::{Coordinates, Span};
 use crate::replay::messages::selection::Matcher;
 use crate::replay::preview::observe::{self, ObserveError, Past, Scope, Stepwise};
 use kube::ResourceExt;
 use std::collections::BTreeSet;
+use std::sync::Arc;
 
 /// Where the dead letters of a ShareGroupDLQ are.
 pub struct Address<'a> {
@@ -19,6 +20,7 @@ pub struct Address<'a> {
     topic: &'a str,
     group: &'a str,
     ledger: &'a str,
+    histories: &'a Histories,
     sources: &'a [SourceStatus],
 }
 
@@ -28,7 +30,7 @@ pub struct Queue<'a> {
     /// One for each partition.
     pub spans: Vec<Span>,
     pub past: Past,
-    history: History,
+    history: Arc<History>,
     /// The topics that the group reads, or has read.
     sources: BTreeSet<String>,
 }
@@ -45,16 +47,16 @@ impl<'a> Address<'a> {
             None => context.connections.resolve(&context.client, &namespace, kafka).await,
         };
         let settings = settings.map_err(|error| unusable(error.to_string()))?;
-        let (group, ledger) = (&dlq.spec.group_id, &context.config.ledger_topic);
-        Ok(Self { admin: context.clusters.admin(&settings), settings, topic, group, ledger, sources })
+        let (group, ledger, histories) = (&dlq.spec.group_id, &context.config.ledger_topic, &context.histories);
+        Ok(Self { admin: context.clusters.admin(&settings), settings, topic, group, ledger, histories, sources })
     }
 
     pub async fn look(&self) -> Result<Queue<'_>, ObserveError> {
         let (admin, scope) = (&self.admin, self.scope());
         let topic = observe::find_dead_letter_topic(&scope).await?;
         let history = async {
-            let Some(ledger) = Ledger::find(admin, self.ledger).await? else { return Ok(History::default()) };
-            Ok(ledger.read(admin, &self.settings, topic.id).await?)
+            let Some(ledger) = Ledger::find(admin, self.ledger).await? else { return Ok(Arc::default()) };
+            Ok(self.histories.read(&ledger, admin, &self.settings, topic.id).await?)
         };
         let (extents, sources, history) = tokio::try_join!(observe::extents(admin, &topic), self.sources(), history)?;
         let known = sources.iter().cloned().chain(history.topics()).collect();

@@ -90,7 +90,7 @@ async fn preview_without(
         bounds: earlier.map(|preview| preview.bounds.iter().map(span).collect()),
         left_out,
     };
-    let observed = observe::look(&at, matcher, &context.config.ledger()).await?;
+    let observed = observe::look(&at, matcher, &context.histories, &context.config.ledger()).await?;
     let renews = matches!(before, Before::Renew(_));
     let (now, under_way) = (whole_second(Timestamp::now()), queue.under_way.as_deref());
     let asked = Asked { spec, group: &queue.group, now, earlier, renews, under_way };

@@ -7,7 +7,7 @@ use base64::prelude::BASE64_URL_SAFE_NO_PAD;
 use redrive::api::{DLQReplay, ShareGroupDLQ};
 use redrive::kafka::TopicId;
 use redrive::kafka::admin::Admin;
-use redrive::kafka::ledger::{Done, Ledger, LedgerSpec};
+use redrive::kafka::ledger::{Done, Histories, Ledger, LedgerSpec};
 use redrive::kafka::offset_set::PartitionSets;
 use serde_json::{Value, json};
 
@@ -73,7 +73,7 @@ async fn its_ledger_gives_the_answers_that_its_statuses_have() {
     let (rows, settings) = (read("ledger.tsv"), Kafka::shared().await.settings());
     let (admin, dlq) = (Admin::connect(&settings), DEAD_LETTER_TOPIC.parse().expect("an id"));
     let ledger = restore_ledger("released.ledger", 8, &rows).await;
-    let history = ledger.read(&admin, &settings, dlq).await.expect("it opens");
+    let history = Histories::default().read(&ledger, &admin, &settings, dlq).await.expect("it opens");
     assert_eq!((history.entries, history.replays.len()), (rows.lines().count(), 6));
     let objects = objects(&read("objects.json"));
     for (uid, replay) in &history.replays {

@@ -175,6 +175,7 @@ fn context(identity: &str, config: &Config, api: &ApiServer) -> Context {
         connections: Connections::new(Duration::from_secs(86_400)),
         clusters: Default::default(),
         corrections: Default::default(),
+        histories: Default::default(),
         ownerships: Default::default(),
     }
 }

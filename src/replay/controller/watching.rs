@@ -133,9 +133,7 @@ impl Controller {
         let quoted = quote::quoted(&self.stores, object, true).map_err(LookError::FindPreview)?;
         let job = start::unfinished(&self.context, &queue, object, &quoted).await?.ok_or(LookError::FindEntry)?;
         job.settler.as_ref().ok_or(LookError::FindGroup)?;
-        let place = &job.place;
-        let history = place.ledger.read(&place.admin, &place.settings, place.dead_letter_topic).await;
-        let history = history.map_err(StartError::from)?;
+        let history = job.place.history().await.map_err(StartError::from)?;
         let replay = history.replays.get(&job.start.uid).ok_or(LookError::FindEntry)?;
         Ok(AfterEnd::begin(job, replay, watch::checkpoint(status)).await?)
     }

@@ -20,7 +20,7 @@ use self::topics::look_up;
 use super::survey::Survey;
 use crate::kafka::admin::{Admin, AdminError, Configs, Refusal, Topic, TopicLookup};
 use crate::kafka::config;
-use crate::kafka::ledger::{History, Ledger, LedgerSpec};
+use crate::kafka::ledger::{Histories, History, Ledger, LedgerSpec};
 use crate::kafka::loss::{Brokers, Loss};
 use crate::kafka::obstacles::Obstacle;
 use crate::kafka::share_groups::{GroupKind, Reader as GroupReader, ShareGroup};
@@ -28,6 +28,7 @@ use crate::kafka::{Span, TopicPartition};
 use crate::replay::messages::selection::Matcher;
 use jiff::{SignedDuration, SpanRelativeTo};
 use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
 
 /// What is so.
 pub struct Observed {
@@ -36,7 +37,7 @@ pub struct Observed {
     /// As they were asked for, whatever retention has left of them.
     pub bounds: Vec<Span>,
     pub ledger: Option<Ledger>,
-    pub history: History,
+    pub history: Arc<History>,
     pub survey: Survey,
     /// Keys of selected messages that have newer records; none where that was too much to look for.
     pub newer_keys: Option<u64>,
@@ -87,14 +88,19 @@ impl GroupFacts {
 }
 
 /// Looks at everything. `new_ledger`: what would be made where there is none.
-pub async fn look(at: &Scope<'_>, matcher: Matcher, new_ledger: &LedgerSpec) -> Result<Observed, ObserveError> {
+pub async fn look(
+    at: &Scope<'_>,
+    matcher: Matcher,
+    histories: &Histories,
+    new_ledger: &LedgerSpec,
+) -> Result<Observed, ObserveError> {
     let admin = at.admin;
     let cluster = admin.cluster().await?;
     let dead_letter_topic = find_dead_letter_topic(at).await?;
     let ledger = Ledger::find(admin, at.ledger_topic).await?;
     let history = match &ledger {
-        Some(ledger) => ledger.read(admin, at.settings, dead_letter_topic.id).await?,
-        None => History::default(),
+        Some(ledger) => histories.read(ledger, admin, at.settings, dead_letter_topic.id).await?,
+        None => Arc::default(),
     };
     let there = extents(admin, &dead_letter_topic).await?;
     let bounds = at.bounds.clone().unwrap_or_else(|| there.iter().map(span).collect());

@@ -10,6 +10,7 @@ use crate::context::Leadership;
 use crate::kafka::ledger::{Claim, Entry, History, Ledger, LedgerError};
 use crate::kafka::sender::{Acknowledged, Outgoing, Refused, SendError, Sender};
 use crate::replay::now;
+use std::sync::Arc;
 
 #[derive(Debug, thiserror::Error)]
 pub enum OwnError {
@@ -48,12 +49,12 @@ impl Owner {
         place: &Place,
         leadership: &Leadership,
         largest_batch: usize,
-    ) -> Result<(Owner, History, Option<Claim>), OwnError> {
+    ) -> Result<(Owner, Arc<History>, Option<Claim>), OwnError> {
         held(leadership)?;
         let id = format!("redrive.{}.{}", place.ledger.topic, place.dead_letter_topic);
         let sender = Sender::own_for(&place.settings, &id, largest_batch).await?;
         let (predecessor, open) = {
-            let history = place.ledger.read(&place.admin, &place.settings, place.dead_letter_topic).await?;
+            let history = place.history().await?;
             (history.claim.clone(), recover::find_open(&history))
         };
         check_claim(predecessor.as_ref(), leadership)?;
@@ -67,7 +68,7 @@ impl Owner {
         }
         owner = owner.record(entries).await?;
         // Read again rather than merged: what is reported is what the ledger says.
-        let history = place.ledger.read(&place.admin, &place.settings, place.dead_letter_topic).await?;
+        let history = place.history().await?;
         // Without the new claim it is what a broker has that was cut off from the others, and may lack more.
         if history.claim == predecessor {
             return Err(OwnError::ReadClaim);
@@ -77,7 +78,7 @@ impl Owner {
 
     /// Whether the ledger has nobody of a higher term, without cutting anybody off.
     pub async fn check_rank(place: &Place, leadership: &Leadership) -> Result<(), OwnError> {
-        let history = place.ledger.read(&place.admin, &place.settings, place.dead_letter_topic).await?;
+        let history = place.history().await?;
         check_claim(history.claim.as_ref(), leadership)
     }
 

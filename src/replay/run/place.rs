@@ -4,7 +4,7 @@ use crate::api::Kafka;
 use crate::context::Context;
 use crate::kafka::TopicId;
 use crate::kafka::admin::Admin;
-use crate::kafka::ledger::Ledger;
+use crate::kafka::ledger::{History, Ledger, LedgerError};
 use crate::kafka::settings::Settings;
 use std::sync::{Arc, Mutex, PoisonError};
 
@@ -19,6 +19,11 @@ pub struct Place {
 }
 
 impl Place {
+    /// What the ledger says now.
+    pub async fn history(&self) -> Result<Arc<History>, LedgerError> {
+        self.source.context.histories.read(&self.ledger, &self.admin, &self.settings, self.dead_letter_topic).await
+    }
+
     /// Takes up what the connection is now. Whether it is another one.
     pub fn renew(&mut self) -> bool {
         let Some((settings, admin)) = self.source.now().filter(|(now, _)| *now != self.settings) else { return false };

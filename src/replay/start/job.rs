@@ -77,17 +77,30 @@ pub async fn begun_before(
         return Err(StartError::MeetOtherCluster { begun: queue.cluster.clone(), found });
     }
     let Some(ledger) = Ledger::find(&queue.admin, &context.config.ledger_topic).await? else { return Ok(None) };
-    // By its own word: the dead-letter topic may be gone by now, or be another one under the same name.
-    let Some(topic) = ledger.find_start(&queue.admin, &queue.settings, uid).await? else { return Ok(None) };
-    let history = ledger.read(&queue.admin, &queue.settings, topic).await?;
+    let Some(place) = find_start(queue, ledger, uid).await? else { return Ok(None) };
+    let history = place.history().await?;
     let Some(mut start) = history.replays.get(uid).and_then(|replay| replay.start.clone()) else { return Ok(None) };
     if start.destination.is_source() {
         start.destination = destination(spec);
     }
     tracing::info!(replay = %object.name_any(), "found in the ledger: it was begun by an earlier owner");
     let known = known_of(queue, object, &start).await?;
-    let place = place(queue, ledger, topic);
     Ok(Some(job(context, queue, spec, place, start, &history, known)))
+}
+
+/// Where the replay of that uid began. Mostly at today's dead-letter topic, whose history is needed anyway.
+async fn find_start(queue: &Queue, ledger: Ledger, uid: &str) -> Result<Option<Place>, StartError> {
+    if !queue.dead_letter_topic.is_empty()
+        && let Some(topic) = queue.admin.topic(&queue.dead_letter_topic).await?.found()
+    {
+        let today = place(queue, ledger.clone(), topic.id);
+        if today.history().await?.replays.contains_key(uid) {
+            return Ok(Some(today));
+        }
+    }
+    // Its topic may be gone by now, or be another one under the same name.
+    let topic = ledger.find_start(&queue.admin, &queue.settings, uid).await?;
+    Ok(topic.map(|topic| place(queue, ledger, topic)))
 }
 
 async fn known_of(queue: &Queue, object: &DLQReplay, start: &Start) -> Result<Known, StartError> {

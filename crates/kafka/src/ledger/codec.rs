@@ -106,12 +106,26 @@ fn decode_entry(dlq: TopicId, text: &str, value: Option<&[u8]>) -> Result<Entry,
     if text == expected { Ok(entry) } else { Err(DecodeEntry::MatchKey { key: text.to_owned(), value: expected }) }
 }
 
+/// The kind, where the value begins as [`encode`] writes it. That saves one of two passes over it.
+fn usual_kind(value: &[u8]) -> Option<&str> {
+    let rest = value.strip_prefix(br#"{"v":1,"kind":""#)?;
+    let (kind, rest) = rest.split_at(rest.iter().position(|byte| !byte.is_ascii_lowercase())?);
+    str::from_utf8(kind).ok().filter(|_| rest.starts_with(b"\""))
+}
+
 fn decode_value(value: &[u8]) -> Result<Entry, DecodeEntry> {
+    if let Some(kind) = usual_kind(value) {
+        return decode_kind(kind, value);
+    }
     let head: Head = serde_json::from_slice(value)?;
     if head.v != VERSION {
         return Err(DecodeEntry::SupportVersion { found: head.v });
     }
-    Ok(match head.kind.as_str() {
+    decode_kind(&head.kind, value)
+}
+
+fn decode_kind(kind: &str, value: &[u8]) -> Result<Entry, DecodeEntry> {
+    Ok(match kind {
         "claim" => Entry::Claim(body(value)?),
         "start" => Entry::Start(body(value)?),
         "intent" => Entry::Intent(body(value)?),
@@ -121,7 +135,7 @@ fn decode_value(value: &[u8]) -> Result<Entry, DecodeEntry> {
         "release" => Entry::Release(body(value)?),
         "end" => Entry::End(body(value)?),
         "owned" => Entry::Owned(body(value)?),
-        _ => return Err(DecodeEntry::KnowKind(head.kind)),
+        _ => return Err(DecodeEntry::KnowKind(kind.into())),
     })
 }
 

@@ -7,6 +7,7 @@ mod codec;
 mod done;
 mod entry;
 mod error;
+mod histories;
 mod history;
 mod replayed;
 mod topic;
@@ -18,6 +19,7 @@ pub use entry::{
     Release, Settled, Start, TailStart, Uncertain,
 };
 pub use error::LedgerError;
+pub use histories::Histories;
 pub use history::{History, ReplayHistory};
 pub use replayed::{Replayed, Sighting};
 pub use topic::{Ledger, LedgerSpec, MAX_ENTRY_BYTES, Remains};

@@ -4,12 +4,11 @@ mod creation;
 
 use super::codec;
 use super::error::LedgerError;
-use super::history::History;
 use crate::admin::{Admin, Configs, OffsetSpec, Topic, TopicLookup};
 use crate::config;
 use crate::reader::{Order, Reader};
 use crate::settings::Settings;
-use crate::{Coordinates, Isolation, Span, TopicId, TopicPartition};
+use crate::{Isolation, Span, TopicId, TopicPartition};
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::{Duration, Instant};
 
@@ -31,7 +30,7 @@ pub struct LedgerSpec {
 }
 
 /// The topic as it was found. Its id is to be remembered: under another one it is another ledger.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct Ledger {
     pub topic: String,
     pub id: TopicId,
@@ -98,26 +97,6 @@ impl Ledger {
         i32::try_from(dlq.as_u128() % u128::from(self.partitions.max(1).unsigned_abs())).unwrap_or(0)
     }
 
-    /// Everything committed about a dead-letter topic, up to the end of the ledger as it is now.
-    ///
-    /// All partitions are read: their number may have been raised since. To be called after taking over the transactional
-    /// id, so that nothing can be added behind the end.
-    pub async fn read(&self, admin: &Admin, settings: &Settings, dlq: TopicId) -> Result<History, LedgerError> {
-        let mut reader = self.open(admin, settings).await?;
-        let mut history = History::default();
-        while let Some(batch) = reader.next_batch().await {
-            for record in batch? {
-                let entry = codec::decode(dlq, record.key.as_deref(), record.value.as_deref());
-                let at = || Coordinates::new(&self.topic, record.partition, record.offset);
-                if let Some(entry) = entry.map_err(|source| LedgerError::DecodeEntry { at: at(), source })? {
-                    history.add(entry);
-                }
-            }
-        }
-        self.check_kept(admin).await?;
-        Ok(history)
-    }
-
     /// The dead-letter topic in whose history the replay of that uid began, whether the topic still exists or not.
     pub async fn find_start(
         &self,
@@ -125,7 +104,7 @@ impl Ledger {
         settings: &Settings,
         uid: &str,
     ) -> Result<Option<TopicId>, LedgerError> {
-        let mut reader = self.open(admin, settings).await?;
+        let mut reader = self.open(settings, self.spans(admin).await?);
         let mut found = None;
         while let Some(batch) = reader.next_batch().await {
             let keys = batch?.into_iter().filter_map(|record| record.key);
@@ -135,13 +114,9 @@ impl Ledger {
         Ok(found)
     }
 
-    async fn open(&self, admin: &Admin, settings: &Settings) -> Result<Reader, LedgerError> {
-        // Tells who leads it now, too: one that led it before and was cut off may take an earlier place for the end.
-        self.check_kept(admin).await?;
-        // The end is asked for uncommitted: the answer for committed records stops at the first open transaction.
-        let spans = self.spans(admin).await?;
+    pub(super) fn open(&self, settings: &Settings, spans: Vec<Span>) -> Reader {
         let (isolation, order) = (Isolation::ReadCommitted, Order::ByTime);
-        Ok(Reader::open_patiently(settings, &self.topic, spans, isolation, order, TRANSACTIONS_WITHIN))
+        Reader::open_patiently(settings, &self.topic, spans, isolation, order, TRANSACTIONS_WITHIN)
     }
 
     /// What was committed behind `read_until`, up to the first open transaction of each partition.
@@ -163,7 +138,11 @@ impl Ledger {
         Ok(ends.into_iter().filter_map(span).collect())
     }
 
-    async fn spans(&self, admin: &Admin) -> Result<Vec<Span>, LedgerError> {
+    /// All there is, in all partitions: their number may have been raised since an entry was written.
+    pub(super) async fn spans(&self, admin: &Admin) -> Result<Vec<Span>, LedgerError> {
+        // Tells who leads it now, too: one that led it before and was cut off may take an earlier place for the end.
+        self.check_kept(admin).await?;
+        // The answer for committed records would stop at the first open transaction.
         let isolation = Isolation::ReadUncommitted;
         let starts = match self.offsets(admin, OffsetSpec::Earliest, isolation).await {
             // Gone for good, rather than out of reach for now.

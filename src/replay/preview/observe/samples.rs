@@ -57,7 +57,7 @@ pub fn sent_to(offset: i64) -> History {
         attempt: 1,
     };
     let (uid, group) = ("u".to_owned(), "orders".into());
-    let mut history = History::default();
+    let mut history = History::default().into();
     history.add(Entry::Start(Start { uid: uid.clone(), group, ..Start::default() }));
     history.add(Entry::Outcome(Outcome { uid, moves: vec![sent], ..Outcome::default() }));
     history
@@ -82,7 +82,7 @@ pub fn observed(letters: &[(&str, Range<i64>)]) -> Observed {
         dead_letter_topic: topic("dlq.orders"),
         bounds: Vec::new(),
         ledger: None,
-        history: History::default(),
+        history: History::default().into(),
         survey,
         newer_keys: None,
         topics,
