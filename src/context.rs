@@ -48,6 +48,12 @@ pub fn watch_config() -> watcher::Config {
     watcher::Config::default().timeout(60)
 }
 
+/// For the objects of a `kube::runtime::Controller`. When it lists anew, it looks at each page as it comes, but stores them only
+/// with the last: an object of an earlier page that is new would not be found, and never be looked at.
+pub fn unpaged_watch_config() -> watcher::Config {
+    watcher::Config { page_size: None, ..watch_config() }
+}
+
 /// Everything a controller needs, for one term: another term has another context, which shares all but the leadership.
 #[derive(Clone)]
 pub struct Context {

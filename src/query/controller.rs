@@ -7,7 +7,7 @@ use super::queue::Address;
 use super::{activity, groups, message, messages, report, sent};
 use crate::api::dlq_query::{DLQQuerySpec, DLQQueryStatus, QueryReason, Recipient};
 use crate::api::{DLQQuery, ShareGroupDLQ};
-use crate::context::{Context, Shutdown, apply_status, in_own_task, watch_config};
+use crate::context::{Context, Shutdown, apply_status, in_own_task, unpaged_watch_config};
 use futures::future::{BoxFuture, join_all, ready};
 use futures::{FutureExt, StreamExt};
 use kube::api::{ApiResource, DeleteParams, ListParams, Object, Preconditions};
@@ -52,7 +52,7 @@ pub async fn run(context: Arc<Context>, shutdown: Shutdown) {
 
 async fn watch(api: Api<Query>, controller: Arc<Controller>) {
     until_served(&api).await;
-    let ends = Watcher::new(api, watch_config()).run(reconcile, on_error, controller);
+    let ends = Watcher::new(api, unpaged_watch_config()).run(reconcile, on_error, controller);
     let tell = |end| {
         // Failed reconciles are told already, and an asker may delete a question at any time.
         if let Err(controller::Error::QueueError(error)) = end {

@@ -31,7 +31,7 @@ use super::status::{report, watch};
 use super::{CONTROLLER, Guarded};
 use crate::api::outcome::Reason;
 use crate::api::{ACCEPT_LEDGER, Action as Ask, DLQReplay, DLQReplaySpec, DLQReplayStatus, ShareGroupDLQ, conditions};
-use crate::context::{Context, Outcome, Shutdown, in_own_task, watch_config};
+use crate::context::{Context, Outcome, Shutdown, in_own_task, unpaged_watch_config, watch_config};
 use futures::future::BoxFuture;
 use futures::{FutureExt, StreamExt};
 use jiff::Timestamp;
@@ -79,7 +79,7 @@ pub async fn run(context: Arc<Context>, shutdown: Shutdown) {
         // Only their names are needed: what one says is looked up when it matters.
         .zip(context.watched::<PartialObjectMeta<ShareGroupDLQ>>())
         .map(|(replays, dlqs)| {
-            let watcher = Watcher::new(replays, watch_config());
+            let watcher = Watcher::new(replays, unpaged_watch_config());
             let store = watcher.store();
             let referring = store.clone();
             let refer = move |dlq: PartialObjectMeta<ShareGroupDLQ>| {
