@@ -4,7 +4,8 @@ mod prometheus;
 
 use crate::dlq::World;
 use crate::support::{Cluster, Story, accept, reject};
-use prometheus::{Prometheus, promtool};
+pub use prometheus::Prometheus;
+use prometheus::promtool;
 use serde_json::{Value, json};
 use tempfile::TempDir;
 
@@ -18,7 +19,7 @@ async fn render(values: &str) -> Result<Value, String> {
 }
 
 /// The chart's alerts as `rules.json` in a folder.
-async fn rule_file(values: &str) -> TempDir {
+pub async fn rule_file(values: &str) -> TempDir {
     let (folder, rule) = (tempfile::tempdir().expect("a folder"), render(values).await.expect("a PrometheusRule"));
     std::fs::write(folder.path().join("rules.json"), rule["spec"].to_string()).expect("the rules");
     folder

@@ -33,12 +33,14 @@ impl Prometheus {
         }
     }
 
+    pub async fn query(&self, query: &str) -> Result<Vec<Value>, String> {
+        let answer = promtool(self.folder.path(), &["query", "instant", "-o", "json", &self.address, query]).await?;
+        Ok(serde_json::from_str(&answer).expect("a list of series"))
+    }
+
     /// Waits until the query finds a series.
     pub async fn finds(&self, query: &str) {
-        let look = async || {
-            let answer = promtool(self.folder.path(), &["query", "instant", "-o", "json", &self.address, query]).await;
-            answer.map(|answer| serde_json::from_str::<Vec<Value>>(&answer).expect("a list of series"))
-        };
+        let look = || self.query(query);
         let found = until(query, look, |found| found.as_ref().is_ok_and(|series| !series.is_empty())).await;
         found.expect("an answer");
     }

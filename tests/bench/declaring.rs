@@ -1,13 +1,14 @@
 //! Many ShareGroupDLQs: until all are Ready, at rest, all of them changed, and taken over by a new process.
 
-use super::{PATIENCE, number, row};
-use crate::support::{Cluster, Kafka, Operator, Options};
+use super::{PATIENCE, compare, number, seconds};
+use crate::support::{Cluster, Kafka, Operator, Options, until_within};
+use futures::future::try_join_all;
 use futures::{StreamExt, stream};
 use kube::api::{ListParams, Patch, PatchParams};
 use kube::runtime::{WatchStreamExt, watcher};
 use kube::{Api, ResourceExt};
 use redrive::api::{ShareGroupDLQ, conditions};
-use redrive::kafka::admin::{Admin, NewTopic};
+use redrive::kafka::admin::{Admin, ConfigChange, Configs, NewTopic};
 use serde_json::{Value, json};
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::{Duration, Instant};
@@ -120,6 +121,22 @@ impl Bench {
         stream::iter(ready).for_each_concurrent(WRITES, write).await;
         began.elapsed()
     }
+
+    /// How long Kafka alone takes until a new setting is in force on as many topics.
+    async fn alter_topics(&self) -> Duration {
+        let (admin, began) = (Admin::connect(&self.kafka.settings()).with_timeout(PATIENCE), Instant::now());
+        let change = [ConfigChange::set("retention.ms", "3600000")];
+        let topics: Vec<_> = (0..self.count).map(|number| format!("floor-{number}")).collect();
+        try_join_all(topics.iter().map(|topic| admin.alter_topic_config(topic, &change))).await.expect("changed");
+        // A broker shows a change before it has carried it out, and the next only after that.
+        let (first, next) = (BTreeSet::from([topics[0].clone()]), [ConfigChange::set("retention.ms", "7200000")]);
+        admin.alter_topic_config(&topics[0], &next).await.expect("changed");
+        let look = async || admin.topic_configs(&first).await.expect("an answer").remove(&topics[0])?.ok();
+        let is_next =
+            |configs: &Option<Configs>| configs.iter().any(|all| all.value("retention.ms") == Some("7200000"));
+        until_within(PATIENCE, "the change", look, is_next).await;
+        began.elapsed()
+    }
 }
 
 /// How long the operator is watched at rest: two looks at everything.
@@ -142,10 +159,6 @@ fn name(number: usize) -> String {
     format!("bench-{number}")
 }
 
-fn seconds(time: Duration) -> String {
-    format!("{:.1} s", time.as_secs_f64())
-}
-
 #[tokio::test]
 #[ignore = "a measurement: make bench"]
 async fn declaring() {
@@ -166,7 +179,7 @@ async fn declaring() {
     until_calm(&operator).await;
     let floor = bench.floor(declared, count).await;
     let what = format!("{count} ShareGroupDLQs applied until Ready, beside the same writes without an operator");
-    row(&what, seconds(ready), seconds(floor), floor.as_secs_f64() / ready.as_secs_f64());
+    compare(&what, ready, floor);
     println!("peak memory of the operator: {} MiB", operator.peak_memory() >> 20);
 
     bench.kafka.proxy.requests();
@@ -187,9 +200,11 @@ async fn declaring() {
     let ready = bench.until_ready(began, 2).await;
     println!("Kafka requests for the change: {:?}", bench.kafka.proxy.requests());
     until_calm(&operator).await;
-    let floor = bench.floor(changed, 0).await;
+    let (objects, topics) = (bench.floor(changed, 0).await, bench.alter_topics().await);
+    println!("the bare writes: {} to the API server, {} to Kafka", seconds(objects), seconds(topics));
+    let floor = objects + topics;
     let what = format!("one setting of all {count} topics changed, beside the same writes without an operator");
-    row(&what, seconds(ready), seconds(floor), floor.as_secs_f64() / ready.as_secs_f64());
+    compare(&what, ready, floor);
 
     operator.kill();
     operator.ended().await;

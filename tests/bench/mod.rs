@@ -1,8 +1,13 @@
 //! Measurements, each as a ratio to a peer on the same broker in the same run: `make bench`. They prove nothing about what is
 //! right, and so are no part of `make test`.
 
+mod concurrent;
 mod declaring;
 mod querying;
+mod queues;
+mod soak;
+mod takeover;
+mod transactions;
 
 use crate::support::{AS_SHIPPED, Kafka, Operator, Options, Story, java, message, reason, until_within};
 use redrive::api::DLQReplayStatus;
@@ -23,6 +28,15 @@ fn number(name: &str, default: usize) -> usize {
     std::env::var(name).ok().and_then(|value| value.parse().ok()).unwrap_or(default)
 }
 
+fn seconds(time: Duration) -> String {
+    format!("{:.1} s", time.as_secs_f64())
+}
+
+/// A line of two times.
+fn compare(what: &str, ours: Duration, peer: Duration) {
+    row(what, seconds(ours), seconds(peer), peer.div_duration_f64(ours));
+}
+
 /// One line of the table.
 fn row(what: &str, ours: String, peer: String, ratio: f64) {
     println!("| {what} | {ours} | {peer} | {ratio:.2} |");
@@ -30,25 +44,40 @@ fn row(what: &str, ours: String, peer: String, ratio: f64) {
 
 /// A story whose group has dead letters of `count` more records of `size` bytes.
 async fn filled(name: &str, count: usize, size: usize) -> Story {
-    let kafka = Kafka::own(Options { jvm: &AS_SHIPPED, ..Options::default() }).await;
-    // Past the proxy that other tests cut connections with.
-    let direct = json!({"kafka": {"bootstrapServers": kafka.direct()}});
-    let story = Story::begin_on(kafka, name).await.and_dead_letters(2, direct).await;
-    let mut sender = Sender::own(&kafka.settings(), "filling").await.expect("a producer");
-    let value = bytes::Bytes::from(vec![b'v'; size]);
-    let places = [0, 1].map(|partition| Arc::new(TopicPartition::new(name, partition)));
-    for _ in 0..count.div_ceil(CHUNK) {
-        let record = |i: usize| Outgoing::new(places[i % 2].clone(), None, Some(value.clone()), vec![]);
-        let (filling, places, _) =
-            sender.transact((0..CHUNK).map(record).collect(), |_| Vec::new()).await.expect("records");
-        let letters = places.iter().map(|at| letter(&story, at.to.partition, at.offset)).collect();
-        sender = filling.transact(letters, |_| Vec::new()).await.expect("dead letters").0;
-    }
+    let story = begin(name, 2, 1).await;
+    fill(&story, count, size, (2, 1)).await;
     story
 }
 
+async fn broker() -> &'static Kafka {
+    Kafka::own(Options { jvm: &AS_SHIPPED, ..Options::default() }).await
+}
+
+/// A story with two dead letters, and so many partitions of the source and of the dead-letter topic.
+async fn begin(name: &str, of_source: usize, of_letters: usize) -> Story {
+    let kafka = broker().await;
+    kafka.clients().create_topic(name, of_source as i32, json!({})).await;
+    // Past the proxy that other tests cut connections with.
+    let dlq = json!({"kafka": {"bootstrapServers": kafka.direct()}, "topic": {"partitions": of_letters}});
+    Story::begin_with_topic(kafka, name, of_source).await.and_dead_letters(2, dlq).await
+}
+
+async fn fill(story: &Story, count: usize, size: usize, (of_source, of_letters): (i32, i32)) {
+    let mut sender = Sender::own(&story.kafka.settings(), "filling").await.expect("a producer");
+    let value = bytes::Bytes::from(vec![b'v'; size]);
+    let places: Vec<_> =
+        (0..of_source).map(|partition| Arc::new(TopicPartition::new(&story.name, partition))).collect();
+    for _ in 0..count.div_ceil(CHUNK) {
+        let record = |i: usize| Outgoing::new(places[i % places.len()].clone(), None, Some(value.clone()), vec![]);
+        let (filling, places, _) =
+            sender.transact((0..CHUNK).map(record).collect(), |_| Vec::new()).await.expect("records");
+        let letters = places.iter().map(|at| letter(story, at.to.partition, at.offset, of_letters)).collect();
+        sender = filling.transact(letters, |_| Vec::new()).await.expect("dead letters").0;
+    }
+}
+
 /// As the broker writes them.
-fn letter(story: &Story, partition: i32, offset: i64) -> Outgoing {
+fn letter(story: &Story, partition: i32, offset: i64, partitions: i32) -> Outgoing {
     let header = |key: &str, value: String| Header::new(key, Some(value.as_bytes()));
     let headers = vec![
         header("__dlq.errors.topic", story.name.clone()),
@@ -58,7 +87,7 @@ fn letter(story: &Story, partition: i32, offset: i64) -> Outgoing {
         header("__dlq.errors.delivery.count", "1".into()),
         header("__dlq.errors.message", "Offset rejected by client.".into()),
     ];
-    Outgoing::new(TopicPartition::new(story.dead_letter_topic(), 0).into(), None, None, headers)
+    Outgoing::new(TopicPartition::new(story.dead_letter_topic(), partition % partitions).into(), None, None, headers)
 }
 
 /// What Kafka's own tool prints.
@@ -72,13 +101,14 @@ async fn tool(class: &str, arguments: &[&str]) -> String {
 }
 
 /// Records a second of kafka-producer-perf-test.sh, which is idempotent and waits for all replicas by default.
-async fn producer_rate(kafka: &Kafka, topic: &str, count: usize, size: usize) -> f64 {
+async fn producer_rate(kafka: &Kafka, topic: &str, count: usize, size: usize, more: &[&str]) -> f64 {
     let servers = format!("bootstrap.servers={}", kafka.direct());
     let (count, size) = (count.to_string(), size.to_string());
     let arguments =
         ["--topic", topic, "--num-records", &count, "--record-size", &size, "--throughput", "-1", "--producer-props"];
     let told =
-        tool("org.apache.kafka.tools.ProducerPerformance", &[&arguments[..], &[&servers, "acks=all"]].concat()).await;
+        tool("org.apache.kafka.tools.ProducerPerformance", &[&arguments[..], &[&servers, "acks=all"], more].concat())
+            .await;
     let last = told.lines().rev().find(|line| line.contains("records/sec")).unwrap_or_default();
     let rate = last.split(", ").nth(1).and_then(|part| part.split(' ').next()?.parse().ok());
     rate.unwrap_or_else(|| panic!("a rate in {told}"))
@@ -153,7 +183,7 @@ async fn sending() {
         for topic in ["to", "peer", "kcat"] {
             story.clients.create_topic(&format!("{name}-{topic}"), 2, json!({})).await;
         }
-        let peer = producer_rate(story.kafka, &format!("{name}-peer"), count, size).await;
+        let peer = producer_rate(story.kafka, &format!("{name}-peer"), count, size, &[]).await;
         let target = json!({"topic": format!("{name}-to")});
         let spec =
             json!({"action": "Replay", "strategy": "AllAtOnce", "target": target, "messagesPerSecond": 1_000_000});
@@ -185,28 +215,33 @@ async fn previewing() {
     for count in [100_000, number("BENCH_LETTERS", 1_000_000)] {
         let name = format!("bench-previewing-{count}");
         let story = filled(&name, count, 100).await;
-        let letters = consumer_time(story.kafka, &story.dead_letter_topic(), count).await;
-        let originals = consumer_time(story.kafka, &name, count).await;
-        let began = Instant::now();
-        story.create_replay("look", json!({})).await;
-        let replay = story.until_replay_within(PATIENCE, "look", "a preview", |status| status.preview.is_some()).await;
-        let ours = began.elapsed();
-        let seen = replay.status.and_then(|status| status.preview).map_or(0, |preview| preview.messages);
-        assert_eq!(seen as usize, count + 2);
-        let told = |time: Duration| format!("{:.1} s", time.as_secs_f64());
-        let ratio = |peer: Duration| peer.as_secs_f64() / ours.as_secs_f64();
-        let what = format!("previewing {count} dead letters, each with its original");
-        let both = letters + originals;
-        row(&format!("{what}, beside kafka-consumer-perf-test on both topics"), told(ours), told(both), ratio(both));
-        row(
-            &format!("{what}, beside the same on the dead-letter topic alone"),
-            told(ours),
-            told(letters),
-            ratio(letters),
-        );
-        println!("peak memory of the operator: {} MiB", story.operator.peak_memory() >> 20);
+        preview(&story, count).await;
         replaying_all(&story, count + 2).await;
     }
+}
+
+#[tokio::test]
+#[ignore = "a measurement: make bench"]
+async fn partitions() {
+    let (story, tenth) = (begin("bench-partitions", 100, 100).await, number("BENCH_LETTERS", 10_000_000) / 10);
+    println!("in 100 partitions");
+    for (more, all) in [(tenth, tenth), (9 * tenth, 10 * tenth)] {
+        fill(&story, more, 100, (100, 100)).await;
+        preview(&story, all).await;
+    }
+}
+
+async fn preview(story: &Story, count: usize) {
+    let letters = consumer_time(story.kafka, &story.dead_letter_topic(), count).await;
+    let peer = letters + consumer_time(story.kafka, &story.name, count).await;
+    let (name, began) = (format!("look-{count}"), Instant::now());
+    story.create_replay(&name, json!({})).await;
+    let replay = story.until_replay_within(PATIENCE, &name, "a preview", |status| status.preview.is_some()).await;
+    let what = format!("previewing {count} dead letters, beside kafka-consumer-perf-test on both topics");
+    compare(&what, began.elapsed(), peer);
+    let seen = replay.status.and_then(|status| status.preview).map_or(0, |preview| preview.messages);
+    assert_eq!(seen as usize, count + 2);
+    println!("peak memory of the operator: {} MiB", story.operator.peak_memory() >> 20);
 }
 
 /// All of them are replayed too: in bounded memory, with a status that stays small, and each is there.

@@ -136,6 +136,10 @@ impl Operator {
         line.trim().trim_end_matches(" kB").parse::<u64>().expect("a number") << 10
     }
 
+    pub fn open_files(&self) -> usize {
+        std::fs::read_dir(format!("/proc/{}/fd", self.process.pid())).expect("the process's files").count()
+    }
+
     /// The processor time it has taken so far.
     pub fn cpu_time(&self) -> Duration {
         let stat =
