@@ -11,7 +11,7 @@ rust_tools := cargo cc c++ make
 environment_tools := kubernetes openssl setpriv java javac mvn
 programs := etcd kube-apiserver kubectl kube-controller-manager helm
 
-.PHONY: help demo test test-pods test-version bench test-environment cluster helm kafka build dist crds lint clean tools rust-tools lint-tools
+.PHONY: help demo test test-pods test-version bench test-environment cluster helm kafka build dist crds lint audit sbom clean tools rust-tools lint-tools
 
 help:
 	@echo "make demo              shows Redrive at work on a real API server and a real Kafka broker"
@@ -25,6 +25,8 @@ help:
 	@echo "make dist              the plugin for this machine, packed for krew, in dist/"
 	@echo "make crds              writes crds/ and docs/api.md anew from crates/api, and manifests/policies.yaml from the chart"
 	@echo "make lint              format, clippy, the chart, and whether crds/ is up to date"
+	@echo "make audit             licences, sources and advisories of all crates (deny.toml)"
+	@echo "make sbom IMAGE=redrive   what is in that image, as dist/redrive.spdx.json"
 	@echo "make clean             removes all that was built"
 
 # All at once, as the crate itself is compiled on one core. The demo does without controllers and helm.
@@ -61,12 +63,13 @@ test-version: tools kafka
 	@REDRIVE_KUBERNETES=$(KUBERNETES) tests/cluster/programs.sh $(REDRIVE_CACHE)/$(REDRIVE_CLUSTER) $(programs)
 	@cargo test --workspace --test redrive -- versions:: manifests::
 
-# One after the other, as they share the machine. BENCH=declaring, previewing, querying or sending does one of them. What is
-# measured is the program as the image has it, whose build takes ten minutes or more.
+# One after the other, as they share the machine. BENCH names one part (docs/performance.md); the soak of an hour runs only so.
+# What is measured are the programs as the image has them, whose build takes ten minutes or more.
 bench: export REDRIVE_OPERATOR ?= $(target)/image/redrive
-bench: tools cluster kafka
-	@cargo build --profile image --bin redrive
-	@cargo test --release --test redrive -- bench::$(BENCH) --ignored --nocapture --test-threads=1
+bench: export REDRIVE_PLUGIN ?= $(target)/image/kubectl-redrive
+bench: test-environment
+	@cargo build --locked --profile image --workspace --bins
+	@cargo test --release --workspace --test redrive -- bench::$(BENCH) $(if $(BENCH),,--skip soak) --ignored --nocapture --test-threads=1
 
 test-environment: tools cluster kafka
 	@tests/tools.sh prometheus promtool
@@ -115,6 +118,17 @@ lint: lint-tools build helm
 	done
 	$(defaults) | diff -u charts/redrive/files/defaults.yaml - || { echo "the chart's defaults are not up to date: make crds" >&2; exit 1; }
 	$(helm) lint --strict charts/redrive
+
+# The advisories are fetched from RustSec's repository; the other checks need only the crates.
+CHECKS ?= advisories bans licenses sources
+audit:
+	@tests/tools.sh cargo cargo-deny
+	cargo deny --locked --workspace check $(CHECKS)
+
+sbom:
+	@[ -n "$(IMAGE)" ] || { echo "of which image? make sbom IMAGE=redrive" >&2; exit 1; }
+	@tests/tools.sh syft
+	SYFT_CHECK_FOR_APP_UPDATE=false syft scan "$(IMAGE)" -o spdx-json=dist/redrive.spdx.json
 
 clean:
 	cargo clean

@@ -7,6 +7,8 @@ how_to_get() {
     cargo) echo "Rust 1.90 or newer: https://rustup.rs" ;;
     cargo-fmt) echo "rustup component add rustfmt" ;;
     cargo-clippy) echo "rustup component add clippy" ;;
+    cargo-deny) echo "it: cargo install cargo-deny --locked" ;;
+    syft) echo "Syft: https://github.com/anchore/syft" ;;
     go) echo "Go 1.26 or newer: https://go.dev/dl" ;;
     kubernetes) echo "micromamba, which gets Kubernetes ready-made (https://mamba.readthedocs.io), or Go 1.26, which builds it in 15 minutes (https://go.dev/dl)" ;;
     kube-*) echo "it on the PATH from https://kubernetes.io/releases/download, or micromamba, which gets it: https://mamba.readthedocs.io" ;;

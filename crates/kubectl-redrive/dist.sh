@@ -19,8 +19,8 @@ chmod 755 "$stage"/kubectl*
 cp "$repo/LICENSE" "$stage"
 mkdir -p "$folder"
 cd "$folder"
-tar -C "$stage" --owner=0 --group=0 -cf - kubectl-redrive kubectl_complete-redrive LICENSE |
-  gzip >"kubectl-redrive_${version}_$platform.tar.gz"
+tar -C "$stage" --owner=0 --group=0 --numeric-owner --mtime="@${SOURCE_DATE_EPOCH:-0}" --mode=go=rX -cf - kubectl-redrive kubectl_complete-redrive LICENSE |
+  gzip -n >"kubectl-redrive_${version}_$platform.tar.gz"
 
 cat >redrive.yaml <<END
 apiVersion: krew.googlecontainertools.github.com/v1alpha2
