@@ -116,13 +116,13 @@ impl Controller {
     /// Watches and reconciles the objects of one source.
     async fn work(self: Arc<Self>, watch: usize, source: Source, shutdown: Shutdown) {
         let Source { api, store, writer, woken } = source;
-        let tapped = self.clone();
         let changed = watcher(api, watch_config())
             .default_backoff()
             .modify(|object| object.meta_mut().managed_fields = None)
             .reflect(writer)
-            .inspect_ok(move |event| tapped.track(watch, event))
-            .applied_objects()
+            .inspect_ok(|event| self.track(watch, event))
+            .map_ok(|event| stream::iter(self.stored(watch, event)).map(Arc::unwrap_or_clone).map(Ok))
+            .try_flatten()
             // Our own status writes are no reason to look again.
             .predicate_filter(predicates::generation.combine(predicates::annotations), Default::default())
             .map_ok(|object| ReconcileRequest::from(ObjectRef::from_obj(&object)));
@@ -135,6 +135,16 @@ impl Controller {
                 std::future::ready(())
             })
             .await;
+    }
+
+    /// What the event has put into the store. A list gets there only with its last page: looked for before that, a new object
+    /// would not be found, and never be asked for again.
+    fn stored(&self, watch: usize, event: Event<Guarded>) -> Vec<Arc<Guarded>> {
+        match event {
+            Event::Apply(object) => vec![Arc::new(object)],
+            Event::InitDone => self.register.listed(watch),
+            Event::Init | Event::InitApply(_) | Event::Delete(_) => vec![],
+        }
     }
 
     /// A deleted object hands over to those that waited for it. They hear of its changes too, for its `deletionPolicy`.

@@ -2,6 +2,7 @@
 
 use crate::api::ShareGroupDLQ;
 use futures::future::join_all;
+use kube::ResourceExt;
 use kube::core::DeserializeGuard;
 use kube::runtime::reflector::{ObjectRef, Store};
 use kube::runtime::watcher::Event;
@@ -64,9 +65,16 @@ impl Register {
             Event::Apply(object) => self.index().put(watch, object),
             Event::Delete(object) => self.index().remove(&(watch, ObjectRef::from_obj(object))),
             // Begun anew, a watch does not tell what was deleted meanwhile.
-            Event::InitDone => self.index().replace(watch, &self.stores[watch].state()),
+            Event::InitDone => self.index().replace(watch, &self.listed(watch)),
             Event::Init | Event::InitApply(_) => {}
         }
+    }
+
+    /// All that a watch has brought, in the order of a list: the store's own differs from one process to the next.
+    pub fn listed(&self, watch: usize) -> Vec<Arc<Guarded>> {
+        let mut all = self.stores[watch].state();
+        all.sort_by_cached_key(|object| (object.namespace(), object.name_any()));
+        all
     }
 
     /// Those of the group, or of a topic of that name or id. `id` as statuses have it.
