@@ -1,51 +1,48 @@
-//! The real controller, engine and Kafka client against a model broker, in simulated time, from a seed.
+//! The real controllers, engine and Kafka client against a model broker, in simulated time, from a seed.
 //! See docs/simulation.md.
 
 mod api_server;
 mod conformance;
 mod dice;
 mod faults;
-mod invariants;
 mod kafka;
 mod network;
 mod operators;
+mod queues;
+mod relist;
+mod replays;
 mod schemas;
 mod system;
-mod truth;
-mod user;
 mod world;
 
+use self::dice::Dice;
+use self::queues::Queues;
+use self::replays::Replays;
+use self::world::{Plot, World};
 use std::collections::BTreeMap;
 use std::ops::Range;
 use std::process::{Command, exit};
 use std::sync::mpsc::{Receiver, sync_channel};
 use std::{env, panic, thread};
 
-const TEST: &str = "simulation::every_history_keeps_the_invariants";
-const SEEDS: Range<u64> = 0..1000;
 /// Has the seed, in the process that lives through its history.
 const CHILD: &str = "REDRIVE_SIMULATED_SEED";
-/// The ends that the usual seeds have to reach, or they show too little.
-const ENDS: [&str; 9] = [
-    "AllSettled",
-    "SentWithoutCheck",
-    "Dismissed",
-    "Cancelled",
-    "MessagesReturned",
-    "Interrupted",
-    "SelectionChanged",
-    "TargetChanged",
-    "LedgerLost",
-];
 
 #[test]
 fn every_history_keeps_the_invariants() {
-    if let Ok(seed) = env::var(CHILD) {
-        live(seed.parse().expect("a seed"));
-    }
-    let seeds = env::var("REDRIVE_SEEDS").map_or(SEEDS, |seeds| parse_seeds(&seeds));
+    run_seeds::<Replays>();
+}
+
+#[test]
+fn every_history_of_queues_ends_as_declared() {
+    run_seeds::<Queues>();
+}
+
+fn run_seeds<P: Plot>() {
+    live_if_child(P::live);
+    let seeds = env::var("REDRIVE_SEEDS").map_or(P::SEEDS, |seeds| parse_seeds(&seeds));
     let (mut tally, mut failed, mut count) = (BTreeMap::<String, u64>::new(), Vec::new(), 0);
-    for (seed, History { story, held }) in histories(&seeds) {
+    for (seed, History { story, held }) in histories(P::TEST, &seeds) {
         count += 1;
         if seeds == (seed..seed + 1) || (!held && failed.is_empty()) {
             println!("{story}");
@@ -60,20 +57,22 @@ fn every_history_keeps_the_invariants() {
     println!("seeds {seeds:?}: {tally:#?}");
     assert!(
         failed.is_empty(),
-        "seeds {failed:?} failed. Read one: REDRIVE_SEEDS={} cargo test --workspace --test redrive {TEST}",
-        failed[0]
+        "seeds {failed:?} failed. Read one: REDRIVE_SEEDS={} cargo test --workspace --test redrive {}",
+        failed[0],
+        P::TEST
     );
-    let missed: Vec<_> = faults::names().chain(ENDS).filter(|what| !tally.contains_key(*what)).collect();
-    assert!(seeds != SEEDS || missed.is_empty(), "no history had {missed:?}");
+    let missed: Vec<_> =
+        World::<P>::fault_names().chain(P::ENDS.iter().copied()).filter(|what| !tally.contains_key(*what)).collect();
+    assert!(seeds != P::SEEDS || missed.is_empty(), "no history had {missed:?}");
 }
 
 /// The story ends with a checksum of all that went over the wire.
 #[test]
 fn a_seed_replays_exactly() {
-    for seed in 0..10 {
-        let story = History::of(seed).story;
-        assert!(story.contains("checksum"), "seed {seed}: {story}");
-        assert_eq!(story, History::of(seed).story, "seed {seed}");
+    for (test, seed) in (0..10).flat_map(|seed| [(Replays::TEST, seed), (Queues::TEST, seed)]) {
+        let story = History::of(test, seed).story;
+        assert!(story.contains("checksum"), "{test}, seed {seed}: {story}");
+        assert_eq!(story, History::of(test, seed).story, "{test}, seed {seed}");
     }
 }
 
@@ -84,9 +83,9 @@ struct History {
 
 impl History {
     /// In a process of its own: clocks are the whole process's, and so is a counter by which tokio seeds `select!`.
-    fn of(seed: u64) -> Self {
+    fn of(test: &str, seed: u64) -> Self {
         let mut command = Command::new(env::current_exe().expect("this program"));
-        command.args([TEST, "--exact", "--nocapture", "--quiet"]).env(CHILD, seed.to_string());
+        command.args([test, "--exact", "--nocapture", "--quiet"]).env(CHILD, seed.to_string());
         let output = command.output().expect("this program starts");
         let story = String::from_utf8_lossy(&[output.stdout, output.stderr].concat()).into_owned();
         Self { held: output.status.success() && story.contains("all held"), story }
@@ -94,17 +93,20 @@ impl History {
 }
 
 /// On all processors that this process may use.
-fn histories(seeds: &Range<u64>) -> Receiver<(u64, History)> {
+fn histories(test: &'static str, seeds: &Range<u64>) -> Receiver<(u64, History)> {
     let workers = thread::available_parallelism().map_or(1, usize::from);
     let (done, histories) = sync_channel(workers);
     for worker in 0..workers {
         let (mut seeds, done) = (seeds.clone().skip(worker).step_by(workers), done.clone());
-        thread::spawn(move || seeds.try_for_each(|seed| done.send((seed, History::of(seed)))));
+        thread::spawn(move || seeds.try_for_each(|seed| done.send((seed, History::of(test, seed)))));
     }
     histories
 }
 
-fn live(seed: u64) -> ! {
+/// In the process of a history it does not return.
+fn live_if_child<P: Plot>(live: fn(Dice) -> World<P>) {
+    let Ok(seed) = env::var(CHILD) else { return };
+    let seed = seed.parse().expect("a seed");
     system::limit_processor(60);
     system::simulate(seed);
     // A panic in a task of the operator counts too, though tokio would catch it.
@@ -113,7 +115,10 @@ fn live(seed: u64) -> ! {
         exit(1);
     }));
     // A new thread draws the keys of its hash maps anew.
-    let history = thread::Builder::new().stack_size(16 << 20).spawn(move || world::World::new(seed).run());
+    let history = thread::Builder::new().stack_size(16 << 20).spawn(move || {
+        let network = live(Dice::new(seed)).network;
+        system::tell(format!("all held; {} requests with checksum {:08x}", network.requests, network.checksum));
+    });
     history.expect("a thread").join().expect("a panic ends the process");
     exit(0)
 }

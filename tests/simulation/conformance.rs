@@ -3,12 +3,14 @@
 mod pair;
 
 use self::pair::{Answer, Pair};
-use super::kafka::share_group::{DELIVERY_LIMIT, Temper};
+use super::kafka::configs::LOCK_DURATION;
+use super::kafka::share_group::Temper;
 use super::kafka::{DEAD_LETTERS, GROUP, SOURCE};
 use crate::support::{Found, until};
 use kafka_protocol::ResponseError::*;
 use kafka_protocol::records::Record;
 use redrive::kafka::admin::Admin;
+use redrive::kafka::config::{CONSENT, TOPIC_NAME};
 use serde_json::json;
 
 /// A new producer with one record in an open transaction. Its epoch.
@@ -136,10 +138,10 @@ async fn dead_letters(name: &'static str, temper: Temper, reads_committed: bool,
     pair.fetch(0, true).await?;
 
     pair.model.create_topic(DEAD_LETTERS, 1);
-    let group = &mut pair.model.group;
-    (group.temper, group.reads_committed, group.drops_letters, group.copies) =
-        (temper, reads_committed, !consents, true);
-    group.set_empty(false);
+    pair.model.keep_dead_letters(reads_committed, true);
+    pair.model.configure_topic(DEAD_LETTERS, CONSENT, consents);
+    pair.model.group.temper = temper;
+    pair.model.group.set_empty(false);
     pair.let_time_pass();
     let source = &pair.model.topics[SOURCE];
     assert_eq!(pair.model.group.offsets(source.id, 0, &source.partitions[0]).1, 0, "the model's lag");
@@ -156,15 +158,11 @@ async fn dead_letters(name: &'static str, temper: Temper, reads_committed: bool,
 /// With a group like the model's. Its dead letters once its lag is 0.
 async fn fail_really(pair: &Pair, name: &str) -> Vec<Found> {
     let (clients, letters, group) = (pair.real.clients(), format!("dlq.{name}"), &pair.model.group);
-    let consent = json!({"errors.deadletterqueue.group.enable": (!group.drops_letters).to_string()});
-    clients.create_topic(&letters, 1, consent).await;
-    let configs = json!({
-        "share.auto.offset.reset": "earliest",
-        "share.delivery.count.limit": DELIVERY_LIMIT.to_string(),
-        "share.isolation.level": if group.reads_committed { "read_committed" } else { "read_uncommitted" },
-        "errors.deadletterqueue.topic.name": letters,
-        "errors.deadletterqueue.copy.record.enable": "true",
-    });
+    clients.create_topic(&letters, 1, json!(pair.model.topics[DEAD_LETTERS].configs)).await;
+    let mut configs = pair.model.group_configs[GROUP].clone();
+    configs.insert(TOPIC_NAME.into(), letters.clone());
+    // On a busy machine the model's short lock would run out.
+    configs.remove(LOCK_DURATION);
     clients.ask("alterConfigs", json!({"resource": "GROUP", "name": name, "set": configs})).await;
     let verdict = if group.temper == Temper::Rejects { "REJECT" } else { "RELEASE" };
     clients.start_share_consumer(name, name, name, json!({"default": verdict})).await;

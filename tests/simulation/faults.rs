@@ -1,19 +1,17 @@
-//! What goes wrong, and when: as any request leaves an operator, and most often within a transaction.
+//! What goes wrong, and when: as any request leaves an operator, and most often one that writes.
 
-use super::dice::Dice;
 use super::kafka::wire::{Quota, api_of};
-use super::kafka::{ARCHIVE, DEAD_LETTERS, LEDGER, SOURCE};
 use super::network::Mishap::{
     self, DoubledAnswer, HalfOpen, LateAnswer, LateRequest, LostAnswer, LostRequest, StrayRequest,
 };
 use super::network::{Network, Request};
 use super::operators::Operator;
 use super::system::{Millis, now, tell};
-use super::world::World;
-use kafka_protocol::messages::ApiKey::{AddPartitionsToTxn, EndTxn, Fetch, InitProducerId, Metadata, Produce};
+use super::world::{Plot, World};
+use kafka_protocol::messages::ApiKey::{Fetch, Metadata, Produce};
 
 /// Its words in the story, and what it does for so long.
-type Fault = (&'static str, fn(&mut World, Millis));
+pub type Fault<P> = (&'static str, fn(&mut World<P>, Millis));
 
 const MISHAPS: [(&str, Mishap); 7] = [
     ("a request is lost", LostRequest),
@@ -25,48 +23,10 @@ const MISHAPS: [(&str, Mishap); 7] = [
     ("a connection goes half-open", HalfOpen),
 ];
 
-const OF_OPERATORS: &[Fault] = &[
-    ("the leader crashes", |world, _| world.operators.crash_leader()),
-    ("the leader gets SIGTERM", |world, _| world.with_leader(Operator::terminate)),
-    ("the leader freezes", World::freeze),
-    ("the leader loses its lease", |world, _| world.with_leader(|leader| leader.lose_lease())),
-    ("the lease changes hands behind the leader's back", |world, _| world.operators.free_at = now()),
-    ("the leader's clock jumps", World::jump_clock),
-];
-
-const OF_KAFKA: &[Fault] = &[
-    ("a broker crashes", World::crash_broker),
-    ("leaders and coordinator move", |world, _| world.kafka.move_leaders()),
-    ("markers are late", |world, time| world.kafka.transactions.stalled_until = now() + time.min(3000)),
-    ("a quota is used up", World::throttle),
-    ("retention deletes records", |world, _| world.delete_records()),
-    ("the ledger is compacted", |world, _| world.kafka.logs(LEDGER).iter_mut().for_each(|log| log.compact())),
-    ("a topic is made anew", World::make_anew),
-    ("the dead-letter topic withdraws its consent", World::drop_letters),
-    ("the consumer leaves", World::empty_group),
-    ("new messages arrive", |world, _| (0..2).for_each(|_| world.kafka.produce())),
-];
-
-const OF_KUBERNETES: &[Fault] = &[
-    ("a pause", |world, time| world.pause(time.min(4000))),
-    ("a cancel", |world, _| world.cancel()),
-    ("a deletion", |world, _| world.delete()),
-    ("the API server takes no status", |world, time| world.api.refuses_until = now() + time.min(4000)),
-    ("the API server loses an answer and its watches", |world, _| {
-        world.api.loses_answer = true;
-        world.api.end_watches();
-    }),
-];
-
-const FAMILIES: [&[Fault]; 3] = [OF_OPERATORS, OF_KAFKA, OF_KUBERNETES];
-
-pub fn names() -> impl Iterator<Item = &'static str> {
-    FAMILIES.into_iter().flatten().map(|fault| fault.0).chain(MISHAPS.map(|mishap| mishap.0))
-}
-
+#[derive(Default)]
 pub struct Faults {
     left: i64,
-    /// One in so many requests of a transaction meets a fault.
+    /// One in so many requests that write meets a fault.
     rarity: u64,
     /// So many of them pass first, or most faults would be spent before a message is sent.
     spared: i64,
@@ -75,15 +35,45 @@ pub struct Faults {
 }
 
 impl Faults {
-    pub fn new(dice: &mut Dice) -> Self {
-        Self { left: dice.within(2..8), rarity: dice.pick(&[4, 8, 16]), spared: dice.pick(&[0, 6, 12, 12]), over_at: 0 }
+    pub fn new(most: i64, rarity: u64, spared: i64) -> Self {
+        Self { left: most, rarity, spared, over_at: 0 }
+    }
+
+    pub fn have_struck(&self) -> bool {
+        self.over_at > 0
     }
 }
 
-impl World {
+impl<P: Plot> World<P> {
+    const FAULTS: &'static [Fault<P>] = &[
+        ("the leader crashes", |world, _| world.operators.crash_leader()),
+        ("the leader gets SIGTERM", |world, _| world.with_leader(Operator::terminate)),
+        ("the leader freezes", World::freeze),
+        ("the leader loses its lease", |world, _| world.with_leader(|leader| leader.lose_lease())),
+        ("the lease changes hands behind the leader's back", |world, _| world.operators.free_at = now()),
+        ("the leader's clock jumps", World::jump_clock),
+        ("a broker crashes", World::crash_broker),
+        ("leaders and coordinator move", |world, _| world.kafka.move_leaders()),
+        ("a quota is used up", World::throttle),
+        ("the API server takes no write", |world, time| world.api.refuses_until = now() + time.min(4000)),
+        ("the API server loses an answer and its watches", |world, _| {
+            world.api.loses_answer = true;
+            world.api.end_watches();
+        }),
+        ("the API server restarts", World::restart_api_server),
+        ("watch events are lost", World::lose_events),
+        ("others write the objects first", |world, _| {
+            (world.api.replays.conflicts, world.api.queues.conflicts) = (3, 3)
+        }),
+    ];
+
+    pub fn fault_names() -> impl Iterator<Item = &'static str> {
+        Self::FAULTS.iter().chain(P::FAULTS).map(|fault| fault.0).chain(MISHAPS.map(|mishap| mishap.0))
+    }
+
     pub fn tempt_fate(&mut self, request: &mut Request) {
         let api = api_of(&request.frame);
-        let is_writing = matches!(api, InitProducerId | AddPartitionsToTxn | Produce | EndTxn);
+        let is_writing = P::WRITES.contains(&api);
         self.faults.spared -= i64::from(is_writing);
         let mut rarity = self.faults.rarity * if is_writing { 1 } else { 15 };
         while self.faults.spared <= 0 && self.faults.left > 0 && self.dice.one_in(rarity) {
@@ -106,7 +96,7 @@ impl World {
             announce(words);
             request.mishap = Some((mishap, time));
         } else {
-            let (words, fault) = self.dice.pick(&FAMILIES.concat());
+            let (words, fault) = self.dice.pick(&[Self::FAULTS, P::FAULTS].concat());
             announce(words);
             fault(self, time);
         }
@@ -146,32 +136,19 @@ impl World {
         self.later(time, |world| world.kafka.quota = None);
     }
 
-    pub fn delete_records(&mut self) {
-        let topic = self.dice.pick(&[SOURCE, SOURCE, DEAD_LETTERS, ARCHIVE]);
-        for (partition, log) in self.kafka.logs(topic).iter_mut().enumerate() {
-            log.start = self.dice.within(log.start..log.end + 3).min(log.end);
-            tell(format!("{topic}-{partition} starts at {}", log.start));
-        }
+    fn restart_api_server(&mut self, time: Millis) {
+        self.api.stop_for(time);
+        self.later(time, |world| {
+            tell("the API server is back");
+            world.api.end_watches();
+        });
     }
 
-    fn make_anew(&mut self, _: Millis) {
-        let topic = self.dice.pick(&[SOURCE, DEAD_LETTERS, ARCHIVE, LEDGER]);
-        tell(format!("{topic} is empty and has another id"));
-        self.kafka.create_topic(topic, self.kafka.topics[topic].partitions.len());
-        self.api.describe(&self.kafka);
-    }
-
-    /// For good: a change that is undone between two looks can't be seen. A replay waits for it to be mended.
-    fn drop_letters(&mut self, _: Millis) {
-        self.kafka.group.drops_letters = true;
-        self.later(4000, Self::give_up);
-    }
-
-    fn empty_group(&mut self, time: Millis) {
-        self.kafka.group.set_empty(true);
-        self.later(time.min(4000), |world| {
-            tell("the consumer is back");
-            world.kafka.group.set_empty(false);
+    fn lose_events(&mut self, time: Millis) {
+        self.api.stall_watches();
+        self.later(time, |world| {
+            tell("the watches end; one that has missed a change gets 410 Gone");
+            world.api.end_watches();
         });
     }
 }

@@ -1,13 +1,16 @@
 //! The model of a Kafka cluster: plain state, changed by one request at a time and by the passing of time.
 
+pub mod configs;
 mod describing;
 pub mod log;
 mod reading;
 pub mod share_group;
+mod topics;
 pub mod transactions;
 pub mod wire;
 mod writing;
 
+use self::configs::Configs;
 use self::log::{Log, record};
 use self::share_group::ShareGroup;
 use self::transactions::Coordinator;
@@ -17,6 +20,7 @@ use kafka_protocol::ResponseError;
 use std::collections::BTreeMap;
 use uuid::Uuid;
 
+pub const ADDRESS: (&str, u16) = ("kafka.invalid", 9092);
 pub const CLUSTER: &str = "model";
 pub const GROUP: &str = "billing";
 pub const SOURCE: &str = "orders";
@@ -30,6 +34,15 @@ pub struct Topic {
     pub id: Uuid,
     pub created: Millis,
     pub partitions: Vec<Log>,
+    pub configs: Configs,
+}
+
+/// What a request has done to a topic, or to the configs of a group.
+pub enum Change {
+    Created(Uuid),
+    Altered(Uuid),
+    Deleted(Uuid),
+    Group(String),
 }
 
 pub struct Kafka {
@@ -45,6 +58,9 @@ pub struct Kafka {
     pub deleted: Vec<Topic>,
     pub transactions: Coordinator,
     pub group: ShareGroup,
+    pub group_configs: BTreeMap<String, Configs>,
+    pub broker_configs: Configs,
+    pub changes: Vec<Change>,
     pub quota: Option<wire::Quota>,
     /// What has happened, for the story.
     pub news: Vec<String>,
@@ -56,13 +72,16 @@ impl Kafka {
     pub fn new(brokers: usize, dice: Dice) -> Self {
         Self {
             now: 0,
-            address: ("kafka.invalid", 9092),
+            address: ADDRESS,
             brokers: vec![true; brokers],
             coordinator: 0,
             topics: BTreeMap::new(),
             deleted: Vec::new(),
             transactions: Coordinator::default(),
             group: ShareGroup::default(),
+            group_configs: BTreeMap::new(),
+            broker_configs: Configs::new(),
+            changes: Vec::new(),
             quota: None,
             news: Vec::new(),
             produced: 0,
@@ -79,11 +98,21 @@ impl Kafka {
     }
 
     /// In place of the one that has the name.
-    pub fn create_topic(&mut self, name: &str, partitions: usize) {
+    pub fn create_topic(&mut self, name: &str, partitions: usize) -> &mut Topic {
         let id = Uuid::from_u64_pair(self.dice.bits(), self.dice.bits());
         let partitions = (0..partitions).map(|_| Log::led_by(self.elect())).collect();
-        let topic = Topic { name: name.into(), id, created: self.now, partitions };
-        self.deleted.extend(self.topics.insert(name.into(), topic));
+        let topic = Topic { name: name.into(), id, created: self.now, partitions, configs: Configs::new() };
+        self.delete_topic(name);
+        self.topics.entry(name.into()).or_insert(topic)
+    }
+
+    pub fn delete_topic(&mut self, name: &str) {
+        self.deleted.extend(self.topics.remove(name));
+    }
+
+    /// Also one that is deleted.
+    pub fn topic_by_id(&self, id: Uuid) -> &Topic {
+        self.topics.values().chain(&self.deleted).find(|topic| topic.id == id).expect("a topic that there was")
     }
 
     pub fn was_made_anew(&self, name: &str) -> bool {

@@ -56,6 +56,8 @@ pub struct Network {
     busy: Vec<usize>,
     pub latency: Millis,
     pub requests: u64,
+    /// When a fault last made a request late.
+    pub last_held_up: Millis,
     /// Of every byte in either direction, and when it went.
     pub checksum: u32,
     dice: Dice,
@@ -64,7 +66,7 @@ pub struct Network {
 impl Network {
     pub fn new(latency: Millis, dice: Dice) -> Self {
         NETWORK.set(connect).expect("one network in a process");
-        Self { connections: Vec::new(), busy: Vec::new(), latency, requests: 0, checksum: 0, dice }
+        Self { connections: Vec::new(), busy: Vec::new(), latency, requests: 0, last_held_up: -1, checksum: 0, dice }
     }
 
     /// What the operator that ran last has written.
@@ -86,7 +88,10 @@ impl Network {
         }
         let delay = match request.mishap {
             Some((Mishap::LostRequest, _)) => return,
-            Some((Mishap::LateRequest | Mishap::StrayRequest, delay)) => delay,
+            Some((Mishap::LateRequest | Mishap::StrayRequest, delay)) => {
+                self.last_held_up = now();
+                delay
+            }
             _ => self.latency * if self.dice.one_in(12) { self.dice.within(2..6) } else { 1 },
         };
         self.connections.resize_with(self.connections.len().max(number + 1), Connection::default);

@@ -1,10 +1,10 @@
-//! Operator processes and their lease. Each process is a tokio runtime that runs the real controller of DLQReplays: it
+//! Operator processes and their lease. Each process is a tokio runtime that runs a real controller: it
 //! stands still while it is not run, and crashes by being dropped.
 
-use super::api_server::{ApiServer, NAMESPACE};
+use super::api_server::ApiServer;
 use super::system::{self, Millis, now, tell};
 use clap::{Args, Command, FromArgMatches};
-use redrive::api;
+use futures::future::BoxFuture;
 use redrive::context::{Config, Connections, Context, Events, Leadership, Metrics, Shutdown, Trigger};
 use std::sync::Arc;
 use std::time::Duration;
@@ -18,6 +18,8 @@ const HELD: Millis = 2000;
 const RENEWAL: Millis = 500;
 /// From SIGTERM to the end.
 const GRACE: Millis = 6000;
+
+type Controller = fn(Arc<Context>, Shutdown) -> BoxFuture<'static, ()>;
 
 pub struct Operator {
     runtime: Runtime,
@@ -37,18 +39,25 @@ pub struct Operators {
     /// When the lease can be taken.
     pub free_at: Millis,
     config: Config,
-    way: api::Kafka,
+    /// How often the controller renews what is known of a connection.
+    renewal: Duration,
+    controller: Controller,
 }
 
 impl Operators {
-    pub fn new(way: api::Kafka) -> Self {
+    pub fn new(renewal: Duration, controller: Controller) -> Self {
         let flags = Config::augment_args(Command::new("run")).get_matches_from(["run"]);
         let config = Config::from_arg_matches(&flags).expect("the defaults");
-        Self { all: Vec::new(), term: 0, free_at: 0, config, way }
+        Self { all: Vec::new(), term: 0, free_at: 0, config, renewal, controller }
     }
 
     pub fn leader(&mut self) -> Option<&mut Operator> {
         self.all.iter_mut().find(|operator| operator.term() == self.term)
+    }
+
+    /// How many run their controller.
+    pub fn at_work(&self) -> usize {
+        self.all.iter().filter(|operator| !operator.is_waiting()).count()
     }
 
     pub fn crash_leader(&mut self) {
@@ -61,6 +70,9 @@ impl Operators {
             self.free_at = now();
         }
         self.all.retain(|operator| !operator.has_ended());
+        if !api.is_up() {
+            return;
+        }
         if now() >= self.free_at {
             self.elect(api);
         } else if now() >= self.free_at - LEASE + RENEWAL && self.leader().is_some_and(|leader| leader.renew()) {
@@ -73,21 +85,21 @@ impl Operators {
         let waiting = self.all.iter().position(|operator| operator.is_awake() && operator.is_waiting());
         let mut operator = match waiting {
             Some(index) => self.all.remove(index),
-            None => Operator::start(&format!("operator-{}", self.term), &self.config, api),
+            None => Operator::start(&format!("operator-{}", self.term), self, api),
         };
-        operator.lead(self.term, self.way.clone());
+        operator.lead(self.term, self.controller);
         self.all.push(operator);
     }
 }
 
 impl Operator {
-    fn start(identity: &str, config: &Config, api: &ApiServer) -> Self {
+    fn start(identity: &str, of: &Operators, api: &ApiServer) -> Self {
         let idle = Arc::new(Notify::new());
         let parked = idle.clone();
         let runtime =
             Builder::new_current_thread().enable_time().on_thread_park(move || parked.notify_waiters()).build();
         let runtime = runtime.expect("a runtime");
-        let context = runtime.block_on(async { context(identity, config, api) });
+        let context = runtime.block_on(async { context(identity, of, api) });
         Self {
             runtime,
             idle,
@@ -100,15 +112,14 @@ impl Operator {
         }
     }
 
-    fn lead(&mut self, term: u64, way: api::Kafka) {
+    fn lead(&mut self, term: u64, controller: Controller) {
         let before = &self.context.leadership;
         tell(format!("{} leads, in term {term}", before.identity()));
         self.context.leadership = Leadership::new(before.identity(), before.installation(), term, held_until());
         let (context, shutdown) = (Arc::new(self.context.clone()), self.shutdown.1.clone());
         self.controller = Some(self.runtime.spawn(async move {
-            context.connections.resolve(&context.client, NAMESPACE, &way).await.expect("no Secret is needed");
             tokio::select! {
-                () = redrive::replay::controller::run(context.clone(), shutdown) => {}
+                () = controller(context.clone(), shutdown) => {}
                 () = context.leadership.lost() => {}
             }
         }));
@@ -162,7 +173,7 @@ fn held_until() -> Duration {
     Duration::from_millis((now() + HELD).unsigned_abs())
 }
 
-fn context(identity: &str, config: &Config, api: &ApiServer) -> Context {
+fn context(identity: &str, of: &Operators, api: &ApiServer) -> Context {
     let (client, metrics) = (api.client(), Metrics::default());
     Context {
         leadership: Leadership::new(identity, "simulation", 0, Duration::ZERO),
@@ -170,9 +181,8 @@ fn context(identity: &str, config: &Config, api: &ApiServer) -> Context {
         watching: client.clone(),
         client,
         metrics,
-        config: config.clone(),
-        // No controller of ShareGroupDLQs keeps them fresh.
-        connections: Connections::new(Duration::from_secs(86_400)),
+        config: of.config.clone(),
+        connections: Connections::new(of.renewal),
         clusters: Default::default(),
         corrections: Default::default(),
         histories: Default::default(),

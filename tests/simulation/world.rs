@@ -1,87 +1,92 @@
-//! One history: a cluster with dead letters, a user who replays them, and what goes wrong meanwhile.
+//! What all histories have: Kafka, the API server, operators, the network between them, and time that passes.
 
-use super::api_server::{ApiServer, way_to};
+use super::api_server::ApiServer;
 use super::dice::Dice;
-use super::faults::Faults;
-use super::invariants::Invariants;
-use super::kafka::share_group::Temper::{Accepts, Dawdles, Fickle, Hangs, Rejects, Releases};
-use super::kafka::{ARCHIVE, DEAD_LETTERS, Kafka, LEDGER, SOURCE};
+use super::faults::{Fault, Faults};
+use super::kafka::Kafka;
 use super::network::Network;
 use super::operators::Operators;
 use super::system::{self, Millis, now, tell};
-use super::user::User;
+use kafka_protocol::messages::ApiKey;
+use std::ops::Range;
 
-/// The longest step of time, and so the most by which a timer is late.
-const TICK: Millis = 100;
-/// A history goes on for so long after all has ended: nothing may be sent then.
-const AFTERMATH: Millis = 2000;
-/// After the last fault.
-const ENDS_WITHIN: Millis = 180_000;
+/// The longest step of time while something goes on, and so the most by which a timer is late then.
+pub const TICK: Millis = 100;
 
-type Deed = Box<dyn FnOnce(&mut World)>;
+/// A kind of history, and what one of them has to remember.
+pub trait Plot: Sized + 'static {
+    /// The test that runs them.
+    const TEST: &str;
+    /// Those that run unless others are named.
+    const SEEDS: Range<u64>;
+    /// The ends that these seeds have to reach, or they show too little.
+    const ENDS: &[&str];
+    /// Beside those of all histories.
+    const FAULTS: &[Fault<Self>];
+    /// The requests that meet most of the faults.
+    const WRITES: &[ApiKey];
+    /// The step of time once nothing was on its way for so long.
+    const IDLE_TICK: Millis;
 
-pub struct World {
+    /// One history. The world as it is in the end.
+    fn live(dice: Dice) -> World<Self>;
+
+    /// Looks at what Kafka and the API server have just taken.
+    fn check_step(world: &mut World<Self>);
+}
+
+type Deed<P> = Box<dyn FnOnce(&mut World<P>)>;
+
+pub struct World<P> {
+    pub plot: P,
     pub kafka: Kafka,
     pub network: Network,
     pub api: ApiServer,
     pub operators: Operators,
-    pub user: User,
     pub faults: Faults,
-    pub invariants: Invariants,
     pub dice: Dice,
-    agenda: Vec<(Millis, Deed)>,
+    agenda: Vec<(Millis, Deed<P>)>,
+    last_busy: Millis,
 }
 
-impl World {
-    pub fn new(seed: u64) -> Self {
-        let mut dice = Dice::new(seed);
-        let (kafka, mut api) = (cluster(&mut dice), ApiServer::default());
-        api.describe(&kafka);
-        Self {
-            network: Network::new(dice.pick(&[2, 10, 30, 60]), dice.fork()),
-            operators: Operators::new(serde_json::from_value(way_to(&kafka)).expect("spec.kafka")),
-            user: User::new(&mut dice),
-            faults: Faults::new(&mut dice),
-            invariants: Invariants::default(),
-            agenda: Vec::new(),
-            kafka,
-            api,
-            dice,
+impl<P: Plot> World<P> {
+    pub fn new(plot: P, kafka: Kafka, operators: Operators, mut dice: Dice) -> Self {
+        let (network, mut api) = (Network::new(dice.pick(&[2, 10, 30, 60]), dice.fork()), ApiServer::default());
+        if dice.one_in(2) {
+            tell("lists come in pages of one object");
+            (api.replays.page_size, api.queues.page_size) = (1, 1);
         }
+        Self { plot, kafka, network, api, operators, faults: Faults::default(), dice, agenda: Vec::new(), last_busy: 0 }
     }
 
-    pub fn run(mut self) {
-        self.begin_replays();
-        let mut last_work = now();
-        while now() < last_work + AFTERMATH {
-            self.step();
-            let is_delayed = self.network.due().any(|due| due > now() + AFTERMATH / 2);
-            if is_delayed || !self.agenda.is_empty() || !self.user.waits_for.is_empty() {
-                last_work = now();
-            }
-            assert!(now() < self.faults.over_at + ENDS_WITHIN, "every replay ends: {:?} does not", self.user.waits_for);
-        }
-        self.invariants.check_end(&self.kafka, self.api.replays.values());
-        tell(format!("all held; {} requests with checksum {:08x}", self.network.requests, self.network.checksum));
+    pub fn has_plans(&self) -> bool {
+        !self.agenda.is_empty()
     }
 
-    pub fn later(&mut self, after: Millis, deed: impl FnOnce(&mut World) + 'static) {
+    pub fn later(&mut self, after: Millis, deed: impl FnOnce(&mut Self) + 'static) {
         self.agenda.push((now() + after, Box::new(deed)));
     }
 
-    fn step(&mut self) {
+    fn pass_time(&mut self) {
         let next = self.network.due().chain(self.api.is_busy().then(|| now() + self.network.latency)).min();
-        system::advance(next.map_or(TICK, |next| (next - now()).clamp(1, TICK)));
+        if next.is_some() {
+            self.last_busy = now();
+        }
+        let tick = if now() < self.last_busy + P::IDLE_TICK { TICK } else { P::IDLE_TICK };
+        let next = self.agenda.iter().map(|(at, _)| *at).chain(next).min();
+        system::advance(next.map_or(tick, |next| (next - now()).clamp(1, tick)));
+    }
+
+    pub fn step(&mut self) {
+        self.pass_time();
+        self.kafka.advance(now());
         while let Some(due) = self.agenda.iter().position(|(at, _)| *at <= now()) {
             self.agenda.remove(due).1(self);
         }
-        self.kafka.advance(now());
         self.network.advance(&mut self.kafka);
         self.kafka.news.drain(..).for_each(tell);
-        for replay in self.api.advance() {
-            self.read_status(&replay);
-            self.invariants.check_status(&self.kafka, &replay);
-        }
+        self.api.advance();
+        P::check_step(self);
         self.operators.advance(&self.api);
         self.run_operators();
     }
@@ -97,31 +102,4 @@ impl World {
             self.network.send(request);
         }
     }
-}
-
-/// With a few dead letters, and a consumer that may have been mended since.
-fn cluster(dice: &mut Dice) -> Kafka {
-    let mut kafka = Kafka::new(dice.pick(&[1, 1, 2, 2, 3]), dice.fork());
-    for topic in [SOURCE, DEAD_LETTERS, ARCHIVE, LEDGER] {
-        kafka.create_topic(topic, dice.pick(&[1, 1, 2]));
-    }
-    let group = &mut kafka.group;
-    (group.reads_committed, group.copies, group.doubles_letters) = (dice.one_in(2), dice.one_in(2), dice.one_in(5));
-    (0..dice.within(1..7)).for_each(|_| kafka.produce());
-    for _ in 0..3 {
-        system::advance(3000);
-        kafka.advance(now());
-        kafka.news.drain(..).for_each(tell);
-    }
-    let group = &mut kafka.group;
-    group.temper =
-        if dice.one_in(2) { Accepts } else { dice.pick(&[Dawdles, Fickle, Fickle, Rejects, Releases, Hangs]) };
-    tell(format!(
-        "brokers: {}; the consumer from now on: {:?}; read_committed: {}; dead letters hold copies: {}",
-        kafka.brokers.len(),
-        group.temper,
-        group.reads_committed,
-        group.copies
-    ));
-    kafka
 }

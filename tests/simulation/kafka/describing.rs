@@ -1,20 +1,16 @@
 //! The calls that describe brokers, topics and the group.
 
 use super::log::Log;
-use super::share_group::{DELIVERY_LIMIT, LOCK};
 use super::wire::{code, put_length, put_text, text};
-use super::{CLUSTER, DEAD_LETTERS, GROUP, Kafka, LEDGER, SOURCE};
+use super::{CLUSTER, GROUP, Kafka, SOURCE};
 use bytes::BufMut;
 use kafka_protocol::ResponseError;
-use kafka_protocol::messages::describe_configs_response::{DescribeConfigsResourceResult, DescribeConfigsResult};
 use kafka_protocol::messages::metadata_response::{
     MetadataResponseBroker, MetadataResponsePartition, MetadataResponseTopic,
 };
 use kafka_protocol::messages::share_group_describe_response::{Assignment, DescribedGroup, Member, TopicPartitions};
 use kafka_protocol::messages::*;
 
-const TOPIC: i8 = 2;
-const BROKER: i8 = 4;
 /// No error message, and no tagged fields.
 const NO_MORE: [u8; 2] = [0, 0];
 
@@ -30,6 +26,7 @@ impl Kafka {
         let names = request.topics.iter().flatten().filter_map(|topic| topic.name.as_ref());
         MetadataResponse::default()
             .with_cluster_id(Some(text(CLUSTER)))
+            .with_controller_id(self.live_brokers()[0].into())
             .with_brokers(self.live_brokers().into_iter().map(broker).collect())
             .with_topics(names.map(|name| self.describe_topic(name).with_name(Some(name.clone()))).collect())
     }
@@ -58,46 +55,6 @@ impl Kafka {
             .with_error_code(error);
         let all = request.coordinator_keys.iter().map(|key| found.clone().with_key(key.clone()));
         FindCoordinatorResponse::default().with_coordinators(all.collect())
-    }
-
-    pub(super) fn describe_configs(&self, request: &DescribeConfigsRequest) -> DescribeConfigsResponse {
-        let results = request.resources.iter().map(|resource| {
-            let is_asked = |name: &str| {
-                resource.configuration_keys.as_ref().is_none_or(|keys| keys.iter().any(|key| key.as_str() == name))
-            };
-            let configs = self.configs(resource.resource_type, &resource.resource_name).into_iter();
-            let configs = configs.filter(|(name, _)| is_asked(name)).map(|(name, value)| {
-                DescribeConfigsResourceResult::default().with_name(text(name)).with_value(Some(text(&value)))
-            });
-            DescribeConfigsResult::default()
-                .with_resource_type(resource.resource_type)
-                .with_resource_name(resource.resource_name.clone())
-                .with_configs(configs.collect())
-        });
-        DescribeConfigsResponse::default().with_results(results.collect())
-    }
-
-    fn configs(&self, kind: i8, name: &str) -> Vec<(&'static str, String)> {
-        let group = &self.group;
-        match kind {
-            TOPIC => vec![
-                ("cleanup.policy", if name == LEDGER { "compact" } else { "delete" }.into()),
-                ("errors.deadletterqueue.group.enable", (name == DEAD_LETTERS && !group.drops_letters).to_string()),
-                ("max.message.bytes", "1048588".into()),
-                ("unclean.leader.election.enable", "false".into()),
-            ],
-            BROKER => vec![("transaction.partition.verification.enable", "true".into())],
-            _ => vec![
-                ("errors.deadletterqueue.topic.name", DEAD_LETTERS.into()),
-                ("share.auto.offset.reset", "earliest".into()),
-                ("share.delivery.count.limit", DELIVERY_LIMIT.to_string()),
-                ("share.record.lock.duration.ms", LOCK.to_string()),
-                (
-                    "share.isolation.level",
-                    if group.reads_committed { "read_committed" } else { "read_uncommitted" }.into(),
-                ),
-            ],
-        }
     }
 
     pub(super) fn list_groups(&self, broker: i32) -> ListGroupsResponse {

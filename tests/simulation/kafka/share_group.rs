@@ -1,11 +1,13 @@
 //! The share group that reads the source topic, its consumer, and its dead letters (KIP-932, KIP-1191).
 
+use super::configs::{DELIVERIES, ISOLATION, LOCK_DURATION, Resource};
 use super::log::{Log, record};
 use super::wire::text;
 use super::{DEAD_LETTERS, GROUP, Kafka, SOURCE};
 use crate::simulation::dice::Dice;
 use crate::simulation::system::Millis;
 use bytes::Bytes;
+use redrive::kafka::config::{CONSENT, COPY, OFFSET_RESET, TOPIC_NAME};
 use std::collections::{BTreeMap, BTreeSet};
 use uuid::Uuid;
 
@@ -35,10 +37,6 @@ pub struct ShareGroup {
     pub temper: Temper,
     pub is_empty: bool,
     pub epoch: i32,
-    pub reads_committed: bool,
-    pub copies: bool,
-    /// The dead-letter topic has withdrawn its consent.
-    pub drops_letters: bool,
     /// Some dead letters are written twice, as after a broker's crash.
     pub doubles_letters: bool,
     /// What really became of records, which Kafka tells nobody.
@@ -106,6 +104,22 @@ impl ShareGroup {
 }
 
 impl Kafka {
+    /// Sets topic and group up as a ShareGroupDLQ would.
+    pub fn keep_dead_letters(&mut self, reads_committed: bool, copies: bool) {
+        self.configure_topic(DEAD_LETTERS, CONSENT, true);
+        self.configure_group(TOPIC_NAME, DEAD_LETTERS);
+        self.configure_group(COPY, copies);
+        self.configure_group(OFFSET_RESET, "earliest");
+        self.configure_group(DELIVERIES, DELIVERY_LIMIT);
+        self.configure_group(LOCK_DURATION, LOCK);
+        self.configure_group(ISOLATION, if reads_committed { "read_committed" } else { "read_uncommitted" });
+    }
+
+    fn dead_letter_topic(&self) -> Option<String> {
+        let topic = self.config(Resource::Group, GROUP, TOPIC_NAME)?;
+        (self.config(Resource::Topic, topic, CONSENT)? == "true").then(|| topic.into())
+    }
+
     pub(super) fn consume(&mut self) {
         let Some(source) = self.topics.get(SOURCE).filter(|_| !self.group.is_empty) else { return };
         let id = source.id;
@@ -133,11 +147,12 @@ impl Kafka {
         if share.next == log.end || !self.is_up(log.leader) {
             return;
         }
-        let new = share.next..log.end_for(group.reads_committed);
+        let reads_committed = self.config(Resource::Group, GROUP, ISOLATION) == Some("read_committed");
+        let new = share.next..log.end_for(reads_committed);
         for record in log.records().filter(|record| new.contains(&record.offset)) {
             // A lock that runs out over a marker makes a dead letter of it too.
             let is_gap = record.control && group.temper != Temper::Hangs;
-            let is_hidden = group.reads_committed && log.is_aborted(record);
+            let is_hidden = reads_committed && log.is_aborted(record);
             if !is_gap && !is_hidden {
                 let value = record.value.clone().filter(|_| !record.control);
                 share.acquired.insert(record.offset, group.temper.deliver(value, self.now, &mut self.dice));
@@ -153,23 +168,23 @@ impl Kafka {
             self.news.push(format!("the consumer accepts {name}"));
             return self.group.accepted.insert(source);
         }
-        let logs = &self.topics[DEAD_LETTERS].partitions;
+        let Some(topic) = self.dead_letter_topic() else {
+            self.news.push(format!("{name} fails, and its dead letter is dropped"));
+            return self.group.failed.insert(source);
+        };
+        let logs = &self.topics[&topic].partitions;
         let partition = source.1 % logs.len();
         if !self.is_up(logs[partition].leader) {
             return false;
         }
-        if self.group.drops_letters {
-            self.news.push(format!("{name} fails, and its dead letter is dropped"));
-        } else {
-            for _ in 0..=u8::from(self.group.doubles_letters && self.dice.one_in(3)) {
-                let offset = self.write_letter(partition, source, delivery);
-                self.news.push(format!("{name} fails and becomes dead letter {partition}@{offset}"));
-            }
+        for _ in 0..=u8::from(self.group.doubles_letters && self.dice.one_in(3)) {
+            let offset = self.write_letter(&topic, partition, source, delivery);
+            self.news.push(format!("{name} fails and becomes dead letter {partition}@{offset}"));
         }
         self.group.failed.insert(source)
     }
 
-    fn write_letter(&mut self, partition: usize, source: Place, delivery: &Delivery) -> i64 {
+    fn write_letter(&mut self, topic: &str, partition: usize, source: Place, delivery: &Delivery) -> i64 {
         let (deliveries, message) = match delivery.temper {
             Temper::Rejects => (1, "Offset rejected by client."),
             _ => (DELIVERY_LIMIT, "Offset delivery count exceeded the threshold."),
@@ -182,9 +197,10 @@ impl Kafka {
             ("delivery.count", deliveries.to_string()),
             ("message", message.to_owned()),
         ];
-        let mut letter = record(delivery.value.clone().filter(|_| self.group.copies), self.now);
+        let copies = self.config(Resource::Group, GROUP, COPY) == Some("true");
+        let mut letter = record(delivery.value.clone().filter(|_| copies), self.now);
         letter.headers.extend(headers.map(|(key, value)| (text(&format!("__dlq.errors.{key}")), Some(value.into()))));
-        let offset = self.logs(DEAD_LETTERS)[partition].append_plain(letter);
+        let offset = self.logs(topic)[partition].append_plain(letter);
         let (at, value) = ((partition as i32, offset), delivery.value.clone());
         self.group.letters.push(Letter { at, written: self.now, source, value });
         offset

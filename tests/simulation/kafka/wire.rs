@@ -9,11 +9,16 @@ use kafka_protocol::messages::{ApiVersionsResponse, DescribeAclsResponse, Reques
 use kafka_protocol::protocol::{Decodable, Encodable, StrBytes};
 
 /// With the last version of each.
-const SERVED: [(ApiKey, i16); 14] = [
+const SERVED: [(ApiKey, i16); 19] = [
     (ApiVersions, 4),
     (Metadata, 13),
     (FindCoordinator, 6),
     (DescribeConfigs, 4),
+    (IncrementalAlterConfigs, 1),
+    (ListConfigResources, 1),
+    (CreateTopics, 7),
+    (CreatePartitions, 3),
+    (DeleteTopics, 6),
     (DescribeAcls, 3),
     (ListGroups, 5),
     (ShareGroupDescribe, 1),
@@ -42,6 +47,11 @@ impl Kafka {
             Metadata => call.serve(|request| self.metadata(&request).with_throttle_time_ms(throttle)),
             FindCoordinator => call.serve(|request| self.find_coordinator(&request)),
             DescribeConfigs => call.serve(|request| self.describe_configs(&request)),
+            IncrementalAlterConfigs => call.serve(|request| self.alter_configs(&request)),
+            ListConfigResources => call.reply(self.configured_groups()),
+            CreateTopics => call.serve(|request| self.create_topics(&request)),
+            CreatePartitions => call.serve(|request| self.create_partitions(&request)),
+            DeleteTopics => call.serve(|request| self.delete_topics(&request)),
             DescribeAcls => {
                 call.reply(DescribeAclsResponse::default().with_error_code(ResponseError::SecurityDisabled.code()))
             }

@@ -1,4 +1,4 @@
-//! The calls of a transactional producer.
+//! The calls of a producer.
 
 use super::log::Origin;
 use super::transactions::Producer;
@@ -58,14 +58,18 @@ impl Kafka {
     }
 
     pub(super) fn write(&mut self, broker: i32, term: u64, request: &ProduceRequest) -> ProduceResponse {
-        let id = request.transactional_id.as_ref().expect("a transactional producer");
+        let id = request.transactional_id.as_ref();
         let topics = request.topic_data.iter().map(|topic| {
             let partitions = topic.partition_data.iter().map(|data| {
                 let at = TopicPartition::new(topic.name.as_str(), data.index);
                 let batch = RecordBatchDecoder::decode(&mut data.records.clone().unwrap_or_default());
                 let records = batch.expect("a batch with its checksum").records;
-                let what = format!("epoch {} writes {} to {at}", records[0].producer_epoch, names(&at, &records));
-                let offset = self.append(broker, term, id, &at, records);
+                let who = id.map_or("the operator".into(), |_| format!("epoch {}", records[0].producer_epoch));
+                let what = format!("{who} writes {} to {at}", names(&at, &records));
+                let offset = match id {
+                    Some(id) => self.append(broker, term, id, &at, records),
+                    None => self.append_plain(broker, &at, records),
+                };
                 self.note(&what, offset.map(|offset| format!("at offset {offset}")));
                 let answer = PartitionProduceResponse::default().with_index(data.index);
                 answer.with_error_code(code(&offset)).with_base_offset(offset.unwrap_or(-1))
@@ -73,6 +77,14 @@ impl Kafka {
             TopicProduceResponse::default().with_name(topic.name.clone()).with_partition_responses(partitions.collect())
         });
         ProduceResponse::default().with_responses(topics.collect())
+    }
+
+    fn append_plain(&mut self, broker: i32, at: &TopicPartition, records: Vec<Record>) -> Result<i64, ResponseError> {
+        let first = self.log_at(broker, &at.topic, at.partition)?.end;
+        for record in records {
+            self.logs(&at.topic)[at.partition as usize].append_plain(record);
+        }
+        Ok(first)
     }
 
     fn append(

@@ -1,10 +1,11 @@
 //! The user: previews, starts what was previewed, replays the rest, and has second thoughts.
 
-use super::dice::Dice;
+use super::Replays;
 use super::invariants::reason;
-use super::kafka::{ARCHIVE, GROUP};
-use super::system::{Millis, tell};
-use super::world::World;
+use crate::simulation::dice::Dice;
+use crate::simulation::kafka::{ARCHIVE, GROUP};
+use crate::simulation::system::{Millis, tell};
+use crate::simulation::world::World;
 use kube::ResourceExt;
 use redrive::api::outcome::Reason;
 use redrive::api::{Action, DLQReplay, conditions};
@@ -28,7 +29,7 @@ impl User {
     }
 }
 
-impl World {
+impl World<Replays> {
     pub fn begin_replays(&mut self) {
         self.make_replay();
         if self.dice.one_in(5) {
@@ -38,7 +39,7 @@ impl World {
     }
 
     fn make_replay(&mut self) {
-        let (user, dice) = (&mut self.user, &mut self.dice);
+        let (user, dice) = (&mut self.plot.user, &mut self.dice);
         if user.made >= user.most {
             return;
         }
@@ -56,7 +57,7 @@ impl World {
         });
         let name = format!("replay-{}", user.made);
         tell(format!("the user makes {name}: {spec}"));
-        self.api.create(&name, serde_json::from_value(spec).expect("a spec"));
+        self.api.replays.create(DLQReplay::new(&name, serde_json::from_value(spec).expect("a spec")), &name);
         user.waits_for.insert(name);
     }
 
@@ -66,64 +67,64 @@ impl World {
         tell(format!("{name} says {}: {}", summary.reason, summary.message));
         let is_known = status.in_doubt.is_empty() && (status.owner.is_none() || status.sent_truncated.is_some());
         match reason(status) {
-            Reason::AwaitingReplay if self.user.started.insert(name.clone()) => {
+            Reason::AwaitingReplay if self.plot.user.started.insert(name.clone()) => {
                 let token = status.preview.as_ref().map(|preview| preview.token.clone());
                 let after = self.dice.within(0..2000);
                 self.later(after, move |world| world.start(&name, token));
             }
             reason if reason.is_final() && (is_known || reason != Reason::Cancelled) => self.be_done_with(&name),
-            _ => drop(self.user.waits_for.insert(name)),
+            _ => drop(self.plot.user.waits_for.insert(name)),
         }
     }
 
     fn start(&mut self, name: &str, token: Option<String>) {
-        if self.api.replays.get(name).is_some_and(|replay| !replay.spec.cancel) {
+        if self.api.replays.objects.get(name).is_some_and(|replay| !replay.spec.cancel) {
             if self.dice.one_in(6) {
                 tell("retention has been at work since the preview");
                 self.delete_records();
             }
             tell(format!("the user starts {name} with its token"));
-            self.api.edit(name, |spec| (spec.action, spec.preview_token) = (Action::Replay, token));
+            self.api.replays.edit(name, |spec| (spec.action, spec.preview_token) = (Action::Replay, token));
         }
     }
 
     fn be_done_with(&mut self, name: &str) {
-        if self.user.waits_for.remove(name) {
+        if self.plot.user.waits_for.remove(name) {
             let after = self.dice.within(0..500);
             self.later(after, Self::make_replay);
         }
     }
 
     pub fn pause(&mut self, time: Millis) {
-        let is_running = |name: &&String| !self.api.replays[*name].spec.suspend;
-        let Some(name) = self.user.waits_for.iter().find(is_running).cloned() else { return };
+        let is_running = |name: &&String| !self.api.replays.objects[*name].spec.suspend;
+        let Some(name) = self.plot.user.waits_for.iter().find(is_running).cloned() else { return };
         tell(format!("the user pauses {name}"));
-        self.api.edit(&name, |spec| spec.suspend = true);
-        self.invariants.expect_silence(&name, time);
+        self.api.replays.edit(&name, |spec| spec.suspend = true);
+        self.plot.invariants.expect_silence(&name, time);
         self.later(time, move |world| {
             tell(format!("the user resumes {name}"));
-            world.api.edit(&name, |spec| spec.suspend = false);
+            world.api.replays.edit(&name, |spec| spec.suspend = false);
         });
     }
 
     pub fn cancel(&mut self) {
-        for name in &self.user.waits_for {
+        for name in &self.plot.user.waits_for {
             tell(format!("the user cancels {name}"));
-            self.api.edit(name, |spec| spec.cancel = true);
-            self.invariants.expect_silence(name, Millis::MAX);
+            self.api.replays.edit(name, |spec| spec.cancel = true);
+            self.plot.invariants.expect_silence(name, Millis::MAX);
         }
     }
 
     pub fn give_up(&mut self) {
-        self.user.most = 0;
+        self.plot.user.most = 0;
         self.cancel();
     }
 
     pub fn delete(&mut self) {
-        let Some(name) = self.user.waits_for.first().cloned() else { return };
+        let Some(name) = self.plot.user.waits_for.first().cloned() else { return };
         tell(format!("the user deletes {name}"));
-        self.api.delete(&name);
-        self.invariants.expect_silence(&name, Millis::MAX);
+        self.api.replays.delete(&name);
+        self.plot.invariants.expect_silence(&name, Millis::MAX);
         self.be_done_with(&name);
     }
 }

@@ -1,9 +1,9 @@
 //! What really happened, read from the model's logs, deleted records and topics included.
 
-use super::kafka::log::Origin;
-use super::kafka::share_group::Place;
-use super::kafka::wire::text;
-use super::kafka::{Kafka, LEDGER};
+use crate::simulation::kafka::log::Origin;
+use crate::simulation::kafka::share_group::Place;
+use crate::simulation::kafka::wire::text;
+use crate::simulation::kafka::{Kafka, LEDGER};
 use kafka_protocol::records::Record;
 use redrive::kafka::Coordinates;
 use redrive::kafka::ledger::Outcome;

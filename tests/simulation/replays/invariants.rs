@@ -1,8 +1,8 @@
 //! What is always true: each status that a user could read, and the ledger, are held against what really happened.
 
-use super::kafka::{DEAD_LETTERS, Kafka, LEDGER};
-use super::system::{Millis, now, tell};
 use super::truth::{Letters, Written};
+use crate::simulation::kafka::{DEAD_LETTERS, Kafka, LEDGER};
+use crate::simulation::system::{Millis, now, tell};
 use kube::ResourceExt;
 use redrive::api::outcome::{self, Reason};
 use redrive::api::{DLQReplay, DLQReplayStatus, PartitionRanges, Preview, Progress};
@@ -25,6 +25,12 @@ pub struct Invariants {
 impl Invariants {
     pub fn expect_silence(&mut self, replay: &str, time: Millis) {
         self.silences.push((replay.into(), now() + HEARD_WITHIN..now().saturating_add(time)));
+    }
+
+    /// An operator without a watch can't have heard of them yet.
+    pub fn put_off_silences(&mut self) {
+        let coming = self.silences.iter_mut().filter(|(_, time)| time.start > now());
+        coming.for_each(|(_, time)| time.start = now() + HEARD_WITHIN);
     }
 
     pub fn check_status(&mut self, kafka: &Kafka, replay: &DLQReplay) {

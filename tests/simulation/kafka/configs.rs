@@ -1,0 +1,179 @@
+//! The configs of topics, groups and brokers, and the calls that read and change them (KIP-339, KIP-1142).
+
+use super::wire::{code, text};
+use super::{Change, GROUP, Kafka};
+use kafka_protocol::ResponseError::{self, InvalidConfig, UnknownTopicOrPartition};
+use kafka_protocol::messages::describe_configs_request::DescribeConfigsResource;
+use kafka_protocol::messages::describe_configs_response::{DescribeConfigsResourceResult, DescribeConfigsResult};
+use kafka_protocol::messages::incremental_alter_configs_request::AlterConfigsResource;
+use kafka_protocol::messages::incremental_alter_configs_response::AlterConfigsResourceResponse;
+use kafka_protocol::messages::*;
+use redrive::kafka::config::*;
+use std::collections::BTreeMap;
+
+pub const DELIVERIES: &str = "share.delivery.count.limit";
+pub const ISOLATION: &str = "share.isolation.level";
+pub const LOCK_DURATION: &str = "share.record.lock.duration.ms";
+pub const SEGMENT: &str = "segment.bytes";
+
+/// The source of a value that is not set.
+const DEFAULT: i8 = 5;
+static NONE: Configs = Configs::new();
+
+/// Those that are set.
+pub type Configs = BTreeMap<String, String>;
+
+/// What has configs, with Kafka's number for it.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub enum Resource {
+    Topic = 2,
+    Broker = 4,
+    Group = 32,
+}
+
+impl Resource {
+    fn of(number: i8) -> Self {
+        [Self::Topic, Self::Broker, Self::Group].into_iter().find(|kind| *kind as i8 == number).expect("a known kind")
+    }
+
+    /// All configs that the model knows.
+    pub fn defaults(self) -> &'static [(&'static str, &'static str)] {
+        match self {
+            Self::Topic => &[
+                (CLEANUP, "delete"),
+                (CONSENT, "false"),
+                (MAX_MESSAGE, "1048588"),
+                (RETENTION, "604800000"),
+                (SEGMENT, "1073741824"),
+                (UNCLEAN_ELECTION, "false"),
+            ],
+            Self::Broker => {
+                &[(AUTO_CREATE, "false"), (PREFIX, "dlq."), ("transaction.partition.verification.enable", "true")]
+            }
+            Self::Group => &[
+                (COPY, "false"),
+                (DELIVERIES, "5"),
+                (ISOLATION, "read_uncommitted"),
+                (LOCK_DURATION, "30000"),
+                (OFFSET_RESET, "latest"),
+                (TOPIC_NAME, ""),
+            ],
+        }
+    }
+
+    /// Of a value that is set.
+    fn source(self) -> i8 {
+        match self {
+            Self::Topic => 1,
+            Self::Broker => 4,
+            Self::Group => 8,
+        }
+    }
+
+    pub(super) fn validate(self, configs: &Configs) -> Result<(), ResponseError> {
+        let is_number = |text: &str| text.parse::<i64>().is_ok();
+        let is_valid = |(name, value): (&String, &String)| {
+            self.defaults().iter().any(|(known, default)| known == name && is_number(default) == is_number(value))
+        };
+        if configs.iter().all(is_valid) { Ok(()) } else { Err(InvalidConfig) }
+    }
+}
+
+impl Kafka {
+    pub fn configure_topic(&mut self, topic: &str, name: &str, value: impl ToString) {
+        self.topics.get_mut(topic).expect("the topic").configs.insert(name.into(), value.to_string());
+    }
+
+    /// The one that has a consumer.
+    pub fn configure_group(&mut self, name: &str, value: impl ToString) {
+        self.group_configs.entry(GROUP.into()).or_default().insert(name.into(), value.to_string());
+    }
+
+    /// What is set, or else the default. None where there is no such topic.
+    pub fn config(&self, kind: Resource, of: &str, name: &str) -> Option<&str> {
+        let default = || kind.defaults().iter().find(|(known, _)| *known == name).map(|(_, value)| *value);
+        self.configs(kind, of).ok()?.get(name).map(String::as_str).or_else(default)
+    }
+
+    /// A group need not exist to have some.
+    pub fn configs(&self, kind: Resource, of: &str) -> Result<&Configs, ResponseError> {
+        match kind {
+            Resource::Topic => self.topics.get(of).map(|topic| &topic.configs).ok_or(UnknownTopicOrPartition),
+            Resource::Broker => Ok(&self.broker_configs),
+            Resource::Group => Ok(self.group_configs.get(of).unwrap_or(&NONE)),
+        }
+    }
+
+    pub(super) fn describe_configs(&self, request: &DescribeConfigsRequest) -> DescribeConfigsResponse {
+        let results = request.resources.iter().map(|resource| {
+            let configs = self.describe_resource(resource);
+            DescribeConfigsResult::default()
+                .with_resource_type(resource.resource_type)
+                .with_resource_name(resource.resource_name.clone())
+                .with_error_code(code(&configs))
+                .with_configs(configs.unwrap_or_default())
+        });
+        DescribeConfigsResponse::default().with_results(results.collect())
+    }
+
+    fn describe_resource(
+        &self,
+        asked: &DescribeConfigsResource,
+    ) -> Result<Vec<DescribeConfigsResourceResult>, ResponseError> {
+        let (kind, keys) = (Resource::of(asked.resource_type), asked.configuration_keys.as_ref());
+        let set = self.configs(kind, &asked.resource_name)?;
+        let is_asked = |name: &str| keys.is_none_or(|keys| keys.iter().any(|key| key.as_str() == name));
+        let configs = kind.defaults().iter().filter(|(name, _)| is_asked(name)).map(|&(name, default)| {
+            let (value, source) = set.get(name).map_or((default, DEFAULT), |value| (value.as_str(), kind.source()));
+            let config = DescribeConfigsResourceResult::default().with_name(text(name));
+            config.with_value(Some(text(value))).with_config_source(source)
+        });
+        Ok(configs.collect())
+    }
+
+    pub(super) fn alter_configs(
+        &mut self,
+        request: &IncrementalAlterConfigsRequest,
+    ) -> IncrementalAlterConfigsResponse {
+        let responses = request.resources.iter().map(|resource| {
+            AlterConfigsResourceResponse::default()
+                .with_resource_type(resource.resource_type)
+                .with_resource_name(resource.resource_name.clone())
+                .with_error_code(code(&self.alter_resource(resource, request.validate_only)))
+        });
+        IncrementalAlterConfigsResponse::default().with_responses(responses.collect())
+    }
+
+    /// All or nothing.
+    fn alter_resource(&mut self, asked: &AlterConfigsResource, only_tries: bool) -> Result<(), ResponseError> {
+        let (kind, name) = (Resource::of(asked.resource_type), asked.resource_name.to_string());
+        let mut configs = self.configs(kind, &name)?.clone();
+        for config in &asked.configs {
+            match &config.value {
+                Some(value) => configs.insert(config.name.to_string(), value.to_string()),
+                None => configs.remove(config.name.as_str()),
+            };
+        }
+        kind.validate(&configs)?;
+        if only_tries {
+            return Ok(());
+        }
+        self.news.push(format!("the operator configures {name}, which then has {configs:?}"));
+        if kind == Resource::Group {
+            self.group_configs.insert(name.clone(), configs);
+            self.changes.push(Change::Group(name));
+        } else {
+            let topic = self.topics.get_mut(&name).expect("no broker is configured");
+            topic.configs = configs;
+            self.changes.push(Change::Altered(topic.id));
+        }
+        Ok(())
+    }
+
+    pub(super) fn configured_groups(&self) -> ListConfigResourcesResponse {
+        let group = list_config_resources_response::ConfigResource::default().with_resource_type(Resource::Group as i8);
+        let configured = self.group_configs.iter().filter(|(_, configs)| !configs.is_empty());
+        let groups = configured.map(|(name, _)| group.clone().with_resource_name(text(name)));
+        ListConfigResourcesResponse::default().with_config_resources(groups.collect())
+    }
+}
