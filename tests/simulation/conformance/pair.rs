@@ -5,14 +5,15 @@ use crate::simulation::kafka::log::{encode, record};
 use crate::simulation::kafka::transactions::Producer;
 use crate::simulation::kafka::wire::{sized, text};
 use crate::simulation::kafka::{Kafka as Model, SOURCE};
-use crate::simulation::system::EPOCH;
+use crate::simulation::system::{EPOCH, Millis};
 use crate::support::{Kafka, until};
 use bytes::{Bytes, BytesMut};
 use kafka_protocol::ResponseError::{self, *};
 use kafka_protocol::messages::*;
 use kafka_protocol::protocol::{Decodable, Encodable, Request};
 use kafka_protocol::records::RecordBatchDecoder;
-use serde_json::json;
+use serde_json::{Value, json};
+use std::cell::Cell;
 use std::fmt::Debug;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpStream;
@@ -33,11 +34,32 @@ pub type Answer<T> = Result<T, ResponseError>;
 
 /// What differs between the two.
 #[derive(Default)]
-struct Side {
-    /// Of the topic, which has one partition, and of the transactional id.
-    name: &'static str,
-    topic_id: Uuid,
+pub struct Side {
+    /// Of the topic, which has one partition, of the transactional id and of the client.
+    pub name: &'static str,
+    pub topic_id: Uuid,
     producer_id: i64,
+}
+
+impl Side {
+    /// One record: in a transaction, if it has an epoch and a sequence number.
+    pub fn produce(&self, stamp: Option<(i16, i32)>, clock_ahead: Millis) -> ProduceRequest {
+        let mut record = record(Some("m".into()), jiff::Timestamp::now().as_millisecond() + clock_ahead - EPOCH);
+        if let Some((epoch, sequence)) = stamp {
+            record = Producer { id: self.producer_id, epoch }.stamp(record, sequence);
+        }
+        let data = produce_request::PartitionProduceData::default().with_records(Some(encode(&[record])));
+        let topic = produce_request::TopicProduceData::default().with_name(text(self.name).into());
+        let request = ProduceRequest::default().with_transactional_id(stamp.map(|_| text(self.name).into()));
+        request.with_acks(-1).with_timeout_ms(60_000).with_topic_data(vec![topic.with_partition_data(vec![data])])
+    }
+
+    pub fn fetch(&self, from: i64, reads_committed: bool) -> FetchRequest {
+        let partition =
+            fetch_request::FetchPartition::default().with_fetch_offset(from).with_partition_max_bytes(1 << 20);
+        let topic = fetch_request::FetchTopic::default().with_topic_id(self.topic_id).with_partitions(vec![partition]);
+        FetchRequest::default().with_isolation_level(reads_committed.into()).with_topics(vec![topic])
+    }
 }
 
 pub struct Pair {
@@ -45,6 +67,10 @@ pub struct Pair {
     pub real: &'static Kafka,
     /// Of the transactions of producers to come.
     pub timeout: i32,
+    /// By so much the times of their records lie in the future.
+    pub clock_ahead: Millis,
+    /// The one that [`Self::converge`] asks.
+    pub broker: usize,
     /// The model's, then the real one.
     sides: [Side; 2],
 }
@@ -61,11 +87,16 @@ pub struct Fetched {
 
 impl Pair {
     pub async fn new(name: &'static str) -> Self {
-        let (mut model, real) = (Model::new(1, Dice::new(0)), Kafka::shared().await);
+        Self::on(Kafka::shared().await, name, json!({})).await
+    }
+
+    /// `configs`: of the real topic.
+    pub async fn on(real: &'static Kafka, name: &'static str, configs: Value) -> Self {
+        let mut model = Model::new(real.direct().split(',').count(), Dice::new(0));
         model.group.set_empty(true);
         let sides = [SOURCE, name].map(|name| Side { name, ..Side::default() });
-        let mut pair = Self { model, real, timeout: 600_000, sides };
-        pair.create_topic().await;
+        let mut pair = Self { model, real, timeout: 600_000, clock_ahead: 0, broker: 0, sides };
+        pair.create_topic(configs).await;
         pair.look_up_topic().await;
         // The first question makes a broker create its coordinator.
         let find = FindCoordinatorRequest::default().with_key_type(1).with_coordinator_keys(vec![text(name)]);
@@ -75,9 +106,14 @@ impl Pair {
         pair
     }
 
-    pub async fn create_topic(&mut self) {
+    /// On the real broker.
+    pub fn name(&self) -> &'static str {
+        self.sides[1].name
+    }
+
+    pub async fn create_topic(&mut self, configs: Value) {
         self.model.create_topic(SOURCE, 1);
-        self.real.clients().create_topic(self.sides[1].name, 1, json!({})).await;
+        self.real.clients().create_topic(self.name(), 1, configs).await;
     }
 
     pub async fn look_up_topic(&mut self) {
@@ -123,19 +159,13 @@ impl Pair {
 
     /// One record. Its offset.
     pub async fn write(&mut self, epoch: i16, sequence: i32) -> Answer<i64> {
-        let record = record(Some("m".into()), jiff::Timestamp::now().as_millisecond() - EPOCH);
-        let request = |side: &Side| {
-            let batch = encode(&[Producer { id: side.producer_id, epoch }.stamp(record.clone(), sequence)]);
-            let data = produce_request::PartitionProduceData::default().with_records(Some(batch));
-            let topic = produce_request::TopicProduceData::default().with_name(text(side.name).into());
-            let request = ProduceRequest::default().with_transactional_id(Some(text(side.name).into())).with_acks(-1);
-            request.with_timeout_ms(60_000).with_topic_data(vec![topic.with_partition_data(vec![data])])
-        };
-        let read = |answer: ProduceResponse| {
-            let of = &answer.responses[0].partition_responses[0];
-            unless(of.error_code, of.base_offset)
-        };
-        self.agree(11, request, read).await
+        let ahead = self.clock_ahead;
+        self.agree(11, |side| side.produce(Some((epoch, sequence)), ahead), written).await
+    }
+
+    /// The same outside of a transaction.
+    pub async fn write_plain(&mut self) -> Answer<i64> {
+        self.agree(11, |side| side.produce(None, 0), written).await
     }
 
     pub async fn commit(&mut self, epoch: i16) -> Answer<()> {
@@ -146,22 +176,22 @@ impl Pair {
         self.agree(4, request, |answer| unless(answer.error_code, ())).await
     }
 
-    /// Waits for the real broker to say the same: markers take their time.
     pub async fn fetch(&mut self, from: i64, reads_committed: bool) -> Answer<Fetched> {
-        let [model, real] = self.sides.each_ref().map(|side| {
-            let partition =
-                fetch_request::FetchPartition::default().with_fetch_offset(from).with_partition_max_bytes(1 << 20);
-            let topic =
-                fetch_request::FetchTopic::default().with_topic_id(side.topic_id).with_partitions(vec![partition]);
-            FetchRequest::default().with_isolation_level(reads_committed.into()).with_topics(vec![topic])
-        });
-        let model = fetched(self.ask_model(13, &model));
-        until(
-            &format!("the model's {model:?}"),
-            || async { fetched(self.ask_real(13, &real).await) },
-            |real| *real == model,
-        )
-        .await
+        self.converge(13, |side| side.fetch(from, reads_committed), |_, answer| fetched(answer)).await
+    }
+
+    /// Asks the real broker until it says the same: markers and metadata take their time.
+    pub async fn converge<R: Request, T: Debug + PartialEq>(
+        &mut self,
+        version: i16,
+        request: impl Fn(&Side) -> R,
+        read: impl Fn(&Side, R::Response) -> T,
+    ) -> T {
+        let [model, real] = self.sides.each_ref().map(request);
+        let answer = self.ask_model(self.broker, version, &model);
+        let model = read(&self.sides[0], answer);
+        let look = || async { read(&self.sides[1], self.ask_real(self.broker, version, &real).await) };
+        until(&format!("the model's {model:?}"), look, |real| *real == model).await
     }
 
     /// Time enough for the model's markers and its consumer.
@@ -169,7 +199,7 @@ impl Pair {
         (0..30).for_each(|_| self.model.advance(self.model.now + 100));
     }
 
-    async fn agree<R: Request, T: Debug + PartialEq>(
+    pub async fn agree<R: Request, T: Debug + PartialEq>(
         &mut self,
         version: i16,
         request: impl Fn(&Side) -> R,
@@ -188,27 +218,42 @@ impl Pair {
     ) -> [Answer<T>; 2] {
         let [model, real] = self.sides.each_ref().map(request);
         let stays = |answer: &Answer<T>| !answer.as_ref().is_err_and(|error| PASSING.contains(error));
-        let model = (0..3).map(|_| read(self.ask_model(version, &model))).find(stays).expect("an answer that stays");
-        [model, until("an answer that stays", || async { read(self.ask_real(version, &real).await) }, stays).await]
+        // By turns, to find the leader or the coordinator.
+        let (brokers, turn) = (self.model.brokers.len(), Cell::new(0));
+        let next = || turn.replace(turn.get() + 1) % brokers;
+        let model = (0..3 * brokers).map(|_| read(self.ask_model(next(), version, &model))).find(stays);
+        let look = || async { read(self.ask_real(next(), version, &real).await) };
+        [model.expect("an answer that stays"), until("an answer that stays", look, stays).await]
     }
 
-    fn ask_model<R: Request>(&mut self, version: i16, request: &R) -> R::Response {
+    fn ask_model<R: Request>(&mut self, broker: usize, version: i16, request: &R) -> R::Response {
         self.let_time_pass();
-        decode(version, self.model.answer(0, 0, &frame(version, request)).slice(4..))
+        decode(version, self.model.answer(broker as i32, 0, &frame(SOURCE, version, request)).slice(4..))
     }
 
-    async fn ask_real<R: Request>(&self, version: i16, request: &R) -> R::Response {
-        let mut stream = TcpStream::connect(self.real.direct()).await.expect("the broker");
-        stream.write_all(&frame(version, request)).await.expect("it listens");
+    pub async fn ask_real<R: Request>(&self, broker: usize, version: i16, request: &R) -> R::Response {
+        self.ask_over(&mut self.connect(broker).await, version, request).await
+    }
+
+    pub async fn connect(&self, broker: usize) -> TcpStream {
+        TcpStream::connect(self.real.direct().split(',').nth(broker).expect("its address")).await.expect("the broker")
+    }
+
+    pub async fn ask_over<R: Request>(&self, stream: &mut TcpStream, version: i16, request: &R) -> R::Response {
+        stream.write_all(&frame(self.name(), version, request)).await.expect("it listens");
         let mut answer = vec![0; stream.read_u32().await.expect("an answer") as usize];
         stream.read_exact(&mut answer).await.expect("all of it");
         decode(version, answer.into())
     }
 }
 
-fn frame<R: Request>(version: i16, request: &R) -> Bytes {
+fn frame<R: Request>(client: &str, version: i16, request: &R) -> Bytes {
     let (mut bytes, header) = (BytesMut::new(), RequestHeader::default().with_request_api_key(R::KEY));
-    header.with_request_api_version(version).encode(&mut bytes, 2).expect("a header");
+    header
+        .with_client_id(Some(text(client)))
+        .with_request_api_version(version)
+        .encode(&mut bytes, 2)
+        .expect("a header");
     request.encode(&mut bytes, version).expect("a request");
     sized(&bytes)
 }
@@ -218,11 +263,16 @@ fn decode<A: Decodable>(version: i16, mut answer: Bytes) -> A {
     A::decode(&mut answer, version).expect("an answer")
 }
 
-fn unless<T>(error: i16, value: T) -> Answer<T> {
+pub fn unless<T>(error: i16, value: T) -> Answer<T> {
     ResponseError::try_from_code(error).map_or(Ok(value), Err)
 }
 
-fn fetched(answer: FetchResponse) -> Answer<Fetched> {
+fn written(answer: ProduceResponse) -> Answer<i64> {
+    let of = &answer.responses[0].partition_responses[0];
+    unless(of.error_code, of.base_offset)
+}
+
+pub fn fetched(answer: FetchResponse) -> Answer<Fetched> {
     let of = &answer.responses[0].partitions[0];
     let batches = RecordBatchDecoder::decode_all(&mut of.records.clone().unwrap_or_default()).expect("batches");
     let fetched = Fetched {
