@@ -58,7 +58,12 @@ impl World<Queues> {
         assert!(is_asked, "nothing is changed unasked: {name} is deleted");
         let is_ours = self.may_claim(topic) || self.may_have_adopted(topic);
         assert!(is_ours, "only an own, unused topic is deleted: {name} was neither made nor adopted");
-        let user = round.lasting().find(|object| topic_of(object) == name).map(ResourceExt::name_any);
+        // An object that leaves the name to the brokers' prefix uses the topic once its status has it.
+        let knows_name = |of: &ShareGroupDLQ| {
+            of.spec.topic.name.is_some() || of.status.as_ref().is_some_and(|status| status.topic.is_some())
+        };
+        let mut users = round.lasting().filter(|object| round.versions_of(object).all(knows_name));
+        let user = users.find(|object| topic_of(object) == name).map(ResourceExt::name_any);
         assert_eq!(user, None, "only an own, unused topic is deleted: an object has {name}");
         // A group that an object acts for may have been pointed away and back.
         let is_left_alone = |group: &&String| self.acting().all(|of| of.spec.group_id != **group);
