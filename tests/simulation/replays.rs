@@ -34,6 +34,19 @@ pub struct Replays {
     invariants: Invariants,
 }
 
+impl Replays {
+    /// With no replay yet.
+    pub fn world(mut dice: Dice) -> World<Self> {
+        let plot = Self { user: User::new(&mut dice), invariants: Invariants::default() };
+        // No controller of ShareGroupDLQs keeps the connections fresh.
+        let operators =
+            Operators::new(Duration::from_secs(86_400), |context, shutdown| Box::pin(control(context, shutdown)));
+        let mut world = World::new(plot, cluster(&mut dice), operators, dice);
+        world.describe_queue();
+        world
+    }
+}
+
 impl Plot for Replays {
     const TEST: &str = "simulation::every_history_keeps_the_invariants";
     const SEEDS: Range<u64> = 0..1000;
@@ -53,14 +66,9 @@ impl Plot for Replays {
     const IDLE_TICK: Millis = TICK;
 
     fn live(mut dice: Dice) -> World<Self> {
-        let plot = Self { user: User::new(&mut dice), invariants: Invariants::default() };
         let faults = Faults::new(dice.within(2..8), dice.pick(&[4, 8, 16]), dice.pick(&[0, 6, 12, 12]));
-        // No controller of ShareGroupDLQs keeps the connections fresh.
-        let operators =
-            Operators::new(Duration::from_secs(86_400), |context, shutdown| Box::pin(control(context, shutdown)));
-        let mut world = World::new(plot, cluster(&mut dice), operators, dice);
+        let mut world = Self::world(dice);
         world.faults = faults;
-        world.describe_queue();
         world.begin_replays();
         world.await_ends();
         world.plot.invariants.check_end(&world.kafka, world.api.replays.objects.values());
