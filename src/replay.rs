@@ -8,6 +8,7 @@
 
 pub mod controller;
 pub(crate) mod messages;
+mod plural;
 pub(crate) mod preview;
 mod run;
 mod start;

@@ -8,6 +8,7 @@ use super::unsendable::name_offsets;
 use crate::api::outcome::Reason;
 use crate::kafka::ledger::{Claim, Start};
 use crate::kafka::offset_set::by_partition::count;
+use crate::replay::plural::{agreeing, counted};
 
 /// The figures every end is told with.
 struct Tally<'a> {
@@ -30,16 +31,20 @@ impl<'a> Tally<'a> {
         let untouched = count(&self.account.remaining());
         let uncertain = count(&self.account.uncertain);
         let parts = [
-            (untouched, format!("the other {untouched} are {}", self.rest_is)),
-            (uncertain, format!("{uncertain} are uncertain (status.uncertain)")),
+            (untouched, format!("the other {untouched} <is|are> {}", self.rest_is)),
+            (uncertain, format!("{uncertain} <is|are> uncertain (status.uncertain)")),
             (count(&self.account.skipped), self.skipped()),
         ];
-        parts.into_iter().filter(|(count, _)| *count > 0).map(|(_, part)| format!("; {part}")).collect()
+        parts
+            .into_iter()
+            .filter(|(count, _)| *count > 0)
+            .map(|(count, part)| format!("; {}", agreeing(count, &part)))
+            .collect()
     }
 
     fn skipped(&self) -> String {
         let skipped = &self.account.skipped;
-        format!("{} could not be sent and were skipped: dead letters {}", count(skipped), name_offsets(skipped))
+        format!("{} could not be sent and <was|were> skipped: dead letters {}", count(skipped), name_offsets(skipped))
     }
 }
 
@@ -60,13 +65,11 @@ pub fn explain(verdict: &Verdict, group: &str, account: &Account, figures: &Figu
             Reason::Unsettled,
             format!("not all messages were seen to settle in time: {cause} ({sent} sent in all{rest})"),
         ),
-        Verdict::Expired => (
-            Reason::Expired,
-            format!(
-                "{} sent messages were deleted from the target before they were seen to settle, perhaps unread{rest}",
-                figures.expired
-            ),
-        ),
+        Verdict::Expired => {
+            let fate =
+                "sent <message was|messages were> deleted from the target before <it was|they were> seen to settle";
+            (Reason::Expired, format!("{} {}, perhaps unread{rest}", figures.expired, agreeing(figures.expired, fate)))
+        }
         Verdict::Cancelled => (Reason::Cancelled, format!("cancelled: {sent} of {selected} sent{rest}")),
     }
 }
@@ -90,13 +93,14 @@ pub fn revise(reason: Reason, group: &str, account: &Account, open: &Outstanding
 }
 
 fn settled_late(tally: &Tally<'_>) -> String {
-    format!("the replay stopped at a time-out, and all {} sent messages have settled since{}", tally.sent, tally.rest())
+    let all_have = agreeing(tally.sent, &format!("<the|all> {} sent <message has|messages have>", tally.sent));
+    format!("the replay stopped at a time-out, and {all_have} settled since{}", tally.rest())
 }
 
 /// A good end, unless something is uncertain, or nothing could be sent.
 fn well(reason: Reason, tally: &Tally<'_>, message: String) -> (Reason, String) {
     let is_nothing = tally.sent == 0 && count(&tally.account.skipped) > 0;
-    let message = if tally.sent == 0 { "nothing was sent".to_owned() } else { message };
+    let message = if tally.sent == 0 { "nothing was sent".to_owned() } else { agreeing(tally.sent, &message) };
     match count(&tally.account.uncertain) {
         0 if is_nothing => {
             (Reason::Failed, format!("{message}{}. For the reasons see status.preview.problems", tally.rest()))
@@ -107,12 +111,19 @@ fn well(reason: Reason, tally: &Tally<'_>, message: String) -> (Reason, String) 
 }
 
 fn all_settled(tally: &Tally<'_>) -> (Reason, String) {
-    well(Reason::AllSettled, tally, format!("all {} messages were sent and settled, and none came back", tally.sent))
+    well(
+        Reason::AllSettled,
+        tally,
+        format!(
+            "<|all >{} <message was|messages were> sent and settled, and <did not come|none came> back",
+            tally.sent
+        ),
+    )
 }
 
 fn sent_without_check(tally: &Tally<'_>) -> (Reason, String) {
     let message = format!(
-        "all {} messages were sent; no group was asked what became of them, as spec.target.groupId names none",
+        "<|all >{} <message was|messages were> sent; no group was asked what became of <it|them>, as spec.target.groupId names none",
         tally.sent
     );
     well(Reason::SentWithoutCheck, tally, message)
@@ -121,8 +132,9 @@ fn sent_without_check(tally: &Tally<'_>) -> (Reason, String) {
 fn returned(tally: &Tally<'_>) -> String {
     let account = tally.account;
     let first = account.told.first().map(|one| format!(" ({})", one.now.message)).unwrap_or_default();
-    let (returned, sent, rest) = (account.returned(), tally.sent, tally.rest());
-    format!("{returned} of {sent} sent messages came back as dead letters{first}: the problem is still there{rest}")
+    let (returned, sent, rest) = (account.returned(), counted(tally.sent, "sent message"), tally.rest());
+    let letters = agreeing(returned, "<a dead letter|dead letters>");
+    format!("{returned} of {sent} came back as {letters}{first}: the problem is still there{rest}")
 }
 
 /// An end by something that went wrong.

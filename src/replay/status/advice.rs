@@ -5,6 +5,7 @@
 
 use crate::api::outcome::Reason;
 use crate::api::{AS_CLI, Action, DLQReplay, DLQReplayStatus, Progress, Watch, clip, conditions};
+use crate::replay::plural::agreeing;
 use kube::ResourceExt;
 
 const STALLED: &str = "See that the group's consumers run. Restart one that runs and takes nothing; share.isolation.level: read_committed in groupConfig keeps it from stalling again";
@@ -44,22 +45,24 @@ fn after_end(reason: Reason, status: &DLQReplayStatus, object: &DLQReplay) -> Ve
 
 fn unsettled(progress: &Progress, watch: &Watch) -> Option<String> {
     let count = progress.unsettled.filter(|count| *count > 0)?;
-    Some(match (watch.active, &watch.doubt) {
+    let told = match (watch.active, &watch.doubt) {
         (true, None) => format!(
-            "{count} sent messages are still with the consumers (status.unsettled). Do not send them again: they are watched, and this status follows"
+            "{count} sent <message is|messages are> still with the consumers (status.unsettled). Do not send <it|them> again: <it is|they are> watched, and this status follows"
         ),
         (true, Some(_)) => format!(
-            "Of {count} sent messages it can't be told whether they are done (status.watch says why). Do not send them again yet: the group may still take them"
+            "Of {count} sent message<|s> it can't be told whether <it is|they are> done (status.watch says why). Do not send <it|them> again yet: the group may still take <it|them>"
         ),
         (false, _) => format!(
-            "Of {count} sent messages it can't be told whether they were done (status.watch says why). {}",
+            "Of {count} sent message<|s> it can't be told whether <it was|they were> done (status.watch says why). {}",
             send_again("unsettled")
         ),
-    })
+    };
+    Some(agreeing(count.unsigned_abs(), &told))
 }
 
 fn returned(progress: &Progress) -> String {
-    format!("{} came back as dead letters (status.returned)", progress.returned)
+    let letters = agreeing(progress.returned.unsigned_abs(), "<a dead letter|dead letters>");
+    format!("{} came back as {letters} (status.returned)", progress.returned)
 }
 
 fn uncertain(watch: &Watch) -> String {

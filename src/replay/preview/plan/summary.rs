@@ -1,9 +1,9 @@
 //! The preview in one line, which leads with what would go wrong.
 
-use super::words::counted;
 use crate::api::{Problem, clip};
 use crate::kafka::offset_set::PartitionSets;
 use crate::kafka::offset_set::by_partition::count;
+use crate::replay::plural::{agreeing, counted};
 use crate::replay::preview::survey::Survey;
 
 /// As long as the status allows.
@@ -26,7 +26,8 @@ pub fn summary(
         (0, _) => "no other dead letter matches".into(),
         (_, 0) => format!("{all}: {selection}"),
         (messages, skipped) => {
-            format!("{} of {all}: {selection}; the other {skipped} are skipped", messages - skipped)
+            let are = agreeing(skipped, "<is|are>");
+            format!("{} of {all}: {selection}; the other {skipped} {are} skipped", messages - skipped)
         }
     };
     // However many problems there are, what is selected is told.
@@ -40,19 +41,26 @@ pub fn summary(
 
 fn left_out(survey: &Survey, under_way: Option<&str>) -> Vec<String> {
     let in_doubt = match under_way {
-        Some(replay) => format!("dead letters left out, as {replay} is under way and about to send them"),
-        None => "dead letters left out, as an operator that ended had begun to send them and it is not known yet what became of them: a DLQReplay with action Replay or Dismiss finds that out first".into(),
+        Some(replay) => format!("dead letter<|s> left out, as {replay} is under way and about to send <it|them>"),
+        None => "dead letter<|s> left out, as an operator that ended had begun to send <it|them> and it is not known yet what became of <it|them>: a DLQReplay with action Replay or Dismiss finds that out first".into(),
     };
     let left_out = [
-        (count(&survey.replayed_before), "dead letters of messages that were replayed before, left out"),
-        (count(&survey.dismissed_before), "dead letters that were dismissed, left out"),
+        (
+            count(&survey.replayed_before),
+            "dead letter<|s> of <a message that was|messages that were> replayed before, left out",
+        ),
+        (count(&survey.dismissed_before), "dead letter<|s> that <was|were> dismissed, left out"),
         (survey.in_doubt, in_doubt.as_str()),
-        (survey.unmatched, "dead letters left out, as their record is gone and can't be searched"),
-        (survey.phantoms, "dead letters of offsets that hold no record, left out"),
-        (survey.of_other_groups, "dead letters of other groups, left out"),
-        (survey.unreadable, "records that are no dead letters, left out"),
+        (survey.unmatched, "dead letter<|s> left out, as <its|their> record is gone and can't be searched"),
+        (survey.phantoms, "dead letter<|s> of <one of the |>offsets that hold no record, left out"),
+        (survey.of_other_groups, "dead letter<|s> of <another group|other groups>, left out"),
+        (survey.unreadable, "record<|s> that <is|are> no dead letter<|s>, left out"),
     ];
-    left_out.into_iter().filter(|(count, _)| *count > 0).map(|(count, what)| format!("{count} {what}")).collect()
+    left_out
+        .into_iter()
+        .filter(|(count, _)| *count > 0)
+        .map(|(count, what)| format!("{count} {}", agreeing(count, what)))
+        .collect()
 }
 
 #[cfg(test)]

@@ -21,10 +21,6 @@ pub fn destination(targets: &[PreviewTarget]) -> Option<String> {
     Some(if rest.is_empty() { first.topic.clone() } else { format!("{} and {} more", first.topic, rest.len()) })
 }
 
-pub fn counted(count: u64, noun: &str) -> String {
-    format!("{count} {noun}{}", if count == 1 { "" } else { "s" })
-}
-
 /// Without the keys and texts asked for: this goes into Events.
 fn which(asked: &Selection) -> String {
     let named = |count: usize, words: &str| (count > 0).then(|| words.to_owned());

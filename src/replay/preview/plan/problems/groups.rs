@@ -4,6 +4,7 @@ use super::{Case, problem, target};
 use crate::api::{Partitioning, PreviewTarget, Problem, ProblemType, Strategy, Target, clip};
 use crate::kafka::TopicPartition;
 use crate::kafka::loss::Cause;
+use crate::replay::plural::counted;
 use crate::replay::preview::observe::dead_letter_topic_of;
 use jiff::SignedDuration;
 use std::collections::BTreeSet;
@@ -170,8 +171,9 @@ pub(super) fn no_live_consumers(case: &Case<'_>) -> Vec<Problem> {
     let idle = case.targets.iter().filter(|target| target.exists && target.live_consumers == 0);
     let make = |target: &PreviewTarget| {
         let message = format!(
-            "no member of group {group} reads {} now ({} messages); start its consumers: the first step waits for them for a while (canary.consumerWaitSeconds)",
-            target.topic, target.messages
+            "no member of group {group} reads {} now ({}); start its consumers: the first step waits for them for a while (canary.consumerWaitSeconds)",
+            target.topic,
+            counted(target.messages.unsigned_abs(), "message")
         );
         problem(ProblemType::NoLiveConsumers, target.messages.unsigned_abs(), message)
     };

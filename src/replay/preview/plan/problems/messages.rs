@@ -6,6 +6,7 @@ use crate::kafka::TopicPartition;
 use crate::kafka::offset_set::PartitionSets;
 use crate::kafka::offset_set::by_partition::{self, count};
 use crate::replay::messages::selection::exclusion;
+use crate::replay::plural::{agreeing, counted};
 use crate::replay::preview::misses::time;
 use crate::replay::preview::observe::TopicFacts;
 use crate::replay::preview::survey::Suspects;
@@ -15,8 +16,9 @@ pub(super) fn target_missing(case: &Case<'_>) -> Vec<Finding> {
     let missing = case.targets.iter().filter(|target| !target.exists && !is_hidden(case, &target.topic));
     let make = |target: &PreviewTarget| {
         let message = format!(
-            "target topic {} does not exist ({} messages); create it, or choose another with spec.target.topic",
-            target.topic, target.messages
+            "target topic {} does not exist ({}); create it, or choose another with spec.target.topic",
+            target.topic,
+            counted(target.messages.unsigned_abs(), "message")
         );
         of_target(case, ProblemType::TargetMissing, target, message)
     };
@@ -27,8 +29,10 @@ pub(super) fn not_authorized(case: &Case<'_>) -> Vec<Finding> {
     let write = |target: &PreviewTarget| {
         let (action, rights) = missing_rights(case, target)?;
         let message = format!(
-            "no right to {action} {} ({} messages); grant {rights} on topic {} to the ShareGroupDLQ's Kafka user",
-            target.topic, target.messages, target.topic
+            "no right to {action} {} ({}); grant {rights} on topic {} to the ShareGroupDLQ's Kafka user",
+            target.topic,
+            counted(target.messages.unsigned_abs(), "message"),
+            target.topic
         );
         Some(of_target(case, ProblemType::NotAuthorized, target, message))
     };
@@ -36,9 +40,9 @@ pub(super) fn not_authorized(case: &Case<'_>) -> Vec<Finding> {
         let letters = letters_from(case, |source| source.topic == *topic);
         let (count, rights) = (count(&letters), rights_to_read(case, topic));
         let message = format!(
-            "no right to read the original records of {count} messages; grant {rights} on topic {topic} to the ShareGroupDLQ's Kafka user"
+            "no right to read the original record<|s> of {count} message<|s>; grant {rights} on topic {topic} to the ShareGroupDLQ's Kafka user"
         );
-        Finding { problem: problem(ProblemType::NotAuthorized, count, message), letters }
+        Finding { problem: problem(ProblemType::NotAuthorized, count, agreeing(count, &message)), letters }
     };
     let sources: BTreeSet<&String> = case.observed.survey.letters.keys().map(|source| &source.topic).collect();
     let closed = sources.into_iter().filter(|topic| is_closed(case, topic));
@@ -51,9 +55,12 @@ pub(super) fn content_hidden(case: &Case<'_>) -> Vec<Finding> {
     let hidden = |(topic, count): (&String, &u64)| {
         let rights = rights_to_read(case, topic);
         let message = format!(
-            "no right to look at the keys or headers that the selection asks for, of the records of {count} dead letters; grant {rights} on topic {topic} to the ShareGroupDLQ's Kafka user, then make a new DLQReplay"
+            "no right to look at the keys or headers that the selection asks for, of the record<|s> of {count} dead letter<|s>; grant {rights} on topic {topic} to the ShareGroupDLQ's Kafka user, then make a new DLQReplay"
         );
-        Finding { problem: problem(ProblemType::NotAuthorized, *count, message), letters: PartitionSets::new() }
+        Finding {
+            problem: problem(ProblemType::NotAuthorized, *count, agreeing(*count, &message)),
+            letters: PartitionSets::new(),
+        }
     };
     case.observed.survey.closed.iter().map(hidden).collect()
 }
@@ -90,7 +97,7 @@ pub(super) fn payload_unavailable(case: &Case<'_>) -> Vec<Finding> {
     let gone = without(&case.observed.survey.unavailable, [&closed, &case.observed.survey.superseded]);
     of_letters(ProblemType::PayloadUnavailable, &gone, |count, exclude| {
         format!(
-            "{count} messages are gone from their source topic and their dead letters hold no copy; leave them out with {exclude}, and set copyRecords: true for the future"
+            "{count} <message is|messages are> gone from <its|their> source topic and <its dead letter holds|their dead letters hold> no copy; leave <it|them> out with {exclude}, and set copyRecords: true for the future"
         )
     })
 }
@@ -98,7 +105,7 @@ pub(super) fn payload_unavailable(case: &Case<'_>) -> Vec<Finding> {
 pub(super) fn too_large(case: &Case<'_>) -> Vec<Finding> {
     of_letters(ProblemType::TooLarge, &case.observed.survey.too_large, |count, exclude| {
         format!(
-            "{count} messages are larger, with the headers of a replay, than their target's max.message.bytes allows, and compressing does not help; raise that, or leave them in the queue with {exclude}"
+            "{count} <message is|messages are> larger, with the headers of a replay, than <its|their> target's max.message.bytes allows, and compressing does not help; raise that, or leave <it|them> in the queue with {exclude}"
         )
     })
 }
@@ -106,7 +113,7 @@ pub(super) fn too_large(case: &Case<'_>) -> Vec<Finding> {
 pub(super) fn key_required(case: &Case<'_>) -> Vec<Finding> {
     of_letters(ProblemType::KeyRequired, &case.observed.survey.keyless, |count, exclude| {
         format!(
-            "{count} messages have no key, and their target is compacted and takes none without; choose another target, or leave them out with {exclude}"
+            "{count} <message has|messages have> no key, and <its|their> target is compacted and takes none without; choose another target, or leave <it|them> out with {exclude}"
         )
     })
 }
@@ -116,7 +123,7 @@ pub(super) fn source_recreated(case: &Case<'_>) -> Vec<Finding> {
     let certain = without(&survey.replaced, survey.suspects.values().map(|suspects| &suspects.letters));
     let certain = of_letters(ProblemType::SourceRecreated, &certain, |count, exclude| {
         format!(
-            "{count} dead letters name a place in their source topic where another record is now, or none yet: the topic was made anew since, and they hold no copy; leave them in the queue with {exclude}"
+            "{count} dead <letter names|letters name> a place in <its|their> source topic where another record is now, or none yet: the topic was made anew since, and <it holds|they hold> no copy; leave <it|them> in the queue with {exclude}"
         )
     });
     certain.into_iter().chain(survey.suspects.iter().flat_map(maybe_recreated)).collect()
@@ -125,7 +132,7 @@ pub(super) fn source_recreated(case: &Case<'_>) -> Vec<Finding> {
 fn maybe_recreated((topic, suspects): (&String, &Suspects)) -> Vec<Finding> {
     of_letters(ProblemType::SourceRecreated, &suspects.letters, |count, exclude| {
         format!(
-            "topic {topic} may have been made anew. This is a guess: {count} records are newer than their dead letters (a record of {}, its dead letter of {}), which also happens when a producer's clock or event time is ahead. If it is the same topic, set spec.trustSources: [{topic}]. If not, these are other records: leave them in the queue with {exclude}",
+            "topic {topic} may have been made anew. This is a guess: {count} <record is|records are> newer than <its|their> dead letter<|s> (a record of {}, its dead letter of {}), which also happens when a producer's clock or event time is ahead. If it is the same topic, set spec.trustSources: [{topic}]. If not, <this is another record|these are other records>: leave <it|them> in the queue with {exclude}",
             time(suspects.record_time),
             time(suspects.letter_time)
         )
@@ -154,7 +161,7 @@ pub(super) fn unknown_source(case: &Case<'_>) -> Vec<Finding> {
         observed.survey.letters.keys().filter(|source| is_unknown(source)).take(10).map(ToString::to_string).collect();
     of_letters(ProblemType::UnknownSource, &letters, |count, exclude| {
         format!(
-            "{count} dead letters name {}, which group {} has no offsets for: the group may not have read the topic since that was made anew (start its consumers), the Kafka user may lack Describe on it (grant that), or they are forged, as anybody could who may write to the dead-letter topic (leave them out with {exclude}). To another topic they are sent once spec.selection.sourceTopics names these",
+            "{count} dead <letter names|letters name> {}, which group {} has no offsets for: the group may not have read the topic since that was made anew (start its consumers), the Kafka user may lack Describe on it (grant that), or <it is|they are> forged, as anybody could who may write to the dead-letter topic (leave <it|them> out with {exclude}). To another topic <it is|they are> sent once spec.selection.sourceTopics names these",
             named.join(", "),
             case.asked.group
         )
@@ -188,6 +195,6 @@ fn of_letters(type_: ProblemType, letters: &PartitionSets, tell: impl FnOnce(u64
     if count == 0 {
         return Vec::new();
     }
-    let problem = problem(type_, count, tell(count, &exclusion(letters)));
+    let problem = problem(type_, count, agreeing(count, &tell(count, &exclusion(letters))));
     vec![Finding { problem, letters: letters.clone() }]
 }

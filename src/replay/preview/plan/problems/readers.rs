@@ -2,7 +2,7 @@
 
 use super::{Case, problem, target};
 use crate::api::{PreviewTarget, Problem, ProblemType, TargetGroup};
-use crate::replay::preview::plan::words::counted;
+use crate::replay::plural::counted;
 use std::collections::BTreeMap;
 
 /// More would not fit into a message together with the way out.

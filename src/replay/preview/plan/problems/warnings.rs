@@ -7,6 +7,7 @@ use crate::kafka::ledger::Move;
 use crate::kafka::offset_set::by_partition::{self, count};
 use crate::kafka::offset_set::{PartitionSets, parse_ranges};
 use crate::kafka::partitioner::KeyHash;
+use crate::replay::plural::agreeing;
 use crate::replay::preview::observe::TopicFacts;
 use crate::replay::preview::plan::key_hash;
 use crate::replay::run::canary::Policy;
@@ -73,26 +74,28 @@ pub(super) fn headers_lost(case: &Case<'_>) -> Vec<Problem> {
             }
         };
         let message = format!(
-            "{copies} messages are gone from their source topic and would be sent from the copy in the dead letter, without their headers{replaced}"
+            "{copies} <message is|messages are> gone from <its|their> source topic and would be sent from the copy in the dead letter, without <its|their> headers{replaced}"
         );
-        problem(ProblemType::HeadersLost, copies, message)
+        problem(ProblemType::HeadersLost, copies, agreeing(copies, &message))
     })
 }
 
 pub(super) fn payload_expires_soon(case: &Case<'_>) -> Vec<Problem> {
     some(case.observed.survey.expires_soon, |count| {
         let message = format!(
-            "{count} messages are in the last tenth of their source topic's retention; replay them soon, or raise retention.ms there"
+            "{count} <message is|messages are> in the last tenth of <its|their> source topic's retention; replay <it|them> soon, or raise retention.ms there"
         );
-        problem(ProblemType::PayloadExpiresSoon, count, message)
+        problem(ProblemType::PayloadExpiresSoon, count, agreeing(count, &message))
     })
 }
 
 pub(super) fn duplicate_entries(case: &Case<'_>) -> Vec<Problem> {
     let survey = &case.observed.survey;
     some(survey.entries - survey.messages, |count| {
-        let message = format!("{count} dead letters are second ones of the same message; each message is sent once");
-        problem(ProblemType::DuplicateEntries, count, message)
+        let message = format!(
+            "{count} dead <letter is a second one|letters are second ones> of the same message; each message is sent once"
+        );
+        problem(ProblemType::DuplicateEntries, count, agreeing(count, &message))
     })
 }
 
@@ -123,9 +126,9 @@ pub(super) fn partitions_differ(case: &Case<'_>) -> Vec<Problem> {
     let messages = if by_key { 0 } else { lacking.map(|(_, letters)| count(letters)).sum() };
     some(messages, |messages| {
         let message = format!(
-            "{messages} messages are of partitions that {name} does not have (it has {partitions}) and go by their key, so that their order may change"
+            "{messages} <message is of a partition|messages are of partitions> that {name} does not have (it has {partitions}) and <goes by its|go by their> key, so that <its|their> order may change"
         );
-        problem(ProblemType::PartitionsDiffer, messages, message)
+        problem(ProblemType::PartitionsDiffer, messages, agreeing(messages, &message))
     })
 }
 
@@ -158,8 +161,9 @@ pub(super) fn original_timestamps(case: &Case<'_>) -> Vec<Problem> {
         Some(Problem { blocking, ..Problem::new(ProblemType::OriginalTimestamps, target.messages, message) })
     };
     let copies = some(case.observed.survey.copy_only, |count| {
-        let message = format!("{count} messages get the present time, as a copy does not have the original's");
-        problem(ProblemType::OriginalTimestamps, count, message)
+        let message =
+            format!("{count} <message gets|messages get> the present time, as a copy does not have the original's");
+        problem(ProblemType::OriginalTimestamps, count, agreeing(count, &message))
     });
     case.targets.iter().filter_map(of_target).chain(copies).filter(|_| keeps_time).collect()
 }
@@ -189,18 +193,18 @@ fn fate_of_old_records(topic: &str, facts: &TopicFacts, age: i64) -> Option<(boo
 pub(super) fn superseded(case: &Case<'_>) -> Vec<Problem> {
     some(count(&case.observed.survey.superseded), |count| {
         let message = format!(
-            "{count} messages are superseded: compaction removed them, as newer records have their keys. They are skipped, and stay open until they are dismissed"
+            "{count} <message is|messages are> superseded: compaction removed <it|them>, as <a newer record has its key|newer records have their keys>. <It is|They are> skipped, and stay<s|> open until <it is|they are> dismissed"
         );
-        problem(ProblemType::Superseded, count, message)
+        problem(ProblemType::Superseded, count, agreeing(count, &message))
     })
 }
 
 pub(super) fn timestamps_implausible(case: &Case<'_>) -> Vec<Problem> {
     some(case.observed.survey.implausible, |count| {
         let message = format!(
-            "{count} messages or their dead letters have impossible times (in the future, or decades ago), so a source topic that was made anew could be missed; if it was not, all is well"
+            "{count} <message or its dead letter has|messages or their dead letters have> impossible times (in the future, or decades ago), so a source topic that was made anew could be missed; if it was not, all is well"
         );
-        problem(ProblemType::TimestampsImplausible, count, message)
+        problem(ProblemType::TimestampsImplausible, count, agreeing(count, &message))
     })
 }
 
@@ -216,8 +220,8 @@ pub(super) fn newer_record_same_key(case: &Case<'_>) -> Vec<Problem> {
 pub(super) fn aborted_original(case: &Case<'_>) -> Vec<Problem> {
     some(case.observed.survey.aborted, |count| {
         let message = format!(
-            "{count} messages are records of transactions that were aborted: readers with read_committed were never to see them; leave them out unless you know better"
+            "{count} <message is a record of a transaction that was|messages are records of transactions that were> aborted: readers with read_committed were never to see <it|them>; leave <it|them> out unless you know better"
         );
-        problem(ProblemType::AbortedOriginal, count, message)
+        problem(ProblemType::AbortedOriginal, count, agreeing(count, &message))
     })
 }
