@@ -1,4 +1,11 @@
-//! The manual is whole: its links lead somewhere, and all that a status can say has its entry.
+//! The manual is whole: its links lead somewhere, all that a status can say has its entry, and its commands work.
+
+mod commands;
+mod installing;
+mod kafka;
+mod on_call;
+mod pem;
+mod printed;
 
 use redrive::api::{ProblemType, outcome::Reason};
 use regex::bytes::Regex;

@@ -3,6 +3,6 @@
 mod access;
 mod install;
 mod looking;
-mod manual;
+pub mod manual;
 mod replaying;
-mod user;
+pub mod user;

@@ -3,6 +3,9 @@
 use super::user::User;
 use crate::support::{Story, accept};
 
+/// The kubectl commands in their blocks are run here. For all others see tests/docs/commands.rs.
+pub const PAGES: [&str; 6] = ["queries", "replay", "queues", "permissions", "gitops", "troubleshooting"];
+
 /// With the test's own namespace and queue.
 fn page(path: &str, name: &str) -> String {
     std::fs::read_to_string(path).expect(path).replace("shop", name).replace("orders", name)
@@ -47,10 +50,10 @@ async fn the_kubectl_commands_of_the_pages_work() {
     let (story, user) = incident("pages").await;
     user.shell("kubectl apply -f manifests/examples/preview.yaml", 0).await;
     let token = story.previewed("pages-first").await.token;
-    let pages = ["queries", "replay", "queues", "permissions", "gitops", "troubleshooting"];
-    let text = pages.map(|name| page(&format!("docs/{name}.md"), "pages")).concat();
+    let text = PAGES.map(|name| page(&format!("docs/{name}.md"), "pages")).concat();
     let text = text.replace("pv1-...", &token).replace("|\n  xargs", "| xargs").replace(" --watch", "");
     let lines = blocks(&text, "").chain(blocks(&text, "sh")).flat_map(str::lines);
+    let lines = lines.map(|line| line.trim_start_matches([' ', '$']));
     let commands = lines.filter(|line| line.starts_with("kubectl")).filter_map(|line| line.split(" #").next());
     let changes = |command: &&str| [" patch ", " delete ", " annotate "].iter().any(|verb| command.contains(verb));
     let (dry, others): (Vec<_>, Vec<_>) = commands.partition(changes);
