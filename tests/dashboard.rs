@@ -27,15 +27,19 @@ async fn a_shared_dashboard_acts_with_each_users_rights_and_shows_messages_as_te
 
 #[tokio::test]
 async fn pages_stay_small_and_true_with_a_thousand_queues_and_refuse_other_sites() {
-    Stage { cluster: &Cluster::with_crds().await, story: None }.play("large").await;
+    Stage::on(&Cluster::with_crds().await).play("large").await;
 }
 
-struct Stage<'c> {
+pub struct Stage<'c> {
     cluster: &'c Cluster,
     story: Option<Story>,
 }
 
-impl Stage<'_> {
+impl<'c> Stage<'c> {
+    pub fn on(cluster: &'c Cluster) -> Self {
+        Self { cluster, story: None }
+    }
+
     /// The chart with its policies and roles, an operator with the chart's rights, and an empty queue.
     async fn installed(name: &str) -> Self {
         let (cluster, kafka) = tokio::join!(Cluster::shared(), Kafka::shared());
@@ -53,10 +57,12 @@ impl Stage<'_> {
         Self { cluster, story: Some(story) }
     }
 
-    async fn play(mut self, flow: &str) {
+    pub async fn play(mut self, flow: &str) {
         let mut node = Command::new("node");
         node.arg(format!("{ROOT}/tests/dashboard/{flow}.js")).env("NODE_PATH", cache("browser/node_modules"));
-        node.env("PLUGIN", Path::new(env!("CARGO_BIN_EXE_redrive")).with_file_name("kubectl-redrive"));
+        let built = Path::new(env!("CARGO_BIN_EXE_redrive")).with_file_name("kubectl-redrive");
+        // `make bench` measures the program that is shipped.
+        node.env("PLUGIN", std::env::var_os("REDRIVE_PLUGIN").unwrap_or(built.into()));
         let mut node = node.stdin(Stdio::piped()).stdout(Stdio::piped()).spawn().expect("node is installed");
         let mut answers = node.stdin.take().expect("it is piped");
         let mut questions = BufReader::new(node.stdout.take().expect("it is piped")).lines();
@@ -72,6 +78,8 @@ impl Stage<'_> {
         let cluster = self.cluster;
         match (verb, words, &mut self.story) {
             ("port", [], _) => json!(free()),
+            ("print", [line], _) => json!(println!("{line}")),
+            ("time", [path], _) => json!(answer_millis(cluster, path).await),
             ("kubeconfig", [], _) => json!(cluster.kubeconfig_by_way_of(cluster.port())),
             ("kubectl", [input, words @ ..], _) => json!(cluster.kubectl_with(words, input).await.expect("kubectl")),
             ("kafka", [verb, what], Some(story)) => story.clients.ask(verb, what.parse().expect("JSON")).await,
@@ -86,15 +94,27 @@ impl Stage<'_> {
             ("replayed", [topic, replay], Some(story)) => {
                 json!(story.replayed(topic, replay, "read_uncommitted").await)
             }
-            ("new leader", [], Some(story)) => {
+            ("stop operator", [], Some(story)) => {
                 story.operator.terminate();
-                story.operator.ended().await;
+                json!(story.operator.ended().await)
+            }
+            ("start operator", [], Some(story)) => {
                 story.operator = operator(cluster, &story.namespace).await;
                 json!(until("a leader", || story.operator.leads(), |leads| *leads).await)
             }
             _ => panic!("{verb}: {}", words.join("\n")),
         }
     }
+}
+
+/// Over a connection that is open already, as the dashboard's is.
+async fn answer_millis(cluster: &Cluster, path: &str) -> f64 {
+    let client = cluster.client().await;
+    client.apiserver_version().await.expect("a connection");
+    let request = kube::core::Request::new(path).list(&Default::default()).expect("a request");
+    let began = std::time::Instant::now();
+    client.request_text(request).await.expect("an answer");
+    began.elapsed().as_secs_f64() * 1000.0
 }
 
 async fn operator(cluster: &Cluster, namespace: &str) -> Operator {

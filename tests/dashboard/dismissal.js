@@ -2,7 +2,7 @@
 
 const assert = require("node:assert/strict");
 const { Person, flow } = require("./browser");
-const { ask, dashboard, kubectl, paste, produce } = require("./stage");
+const { ask, base64, dashboard, get, grant, kubectl, paste, produce, until } = require("./stage");
 
 const NAME = "dashboard-dismissal";
 const QUEUE = `/queues/${NAME}/${NAME}`;
@@ -11,7 +11,9 @@ let me;
 async function onlyTheTickedAreDismissed() {
   await ask("consume", { default: "REJECT" });
   await produce(NAME, Array.from({ length: 11 }, (_, i) => [`order-${3000 + i}`, `{"order":${3000 + i}}`]));
-  me = await Person.at(await (await dashboard(["dashboard"])).invitation(0));
+  // An administrator's first page would put questions to the operators of other tests.
+  await grant(NAME, "admin", `--user ${NAME}`);
+  me = await Person.at(await (await dashboard(["dashboard", "-n", NAME, "--as", NAME])).invitation(0));
   await me.open(QUEUE);
   await me.sees("all 11 open", "order-3010");
   await ask("stop reader", NAME);
@@ -68,6 +70,34 @@ async function theActivityOutlivesTheObjects() {
   await me.sees(/End [^/]* Dismissal of 2 messages/);
 }
 
+async function aSourceThatLooksNewIsTrustedByAButton() {
+  const timestamp = Date.now() - 3_600_000;
+  await ask("kafka", "produce", { topic: NAME, records: [{ value: base64("of a clock that was ahead"), timestamp }] });
+  // No broker can be made to write a dead letter of that time now.
+  const of = { topic: NAME, partition: "0", offset: "11", group: NAME, message: "Offset rejected by client." };
+  const headers = Object.entries(of).map(([name, text]) => [`__dlq.errors.${name}`, base64(text)]);
+  await ask("kafka", "produce", { topic: `dlq.${NAME}`, records: [{ headers, timestamp: timestamp - 300_000 }] });
+  await me.open(QUEUE);
+  await me.press("Preview replay of all 1 open");
+  await me.sees("Source recreated", "1 record is newer than its dead letter");
+  await Promise.all([me.page.waitForEvent("load"), me.press(`${NAME} is the same topic`)]);
+  await me.sees(`Replay 1 message to ${NAME}?`);
+  assert.doesNotMatch(await me.text(), /Source recreated/);
+  assert.deepEqual((await get(`dlqreplay ${me.name} -n ${NAME}`)).spec.trustSources, [NAME]);
+}
+
+async function withoutAnOperatorTheListIsNotLive() {
+  const says = (word) => until(word, async () => (await me.text("#live")) === word);
+  await ask("stop operator");
+  await me.open("/");
+  await me.sees("These figures may be old. The operator does not answer", `does not watch namespace ${NAME}`);
+  await says("Not live");
+  await me.audit("no-operator");
+  await ask("start operator");
+  await says("Live");
+  assert.doesNotMatch(await me.text(), /may be old/);
+}
+
 async function theInstallationIsChecked() {
   await me.press(/^Check/);
   await me.sees(/replay messages OK/i);
@@ -81,5 +111,7 @@ flow(
   aFewGoToAnotherTopicAndStayOpen,
   theCommandOfAButtonDoesTheSame,
   theActivityOutlivesTheObjects,
+  aSourceThatLooksNewIsTrustedByAButton,
+  withoutAnOperatorTheListIsNotLive,
   theInstallationIsChecked,
 );

@@ -40,7 +40,7 @@ async function messagesAreFoundAndRead() {
   assert.match(await paste(await me.command("messages")), /order-1005/);
   await me.press("Clear");
   await me.press("order-2628");
-  await me.sees('"iban": null', "method sepa", "all 636 open");
+  await me.sees('"iban": null', "method sepa", "all 636 open", "Live");
   await me.audit("queue");
   assert.match(await paste(await me.command("message")), /"order": 2628/);
   await me.press("Hex");
@@ -103,7 +103,8 @@ async function itIsSteered() {
 
 async function aSecondBrowserAndANewLeaderShowTheSame() {
   const [figures, { owner }] = [await me.text("#figures"), (await replay()).status];
-  await ask("new leader");
+  await ask("stop operator");
+  await ask("start operator");
   await until("a new owner", async () => (await replay()).status.owner.identity !== owner.identity);
   const other = await Person.at(await served.invitation(1));
   await other.sees("A replay is held up");

@@ -2,20 +2,11 @@
 
 const assert = require("node:assert/strict");
 const { Person, flow } = require("./browser");
+const { condition, inHours, list, object, queue } = require("./objects");
 const { dashboard, kubectl, status, until } = require("./stage");
 
 const LONGEST = "t".repeat(249);
 let served, me;
-
-const inHours = (hours) => new Date(Date.now() + hours * 3_600_000).toISOString().replace(/\.\d+/, "");
-const condition = (type, status, reason, message = "") => ({ type, status, reason, message, lastTransitionTime: inHours(0) });
-const object = (kind, name, spec, status) => ({ apiVersion: "redrive.dev/v1alpha1", kind, metadata: { name, namespace: "shop" }, spec, status });
-
-function queue(name, open, lastHour, age, ready = condition("Ready", "True", "Ready")) {
-  const times = open ? { oldestOpenTime: inHours(-age), newestTime: inHours(lastHour ? -0.2 : -age), expiryTime: inHours(168 - age) } : {};
-  const status = { conditions: [ready], backlog: { messages: open, notReplayed: open, lastHour, ...times }, broker: { groupsWithoutDLQ: ["loyalty"] } };
-  return object("ShareGroupDLQ", name, { groupId: name, kafka: { bootstrapServers: "kafka.invalid:9092" } }, status);
-}
 
 function replayOfAMillion() {
   const step = (number, settled) => ({ number, size: 1000, sent: 1000, settled, returned: 0 });
@@ -29,8 +20,6 @@ function replayOfAMillion() {
     step: step(600, 600),
   });
 }
-
-const list = (items) => ({ apiVersion: "v1", kind: "List", items });
 
 async function onlyItsOwnPagesGetIn() {
   served = await dashboard(["dashboard", "--cluster-name", "staging"]);
@@ -106,7 +95,7 @@ async function aThousandQueuesComeInPages() {
   await me.type("Find a queue", "SHOP/queue-992", "Enter");
   await me.sees("1 queue needs you", "queue-992");
   await me.open("/replays/shop/million");
-  await me.sees("The operator does not answer");
+  await until("the replay's own word", async () => (await me.text("main")).includes("The operator does not answer"));
   await me.leave();
 }
 

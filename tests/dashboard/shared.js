@@ -50,7 +50,8 @@ async function aViewerSeesFiguresButNoMessages() {
   await me.sees("does not accept your login");
   await me.audit("sign-in");
   await signIn("viewer");
-  await me.sees("6 messages are open", `the verb preview on sharegroupdlqs/${NAME}`);
+  await me.sees("6 messages are open", `the verb preview on sharegroupdlqs/${NAME}`, "Connected staging");
+  assert.equal(await status(port, `/operator?namespace=${NAME}`, { authorization: `Bearer ${tokens.viewer}` }), 204);
   assert.ok(await me.button("Preview replay").isDisabled());
   assert.equal(await me.page.evaluate(() => document.cookie), "");
   assert.equal(await status(port, `${QUEUE}/value?open=0@0`, { authorization: `Bearer ${tokens.viewer}` }), 403);

@@ -6,6 +6,7 @@
 const main = document.querySelector("main");
 const live = document.querySelector("#live");
 const notice = document.querySelector("#notice");
+const operator = document.querySelector("#operator");
 
 const RETRY_MS = 5000;
 const LATE_MS = 10000;
@@ -13,6 +14,7 @@ const LATE_MS = 10000;
 const REST = 10;
 // The server says something every 15 s.
 const SILENCE_MS = 40000;
+const OPERATOR_MS = 30000;
 
 Object.assign(Idiomorph.defaults.callbacks, {
   // What a person has opened, ticked or typed is theirs.
@@ -57,12 +59,37 @@ function loadParts() {
 let stream, silence, waiting;
 let refreshed = Promise.resolve();
 let lastLive = new Date();
+let isConnected = true;
 
-function tell(isLive) {
-  if (isLive) lastLive = new Date();
-  const text = isLive ? "Live" : `Not live since ${lastLive.toISOString().slice(11, 16)} UTC`;
+function tell(connected) {
+  isConnected = connected;
+  if (connected) lastLive = new Date();
+  showLiveness();
+}
+
+function showLiveness() {
+  const ofOperator = operator.textContent ? "Not live" : operator.answers ? "Live" : "Connected";
+  const text = isConnected ? ofOperator : `Not live since ${lastLive.toISOString().slice(11, 16)} UTC`;
   if (live.textContent !== text) live.textContent = text;
-  live.className = isLive ? "" : "needs";
+  live.className = isConnected && !operator.textContent ? "" : "needs";
+}
+
+/** A broken connection has no status here. The page's own request tells of it. */
+function hearOperator() {
+  const read = async (answer) => (answer.headers.has("redrive-version") ? { status: answer.status, why: await answer.text() } : {});
+  return fetch(operator.dataset.address, { headers: { "hx-request": "true" } }).then(read).catch(() => ({}));
+}
+
+/** Objects keep their last figures while no operator runs, so the stream alone does not make a page live. */
+async function askOperator() {
+  if (document.hidden || !main.dataset.events || Date.now() < operator.restsUntil) return;
+  operator.restsUntil = Infinity;
+  const { status, why } = await hearOperator();
+  const warning = status === 503 ? `These figures may be old. ${why}` : "";
+  if (operator.textContent !== warning) operator.textContent = warning;
+  operator.answers = status === 200;
+  operator.restsUntil = Date.now() + (status < 500 ? OPERATOR_MS : RETRY_MS);
+  showLiveness();
 }
 
 /** One at a time, and at most one waits. */
@@ -168,4 +195,5 @@ document.addEventListener("DOMContentLoaded", () => {
   listen();
   loadParts();
   setInterval(loadParts, 1000);
+  setInterval(askOperator, 1000);
 });

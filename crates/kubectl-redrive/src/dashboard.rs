@@ -14,6 +14,7 @@ mod guard;
 mod login;
 mod message;
 mod messages;
+mod operator;
 mod options;
 mod page;
 mod params;

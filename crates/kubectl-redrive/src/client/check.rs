@@ -9,6 +9,8 @@ use serde::Serialize;
 use serde_json::{Value, json};
 
 pub const VERSION: &str = env!("CARGO_PKG_VERSION");
+/// Asked about where no queue is meant. The operator answers that there is none, without a call to Kafka.
+pub const NO_QUEUE: &str = "check";
 pub(super) const OF_REDRIVE: &str = "app.kubernetes.io/name=redrive";
 
 #[derive(Clone, Debug, Serialize)]
@@ -90,7 +92,7 @@ impl Cluster {
     }
 
     async fn round_trip(&self, queue: &str) -> Finding {
-        let (verdict, message) = match self.ping(if queue.is_empty() { "check" } else { queue }).await {
+        let (verdict, message) = match self.ping(if queue.is_empty() { NO_QUEUE } else { queue }).await {
             Err(failure) if failure.kind == FailureKind::Forbidden => (Verdict::Unknown, "you may not ask one".into()),
             // Where no queue is named, "there is no such queue" is answer enough.
             Err(failure) if failure.kind != FailureKind::NotFound || !queue.is_empty() => {

@@ -1,7 +1,7 @@
 //! From what a handler gives, a page or a failure, to the HTML around it.
 
 use super::login::{Door, Login};
-use super::{assets::address, params::Params};
+use super::{assets::address, operator, params::Params};
 use crate::client::{Failure, FailureKind, words};
 use askama::Template;
 use axum::Extension;
@@ -70,6 +70,8 @@ pub struct Frame {
     cluster: String,
     /// Name, address, and whether the page belongs to it.
     sections: [(&'static str, String, bool); 3],
+    /// Where to ask whether an operator answers.
+    operator: String,
     signs_in: bool,
     is_shared: bool,
     /// A script shows a failure itself, where it happened.
@@ -85,6 +87,7 @@ impl Frame {
         Self {
             cluster: options.cluster_name.clone().or(options.context_name.clone()).unwrap_or_default(),
             sections: sections.map(|(name, path)| (name, place.at(path), path == current)),
+            operator: operator::address(path, &place),
             signs_in: door.signs_in(request.headers()),
             is_shared: options.shared,
             by_script: request.headers().contains_key("hx-request"),

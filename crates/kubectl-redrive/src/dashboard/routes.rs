@@ -3,7 +3,8 @@
 use super::login::{self, Door};
 use super::page::{self, Frame};
 use super::{
-    actions, activity, assets, check, events, groups, guard, message, messages, preview, queue, queues, replay,
+    actions, activity, assets, check, events, groups, guard, message, messages, operator, preview, queue, queues,
+    replay,
 };
 use crate::client::FailureKind;
 use axum::Router;
@@ -54,6 +55,7 @@ fn pages() -> Router<Arc<Door>> {
         .route("/check", get(check::page))
         .route("/check/findings", get(check::part))
         .route("/check/report", get(check::report))
+        .route("/operator", get(operator::presence))
         .route("/events", get(events::stream))
 }
 

@@ -1,0 +1,15 @@
+// Objects with a status that no operator wrote.
+
+const inHours = (hours) => new Date(Date.now() + hours * 3_600_000).toISOString().replace(/\.\d+/, "");
+const condition = (type, status, reason, message = "") => ({ type, status, reason, message, lastTransitionTime: inHours(0) });
+const object = (kind, name, spec, status) => ({ apiVersion: "redrive.dev/v1alpha1", kind, metadata: { name, namespace: "shop" }, spec, status });
+
+function queue(name, open, lastHour, age, ready = condition("Ready", "True", "Ready")) {
+  const times = open ? { oldestOpenTime: inHours(-age), newestTime: inHours(lastHour ? -0.2 : -age), expiryTime: inHours(168 - age) } : {};
+  const status = { conditions: [ready], backlog: { messages: open, notReplayed: open, lastHour, ...times }, broker: { groupsWithoutDLQ: ["loyalty"] } };
+  return object("ShareGroupDLQ", name, { groupId: name, kafka: { bootstrapServers: "kafka.invalid:9092" } }, status);
+}
+
+const list = (items) => ({ apiVersion: "v1", kind: "List", items });
+
+module.exports = { condition, inHours, list, object, queue };
