@@ -3,6 +3,7 @@
 
 mod concurrent;
 mod declaring;
+mod painting;
 mod querying;
 mod queues;
 mod soak;

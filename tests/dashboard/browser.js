@@ -1,4 +1,4 @@
-// A person at a browser, who uses the keyboard only. With SHOTS=folder every audited screen is saved there, with its times.
+// A person at a browser, who uses the keyboard only. With SHOTS=folder every audited screen is saved there.
 
 const assert = require("node:assert/strict");
 const fs = require("node:fs");
@@ -95,7 +95,6 @@ class Person {
     const { page } = this;
     await page.waitForLoadState();
     await until("all parts", async () => (await page.locator("[aria-busy=true]").count()) === 0);
-    if (process.env.SHOTS) await this.noteTimes(screen);
     await page.evaluate(axe.source);
     for (const [size, colorScheme] of [[NARROW, "dark"], [WIDE, "light"]]) {
       await page.setViewportSize(size);
@@ -107,14 +106,6 @@ class Person {
       if (width > size.width) this.complaints.push(`${screen} takes ${width} of ${size.width} px`);
     }
     assert.ok((await page.content()).length < 100_000, `${screen} is too large`);
-  }
-
-  async noteTimes(screen) {
-    const [answer, paint] = await this.page.evaluate(() => [
-      performance.getEntriesByType("navigation")[0].responseStart,
-      performance.getEntriesByName("first-contentful-paint")[0]?.startTime,
-    ].map(Math.round));
-    fs.appendFileSync(`${process.env.SHOTS}/times.txt`, `${screen}: answered after ${answer} ms, painted after ${paint} ms\n`);
   }
 
   async leave() {
