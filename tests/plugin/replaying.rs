@@ -179,3 +179,20 @@ async fn the_name_of_a_queue_means_neither_an_idle_namesake_nor_a_dismissal() {
     story.start_consumer(accept()).await;
     user.reads("rest kr-names --yes", 0, &["Done: 19 messages."]).await;
 }
+
+#[tokio::test]
+async fn a_replay_that_is_cancelled_before_the_ledger_knows_it_has_a_rest() {
+    let (story, user) = (Story::with_one_partition("kr-early", 5).await, User::of("kr-early").await);
+    story.start_consumer(accept()).await;
+    story.create_replay("other", json!({"action": "Replay", "selection": {"limit": 1}})).await;
+    let owner = story.finished("other").await.1.owner.expect("an owner");
+    story.create_replay("early", json!({})).await;
+    story.previewed("early").await;
+    story.patch_replay("early", json!({"action": "Replay", "cancel": true})).await;
+    story.finished("early").await;
+    // The moment between getting an owner and the first entry is too short to aim a cancel at.
+    let owned = kube::api::Patch::Merge(json!({"status": {"owner": owner}}));
+    story.replays().patch_status("early", &Default::default(), &owned).await.expect("it is taken");
+    user.run("rest early --yes", 0).await;
+    assert_eq!(times_sent(&story, 5).await, [1; 5]);
+}

@@ -56,12 +56,16 @@ impl Cluster {
 
     async fn left(&self, earlier: &DLQReplay, previewed: &DLQReplaySpec) -> Result<Selection, Failure> {
         if earlier.status.as_ref().is_none_or(|status| status.owner.is_none()) {
-            let bounds = state::preview(earlier).map(|preview| preview.bounds.as_slice()).unwrap_or_default();
-            let same = within(previewed.selection.clone().unwrap_or_default(), bounds);
-            return same.ok_or_else(|| unknown(earlier, "it never began, and its limit may take other messages now"));
+            return all_of(earlier, previewed);
         }
         let question = SentQuestion { replay: earlier.uid().unwrap_or_default(), ..SentQuestion::default() };
-        let answer = self.ask(&earlier.spec.dlq_ref.name, question).await?;
+        let answer = match self.ask(&earlier.spec.dlq_ref.name, question).await {
+            // It can end between getting an owner and its first entry in the ledger.
+            Err(failure) if failure.kind == FailureKind::NotFound && sent_nothing(earlier) => {
+                return all_of(earlier, previewed);
+            }
+            answer => answer?,
+        };
         let offsets = by_partition(answer.unsent.into_iter().chain(self.returned(earlier).await?));
         let max_attempts = previewed.selection.as_ref().and_then(|selection| selection.max_attempts);
         Ok(Selection { offsets, max_attempts, ..Selection::default() })
@@ -83,6 +87,18 @@ impl Cluster {
             .map(|row| Letters { partition: row[0].0, first: row[0].1, last: row[row.len() - 1].1 }.ranges())
             .collect())
     }
+}
+
+fn sent_nothing(replay: &DLQReplay) -> bool {
+    let progress = state::progress(replay);
+    replay.spec.action == Action::Replay && progress.sent + progress.uncertain + progress.in_doubt == 0
+}
+
+/// The rest of a replay that never began.
+fn all_of(earlier: &DLQReplay, previewed: &DLQReplaySpec) -> Result<Selection, Failure> {
+    let bounds = state::preview(earlier).map(|preview| preview.bounds.as_slice()).unwrap_or_default();
+    let same = within(previewed.selection.clone().unwrap_or_default(), bounds);
+    same.ok_or_else(|| unknown(earlier, "it never began, and its limit may take other messages now"))
 }
 
 /// The selection, kept to what its preview looked at.
