@@ -2,17 +2,30 @@
 //! next to nothing. And a breakdown is to be one object's failure, not the others'.
 
 use futures::FutureExt;
-use futures::future::BoxFuture;
-use tokio::task::{JoinSet, unconstrained};
+use tokio::task::{AbortHandle, unconstrained};
 use tracing::Instrument;
 
 /// What `work` brings, or None where it broke down. It ends with whoever waits for it.
-pub fn in_own_task<T: Send + 'static>(work: impl Future<Output = T> + Send + 'static) -> BoxFuture<'static, Option<T>> {
-    let mut task = JoinSet::new();
+pub fn in_own_task<T: Send + 'static>(
+    work: impl Future<Output = T> + Send + 'static,
+) -> impl Future<Output = Option<T>> {
     // In the runner's span, by which log lines name the object.
-    task.spawn(work.in_current_span());
+    let task = tokio::spawn(work.in_current_span());
+    let ends_it = AbortOnDrop(task.abort_handle());
     // Outside the budget of the runner's task, which many that are not ready would use up before one that is.
-    unconstrained(async move { task.join_next().await.and_then(Result::ok) }).boxed()
+    unconstrained(task).map(move |end| {
+        drop(ends_it);
+        end.ok()
+    })
+}
+
+/// A `JoinSet` would do this too, but takes a lock at each poll.
+struct AbortOnDrop(AbortHandle);
+
+impl Drop for AbortOnDrop {
+    fn drop(&mut self) {
+        self.0.abort();
+    }
 }
 
 #[cfg(test)]

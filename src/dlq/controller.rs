@@ -27,6 +27,9 @@ use tokio::time::timeout;
 /// How many objects are worked on at the same time: what they ask of Kafka goes in common calls. So what few of them need at a
 /// time is boxed on the way, or each would have room for it.
 const CONCURRENCY: u16 = 1000;
+/// How many new specs are carried out at the same time. With thousands of topics a broker takes milliseconds for each change: more
+/// would only queue up there, be asked for again, and look like changes that others have undone.
+const NEW_SPECS: usize = 256;
 /// How many statuses are written at the same time.
 const WRITES: usize = 32;
 
@@ -77,6 +80,7 @@ pub(super) struct Controller {
     pub(super) context: Arc<Context>,
     shared: Shared,
     pub(super) memory: Memory,
+    new_specs: Semaphore,
     writes: Semaphore,
     /// When it began: from then on all objects are looked at at the same time.
     began: Instant,
@@ -106,7 +110,16 @@ pub async fn run(context: Arc<Context>, shutdown: Shutdown) {
     let (shared, memory, writes) = (Shared::default(), Memory::default(), Semaphore::new(WRITES));
     context.metrics.watch_queues(stores.clone());
     let (began, register) = (Instant::now(), Register::new(stores));
-    let controller = Arc::new(Controller { context, shared, memory, writes, began, register, wakes });
+    let controller = Arc::new(Controller {
+        context,
+        shared,
+        memory,
+        new_specs: Semaphore::new(NEW_SPECS),
+        writes,
+        began,
+        register,
+        wakes,
+    });
     let works =
         sources.into_iter().enumerate().map(|(watch, source)| controller.clone().work(watch, source, shutdown.clone()));
     futures::future::join_all(works).await;
@@ -153,7 +166,7 @@ impl Controller {
         match event {
             Event::Apply(guarded @ DeserializeGuard(Ok(object))) => {
                 self.memory.arrived(object);
-                if object.metadata.generation != object.status.as_ref().and_then(|status| status.observed_generation) {
+                if has_new_spec(object) {
                     let (own, all) = (ObjectRef::from_obj(guarded), self.register.of_group(&object.spec.group_id));
                     all.iter().filter(|place| place.1 != own).for_each(|rival| self.wake(rival));
                 }
@@ -182,15 +195,16 @@ impl Controller {
         }
         let newer = self.memory.newer(object);
         let told = newer.as_deref().unwrap_or(object);
+        let turn = if has_new_spec(told) { self.new_specs.acquire().await.ok() } else { None };
         let (mut plan, mut applied) = self.pass(told).await?;
         let (has_made, mut made) = (applied.done > 0, None);
         if plan.next == Next::Soon && has_made && applied.failure.is_none() {
             // What was made is told together with what comes of it: where many are declared at once, the API server is what
             // they wait for.
             let made = made.insert(Box::new(told.with_status(report::status(told, &plan, &applied))));
-            tokio::time::sleep(SOON).await;
-            (plan, applied) = self.pass(made).await?;
+            (plan, applied) = self.pass_after_change(made).await?;
         }
+        drop(turn);
         let object = made.as_deref().unwrap_or(told);
         let written = self.report(object, told.status.as_ref(), &plan, &applied).await?;
         if has_made && !written && Box::pin(self.is_gone(object)).await? {
@@ -199,6 +213,19 @@ impl Controller {
         }
         self.context.metrics.reconciled(CONTROLLER, outcome(&plan, &applied, written));
         Ok(Action::requeue(self.pause(object, &plan, &applied)))
+    }
+
+    /// Gives brokers some seconds to show it.
+    async fn pass_after_change(&self, object: &ShareGroupDLQ) -> Result<(Plan, Applied), ReconcileError> {
+        let mut pause = SOON;
+        loop {
+            tokio::time::sleep(pause).await;
+            let (plan, applied) = self.pass(object).await?;
+            if plan.next != Next::Soon || !plan.actions.is_empty() || pause >= 4 * SOON {
+                return Ok((plan, applied));
+            }
+            pause *= 2;
+        }
     }
 
     async fn pass(&self, object: &ShareGroupDLQ) -> Result<(Plan, Applied), ReconcileError> {
@@ -286,6 +313,10 @@ impl Controller {
             }
         }
     }
+}
+
+fn has_new_spec(object: &ShareGroupDLQ) -> bool {
+    object.metadata.generation != object.status.as_ref().and_then(|status| status.observed_generation)
 }
 
 /// Objects are looked at together, so that one call asks for all: at the multiples of the resync time.
