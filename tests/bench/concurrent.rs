@@ -1,6 +1,6 @@
 //! Many replays at once on one cluster, with all defaults.
 
-use super::{broker, compare, number, queues};
+use super::{broker, compare, number, queues, seconds};
 use crate::support::{Cluster, Operator, Story};
 use futures::future::join_all;
 use std::time::{Duration, Instant};
@@ -30,6 +30,7 @@ async fn replays() {
     let alone = replay(&story, &all[..1]).await;
     let together = replay(&story, &all[1..]).await;
     compare(&format!("{count} replays of {MESSAGES} messages at once, beside one alone"), together, alone);
+    println!("processor time of the operator: {}", seconds(story.operator.cpu_time()));
     println!("peak memory of the operator: {} MiB", story.operator.peak_memory() >> 20);
     for queue in &all {
         assert_eq!(story.replayed(queue, queue, "read_uncommitted").await.len(), MESSAGES, "{queue}");

@@ -14,6 +14,7 @@ use super::gather::Gather;
 use super::offsets::Outcome;
 use super::topics::Creations;
 use super::{Admin, AdminError, ConfigChange, ConfigNames, Configs, NewTopic, OffsetSpec, Refusal, TopicLookup};
+use crate::share_groups::Reader;
 use crate::share_groups::group::ShareGroup;
 use crate::{Isolation, TopicId, TopicPartition, config};
 
@@ -40,6 +41,7 @@ pub(super) struct Gathers {
     deletions: Gather<TopicId, Result<(), AdminError>>,
     appends: Gather<Append, Result<(), AdminError>>,
     targets: Gather<(), Result<Targets, AdminError>>,
+    readers: Gather<BTreeSet<String>, Result<Vec<Reader>, AdminError>>,
 }
 
 /// By group, where its dead letters go.
@@ -183,6 +185,17 @@ impl Admin {
             asked.iter().map(|()| targets.clone()).collect()
         };
         self.gathered(&self.gathers.targets, (), call).await
+    }
+
+    /// The groups of any kind that have offsets in one of the topics, or members that read it; also groups that are empty
+    /// now. Groups the principal may not describe are not seen. Of streams groups the offsets are seen, not the members, and so
+    /// of groups with a member that reads a topic the principal may not describe.
+    pub async fn readers(&self, topics: &BTreeSet<String>) -> Result<Vec<Reader>, AdminError> {
+        let call = async |admin: Admin, asked: Vec<BTreeSet<String>>| match admin.readers_of_each(&asked).await {
+            Ok(readers) => readers.into_iter().map(Ok).collect(),
+            Err(error) => vec![Err(error); asked.len()],
+        };
+        self.gathered(&self.gathers.readers, topics.clone(), call).await
     }
 
     async fn find_dead_letter_topics(&self) -> Result<BTreeMap<String, Result<Option<String>, Refusal>>, AdminError> {

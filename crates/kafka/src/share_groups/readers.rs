@@ -26,10 +26,8 @@ type Places = BTreeMap<String, BTreeSet<String>>;
 type Answers<A> = BTreeMap<String, Result<A, AdminError>>;
 
 impl Admin {
-    /// The groups of any kind that have offsets in one of the topics, or members that read it; also groups that are empty
-    /// now. Groups the principal may not describe are not seen. Of streams groups the offsets are seen, not the members, and so
-    /// of groups with a member that reads a topic the principal may not describe.
-    pub async fn readers(&self, topics: &BTreeSet<String>) -> Result<Vec<Reader>, AdminError> {
+    /// Every group has to be asked, whatever the topics are.
+    pub(crate) async fn readers_of_each(&self, asked: &[BTreeSet<String>]) -> Result<Vec<Vec<Reader>>, AdminError> {
         let deadline = self.deadline();
         let listed = self.groups_within(deadline).await?;
         let of = |kinds: &[GroupKind]| names(&listed, kinds);
@@ -45,7 +43,7 @@ impl Admin {
         )?;
         let members = visible(share_members.into_iter().chain(consumer_members).chain(classic_members))?;
         let places = visible(share_places.into_iter().chain(committed_places))?;
-        Ok(select(listed, &members, &places, topics))
+        Ok(asked.iter().map(|topics| select(listed.clone(), &members, &places, topics)).collect())
     }
 
     /// The topics that the members of each share group read. Groups that are gone, or that the principal may not describe, are
