@@ -10,6 +10,7 @@ use crate::kafka::ledger::{Dismissal, Dismissed, Entry};
 use crate::kafka::offset_set::by_partition::{self, count};
 use crate::kafka::offset_set::{OffsetSet, PartitionSets};
 use crate::replay::now;
+use crate::replay::plural::agreeing;
 use std::collections::BTreeMap;
 
 /// Letters in one entry.
@@ -53,9 +54,9 @@ impl Run {
         }
         if due.is_empty() {
             let message = format!(
-                "{done} messages are marked as handled: nothing is sent, and no later preview selects them unless selection.includeReplayed asks for it"
+                "{done} <message is|messages are> marked as handled: nothing is sent, and no later preview selects <it|them> unless selection.includeReplayed asks for it"
             );
-            self.end_with(Reason::Dismissed, message);
+            self.end_with(Reason::Dismissed, agreeing(done, &message));
             return Ok(());
         }
         let number = dismissing.number;

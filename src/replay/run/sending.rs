@@ -20,6 +20,7 @@ use crate::kafka::sender::{Acknowledged, Refused, SendError};
 use crate::replay::Millis;
 use crate::replay::messages::letter::Letter;
 use crate::replay::now;
+use crate::replay::plural::counted;
 use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
@@ -163,7 +164,7 @@ impl Run {
             let intent = intent.filter(|_| acknowledged.len() == sent.len());
             [Entry::Outcome(outcome)].into_iter().chain(intent.map(Entry::Intent)).collect()
         };
-        let _busy = self.progress.busy(format!("sending {} messages", letters.len()));
+        let _busy = self.progress.busy(format!("sending {}", counted(letters.len() as u64, "message")));
         let routing = Routing { route: &self.job.route, limits: &self.limits };
         let ahead = pace::off_full_fetches(active.pacer.size(requests.per_second).min(left)) as usize;
         let prepare = async {

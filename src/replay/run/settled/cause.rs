@@ -46,7 +46,7 @@ impl fmt::Display for Cause {
             ),
             Self::BeyondEnd { partition, offset } => write!(
                 f,
-                "BeyondEnd {offset}: the group's start offset on {partition} is {offset}, beyond the end of the log as these messages were sent, so that it skips them; while no consumer runs, set it back with kafka-share-groups --reset-offsets --to-offset to the first record that was skipped, and no further"
+                "BeyondEnd {offset}: the group's start offset on {partition} is {offset}, beyond the end of the log as these messages were sent, so that it skips them; while no consumer runs, set it back with kafka-share-groups --reset-offsets --to-offset OFFSET --execute. OFFSET is that of the first record that was skipped, and no earlier"
             ),
             Self::OpenTransaction { partition } => {
                 write!(f, "OpenTransaction: an open transaction on {partition} holds the group back")
