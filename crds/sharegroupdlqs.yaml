@@ -432,6 +432,26 @@ spec:
                     description: When the oldest was dead-lettered, open or not.
                     format: date-time
                     type: string
+                  trend:
+                    description: "The open ones over the last day: an entry for each hour in which their number was seen to change, the oldest first."
+                    items:
+                      properties:
+                        hour:
+                          description: When the hour began.
+                          format: date-time
+                          type: string
+                        open:
+                          description: As last seen in that hour.
+                          format: int64
+                          maximum: 9007199254740991
+                          minimum: 0
+                          type: integer
+                      required:
+                      - hour
+                      - open
+                      type: object
+                    maxItems: 25
+                    type: array
                 required:
                 - messages
                 type: object

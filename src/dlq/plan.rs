@@ -232,7 +232,7 @@ fn with_kafka(object: &ShareGroupDLQ, observed: &Observed, seen: &Seen) -> Plan 
     let topic = topic::status(object, observed, seen, changes_topic);
     let backlog = match topic::holds_none(object, observed, seen, &verdict.topic) {
         true => StatusPart::Gone,
-        false => backlog::status(object, seen),
+        false => backlog::status(object, seen, observed.now),
     };
     let sources = Some(identity::status(object, observed, seen));
     let loss = loss(object, seen);

@@ -71,6 +71,8 @@ async function theWorstComeFirst() {
   await kubectl("create -f -", all);
   await kubectl("apply --server-side --force-conflicts --subresource=status -f -", all);
   await me.sees("3 queues need you", /payouts.*invoices.*in 9 h.*orders.*Being replayed payments.*refunds.*Quiet emails.*loyalty/);
+  const trend = me.page.getByRole("img", { name: "up to 1,204" }).locator("polyline");
+  assert.match(await trend.getAttribute("points"), /^0,23.0 .* 92,23.0 96,2.0 $/);
   await me.audit("queues");
 }
 

@@ -33,6 +33,7 @@ async fn what_was_replayed_or_dismissed_does_not_count_as_left() {
     story.create_replay("some", json!({"action": "Replay", "selection": {"limit": 3}})).await;
     assert_eq!(story.finished("some").await.0, "AllSettled");
     story.until_backlog(12, 4).await;
+    assert_eq!(story.backlog().await.trend.last().map(|point| point.open), Some(4));
     // Forgotten by whoever reads the ledger next: an operator that begins anew reads it again.
     story.operator.kill();
     story.operator.ended().await;

@@ -206,4 +206,21 @@ pub struct Backlog {
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schemars(with = "Option<schema::DateTime>")]
     pub newest_time: Option<Time>,
+
+    /// The open ones over the last day: an entry for each hour in which their number was seen to change, the oldest first.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    #[schemars(length(max = 25))]
+    pub trend: Vec<TrendPoint>,
+}
+
+/// How many dead letters were open.
+#[derive(JsonSchema, Serialize, Deserialize, Clone, Debug, PartialEq)]
+pub struct TrendPoint {
+    /// When the hour began.
+    #[schemars(with = "schema::DateTime")]
+    pub hour: Time,
+
+    /// As last seen in that hour.
+    #[schemars(range(min = 0))]
+    pub open: i64,
 }

@@ -4,6 +4,7 @@ use super::view::{self, Tone};
 use crate::client::words;
 use askama::Template;
 use jiff::{SignedDuration, Timestamp};
+use redrive_api::TrendPoint;
 use redrive_api::dlq_query::Bucket;
 
 const COLUMNS: i64 = 60;
@@ -30,6 +31,27 @@ impl Bar {
             (Tone::Needs, settled, settled + returned),
         ];
         Self { pieces: pieces.map(|(tone, from, until)| (tone, percent(from), percent(until - from))).into() }
+    }
+}
+
+/// Open messages over the last 24 hours.
+#[derive(Template)]
+#[template(path = "trend.html")]
+pub struct Trend {
+    points: String,
+    most: String,
+}
+
+impl Trend {
+    /// Hours of which nothing is known stay empty. None where nothing was open.
+    pub fn new(trend: &[TrendPoint], now: Timestamp) -> Option<Self> {
+        let open_at = |time| Some(trend.iter().rfind(|point| point.hour.0 <= time)?.open);
+        let at = |hour: i64| Some((hour, open_at(now - SignedDuration::from_hours(24 - hour))?));
+        let known: Vec<_> = (0..=24).filter_map(at).collect();
+        let most = known.iter().map(|(_, open)| *open).max().filter(|most| *most > 0)?;
+        let point =
+            |(hour, open): &(i64, i64)| format!("{},{:.1} ", 4 * hour, 23.0 - 21.0 * *open as f64 / most as f64);
+        Some(Self { points: known.iter().map(point).collect(), most: words::number(most) })
     }
 }
 

@@ -1,9 +1,10 @@
 //! The first page: all queues, the worst first.
 
+use super::pictures::{Bar, Trend};
 use super::standing::{self, Standing};
 use super::view::{self, Pager, Tone};
 use super::visit::{Visible, Visit};
-use super::{events, page::Page, params::Params, pictures::Bar};
+use super::{events, page::Page, params::Params};
 use crate::client::{Failure, queue, state, words};
 use askama::Template;
 use jiff::Timestamp;
@@ -38,6 +39,7 @@ struct Row {
     bar: Option<Bar>,
     open: String,
     last_hour: String,
+    trend: Option<Trend>,
     oldest: String,
     expiry: String,
 }
@@ -108,6 +110,7 @@ fn row((standing, dlq, replay): Judged<'_>, now: Timestamp) -> Row {
             .map(|of| Bar::new(of.selected, of.sent, of.settled, of.returned, of.selected)),
         open: queue::open(dlq).map_or("?".into(), words::number),
         last_hour: new.map(|count| format!("+{}", words::number(count))).unwrap_or_default(),
+        trend: backlog.filter(|of| of.not_replayed.is_some()).and_then(|of| Trend::new(&of.trend, now)),
         oldest: oldest.map(|time| words::span(now.duration_since(time.0))).unwrap_or_default(),
         expiry: standing::expiry(dlq, now),
     }
