@@ -92,7 +92,10 @@ fn rest(reason: Reason, progress: &Progress, object: &DLQReplay) -> Option<Strin
     };
     (progress.remaining + back > 0).then(|| {
         let name = named(object);
-        format!("{lead}: kubectl redrive rest {name}, or {}", by_hand(object))
+        let has_limit = object.spec.selection.as_ref().is_some_and(|selection| selection.limit.is_some());
+        let limit =
+            if has_limit { format!(". Lower its limit to {}", progress.remaining + back) } else { String::new() };
+        format!("{lead}: kubectl redrive rest {name}, or {}{limit}", by_hand(object))
     })
 }
 
