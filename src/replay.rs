@@ -10,7 +10,7 @@ pub mod controller;
 pub(crate) mod messages;
 mod plural;
 pub(crate) mod preview;
-mod run;
+pub mod run;
 mod start;
 mod status;
 

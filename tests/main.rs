@@ -32,6 +32,7 @@ mod replay_control;
 mod replay_dismiss;
 mod replay_failover;
 mod replay_fencing;
+mod replay_losses;
 mod replay_order;
 mod replay_ordinary;
 mod replay_preview;

@@ -153,7 +153,7 @@ pub async fn decide(
     }
     let (observed, planned) =
         preview_cleared(context, queue, &name_of(object), &spec, Before::Run(&quoted.preview)).await?;
-    if let Some(message) = find_ledger_loss(queue, object, &observed).await? {
+    if let Some(message) = find_ledger_loss(queue, object, observed.ledger.as_ref()).await? {
         return Ok(Decision::End(Reason::LedgerLost, message));
     }
     // Mending this takes no other spec, so the replay waits for it.
@@ -256,13 +256,22 @@ fn lost_headers(before: &Preview, now: &Preview) -> Option<String> {
     })
 }
 
+/// Whether a replay that the ledger has no entry of may have sent all the same.
+pub async fn may_have_sent(context: &Context, queue: &Queue, object: &DLQReplay) -> Result<bool, StartError> {
+    if has_acted(object) || object.status.as_ref().is_some_and(|status| !status.in_doubt.is_empty()) {
+        return Ok(true);
+    }
+    let ledger = Ledger::find(&queue.admin, &context.config.ledger_topic).await?;
+    Ok(find_ledger_loss(queue, object, ledger.as_ref()).await?.is_some())
+}
+
 /// Why the ledger does not know any more what was replayed, if that is so.
 async fn find_ledger_loss(
     queue: &Queue,
     object: &DLQReplay,
-    observed: &Observed,
+    ledger: Option<&Ledger>,
 ) -> Result<Option<String>, StartError> {
-    let found = observed.ledger.as_ref().map(|ledger| ledger.id);
+    let found = ledger.map(|ledger| ledger.id);
     let is_other = |remembered: &&String| found.is_none() || parse_topic_id(remembered) != found;
     if let Some(remembered) = queue.remembered_ledger.as_ref().filter(is_other) {
         let found = found.map_or_else(|| "missing".into(), topic_id_text);
@@ -270,7 +279,7 @@ async fn find_ledger_loss(
             "the ledger had topic id {remembered} and is {found} now: what was replayed before is not known any more, so nothing is sent. See the condition Degraded of the ShareGroupDLQ"
         )));
     }
-    let Some(ledger) = &observed.ledger else { return Ok(None) };
+    let Some(ledger) = ledger else { return Ok(None) };
     let is_accepted = queue.accepted_ledger.as_deref().and_then(parse_topic_id) == found;
     let loss = match is_accepted {
         true => None,

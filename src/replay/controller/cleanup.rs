@@ -32,28 +32,29 @@ impl Controller {
         let Some(queue) = self.queue(dlq).or_else(|| self.queue_without_topic(dlq)) else { return again() };
         let slot = self.runs.claim(object, &queue.cluster, &queue.dead_letter_topic, &queue.group);
         let (Ok(slot), Ok(quoted)) = (slot, quote::quoted(&self.stores, object, true)) else { return again() };
-        match start::unfinished(&self.context, &queue, object, &quoted).await {
+        let error = match start::unfinished(&self.context, &queue, object, &quoted).await {
             Ok(Some(job)) => {
                 let requests = requests::of(&object.spec, requests::state(Some(dlq)));
                 self.runs.start(self.context.clone(), object.clone(), slot, job, requests);
-                Ok(Action::requeue(LOOK_AFTER))
+                return Ok(Action::requeue(LOOK_AFTER));
             }
-            Ok(None) => self.close(object).await,
-            Err(error) => {
-                tracing::warn!(replay = %object.name_any(), %error, "can't tell yet what became of its last messages");
-                again()
-            }
-        }
+            Ok(None) => match start::may_have_sent(&self.context, &queue, object).await {
+                Ok(may_have_sent) => return self.close(object, may_have_sent).await,
+                Err(error) => error,
+            },
+            Err(error) => error,
+        };
+        tracing::warn!(replay = %object.name_any(), %error, "can't tell yet what became of its last messages");
+        again()
     }
 
     /// The ledger has no entry of it: it had not come to sending, or the ledger is not what it was.
-    async fn close(&self, object: &DLQReplay) -> Result<Action, ReconcileError> {
+    async fn close(&self, object: &DLQReplay, may_have_sent: bool) -> Result<Action, ReconcileError> {
         let mut status = object.status.clone().unwrap_or_default();
-        let has_sent = start::has_acted(object) || !status.in_doubt.is_empty();
-        if !has_sent {
+        if !may_have_sent {
             status.sent_truncated = Some(false);
         }
-        let (reason, message) = match has_sent {
+        let (reason, message) = match may_have_sent {
             true => (Reason::LedgerLost, LOST),
             false => (Reason::Cancelled, "cancelled before anything was sent"),
         };

@@ -82,8 +82,10 @@ async fn resolve_one(place: &Place, open: Open) -> Result<Option<Uncertain>, Rec
             None => found.log_is_gone = true,
         }
     }
-    let sources = found.traces.iter().map(|trace| trace.source.topic.clone()).collect();
-    let ids = place.admin.topic_ids(&sources).await?;
+    let sources = found.traces.iter().map(|trace| trace.source.topic.clone());
+    let ids = place.admin.topic_ids(&sources.chain(names).collect()).await?;
+    // Kafka answers by name: a target that was made anew during the scan looks as if nothing was sent.
+    found.log_is_gone |= open.intent.targets.iter().any(|target| ids.get(&target.topic) != Some(&target.id));
     Ok(found.into_uncertain(open, &ids))
 }
 

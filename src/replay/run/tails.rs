@@ -171,6 +171,8 @@ impl Tails {
                 returned.extend(back);
             })
             .await?;
+            // Kafka answers by name: a topic that was made anew meanwhile looks as if nothing had come back.
+            tail.same_topic(admin).await?;
         }
         self.tails = tails;
         Ok(returned)
@@ -208,8 +210,7 @@ impl Tail {
         mut take: impl FnMut(DeadLetter),
     ) -> Result<(), WatchError> {
         let topic = &self.start.topic;
-        let found = look_up(admin, topic).await?.filter(|found| found.id == self.start.id);
-        let found = found.ok_or_else(|| WatchError::LoseTopic { topic: topic.clone() })?;
+        let found = self.same_topic(admin).await?;
         let partitions = found.partitions.iter().map(|p| TopicPartition::new(topic, p.id)).collect();
         let spans = self.unread(admin, &partitions).await?;
         if spans.is_empty() {
@@ -223,6 +224,11 @@ impl Tail {
         }
         self.positions.extend(spans.iter().map(|span| (span.partition, span.until)));
         Ok(())
+    }
+
+    async fn same_topic(&self, admin: &Admin) -> Result<Topic, WatchError> {
+        let found = look_up(admin, &self.start.topic).await?.filter(|found| found.id == self.start.id);
+        found.ok_or_else(|| WatchError::LoseTopic { topic: self.start.topic.clone() })
     }
 
     async fn unread(&self, admin: &Admin, partitions: &BTreeSet<TopicPartition>) -> Result<Vec<Span>, WatchError> {

@@ -57,7 +57,7 @@ pub fn sent_to(offset: i64) -> History {
         attempt: 1,
     };
     let (uid, group) = ("u".to_owned(), "orders".into());
-    let mut history = History::default().into();
+    let mut history = History::default();
     history.add(Entry::Start(Start { uid: uid.clone(), group, ..Start::default() }));
     history.add(Entry::Outcome(Outcome { uid, moves: vec![sent], ..Outcome::default() }));
     history
