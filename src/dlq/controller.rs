@@ -36,6 +36,8 @@ const WRITES: usize = 32;
 /// After a change of Kafka that has to be seen before the next step.
 const SOON: Duration = Duration::from_millis(300);
 
+/// How long brokers that have many changes to carry out may take to show one.
+const SHOWN_WITHIN: Duration = Duration::from_secs(8);
 /// How long the API server may take for a status.
 const PATIENCE: Duration = Duration::from_secs(10);
 
@@ -202,7 +204,7 @@ impl Controller {
             // What was made is told together with what comes of it: where many are declared at once, the API server is what
             // they wait for.
             let made = made.insert(Box::new(told.with_status(report::status(told, &plan, &applied))));
-            (plan, applied) = self.pass_after_change(made).await?;
+            (plan, applied) = self.pass_after_change(made, &plan).await?;
         }
         drop(turn);
         let object = made.as_deref().unwrap_or(told);
@@ -215,16 +217,18 @@ impl Controller {
         Ok(Action::requeue(self.pause(object, &plan, &applied)))
     }
 
-    /// Gives brokers some seconds to show it.
-    async fn pass_after_change(&self, object: &ShareGroupDLQ) -> Result<(Plan, Applied), ReconcileError> {
-        let mut pause = SOON;
+    /// Gives brokers time to show what was `done`, before it is told as pending or done again.
+    async fn pass_after_change(&self, object: &ShareGroupDLQ, done: &Plan) -> Result<(Plan, Applied), ReconcileError> {
+        let (began, mut pause) = (Instant::now(), SOON);
         loop {
             tokio::time::sleep(pause).await;
-            let (plan, applied) = self.pass(object).await?;
-            if plan.next != Next::Soon || !plan.actions.is_empty() || pause >= 4 * SOON {
+            let plan = plan::plan(object, &self.observe(object).await);
+            let is_unseen = plan.next == Next::Soon && (plan.actions.is_empty() || plan.actions == done.actions);
+            if !is_unseen || began.elapsed() > SHOWN_WITHIN {
+                let applied = self.apply(object, &plan).await?;
                 return Ok((plan, applied));
             }
-            pause *= 2;
+            pause += SOON;
         }
     }
 
