@@ -446,9 +446,16 @@ spec:
                           maximum: 9007199254740991
                           minimum: 0
                           type: integer
+                        peak:
+                          description: The most that were seen in that hour.
+                          format: int64
+                          maximum: 9007199254740991
+                          minimum: 0
+                          type: integer
                       required:
                       - hour
                       - open
+                      - peak
                       type: object
                     maxItems: 25
                     type: array

@@ -43,7 +43,7 @@ shop topic >/dev/null
 say "API server: $(kubectl config view -o jsonpath='{.clusters[0].cluster.server}'), Kafka: $bootstrap, logs: $work"
 
 chapter "1. Install Redrive"
-show kubectl apply --server-side -k manifests
+show manifests/apply.sh
 kubectl wait crd --all --for=condition=Established --timeout=30s >/dev/null
 start_operator
 say "No pod runs on this API server, so the operator runs as a process, with the token of its ServiceAccount."

@@ -54,7 +54,7 @@ fn full_status() -> Value {
         },
         "topic": {"name": "dlq.orders", "id": "nQ9aDA-LS7iKHCpPajqPEA", "partitions": 3, "replicationFactor": 1, "origin": "Created"},
         "backlog": {
-            "messages": 120, "notReplayed": 20, "lastHour": 3, "trend": [{"hour": "2026-01-01T10:00:00Z", "open": 20}],
+            "messages": 120, "notReplayed": 20, "lastHour": 3, "trend": [{"hour": "2026-01-01T10:00:00Z", "open": 20, "peak": 23}],
             "oldestOpenTime": "2020-11-01T12:00:00Z", "expiryTime": "2026-11-08T12:00:00Z",
             "oldestTime": "2026-11-01T00:00:00Z", "newestTime": "2026-11-02T00:00:00Z",
         },

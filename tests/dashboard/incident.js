@@ -130,6 +130,12 @@ async function afterACancelTheRestIsSentOnce() {
   const good = [...(await ask("replayed", NAME, cancelled)), ...(await ask("replayed", NAME, me.name))];
   assert.equal(good.length, 630);
   assert.equal(new Set([...sent, ...good]).size, sent.length + 630);
+  await me.open(`/queues/${NAME}/${NAME}`);
+  await me.press("Dismiss all 11 open");
+  await me.press("Dismiss 11 messages");
+  await me.sees("Dismissed 11 messages");
+  await me.open(`/replays/${NAME}/${cancelled}`);
+  await me.sees("Nothing is open now");
   await me.leave();
   for (const group of [NAME, "checkout-analytics"]) await ask("stop reader", group);
 }

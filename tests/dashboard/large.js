@@ -72,7 +72,7 @@ async function theWorstComeFirst() {
   await kubectl("apply --server-side --force-conflicts --subresource=status -f -", all);
   await me.sees("3 queues need you", /payouts.*invoices.*in 9 h.*orders.*Being replayed payments.*refunds.*Quiet emails.*loyalty/);
   const trend = me.page.getByRole("img", { name: "up to 1,204" }).locator("polyline");
-  assert.match(await trend.getAttribute("points"), /^0,23.0 .* 92,23.0 96,2.0 $/);
+  assert.match(await trend.getAttribute("points"), /^0,23.0 .* 88,23.0 92,2.0 96,2.0 $/);
   await me.audit("queues");
 }
 
@@ -82,6 +82,9 @@ async function aPauseIsNotClaimedBeforeTheOperatorHasSeenIt() {
   await me.audit("million");
   await me.press("Pause");
   await me.sees("Waiting for the operator");
+  await me.press("Cancel, leave");
+  await me.sees("It is asked to cancel");
+  assert.equal(await me.button("Resume").count(), 0);
   await me.open("/queues/shop/order");
   await me.sees("Not found", "Did you mean orders?");
 }

@@ -6,7 +6,7 @@ const object = (kind, name, spec, status) => ({ apiVersion: "redrive.dev/v1alpha
 
 function queue(name, open, lastHour, age, ready = condition("Ready", "True", "Ready")) {
   const times = open ? { oldestOpenTime: inHours(-age), newestTime: inHours(lastHour ? -0.2 : -age), expiryTime: inHours(168 - age) } : {};
-  const trend = [{ hour: inHours(-age - 24), open: 0 }, { hour: inHours(-age), open }];
+  const trend = [{ hour: inHours(-age - 24), open: 0, peak: 0 }, { hour: inHours(-age), open, peak: open }];
   const status = { conditions: [ready], backlog: { messages: open, notReplayed: open, lastHour, trend, ...times }, broker: { groupsWithoutDLQ: ["loyalty"] } };
   return object("ShareGroupDLQ", name, { groupId: name, kafka: { bootstrapServers: "kafka.invalid:9092" } }, status);
 }

@@ -37,12 +37,13 @@ fn figures(object: &ShareGroupDLQ, seen: &Seen, letters: &Letters, now: i64) -> 
 fn trend(before: Backlog, open: Option<i64>, now: i64) -> Vec<TrendPoint> {
     let (mut trend, hour) = (before.trend, now - now.rem_euclid(HOUR));
     let Some(open) = open.filter(|open| *open != trend.last().map_or(0, |last| last.open)) else { return trend };
-    let point = |hour, open| Some(TrendPoint { hour: time(hour)?, open });
+    let point = |hour, open, peak| Some(TrendPoint { hour: time(hour)?, open, peak });
     if trend.is_empty() {
-        trend.extend(before.not_replayed.and_then(|open| point(hour - HOUR, open)));
+        trend.extend(before.not_replayed.and_then(|open| point(hour - HOUR, open, open)));
     }
+    let peak = trend.last().map_or(0, |last| if last.hour.0.as_millisecond() < hour { last.open } else { last.peak });
     trend.retain(|point| point.hour.0.as_millisecond() < hour);
-    trend.extend(point(hour, open));
+    trend.extend(point(hour, open, open.max(peak)));
     // The last of the older ones says how the day began.
     let older = trend.partition_point(|point| point.hour.0.as_millisecond() <= hour - 24 * HOUR);
     trend.split_off(older.saturating_sub(1))
@@ -52,27 +53,27 @@ fn trend(before: Backlog, open: Option<i64>, now: i64) -> Vec<TrendPoint> {
 mod tests {
     use super::*;
 
-    /// Both as hours and open ones.
-    fn after(looks: impl IntoIterator<Item = (i64, i64)>) -> Vec<(i64, i64)> {
+    /// Looks are hours and open ones. Points have their peak too.
+    fn after(looks: impl IntoIterator<Item = (i64, i64)>) -> Vec<(i64, i64, i64)> {
         let look = |before, (hour, open)| Backlog {
             not_replayed: Some(open),
             trend: trend(before, Some(open), hour * HOUR + 5),
             ..Backlog::default()
         };
         let trend = looks.into_iter().fold(Backlog::default(), look).trend;
-        trend.iter().map(|point| (point.hour.0.as_millisecond() / HOUR, point.open)).collect()
+        trend.iter().map(|point| (point.hour.0.as_millisecond() / HOUR, point.open, point.peak)).collect()
     }
 
     #[test]
-    fn the_trend_has_the_last_number_of_each_hour_with_a_change() {
+    fn the_trend_has_the_last_number_and_the_peak_of_each_hour_with_a_change() {
         assert_eq!(after([(1, 0), (50, 0)]), []);
-        assert_eq!(after([(1, 0), (5, 3), (5, 9), (7, 9), (8, 0), (90, 0)]), [(4, 0), (5, 9), (8, 0)]);
-        assert_eq!(after([(5, 1), (9, 2), (7, 3)]), [(5, 1), (7, 3)], "a clock that was set back");
+        assert_eq!(after([(1, 0), (5, 30), (5, 9), (7, 9), (8, 0), (90, 0)]), [(4, 0, 0), (5, 9, 30), (8, 0, 9)]);
+        assert_eq!(after([(5, 1), (9, 2), (7, 3)]), [(5, 1, 1), (7, 3, 3)], "a clock that was set back");
     }
 
     #[test]
     fn the_trend_keeps_a_day_and_how_it_began() {
-        assert_eq!(after([(1, 1), (2, 2), (90, 3)]), [(2, 2), (90, 3)]);
+        assert_eq!(after([(1, 1), (2, 2), (90, 3)]), [(2, 2, 2), (90, 3, 3)]);
         assert_eq!(after((1..100).map(|hour| (hour, hour))).len(), 25);
     }
 }

@@ -223,4 +223,8 @@ pub struct TrendPoint {
     /// As last seen in that hour.
     #[schemars(range(min = 0))]
     pub open: i64,
+
+    /// The most that were seen in that hour.
+    #[schemars(range(min = 0))]
+    pub peak: i64,
 }

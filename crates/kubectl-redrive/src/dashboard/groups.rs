@@ -54,7 +54,12 @@ pub async fn part(visit: Visit) -> Part {
     let oldest = queue::backlog(&dlq).and_then(|of| of.oldest_open_time.as_ref().or(of.oldest_time.as_ref()));
     let bucket_seconds = Times::bucket_seconds(oldest.map_or(now, |time| time.0), now);
     let selection = flags::selection(&params.without(&GROUP))?;
-    let which = if selection.is_some() { "that match" } else { "open" };
+    let is_unknown = queue::backlog(&dlq).is_some_and(|backlog| backlog.not_replayed.is_none());
+    let which = match selection {
+        Some(_) => "that match",
+        None if is_unknown => "that may be open",
+        None => "open",
+    };
     let asked =
         visit.search(name, GroupsQuestion { selection, bucket_seconds: Some(bucket_seconds), cursor: None }).await?;
     let answer = asked.answer.unwrap_or_default();

@@ -34,7 +34,7 @@ impl Bar {
     }
 }
 
-/// Open messages over the last 24 hours.
+/// The most open messages in each of the last 24 hours, and those of now.
 #[derive(Template)]
 #[template(path = "trend.html")]
 pub struct Trend {
@@ -45,9 +45,12 @@ pub struct Trend {
 impl Trend {
     /// Hours of which nothing is known stay empty. None where nothing was open.
     pub fn new(trend: &[TrendPoint], now: Timestamp) -> Option<Self> {
-        let open_at = |time| Some(trend.iter().rfind(|point| point.hour.0 <= time)?.open);
-        let at = |hour: i64| Some((hour, open_at(now - SignedDuration::from_hours(24 - hour))?));
-        let known: Vec<_> = (0..=24).filter_map(at).collect();
+        let most_in = |hour: i64| {
+            let time = now - SignedDuration::from_hours(23 - hour);
+            let point = trend.iter().rfind(|point| point.hour.0 <= time)?;
+            Some((hour, if time.duration_since(point.hour.0).as_hours() == 0 { point.peak } else { point.open }))
+        };
+        let known: Vec<_> = (0..24).filter_map(most_in).chain([(24, trend.last()?.open)]).collect();
         let most = known.iter().map(|(_, open)| *open).max().filter(|most| *most > 0)?;
         let point =
             |(hour, open): &(i64, i64)| format!("{},{:.1} ", 4 * hour, 23.0 - 21.0 * *open as f64 / most as f64);
@@ -104,7 +107,7 @@ impl Times {
             columns: counts.into_iter().enumerate().filter(|(_, count)| *count > 0).map(column).collect(),
             span: words::span(SignedDuration::from_secs(stretch * COLUMNS)),
             until: now.strftime("%R").to_string(),
-            scale: format!("of these, up to {} in {each}", words::number(most.cast_signed())),
+            scale: format!("peak: {} in {each}", words::number(most.cast_signed())),
         })
     }
 }

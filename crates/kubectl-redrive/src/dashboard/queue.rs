@@ -90,7 +90,7 @@ fn facts(dlq: &ShareGroupDLQ) -> Vec<(&'static str, String)> {
         ("Share group", dlq.spec.group_id.clone()),
         ("Topic", topic.map(|topic| topic.name.clone()).unwrap_or_default()),
         ("Oldest open", oldest.map(|time| view::ago(time.0)).unwrap_or_default()),
-        ("Kafka deletes it", standing::expiry(dlq, Timestamp::now())),
+        ("Oldest expires", standing::expiry(dlq, Timestamp::now())),
     ]
 }
 

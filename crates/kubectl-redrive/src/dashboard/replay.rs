@@ -3,7 +3,7 @@
 use super::view::{self, Tone};
 use super::{actions, events, messages, page::Page, pictures::Bar, preview, visit::Visit};
 use crate::client::words::{number, span};
-use crate::client::{Failure, OPERATOR_TIMEOUT, Right, state};
+use crate::client::{Failure, OPERATOR_TIMEOUT, Right, Scope, queue, state};
 use askama::Template;
 use jiff::Timestamp;
 use redrive_api::{Action, DLQReplay, Progress, Step, StepVerdict, outcome::Reason};
@@ -70,7 +70,7 @@ async fn progress(visit: &Visit, replay: &DLQReplay) -> Result<Page, Failure> {
     let letters = returned.iter().take(RETURNED).map(|one| (one.dead_letter_partition, one.dead_letter_offset));
     let causes: BTreeSet<_> = returned.iter().map(|one| view::cause(one.cause)).collect();
     let ((lead, detail), (steps, later_steps), offer) = (lead(replay, now), steps(replay), offer(replay));
-    let page = Replay {
+    let mut page = Replay {
         visit,
         replay,
         title: title(replay),
@@ -89,7 +89,26 @@ async fn progress(visit: &Visit, replay: &DLQReplay) -> Result<Page, Failure> {
         missing: missing.filter(|_| !matches!(offer, Offer::Nothing)),
         offer,
     };
+    if matches!(page.offer, Offer::Rest { .. }) && is_overtaken(visit, replay).await {
+        (page.lead, page.detail) = ("Nothing is open now.".into(), "This page shows how the replay ended.".into());
+        (page.tone, page.commands) = (Tone::Plain, commands(visit, replay, &Offer::Nothing));
+        (page.offer, page.missing) = (Offer::Nothing, None);
+    }
     Page::new(&page.title, events::of_replay(&visit.cluster, replay), &page)
+}
+
+/// Whether what it left was dealt with since. Where that can't be seen, its advice stands.
+async fn is_overtaken(visit: &Visit, replay: &DLQReplay) -> bool {
+    let is_watched = replay.status.as_ref().and_then(|status| status.watch.as_ref()).is_some_and(|watch| watch.active);
+    let all = tokio::try_join!(visit.cluster.queue(&replay.spec.dlq_ref.name), visit.cluster.replays(Scope::Namespace));
+    all.is_ok_and(|(dlq, all)| {
+        // A queue's figures may be older than this replay's end.
+        let has_followed = |other: &&DLQReplay| {
+            other.metadata.creation_timestamp > replay.metadata.creation_timestamp
+                && matches!(state::reason(other), Some(Reason::AllSettled | Reason::Dismissed))
+        };
+        !is_watched && queue::open(&dlq) == Some(0) && queue::replays(&dlq, &all).iter().any(has_followed)
+    })
 }
 
 fn title(replay: &DLQReplay) -> String {
@@ -112,6 +131,9 @@ fn lead(replay: &DLQReplay, now: Timestamp) -> (String, String) {
     let (progress, steps) = (state::progress(replay), state::steps(replay));
     let plain = |lead: &str, detail: &str| (lead.to_owned(), detail.to_owned());
     match (state::reason(replay), steps.last()) {
+        _ if !state::is_heard(replay) && replay.spec.cancel => {
+            plain("Waiting for the operator.", "It is asked to cancel.")
+        }
         _ if !state::is_heard(replay) => plain("Waiting for the operator.", ""),
         _ if progress.returned > 0 => plain("Mend the consumer first.", "Nothing more is sent."),
         (Some(Reason::Previewing), _) => plain("Nothing is sent yet.", ""),
@@ -225,15 +247,22 @@ fn offer(replay: &DLQReplay) -> Offer {
     let (of, pace) = (state::progress(replay), replay.spec.messages_per_second);
     let address = |action| actions::address(replay, action, replay.spec.action);
     match of.remaining + of.returned + of.skipped {
+        _ if state::is_running(replay) && replay.spec.cancel => Offer::Nothing,
         _ if state::is_running(replay) => {
             let (slower, faster) = ((pace / 2).max(1), (pace * 2).min(FASTEST));
             Offer::Steer { address: address("steer"), unsent: number(of.remaining), slower, faster }
         }
-        left @ 1.. if replay.spec.action != Action::Preview => {
+        left @ 1.. if replay.spec.action != Action::Preview && is_rest_known(replay) => {
             Offer::Rest { address: address("rest"), left: number(left) }
         }
         _ => Offer::Nothing,
     }
+}
+
+fn is_rest_known(replay: &DLQReplay) -> bool {
+    let has_limit = replay.spec.selection.as_ref().is_some_and(|selection| selection.limit.is_some());
+    let has_begun = replay.status.as_ref().is_some_and(|status| status.owner.is_some());
+    state::reason(replay) != Some(Reason::LedgerLost) && (has_begun || !has_limit)
 }
 
 fn commands(visit: &Visit, replay: &DLQReplay, offer: &Offer) -> Vec<String> {
