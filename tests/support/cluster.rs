@@ -16,8 +16,8 @@ use tokio::io::AsyncWriteExt;
 use tokio::sync::OnceCell;
 
 /// Ends the cluster and clears its folder when the other end of stdin is closed: also when the tests panic or are killed.
-const KEEPER: &str =
-    r#""$0" --dir "$1" 2>"$1/log" & cluster=$!; read -r _; kill "$cluster"; wait "$cluster"; rm -rf "$1""#;
+/// It gives up stdout, so that a cluster that fails to start is not waited for.
+const KEEPER: &str = r#""$0" --dir "$1" 2>"$1/log" & cluster=$!; exec >/dev/null; read -r _; kill "$cluster"; wait "$cluster"; rm -rf "$1""#;
 
 pub struct Cluster {
     kubeconfig: PathBuf,
@@ -70,6 +70,7 @@ impl Cluster {
         command.stdin(Stdio::piped()).stdout(Stdio::piped()).process_group(0);
         // Its heap is small, and a fifth of its time would go by collecting garbage.
         command.env("GOGC", "400");
+        command.env("API_PORT", super::free().to_string());
         let mut keeper = command.spawn().expect("a shell");
         let lines = BufReader::new(keeper.stdout.take().expect("it is piped")).lines();
         let ready = lines.map_while(Result::ok).any(|line| line.starts_with("ready "));
