@@ -67,7 +67,9 @@ impl Invariants {
         let shown = |of: &Preview| -> Letters { of.sample.iter().map(|one| (one.partition, one.offset)).collect() };
         let first = self.previews.entry(own.token.clone()).or_insert_with(|| own.clone());
         assert_eq!((first.messages, shown(first)), (own.messages, shown(own)), "a token means one set");
-        let meant = &self.previews[replay.spec.preview_token.as_ref().unwrap_or(&own.token)];
+        // Until it begins it shows its own preview, which may be newer than the token.
+        let token = replay.spec.preview_token.as_ref().filter(|_| status.owner.is_some());
+        let meant = &self.previews[token.unwrap_or(&own.token)];
         let selected = status.progress.as_ref().map(|progress| progress.selected);
         assert_eq!(selected, Some(meant.messages), "a token means one set: another number is selected");
         let (shown, is_whole) = (shown(meant), meant.sample.len() as i64 == meant.messages);
