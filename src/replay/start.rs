@@ -14,6 +14,7 @@ use super::preview::quote::{self, Quoted};
 use super::preview::token;
 use super::run::owner::Owner;
 use super::run::{BATCH_BYTES, Job};
+use super::status::next::was_begun;
 use super::status::report::whole_second;
 use crate::api::outcome::Reason;
 use crate::api::{self, ACCEPT_LEDGER, AS_CLI, Action, DLQReplay, DLQReplaySpec, Preview, Problem};
@@ -142,11 +143,27 @@ pub async fn decide(
     object: &DLQReplay,
     quoted: &Quoted,
 ) -> Result<Decision, StartError> {
-    let uid = object.uid().unwrap_or_default();
-    let spec = quote::effective(&object.spec, Some(quoted));
-    if let Some(job) = begun_before(context, queue, object, &spec, &uid).await? {
-        return Ok(Decision::Run(Box::new(job)));
+    let run = |job| Decision::Run(Box::new(job));
+    if let Some(job) = unfinished(context, queue, object, quoted).await? {
+        return Ok(run(job));
     }
+    match decide_anew(context, queue, object, quoted).await? {
+        // An owner that has not noticed the loss of its lease may have begun during the look.
+        end @ Decision::End(..) if was_begun(object) => {
+            Ok(unfinished(context, queue, object, quoted).await?.map_or(end, run))
+        }
+        decision => Ok(decision),
+    }
+}
+
+/// The same where the ledger has no entry of it.
+async fn decide_anew(
+    context: &Context,
+    queue: &Queue,
+    object: &DLQReplay,
+    quoted: &Quoted,
+) -> Result<Decision, StartError> {
+    let spec = quote::effective(&object.spec, Some(quoted));
     if has_acted(object) {
         let message = "the ledger has no entry of this DLQReplay, though it has sent or dismissed messages: what was replayed is not known any more, so nothing more is sent. See what happened to the ledger topic. A new DLQReplay would send those messages again: put status.sent and status.uncertain in its selection.excludeOffsets";
         return Ok(Decision::End(Reason::LedgerLost, message.into()));
