@@ -4,7 +4,7 @@ const inHours = (hours) => new Date(Date.now() + hours * 3_600_000).toISOString(
 const condition = (type, status, reason, message = "") => ({ type, status, reason, message, lastTransitionTime: inHours(0) });
 const object = (kind, name, spec, status) => ({ apiVersion: "redrive.dev/v1alpha1", kind, metadata: { name, namespace: "shop" }, spec, status });
 
-function queue(name, open, lastHour, age, ready = condition("Ready", "True", "Ready")) {
+function queue(name, open, lastHour, age = 0, ready = condition("Ready", "True", "Ready")) {
   const times = open ? { oldestOpenTime: inHours(-age), newestTime: inHours(lastHour ? -0.2 : -age), expiryTime: inHours(168 - age) } : {};
   const trend = [{ hour: inHours(-age - 24), open: 0, peak: 0 }, { hour: inHours(-age), open, peak: open }];
   const status = { conditions: [ready], backlog: { messages: open, notReplayed: open, lastHour, trend, ...times }, broker: { groupsWithoutDLQ: ["loyalty"] } };

@@ -458,7 +458,9 @@ spec:
                       - peak
                       type: object
                     maxItems: 25
+                    minItems: 1
                     type: array
+                    x-kubernetes-list-type: atomic
                 required:
                 - messages
                 type: object

@@ -209,7 +209,7 @@ pub struct Backlog {
 
     /// The open ones over the last day: an entry for each hour in which their number was seen to change, the oldest first.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
-    #[schemars(length(max = 25))]
+    #[schemars(length(min = 1, max = 25), extend("x-kubernetes-list-type" = "atomic"))]
     pub trend: Vec<TrendPoint>,
 }
 
