@@ -224,6 +224,21 @@ async fn a_target_made_anew_between_send_and_commit_is_noticed_and_counts_as_sen
 }
 
 #[tokio::test]
+async fn a_batch_without_an_answer_is_not_repeated_into_a_target_made_anew() {
+    let name = "fencing-repeat";
+    let story = Story::with_one_partition_on(Kafka::shared().await, name, 30).await;
+    let held = story.kafka.proxy.hold(gate(PRODUCE, 1, Side::Answer, &[&story.ledger(), "redrive.dead_letter"]));
+    story.create_replay("try", replay(json!({}))).await;
+    held.reached().await;
+    story.clients.ask("deleteTopic", json!({"topic": name})).await;
+    story.clients.create_topic(name, 1, json!({})).await;
+    let (reason, status) = story.finished("try").await;
+    assert!(story.clients.read(name, "read_uncommitted").await.is_empty(), "nothing is on the new topic");
+    assert_eq!((reason.as_str(), counts(&status)), ("TargetChanged", (0, 10, 20)), "{}", message(&status));
+    assert!(message(&status).contains("was deleted or made anew"), "{}", message(&status));
+}
+
+#[tokio::test]
 async fn a_ledger_made_anew_between_send_and_commit_is_noticed() {
     let name = "fencing-ledger-anew";
     let story = Story::with_dead_letters(name, 30).await;

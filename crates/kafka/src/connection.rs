@@ -53,8 +53,8 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 use tokio::time::timeout;
 
-use super::TopicPartition;
 use super::settings::{Heard, Settings};
+use super::{TopicId, TopicPartition};
 
 /// How long a call that may stall is left alone on its first connection.
 const PATIENCE: Duration = Duration::from_millis(500);
@@ -90,7 +90,8 @@ struct Known {
     controller: Option<i32>,
     /// The coordinators of groups.
     coordinators: HashMap<String, i32>,
-    leaders: HashMap<TopicPartition, i32>,
+    /// With the id that the topic had then.
+    leaders: HashMap<TopicPartition, (i32, TopicId)>,
 }
 
 impl Connection {

@@ -98,6 +98,7 @@ fn of_owning(error: &OwnError) -> Meaning {
     match error {
         OwnError::LoseLease | OwnError::MeetNewer { .. } => Meaning::LostLease,
         OwnError::MeetOther { .. } => Meaning::End(Reason::Failed),
+        OwnError::LoseTarget { .. } => Meaning::End(Reason::TargetChanged),
         // Sending the same again would be refused again.
         OwnError::Send(error) => match error.refusal() {
             Some(Refused::Topic) => Meaning::End(Reason::TargetChanged),

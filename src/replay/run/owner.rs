@@ -26,6 +26,8 @@ pub enum OwnError {
     MeetNewer { operator: String, term: u64, held: u64 },
     #[error("the ledger does not show yet what was just written to it")]
     ReadClaim,
+    #[error("topic {topic} was deleted or made anew while messages were on their way to it")]
+    LoseTarget { topic: String },
     #[error(transparent)]
     Send(#[from] SendError),
     #[error(transparent)]
@@ -101,7 +103,7 @@ impl Owner {
             entries(acknowledged).iter().map(|entry| entry.outgoing(&ledger, topic)).collect()
         };
         let sent = sender.transact(records, closing).await;
-        let (sender, acknowledged, _) = sent.map_err(|error| of_ledger(&place.ledger, error))?;
+        let (sender, acknowledged, _) = sent.map_err(|error| name_lost_topic(&place.ledger, error))?;
         Ok((Owner { place, leadership, sender }, acknowledged))
     }
 
@@ -116,10 +118,13 @@ impl Owner {
 }
 
 /// A ledger that is gone is another matter than a target that is.
-fn of_ledger(ledger: &Ledger, error: SendError) -> OwnError {
+fn name_lost_topic(ledger: &Ledger, error: SendError) -> OwnError {
     match &error {
         SendError::Refuse { target, .. } if target.topic == ledger.topic && error.refusal() == Some(Refused::Topic) => {
             LedgerError::KeepTopic { topic: ledger.topic.clone() }.into()
+        }
+        SendError::Refuse { target, refusal, .. } if refusal.is_unknown() => {
+            OwnError::LoseTarget { topic: target.topic.clone() }
         }
         _ => error.into(),
     }

@@ -1,20 +1,22 @@
 //! Batches on their way to the leaders of their partitions.
 //!
 //! There is never more than one of a partition on its way, and one that has to be sent again keeps its sequence number: so it can
-//! neither be there twice nor come after the next one.
+//! neither be there twice nor come after the next one. A topic that was made anew knows no sequence number, so nothing is sent to one.
 
 use super::FIRST_PAUSE;
 use super::error::Trouble;
 use super::queue::Batches;
-use crate::TopicPartition;
 use crate::admin::{ALL_IN_SYNC, Admin, Refusal};
 use crate::connection::{Call, Deadline, Guarded, Pauses, Route, Step, all_failed, in_rounds_after, topic_name};
 use crate::settings::Settings;
+use crate::{TopicId, TopicPartition};
 use bytes::BytesMut;
 use futures::future::join_all;
+use kafka_protocol::ResponseError::UnknownTopicId;
 use kafka_protocol::messages::produce_request::{PartitionProduceData, TopicProduceData};
 use kafka_protocol::messages::{ApiKey, ProduceRequest, ProduceResponse, TransactionalId};
 use std::collections::{BTreeMap, BTreeSet};
+use std::sync::{Mutex, PoisonError};
 use std::time::Duration;
 
 /// Connections to each broker, which works on one request of a connection at a time.
@@ -37,11 +39,13 @@ pub(super) struct Rejected {
 
 pub(super) struct Leaders {
     ways: [Admin; WAYS],
+    /// Of the topics as they were first written to.
+    topic_ids: Mutex<BTreeMap<String, TopicId>>,
 }
 
 impl Leaders {
     pub(super) fn new(settings: &Settings) -> Self {
-        Self { ways: std::array::from_fn(|_| Admin::connect(settings)) }
+        Self { ways: std::array::from_fn(|_| Admin::connect(settings)), topic_ids: Mutex::default() }
     }
 
     /// Sends each batch until its leader has taken or refused it, or the time is over.
@@ -67,10 +71,11 @@ impl Leaders {
     ) -> Steps {
         self.ways.iter().for_each(|way| way.connection.close_muted(LONGEST_THROTTLE));
         let finder = &self.ways[0];
-        let (by_leader, without) = match finder.by_leader(&open, deadline).await {
+        let (mut by_leader, without) = match finder.by_leader(&open, deadline).await {
             Ok(found) => found,
             Err(error) => return all_failed(open, &error),
         };
+        let mut steps = self.refuse_replaced(&mut by_leader);
         let asked = by_way(by_leader).into_iter().map(|((leader, way), of)| async move {
             let (request, connection) = (request(id, batches, &of, deadline), &self.ways[way].connection);
             match connection.attempt(Route::Broker(leader), &request, deadline).await {
@@ -85,10 +90,25 @@ impl Leaders {
             Step::Done(Err(refusal)) | Step::Again(Err(refusal)) => Some((at, weigh(refusal, 0))),
             _ => None,
         };
-        let mut steps: Steps = without.into_iter().filter_map(refused).collect();
+        steps.extend(without.into_iter().filter_map(refused));
         steps.extend(join_all(asked).await.into_iter().flatten());
         let open = steps.iter().filter(|(_, step)| !matches!(step, Step::Done(_)));
         open.for_each(|(at, _)| finder.connection.forget_leader(at));
+        steps
+    }
+
+    /// Takes out the partitions whose topic has another id by now. Leaders are looked up anew before each repeat, and ids with them.
+    fn refuse_replaced(&self, by_leader: &mut BTreeMap<i32, Vec<TopicPartition>>) -> Steps {
+        let mut ids = self.topic_ids.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut is_replaced = |at: &mut TopicPartition| {
+            let now = self.ways[0].connection.topic_id_of(at);
+            now.is_some_and(|now| *ids.entry(at.topic.clone()).or_insert(now) != now)
+        };
+        let (rejected, mut steps) =
+            (Rejected { refusal: Refusal::new(UnknownTopicId.code(), None), record: 0 }, Steps::new());
+        for partitions in by_leader.values_mut() {
+            steps.extend(partitions.extract_if(.., &mut is_replaced).map(|at| (at, Step::Done(Err(rejected.clone())))));
+        }
         steps
     }
 }
