@@ -26,15 +26,15 @@ fn at(topic: &Topic, partition: i32) -> Arc<TopicPartition> {
 
 fn outgoing(topic: &Topic, partition: i32, value: &str) -> Outgoing {
     let value = Some(value.as_bytes().to_vec().into());
-    Outgoing::new(at(topic, partition), None, value, Vec::new())
+    Outgoing::new(at(topic, partition), None, value)
 }
 
 fn nothing(_: &[Acknowledged]) -> Vec<Outgoing> {
     Vec::new()
 }
 
-fn header(key: &[u8], value: Option<&[u8]>) -> Header {
-    Header::new(key, value)
+fn header<'h>(key: &'h [u8], value: Option<&'h [u8]>) -> Header<'h> {
+    Header { key, value }
 }
 
 /// Every way in which a record's bytes could come out other than they went in.
@@ -54,7 +54,8 @@ fn peculiar(topic: &Topic) -> Vec<Outgoing> {
     for (key, value) in parts.iter().flat_map(|key| parts.iter().map(move |value| (key, value))) {
         for headers in [Vec::new(), headers.clone()] {
             let (key, value) = (key.map(Bytes::copy_from_slice), value.map(Bytes::copy_from_slice));
-            records.push(Outgoing::new(at(topic, 2), key, value, headers));
+            records
+                .push(Outgoing { headers: headers.into_iter().collect(), ..Outgoing::new(at(topic, 2), key, value) });
         }
     }
     records
@@ -87,7 +88,7 @@ async fn the_closing_records_are_in_the_same_transaction() {
         let closing = move |acks: &[Acknowledged]| {
             let offsets: Vec<i64> = acks.iter().map(|ack| ack.offset).collect();
             let value = Some(format!("{offsets:?}").into());
-            vec![Outgoing::new(ledger, None, value, Vec::new())]
+            vec![Outgoing::new(ledger, None, value)]
         };
         let (again, sent, closed) = sender.take().unwrap().transact(records, closing).await.unwrap();
         sender = Some(again);

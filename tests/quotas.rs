@@ -100,7 +100,7 @@ async fn a_replay_names_a_request_quota_and_ends_well_once_that_is_raised() {
 
 fn records(topic: &Topic, count: usize, bytes: usize) -> Vec<Outgoing> {
     let to = Arc::new(TopicPartition::new(&topic.name, 0));
-    vec![Outgoing::new(to, None, Some(vec![b'v'; bytes].into()), vec![]); count]
+    vec![Outgoing::new(to, None, Some(vec![b'v'; bytes].into())); count]
 }
 
 #[tokio::test]

@@ -51,14 +51,14 @@ fn check_place(queue: &Queue<'_>, at: &Coordinates) -> Result<(), String> {
 fn whole(queue: &Queue<'_>, opened: &Opened<Record>) -> MessageAnswer {
     let record = opened.record.as_ref();
     let original = record.filter(|_| opened.found.payload == Payload::Original);
-    let header = |header: &Header| MessageHeader {
-        name: String::from_utf8_lossy(&header.key).into(),
-        value: header.value.as_ref().map(|value| Content::excerpt(value, usize::MAX)),
+    let header = |header: Header<'_>| MessageHeader {
+        name: String::from_utf8_lossy(header.key).into(),
+        value: header.value.map(|value| Content::excerpt(value, usize::MAX)),
     };
     MessageAnswer {
         message: row(queue, opened, record.map(|record| excerpts(record, usize::MAX, usize::MAX))),
         produced_at: original.filter(|record| record.timestamp >= 0).map(|record| time(record.timestamp)),
-        headers: original.iter().flat_map(|record| &record.headers).map(header).collect(),
+        headers: original.iter().flat_map(|record| record.headers.iter()).map(header).collect(),
         attempts: Vec::new(),
     }
 }

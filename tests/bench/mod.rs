@@ -69,7 +69,7 @@ async fn fill(story: &Story, count: usize, size: usize, (of_source, of_letters):
     let places: Vec<_> =
         (0..of_source).map(|partition| Arc::new(TopicPartition::new(&story.name, partition))).collect();
     for _ in 0..count.div_ceil(CHUNK) {
-        let record = |i: usize| Outgoing::new(places[i % places.len()].clone(), None, Some(value.clone()), vec![]);
+        let record = |i: usize| Outgoing::new(places[i % places.len()].clone(), None, Some(value.clone()));
         let (filling, places, _) =
             sender.transact((0..CHUNK).map(record).collect(), |_| Vec::new()).await.expect("records");
         let letters = places.iter().map(|at| letter(story, at.to.partition, at.offset, of_letters)).collect();
@@ -79,16 +79,17 @@ async fn fill(story: &Story, count: usize, size: usize, (of_source, of_letters):
 
 /// As the broker writes them.
 fn letter(story: &Story, partition: i32, offset: i64, partitions: i32) -> Outgoing {
-    let header = |key: &str, value: String| Header::new(key, Some(value.as_bytes()));
-    let headers = vec![
-        header("__dlq.errors.topic", story.name.clone()),
-        header("__dlq.errors.partition", partition.to_string()),
-        header("__dlq.errors.offset", offset.to_string()),
-        header("__dlq.errors.group", story.name.clone()),
-        header("__dlq.errors.delivery.count", "1".into()),
-        header("__dlq.errors.message", "Offset rejected by client.".into()),
+    let headers = [
+        ("__dlq.errors.topic", story.name.clone()),
+        ("__dlq.errors.partition", partition.to_string()),
+        ("__dlq.errors.offset", offset.to_string()),
+        ("__dlq.errors.group", story.name.clone()),
+        ("__dlq.errors.delivery.count", "1".into()),
+        ("__dlq.errors.message", "Offset rejected by client.".into()),
     ];
-    Outgoing::new(TopicPartition::new(story.dead_letter_topic(), partition % partitions).into(), None, None, headers)
+    let headers = headers.iter().map(|(key, value)| Header::new(key, Some(value.as_bytes()))).collect();
+    let to = TopicPartition::new(story.dead_letter_topic(), partition % partitions);
+    Outgoing { headers, ..Outgoing::new(to.into(), None, None) }
 }
 
 /// What Kafka's own tool prints.

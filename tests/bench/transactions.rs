@@ -12,9 +12,8 @@ const TOPIC: &str = "bench-transactions";
 /// Records a second of Redrive's producer alone, with the records of the producer tool: 100 B and no headers.
 async fn rate(kafka: &Kafka, count: usize, each: usize) -> f64 {
     let mut sender = Sender::own_for(&kafka.settings(), "ours", 1 << 20).await.expect("a producer");
-    let record = |partition| {
-        Outgoing::new(Arc::new(TopicPartition::new(TOPIC, partition)), None, Some(vec![b'v'; 100].into()), vec![])
-    };
+    let record =
+        |partition| Outgoing::new(Arc::new(TopicPartition::new(TOPIC, partition)), None, Some(vec![b'v'; 100].into()));
     let (records, began) = ([0, 1].map(record), Instant::now());
     for _ in 0..count.div_ceil(each) {
         sender =

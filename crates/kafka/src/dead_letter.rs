@@ -70,66 +70,91 @@ const LONGEST_NAME: usize = 249;
 
 /// Reads the headers of a record of a dead-letter topic. Anyone may write to such a topic, so nothing about them is assumed.
 pub fn read(record: &Record) -> Result<DeadLetter, NotADeadLetter> {
+    let headers = &Known::of(record);
     let source = Coordinates {
-        topic: topic(record)?,
-        partition: required(number(record, PARTITION)?, PARTITION)?,
-        offset: required(number(record, OFFSET)?, OFFSET)?,
+        topic: topic(headers)?,
+        partition: required(number(headers, PARTITION)?, PARTITION)?,
+        offset: required(number(headers, OFFSET)?, OFFSET)?,
     };
-    let (cause, message) = cause(record)?;
+    let (cause, message) = cause(headers)?;
     Ok(DeadLetter {
         partition: record.partition,
         offset: record.offset,
         timestamp: record.timestamp,
-        group: name(record, GROUP)?,
+        group: name(headers, GROUP)?,
         source,
         cause,
         message,
-        deliveries: number(record, DELIVERY_COUNT)?,
+        deliveries: number(headers, DELIVERY_COUNT)?,
         has_copy: record.key.is_some() || record.value.is_some(),
     })
 }
 
+/// The last value of each header that is read, found in one pass.
+struct Known<'r>([Option<&'r [u8]>; 8]);
+
+impl<'r> Known<'r> {
+    fn of(record: &'r Record) -> Self {
+        let mut values = [None; 8];
+        for header in record.headers.iter() {
+            if let Some(place) = Self::place(header.key) {
+                values[place] = header.value;
+            }
+        }
+        Self(values)
+    }
+
+    fn get(&self, header: &str) -> Option<&'r [u8]> {
+        self.0[Self::place(header.as_bytes())?]
+    }
+
+    fn place(key: &[u8]) -> Option<usize> {
+        let all = [TOPIC, PARTITION, OFFSET, GROUP, DELIVERY_COUNT, MESSAGE, EXCEPTION_MESSAGE, EXCEPTION_CLASS];
+        all.iter().position(|known| known.as_bytes() == key)
+    }
+}
+
 /// With the broker's own words. Nearly all are one of two.
-fn cause(record: &Record) -> Result<(Cause, Cow<'static, str>), NotADeadLetter> {
-    Ok(match message(record)? {
+fn cause(headers: &Known<'_>) -> Result<(Cause, Cow<'static, str>), NotADeadLetter> {
+    Ok(match message(headers)? {
         REJECTED => (Cause::Rejected, REJECTED.into()),
         DELIVERY_LIMIT => (Cause::DeliveryLimit, DELIVERY_LIMIT.into()),
         other => (Cause::Other, other.to_owned().into()),
     })
 }
 
-fn message(record: &Record) -> Result<&str, NotADeadLetter> {
+fn message<'r>(headers: &Known<'r>) -> Result<&'r str, NotADeadLetter> {
     for header in [MESSAGE, EXCEPTION_MESSAGE, EXCEPTION_CLASS] {
-        if let Some(text) = text(record, header)? {
+        if let Some(text) = text(headers, header)? {
             return Ok(text);
         }
     }
     Ok("")
 }
 
-fn text<'r>(record: &'r Record, header: &'static str) -> Result<Option<&'r str>, NotADeadLetter> {
-    let bytes = record.header(header);
+fn text<'r>(headers: &Known<'r>, header: &'static str) -> Result<Option<&'r str>, NotADeadLetter> {
+    let bytes = headers.get(header);
     bytes.map(str::from_utf8).transpose().map_err(|_| NotADeadLetter::DecodeHeader(header))
 }
 
-fn name(record: &Record, header: &'static str) -> Result<String, NotADeadLetter> {
-    let name = required(text(record, header)?, header)?;
+fn name(headers: &Known<'_>, header: &'static str) -> Result<String, NotADeadLetter> {
+    let name = required(text(headers, header)?, header)?;
     if name.is_empty() { Err(NotADeadLetter::FillHeader(header)) } else { Ok(name.to_owned()) }
 }
 
 /// A name that no topic can have was not written by a broker.
-fn topic(record: &Record) -> Result<String, NotADeadLetter> {
-    let name = name(record, TOPIC)?;
+fn topic(headers: &Known<'_>) -> Result<String, NotADeadLetter> {
+    let name = name(headers, TOPIC)?;
     let legal = |byte: u8| byte.is_ascii_alphanumeric() || b"._-".contains(&byte);
     let named = name.len() <= LONGEST_NAME && name.bytes().all(legal);
     if named { Ok(name) } else { Err(NotADeadLetter::NameTopic) }
 }
 
-fn number<N>(record: &Record, header: &'static str) -> Result<Option<N>, NotADeadLetter>
+fn number<N>(headers: &Known<'_>, header: &'static str) -> Result<Option<N>, NotADeadLetter>
 where
     N: std::str::FromStr + PartialOrd + Default,
 {
-    let Some(digits) = text(record, header)? else { return Ok(None) };
+    let Some(digits) = text(headers, header)? else { return Ok(None) };
     let number = digits.parse().ok().filter(|number: &N| *number >= N::default());
     number.map(Some).ok_or_else(|| NotADeadLetter::ParseNumber { header, value: digits.to_owned() })
 }
@@ -155,14 +180,28 @@ mod tests {
             (MESSAGE, DELIVERY_LIMIT),
         ];
         let headers = headers.map(|(key, value)| Header::new(key, Some(value.as_bytes())));
-        Record { partition: 1, offset: 7, timestamp: 99, key: None, value: None, headers: headers.into(), codec: None }
+        Record {
+            partition: 1,
+            offset: 7,
+            timestamp: 99,
+            key: None,
+            value: None,
+            headers: headers.into_iter().collect(),
+            codec: None,
+        }
     }
 
-    fn with(header: &str, value: Option<&[u8]>) -> Record {
-        let mut record = letter();
-        record.headers.retain(|h| h.key != header.as_bytes());
-        record.headers.push(Header::new(header, value));
-        record
+    fn without(key: &str) -> Record {
+        Record { headers: letter().headers.iter().filter(|header| header.key != key.as_bytes()).collect(), ..letter() }
+    }
+
+    fn add(record: Record, key: &str, value: Option<&[u8]>) -> Record {
+        Record { headers: record.headers.iter().chain([Header::new(key, value)]).collect(), ..record }
+    }
+
+    /// The last header of a key counts.
+    fn with(key: &str, value: Option<&[u8]>) -> Record {
+        add(letter(), key, value)
     }
 
     #[test]
@@ -192,12 +231,11 @@ mod tests {
 
     #[test]
     fn exception_headers_stand_in_for_the_message() {
-        let mut record = letter();
-        record.headers.retain(|h| h.key != MESSAGE.as_bytes());
+        let record = without(MESSAGE);
         assert_eq!(read(&record).unwrap().message, "");
-        record.headers.push(Header::new(EXCEPTION_CLASS, Some(b"a.B")));
+        let record = add(record, EXCEPTION_CLASS, Some(b"a.B"));
         assert_eq!(read(&record).unwrap().message, "a.B");
-        record.headers.push(Header::new(EXCEPTION_MESSAGE, Some(b"broken")));
+        let record = add(record, EXCEPTION_MESSAGE, Some(b"broken"));
         let read = read(&record).unwrap();
         assert_eq!((&*read.message, read.cause), ("broken", Cause::Other));
     }
@@ -212,8 +250,7 @@ mod tests {
     #[test]
     fn each_malformed_header_is_named() {
         for header in [TOPIC, PARTITION, OFFSET, GROUP] {
-            let mut record = letter();
-            record.headers.retain(|h| h.key != header.as_bytes());
+            let record = without(header);
             assert_eq!(read(&record), Err(NotADeadLetter::FindHeader(header)));
             assert_eq!(read(&with(header, None)), Err(NotADeadLetter::FindHeader(header)));
         }
@@ -247,9 +284,7 @@ mod tests {
     #[test]
     fn a_source_that_no_topic_can_be_called_is_refused() {
         for name in ["x".repeat(250).as_str(), "or ders", "orders/1", "b\u{e4}r"] {
-            let mut record = letter();
-            let topic = record.headers.iter_mut().find(|header| header.key == TOPIC.as_bytes());
-            topic.expect("the header").value = Some(Bytes::copy_from_slice(name.as_bytes()));
+            let record = with(TOPIC, Some(name.as_bytes()));
             assert_eq!(read(&record), Err(NotADeadLetter::NameTopic), "{name}");
         }
     }

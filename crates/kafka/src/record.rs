@@ -2,31 +2,17 @@
 
 mod batch;
 mod compress;
+mod headers;
+mod varint;
 
 pub use batch::{BatchWriter, Producer};
 pub(crate) use compress::SNAPPY_BLOCKS;
 pub use compress::{Codec, Compressed};
+pub use headers::{Header, Headers, HeadersWriter};
+pub(crate) use varint::Parts;
 
 use bytes::{Bytes, BytesMut};
-
-/// One header. Kafka calls keys strings, yet nothing stops a producer from writing other bytes.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Header {
-    pub key: Bytes,
-    pub value: Option<Bytes>,
-}
-
-impl Header {
-    /// A copy of both.
-    pub fn new(key: impl AsRef<[u8]>, value: Option<&[u8]>) -> Self {
-        Self { key: Bytes::copy_from_slice(key.as_ref()), value: value.map(Bytes::copy_from_slice) }
-    }
-
-    /// The same at the end of the buffer.
-    pub fn detached(&self, buffer: &mut BytesMut) -> Self {
-        Self { key: take(buffer, &self.key), value: self.value.as_ref().map(|value| take(buffer, value)) }
-    }
-}
+use varint::{bytes_size, number_size};
 
 /// What was read shares the memory of all that came with it: whoever keeps a record for longer keeps it [`detached`].
 ///
@@ -39,7 +25,7 @@ pub struct Record {
     pub timestamp: i64,
     pub key: Option<Bytes>,
     pub value: Option<Bytes>,
-    pub headers: Vec<Header>,
+    pub headers: Headers,
     /// That of the batch it was read from.
     pub codec: Option<Codec>,
 }
@@ -53,11 +39,11 @@ impl Record {
         }
         let key = self.key.map(|key| take(buffer, &key));
         let value = self.value.map(|value| take(buffer, &value));
-        let headers = self.headers.iter().map(|header| header.detached(buffer)).collect();
+        let headers = self.headers.detached(buffer);
         Self { key, value, headers, ..self }
     }
 
-    /// Bytes of key, value and headers, without Kafka's own few bytes around them.
+    /// Bytes of key, value and headers.
     pub fn size(&self) -> usize {
         size(self.key.as_deref(), self.value.as_deref(), &self.headers)
     }
@@ -69,8 +55,7 @@ impl Record {
 
     /// The value of the last header of that key, as consumers read it.
     pub fn header(&self, key: &str) -> Option<&[u8]> {
-        let found = self.headers.iter().rev().find(|h| h.key == key.as_bytes());
-        found.and_then(|h| h.value.as_deref())
+        self.headers.iter().filter(|header| header.key == key.as_bytes()).last()?.value
     }
 }
 
@@ -83,10 +68,9 @@ fn take(buffer: &mut BytesMut, bytes: &[u8]) -> Bytes {
 }
 
 /// Bytes of key, value and headers.
-pub fn size(key: Option<&[u8]>, value: Option<&[u8]>, headers: &[Header]) -> usize {
+pub fn size(key: Option<&[u8]>, value: Option<&[u8]>, headers: &Headers) -> usize {
     let bytes = |part: Option<&[u8]>| part.map_or(0, <[u8]>::len);
-    let headers = headers.iter().map(|header| header.key.len() + bytes(header.value.as_deref()));
-    bytes(key) + bytes(value) + headers.sum::<usize>()
+    bytes(key) + bytes(value) + headers.size()
 }
 
 /// Bytes of an uncompressed batch besides its records: what `max.message.bytes` of a topic counts is the batch a record comes
@@ -94,37 +78,10 @@ pub fn size(key: Option<&[u8]>, value: Option<&[u8]>, headers: &[Header]) -> usi
 pub const BATCH_OVERHEAD: usize = 61;
 
 /// Bytes a record takes in an uncompressed batch, for which it is the first.
-pub fn framed_size(key: Option<&[u8]>, value: Option<&[u8]>, headers: &[Header]) -> usize {
-    let headers_size: usize = headers.iter().map(header_size).sum();
+pub fn framed_size(key: Option<&[u8]>, value: Option<&[u8]>, headers: &Headers) -> usize {
     // Attributes, and time and offset less those of the batch.
-    let body = 3 + part(key) + part(value) + varint_size(length(headers.len())) + headers_size;
-    varint_size(length(body)) + body
-}
-
-/// Bytes a header takes in a record.
-pub fn header_size(header: &Header) -> usize {
-    sized(&header.key) + part(header.value.as_deref())
-}
-
-/// No length stands for null.
-fn part(bytes: Option<&[u8]>) -> usize {
-    bytes.map_or(varint_size(-1), sized)
-}
-
-/// So many bytes, with their number before them.
-fn sized(bytes: &[u8]) -> usize {
-    varint_size(length(bytes.len())) + bytes.len()
-}
-
-fn length(bytes: usize) -> i64 {
-    i64::try_from(bytes).unwrap_or(i64::MAX)
-}
-
-/// Bytes of a number as Kafka writes it: zigzag, seven bits to the byte.
-fn varint_size(number: i64) -> usize {
-    let zigzag = ((number << 1) ^ (number >> 63)).cast_unsigned();
-    let bits = (u64::BITS - zigzag.leading_zeros()).max(1);
-    bits.div_ceil(7) as usize
+    let body = 3 + bytes_size(key) + bytes_size(value) + headers.framed_size();
+    number_size(body as i64) + body
 }
 
 #[cfg(test)]
@@ -132,18 +89,10 @@ mod tests {
     use super::*;
 
     #[test]
-    fn numbers_take_as_many_bytes_as_kafka_gives_them() {
-        let table = [(-1, 1), (0, 1), (63, 1), (64, 2), (8191, 2), (8192, 3), (1 << 20, 4)];
-        for (number, bytes) in table {
-            assert_eq!(varint_size(number), bytes, "{number}");
-        }
-    }
-
-    #[test]
     fn a_records_size_in_a_batch_is_that_of_its_parts_and_their_lengths() {
-        assert_eq!(framed_size(None, None, &[]), 1 + 3 + 1 + 1 + 1);
-        assert_eq!(framed_size(Some(b"k"), Some(&[0; 64]), &[]), 2 + 3 + 2 + (2 + 64) + 1);
+        assert_eq!(framed_size(None, None, &Headers::default()), 1 + 3 + 1 + 1 + 1);
+        assert_eq!(framed_size(Some(b"k"), Some(&[0; 64]), &Headers::default()), 2 + 3 + 2 + (2 + 64) + 1);
         let header = Header::new("ab", None);
-        assert_eq!(framed_size(None, None, &[header]), 1 + 3 + 1 + 1 + 1 + 3 + 1);
+        assert_eq!(framed_size(None, None, &Headers::from_iter([header])), 1 + 3 + 1 + 1 + 1 + 3 + 1);
     }
 }

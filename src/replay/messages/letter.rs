@@ -2,7 +2,7 @@
 
 use crate::kafka::Coordinates;
 use crate::kafka::dead_letter::{Cause, DeadLetter};
-use crate::kafka::record::Header;
+use crate::kafka::record::Headers;
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Letter {
@@ -19,12 +19,22 @@ pub struct Letter {
     pub attempt: u32,
     pub has_copy: bool,
     /// The context headers of the dead letter, where they are to be sent along.
-    pub error_headers: Vec<Header>,
+    pub error_headers: Headers,
 }
 
 impl Letter {
     pub fn new(letter: DeadLetter, attempt: u32) -> Self {
         let DeadLetter { partition, offset, timestamp, source, cause, deliveries, has_copy, .. } = letter;
-        Self { partition, offset, timestamp, source, cause, deliveries, attempt, has_copy, error_headers: Vec::new() }
+        Self {
+            partition,
+            offset,
+            timestamp,
+            source,
+            cause,
+            deliveries,
+            attempt,
+            has_copy,
+            error_headers: Headers::default(),
+        }
     }
 }

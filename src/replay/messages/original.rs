@@ -140,7 +140,7 @@ mod tests {
             timestamp: START + timestamp,
             key: None,
             value,
-            headers: vec![],
+            headers: Default::default(),
             codec: None,
         };
         RecordFacts::of(&record, true)
@@ -187,7 +187,7 @@ mod tests {
             timestamp: 0,
             key: key.map(Bytes::copy_from_slice),
             value: value.map(Bytes::copy_from_slice),
-            headers: vec![],
+            headers: Default::default(),
             codec: None,
         };
         let contents = [

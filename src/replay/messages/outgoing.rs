@@ -2,9 +2,8 @@
 
 use super::letter::Letter;
 use crate::kafka::TopicPartition;
-use crate::kafka::record::{BATCH_OVERHEAD, Header, Record};
+use crate::kafka::record::{BATCH_OVERHEAD, Header, HeadersWriter, Record};
 use crate::kafka::sender::Outgoing;
-use bytes::BytesMut;
 use std::fmt::{self, Write};
 use std::sync::Arc;
 
@@ -19,14 +18,12 @@ pub const REPLAY: &str = "redrive.replay";
 pub const ATTEMPT: &str = "redrive.attempt";
 pub const ORIGINAL_TIMESTAMP: &str = "redrive.original_timestamp";
 
-/// Bytes of text that share their memory, and those a value mostly has.
-const TEXT: usize = 64 << 10;
-const ROOM: usize = 256;
-
 /// Makes records of messages. What they get is written into common memory, so that it costs no more than its bytes.
 pub struct RecordBuilder<'p> {
     provenance: &'p Provenance,
-    text: BytesMut,
+    headers: HeadersWriter,
+    /// The value that is being written.
+    text: String,
 }
 
 /// What is the same for all messages of one replay.
@@ -40,13 +37,14 @@ pub struct Provenance {
 
 impl<'p> RecordBuilder<'p> {
     pub fn new(provenance: &'p Provenance) -> Self {
-        Self { provenance, text: BytesMut::new() }
+        Self { provenance, headers: HeadersWriter::default(), text: String::new() }
     }
 
     /// The message as the source topic still has it.
     pub fn of_original(&mut self, letter: &Letter, original: Record, to: Arc<TopicPartition>) -> Outgoing {
         let timestamp = original.timestamp;
-        let replaced = |key: &[u8]| letter.error_headers.iter().any(|header| header.key == key);
+        let replaced =
+            |key: &[u8]| key.starts_with(ERRORS) && letter.error_headers.iter().any(|header| header.key == key);
         self.make(letter, original, Some(timestamp), to, |key| !key.starts_with(OURS) && !replaced(key))
     }
 
@@ -64,29 +62,24 @@ impl<'p> RecordBuilder<'p> {
         to: Arc<TopicPartition>,
         keep: impl Fn(&[u8]) -> bool,
     ) -> Outgoing {
-        let Record { key, value, mut headers, .. } = record;
-        headers.retain(|header| keep(&header.key));
-        headers.reserve_exact(letter.error_headers.len() + 5);
-        headers.extend(letter.error_headers.iter().cloned());
+        record.headers.iter().filter(|header| keep(header.key)).for_each(|header| self.headers.push(header));
+        self.headers.append(&letter.error_headers);
         let Provenance { dead_letter_topic, replay } = self.provenance;
-        headers.extend([
-            self.header(REPLAYED_FROM, format_args!("{}", letter.source)),
-            self.header(DEAD_LETTER, format_args!("{dead_letter_topic}-{}@{}", letter.partition, letter.offset)),
-            self.header(REPLAY, format_args!("{replay}")),
-            self.header(ATTEMPT, format_args!("{}", letter.attempt)),
-        ]);
-        let time = timestamp.filter(|time| *time >= 0);
-        headers.extend(time.map(|time| self.header(ORIGINAL_TIMESTAMP, format_args!("{time}"))));
-        Outgoing::new(to, key, value, headers)
+        self.add(REPLAYED_FROM, format_args!("{}", letter.source));
+        self.add(DEAD_LETTER, format_args!("{dead_letter_topic}-{}@{}", letter.partition, letter.offset));
+        self.add(REPLAY, format_args!("{replay}"));
+        self.add(ATTEMPT, format_args!("{}", letter.attempt));
+        if let Some(time @ 0..) = timestamp {
+            self.add(ORIGINAL_TIMESTAMP, format_args!("{time}"));
+        }
+        Outgoing { headers: self.headers.take(), ..Outgoing::new(to, record.key, record.value) }
     }
 
-    fn header(&mut self, key: &'static str, value: fmt::Arguments<'_>) -> Header {
-        if self.text.capacity() < ROOM {
-            self.text = BytesMut::with_capacity(TEXT);
-        }
+    fn add(&mut self, key: &str, value: fmt::Arguments<'_>) {
+        self.text.clear();
         // Memory grows as needed, so that writing to it does not fail.
         let _ = self.text.write_fmt(value);
-        Header { key: key.as_bytes().into(), value: Some(self.text.split().freeze()) }
+        self.headers.push(Header::new(key, Some(self.text.as_bytes())));
     }
 }
 
@@ -117,15 +110,12 @@ mod tests {
             deliveries: Some(1),
             attempt: 2,
             has_copy: true,
-            error_headers: vec![],
+            error_headers: Default::default(),
         }
     }
 
-    fn header(key: &str, value: Option<&[u8]>) -> Header {
-        Header::new(key, value)
-    }
-
-    fn record(headers: Vec<Header>) -> Record {
+    fn record(headers: Vec<Header<'_>>) -> Record {
+        let headers = headers.into_iter().collect();
         Record { partition: 2, offset: 77, timestamp: 500, key: None, value: Some(Bytes::new()), headers, codec: None }
     }
 
@@ -139,20 +129,20 @@ mod tests {
 
     fn text(outgoing: &Outgoing) -> Vec<(String, Option<String>)> {
         let text = |bytes: &[u8]| String::from_utf8_lossy(bytes).into_owned();
-        outgoing.headers.iter().map(|h| (text(&h.key), h.value.as_deref().map(text))).collect()
+        outgoing.headers.iter().map(|h| (text(h.key), h.value.map(text))).collect()
     }
 
     #[test]
     fn an_original_keeps_its_bytes_and_order_and_gets_new_provenance() {
         let own = vec![
-            header("a", Some(b"1")),
-            header("a", None),
-            header("redrive.attempt", Some(b"1")),
-            header("__dlq.errors.topic", Some(b"somebody else's")),
-            header("b", Some(&[0xff])),
+            Header::new("a", Some(b"1")),
+            Header::new("a", None),
+            Header::new("redrive.attempt", Some(b"1")),
+            Header::new("__dlq.errors.topic", Some(b"somebody else's")),
+            Header::new("b", Some(&[0xff])),
         ];
         let sent = RecordBuilder::new(&provenance()).of_original(&letter(), record(own.clone()), to("orders"));
-        assert_eq!(sent.headers[..4], [own[0].clone(), own[1].clone(), own[3].clone(), own[4].clone()]);
+        assert_eq!(sent.headers.iter().take(4).collect::<Vec<_>>(), [own[0], own[1], own[3], own[4]]);
         assert_eq!((sent.key.clone(), sent.value.clone()), (None, Some(Bytes::new())));
         let expected = [
             ("redrive.replayed_from", "orders-2@77"),
@@ -167,8 +157,10 @@ mod tests {
 
     #[test]
     fn a_copy_is_sent_without_the_brokers_context_headers() {
-        let copied =
-            record(vec![header("__dlq.errors.topic", Some(b"orders")), header("__dlq.errors.offset", Some(b"77"))]);
+        let copied = record(vec![
+            Header::new("__dlq.errors.topic", Some(b"orders")),
+            Header::new("__dlq.errors.offset", Some(b"77")),
+        ]);
         let sent = RecordBuilder::new(&provenance()).of_copy(&letter(), copied, to("orders"));
         let keys: Vec<_> = text(&sent).into_iter().map(|(key, _)| key).collect();
         assert_eq!(keys, [REPLAYED_FROM, DEAD_LETTER, REPLAY, ATTEMPT], "the original's time is not known");
@@ -177,8 +169,8 @@ mod tests {
     #[test]
     fn the_dead_letters_context_headers_take_the_place_of_the_originals_where_they_are_kept() {
         let mut letter = letter();
-        letter.error_headers = vec![header("__dlq.errors.topic", Some(b"orders"))];
-        let own = vec![header("__dlq.errors.topic", Some(b"somebody else's")), header("a", None)];
+        letter.error_headers = [Header::new("__dlq.errors.topic", Some(b"orders"))].into_iter().collect();
+        let own = vec![Header::new("__dlq.errors.topic", Some(b"somebody else's")), Header::new("a", None)];
         let sent = RecordBuilder::new(&provenance()).of_original(&letter, record(own), to("scratch"));
         let expected = [("a".to_string(), None), ("__dlq.errors.topic".to_string(), Some("orders".to_string()))];
         assert_eq!(text(&sent)[..2], expected);

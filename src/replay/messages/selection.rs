@@ -136,7 +136,7 @@ impl Matcher {
     pub fn content_miss(&self, record: &Record) -> Option<Filter> {
         let has = |asked: &api::HeaderMatch, any_value: bool| {
             let mut named = record.headers.iter().filter(|header| header.key == asked.name.as_bytes());
-            named.any(|header| any_value || header.value.as_deref() == Some(asked.value.as_bytes()))
+            named.any(|header| any_value || header.value == Some(asked.value.as_bytes()))
         };
         first_miss([
             (Filter::Keys, self.matches_key(record)),
@@ -154,7 +154,7 @@ impl Matcher {
             asked().all(|asked| asked != *name)
                 && asked().any(|asked| asked.len().abs_diff(name.len()) <= 4 && near(asked))
         };
-        record.headers.iter().filter_map(|header| str::from_utf8(&header.key).ok()).find(is_near).map(str::to_owned)
+        record.headers.iter().filter_map(|header| str::from_utf8(header.key).ok()).find(is_near).map(str::to_owned)
     }
 
     /// Whether the copy in the dead letter matches. The broker copies no headers, so where some are asked for it can only tell
@@ -177,7 +177,7 @@ impl Matcher {
         let Some(text) = &self.in_payload else { return true };
         let own =
             record.headers.iter().filter(|header| !header.key.starts_with(OURS) && !header.key.starts_with(ERRORS));
-        let parts = [&record.value, &record.key].into_iter().chain(own.map(|header| &header.value));
+        let parts = [record.value.as_deref(), record.key.as_deref()].into_iter().chain(own.map(|header| header.value));
         parts.flatten().any(|bytes| text.finds(bytes))
     }
 
@@ -336,14 +336,16 @@ mod tests {
 
     #[test]
     fn keys_and_headers_are_those_of_the_original() {
-        let header = |key: &str, value: Option<&str>| Header::new(key, value.map(str::as_bytes));
+        let header = |key, value: Option<&'static str>| Header::new(key, value.map(str::as_bytes));
         let original = Record {
             partition: 0,
             offset: 0,
             timestamp: 0,
             key: Some("k1".into()),
             value: None,
-            headers: vec![header("tenant", Some("acme")), header("tenant", Some("other")), header("trace", None)],
+            headers: [header("tenant", Some("acme")), header("tenant", Some("other")), header("trace", None)]
+                .into_iter()
+                .collect(),
             codec: None,
         };
         let tenant = |value: &str| json!({"name": "tenant", "value": value});

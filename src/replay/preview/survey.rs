@@ -441,7 +441,7 @@ mod tests {
             deliveries: None,
             attempt: 1,
             has_copy: false,
-            error_headers: vec![],
+            error_headers: Default::default(),
         }
     }
 
@@ -538,7 +538,7 @@ mod tests {
             timestamp: 0,
             key: Some(key.into()),
             value: None,
-            headers: vec![],
+            headers: Default::default(),
             codec: None,
         };
         let mut survey = Survey::default();

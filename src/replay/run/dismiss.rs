@@ -115,7 +115,7 @@ mod tests {
                 deliveries: None,
                 attempt: 1,
                 has_copy: false,
-                error_headers: vec![],
+                error_headers: Default::default(),
             };
             Found { letter: Arc::new(letter), copy: None }
         });

@@ -8,13 +8,12 @@ use crate::kafka::dead_letter;
 use crate::kafka::ledger::Replayed;
 use crate::kafka::offset_set::{OffsetSet, PartitionSets, by_partition};
 use crate::kafka::reader::{Order, ReadError, Reader};
-use crate::kafka::record::Record;
+use crate::kafka::record::{HeadersWriter, Record};
 use crate::kafka::settings::Settings;
 use crate::kafka::{Isolation, Span, TopicId, TopicPartition};
 use crate::replay::messages::letter::Letter;
 use crate::replay::messages::original::{Fingerprint, fingerprint};
 use crate::replay::messages::outgoing::ERRORS;
-use bytes::BytesMut;
 use std::collections::{BTreeSet, VecDeque};
 use std::sync::Arc;
 
@@ -65,7 +64,8 @@ pub struct Letters {
     index: Replayed,
     /// Those whose source topic was made anew since: at their places there may be copies of other messages.
     replaced: PartitionSets,
-    keep_error_headers: bool,
+    /// None where they are not sent along.
+    error_headers: Option<HeadersWriter>,
     ready: VecDeque<PendingLetter>,
 }
 
@@ -84,7 +84,7 @@ impl Letters {
             lost: PartitionSets::new(),
             index: job.index.clone(),
             replaced: job.route.replaced.clone(),
-            keep_error_headers: job.route.keep_error_headers,
+            error_headers: job.route.keep_error_headers.then(HeadersWriter::default),
             ready: VecDeque::new(),
         }
     }
@@ -213,16 +213,16 @@ impl Letters {
         was_wanted
     }
 
-    fn found(&self, record: Record) -> Result<Found, Why> {
+    fn found(&mut self, record: Record) -> Result<Found, Why> {
         let letter = dead_letter::read(&record).map_err(Why::ReadLetter)?;
         let copy = letter.has_copy.then(|| fingerprint(&record));
         let is_replaced = by_partition::contains(&self.replaced, letter.partition, letter.offset);
         let attempt = if is_replaced { 1 } else { self.index.attempt_of(&letter.source) + 1 };
         let mut letter = Letter::new(letter, attempt);
-        if self.keep_error_headers {
+        if let Some(writer) = &mut self.error_headers {
             let of_error = record.headers.iter().filter(|header| header.key.starts_with(ERRORS));
-            let mut buffer = BytesMut::new();
-            letter.error_headers = of_error.map(|header| header.detached(&mut buffer)).collect();
+            of_error.for_each(|header| writer.push(header));
+            letter.error_headers = writer.take();
         }
         Ok(Found { letter: Arc::new(letter), copy })
     }
@@ -252,7 +252,7 @@ mod tests {
             lost: PartitionSets::new(),
             index: samples::sent_to(7).index_of_current("orders", None, &BTreeMap::new()),
             replaced: by_partition::of([(0, 1)]),
-            keep_error_headers: false,
+            error_headers: None,
             ready: VecDeque::new(),
         }
     }
@@ -260,9 +260,9 @@ mod tests {
     #[test]
     fn a_message_whose_topic_was_made_anew_has_not_the_attempts_of_the_one_in_its_place() {
         let told = [("topic", "orders"), ("partition", "0"), ("offset", "7"), ("group", "orders")];
-        let header = |(name, value): (&str, &str)| Header::new(format!("__dlq.errors.{name}"), Some(value.as_bytes()));
+        let told = told.map(|(name, value)| (format!("__dlq.errors.{name}"), value));
         for (offset, attempt) in [(1, 1), (2, 2)] {
-            let headers = told.map(header).into();
+            let headers = told.iter().map(|(key, value)| Header::new(key, Some(value.as_bytes()))).collect();
             let record = Record { partition: 0, offset, timestamp: 0, key: None, value: None, headers, codec: None };
             assert_eq!(letters().found(record).expect("a dead letter").letter.attempt, attempt);
         }

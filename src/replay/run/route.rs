@@ -218,7 +218,7 @@ mod tests {
             deliveries: None,
             attempt: 1,
             has_copy: false,
-            error_headers: vec![],
+            error_headers: Default::default(),
         }
     }
 
@@ -271,7 +271,6 @@ mod tests {
                 Arc::new(TopicPartition::new(topic, 0)),
                 key.map(|key| key.as_bytes().to_vec().into()),
                 Some(vec![0; bytes].into()),
-                vec![],
             )
         };
         assert_eq!(limits.check(&record("small", Some("k"), 10)), Ok(()));

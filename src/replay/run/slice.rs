@@ -293,7 +293,7 @@ mod tests {
 
     fn record(value: &str) -> Record {
         let value = Some(value.as_bytes().to_vec().into());
-        Record { partition: 0, offset: 7, timestamp: -1, key: None, value, headers: vec![], codec: None }
+        Record { partition: 0, offset: 7, timestamp: -1, key: None, value, headers: Default::default(), codec: None }
     }
 
     fn found(copy: Option<&str>) -> Found {
@@ -306,7 +306,7 @@ mod tests {
             deliveries: None,
             attempt: 1,
             has_copy: copy.is_some(),
-            error_headers: vec![],
+            error_headers: Default::default(),
         };
         Found { letter: Arc::new(letter), copy: copy.map(|value| fingerprint(&record(value))) }
     }

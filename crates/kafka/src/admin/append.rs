@@ -9,7 +9,7 @@ use super::error::right_to;
 use super::offsets::{Position, Steps, weigh_of_leader};
 use super::{Admin, AdminError, Refusal};
 use crate::connection::{Deadline, in_rounds, topic_name};
-use crate::record::BatchWriter;
+use crate::record::{BatchWriter, Headers};
 use crate::{TopicId, TopicPartition};
 
 /// All replicas in sync have the records before they are acknowledged.
@@ -67,7 +67,7 @@ fn request(batches: &ByPartition<'_>, of: &[TopicPartition], deadline: Deadline)
 fn batch(records: &[&Append]) -> Bytes {
     let time = records.first().map_or(-1, |record| record.timestamp);
     let mut batch = BatchWriter::new(time, None, 0);
-    records.iter().for_each(|record| batch.push(Some(&record.key), Some(&record.value), &[]));
+    records.iter().for_each(|record| batch.push(Some(&record.key), Some(&record.value), &Headers::default()));
     batch.finish()
 }
 

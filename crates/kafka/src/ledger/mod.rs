@@ -35,7 +35,6 @@ impl Entry {
             TopicPartition::new(&ledger.topic, ledger.partition_of(dlq)).into(),
             Some(self.key(dlq).into()),
             Some(codec::encode(self).into()),
-            Vec::new(),
         )
     }
 

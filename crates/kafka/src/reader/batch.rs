@@ -4,7 +4,7 @@
 
 use super::batch_error::BatchError;
 use super::{codec, limit};
-use crate::record::{Codec, Header, Record};
+use crate::record::{Codec, Headers, Parts, Record};
 use bytes::{Buf, Bytes};
 
 /// Bytes up to the length, which counts what follows it.
@@ -13,6 +13,8 @@ const LENGTH_END: usize = 12;
 const MAGIC: usize = 16;
 /// Bytes before the first record.
 const HEAD: usize = 61;
+/// Bytes of a header once it is taken out of its record, as a query does.
+const LISTED_HEADER: usize = 64;
 
 const CODEC: u16 = 0b111;
 /// The times are the broker's.
@@ -83,78 +85,44 @@ impl Batch {
         if crc32c::crc32c(&self.checked) != self.checksum {
             return Err(BatchError::MatchChecksum);
         }
-        let mut records =
-            Parts(codec::decompress(self.attributes & CODEC, self.checked.slice(HEAD - MAGIC - 1 - 4..))?);
-        // A record and a header take a few bytes there, and many times that here.
-        let mut room = Room(limit::structures());
-        let codec = Codec::numbered(self.attributes & CODEC);
+        let unpacked = codec::decompress(self.attributes & CODEC, self.checked.slice(HEAD - MAGIC - 1 - 4..))?;
+        let (mut records, mut room) = (Parts(&unpacked), limit::structures());
         for _ in 0..self.count {
-            let mut body = Parts(records.sized()?.ok_or(BatchError::ReadLength)?);
-            body.take(1)?;
-            let time = self.first_time.wrapping_add(body.number()?);
-            let offset = self.base.wrapping_add(body.number()?);
+            let (offset, timestamp, body) = self.next_record(&mut records).ok_or(BatchError::ReadLength)?;
             if wants(offset) {
-                room.take::<Record>(1)?;
-                let timestamp = if self.attributes & APPEND_TIME != 0 { self.latest_time } else { time };
-                let (key, value) = (body.sized()?, body.sized()?);
-                give(Record { partition, offset, timestamp, key, value, headers: body.headers(&mut room)?, codec });
+                let (key, value, headers) = content(body, &unpacked).ok_or(BatchError::ReadLength)?;
+                // A record and a header take a few bytes there, and many times that here.
+                room = room
+                    .checked_sub(size_of::<Record>() + headers.count() * LISTED_HEADER)
+                    .ok_or(BatchError::BoundSize)?;
+                give(Record {
+                    partition,
+                    offset,
+                    timestamp,
+                    key,
+                    value,
+                    headers,
+                    codec: Codec::numbered(self.attributes & CODEC),
+                });
             }
         }
         Ok(())
     }
-}
 
-/// Bytes that what is read of a batch may still take in memory.
-struct Room(usize);
-
-impl Room {
-    fn take<T>(&mut self, count: usize) -> Result<(), BatchError> {
-        let size = count.checked_mul(size_of::<T>());
-        self.0 = size.and_then(|size| self.0.checked_sub(size)).ok_or(BatchError::BoundSize)?;
-        Ok(())
+    /// Its offset, its time and the rest of it.
+    fn next_record<'b>(&self, records: &mut Parts<'b>) -> Option<(i64, i64, Parts<'b>)> {
+        // Past the attributes, of which there are none.
+        let mut body = Parts(records.bytes()?.get(1..)?);
+        let time = self.first_time.wrapping_add(body.number()?);
+        let offset = self.base.wrapping_add(body.number()?);
+        Some((offset, if self.attributes & APPEND_TIME != 0 { self.latest_time } else { time }, body))
     }
 }
 
-/// What is left to be read of a record, or of several.
-struct Parts(Bytes);
-
-impl Parts {
-    /// Zigzag, seven bits to the byte.
-    fn number(&mut self) -> Result<i64, BatchError> {
-        let mut bits = 0;
-        for (index, byte) in self.0.iter().take(10).enumerate() {
-            bits |= u64::from(byte & 0x7f) << (7 * index);
-            if *byte < 0x80 {
-                self.0.advance(index + 1);
-                return Ok((bits >> 1).cast_signed() ^ -(bits & 1).cast_signed());
-            }
-        }
-        Err(BatchError::ReadLength)
-    }
-
-    fn take(&mut self, size: usize) -> Result<Bytes, BatchError> {
-        if size <= self.0.len() { Ok(self.0.split_to(size)) } else { Err(BatchError::ReadLength) }
-    }
-
-    /// So many bytes as the number before them says; -1 stands for null.
-    fn sized(&mut self) -> Result<Option<Bytes>, BatchError> {
-        match self.number()? {
-            -1 => Ok(None),
-            size => self.take(usize::try_from(size).map_err(|_| BatchError::ReadLength)?).map(Some),
-        }
-    }
-
-    fn headers(&mut self, room: &mut Room) -> Result<Vec<Header>, BatchError> {
-        let count = usize::try_from(self.number()?).ok().filter(|count| *count <= self.0.len());
-        let count = count.ok_or(BatchError::ReadLength)?;
-        room.take::<Header>(count)?;
-        let mut headers = Vec::with_capacity(count);
-        for _ in 0..count {
-            let key = self.sized()?.ok_or(BatchError::ReadLength)?;
-            headers.push(Header { key, value: self.sized()? });
-        }
-        Ok(headers)
-    }
+/// Key, value and headers, which share the `memory` that the body is in.
+fn content(mut body: Parts<'_>, memory: &Bytes) -> Option<(Option<Bytes>, Option<Bytes>, Headers)> {
+    let shared = |part| memory.slice_ref(part);
+    Some((body.nullable()?.map(shared), body.nullable()?.map(shared), Headers::read(body, memory)?))
 }
 
 #[cfg(test)]
@@ -213,8 +181,7 @@ pub(super) mod tests {
                 assert_eq!((record.partition, record.offset, record.timestamp), (3, written.offset, written.timestamp));
                 assert_eq!((&record.key, &record.value), (&written.key, &written.value));
                 let headers: Vec<_> = written.headers.iter().map(|(key, value)| (&**key, value.as_deref())).collect();
-                let found =
-                    record.headers.iter().map(|header| (std::str::from_utf8(&header.key), header.value.as_deref()));
+                let found = record.headers.iter().map(|header| (std::str::from_utf8(header.key), header.value));
                 assert_eq!(found.map(|(key, value)| (key.expect("text"), value)).collect::<Vec<_>>(), headers);
             }
         }
@@ -236,7 +203,7 @@ pub(super) mod tests {
 
     #[test]
     fn a_few_bytes_that_stand_for_gigabytes_of_headers_are_refused() {
-        let many = limit::structures() / size_of::<Header>() + 1;
+        let many = limit::structures() / LISTED_HEADER + 1;
         let headers = (0..many).map(|number| (StrBytes::from_string(format!("{number:x}")), None)).collect();
         let record = Written { headers, ..written(0, -1, false) };
         assert_eq!(read(&mut log(&[record], Compression::Zstd), |_| true), Err(BatchError::BoundSize));

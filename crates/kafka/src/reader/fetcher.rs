@@ -161,6 +161,11 @@ impl<T> Fetched<T> {
 }
 
 fn place<T>(records: &[(i64, T)], at: &Coordinates) -> Option<usize> {
+    // After an outage the offsets follow each other.
+    let guess = usize::try_from(at.offset - records.first()?.0).ok()?;
+    if records.get(guess).is_some_and(|(offset, _)| *offset == at.offset) {
+        return Some(guess);
+    }
     records.binary_search_by_key(&at.offset, |(offset, _)| *offset).ok()
 }
 

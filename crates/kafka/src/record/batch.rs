@@ -1,6 +1,7 @@
 //! Record batches as producers write them: record format v2 (KIP-98).
 
-use super::{BATCH_OVERHEAD, Compressed, Header, header_size, part, varint_size};
+use super::varint::{bytes_size, number_size, put_bytes, put_number};
+use super::{BATCH_OVERHEAD, Compressed, Headers};
 use bytes::{BufMut, Bytes, BytesMut};
 
 const MAGIC: u8 = 2;
@@ -80,30 +81,25 @@ impl BatchWriter {
     }
 
     /// A record of the same time as the first.
-    pub fn push(&mut self, key: Option<&[u8]>, value: Option<&[u8]>, headers: &[Header]) {
+    pub fn push(&mut self, key: Option<&[u8]>, value: Option<&[u8]>, headers: &Headers) {
         self.push_at(self.first_time, key, value, headers);
     }
 
-    pub fn push_at(&mut self, time: i64, key: Option<&[u8]>, value: Option<&[u8]>, headers: &[Header]) {
+    pub fn push_at(&mut self, time: i64, key: Option<&[u8]>, value: Option<&[u8]>, headers: &Headers) {
         self.latest_time = self.latest_time.max(time);
         let later = time - self.first_time;
-        let headers_size: usize = headers.iter().map(header_size).sum();
-        let (delta, count) = (i64::from(self.count), headers.len() as i64);
+        let (delta, out) = (i64::from(self.count), &mut self.out);
         let size =
-            1 + varint_size(later) + varint_size(delta) + part(key) + part(value) + varint_size(count) + headers_size;
-        self.out.reserve(varint_size(size as i64) + size);
-        self.number(size as i64);
+            1 + number_size(later) + number_size(delta) + bytes_size(key) + bytes_size(value) + headers.framed_size();
+        out.reserve(number_size(size as i64) + size);
+        put_number(out, size as i64);
         // Attributes, of which there are none.
-        self.out.put_u8(0);
-        self.number(later);
-        self.number(delta);
-        self.bytes(key);
-        self.bytes(value);
-        self.number(count);
-        for header in headers {
-            self.bytes(Some(&header.key));
-            self.bytes(header.value.as_deref());
-        }
+        out.put_u8(0);
+        put_number(out, later);
+        put_number(out, delta);
+        put_bytes(out, key);
+        put_bytes(out, value);
+        headers.put(out);
         self.count += 1;
     }
 
@@ -121,28 +117,12 @@ impl BatchWriter {
     fn set(&mut self, at: usize, number: i32) {
         self.out[at..at + 4].copy_from_slice(&number.to_be_bytes());
     }
-
-    /// Null has the length -1.
-    fn bytes(&mut self, bytes: Option<&[u8]>) {
-        self.number(bytes.map_or(-1, |bytes| bytes.len() as i64));
-        self.out.put_slice(bytes.unwrap_or_default());
-    }
-
-    /// Zigzag, seven bits to the byte.
-    fn number(&mut self, number: i64) {
-        let mut rest = ((number << 1) ^ (number >> 63)).cast_unsigned();
-        while rest >= 0x80 {
-            self.out.put_u8(rest as u8 | 0x80);
-            rest >>= 7;
-        }
-        self.out.put_u8(rest as u8);
-    }
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::record::framed_size;
+    use crate::record::{Header, framed_size};
     use kafka_protocol::records::RecordBatchDecoder;
     use proptest::prelude::*;
 
@@ -163,7 +143,7 @@ mod tests {
         fn another_implementation_reads_what_was_written(records in prop::collection::vec(parts(), 1..80), sequence in 0..i32::MAX / 2) {
             let mut writer = BatchWriter::new(1_000, Some(US), sequence);
             for (key, value, headers) in &records {
-                let headers: Vec<_> = headers.iter().map(|(key, value)| Header::new(key, value.as_deref())).collect();
+                let headers: Headers = headers.iter().map(|(key, value)| Header::new(key, value.as_deref())).collect();
                 let before = writer.size();
                 writer.push(key.as_deref(), value.as_deref(), &headers);
                 let alone = framed_size(key.as_deref(), value.as_deref(), &headers);
@@ -186,7 +166,7 @@ mod tests {
     #[test]
     fn without_a_producer_there_is_no_transaction() {
         let mut writer = BatchWriter::new(5, None, 0);
-        writer.push(None, Some(b"v"), &[]);
+        writer.push(None, Some(b"v"), &Headers::default());
         let read = RecordBatchDecoder::decode(&mut writer.finish()).expect("a batch").records;
         assert_eq!((read[0].transactional, read[0].producer_id, read[0].sequence), (false, -1, -1));
     }

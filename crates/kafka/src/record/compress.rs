@@ -1,6 +1,6 @@
 //! Compresses a record that its topic would not take as it is.
 
-use super::{BATCH_OVERHEAD, BatchWriter, Header};
+use super::{BATCH_OVERHEAD, BatchWriter, Headers};
 use bytes::Bytes;
 use std::io::{self, Write};
 
@@ -32,7 +32,7 @@ impl Compressed {
     pub fn of(
         key: Option<&[u8]>,
         value: Option<&[u8]>,
-        headers: &[Header],
+        headers: &Headers,
         was: Option<Codec>,
         room: usize,
     ) -> io::Result<Self> {
@@ -103,14 +103,15 @@ mod tests {
     fn another_implementation_reads_a_record_in_the_codec_that_it_had() {
         let value = b"order ".repeat(30_000);
         for was in Codec::ALL.map(Some).into_iter().chain([None]) {
-            let compressed = Compressed::of(None, Some(&value), &[], was, 20_000).expect("compressed");
+            let compressed = Compressed::of(None, Some(&value), &Headers::default(), was, 20_000).expect("compressed");
             assert_eq!(compressed.codec, was.unwrap_or(Codec::Gzip));
             let mut writer = BatchWriter::new(5, None, 0);
             writer.put_compressed(&compressed);
             let read = RecordBatchDecoder::decode(&mut writer.finish()).expect("a batch").records;
             assert_eq!((read.len(), read[0].timestamp, read[0].value.as_deref()), (1, 5, Some(&value[..])));
         }
-        let tight = Compressed::of(None, Some(&value), &[], Some(Codec::Snappy), 1_000).expect("compressed");
+        let tight =
+            Compressed::of(None, Some(&value), &Headers::default(), Some(Codec::Snappy), 1_000).expect("compressed");
         assert_eq!(tight.codec, Codec::Gzip);
     }
 }

@@ -22,7 +22,7 @@ use self::leaders::{Leaders, Outcomes, Rejected};
 use self::queue::{Batches, Queue, Sequences};
 use super::TopicPartition;
 use super::connection::{Connection, Deadline, Throttles};
-use super::record::{BATCH_OVERHEAD, Compressed, Header, Producer, framed_size, size};
+use super::record::{BATCH_OVERHEAD, Compressed, Headers, Producer, framed_size, size};
 use super::settings::Settings;
 use bytes::Bytes;
 use std::collections::BTreeSet;
@@ -37,7 +37,7 @@ pub struct Outgoing {
     pub to: Arc<TopicPartition>,
     pub key: Option<Bytes>,
     pub value: Option<Bytes>,
-    pub headers: Vec<Header>,
+    pub headers: Headers,
     /// Milliseconds since the epoch. Absent: when it is sent.
     pub timestamp: Option<i64>,
     /// What is sent in place of key, value and headers. Boxed, as few have it.
@@ -45,8 +45,8 @@ pub struct Outgoing {
 }
 
 impl Outgoing {
-    pub fn new(to: Arc<TopicPartition>, key: Option<Bytes>, value: Option<Bytes>, headers: Vec<Header>) -> Self {
-        Self { to, key, value, headers, timestamp: None, compressed: None }
+    pub fn new(to: Arc<TopicPartition>, key: Option<Bytes>, value: Option<Bytes>) -> Self {
+        Self { to, key, value, headers: Headers::default(), timestamp: None, compressed: None }
     }
 
     /// Bytes of a batch that holds this record alone.

@@ -172,7 +172,7 @@ mod tests {
     const US: Producer = Producer { id: 7, epoch: 3 };
 
     fn record(to: &Arc<TopicPartition>, bytes: usize) -> Outgoing {
-        Outgoing::new(to.clone(), None, Some(vec![b'v'; bytes].into()), vec![])
+        Outgoing::new(to.clone(), None, Some(vec![b'v'; bytes].into()))
     }
 
     /// Sizes of the values, and the sequence number of the first record.

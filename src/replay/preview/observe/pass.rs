@@ -13,7 +13,7 @@ use super::{ObserveError, Scope};
 use crate::kafka::dead_letter::{self, Cause, DeadLetter};
 use crate::kafka::offset_set::{PartitionSets, by_partition};
 use crate::kafka::reader::{Fetched, Fetcher, Order, Reader};
-use crate::kafka::record::{Header, Record, header_size};
+use crate::kafka::record::{Header, Headers, Record};
 use crate::kafka::{Coordinates, Isolation, Span};
 use crate::replay::Millis;
 use crate::replay::messages::letter::Letter;
@@ -168,14 +168,16 @@ impl<'a> Pass<'a> {
 
     fn candidate(&self, letter: DeadLetter, record: &Record, earlier: Option<Earlier>) -> Candidate {
         let content =
-            || Record { key: record.key.clone(), value: record.value.clone(), headers: Vec::new(), ..*record };
+            || Record { key: record.key.clone(), value: record.value.clone(), headers: Headers::default(), ..*record };
         let copy = letter.has_copy.then(content);
         Candidate { copy, earlier, letter, context: self.context(record) }
     }
 
     fn context(&self, record: &Record) -> usize {
-        let sent = |header: &&Header| self.at.keeps_error_headers && header.key.starts_with(outgoing::ERRORS);
-        record.headers.iter().filter(sent).map(header_size).sum()
+        if !self.at.keeps_error_headers {
+            return 0;
+        }
+        record.headers.iter().filter(|header| header.key.starts_with(outgoing::ERRORS)).map(Header::framed_size).sum()
     }
 
     async fn look_up_sources(&mut self, candidates: &[Candidate]) -> Result<(), ObserveError> {

@@ -23,7 +23,15 @@ struct World {
 
 fn record(offset: i64, timestamp: i64, key: Option<&'static str>) -> Record {
     let value = key.map(Into::into);
-    Record { partition: 0, offset, timestamp, key: key.map(Into::into), value, headers: vec![], codec: None }
+    Record {
+        partition: 0,
+        offset,
+        timestamp,
+        key: key.map(Into::into),
+        value,
+        headers: Default::default(),
+        codec: None,
+    }
 }
 
 /// A dead letter, of the message that was at `source`. `copy`: its key, if it holds one.
@@ -36,8 +44,11 @@ fn letter(offset: i64, source: i64, message: &str, copy: Option<&'static str>) -
         ("group", "orders"),
         ("message", message),
     ];
-    let header = |(name, value): (&str, &str)| Header::new(format!("__dlq.errors.{name}"), Some(value.as_bytes()));
-    Record { headers: told.map(header).into(), ..record(offset, AT, copy) }
+    let told = told.map(|(name, value)| (format!("__dlq.errors.{name}"), value));
+    Record {
+        headers: told.iter().map(|(key, value)| Header::new(key, Some(value.as_bytes()))).collect(),
+        ..record(offset, AT, copy)
+    }
 }
 
 fn world(letters: Vec<Record>) -> World {
