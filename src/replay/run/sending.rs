@@ -22,7 +22,7 @@ use crate::replay::messages::letter::Letter;
 use crate::replay::now;
 use crate::replay::plural::counted;
 use std::collections::BTreeSet;
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 /// The intent of a large step is recorded in parts: of this many messages, so that none need be held in memory at once, and of what
@@ -157,8 +157,10 @@ impl Run {
         let (uid, step) = (self.job.start.uid.clone(), active.canary.step().map_or(0, |step| step.number));
         let (route, sent, left_out) = (self.job.route.clone(), letters.clone(), skipped.clone());
         let (intent, intended) = intent.unzip();
+        let made = Arc::new(OnceLock::new());
+        let shared = made.clone();
         let entries = move |acknowledged: &[Acknowledged]| {
-            let moves = slice::moves(&route, &sent, acknowledged);
+            let moves = shared.get_or_init(|| slice::moves(&route, &sent, acknowledged)).clone();
             let outcome = Outcome { uid, step, slice: number, moves, skipped: left_out, at: now() };
             // What is left of a slice that was cut short still needs the intent before.
             let intent = intent.filter(|_| acknowledged.len() == sent.len());
@@ -180,16 +182,16 @@ impl Run {
         };
         self.owner = Some(owner);
         self.account.in_doubt.clear();
-        let moves = slice::moves(&self.job.route, &letters, &acknowledged);
+        let moves = made.get_or_init(|| slice::moves(&self.job.route, &letters, &acknowledged));
         let unsent = slice::unsent(&letters, &acknowledged);
         active.builder.done(dealt_with, &unsent);
-        self.note_sent(&moves, &skipped, dealt_with as u64 - by_partition::count(&unsent), began);
+        self.note_sent(moves, &skipped, dealt_with as u64 - by_partition::count(&unsent), began);
         match &mut self.active {
             Some(active) if !unsent.is_empty() => active.note_cut(acknowledged.len() as u64),
             Some(active) => active.intended = intended.unwrap_or(active.intended),
             None => {}
         }
-        self.check_commit(&moves).await?;
+        self.check_commit(moves).await?;
         prepared
     }
 

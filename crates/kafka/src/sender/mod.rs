@@ -89,6 +89,8 @@ const COORDINATE_WITHIN: Duration = Duration::from_secs(15);
 /// Before asking again: what brokers still have to do for the transaction before takes them no longer.
 const FIRST_PAUSE: Duration = Duration::from_millis(2);
 
+type Partitions = BTreeSet<Arc<TopicPartition>>;
+
 /// The owner of a transactional id.
 pub struct Sender {
     coordinator: Coordinator,
@@ -99,6 +101,9 @@ pub struct Sender {
     transactional_id: String,
     /// A request to commit the last transaction may still arrive.
     has_stray_commit: bool,
+    /// Where the last transaction's closing records went. The next one names these partitions with its first, which saves the
+    /// coordinator a write.
+    closed_in: Partitions,
     /// What makes it cut slices short. None: it sends them whole.
     yields_to: Option<Arc<Throttles>>,
 }
@@ -134,6 +139,7 @@ impl Sender {
             largest_batch,
             transactional_id,
             has_stray_commit: false,
+            closed_in: Partitions::new(),
             yields_to: Some(settings.heard.throttles.clone()),
         })
     }
@@ -177,6 +183,7 @@ impl Sender {
         let is_held_up = |by: &Throttles| !by.writing.remaining().is_zero() || deadline.remaining() < TIME_TO_END;
         let sent = self.send(records, &mut extent, deadline, || throttles.as_deref().is_some_and(is_held_up)).await?;
         let closed = self.send(&closing(&sent), &mut extent, deadline, || false).await?;
+        self.closed_in = closed.iter().map(|record| record.to.clone()).collect();
         if !extent.is_empty() {
             // Here a task that nobody waits for any more ends; it would not before it has written the request to commit.
             tokio::task::yield_now().await;
@@ -190,13 +197,14 @@ impl Sender {
     async fn send(
         &mut self,
         records: &[Outgoing],
-        extent: &mut BTreeSet<Arc<TopicPartition>>,
+        extent: &mut Partitions,
         deadline: Deadline,
         must_end: impl Fn() -> bool,
     ) -> Result<Vec<Acknowledged>, SendError> {
         let mut queue = Queue::new(records);
-        let new: BTreeSet<_> = queue.partitions().filter(|at| !extent.contains(*at)).cloned().collect();
+        let mut new: Partitions = queue.partitions().filter(|at| !extent.contains(*at)).cloned().collect();
         if !new.is_empty() {
+            new.append(&mut self.closed_in);
             let extended = self.coordinator.extend(self.producer, &new, deadline).await;
             extended.map_err(|(at, trouble)| not_extended(&queue, at, trouble))?;
             extent.extend(new);
