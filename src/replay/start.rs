@@ -8,6 +8,7 @@ use self::queue::place;
 pub use self::queue::{Queue, StartError};
 use super::messages::selection::Matcher;
 use super::now;
+use super::plural::counted;
 use super::preview::observe::{self, ObserveError, Observed, Scope};
 use super::preview::plan::{self, Asked, Planned};
 use super::preview::quote::{self, Quoted};
@@ -351,8 +352,8 @@ pub fn changed(before: &Preview, now: &Preview, observed: &Observed) -> String {
         other => other.to_string(),
     };
     format!(
-        "the preview showed {} messages, the same look now finds {found}: {since}. Nothing is sent; make a new DLQReplay",
-        before.messages
+        "the preview showed {}, the same look now finds {found}: {since}. Nothing is sent; make a new DLQReplay",
+        counted(before.messages.unsigned_abs(), "message")
     )
 }
 
