@@ -63,13 +63,15 @@ test-version: tools kafka
 	@REDRIVE_KUBERNETES=$(KUBERNETES) tests/cluster/programs.sh $(REDRIVE_CACHE)/$(REDRIVE_CLUSTER) $(programs)
 	@cargo test --workspace --test redrive -- versions:: manifests::
 
-# One after the other, as they share the machine. BENCH names one part (docs/performance.md); the soak of an hour runs only so.
-# What is measured are the programs as the image has them, whose build takes ten minutes or more.
+# One after the other, each in a process of its own: its brokers end with it.
+# BENCH names the parts (docs/performance.md); the soak of an hour runs only so.
+# What is measured are the programs as the image has them, whose build takes ten minutes or more, unless these name others.
+BENCH ?= sending transactions concurrent takeover previewing partitions querying painting declaring
 bench: export REDRIVE_OPERATOR ?= $(target)/image/redrive
 bench: export REDRIVE_PLUGIN ?= $(target)/image/kubectl-redrive
 bench: test-environment
-	@cargo build --locked --profile image --workspace --bins
-	@cargo test --release --workspace --test redrive -- bench::$(BENCH) $(if $(BENCH),,--skip soak) --ignored --nocapture --test-threads=1
+	@$(if $(filter $(target)/image/%,$(REDRIVE_OPERATOR) $(REDRIVE_PLUGIN)),cargo build --locked --profile image --workspace --bins)
+	@for part in $(BENCH); do cargo test --release --workspace --test redrive -- bench::$$part --ignored --nocapture --test-threads=1; done
 
 test-environment: tools cluster kafka
 	@tests/tools.sh prometheus promtool

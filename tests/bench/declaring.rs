@@ -25,6 +25,8 @@ const MOST_TOPICS: usize = 5000;
 
 struct Bench {
     kafka: &'static Kafka,
+    /// For the bare writes. A broker is slower the more topics it has, and keeps a file open for each.
+    peer: &'static Kafka,
     cluster: &'static Cluster,
     count: usize,
 }
@@ -40,8 +42,8 @@ impl Bench {
             cluster.kubectl(command).await.expect("it is made");
         }
         // With the Java options of Kafka's scripts a broker compiles itself for minutes, with a third of the machine.
-        let kafka = Kafka::own(Options::default()).await;
-        Self { kafka, cluster, count: number("BENCH_OBJECTS", 1000) }
+        let (kafka, peer) = (Kafka::own(Options::default()).await, Kafka::own(Options::default()).await);
+        Self { kafka, peer, cluster, count: number("BENCH_OBJECTS", 10_000) }
     }
 
     async fn objects(&self, namespace: &str) -> Api<ShareGroupDLQ> {
@@ -113,7 +115,7 @@ impl Bench {
         };
         let began = Instant::now();
         self.apply(FLOOR, topic).await;
-        let admin = Admin::connect(&self.kafka.settings());
+        let admin = Admin::connect(&self.peer.settings());
         for some in (0..new).collect::<Vec<_>>().chunks(MOST_TOPICS) {
             let made = admin.create_topics(&some.iter().copied().map(topic_of).collect()).await;
             assert!(made.values().all(Result::is_ok), "{made:?}");
@@ -124,7 +126,7 @@ impl Bench {
 
     /// How long Kafka alone takes until a new setting is in force on as many topics.
     async fn alter_topics(&self) -> Duration {
-        let (admin, began) = (Admin::connect(&self.kafka.settings()).with_timeout(PATIENCE), Instant::now());
+        let (admin, began) = (Admin::connect(&self.peer.settings()).with_timeout(PATIENCE), Instant::now());
         let change = [ConfigChange::set("retention.ms", "3600000")];
         let topics: Vec<_> = (0..self.count).map(|number| format!("floor-{number}")).collect();
         try_join_all(topics.iter().map(|topic| admin.alter_topic_config(topic, &change))).await.expect("changed");
