@@ -1,7 +1,11 @@
 #!/usr/bin/env bash
 # stop.sh FOLDER: ends what the demo started in FOLDER, the last first, and removes the folder.
 set -euo pipefail
-folder=$1
+folder=$(realpath "${1:?which folder? demo/stop.sh /tmp/redrive-demo.XXXXXX}")
+if [[ ! -d $folder || ${folder##*/} != redrive-demo.* ]]; then
+  echo "$1 is no folder of a running demo. Nothing was stopped or removed. Find it: ls -d /tmp/redrive-demo.*" >&2
+  exit 1
+fi
 touch "$folder/pids"
 
 # The demo's processes work in its folder, or in one of their own in it: so one that only has the same number now is told apart.
