@@ -1,7 +1,8 @@
 //! Batches on their way to the leaders of their partitions.
 //!
 //! There is never more than one of a partition on its way, and one that has to be sent again keeps its sequence number: so it can
-//! neither be there twice nor come after the next one. A topic that was made anew knows no sequence number, so nothing is sent to one.
+//! neither be there twice nor come after the next one. A topic that was made anew knows no sequence number, so its id is
+//! compared before each repeat.
 
 use super::FIRST_PAUSE;
 use super::error::Trouble;
