@@ -19,6 +19,11 @@ const EXCEPTION_MESSAGE: &str = "__dlq.errors.exception.message";
 const REJECTED: &str = "Offset rejected by client.";
 const DELIVERY_LIMIT: &str = "Offset delivery count exceeded the threshold.";
 
+/// Bytes of a dead letter's context headers that are held in memory. A broker writes about 200, beside the names of topic and group.
+pub const MOST_CONTEXT: usize = 4 << 10;
+/// Bytes that an error quotes of a header.
+const QUOTED: usize = 40;
+
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct DeadLetter {
     /// Where the dead letter itself is.
@@ -31,7 +36,7 @@ pub struct DeadLetter {
     /// Where the record was that was given up: the identity of the message.
     pub source: Coordinates,
     pub cause: Cause,
-    /// The broker's own words; empty where it gave none.
+    /// The broker's own words, up to [`MOST_CONTEXT`] bytes; empty where it gave none.
     pub message: Cow<'static, str>,
     /// How often the record was delivered; none where the broker does not say.
     pub deliveries: Option<i32>,
@@ -119,8 +124,15 @@ fn cause(headers: &Known<'_>) -> Result<(Cause, Cow<'static, str>), NotADeadLett
     Ok(match message(headers)? {
         REJECTED => (Cause::Rejected, REJECTED.into()),
         DELIVERY_LIMIT => (Cause::DeliveryLimit, DELIVERY_LIMIT.into()),
-        other => (Cause::Other, other.to_owned().into()),
+        other => (Cause::Other, cut(other, MOST_CONTEXT).into()),
     })
+}
+
+fn cut(text: &str, most: usize) -> String {
+    match text.char_indices().find(|(at, _)| *at >= most) {
+        Some((end, _)) => format!("{}…", &text[..end]),
+        None => text.to_owned(),
+    }
 }
 
 fn message<'r>(headers: &Known<'r>) -> Result<&'r str, NotADeadLetter> {
@@ -156,7 +168,7 @@ where
 {
     let Some(digits) = text(headers, header)? else { return Ok(None) };
     let number = digits.parse().ok().filter(|number: &N| *number >= N::default());
-    number.map(Some).ok_or_else(|| NotADeadLetter::ParseNumber { header, value: digits.to_owned() })
+    number.map(Some).ok_or_else(|| NotADeadLetter::ParseNumber { header, value: cut(digits, QUOTED) })
 }
 
 fn required<T>(found: Option<T>, header: &'static str) -> Result<T, NotADeadLetter> {
@@ -266,6 +278,14 @@ mod tests {
                 assert_eq!(read(&with(header, Some(value.as_bytes()))), Err(expected));
             }
         }
+    }
+
+    #[test]
+    fn only_the_start_of_a_huge_header_is_held() {
+        let huge = "€".repeat(100_000);
+        assert_eq!(read(&with(MESSAGE, Some(huge.as_bytes()))).unwrap().message, "€".repeat(1366) + "…");
+        let expected = NotADeadLetter::ParseNumber { header: OFFSET, value: "€".repeat(14) + "…" };
+        assert_eq!(read(&with(OFFSET, Some(huge.as_bytes()))), Err(expected));
     }
 
     #[test]

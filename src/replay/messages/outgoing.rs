@@ -83,6 +83,11 @@ impl<'p> RecordBuilder<'p> {
     }
 }
 
+/// The context headers of a dead letter.
+pub fn context(letter: &Record) -> impl Iterator<Item = Header<'_>> {
+    letter.headers.iter().filter(|header| header.key.starts_with(ERRORS))
+}
+
 /// Bytes by which a record sent alone in a batch is larger than it was among others, at most: the batch's own, and our
 /// headers with names of these lengths in them.
 pub fn most_added(names: [usize; 3]) -> usize {

@@ -104,6 +104,8 @@ pub struct Entry<'a> {
     pub implausible: bool,
     pub expires_soon: bool,
     pub too_large: bool,
+    /// Its context headers are to go along, and are beyond the limit.
+    pub huge_context: bool,
     /// It has no key, and the target is compacted.
     pub keyless: bool,
     pub earlier: Option<Earlier>,
@@ -126,6 +128,7 @@ impl Entry<'_> {
             implausible: false,
             expires_soon: false,
             too_large: false,
+            huge_context: false,
             keyless: false,
             earlier: None,
             origin: None,
@@ -211,6 +214,7 @@ pub struct Survey {
     /// Messages that were delivered as often as the group allows.
     pub over_limit: u64,
     pub too_large: PartitionSets,
+    pub huge_context: PartitionSets,
     pub keyless: PartitionSets,
     pub aborted: u64,
     pub implausible: u64,
@@ -363,6 +367,9 @@ impl Survey {
                     note(&mut self.doubtful, letter);
                 }
             }
+        }
+        if entry.huge_context {
+            note(&mut self.huge_context, letter);
         }
         if entry.too_large {
             note(&mut self.too_large, letter);

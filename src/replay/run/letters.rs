@@ -4,16 +4,16 @@
 use super::Job;
 use super::unsendable::Why;
 use crate::kafka::admin::{Admin, AdminError, OffsetSpec, Refusal, TopicLookup};
-use crate::kafka::dead_letter;
+use crate::kafka::dead_letter::{self, MOST_CONTEXT};
 use crate::kafka::ledger::Replayed;
 use crate::kafka::offset_set::{OffsetSet, PartitionSets, by_partition};
 use crate::kafka::reader::{Order, ReadError, Reader};
-use crate::kafka::record::{HeadersWriter, Record};
+use crate::kafka::record::{Header, HeadersWriter, Record};
 use crate::kafka::settings::Settings;
 use crate::kafka::{Isolation, Span, TopicId, TopicPartition};
 use crate::replay::messages::letter::Letter;
 use crate::replay::messages::original::{Fingerprint, fingerprint};
-use crate::replay::messages::outgoing::ERRORS;
+use crate::replay::messages::outgoing::context;
 use std::collections::{BTreeSet, VecDeque};
 use std::sync::Arc;
 
@@ -220,8 +220,12 @@ impl Letters {
         let attempt = if is_replaced { 1 } else { self.index.attempt_of(&letter.source) + 1 };
         let mut letter = Letter::new(letter, attempt);
         if let Some(writer) = &mut self.error_headers {
-            let of_error = record.headers.iter().filter(|header| header.key.starts_with(ERRORS));
-            of_error.for_each(|header| writer.push(header));
+            if record.framed_size() > MOST_CONTEXT
+                && context(&record).map(Header::framed_size).sum::<usize>() > MOST_CONTEXT
+            {
+                return Err(Why::KeepContext);
+            }
+            context(&record).for_each(|header| writer.push(header));
             letter.error_headers = writer.take();
         }
         Ok(Found { letter: Arc::new(letter), copy })
@@ -235,7 +239,6 @@ fn span(partition: i32, set: &OffsetSet) -> Option<Span> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::kafka::record::Header;
     use crate::replay::preview::observe::samples;
     use std::collections::BTreeMap;
 

@@ -1,7 +1,7 @@
 //! Messages that can't be sent, why, and how a user leaves them out. Pure.
 
 use super::route::{FindTargetError, Unfit};
-use crate::kafka::dead_letter::NotADeadLetter;
+use crate::kafka::dead_letter::{MOST_CONTEXT, NotADeadLetter};
 use crate::kafka::offset_set::{PartitionSets, by_partition};
 use crate::kafka::{Coordinates, TopicPartition};
 use crate::replay::messages::selection::exclusion;
@@ -23,6 +23,8 @@ pub enum Why {
     LoseLetter,
     #[error("the dead letter is not what it was at the preview: {0}")]
     ReadLetter(NotADeadLetter),
+    #[error("the dead letter has more than {MOST_CONTEXT} bytes of __dlq.errors.* headers, and may be forged")]
+    KeepContext,
     #[error("there is no record at {original}, and the dead letter holds no copy of one")]
     MissRecord { original: Coordinates },
     #[error(

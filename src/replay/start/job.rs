@@ -152,7 +152,7 @@ fn job(
         partitioning: if start.destination.by_key { Partitioning::Key } else { Partitioning::Source },
         key_hash: start.destination.key_hash.unwrap_or_default(),
         keep_time: start.destination.original_time,
-        keep_error_headers: start.destination.error_headers,
+        keep_error_headers: start.destination.error_headers && !start.dismisses,
         ids: known.ids,
         places: TargetPartitions::new(known.partitions),
         replaced: start.replaced.clone(),

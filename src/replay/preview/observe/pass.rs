@@ -177,7 +177,7 @@ impl<'a> Pass<'a> {
         if !self.at.keeps_error_headers {
             return 0;
         }
-        record.headers.iter().filter(|header| header.key.starts_with(outgoing::ERRORS)).map(Header::framed_size).sum()
+        outgoing::context(record).map(Header::framed_size).sum()
     }
 
     async fn look_up_sources(&mut self, candidates: &[Candidate]) -> Result<(), ObserveError> {
@@ -199,7 +199,8 @@ impl<'a> Pass<'a> {
     }
 
     fn wanted(&self, candidates: &[Candidate]) -> Wanted {
-        let context = candidates.iter().map(|candidate| candidate.context).max().unwrap_or(0);
+        let context =
+            candidates.iter().map(|candidate| candidate.context.min(dead_letter::MOST_CONTEXT)).max().unwrap_or(0);
         let smallest = self.topics.values().filter_map(TopicFacts::most_bytes).min();
         Wanted {
             fingerprint: candidates.iter().any(|candidate| candidate.copy.is_some()),
@@ -282,7 +283,8 @@ impl<'a> Pass<'a> {
         let (letter, source) = (&candidate.letter, &candidate.letter.source);
         let (there, target) = (originals.get(source), self.target_of(letter));
         let time = record.filter(|_| found.payload == Payload::Original).map(|record| record.facts.timestamp);
-        let added = self.added(source.topic.len()) + candidate.context;
+        let huge_context = candidate.context > dead_letter::MOST_CONTEXT;
+        let added = self.added(source.topic.len()) + if huge_context { 0 } else { candidate.context };
         let is_guess = found.replaced && record.is_none() && !self.past.is_source_other(letter);
         let is_ahead = [letter.timestamp].into_iter().chain(time).any(|time| original::is_implausible(time, self.now));
         Entry {
@@ -296,6 +298,7 @@ impl<'a> Pass<'a> {
             implausible: is_ahead || original::is_too_early(letter.timestamp),
             expires_soon: time.is_some_and(|time| self.expires_soon(letter, time)),
             too_large: record.zip(target).is_some_and(|(record, target)| !record.fits(target, added)),
+            huge_context,
             keyless: record.is_some_and(|record| record.facts.key.is_none())
                 && target.is_some_and(TopicFacts::is_compacted),
             ..Entry::new(found)

@@ -37,12 +37,13 @@ pub struct Found {
     pub sendable: Option<u64>,
 }
 
-const OF_MESSAGES: [fn(&Case<'_>) -> Vec<Finding>; 8] = [
+const OF_MESSAGES: [fn(&Case<'_>) -> Vec<Finding>; 9] = [
     messages::target_missing,
     messages::not_authorized,
     messages::content_hidden,
     messages::payload_unavailable,
     messages::too_large,
+    messages::huge_context,
     messages::key_required,
     messages::source_recreated,
     messages::unknown_source,

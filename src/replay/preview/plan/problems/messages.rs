@@ -3,6 +3,7 @@
 use super::{Case, Finding, problem, target};
 use crate::api::{PreviewTarget, ProblemType};
 use crate::kafka::TopicPartition;
+use crate::kafka::dead_letter::MOST_CONTEXT;
 use crate::kafka::offset_set::PartitionSets;
 use crate::kafka::offset_set::by_partition::{self, count};
 use crate::replay::messages::selection::exclusion;
@@ -106,6 +107,14 @@ pub(super) fn too_large(case: &Case<'_>) -> Vec<Finding> {
     of_letters(ProblemType::TooLarge, &case.observed.survey.too_large, |count, exclude| {
         format!(
             "{count} <message is|messages are> larger, with the headers of a replay, than <its|their> target's max.message.bytes allows, and compressing does not help; raise that, or leave <it|them> in the queue with {exclude}"
+        )
+    })
+}
+
+pub(super) fn huge_context(case: &Case<'_>) -> Vec<Finding> {
+    of_letters(ProblemType::TooLarge, &case.observed.survey.huge_context, |count, exclude| {
+        format!(
+            "{count} <dead letter has|dead letters have> more than {MOST_CONTEXT} bytes of __dlq.errors.* headers, and may be forged; leave <it|them> out with {exclude}, or send without those headers with target.errorHeaders: Drop"
         )
     })
 }
