@@ -32,7 +32,7 @@ pub use metrics::{Metrics, Outcome};
 pub use object::{apply_status, set_finalizers};
 pub use ownership::Ownerships;
 pub use shutdown::{Shutdown, Trigger};
-pub use task::in_own_task;
+pub use task::{in_own_task, throttled};
 
 use crate::kafka::ledger::Histories;
 use kube::core::NamespaceResourceScope;

@@ -2,6 +2,8 @@
 //! next to nothing. And a breakdown is to be one object's failure, not the others'.
 
 use futures::FutureExt;
+use std::pin::pin;
+use std::time::Duration;
 use tokio::task::{AbortHandle, unconstrained};
 use tracing::Instrument;
 
@@ -19,6 +21,15 @@ pub fn in_own_task<T: Send + 'static>(
     })
 }
 
+/// While `is_crowded`, polls kube's `runner` by the clock instead of at each wake: it polls all reconciles in hand each time.
+pub async fn throttled(runner: impl Future<Output = ()>, is_crowded: impl Fn() -> bool) {
+    const INTERVAL: Duration = Duration::from_millis(50);
+    let mut runner = pin!(unconstrained(runner));
+    while futures::poll!(&mut runner).is_pending() {
+        if is_crowded() { tokio::time::sleep(INTERVAL).await } else { futures::pending!() }
+    }
+}
+
 /// A `JoinSet` would do this too, but takes a lock at each poll.
 struct AbortOnDrop(AbortHandle);
 
@@ -32,6 +43,20 @@ impl Drop for AbortOnDrop {
 mod tests {
     use super::*;
     use tokio::sync::oneshot;
+
+    #[tokio::test]
+    async fn only_a_crowded_runner_waits_after_a_wake() {
+        for is_crowded in [false, true] {
+            let (wake, woken) = oneshot::channel::<()>();
+            let mut runner = pin!(throttled(woken.map(drop), || is_crowded));
+            assert!(futures::poll!(&mut runner).is_pending());
+            drop(wake);
+            assert_eq!(futures::poll!(&mut runner).is_pending(), is_crowded);
+            if is_crowded {
+                runner.await;
+            }
+        }
+    }
 
     #[tokio::test]
     async fn a_breakdown_is_told_and_what_nobody_waits_for_ends() {

@@ -8,7 +8,7 @@ use super::plan::{self, Next, Plan};
 use super::register::{Guarded, Place, Register};
 use super::{CONTROLLER, report};
 use crate::api::{ShareGroupDLQ, ShareGroupDLQStatus};
-use crate::context::{Context, Outcome, Shutdown, in_own_task, watch_config};
+use crate::context::{Context, Outcome, Shutdown, in_own_task, throttled, watch_config};
 use futures::future::BoxFuture;
 use futures::{FutureExt, StreamExt, TryStreamExt, stream};
 use kube::core::DeserializeGuard;
@@ -29,7 +29,9 @@ use tokio::time::timeout;
 const CONCURRENCY: u16 = 1000;
 /// How many new specs are carried out at the same time. With thousands of topics a broker takes milliseconds for each change: more
 /// would only queue up there, be asked for again, and look like changes that others have undone.
-const NEW_SPECS: usize = 256;
+const NEW_SPECS: usize = 400;
+/// With more new specs in hand the runner is [`throttled`].
+const CROWD: usize = 50;
 /// How many statuses are written at the same time.
 const WRITES: usize = 32;
 
@@ -140,16 +142,17 @@ impl Controller {
             .try_flatten()
             // Our own status writes are no reason to look again.
             .predicate_filter(predicates::generation.combine(predicates::annotations), Default::default())
-            .map_ok(|object| ReconcileRequest::from(ObjectRef::from_obj(&object)));
+            .take_until(shutdown.clone().requested())
+            .map(|changed| match changed {
+                Ok(object) => self.wake(&(watch, ObjectRef::from_obj(&object))),
+                Err(error) => self.count(Err(controller::Error::QueueError(error))),
+            });
         let woken = stream::unfold(woken, |mut woken| async { woken.recv().await.map(|request| (Ok(request), woken)) });
-        let queue = stream::select(changed, woken).take_until(shutdown.requested());
-        let config = Config::default().concurrency(CONCURRENCY);
-        applier(reconcile, on_error, self.clone(), store, queue, config)
-            .for_each(|end| {
-                self.count(end);
-                std::future::ready(())
-            })
-            .await;
+        let (queue, config) = (woken.take_until(shutdown.requested()), Config::default().concurrency(CONCURRENCY));
+        let ends = applier(reconcile, on_error, self.clone(), store, queue, config).map(|end| self.count(end));
+        let is_crowded = || NEW_SPECS - self.new_specs.available_permits() > CROWD;
+        // The watch is read apart from the runner, as it gives one event at a time.
+        tokio::join!(changed.collect::<()>(), throttled(ends.collect::<()>(), is_crowded));
     }
 
     /// What the event has put into the store. A list gets there only with its last page: looked for before that, a new object

@@ -13,13 +13,20 @@ use tokio::time::timeout;
 const WINDOW: Duration = Duration::from_millis(3);
 /// The same for those that follow on a call for several: where many objects change one after the other, it is calls that cost.
 const PAUSE: Duration = Duration::from_millis(100);
+/// And so much longer for each question of a call that changes the cluster: for each such call, every broker makes a new image of
+/// its metadata.
+const PAUSE_PER_CHANGE: Duration = Duration::from_millis(10);
+const LONGEST_PAUSE: Duration = Duration::from_millis(700);
 /// How long a call keeps the next one waiting, so that one that hangs is not everybody's trouble.
 const PATIENCE: Duration = Duration::from_millis(500);
 /// As many go in one call, so that neither it nor its answer grows without bound.
 const MOST: usize = 1000;
 
 /// The questions of one kind to one cluster; clones share them.
-pub(super) struct Gather<Q, A>(Arc<Mutex<Waiting<Q, A>>>);
+pub(super) struct Gather<Q, A, const CHANGES: bool = false>(Arc<Mutex<Waiting<Q, A>>>);
+
+/// The same for calls that change the cluster's metadata.
+pub(super) type GatherChanges<Q, A> = Gather<Q, A, true>;
 
 struct Waiting<Q, A> {
     questions: Vec<(Q, oneshot::Sender<A>)>,
@@ -30,7 +37,7 @@ struct Waiting<Q, A> {
 /// The answers, in the order of the questions.
 pub(super) type Answers<A> = BoxFuture<'static, Vec<A>>;
 
-impl<Q: Send + 'static, A: Send + 'static> Gather<Q, A> {
+impl<Q: Send + 'static, A: Send + 'static, const CHANGES: bool> Gather<Q, A, CHANGES> {
     /// Asks with the next call. None where the call broke down, or left the answer out.
     pub(super) async fn ask(
         &self,
@@ -53,15 +60,21 @@ impl<Q: Send + 'static, A: Send + 'static> Gather<Q, A> {
     async fn attend(self, call: Arc<impl Fn(Vec<Q>) -> Answers<A> + Send + Sync + 'static>) {
         tokio::time::sleep(WINDOW).await;
         while let Some(next) = self.take() {
-            let is_stream = (2..MOST).contains(&next.len());
+            let pause = Self::pause_after(next.len());
             // On its own too: where it breaks down those who asked are told, and the others still attended to.
             let answering = tokio::spawn(answer(next, call.clone()));
             // What comes meanwhile goes in the next call; one that takes long is not waited for.
             let _ = timeout(PATIENCE, answering).await;
-            if is_stream {
-                tokio::time::sleep(PAUSE).await;
+            if let Some(pause) = pause {
+                tokio::time::sleep(pause).await;
             }
         }
+    }
+
+    /// None after a single question, or a full call: neither gains by waiting.
+    fn pause_after(questions: usize) -> Option<Duration> {
+        let longer = if CHANGES { PAUSE_PER_CHANGE * questions as u32 } else { Duration::ZERO };
+        (2..MOST).contains(&questions).then(|| LONGEST_PAUSE.min(PAUSE + longer))
     }
 
     /// The next questions; None, and nobody attends, where there are none.
@@ -94,13 +107,13 @@ async fn answer<Q, A>(asked: Vec<(Q, oneshot::Sender<A>)>, call: Arc<impl Fn(Vec
     }
 }
 
-impl<Q, A> Default for Gather<Q, A> {
+impl<Q, A, const CHANGES: bool> Default for Gather<Q, A, CHANGES> {
     fn default() -> Self {
         Self(Arc::new(Mutex::new(Waiting { questions: Vec::new(), attended: false })))
     }
 }
 
-impl<Q, A> Clone for Gather<Q, A> {
+impl<Q, A, const CHANGES: bool> Clone for Gather<Q, A, CHANGES> {
     fn clone(&self) -> Self {
         Self(self.0.clone())
     }
@@ -123,7 +136,7 @@ mod tests {
 
     #[tokio::test]
     async fn what_is_asked_together_goes_in_few_calls_and_each_gets_its_own_answer() {
-        let (gather, calls) = (Gather::default(), Calls::default());
+        let (gather, calls) = (Gather::<_, _>::default(), Calls::default());
         let answers = join_all((0..2500).map(|question| gather.ask(question, doubling(&calls)))).await;
         assert_eq!(answers, (0..2500).map(|question| Some(2 * question)).collect::<Vec<_>>());
         assert_eq!(*calls.lock().unwrap(), [MOST, MOST, 500]);
@@ -140,7 +153,7 @@ mod tests {
 
     #[tokio::test]
     async fn who_loses_interest_does_not_stop_the_others() {
-        let (gather, calls) = (Gather::default(), Calls::default());
+        let (gather, calls) = (Gather::<_, _>::default(), Calls::default());
         let mut first = Box::pin(gather.ask(1, doubling(&calls)));
         let second = gather.ask(2, doubling(&calls));
         assert!(futures::poll!(&mut first).is_pending());
@@ -154,7 +167,7 @@ mod tests {
             [1] => futures::future::pending().boxed(),
             _ => async { questions }.boxed(),
         };
-        let gather = Gather::default();
+        let gather = Gather::<_, _>::default();
         let mut hangs = Box::pin(gather.ask(1, hanging));
         assert!(timeout(10 * WINDOW, &mut hangs).await.is_err());
         assert_eq!(gather.ask(2, hanging).await, Some(2));

@@ -10,7 +10,7 @@ use std::time::Duration;
 use super::append::Append;
 use super::configs::Resource;
 use super::error::right_to;
-use super::gather::Gather;
+use super::gather::{Gather, GatherChanges};
 use super::offsets::Outcome;
 use super::topics::Creations;
 use super::{Admin, AdminError, ConfigChange, ConfigNames, Configs, NewTopic, OffsetSpec, Refusal, TopicLookup};
@@ -34,11 +34,11 @@ pub(super) struct Gathers {
     group_configs: Gather<(String, ConfigNames), Result<Readable, AdminError>>,
     groups: Gather<String, Result<Option<ShareGroup>, AdminError>>,
     positions: Gather<(BTreeSet<TopicPartition>, OffsetSpec), Result<Positions, AdminError>>,
-    creations: Gather<NewTopic, Result<TopicId, AdminError>>,
-    topic_changes: Gather<Change, Result<(), AdminError>>,
-    group_changes: Gather<Change, Result<(), AdminError>>,
+    creations: GatherChanges<NewTopic, Result<TopicId, AdminError>>,
+    topic_changes: GatherChanges<Change, Result<(), AdminError>>,
+    group_changes: GatherChanges<Change, Result<(), AdminError>>,
     group_trials: Gather<Change, Result<(), AdminError>>,
-    deletions: Gather<TopicId, Result<(), AdminError>>,
+    deletions: GatherChanges<TopicId, Result<(), AdminError>>,
     appends: Gather<Append, Result<(), AdminError>>,
     targets: Gather<(), Result<Targets, AdminError>>,
     readers: Gather<BTreeSet<String>, Result<Vec<Reader>, AdminError>>,
@@ -225,10 +225,10 @@ impl Admin {
         self.gathered(&self.gathers.appends, record, |admin, records| admin.append_each(records)).await
     }
 
-    async fn alter(
+    async fn alter<const CHANGES: bool>(
         &self,
         kind: Resource,
-        gather: &Gather<Change, Result<(), AdminError>>,
+        gather: &Gather<Change, Result<(), AdminError>, CHANGES>,
         name: &str,
         changes: &[ConfigChange],
         only_try: bool,
@@ -241,9 +241,9 @@ impl Admin {
     }
 
     /// The answer that a call for all who ask at this time has for `question`.
-    async fn gathered<Q, A, F>(
+    async fn gathered<Q, A, F, const CHANGES: bool>(
         &self,
-        gather: &Gather<Q, Result<A, AdminError>>,
+        gather: &Gather<Q, Result<A, AdminError>, CHANGES>,
         question: Q,
         call: impl Fn(Admin, Vec<Q>) -> F + Send + Sync + 'static,
     ) -> Result<A, AdminError>
