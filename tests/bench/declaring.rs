@@ -81,7 +81,8 @@ impl Bench {
             status.observed_generation == Some(generation) && conditions::is_true(&status.conditions, conditions::READY)
         };
         // Watched, as looking at all of them again and again would be most of what the API server does.
-        let objects = watcher(self.objects(NAMESPACE).await, watcher::Config::default()).applied_objects();
+        let from_cache = watcher::Config::default().any_semantic();
+        let objects = watcher(self.objects(NAMESPACE).await, from_cache).applied_objects();
         let mut objects = std::pin::pin!(objects);
         let mut waiting: BTreeSet<_> = (0..self.count).map(name).collect();
         let all = async {
@@ -161,58 +162,67 @@ fn name(number: usize) -> String {
     format!("bench-{number}")
 }
 
+/// Before the peer is timed, which its resyncs would slow down.
+async fn stop(operator: Operator) {
+    until_calm(&operator).await;
+    println!("peak memory of the operator: {} MiB", operator.peak_memory() >> 20);
+    operator.terminate();
+    operator.ended().await;
+}
+
 #[tokio::test]
 #[ignore = "a measurement: make bench"]
 async fn declaring() {
     let bench = Bench::begin().await;
+    create_all(&bench).await;
     let operator = bench.operator().await;
-    let count = bench.count;
-    let (declared, changed) =
-        (json!({"create": "Always"}), json!({"create": "Always", "config": {"retention.ms": "3600000"}}));
-    let (began, cpu) = (Instant::now(), operator.cpu_time());
-    bench.apply(NAMESPACE, declared.clone()).await;
-    let applied = began.elapsed();
-    let ready = bench.until_ready(began, 1).await;
-    println!(
-        "all applied after {}; processor time of the operator {}",
-        seconds(applied),
-        seconds(operator.cpu_time() - cpu)
-    );
-    until_calm(&operator).await;
-    let floor = bench.floor(declared, count).await;
-    let what = format!("{count} ShareGroupDLQs applied until Ready, beside the same writes without an operator");
-    compare(&what, ready, floor);
-    println!("peak memory of the operator: {} MiB", operator.peak_memory() >> 20);
+    super::until_looked_at(&operator, bench.count).await;
+    watch_at_rest(&bench, &operator).await;
+    change_all(&bench, operator).await;
+    take_over(&bench).await;
+}
 
+async fn create_all(bench: &Bench) {
+    let (operator, declared) = (bench.operator().await, json!({"create": "Always"}));
+    let began = Instant::now();
+    bench.apply(NAMESPACE, declared.clone()).await;
+    let ready = bench.until_ready(began, 1).await;
+    stop(operator).await;
+    let what =
+        format!("{} ShareGroupDLQs applied until Ready, beside the same writes without an operator", bench.count);
+    compare(&what, ready, bench.floor(declared, bench.count).await);
+}
+
+async fn watch_at_rest(bench: &Bench, operator: &Operator) {
+    until_calm(operator).await;
     bench.kafka.proxy.requests();
     let (began, cpu) = (Instant::now(), operator.cpu_time());
     tokio::time::sleep(rest()).await;
-    let share = (operator.cpu_time() - cpu).as_secs_f64() / began.elapsed().as_secs_f64();
+    let percent = 100.0 * (operator.cpu_time() - cpu).as_secs_f64() / began.elapsed().as_secs_f64();
     let asked = bench.kafka.proxy.requests();
-    let minutes = began.elapsed().as_secs_f64() / 60.0;
-    let all: usize = asked.values().sum();
-    println!(
-        "at rest: {:.2} % of a core, {:.0} Kafka requests a minute: {asked:?}",
-        share * 100.0,
-        all as f64 / minutes
-    );
+    let per_minute = 60.0 * asked.values().sum::<usize>() as f64 / began.elapsed().as_secs_f64();
+    println!("at rest: {percent:.2} % of a core, {per_minute:.0} Kafka requests a minute: {asked:?}");
+}
 
-    let began = Instant::now();
+async fn change_all(bench: &Bench, operator: Operator) {
+    let (began, changed) = (Instant::now(), json!({"create": "Always", "config": {"retention.ms": "3600000"}}));
     bench.apply(NAMESPACE, changed.clone()).await;
     let ready = bench.until_ready(began, 2).await;
     println!("Kafka requests for the change: {:?}", bench.kafka.proxy.requests());
-    until_calm(&operator).await;
+    stop(operator).await;
     let (objects, topics) = (bench.floor(changed, 0).await, bench.alter_topics().await);
     println!("the bare writes: {} to the API server, {} to Kafka", seconds(objects), seconds(topics));
-    let floor = objects + topics;
-    let what = format!("one setting of all {count} topics changed, beside the same writes without an operator");
-    compare(&what, ready, floor);
+    let what = format!("one setting of all {} topics changed, beside the same writes without an operator", bench.count);
+    compare(&what, ready, objects + topics);
+}
 
-    operator.kill();
-    operator.ended().await;
+async fn take_over(bench: &Bench) {
+    let leader = bench.operator().await;
+    until_within(PATIENCE, "the lease", || leader.leads(), |leads| *leads).await;
+    leader.kill();
+    leader.ended().await;
     let began = Instant::now();
     let operator = bench.operator().await;
-    super::until_looked_at(&operator, count).await;
-    println!("a new process has looked at all of them after {}", seconds(began.elapsed()));
-    println!("peak memory of the new process: {} MiB", operator.peak_memory() >> 20);
+    super::until_looked_at(&operator, bench.count).await;
+    println!("after a kill, a new process has looked at all of them after {}", seconds(began.elapsed()));
 }
