@@ -89,7 +89,7 @@ impl Plot for Queues {
     fn check_step(world: &mut World<Self>) {
         for object in std::mem::take(&mut world.api.queues.written) {
             let ready = ready(&object);
-            tell(format!("{} says {}: {:.150}", object.name_any(), ready.reason, ready.message));
+            tell(format!("{} says {}: {}", object.name_any(), ready.reason, ready.message));
             world.plot.round.versions.push(object);
         }
         for change in std::mem::take(&mut world.kafka.changes) {
