@@ -1,5 +1,5 @@
 use super::user::{CTRL_C, User, advised, assert_says};
-use crate::support::{Story, accept, reject};
+use crate::support::{Story, accept, base64, forged, reject};
 use kube::ResourceExt;
 use serde_json::json;
 
@@ -195,4 +195,22 @@ async fn a_replay_that_is_cancelled_before_the_ledger_knows_it_has_a_rest() {
     story.replays().patch_status("early", &Default::default(), &owned).await.expect("it is taken");
     user.run("rest early --yes", 0).await;
     assert_eq!(times_sent(&story, 5).await, [1; 5]);
+}
+
+#[tokio::test]
+async fn a_blocked_preview_advises_only_what_can_be_followed() {
+    let (story, user) = (Story::with_one_partition("kr-advice", 1).await, User::of("kr-advice").await);
+    let shown = user.run("preview kr-advice --to dlq.kr-advice", 4).await;
+    assert_says(&shown, &["dlq.kr-advice is a dead-letter topic"]);
+    assert!(!shown.contains("--token"), "{shown}");
+
+    story.clients.produce(&story.name, 1, 1).await;
+    let mut letter = forged(&story.name, &story.name, 0, 1, json!({}));
+    letter["headers"][4] = json!(["__dlq.errors.message", base64(&"x".repeat(5000))]);
+    story.clients.ask("produce", json!({"topic": story.dead_letter_topic(), "records": [letter]})).await;
+    story.clients.create_topic("kr-advice-to", 1, json!({})).await;
+    let replay = "replay kr-advice --to kr-advice-to --strategy all-at-once --yes";
+    user.reads(replay, 4, &["--error-headers drop"]).await;
+    user.run(&format!("{replay} --error-headers drop"), 0).await;
+    assert_eq!(story.clients.read("kr-advice-to", "read_committed").await.len(), 2);
 }

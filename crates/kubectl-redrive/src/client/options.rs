@@ -2,7 +2,7 @@
 
 use super::filters::distinct;
 use clap::{Args, value_parser};
-use redrive_api::{DLQReplaySpec, KeyHash, OnUnsendable, Partitioning, RecordTime, Strategy, Target};
+use redrive_api::{DLQReplaySpec, ErrorHeaders, KeyHash, OnUnsendable, Partitioning, RecordTime, Strategy, Target};
 use serde::de::DeserializeOwned;
 use serde_json::{Value, json};
 
@@ -24,6 +24,9 @@ pub struct Destination {
     /// The time of a replayed record: now or original
     #[arg(long, value_name = "WHICH", value_parser = variant::<RecordTime>, hide_short_help = true)]
     pub timestamp: Option<RecordTime>,
+    /// The headers __dlq.errors.*: keep or drop [default: keep with --to, else drop]
+    #[arg(long, value_name = "WHAT", value_parser = variant::<ErrorHeaders>, hide_short_help = true)]
+    pub error_headers: Option<ErrorHeaders>,
 }
 
 impl Destination {
@@ -34,7 +37,7 @@ impl Destination {
             partitioning: self.partitioning.unwrap_or_default(),
             key_hash: self.key_hash,
             timestamp: self.timestamp,
-            ..Target::default()
+            error_headers: self.error_headers,
         };
         (target != Target::default()).then_some(target)
     }

@@ -63,6 +63,7 @@ fn failure(message: &Message, now: Timestamp) -> String {
     let how = match message.cause {
         Cause::Rejected => "Rejected".into(),
         Cause::DeliveryLimit => "Given up".into(),
+        Cause::Other if message.error.is_empty() => "Dead-lettered".into(),
         Cause::Other => format!("Dead-lettered ({})", message.error),
     };
     let delivery = message.deliveries.map(|count| format!(", at delivery {count}")).unwrap_or_default();
@@ -85,6 +86,8 @@ fn caveat(origin: Origin) -> &'static str {
         Origin::Source => "",
         Origin::Copy => "This is the copy in the dead letter, which has none of the message's headers.",
         Origin::Gone => "The original is gone, and the dead letter has no copy.",
-        Origin::Forbidden => "The queue's Kafka user may not read the source topic, and the dead letter has no copy.",
+        Origin::Forbidden => {
+            "The dead letter holds no copy, and its source topic is closed: the queue's Kafka user may not read it, or the group is not known to read it."
+        }
     }
 }

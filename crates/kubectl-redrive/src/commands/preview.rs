@@ -13,7 +13,9 @@ const FRESH: SignedDuration = SignedDuration::from_secs(10);
 /// The preview, and the command that starts it.
 pub fn offer(cluster: &Cluster, replay: &DLQReplay) -> Page {
     let mut page = tell(cluster, replay, Action::Replay);
-    if let Some(preview) = open(replay) {
+    // A replay's target is fixed, so nothing mends that.
+    let is_dead_end = |problem: &Problem| problem.type_ == ProblemType::TargetIsDeadLetterTopic;
+    if let Some(preview) = open(replay).filter(|preview| !preview.problems.iter().any(is_dead_end)) {
         let label = if state::is_blocked(preview) { "Once that is mended" } else { "Send exactly these" };
         let start = cluster.command(&format!("start {} --token {}", replay.name_any(), preview.token));
         page.text(format!("{label}:\n  {start}"));
@@ -65,6 +67,7 @@ fn problem(page: &mut Page, cluster: &Cluster, problem: &Problem, preview: &Prev
         ProblemType::OtherReaders => "  If they may: add --allow-reader GROUP for each",
         ProblemType::NoSettlingGroup => "  Add --group GROUP, or --strategy all-at-once",
         _ if problem.message.contains("trustSources") => "  The flag for that is --trust-source TOPIC",
+        _ if problem.message.contains("errorHeaders") => "  The flags for that are --exclude and --error-headers drop",
         _ if state::is_skippable(problem, preview) => "  To send the others: add --skip-unsendable",
         _ => "",
     });

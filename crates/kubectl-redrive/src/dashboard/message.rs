@@ -81,7 +81,7 @@ fn about(origin: Origin, value: Option<&Content>) -> String {
         Origin::Source => format!("{size}, read from the source topic."),
         Origin::Copy => format!("{size}, read from the dead letter's copy, which has no headers."),
         Origin::Gone => "The record is gone from the source topic, and the dead letter holds no copy.".into(),
-        Origin::Forbidden => "The operator may not read the source topic, and the dead letter holds no copy.".into(),
+        Origin::Forbidden => "The dead letter holds no copy, and its source topic is closed: the queue's Kafka user may not read it, or the group is not known to read it.".into(),
     }
 }
 

@@ -50,12 +50,12 @@ const OF_MESSAGES: [fn(&Case<'_>) -> Vec<Finding>; 9] = [
 ];
 
 const OF_ALL: [fn(&Case<'_>) -> Vec<Problem>; 23] = [
+    target_is_dead_letter_topic,
     readers::other_readers,
     groups::dead_letters_would_be_lost,
     groups::group_not_initialised,
     groups::no_settling_group,
     groups::no_live_consumers,
-    target_is_dead_letter_topic,
     groups::consumer_may_stall,
     cluster_not_ready,
     not_fenceable,
