@@ -73,3 +73,13 @@ fn every_reason_and_problem_has_its_entry() {
 fn the_api_reference_is_that_of_the_types() {
     assert!(read("docs/api.md") == redrive::api::reference(), "docs/api.md is not up to date: make crds");
 }
+
+#[test]
+fn stopping_the_demo_removes_only_a_folder_of_the_demo() {
+    for (prefix, is_removed) in [("redrive-demo.", true), ("my-work.", false)] {
+        let folder = tempfile::TempDir::with_prefix(prefix).expect("a folder");
+        let script = Path::new(env!("CARGO_MANIFEST_DIR")).join("demo/stop.sh");
+        let ended = std::process::Command::new(script).arg(folder.path()).output().expect("it runs");
+        assert_eq!((ended.status.success(), !folder.path().exists()), (is_removed, is_removed), "{ended:?}");
+    }
+}
