@@ -10,6 +10,7 @@ use redrive::kafka::config::CONSENT;
 pub const ALL: &[Fault<Replays>] = &[
     ("markers are late", |world, time| world.kafka.transactions.stalled_until = now() + time.min(3000)),
     ("retention deletes records", |world, _| world.delete_records()),
+    ("retention overtakes the consumer", World::overtake_consumer),
     ("the ledger is compacted", |world, _| world.kafka.logs(LEDGER).iter_mut().for_each(|log| log.compact())),
     ("a topic is made anew", World::make_anew),
     ("the dead-letter topic withdraws its consent", World::drop_letters),
@@ -27,6 +28,15 @@ impl World<Replays> {
             log.start = self.dice.within(log.start..log.end + 3).min(log.end);
             tell(format!("{topic}-{partition} starts at {}", log.start));
         }
+    }
+
+    /// By chance alone, retention hardly ever takes what is sent and not yet consumed.
+    fn overtake_consumer(&mut self, _: Millis) {
+        self.empty_group(2500);
+        self.later(2000, |world| {
+            tell(format!("all records of {SOURCE} are deleted"));
+            world.kafka.logs(SOURCE).iter_mut().for_each(|log| log.start = log.end);
+        });
     }
 
     fn make_anew(&mut self, _: Millis) {
