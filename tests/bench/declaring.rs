@@ -116,7 +116,7 @@ impl Bench {
         };
         let began = Instant::now();
         self.apply(FLOOR, topic).await;
-        let admin = Admin::connect(&self.peer.settings());
+        let admin = Admin::connect(&self.peer.settings()).with_timeout(PATIENCE);
         for some in (0..new).collect::<Vec<_>>().chunks(MOST_TOPICS) {
             let made = admin.create_topics(&some.iter().copied().map(topic_of).collect()).await;
             assert!(made.values().all(Result::is_ok), "{made:?}");
