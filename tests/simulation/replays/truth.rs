@@ -37,8 +37,21 @@ impl Written<'_> {
 }
 
 impl Kafka {
+    /// A batch that has landed in two topics of one name counts once. The first was deleted while the transaction was open, so no
+    /// reader of committed records got that copy (docs/protocol.md, "What is not covered").
     pub fn messages(&self) -> Vec<Written<'_>> {
-        self.written(|topic| topic != LEDGER)
+        let mut messages = Vec::<Written<'_>>::new();
+        for message in self.written(|topic| topic != LEDGER) {
+            messages.retain(|earlier| !self.is_copy_in_old_topic(earlier, &message));
+            messages.push(message);
+        }
+        messages
+    }
+
+    fn is_copy_in_old_topic(&self, earlier: &Written<'_>, later: &Written<'_>) -> bool {
+        let identity = |of: &Written<'_>| (of.origin.transaction, of.place.1, of.record.sequence, of.letter());
+        let is_deleted = || self.deleted.iter().any(|topic| topic.id == earlier.place.0);
+        earlier.place.0 != later.place.0 && is_deleted() && identity(earlier) == identity(later)
     }
 
     pub fn messages_of(&self, replay: &str) -> Vec<Written<'_>> {
