@@ -29,10 +29,9 @@ async fn installed_by_the_chart_it_replays_what_it_declared_for_those_who_may() 
     clients.change_rules(NAME, accept()).await;
 
     let replay = json!({"dlqRef": {"name": NAME}, "action": "Replay"});
-    // A policy counts a moment after it is made, and knows a new kind a moment later still.
+    // A policy counts a moment after it is made.
     let by_previewer = async || create(&cluster, "previewer", "DLQReplay", replay.clone()).await;
-    let is_judged = |answer: &Result<_, String>| answer.as_ref().is_err_and(|why| !why.contains("ServiceUnavailable"));
-    let refused = until("the policies", by_previewer, is_judged).await.expect_err("refused");
+    let refused = until("the policies", by_previewer, Result::is_err).await.expect_err("refused");
     assert!(refused.contains("the verb replay on"), "{refused}");
     create(&cluster, "replayer", "DLQReplay", replay).await.expect("a replayer may");
     wait(&cluster, "dlqreplay", "condition=Succeeded").await;

@@ -110,12 +110,15 @@ impl Cluster {
 
     /// What kubectl prints, or what it complains about.
     pub async fn kubectl(&self, arguments: &[&str]) -> Result<String, String> {
-        self.run("kubectl", arguments, "").await
+        self.kubectl_with(arguments, "").await
     }
 
     /// The same with something on its stdin.
     pub async fn kubectl_with(&self, arguments: &[&str], input: &str) -> Result<String, String> {
-        self.run("kubectl", arguments, input).await
+        // Mutating policies learn of a new kind some seconds after its CRD is established.
+        let is_early = |why: &String| why.contains("There can be a delay between when CustomResourceDefinitions");
+        let run = || self.run("kubectl", arguments, input);
+        super::until("that the kind is known", run, |answer| !answer.as_ref().is_err_and(is_early)).await
     }
 
     /// What helm prints, or what it complains about.
