@@ -1,5 +1,5 @@
 use super::user::{User, assert_says, says};
-use crate::support::{Story, base64, until};
+use crate::support::{Story, base64, forged, until};
 use serde_json::{Value, json};
 
 #[tokio::test]
@@ -78,4 +78,25 @@ async fn what_is_in_a_message_never_steers_the_terminal() {
     let yaml: Value = serde_saphyr::from_str(&user.run(&format!("{one} -o yaml 2>notes"), 0).await).expect("YAML");
     assert_eq!(yaml["message"]["value"]["text"], text);
     assert_says(&user.run(&format!("{one} --hex"), 0).await, &["00000000 1b 5b 32 4a"]);
+}
+
+#[tokio::test]
+async fn counting_stops_at_a_thousand_error_texts_and_says_so() {
+    let (story, user) = (Story::with_one_partition("kr-texts", 1).await, User::of("kr-texts").await);
+    let letter = |offset| {
+        let mut letter = forged(&story.name, &story.name, 0, offset, json!({}));
+        letter["headers"][4] = json!(["__dlq.errors.message", base64(&format!("no order {offset}"))]);
+        letter
+    };
+    for (offsets, is_truncated) in [(1..150, false), (150..3000, true)] {
+        let records: Value = offsets.map(letter).collect();
+        story.clients.ask("produce", json!({"topic": story.dead_letter_topic(), "records": records})).await;
+        let (shown, data) = (user.run("show kr-texts", 0).await, user.json("show kr-texts", 0).await);
+        assert!(shown.lines().count() < 35 && says(&shown, "These are the 20 largest of"), "{shown}");
+        assert_eq!(says(&shown, "only the newest 1,0"), is_truncated, "{shown}");
+        assert_eq!(data["groupsTruncated"], is_truncated);
+        let groups = data["groups"].as_array().expect("groups").len();
+        assert!(if is_truncated { 1000..1100 } else { 150..151 }.contains(&groups), "{groups}");
+    }
+    assert_eq!(user.json("", 0).await["items"][0]["mainCause"], Value::Null, "a part does not tell it");
 }

@@ -4,6 +4,9 @@ use super::{AnswerKey, DLQQuery, DLQQuerySpec, SealError, answers::*, questions:
 use crate::{DlqRef, PartitionRanges};
 use serde::de::DeserializeOwned;
 
+/// Counting stops here, with a cursor. Where each message has an error text of its own, a page counts only a hundred.
+const MOST_GROUPS: usize = 1000;
+
 #[derive(Debug, thiserror::Error)]
 pub enum AskError {
     /// `reason` is the name of a [`QueryReason`](super::QueryReason).
@@ -131,8 +134,8 @@ impl Question for GroupsQuestion {
         spec.groups = Some(self);
     }
 
-    fn rest(self, _: &GroupsAnswer, cursor: String) -> Option<Self> {
-        Some(Self { cursor: Some(cursor), ..self })
+    fn rest(self, so_far: &GroupsAnswer, cursor: String) -> Option<Self> {
+        (so_far.groups.len() < MOST_GROUPS).then_some(Self { cursor: Some(cursor), ..self })
     }
 
     fn join(so_far: &mut GroupsAnswer, page: GroupsAnswer) {

@@ -11,11 +11,16 @@ use std::time::{Duration, Instant};
 const TURN_TIMEOUT: Duration = Duration::from_secs(120);
 
 impl Cluster {
-    /// The whole answer, over as many pages as it takes.
+    /// The answer up to the question's limit, over as many pages as it takes.
     pub async fn ask<Q: Question>(&self, queue: &str, question: Q) -> Result<Q::Answer, Failure> {
+        self.pages(queue, question).await?.answer.ok_or_else(|| self.operator_is_silent())
+    }
+
+    /// The same with the cursor, which is set where the limit left some out.
+    pub async fn pages<Q: Question>(&self, queue: &str, question: Q) -> Result<Asking<Q>, Failure> {
         let mut asking = Asking::new(queue, question);
         while self.page(&mut asking, |_| ()).await? {}
-        asking.answer.ok_or_else(|| self.operator_is_silent())
+        Ok(asking)
     }
 
     /// Adds one page to `asking`, and tells whether more are to come. `waits` hears why the question has to wait.

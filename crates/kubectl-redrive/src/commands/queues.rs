@@ -40,8 +40,8 @@ pub async fn list(session: &Session) -> Result<Exit, Failure> {
 async fn main_cause(cluster: &Cluster, queue: &ShareGroupDLQ) -> Option<Cause> {
     queue::open(queue).filter(|open| *open > 0)?;
     let (there, name) = (cluster.beside(queue), queue.name_any());
-    let groups =
-        tokio::time::timeout(CAUSE_TIMEOUT, there.ask(&name, GroupsQuestion::default())).await.ok()?.ok()?.groups;
+    let asked = tokio::time::timeout(CAUSE_TIMEOUT, there.pages(&name, GroupsQuestion::default())).await.ok()?.ok()?;
+    let groups = asked.answer.filter(|_| asked.cursor.is_none())?.groups;
     let count = |cause: &Cause| groups.iter().filter(|of| of.cause == *cause).map(|of| of.count).sum::<u64>();
     groups.iter().map(|group| group.cause).max_by_key(count)
 }

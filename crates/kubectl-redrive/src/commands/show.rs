@@ -10,6 +10,7 @@ use redrive_api::dlq_query::{Group, GroupsQuestion};
 use redrive_api::{DLQReplay, ShareGroupDLQ};
 use serde_json::{Value, json};
 
+const CAUSES: usize = 20;
 const REPLAYS: usize = 10;
 
 pub async fn show(session: &Session, name: &str) -> Result<Exit, Failure> {
@@ -19,11 +20,13 @@ pub async fn show(session: &Session, name: &str) -> Result<Exit, Failure> {
     if session.printer.is_text() {
         Stream::Out.show(&heading(cluster, &queue, now))?;
     }
-    let groups = session.ask(name, GroupsQuestion::default()).await.map(|(answer, _)| answer.groups);
+    let asked = session.ask(name, GroupsQuestion::default()).await;
+    let is_truncated = matches!(asked, Ok((_, Some(_))));
+    let groups = asked.map(|(answer, _)| answer.groups);
     let (replays, mut page) = (queue::replays(&queue, &all), Page::new());
     match &groups {
         Ok(groups) if groups.is_empty() => &mut page,
-        Ok(groups) => page.gap().table(causes(groups, now, is_wide)),
+        Ok(groups) => page.gap().table(causes(groups, now, is_wide)).text(left_out(groups, is_truncated)),
         Err(failure) => page.gap().text(format!("The causes are not known. {failure}")),
     };
     if !replays.is_empty() {
@@ -35,6 +38,7 @@ pub async fn show(session: &Session, name: &str) -> Result<Exit, Failure> {
     let data = json!({
         "queue": output::object(&queue),
         "groups": groups.as_ref().ok(),
+        "groupsTruncated": is_truncated,
         "groupsError": groups.as_ref().err().map(|failure| &failure.message),
         "replays": replays.into_iter().map(output::object).collect::<Value>(),
     });
@@ -83,7 +87,17 @@ fn causes(groups: &[Group], now: Timestamp, is_wide: bool) -> Table {
             group.error.clone(),
         ]
     };
-    Table::new(columns, groups.iter().map(row), is_wide)
+    Table::new(columns, groups.iter().take(CAUSES).map(row), is_wide)
+}
+
+fn left_out(groups: &[Group], is_truncated: bool) -> String {
+    let (rows, counted) = (groups.len() as i64, groups.iter().map(|group| group.count.cast_signed()).sum());
+    let cut = format!("These are the {CAUSES} largest of {} rows. -o json has the others.", number(rows));
+    match is_truncated {
+        true => format!("{cut}\nToo many differ, so only the newest {} messages are counted here.", number(counted)),
+        false if groups.len() > CAUSES => cut,
+        false => String::new(),
+    }
 }
 
 fn history(replays: &[&DLQReplay], now: Timestamp, is_wide: bool) -> Table {

@@ -143,6 +143,7 @@ pub async fn newer(visit: Visit) -> Part {
     let selection =
         Selection { exclude_offsets: seen, limit: None, ..replay.spec.selection.clone().unwrap_or_default() };
     let question = GroupsQuestion { selection: Some(selection), ..GroupsQuestion::default() };
-    let count = visit.cluster.ask(&replay.spec.dlq_ref.name, question).await?.messages;
-    render(&Newer { count: (count > 0).then(|| words::number(count.cast_signed())) })
+    let asked = visit.cluster.pages(&replay.spec.dlq_ref.name, question).await?;
+    let (count, more) = (asked.answer.unwrap_or_default().messages, asked.cursor.map_or("", |_| " or more"));
+    render(&Newer { count: (count > 0).then(|| words::number(count.cast_signed()) + more) })
 }
