@@ -25,12 +25,24 @@ async function onlyTheTickedAreDismissed() {
   await me.audit("ticked");
   await me.press("Dismiss 2 ticked");
   await me.type("Reason", "Test tenant");
+  await Promise.all([me.page.waitForEvent("load"), me.press("Look again")]);
   await me.press("Dismiss 2 messages");
   await me.sees("Dismissed 2 messages");
   await kubectl(`delete dlqreplay ${me.name} -n ${NAME}`);
   await me.open(QUEUE);
   await me.sees("order-3005");
   assert.doesNotMatch(await me.text(), /order-300[34]/);
+}
+
+async function aMistypedFilterAndADeletedPreviewAreNamed() {
+  await me.open(`${QUEUE}?kee=order-3005`);
+  await me.sees("Not filtered by kee");
+  await me.press("Dismiss all 9 open");
+  await me.sees("Nothing is dismissed yet");
+  await kubectl(`delete dlqreplay ${me.name} -n ${NAME}`);
+  await until("Deleted", async () => (await me.text("#live")) === "Deleted");
+  assert.ok(await me.button("Dismiss 9 messages").isDisabled());
+  await me.open(QUEUE);
 }
 
 async function aFewGoToAnotherTopicAndStayOpen() {
@@ -108,6 +120,7 @@ async function theInstallationIsChecked() {
 
 flow(
   onlyTheTickedAreDismissed,
+  aMistypedFilterAndADeletedPreviewAreNamed,
   aFewGoToAnotherTopicAndStayOpen,
   theCommandOfAButtonDoesTheSame,
   theActivityOutlivesTheObjects,

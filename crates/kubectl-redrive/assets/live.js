@@ -69,7 +69,8 @@ function tell(connected) {
 
 function showLiveness() {
   const ofOperator = operator.textContent ? "Not live" : operator.answers ? "Live" : "Connected";
-  const text = isConnected ? ofOperator : `Not live since ${lastLive.toISOString().slice(11, 16)} UTC`;
+  const lost = main.gone ? "Deleted" : `Not live since ${lastLive.toISOString().slice(11, 16)} UTC`;
+  const text = isConnected ? ofOperator : lost;
   if (live.textContent !== text) live.textContent = text;
   live.className = isConnected && !operator.textContent ? "" : "needs";
 }
@@ -142,6 +143,9 @@ document.addEventListener("htmx:beforeSwap", ({ detail }) => {
   // A login proxy may answer with a page of its own.
   const ours = xhr.getResponseHeader("redrive-version");
   asker.refused = xhr.status >= 400 || !ours;
+  asker.gone = ours && xhr.status === 404;
+  // Its last figures stay, as they may be all that is left of it.
+  if (main.gone) main.querySelectorAll("[hx-post] button:not([data-part] *)").forEach((button) => (button.disabled = true));
   // Somebody ticked a row while this was on its way.
   if (asker.matches("[data-holds-still]:has(:checked)")) {
     asker.refused = true;

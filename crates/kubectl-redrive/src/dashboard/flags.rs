@@ -53,3 +53,9 @@ pub fn selection(params: &Params) -> Result<Option<Selection>, Failure> {
 pub fn written<T: Args>(params: &Params) -> String {
     words::<T>(params).iter().flat_map(|word| [" ".into(), quoted(word)]).collect()
 }
+
+/// The names of the parameters that are no flags of `T`.
+pub fn unknown<T: Args>(params: &Params) -> Vec<String> {
+    let (command, names) = (command::<T>(), params.pairs().iter().map(|(name, _)| name));
+    names.filter(|name| !command.get_arguments().any(|flag| is_called(flag, name))).cloned().collect()
+}

@@ -29,6 +29,8 @@ struct Queue<'a> {
     /// Why the messages are not shown.
     missing: Option<String>,
     filters: String,
+    /// Parameters that mean nothing here. They are not refused, as chat and mail programs add their own to a link.
+    ignored: String,
     /// Of the parts that show many messages; they stay as they are while one is opened.
     list: Params,
     version: String,
@@ -60,6 +62,7 @@ pub async fn page(visit: Visit) -> Result<Page, Failure> {
         warning: queue::warning(&dlq).filter(|warning| trouble != Some(warning)).map(told),
         missing,
         filters: flags::written::<Filters>(params),
+        ignored: flags::unknown::<Filters>(&params.without(&["open", "as", "before"])).join(", "),
         list: params.without(&["open", "as", "limit"]),
         version: version(&dlq, &replays),
         facts: facts(&dlq),

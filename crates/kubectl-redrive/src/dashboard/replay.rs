@@ -225,8 +225,9 @@ fn verdict(step: &Step) -> (Tone, String) {
 fn facts(replay: &DLQReplay) -> Vec<(&'static str, String)> {
     let (spec, ended) = (&replay.spec, replay.status.as_ref().and_then(|status| status.completion_time.as_ref()));
     let pace = (spec.action == Action::Replay).then(|| format!("{} a second", number(spec.messages_per_second.into())));
+    let has_started = replay.status.as_ref().is_some_and(|status| status.start_time.is_some());
     vec![
-        ("Started", view::started(replay)),
+        (if has_started { "Started" } else { "Created" }, view::started(replay)),
         ("Ended", ended.map(|time| view::ago(time.0)).unwrap_or_default()),
         ("Reason", spec.reason.clone().unwrap_or_default()),
         ("Messages", state::preview(replay).map(view::selected).unwrap_or_default()),
