@@ -45,6 +45,20 @@ async function aMistypedFilterAndADeletedPreviewAreNamed() {
   await me.open(QUEUE);
 }
 
+async function aPreviewWarnsOfAQueueThatIsNotReady() {
+  const setSegmentTime = async (value, ready) => {
+    const spec = { topic: { config: { "segment.ms": value } } };
+    await kubectl(`patch sharegroupdlq ${NAME} -n ${NAME} --type merge -p ${JSON.stringify({ spec })}`);
+    await kubectl(`wait sharegroupdlq ${NAME} -n ${NAME} --for=condition=Ready=${ready} --timeout=60s`);
+  };
+  await setSegmentTime("soon", false);
+  await me.press("Preview replay of all 9 open");
+  await me.sees("A replay waits for that, then sends by itself", "segment.ms");
+  await kubectl(`delete dlqreplay ${me.name} -n ${NAME}`);
+  await setSegmentTime(null, true);
+  await me.open(QUEUE);
+}
+
 async function aFewGoToAnotherTopicAndStayOpen() {
   const topic = `${NAME}-scratch`;
   await ask("kafka", "createTopic", { topic, partitions: 1, configs: {} });
@@ -121,6 +135,7 @@ async function theInstallationIsChecked() {
 flow(
   onlyTheTickedAreDismissed,
   aMistypedFilterAndADeletedPreviewAreNamed,
+  aPreviewWarnsOfAQueueThatIsNotReady,
   aFewGoToAnotherTopicAndStayOpen,
   theCommandOfAButtonDoesTheSame,
   theActivityOutlivesTheObjects,

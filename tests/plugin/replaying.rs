@@ -214,3 +214,16 @@ async fn a_blocked_preview_advises_only_what_can_be_followed() {
     user.run(&format!("{replay} --error-headers drop"), 0).await;
     assert_eq!(story.clients.read("kr-advice-to", "read_committed").await.len(), 2);
 }
+
+#[tokio::test]
+async fn a_queue_that_is_not_ready_is_warned_of_before_the_question() {
+    const WARNING: &str = "kr-unready is not ready. A replay waits for that, then sends by itself.";
+    let (story, user) = (Story::with_one_partition("kr-unready", 2).await, User::of("kr-unready").await);
+    assert!(!user.run("preview kr-unready", 0).await.contains("not ready"));
+    let spec = json!({"spec": {"topic": {"config": {"segment.ms": "soon"}}}});
+    user.shell(&format!("kubectl patch sharegroupdlq kr-unready --type merge -p '{spec}'"), 0).await;
+    story.until_dlq("Ready", "False").await;
+    user.reads("preview kr-unready", 0, &[WARNING, "segment.ms"]).await;
+    user.reads("replay kr-unready", 1, &[WARNING, "--yes"]).await;
+    assert!(!user.run("dismiss kr-unready --yes", 0).await.contains("not ready"), "a dismissal does not wait");
+}

@@ -19,7 +19,7 @@ pub mod words;
 
 pub use access::Access;
 pub use cluster::{Cluster, OPERATOR_TIMEOUT, Object, Scope, call};
-pub use failure::{Failure, FailureKind};
+pub use failure::{Failure, FailureKind, unless_forbidden};
 pub use filters::{Filters, Letters};
 pub use options::{Decisions, Destination, Steps, seconds};
 pub use replays::Steer;

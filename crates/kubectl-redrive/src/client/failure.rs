@@ -73,3 +73,10 @@ fn without_preamble(message: &str) -> &str {
     let after = |marker| message.split_once(marker).map(|(_, rest)| rest);
     ["denied request: ", "is forbidden: ", "is invalid: "].into_iter().find_map(after).unwrap_or(message)
 }
+
+pub fn unless_forbidden<T>(result: Result<T, Failure>) -> Result<Option<T>, Failure> {
+    match result {
+        Err(failure) if failure.kind == FailureKind::Forbidden => Ok(None),
+        other => other.map(Some),
+    }
+}

@@ -39,6 +39,12 @@ pub fn trouble(queue: &ShareGroupDLQ) -> Option<&str> {
     }
 }
 
+/// Why a replay that is started now would send only later, when nobody may be watching.
+pub fn delay(queue: &ShareGroupDLQ) -> Option<String> {
+    let why = super::words::sentence(trouble(queue)?);
+    Some(format!("{} is not ready. A replay waits for that, then sends by itself.\n{why}", queue.name_any()))
+}
+
 pub fn warning(queue: &ShareGroupDLQ) -> Option<&str> {
     let holds = |type_| conditions::find(queue.conditions(), type_).filter(|told| told.status == "True");
     let with_doubt = holds(conditions::READY).filter(|ready| ready.reason != "Ready");

@@ -4,7 +4,9 @@ use super::follow::{self, Interrupt};
 use super::{Exit, Session, preview, steer};
 use crate::arguments::{Consent, Dismiss, Rest, Start, Wish};
 use crate::client::words::sentence;
-use crate::client::{Cluster, Decisions, Failure, FailureKind, Filters, OPERATOR_TIMEOUT, state};
+use crate::client::{
+    Cluster, Decisions, Failure, FailureKind, Filters, OPERATOR_TIMEOUT, queue, state, unless_forbidden,
+};
 use crate::terminal::{self, Live, Page, Stream, Tone};
 use jiff::Timestamp;
 use kube::ResourceExt;
@@ -23,6 +25,7 @@ pub async fn preview(session: &Session, wish: &Wish) -> Result<Exit, Failure> {
         discard(cluster, &made).await?;
     }
     let Some(taken) = taken.transpose()? else { return given_up() };
+    warn_of_delay(cluster, &taken).await?;
     session.printer.print_object(&preview::offer(cluster, &taken), &taken)?;
     Ok(if preview::open(&taken).is_some_and(|found| !state::is_blocked(found)) { Exit::Good } else { Exit::of(&taken) })
 }
@@ -136,6 +139,9 @@ impl Launch<'_> {
         if self.action == Action::Replay && state::is_blocked(shown) {
             page.text("The operator looks again at the start. If it is still blocked, nothing is sent.");
         }
+        if self.action == Action::Replay {
+            warn_of_delay(cluster, &taken).await?;
+        }
         // Who is asked has to see the preview, also with stdout in a file.
         let stream = if self.consent.yes || Stream::Out.is_terminal() { printer.stream() } else { Stream::Err };
         stream.show(&page)?;
@@ -156,6 +162,12 @@ impl Launch<'_> {
             false => follow::follow(self.session, started, self.consent.timeout, interrupt).await,
         }
     }
+}
+
+async fn warn_of_delay(cluster: &Cluster, preview: &DLQReplay) -> Result<(), Failure> {
+    let found = unless_forbidden(cluster.queue(&preview.spec.dlq_ref.name).await)?;
+    let Some(why) = found.as_ref().and_then(queue::delay) else { return Ok(()) };
+    Stream::Err.show(Page::new().toned(Tone::Warning, format!("Warning: {}", cluster.retold(&why))))
 }
 
 fn given_up() -> Result<Exit, Failure> {

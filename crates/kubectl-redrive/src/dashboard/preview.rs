@@ -2,9 +2,9 @@
 
 use super::page::{Page, Part, render};
 use super::problems::{self, Told};
-use super::visit::{Visit, unless_forbidden};
+use super::visit::Visit;
 use super::{actions, events, messages, view};
-use crate::client::{Failure, Letters, Right, queue, state, words};
+use crate::client::{Failure, Letters, Right, queue, state, unless_forbidden, words};
 use askama::Template;
 use jiff::SignedDuration;
 use redrive_api::dlq_query::GroupsQuestion;
@@ -22,6 +22,7 @@ struct Previewed<'a> {
     deed: String,
     dismisses: bool,
     problems: Vec<Told>,
+    delay: Option<String>,
     /// Why the button can't be used.
     obstacle: Option<String>,
     no_preview: Option<String>,
@@ -59,6 +60,7 @@ pub async fn page(visit: &Visit, replay: &DLQReplay, preview: &Preview) -> Resul
         dismisses,
         obstacle: no_start.or_else(|| obstacle(preview, &problems).map(String::from)),
         problems,
+        delay: dlq.as_ref().filter(|_| !dismisses).and_then(queue::delay).map(|why| cluster.retold(&why)),
         no_preview,
         facts: facts(spec, preview, dismisses),
         settings: settings(spec),

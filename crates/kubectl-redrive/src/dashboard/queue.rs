@@ -1,9 +1,9 @@
 //! The page of one queue. Its causes, its messages and the opened message are parts.
 
 use super::view::{self, Tone};
-use super::visit::{Visit, unless_forbidden};
+use super::visit::Visit;
 use super::{events, flags, page::Page, params::Params, standing};
-use crate::client::{Failure, Filters, Right, Scope, queue, state};
+use crate::client::{Failure, Filters, Right, Scope, queue, state, unless_forbidden};
 use askama::Template;
 use jiff::Timestamp;
 use redrive_api::{DLQReplay, ShareGroupDLQ};

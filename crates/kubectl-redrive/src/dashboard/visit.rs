@@ -2,7 +2,7 @@
 
 use super::login::{Door, Login};
 use super::params::Params;
-use crate::client::{Cluster, Failure, FailureKind, Right, Scope, call};
+use crate::client::{Cluster, Failure, Right, Scope, call, unless_forbidden};
 use axum::extract::{FromRequestParts, Path};
 use futures::{StreamExt, TryStreamExt, stream};
 use http::request::Parts;
@@ -120,11 +120,4 @@ impl Visit {
 async fn list(cluster: Cluster, scope: Scope) -> Result<Visible, Failure> {
     let (queues, replays) = tokio::try_join!(cluster.queues(scope), cluster.replays(scope))?;
     Ok(Visible { queues, replays, namespaces: (scope == Scope::Namespace).then(|| vec![cluster.namespace]) })
-}
-
-pub fn unless_forbidden<T>(result: Result<T, Failure>) -> Result<Option<T>, Failure> {
-    match result {
-        Err(failure) if failure.kind == FailureKind::Forbidden => Ok(None),
-        other => other.map(Some),
-    }
 }
