@@ -5,6 +5,7 @@ use super::kafka::Kafka;
 use super::kafka::wire::api_of;
 use super::system::{Millis, now};
 use bytes::Bytes;
+use kafka_protocol::messages::ApiKey::{EndTxn, Produce};
 use redrive::kafka::connection::{NETWORK, Transport};
 use std::cell::RefCell;
 use std::collections::VecDeque;
@@ -42,6 +43,15 @@ pub struct Request {
     pub mishap: Option<(Mishap, Millis)>,
 }
 
+/// A commit that outlives its connection does harm only within a later transaction. By chance alone it hardly ever arrives then.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum StrayCommit {
+    None,
+    Next,
+    /// On this connection, until a later batch is written.
+    Held(usize),
+}
+
 #[derive(Default)]
 struct Connection {
     requests: VecDeque<(Millis, Request)>,
@@ -60,13 +70,36 @@ pub struct Network {
     pub last_held_up: Millis,
     /// Of every byte in either direction, and when it went.
     pub checksum: u32,
+    stray_commit: StrayCommit,
     dice: Dice,
 }
 
 impl Network {
     pub fn new(latency: Millis, dice: Dice) -> Self {
         NETWORK.set(connect).expect("one network in a process");
-        Self { connections: Vec::new(), busy: Vec::new(), latency, requests: 0, last_held_up: -1, checksum: 0, dice }
+        let (connections, busy, stray_commit) = (Vec::new(), Vec::new(), StrayCommit::None);
+        Self { connections, busy, latency, requests: 0, last_held_up: -1, checksum: 0, stray_commit, dice }
+    }
+
+    pub fn hold_next_commit(&mut self) {
+        self.stray_commit = StrayCommit::Next;
+    }
+
+    fn hold_commit(&mut self, request: &mut Request) {
+        const AT_MOST: Millis = 5000;
+        if self.stray_commit == StrayCommit::Next && api_of(&request.frame) == EndTxn {
+            request.mishap = Some((Mishap::StrayRequest, AT_MOST));
+            self.stray_commit = StrayCommit::Held(request.connection);
+        }
+    }
+
+    fn release_commit(&mut self) {
+        if let StrayCommit::Held(number) = self.stray_commit
+            && self.dice.one_in(2)
+        {
+            self.connections[number].requests.iter_mut().for_each(|(due, _)| *due = now());
+            self.stray_commit = StrayCommit::None;
+        }
     }
 
     /// What the operator that ran last has written.
@@ -78,11 +111,12 @@ impl Network {
             .collect()
     }
 
-    pub fn send(&mut self, request: Request) {
+    pub fn send(&mut self, mut request: Request) {
         let number = request.connection;
         if PEERS.with_borrow(|peers| peers[number].1.is_none()) {
             return;
         }
+        self.hold_commit(&mut request);
         if matches!(request.mishap, Some((Mishap::LostRequest | Mishap::StrayRequest, _))) {
             cut(number);
         }
@@ -134,6 +168,9 @@ impl Network {
             Some((Mishap::LateAnswer, delay)) => connection.answers.push_back((now() + delay, answer)),
             Some((Mishap::DoubledAnswer, _)) => connection.answers.extend([(now(), answer.clone()), (now(), answer)]),
             _ => connection.answers.push_back((now(), answer)),
+        }
+        if api_of(&frame) == Produce {
+            self.release_commit();
         }
     }
 

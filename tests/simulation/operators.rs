@@ -64,6 +64,14 @@ impl Operators {
         self.all.retain(|operator| operator.term() != self.term);
     }
 
+    /// Another one leads, and the old leader believes for so long that it still does, as with a clock that stood still.
+    pub fn depose_unaware(&mut self, time: Millis) {
+        self.free_at = now();
+        if let Some(leader) = self.leader() {
+            leader.context.leadership.extend(from_now(time));
+        }
+    }
+
     /// Renews the lease, or hands it on.
     pub fn advance(&mut self, api: &ApiServer) {
         if self.leader().is_some_and(|leader| leader.has_ended()) {
@@ -115,7 +123,7 @@ impl Operator {
     fn lead(&mut self, term: u64, controller: Controller) {
         let before = &self.context.leadership;
         tell(format!("{} leads, in term {term}", before.identity()));
-        self.context.leadership = Leadership::new(before.identity(), before.installation(), term, held_until());
+        self.context.leadership = Leadership::new(before.identity(), before.installation(), term, from_now(HELD));
         let (context, shutdown) = (Arc::new(self.context.clone()), self.shutdown.1.clone());
         self.controller = Some(self.runtime.spawn(async move {
             tokio::select! {
@@ -155,7 +163,7 @@ impl Operator {
     fn renew(&self) -> bool {
         let renews = self.is_awake() && self.context.leadership.is_held();
         if renews {
-            self.context.leadership.extend(held_until());
+            self.context.leadership.extend(from_now(HELD));
         }
         renews
     }
@@ -169,8 +177,8 @@ impl Operator {
     }
 }
 
-fn held_until() -> Duration {
-    Duration::from_millis((now() + HELD).unsigned_abs())
+fn from_now(time: Millis) -> Duration {
+    Duration::from_millis((now() + time).unsigned_abs())
 }
 
 fn context(identity: &str, of: &Operators, api: &ApiServer) -> Context {

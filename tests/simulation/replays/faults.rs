@@ -8,6 +8,8 @@ use crate::simulation::world::World;
 use redrive::kafka::config::CONSENT;
 
 pub const ALL: &[Fault<Replays>] = &[
+    ("the next commit arrives within a later transaction", |world, _| world.network.hold_next_commit()),
+    ("the leader outlives its lease", |world, time| world.operators.depose_unaware(time.max(4000))),
     ("markers are late", |world, time| world.kafka.transactions.stalled_until = now() + time.min(3000)),
     ("retention deletes records", |world, _| world.delete_records()),
     ("retention overtakes the consumer", World::overtake_consumer),
@@ -16,7 +18,7 @@ pub const ALL: &[Fault<Replays>] = &[
     ("the dead-letter topic withdraws its consent", World::drop_letters),
     ("the consumer leaves", World::empty_group),
     ("new messages arrive", |world, _| (0..2).for_each(|_| world.kafka.produce())),
-    ("a pause", |world, time| world.pause(time.min(4000))),
+    ("a pause", World::pause),
     ("a cancel", |world, _| world.cancel()),
     ("a deletion", |world, _| world.delete()),
 ];

@@ -144,7 +144,7 @@ fn nothing_follows_a_fence(kafka: &Kafka) {
         return;
     }
     let ledger = kafka.ledger();
-    for Written { origin, .. } in kafka.messages() {
+    for Written { origin, .. } in kafka.messages().iter().chain(&ledger) {
         let is_fenced = ledger.iter().any(|entry| entry.origin.term > origin.term && entry.origin.at < origin.at);
         assert!(!is_fenced, "nothing follows a fence: term {} wrote at {} ms", origin.term, origin.at);
     }

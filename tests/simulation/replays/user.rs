@@ -96,6 +96,8 @@ impl World<Replays> {
     }
 
     pub fn pause(&mut self, time: Millis) {
+        // Only a long one shows whether it is heeded.
+        let time = self.dice.pick(&[time.min(4000), 4000, 4000]);
         let is_running = |name: &&String| !self.api.replays.objects[*name].spec.suspend;
         let Some(name) = self.plot.user.waits_for.iter().find(is_running).cloned() else { return };
         tell(format!("the user pauses {name}"));
