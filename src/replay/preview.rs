@@ -1,6 +1,7 @@
 //! What a replay would do, without doing it: a look at Kafka, and then a plan of what was seen. The token of a preview stands for
 //! exactly the messages that it shows.
 
+mod distinct;
 pub mod misses;
 pub mod observe;
 pub mod plan;

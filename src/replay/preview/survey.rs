@@ -1,7 +1,9 @@
 //! What is in the dead-letter topic, as one pass over it finds: the selected set, and the figures a preview tells. Pure.
 //!
 //! Memory follows the number of partitions, causes and hours, not the number of dead letters: the sets are compressed.
+//! Only a message of which nothing but a copy is left takes some twenty bytes.
 
+use super::distinct::Messages;
 use super::misses::Misses;
 use crate::kafka::dead_letter::{Cause, DeadLetter};
 use crate::kafka::offset_set::{OffsetSet, PartitionSets, by_partition};
@@ -50,36 +52,6 @@ pub struct Group {
 
 /// Offsets in source topics.
 pub type Sources = BTreeMap<TopicPartition, OffsetSet>;
-
-/// The messages that were seen, by where their records are.
-///
-/// A topic that was made anew counts its offsets from 0 again, so that two messages can have been at the same place. The
-/// one that is there is one; of those that are not, the copy tells which one it is.
-#[derive(Clone, Debug, Default)]
-struct Messages(HashMap<Payload, Sources>);
-
-impl Messages {
-    /// Bits of a copy's content that are kept next to its offset: enough to tell the few apart that were at the same place,
-    /// and still compact.
-    const CONTENT: u32 = 12;
-
-    /// Whether the message was not seen before.
-    fn add(&mut self, source: &Coordinates, payload: Payload, copy: Option<&Fingerprint>) -> bool {
-        let seen = self.0.entry(payload).or_default().entry(source.topic_partition()).or_default();
-        seen.insert(Self::place(source, copy))
-    }
-
-    fn has(&self, source: &Coordinates, payload: Payload, copy: Option<&Fingerprint>) -> bool {
-        let seen = self.0.get(&payload).and_then(|sources| sources.get(&source.topic_partition()));
-        seen.is_some_and(|seen| seen.contains(Self::place(source, copy)))
-    }
-
-    fn place(source: &Coordinates, copy: Option<&Fingerprint>) -> i64 {
-        let Some(content) = copy else { return source.offset };
-        let content = u16::from_be_bytes([content[0], content[1]]) >> (u16::BITS - Self::CONTENT);
-        (source.offset << Self::CONTENT) | i64::from(content)
-    }
-}
 
 /// What was found out about a dead letter that matches.
 pub struct Entry<'a> {

@@ -2,6 +2,7 @@
 
 use super::entry::{Move, Start};
 use super::history::{History, ReplayHistory, may_be_to};
+use crate::dead_letter::DeadLetter;
 use crate::offset_set::{OffsetSet, PartitionSets, by_partition};
 use crate::{Coordinates, TopicId, TopicPartition};
 use std::collections::{BTreeMap, HashMap};
@@ -15,6 +16,8 @@ pub struct Replayed {
     uncertain: Sightings,
     /// What was sent or is uncertain of source topics that are others today.
     of_others: Sightings,
+    /// The dead letters that the replays of these have selected, by uid.
+    selected: HashMap<Arc<str>, PartitionSets>,
     dismissed: Sightings,
     /// By target partition.
     copies: Sightings,
@@ -98,6 +101,9 @@ impl Replayed {
             let seen = if is_current(of) { &mut self.uncertain } else { &mut self.of_others };
             see(seen, (&of.source, &of.source_offsets), at, &by);
         }
+        if sent().chain(uncertain()).any(|(of, ..)| !is_current(of)) {
+            self.selected.insert(uid(start), start.selected.clone());
+        }
         for entry in &replay.dismissed {
             entry.gone.iter().for_each(|gone| see(&mut self.handled, gone, entry.at, &by));
             for of in &entry.letters {
@@ -141,10 +147,14 @@ impl Replayed {
         latest(self.uncertain.get(&source.topic_partition())?, source.offset)
     }
 
-    /// The latest replay that sent the message, or may have, that was at `source` before the topic was made anew, and was
-    /// dead-lettered at `since`: what was sent before that was another message.
-    pub fn was_sent_of_other(&self, source: &Coordinates, since: i64) -> Option<Sighting> {
-        latest(self.of_others.get(&source.topic_partition())?, source.offset).filter(|seen| seen.at >= since)
+    /// The latest replay that sent the letter's message by another dead letter, or may have, where the source topic was made anew.
+    /// What was sent from that place before the letter was written was another message. So it was if that replay had selected
+    /// this letter too: it had told their copies apart.
+    pub fn was_sent_of_other(&self, letter: &DeadLetter) -> Option<Sighting> {
+        let is_selected = |sets: &PartitionSets| by_partition::contains(sets, letter.partition, letter.offset);
+        let is_apart = |seen: &Sighting| letter.has_copy && self.selected.get(&seen.uid).is_some_and(is_selected);
+        let sets = self.of_others.get(&letter.source.topic_partition())?.iter();
+        latest(sets.filter(|(_, seen)| seen.at >= letter.timestamp && !is_apart(seen)), letter.source.offset)
     }
 
     /// The latest object that marked the message at `source` as handled.
@@ -207,7 +217,7 @@ fn see<P: Clone + Eq + Hash>(
     }
 }
 
-fn latest(sets: &[(OffsetSet, Sighting)], offset: i64) -> Option<Sighting> {
-    let seen = sets.iter().filter(|(offsets, _)| offsets.contains(offset));
+fn latest<'s>(sets: impl IntoIterator<Item = &'s (OffsetSet, Sighting)>, offset: i64) -> Option<Sighting> {
+    let seen = sets.into_iter().filter(|(offsets, _)| offsets.contains(offset));
     seen.map(|(_, sighting)| sighting).max_by_key(|sighting| sighting.at).cloned()
 }

@@ -69,7 +69,7 @@ impl Past {
     pub fn earlier_of_message(&self, letter: &DeadLetter, replaced: bool) -> Option<Earlier> {
         let source = &letter.source;
         if replaced {
-            return self.index.was_sent_of_other(source, letter.timestamp).map(earlier);
+            return self.index.was_sent_of_other(letter).map(earlier);
         }
         let sent = self.index.was_sent(source).or_else(|| self.index.was_uncertain(source));
         sent.map(earlier).or_else(|| self.index.was_dismissed(source).map(dismissed))
