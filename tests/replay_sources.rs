@@ -1,6 +1,6 @@
 //! Source topics that are not what they were when their messages were dead-lettered.
 
-use crate::support::{Found, Story, accept, message, until};
+use crate::support::{Found, Story, accept, forged, message, until};
 use redrive::api::{Preview, Problem, ProblemType, SourceStatus};
 use serde_json::{Value, json};
 
@@ -142,7 +142,7 @@ async fn copies_from_a_topic_that_is_deleted_go_to_another_once_the_user_names_i
     let header = |of: &str| first.header(of).unwrap_or_default();
     let number = |of: &str| header(of).parse::<i64>().expect("a number");
     let (partition, offset) = (number("__dlq.errors.partition"), number("__dlq.errors.offset"));
-    let second = crate::support::forged(name, name, partition as i32, offset, json!({"value": "djA="}));
+    let second = forged(name, name, partition as i32, offset, json!({"value": "djA="}));
     story.clients.ask("produce", json!({"topic": story.dead_letter_topic(), "records": [second]})).await;
     story.create_replay("again", to(json!({"sourceTopics": [name]}))).await;
     let (reason, status) = story.finished("again").await;
@@ -243,4 +243,17 @@ async fn a_source_made_anew_and_filled_with_old_records_is_known_as_another() {
         assert!(source.other_until.is_some_and(|until| until.0 < source.since.0));
         story.clients.stop_share_consumer("sources-old").await;
     }
+}
+
+#[tokio::test]
+async fn more_source_topics_than_a_group_reads_are_refused_with_a_way_out() {
+    let story = Story::with_one_partition("sources-many", 2).await;
+    let letter = |number| forged(&story.name, &format!("nowhere-{number}"), 0, 0, json!({"value": "eA=="}));
+    let records: Value = (0..1100).map(letter).collect();
+    story.clients.ask("produce", json!({"topic": story.dead_letter_topic(), "records": records})).await;
+    story.create_replay("all", json!({})).await;
+    let words = "more than 1000 source topics";
+    story.until_replay("all", words, |status| message(status).contains(words)).await;
+    story.create_replay("own", json!({"selection": {"sourceTopics": [story.name]}})).await;
+    assert_eq!(story.previewed("own").await.messages, 2);
 }

@@ -28,6 +28,9 @@ use std::sync::OnceLock;
 
 /// The longest name of a topic.
 const LONGEST_NAME: usize = 249;
+/// Anybody who may write a dead letter can name a source, and each takes memory and a look.
+const MOST_TOPICS: usize = 1000;
+const MOST_PARTITIONS: usize = 50_000;
 
 pub struct Pass<'a> {
     at: &'a Scope<'a>,
@@ -59,6 +62,8 @@ struct Originals {
     committed: Fetched<Glimpse>,
     /// Of transactions that are open or were aborted.
     others: Fetched<Glimpse>,
+    /// Of the copies too.
+    wanted: Wanted,
 }
 
 impl Originals {
@@ -102,8 +107,16 @@ impl<'a> Pass<'a> {
                 }
                 self.add(candidate, &originals);
             }
+            self.check_sources()?;
         }
         self.survey.misses.near_header = self.near_header.take();
+        Ok(())
+    }
+
+    fn check_sources(&self) -> Result<(), ObserveError> {
+        if self.topics.len() > MOST_TOPICS || self.survey.letters.len() > MOST_PARTITIONS {
+            return Err(ObserveError::LimitSources { topics: MOST_TOPICS, partitions: MOST_PARTITIONS });
+        }
         Ok(())
     }
 
@@ -195,7 +208,7 @@ impl<'a> Pass<'a> {
         let glimpse = |record: Record, _: &mut BytesMut| self.glimpse(&record, wanted);
         let committed = self.committed.fetch_as(sources().filter(|at| self.is_stable(at)), glimpse).await?;
         let others = self.all.fetch_as(sources().filter(|at| committed.get(at).is_none()), glimpse).await?;
-        Ok(Originals { committed, others })
+        Ok(Originals { committed, others, wanted })
     }
 
     fn wanted(&self, candidates: &[Candidate]) -> Wanted {
@@ -248,7 +261,9 @@ impl<'a> Pass<'a> {
         if !self.matcher.matches_attempts(attempts) {
             return self.survey.misses.add(Filter::MaxAttempts, letter);
         }
-        let record = if found.payload == Payload::Original { there.copied() } else { self.glimpse_copy(&candidate) };
+        let of_copy = |copy| Glimpse::of(copy, self.matcher.copy_miss(copy), originals.wanted);
+        let record =
+            if found.payload == Payload::Original { there.copied() } else { candidate.copy.as_ref().map(of_copy) };
         if !self.matches_content(&candidate, found.payload, record) {
             return;
         }
@@ -265,11 +280,6 @@ impl<'a> Pass<'a> {
         let message = letter.message.clone();
         let entry = Entry { message: &message, earlier, origin, ..self.examine(&candidate, found, record, originals) };
         self.survey.add(Letter::new(candidate.letter, attempts + 1), entry);
-    }
-
-    fn glimpse_copy(&self, candidate: &Candidate) -> Option<Glimpse> {
-        let copy = candidate.copy.as_ref()?;
-        Some(Glimpse::of(copy, self.matcher.copy_miss(copy), self.wanted(std::slice::from_ref(candidate))))
     }
 
     /// What is to be said of the `record` that would be sent, or of its absence.

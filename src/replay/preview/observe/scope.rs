@@ -25,6 +25,10 @@ pub enum ObserveError {
     ReadOffsets { partition: TopicPartition, refusal: Refusal },
     #[error("the brokers left the offsets of {partition} out of their answer")]
     MissOffsets { partition: TopicPartition },
+    #[error(
+        "the dead letters name more than {topics} source topics or {partitions} partitions, and may be forged. Make a new preview with fewer in selection.sourceTopics or selection.sourcePartitions"
+    )]
+    LimitSources { topics: usize, partitions: usize },
     #[error("the configs of group {group} can't be read: {refusal}. It takes DescribeConfigs on the group")]
     ReadConfigs { group: String, refusal: Refusal },
 }

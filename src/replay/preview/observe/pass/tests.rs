@@ -83,18 +83,12 @@ impl World {
         let past = Past::new(&at, &self.history, &BTreeMap::new());
         let selection: api::Selection = serde_json::from_value(selection.clone()).expect("a selection");
         let matcher = Matcher::new(Some(&selection)).expect("ranges that can be read");
+        let wanted = Wanted { fingerprint: true, hashes: false, room: usize::MAX };
         let record_facts = |record: &Record| {
-            (
-                Coordinates::new("orders", 0, record.offset),
-                Glimpse::of(
-                    record,
-                    matcher.content_miss(record),
-                    Wanted { fingerprint: true, hashes: false, room: usize::MAX },
-                ),
-            )
+            (Coordinates::new("orders", 0, record.offset), Glimpse::of(record, matcher.content_miss(record), wanted))
         };
-        let originals =
-            Originals { committed: self.there.iter().map(record_facts).collect(), others: Fetched::default() };
+        let committed = self.there.iter().map(record_facts).collect();
+        let originals = Originals { committed, others: Fetched::default(), wanted };
         let mut pass = Pass::new(&at, matcher, &past);
         pass.topics.insert("orders".into(), self.topic);
         let excluded = pass.matcher.excluded(&[Span { partition: 0, from: 0, until: 100 }]);
