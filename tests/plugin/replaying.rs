@@ -1,7 +1,7 @@
 use super::user::{CTRL_C, User, advised, assert_says};
 use crate::support::{Story, accept, base64, forged, reject};
 use kube::ResourceExt;
-use serde_json::json;
+use serde_json::{Value, json};
 
 async fn objects(story: &Story) -> Vec<String> {
     story.replays().list(&Default::default()).await.expect("the replays").iter().map(ResourceExt::name_any).collect()
@@ -226,4 +226,23 @@ async fn a_queue_that_is_not_ready_is_warned_of_before_the_question() {
     user.reads("preview kr-unready", 0, &[WARNING, "segment.ms"]).await;
     user.reads("replay kr-unready", 1, &[WARNING, "--yes"]).await;
     assert!(!user.run("dismiss kr-unready --yes", 0).await.contains("not ready"), "a dismissal does not wait");
+}
+
+/// A hundred messages were at the same offset of a topic that was made anew each time, and that the group has no offsets for.
+#[tokio::test]
+async fn the_rest_keeps_its_source_topics_and_tells_copies_from_one_offset_apart() {
+    let (story, user) = (Story::with_one_partition("kr-copies", 1).await, User::of("kr-copies").await);
+    story.clients.create_topic("kr-copies-from", 1, json!({})).await;
+    story.clients.create_topic("kr-copies-to", 1, json!({})).await;
+    let letter = |i| forged(&story.name, "kr-copies-from", 0, 0, json!({"value": base64(&format!("copy{i}"))}));
+    let records: Value = (0..100).map(letter).collect();
+    story.clients.ask("produce", json!({"topic": story.dead_letter_topic(), "records": records})).await;
+    let replay = "replay kr-copies --source-topic kr-copies-from --to kr-copies-to --strategy all-at-once";
+    user.run(&format!("{replay} --pace 1 --yes --no-wait"), 0).await;
+    let first = objects(&story).await.remove(0);
+    story.until_sent(&first, 1).await;
+    user.run(&format!("cancel {first}"), 0).await;
+    user.run(&format!("rest {first} --pace 100 --yes"), 0).await;
+    let sent = story.clients.read("kr-copies-to", "read_uncommitted").await;
+    assert_eq!(sent.len(), 100);
 }

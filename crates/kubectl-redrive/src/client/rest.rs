@@ -1,7 +1,7 @@
 //! What a replay has left. Its filters are not simply used again: they would also match dead letters that came since, a limit would
 //! take the next ones, and `includeReplayed` would send everything once more.
 
-use super::filters::by_partition;
+use super::filters::{by_partition, distinct};
 use super::{Cluster, Failure, FailureKind, Letters, state};
 use kube::ResourceExt;
 use redrive_api::dlq_query::{MessagesQuestion, SentQuestion};
@@ -67,8 +67,15 @@ impl Cluster {
             answer => answer?,
         };
         let offsets = by_partition(answer.unsent.into_iter().chain(self.returned(earlier).await?));
-        let max_attempts = previewed.selection.as_ref().and_then(|selection| selection.max_attempts);
-        Ok(Selection { offsets, max_attempts, ..Selection::default() })
+        let Selection { max_attempts, mut source_topics, .. } = previewed.selection.clone().unwrap_or_default();
+        // They vouch for messages to another topic. What came back from there has that topic as its source.
+        match previewed.target.as_ref().and_then(|target| target.topic.clone()) {
+            Some(topic) if !source_topics.is_empty() => {
+                source_topics = distinct(&[source_topics, vec![topic]].concat())
+            }
+            _ => source_topics.clear(),
+        }
+        Ok(Selection { offsets, max_attempts, source_topics, ..Selection::default() })
     }
 
     /// The new dead letters of what came back. The status names only the first few.

@@ -66,6 +66,7 @@ fn problem(page: &mut Page, cluster: &Cluster, problem: &Problem, preview: &Prev
         _ if !problem.blocking => "",
         ProblemType::OtherReaders => "  If they may: add --allow-reader GROUP for each",
         ProblemType::NoSettlingGroup => "  Add --group GROUP, or --strategy all-at-once",
+        ProblemType::UnknownSource => "  The flags for that are --exclude and --source-topic",
         _ if problem.message.contains("trustSources") => "  The flag for that is --trust-source TOPIC",
         _ if problem.message.contains("errorHeaders") => "  The flags for that are --exclude and --error-headers drop",
         _ if state::is_skippable(problem, preview) => "  To send the others: add --skip-unsendable",
