@@ -10,9 +10,7 @@ const MINUTE: i64 = 60_000;
 
 /// `None` while a partition can't tell.
 pub async fn read(admin: &Admin, topic: &Topic) -> Result<Option<Letters>, AdminError> {
-    let partitions = topic.partitions.iter().map(|partition| TopicPartition::new(&topic.name, partition.id));
-    let partitions: BTreeSet<_> = partitions.collect();
-    let positions = |spec| admin.positions_of(partitions.clone(), spec);
+    let positions = |spec| admin.positions_of(partitions(topic), spec);
     let (starts, ends) = tokio::try_join!(positions(OffsetSpec::Earliest), positions(OffsetSpec::Latest))?;
     let (Some(starts), Some(ends)) = (all(starts), all(ends)) else { return Ok(None) };
     let ends = ends.into_iter().map(|(partition, end)| (partition, end.offset));
@@ -22,26 +20,34 @@ pub async fn read(admin: &Admin, topic: &Topic) -> Result<Option<Letters>, Admin
     if messages == 0 {
         return Ok(Some(Letters { spans, last_hour: Some(0), ..Letters::default() }));
     }
+    let letters = Letters { messages, spans, ..Letters::default() };
+    Ok(Some(if_told(topic, with_times(admin, topic, &letters).await).unwrap_or(letters)))
+}
+
+async fn with_times(admin: &Admin, topic: &Topic, letters: &Letters) -> Result<Letters, AdminError> {
+    let positions = |spec| admin.positions_of(partitions(topic), spec);
     let (oldest, newest) = tokio::try_join!(positions(OffsetSpec::AtTime(0)), positions(OffsetSpec::Newest))?;
-    let (oldest, newest) = (times(oldest).min(), times(newest).max());
-    let letters = Letters { messages, spans, oldest, newest, ..Letters::default() };
+    let letters = Letters { oldest: times(oldest).min(), newest: times(newest).max(), ..letters.clone() };
     // In whole minutes, so that those who look at the same time ask Kafka for the same.
     let hour_ago = (jiff::Timestamp::now().as_millisecond() / MINUTE - 60) * MINUTE;
-    let last_hour = messages - count(&before(hour_ago, admin, topic, &letters).await?);
-    Ok(Some(Letters { last_hour: Some(last_hour), ..letters }))
+    let last_hour = letters.messages - count(&before(hour_ago, admin, topic, &letters).await?);
+    Ok(Letters { last_hour: Some(last_hour), ..letters })
+}
+
+/// Searches by time are shared by all queues of a cluster, and one topic of large batches can make them late. Then only the times
+/// are left out of the status.
+fn if_told<T>(topic: &Topic, searched: Result<T, AdminError>) -> Option<T> {
+    searched.inspect_err(|error| tracing::warn!(topic = topic.name, %error, "can't tell when dead letters came")).ok()
+}
+
+fn partitions(topic: &Topic) -> BTreeSet<TopicPartition> {
+    topic.partitions.iter().map(|partition| TopicPartition::new(&topic.name, partition.id)).collect()
 }
 
 /// Those that Kafka deletes before long.
-pub async fn going(
-    admin: &Admin,
-    topic: &Topic,
-    configs: &Configs,
-    letters: &Letters,
-) -> Result<Vec<Span>, AdminError> {
-    match plan::late(configs, jiff::Timestamp::now().as_millisecond()) {
-        Some(late) => before(late, admin, topic, letters).await,
-        None => Ok(vec![]),
-    }
+pub async fn going(admin: &Admin, topic: &Topic, configs: &Configs, letters: &Letters) -> Vec<Span> {
+    let Some(late) = plan::late(configs, jiff::Timestamp::now().as_millisecond()) else { return vec![] };
+    if_told(topic, before(late, admin, topic, letters).await).unwrap_or_default()
 }
 
 async fn before(time: i64, admin: &Admin, topic: &Topic, letters: &Letters) -> Result<Vec<Span>, AdminError> {
@@ -49,7 +55,7 @@ async fn before(time: i64, admin: &Admin, topic: &Topic, letters: &Letters) -> R
         return Ok(vec![]);
     }
     let partition = |span: &Span| TopicPartition::new(&topic.name, span.partition);
-    let found = admin.positions_of(letters.spans.iter().map(partition).collect(), OffsetSpec::AtTime(time)).await?;
+    let found = admin.positions_of(partitions(topic), OffsetSpec::AtTime(time)).await?;
     let old = |span: &Span| {
         let first_young = found.get(&partition(span))?.as_ref().ok()?.offset;
         let until = if first_young < 0 { span.until } else { first_young.min(span.until) };

@@ -212,7 +212,7 @@ async fn read(
             };
             let (configs, mut backlog) = tokio::try_join!(configs, backlog)?;
             if let (Ok(configs), Some(letters), None) = (&configs, &mut backlog, &object.metadata.deletion_timestamp) {
-                letters.going = backlog::going(admin, topic, configs, letters).await?;
+                letters.going = backlog::going(admin, topic, configs, letters).await;
             }
             (Some(configs), backlog)
         }

@@ -1,5 +1,6 @@
 //! What is told of the dead letters that are there, and of those nobody has dealt with yet.
 
+use crate::support::proxy::{Gate, Side};
 use crate::support::{Kafka, PATIENCE, Story, accept, forged, until};
 use redrive::api::{Backlog, conditions};
 use redrive::kafka::admin::Admin;
@@ -114,6 +115,23 @@ async fn since_and_until_when_follow_the_oldest_open_dead_letter() {
     until("the next", told, |told| *told == (Some(-3), Some(21), Some(1))).await;
     story.create_replay("rest", json!({"action": "Dismiss"})).await;
     until("none", told, |told| *told == (None, None, Some(1))).await;
+}
+
+#[tokio::test]
+async fn a_search_by_time_that_is_late_costs_a_queue_only_its_times() {
+    const LIST_OFFSETS: i16 = 2;
+    let story = Story::with_one_partition("dlq-late-times", 2).await;
+    until("the times", || story.backlog(), |backlog| backlog.oldest_time.is_some()).await;
+    // Only the search from time 0 on has so many zeros in a row.
+    let contains = vec![story.dead_letter_topic(), "\0".repeat(8)];
+    let gate = Gate { api: LIST_OFFSETS, contains, nth: 1, side: Side::Request };
+    // Each holds one request, and those after it do not see that one.
+    let held: Vec<_> = (0..50).map(|_| story.kafka.proxy.hold(gate.clone())).collect();
+    let untimed = until("no times", || story.backlog(), |backlog| backlog.oldest_time.is_none()).await;
+    assert_eq!((untimed.not_replayed, untimed.last_hour), (Some(2), None));
+    drop(held);
+    until("the times again", || story.backlog(), |backlog| backlog.last_hour == Some(2)).await;
+    assert_eq!(story.events("KafkaUnreachable").await, [""; 0]);
 }
 
 fn sent(step: u32, letters: std::ops::Range<i64>) -> Entry {

@@ -150,7 +150,7 @@ impl Connection {
         let patience = if route == Route::Controller { deadline } else { deadline.half() };
         match C::STALLS {
             true => self.attempt_twice(&address, call, patience).await,
-            false => self.attempt_at(&address, Lane::of::<C>(), call, patience).await,
+            false => self.attempt_at(&address, Lane::of(call), call, patience).await,
         }
     }
 

@@ -25,6 +25,7 @@ const POLICY_VIOLATION: i16 = 44;
 
 type Readable = Result<Configs, Refusal>;
 type Positions = BTreeMap<TopicPartition, Outcome>;
+type GatherPositions = Gather<(BTreeSet<TopicPartition>, OffsetSpec), Result<Positions, AdminError>>;
 
 /// By the kind of question.
 #[derive(Clone, Default)]
@@ -33,7 +34,8 @@ pub(super) struct Gathers {
     topic_configs: Gather<(String, ConfigNames), Result<Readable, AdminError>>,
     group_configs: Gather<(String, ConfigNames), Result<Readable, AdminError>>,
     groups: Gather<String, Result<Option<ShareGroup>, AdminError>>,
-    positions: Gather<(BTreeSet<TopicPartition>, OffsetSpec), Result<Positions, AdminError>>,
+    ends: GatherPositions,
+    searches: GatherPositions,
     creations: GatherChanges<NewTopic, Result<TopicId, AdminError>>,
     topic_changes: GatherChanges<Change, Result<(), AdminError>>,
     group_changes: GatherChanges<Change, Result<(), AdminError>>,
@@ -106,23 +108,27 @@ impl Admin {
         self.gathered(&self.gathers.groups, id.into(), call).await
     }
 
-    /// As [`Admin::positions`], of all records; a partition without a leader carries a refusal soon.
+    /// As [`Admin::positions`], of all records. For the ends of a log, a partition without a leader carries a refusal soon. A search by
+    /// time can take a broker seconds, so it goes apart and has all the time of a call.
     pub async fn positions_of(&self, of: BTreeSet<TopicPartition>, spec: OffsetSpec) -> Result<Positions, AdminError> {
-        self.gathered(&self.gathers.positions, (of, spec), |admin, asked| admin.positions_each(asked)).await
+        let (gather, patience) = match spec {
+            OffsetSpec::Earliest | OffsetSpec::Latest => (&self.gathers.ends, ELECTION.min(self.timeout)),
+            OffsetSpec::AtTime(_) | OffsetSpec::Newest => (&self.gathers.searches, self.timeout),
+        };
+        self.gathered(gather, (of, spec), move |admin, asked| admin.with_timeout(patience).positions_each(asked)).await
     }
 
     async fn positions_each(
         self,
         asked: Vec<(BTreeSet<TopicPartition>, OffsetSpec)>,
     ) -> Vec<Result<Positions, AdminError>> {
-        let patient = self.with_timeout(ELECTION.min(self.timeout));
         let mut by_spec = BTreeMap::<OffsetSpec, BTreeSet<TopicPartition>>::new();
         for (of, spec) in &asked {
             by_spec.entry(*spec).or_default().extend(of.iter().cloned());
         }
         let mut found = BTreeMap::new();
         for (spec, of) in by_spec {
-            found.insert(spec, patient.positions(&of, spec, Isolation::ReadUncommitted).await);
+            found.insert(spec, self.positions(&of, spec, Isolation::ReadUncommitted).await);
         }
         let answer = |(of, spec): (BTreeSet<TopicPartition>, OffsetSpec)| {
             let found = found.get(&spec).ok_or_else(|| left_out("offsets"))?.as_ref().map_err(Clone::clone)?;

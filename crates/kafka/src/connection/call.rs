@@ -27,6 +27,11 @@ pub trait Call: Send + Sync {
     fn write(&self, out: &mut BytesMut, version: i16) -> Result<(), String>;
     fn read(answer: &mut Guarded, version: i16) -> Result<Self::Answer, String>;
 
+    /// Whether the broker has to unpack records to answer it, which can take seconds.
+    fn searches_log(&self) -> bool {
+        false
+    }
+
     /// The API's name as Kafka's documentation has it.
     fn name() -> String {
         format!("{:?}", Self::API)
@@ -36,7 +41,7 @@ pub trait Call: Send + Sync {
 /// For each request of kafka-protocol that is used: its answer, its first flexible version, and the last one where a later one means
 /// something else.
 macro_rules! calls {
-    ($($api:ident: $request:ty => $answer:ty, from $first:literal$( to $last:literal)?;)*) => {$(
+    ($($api:ident: $request:ty => $answer:ty, from $first:literal$( to $last:literal)?$(, searches if $searches:path)?;)*) => {$(
         impl Call for $request {
             type Answer = $answer;
             const API: ApiKey = ApiKey::$api;
@@ -53,6 +58,10 @@ macro_rules! calls {
             fn read(answer: &mut Guarded, version: i16) -> Result<Self::Answer, String> {
                 <$answer>::decode(answer, version).map_err(|error| error.to_string())
             }
+
+            $(fn searches_log(&self) -> bool {
+                $searches(self)
+            })?
         }
     )*};
 }
@@ -75,13 +84,18 @@ calls! {
     InitProducerId: InitProducerIdRequest => InitProducerIdResponse, from 2 to 4;
     AddPartitionsToTxn: AddPartitionsToTxnRequest => AddPartitionsToTxnResponse, from 3 to 3;
     EndTxn: EndTxnRequest => EndTxnResponse, from 3 to 4;
-    ListOffsets: ListOffsetsRequest => ListOffsetsResponse, from 6;
+    ListOffsets: ListOffsetsRequest => ListOffsetsResponse, from 6, searches if asks_by_time;
     ListGroups: ListGroupsRequest => ListGroupsResponse, from 5;
     DescribeGroups: DescribeGroupsRequest => DescribeGroupsResponse, from 5;
     ConsumerGroupDescribe: ConsumerGroupDescribeRequest => ConsumerGroupDescribeResponse, from 0;
     ShareGroupDescribe: ShareGroupDescribeRequest => ShareGroupDescribeResponse, from 1;
     OffsetFetch: OffsetFetchRequest => OffsetFetchResponse, from 8;
     Fetch: FetchRequest => FetchResponse, from 13;
+}
+
+/// -2 and -1 stand for the two ends of a log.
+fn asks_by_time(request: &ListOffsetsRequest) -> bool {
+    request.topics.iter().flat_map(|topic| &topic.partitions).any(|asked| !matches!(asked.timestamp, -2 | -1))
 }
 
 const fn lesser(a: i16, b: i16) -> i16 {

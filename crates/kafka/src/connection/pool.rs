@@ -28,11 +28,14 @@ impl Lane {
     /// For calls with quotas of their own, whose throttle times are not to hold up all others.
     const WRITING: Self = Self(3);
     pub const MUTATING: Self = Self(4);
+    /// A broker works on one request of a connection at a time, and these take long.
+    const SEARCHING: Self = Self(5);
 
-    pub fn of<C: Call>() -> Self {
+    pub fn of<C: Call>(call: &C) -> Self {
         match (C::WRITES_BESIDE, throttle::is_mutation(C::API)) {
             (true, _) => Self::WRITING,
             (_, true) => Self::MUTATING,
+            _ if call.searches_log() => Self::SEARCHING,
             _ => Self::USUAL,
         }
     }

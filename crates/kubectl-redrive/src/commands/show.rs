@@ -56,6 +56,7 @@ fn heading(cluster: &Cluster, queue: &ShareGroupDLQ, now: Timestamp) -> Page {
     }
     page.text(match queue::open(queue) {
         None => format!("How many are open in {name} is not known."),
+        Some(0) if queue::trouble(queue).is_some() => format!("Nothing was open in {name} when it was last counted."),
         Some(0) => format!("Nothing is open in {name}."),
         Some(open) => format!("{} open in {name}.{}", number(open), oldest(queue, now).unwrap_or_default()),
     });
