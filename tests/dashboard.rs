@@ -98,6 +98,9 @@ impl<'c> Stage<'c> {
                 story.operator.terminate();
                 json!(story.operator.ended().await)
             }
+            ("cut off", [replay, spec], Some(story)) => {
+                json!(story.cut_off_first_slice(replay, spec.parse().expect("JSON")).await)
+            }
             ("start operator", [], Some(story)) => {
                 story.operator = operator(cluster, &story.namespace).await;
                 json!(until("a leader", || story.operator.leads(), |leads| *leads).await)

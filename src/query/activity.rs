@@ -1,18 +1,15 @@
 //! `spec.activity`: who did what, from the ledger. Pure.
 
 use super::error::QueryError;
-use super::page::{Page, fit};
+use super::page::{Page, first_ranges, fit};
 use super::queue::Queue;
 use super::time;
+use crate::api::Action;
 use crate::api::dlq_query::{Activity, ActivityAnswer, ActivityEnd, ActivityQuestion, DEFAULT_LIMIT, Recipient};
-use crate::api::{Action, PartitionRanges};
 use crate::kafka::ledger::{End, ReplayHistory, Start};
-use crate::kafka::offset_set::{PartitionSets, by_partition::count};
+use crate::kafka::offset_set::by_partition::count;
 use std::cmp::Reverse;
 use std::collections::BTreeSet;
-
-/// Bytes of the ranges of one replay.
-const RANGES: usize = 512;
 
 /// The cursor is the uid of the next replay.
 pub fn answer(queue: &Queue<'_>, asked: &ActivityQuestion, to: Option<&Recipient>) -> Result<Page, QueryError> {
@@ -52,15 +49,4 @@ fn row(start: &Start, replay: &ReplayHistory) -> Activity {
             counts,
         }),
     }
-}
-
-/// And whether these are all.
-fn first_ranges(sets: &PartitionSets) -> (Vec<PartitionRanges>, bool) {
-    let (mut room, mut are_all, mut list) = (RANGES, true, Vec::new());
-    for (&partition, set) in sets {
-        let (ranges, is_whole) = set.ranges_within(room);
-        (room, are_all) = (room.saturating_sub(ranges.len()), are_all && is_whole);
-        list.extend((!ranges.is_empty()).then_some(PartitionRanges { partition, ranges }));
-    }
-    (list, are_all)
 }

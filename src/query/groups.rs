@@ -19,7 +19,7 @@ pub async fn answer(queue: &Queue<'_>, asked: &GroupsQuestion, to: Option<&Recip
     let selection = asked.selection.clone().unwrap_or_default();
     let bucket = i64::from(asked.bucket_seconds.unwrap_or(HOUR)) * 1000;
     let mut scan = Scan::begin(queue, &selection, Order::Newest, asked.cursor.as_deref()).await?;
-    let mut answer = GroupsAnswer::default();
+    let mut answer = GroupsAnswer { uncertain: queue.uncertain(), ..GroupsAnswer::default() };
     while answer.groups.len() < GROUPS
         && answer.buckets.len() < BUCKETS
         && let Some(letter) = scan.next().await?

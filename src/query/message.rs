@@ -121,6 +121,7 @@ fn attempts_at(queue: &Queue<'_>, at: &Coordinates, failed: Option<&Place>) -> V
             at: time(start.at),
             came_back: failed.is_some() && target.as_ref() == failed,
             target,
+            cut_off: replay.uncertain_moves().any(|(of, ..)| target_of(of, at).is_some()),
         })
     };
     queue.replays().filter_map(attempt).collect()

@@ -11,7 +11,6 @@ use crate::api::dlq_query::{
 use crate::api::{CLIPPED_MESSAGE, Selection, clip};
 use crate::kafka::Coordinates;
 use crate::kafka::dead_letter::DeadLetter;
-use crate::kafka::offset_set::by_partition;
 use crate::kafka::record::Record;
 use crate::replay::messages::original::Payload;
 use crate::replay::messages::selection::cause;
@@ -40,7 +39,7 @@ pub async fn answer(queue: &Queue<'_>, asked: &MessagesQuestion, to: &Recipient)
     let opened = scan.pass.open(&places, |record| excerpts(record, EXCERPT, most)).await?;
     let rows: Vec<_> = opened.iter().map(|one| one.as_ref().map(|one| row(queue, one, one.record.clone()))).collect();
     fit(Some(to), rows.len(), |count| {
-        page(&rows[..count], if count < rows.len() { &positions[count - 1] } else { &end })
+        page(queue, &rows[..count], if count < rows.len() { &positions[count - 1] } else { &end })
     })
 }
 
@@ -54,8 +53,9 @@ fn selection(asked: &MessagesQuestion) -> Result<Selection, QueryError> {
 }
 
 /// A row is missing where retention took its dead letter since the scan.
-fn page(rows: &[Option<Message>], at: &Position) -> Page<MessagesAnswer> {
-    at.page(MessagesAnswer { messages: rows.iter().flatten().cloned().collect(), unsearchable: at.unsearchable })
+fn page(queue: &Queue<'_>, rows: &[Option<Message>], at: &Position) -> Page<MessagesAnswer> {
+    let messages = rows.iter().flatten().cloned().collect();
+    at.page(MessagesAnswer { messages, unsearchable: at.unsearchable, uncertain: queue.uncertain() })
 }
 
 /// Of key and value.
@@ -94,14 +94,10 @@ pub fn place(at: &Coordinates) -> Place {
 }
 
 fn state(queue: &Queue<'_>, letter: &DeadLetter, replaced: bool) -> MessageState {
-    let was_cut_off = |uid: &str| {
-        let uncertain = queue.replay(uid).map(|(_, replay)| replay.uncertain_letters());
-        uncertain.is_ok_and(|uncertain| by_partition::contains(&uncertain, letter.partition, letter.offset))
-    };
     match queue.past.earlier(letter).or_else(|| queue.past.earlier_of_message(letter, replaced)) {
         _ if queue.past.is_in_doubt(letter) => MessageState::Uncertain,
         Some(earlier) if earlier.dismissed => MessageState::Dismissed,
-        Some(earlier) if was_cut_off(&earlier.uid) => MessageState::Uncertain,
+        Some(earlier) if earlier.uncertain => MessageState::Uncertain,
         Some(_) => MessageState::Replayed,
         None => MessageState::Open,
     }

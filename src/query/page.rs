@@ -1,11 +1,15 @@
 //! One page of an answer, and how it is made to fit a status.
 
 use super::error::QueryError;
+use crate::api::PartitionRanges;
 use crate::api::dlq_query::{LARGEST_ANSWER, Recipient};
+use crate::kafka::offset_set::PartitionSets;
 use serde::Serialize;
 
 /// Bytes of JSON in a page, however well they compress.
 const LARGEST_JSON: usize = 4 << 20;
+/// Bytes of the ranges in one row.
+const RANGES: usize = 512;
 
 pub struct Page<A = String> {
     pub answer: A,
@@ -40,4 +44,15 @@ fn encode(to: Option<&Recipient>, answer: &impl Serialize) -> Result<Option<Stri
         None => json,
     };
     Ok(Some(text).filter(|text| text.len() <= LARGEST_ANSWER))
+}
+
+/// As many as fit a row, and whether these are all.
+pub fn first_ranges(sets: &PartitionSets) -> (Vec<PartitionRanges>, bool) {
+    let (mut room, mut are_all, mut list) = (RANGES, true, Vec::new());
+    for (&partition, set) in sets {
+        let (ranges, is_whole) = set.ranges_within(room);
+        (room, are_all) = (room.saturating_sub(ranges.len()), are_all && is_whole);
+        list.extend((!ranges.is_empty()).then_some(PartitionRanges { partition, ranges }));
+    }
+    (list, are_all)
 }

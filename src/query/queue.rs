@@ -1,10 +1,13 @@
 //! What every question begins with: the way to Kafka, the dead-letter topic and its history.
 
 use super::error::QueryError;
+use super::page::first_ranges;
+use crate::api::dlq_query::Uncertain;
 use crate::api::{ShareGroupDLQ, SourceStatus, conditions};
 use crate::context::Context;
 use crate::kafka::admin::Admin;
 use crate::kafka::ledger::{Histories, History, Ledger, ReplayHistory, Start};
+use crate::kafka::offset_set::{PartitionSets, by_partition};
 use crate::kafka::settings::Settings;
 use crate::kafka::{Coordinates, Span};
 use crate::replay::messages::selection::Matcher;
@@ -109,6 +112,19 @@ impl Queue<'_> {
     pub fn replays(&self) -> impl Iterator<Item = (&Start, &ReplayHistory)> {
         let ours = self.history.replays.values().filter(|replay| replay.is_of(self.scope.group));
         ours.filter_map(|replay| Some((replay.start.as_ref()?, replay)))
+    }
+
+    /// As far as retention has left them.
+    pub fn uncertain(&self) -> Option<Uncertain> {
+        let cut_off = self.history.cut_off(self.scope.group, None);
+        let kept = |span: &Span| Some((span.partition, cut_off.get(&span.partition)?.within(span.from, span.until)));
+        let mut letters: PartitionSets = self.spans.iter().filter_map(kept).collect();
+        for (start, replay) in self.replays().filter(|_| !cut_off.is_empty()) {
+            by_partition::subtract(&mut letters, &replay.dismissed());
+            by_partition::subtract(&mut letters, &start.redundant);
+        }
+        let (count, (offsets, offsets_complete)) = (by_partition::count(&letters), first_ranges(&letters));
+        (count > 0).then_some(Uncertain { count, offsets, offsets_complete })
     }
 
     /// By its uid, or the last one of that name.

@@ -132,6 +132,17 @@ async function theInstallationIsChecked() {
   await me.leave();
 }
 
+async function whatACrashHasCutOffIsNamed() {
+  await ask("cut off", "cut", { trustSources: [NAME] });
+  await ask("start operator");
+  await kubectl(`wait dlqreplay cut -n ${NAME} --for=condition=Succeeded=False --timeout=60s`);
+  await me.open(QUEUE);
+  await me.sees("A replay was cut off while sending 1 message");
+  await me.audit("cut-off");
+  await me.press("Show what was cut off");
+  await me.sees("0@11", "perhaps sent");
+}
+
 flow(
   onlyTheTickedAreDismissed,
   aMistypedFilterAndADeletedPreviewAreNamed,
@@ -141,5 +152,6 @@ flow(
   theActivityOutlivesTheObjects,
   aSourceThatLooksNewIsTrustedByAButton,
   withoutAnOperatorTheListIsNotLive,
+  whatACrashHasCutOffIsNamed,
   theInstallationIsChecked,
 );

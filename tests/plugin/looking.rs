@@ -93,6 +93,7 @@ async fn counting_stops_at_a_thousand_error_texts_and_says_so() {
         story.clients.ask("produce", json!({"topic": story.dead_letter_topic(), "records": records})).await;
         let (shown, data) = (user.run("show kr-texts", 0).await, user.json("show kr-texts", 0).await);
         assert!(shown.lines().count() < 35 && says(&shown, "These are the 20 largest of"), "{shown}");
+        assert_says(&shown, &["no order "]);
         assert_eq!(says(&shown, "only the newest 1,0"), is_truncated, "{shown}");
         assert_eq!(data["groupsTruncated"], is_truncated);
         let groups = data["groups"].as_array().expect("groups").len();

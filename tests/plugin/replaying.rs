@@ -1,5 +1,5 @@
 use super::user::{CTRL_C, User, advised, assert_says};
-use crate::support::{Story, accept, base64, forged, reject};
+use crate::support::{Operator, Story, accept, base64, forged, reject, until};
 use kube::ResourceExt;
 use serde_json::{Value, json};
 
@@ -245,4 +245,32 @@ async fn the_rest_keeps_its_source_topics_and_tells_copies_from_one_offset_apart
     user.run(&format!("rest {first} --pace 100 --yes"), 0).await;
     let sent = story.clients.read("kr-copies-to", "read_uncommitted").await;
     assert_eq!(sent.len(), 100);
+}
+
+#[tokio::test]
+async fn what_a_crash_has_cut_off_is_named_until_it_is_sent_or_dismissed() {
+    const CUT_OFF: &str = "Consumers with read_committed did not get them";
+    let (story, user) = (Story::with_one_partition("kr-crash", 12).await, User::of("kr-crash").await);
+    story.apply_dlq(json!({"groupConfig": {"share.isolation.level": "read_committed"}})).await;
+    let heard = async || story.until_dlq("Ready", "True").await.status.and_then(|status| status.observed_generation);
+    until("the isolation level", heard, |generation| *generation == Some(2)).await;
+    story.cut_off_first_slice("cut", json!({})).await;
+    let _next = Operator::start(&story.namespace, &[]).await;
+    assert_eq!(story.finished("cut").await.0, "Interrupted");
+    story.start_consumer(accept()).await;
+    user.reads("rest cut --yes", 0, &["cut off while sending 10 messages", "Done: 2 messages."]).await;
+    user.reads("preview kr-crash", 0, &["No other dead letter matches", "10 dead letters left out as uncertain"]).await;
+    user.reads("message kr-crash 0@0", 0, &["Cut off on its way to kr-crash", "did not get it"]).await;
+    user.reads("messages kr-crash", 0, &["while sending 10 messages", CUT_OFF, "--message 0@0-9"]).await;
+
+    user.run("dismiss kr-crash --include-replayed --message 0@4 --yes", 0).await;
+    let shown = user.run("show kr-crash", 0).await;
+    assert_says(&shown, &["while sending 9 messages", CUT_OFF, "--message 0@0-3,0@5-9"]);
+    let sent = user.run(&format!("{} --yes", advised(&shown, "replay")), 0).await;
+    assert_says(&sent, &["9 messages were cut off on the way", "Done: 9 messages."]);
+    assert!(!sent.contains("SECOND TIME"), "{sent}");
+    assert_eq!(user.json("show kr-crash", 0).await["uncertain"], Value::Null);
+    user.reads("preview kr-crash --include-replayed --message 0@0", 0, &["A SECOND TIME"]).await;
+    let committed = story.clients.read(&story.name, "read_committed").await;
+    assert_eq!(committed.iter().filter(|record| record.header("redrive.replay").is_some()).count(), 11);
 }

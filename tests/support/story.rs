@@ -1,5 +1,6 @@
 //! What most tests of a replay begin with: a source topic, a group, its dead-letter topic, an operator, and dead letters.
 
+use super::proxy::{Gate, PRODUCE, Side};
 use super::{Clients, Cluster, Found, Kafka, Operator, PATIENCE, until, until_within};
 use kube::api::{DynamicObject, Patch, PatchParams};
 use kube::{Api, Client, CustomResourceExt};
@@ -272,6 +273,17 @@ impl Story {
     ) -> DLQReplay {
         let look = || self.replay(name);
         until_within(patience, what, look, |replay| replay.status.as_ref().is_some_and(&so)).await
+    }
+
+    /// Starts a replay and kills the operator with the first slice written, but not committed.
+    pub async fn cut_off_first_slice(&self, name: &str, mut spec: Value) {
+        let contains = vec![self.ledger(), "\"kind\":\"outcome\"".into()];
+        let held = self.kafka.proxy.hold(Gate { api: PRODUCE, contains, nth: 1, side: Side::Request });
+        merge(&mut spec, json!({"action": "Replay", "messagesPerSecond": 1000}));
+        self.create_replay(name, spec).await;
+        held.reached().await;
+        self.operator.kill();
+        self.operator.ended().await;
     }
 
     /// The DLQReplay once that much of it was sent.

@@ -15,6 +15,7 @@ mod report;
 mod rest;
 mod rights;
 pub mod state;
+pub mod uncertain;
 pub mod words;
 
 pub use access::Access;

@@ -33,6 +33,8 @@ pub struct Earlier {
     pub dismissed: bool,
     /// It sent the message, and this is the dead letter as which it came back.
     pub came_back: bool,
+    /// A replay was cut off while sending the message, and none has committed it.
+    pub uncertain: bool,
 }
 
 #[derive(Clone, Debug)]
@@ -134,10 +136,12 @@ pub struct Survey {
     excluded_letters: PartitionSets,
     /// The selected dead letters by the partition their messages are from.
     pub letters: BTreeMap<TopicPartition, PartitionSets>,
-    /// Source coordinates of messages left out because a replay has sent them and they have not come back since.
-    pub replayed_before: Sources,
+    /// Dead letters left out because a replay has sent their messages, and they have not come back since.
+    pub replayed_before: u64,
     /// The same of messages that were marked as handled.
-    pub dismissed_before: Sources,
+    pub dismissed_before: u64,
+    /// The same of those whose replay was cut off.
+    pub uncertain_before: u64,
     /// The latest replay of any message seen.
     pub last_replay: Option<Earlier>,
     /// Selected messages that came back from an earlier replay.
@@ -146,6 +150,8 @@ pub struct Survey {
     pub returns: Sources,
     /// Those that did not, and are included all the same: they would be there twice.
     pub repeated: u64,
+    /// Those of them whose replay was cut off.
+    pub uncertain: PartitionSets,
     /// Those that were marked as handled, and are included all the same.
     pub taken_up: u64,
     /// These by the replay that had them last.
@@ -222,7 +228,10 @@ impl Survey {
         self.count_payload(&letter, &entry);
         self.note_earlier(entry.earlier.as_ref());
         if let Some(earlier) = &entry.earlier {
-            match (earlier.dismissed, earlier.came_back) {
+            if earlier.uncertain {
+                note(&mut self.uncertain, &letter);
+            }
+            match (earlier.dismissed && !earlier.uncertain, earlier.came_back) {
                 (true, _) => self.taken_up += 1,
                 (false, true) => self.came_back += 1,
                 (false, false) => self.repeated += 1,
@@ -273,10 +282,17 @@ impl Survey {
     }
 
     /// Counts a dead letter that matches but whose message was replayed already.
-    pub fn leave_out_replayed(&mut self, source: &Coordinates, earlier: &Earlier) {
-        let left_out = if earlier.dismissed { &mut self.dismissed_before } else { &mut self.replayed_before };
-        left_out.entry(source.topic_partition()).or_default().insert(source.offset);
+    pub fn leave_out_replayed(&mut self, earlier: &Earlier) {
+        match (earlier.dismissed, earlier.uncertain) {
+            (true, _) => self.dismissed_before += 1,
+            (false, true) => self.uncertain_before += 1,
+            (false, false) => self.replayed_before += 1,
+        }
         self.note_earlier(Some(earlier));
+    }
+
+    pub fn left_out_before(&self) -> u64 {
+        self.replayed_before + self.dismissed_before + self.uncertain_before
     }
 
     /// Counts a dead letter whose key or headers are asked for and can't be looked at. `is_closed`: as the topic may not be read.
@@ -408,7 +424,6 @@ impl Keys {
 mod tests {
     use super::*;
     use crate::kafka::Coordinates;
-    use crate::kafka::offset_set::by_partition::count;
 
     fn letter(offset: i64, source: i64) -> Letter {
         Letter {
@@ -470,7 +485,7 @@ mod tests {
     }
 
     #[test]
-    fn the_latest_earlier_replay_is_told_and_messages_are_counted_once() {
+    fn the_latest_earlier_replay_is_told_and_what_is_left_out_is_counted_by_why() {
         let mut survey = Survey::default();
         let earlier = |at, replay: &str| Earlier {
             at,
@@ -478,16 +493,16 @@ mod tests {
             uid: replay.into(),
             dismissed: false,
             came_back: false,
+            uncertain: false,
         };
-        let source = |offset| Coordinates::new("orders", 0, offset);
-        survey.leave_out_replayed(&source(4), &earlier(5, "shop/a"));
-        survey.leave_out_replayed(&source(4), &earlier(5, "shop/a"));
-        survey.leave_out_replayed(&source(5), &earlier(9, "shop/b"));
+        survey.leave_out_replayed(&earlier(5, "shop/a"));
+        survey.leave_out_replayed(&earlier(9, "shop/b"));
         survey.add(letter(0, 1), entry(Payload::Copy, Some(earlier(7, "shop/c"))));
         assert_eq!(survey.last_replay, Some(earlier(9, "shop/b")));
-        assert_eq!((count(&survey.replayed_before), survey.repeated, survey.copy_only), (2, 1, 1));
-        survey.leave_out_replayed(&source(6), &Earlier { dismissed: true, ..earlier(3, "shop/d") });
-        assert_eq!((count(&survey.replayed_before), count(&survey.dismissed_before)), (2, 1));
+        assert_eq!((survey.replayed_before, survey.repeated, survey.copy_only), (2, 1, 1));
+        survey.leave_out_replayed(&Earlier { dismissed: true, uncertain: true, ..earlier(3, "shop/d") });
+        survey.leave_out_replayed(&Earlier { uncertain: true, ..earlier(3, "shop/e") });
+        assert_eq!((survey.replayed_before, survey.dismissed_before, survey.uncertain_before), (2, 1, 1));
     }
 
     #[test]

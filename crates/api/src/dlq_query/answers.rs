@@ -11,6 +11,18 @@ pub struct MessagesAnswer {
     pub messages: Vec<Message>,
     /// Messages that may match, but whose original is gone: what was searched for could not be checked.
     pub unsearchable: u64,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub uncertain: Option<Uncertain>,
+}
+
+/// The queue's messages whose replay was cut off, whatever the question. They count as open, but only `includeReplayed` selects them.
+#[derive(Serialize, Deserialize, Clone, Debug, PartialEq)]
+#[serde(rename_all = "camelCase")]
+pub struct Uncertain {
+    pub count: u64,
+    /// Cut where they are many scattered ones.
+    pub offsets: Vec<PartitionRanges>,
+    pub offsets_complete: bool,
 }
 
 #[derive(Serialize, Deserialize, Clone, Debug, PartialEq)]
@@ -101,6 +113,9 @@ pub struct Attempt {
     pub target: Option<Place>,
     /// True for the attempts that led to this dead letter. The end of later ones is not looked up.
     pub came_back: bool,
+    /// Its transaction was aborted: only readers with `read_uncommitted` can have got the record at `target`.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub cut_off: bool,
 }
 
 impl MessageAnswer {
@@ -122,6 +137,8 @@ pub struct GroupsAnswer {
     pub buckets: Vec<Bucket>,
     /// As in [`MessagesAnswer`].
     pub unsearchable: u64,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub uncertain: Option<Uncertain>,
 }
 
 /// Messages that failed alike.

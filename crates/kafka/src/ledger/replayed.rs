@@ -23,6 +23,8 @@ pub struct Replayed {
     copies: Sightings,
     /// Dead letters that were sent or are uncertain, by partition of the dead-letter topic.
     letters: Letters,
+    /// Those of them that no replay has committed.
+    cut_off: PartitionSets,
     /// Dead letters that were dismissed.
     handled: Letters,
     /// Dead letters that were begun, and nobody has found out yet what became of them.
@@ -65,6 +67,19 @@ impl History {
     pub fn index_of_current(&self, group: &str, to: Option<&str>, current: &BTreeMap<String, TopicId>) -> Replayed {
         Replayed::of(self, group, to, |(topic, id)| current.get(topic).is_none_or(|now| *now == id))
     }
+
+    /// The dead letters that only readers of uncommitted records can have got there.
+    pub fn cut_off(&self, group: &str, to: Option<&str>) -> PartitionSets {
+        let ours = || self.replays.values().filter(|replay| replay.is_of(group));
+        let mut letters = PartitionSets::new();
+        for replay in ours().filter(|replay| !replay.uncertain.is_empty()) {
+            by_partition::add(&mut letters, &replay.taken_to(to));
+        }
+        for (of, ..) in ours().flat_map(ReplayHistory::sent_moves).filter(|(of, ..)| of.is_to(to)) {
+            letters.entry(of.letter_partition).and_modify(|set| set.subtract(&of.letters));
+        }
+        letters
+    }
 }
 
 impl Replayed {
@@ -74,7 +89,8 @@ impl Replayed {
         to: Option<&str>,
         counts: impl Fn((&str, TopicId)) -> bool,
     ) -> Self {
-        let mut index = Self { in_doubt: history.in_doubt(group), ..Self::default() };
+        let mut index =
+            Self { in_doubt: history.in_doubt(group), cut_off: history.cut_off(group, to), ..Self::default() };
         for replay in history.replays.values().filter(|replay| replay.is_of(group)) {
             index.add(replay, to, &counts);
         }
@@ -130,6 +146,11 @@ impl Replayed {
     /// The latest replay that sent this very dead letter, or may have shown it to readers of uncommitted records.
     pub fn was_taken(&self, partition: i32, offset: i64) -> Option<Sighting> {
         latest(self.letters.get(&partition)?, offset)
+    }
+
+    /// Whether a replay was cut off while sending this very dead letter, and none has committed it.
+    pub fn was_cut_off(&self, partition: i32, offset: i64) -> bool {
+        by_partition::contains(&self.cut_off, partition, offset)
     }
 
     /// Whether the dead letter may be on its target without anybody having found out yet.

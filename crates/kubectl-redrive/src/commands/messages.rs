@@ -3,11 +3,13 @@
 use super::{Exit, Session};
 use crate::arguments::Messages;
 use crate::client::words::{self, age, counted, number, quoted};
-use crate::client::{Failure, Filters, payload};
+use crate::client::{Cluster, Failure, Filters, payload, uncertain};
 use crate::terminal::{Column::*, Page, Table, Tone};
 use jiff::Timestamp;
 use redrive_api::Selection;
-use redrive_api::dlq_query::{Asking, Content, GroupsQuestion, Message, MessageState, MessagesQuestion, Origin};
+use redrive_api::dlq_query::{
+    Asking, Content, GroupsQuestion, Message, MessageState, MessagesQuestion, Origin, Uncertain,
+};
 use serde_json::json;
 
 const SHOWN: i32 = 20;
@@ -30,6 +32,7 @@ pub async fn list(session: &Session, asked: &Messages) -> Result<Exit, Failure> 
     let mut page = Page::new();
     match shown {
         0 if asked.filters.include_replayed => page.text("No message matches."),
+        0 if answer.uncertain.is_some() => page.text("No message matches, apart from any named below."),
         0 => page.text("No open message matches. --include-replayed also shows those that were handled."),
         _ => page.table(table(&answer.messages, now, session.printer.is_wide())),
     };
@@ -41,10 +44,26 @@ pub async fn list(session: &Session, asked: &Messages) -> Result<Exit, Failure> 
         let unseen = counted(answer.unsearchable.cast_signed(), "message");
         page.toned(Tone::Warning, format!("{unseen} could not be searched: the original can't be read any more."));
     }
-    let data =
-        json!({"items": answer.messages, "matching": matching, "before": before, "unsearchable": answer.unsearchable});
+    if let Some(uncertain) = answer.uncertain.as_ref().filter(|_| !asked.filters.include_replayed) {
+        warn_of_uncertain(&mut page, &session.cluster, queue, uncertain);
+    }
+    let data = json!({
+        "items": answer.messages,
+        "matching": matching,
+        "before": before,
+        "unsearchable": answer.unsearchable,
+        "uncertain": answer.uncertain,
+    });
     session.printer.print(&page, &data, answer.messages.iter().map(name))?;
     Ok(Exit::Good)
+}
+
+pub fn warn_of_uncertain(page: &mut Page, cluster: &Cluster, queue: &str, uncertain: &Uncertain) {
+    let replay =
+        cluster.command(&format!("replay {queue} --include-replayed --message {}", uncertain::letters(uncertain)));
+    let more = if uncertain.offsets_complete { "" } else { "\nThose are the first. Look again for the others." };
+    page.gap().toned(Tone::Warning, uncertain::warning(uncertain));
+    page.text(format!("Once the group has caught up, send those that were not done:\n  {replay}{more}"));
 }
 
 /// How many match, if one page tells. The first twenty are not to wait for a search through a million.

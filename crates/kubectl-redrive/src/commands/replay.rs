@@ -3,7 +3,7 @@
 use super::follow::{self, Interrupt};
 use super::{Exit, Session, preview, steer};
 use crate::arguments::{Consent, Dismiss, Rest, Start, Wish};
-use crate::client::words::sentence;
+use crate::client::words::{counted, sentence};
 use crate::client::{
     Cluster, Decisions, Failure, FailureKind, Filters, OPERATOR_TIMEOUT, queue, state, unless_forbidden,
 };
@@ -44,8 +44,16 @@ pub async fn rest(session: &Session, asked: &Rest) -> Result<Exit, Failure> {
     let (cluster, is_replay) = (&session.cluster, |one: &DLQReplay| one.spec.action == Action::Replay);
     let earlier = steer::find_among(cluster, &asked.replay.name, is_replay).await?;
     let queue = &earlier.spec.dlq_ref.name;
-    let Some(mut spec) = session.cluster.rest(&earlier).await? else {
-        let show = cluster.command(&format!("show {queue}"));
+    let (spec, show) = (cluster.rest(&earlier).await?, cluster.command(&format!("show {queue}")));
+    if let uncertain @ 1.. = state::progress(&earlier).uncertain {
+        let name = earlier.name_any();
+        let told = format!(
+            "{name} was cut off while sending {}. The rest does NOT send those. See what is open:\n  {show}",
+            counted(uncertain, "message")
+        );
+        Stream::Err.show(Page::new().toned(Tone::Warning, told))?;
+    }
+    let Some(mut spec) = spec else {
         let told = format!("{} has left nothing to send. Other messages may be open:\n  {show}", earlier.name_any());
         return session.printer.print_object(Page::new().text(told), &earlier).map(|()| Exit::Good);
     };

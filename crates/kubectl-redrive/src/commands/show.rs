@@ -7,7 +7,7 @@ use crate::terminal::{Column::*, Page, Stream, Table, Tone};
 use jiff::Timestamp;
 use kube::ResourceExt;
 use redrive_api::dlq_query::{Group, GroupsQuestion};
-use redrive_api::{DLQReplay, ShareGroupDLQ};
+use redrive_api::{Cause, DLQReplay, ShareGroupDLQ};
 use serde_json::{Value, json};
 
 const CAUSES: usize = 20;
@@ -22,6 +22,7 @@ pub async fn show(session: &Session, name: &str) -> Result<Exit, Failure> {
     }
     let asked = session.ask(name, GroupsQuestion::default()).await;
     let is_truncated = matches!(asked, Ok((_, Some(_))));
+    let uncertain = asked.as_ref().ok().and_then(|(answer, _)| answer.uncertain.clone());
     let groups = asked.map(|(answer, _)| answer.groups);
     let (replays, mut page) = (queue::replays(&queue, &all), Page::new());
     match &groups {
@@ -35,11 +36,15 @@ pub async fn show(session: &Session, name: &str) -> Result<Exit, Failure> {
     if groups.as_ref().is_ok_and(|groups| !groups.is_empty()) {
         page.gap().text(format!("Look at them:   {}", cluster.command(&format!("messages {name}"))));
     }
+    if let Some(uncertain) = &uncertain {
+        super::messages::warn_of_uncertain(&mut page, cluster, name, uncertain);
+    }
     let data = json!({
         "queue": output::object(&queue),
         "groups": groups.as_ref().ok(),
         "groupsTruncated": is_truncated,
         "groupsError": groups.as_ref().err().map(|failure| &failure.message),
+        "uncertain": uncertain,
         "replays": replays.into_iter().map(output::object).collect::<Value>(),
     });
     session.printer.print(&page, &data, [output::name(&queue)])?;
@@ -74,7 +79,9 @@ fn oldest(queue: &ShareGroupDLQ, now: Timestamp) -> Option<String> {
 
 fn causes(groups: &[Group], now: Timestamp, is_wide: bool) -> Table {
     let returned = Number("CAME BACK").only_if(groups.iter().any(|group| group.returned > 0));
-    let columns = [Number("OPEN"), Name("CAUSE"), Text("FROM"), Spare("FIRST"), Spare("LAST"), returned, Wide("ERROR")];
+    // Rows of other causes differ in nothing else.
+    let error = if groups.iter().any(|group| group.cause == Cause::Other) { Text("ERROR") } else { Wide("ERROR") };
+    let columns = [Number("OPEN"), Name("CAUSE"), Text("FROM"), Spare("FIRST"), Spare("LAST"), returned, error];
     let row = |group: &Group| {
         let [count, returned] = [group.count, group.returned].map(|count| number(count.cast_signed()));
         let [first, last] = [&group.first, &group.last].map(|time| ago(time.0, now));

@@ -3,10 +3,10 @@
 use super::flags::{self, GROUP};
 use super::page::{Part, render};
 use super::{params::Params, pictures::Times, view, visit::Visit};
-use crate::client::{Filters, Right, queue, words};
+use crate::client::{Filters, Right, queue, uncertain, words};
 use askama::Template;
 use jiff::Timestamp;
-use redrive_api::dlq_query::{Group, GroupsQuestion};
+use redrive_api::dlq_query::{Group, GroupsQuestion, Uncertain};
 
 const ROWS: usize = 20;
 
@@ -16,6 +16,8 @@ struct Groups {
     times: Option<Times>,
     rows: Vec<Row>,
     notes: Vec<String>,
+    /// The warning, and the address that lists them.
+    uncertain: Option<(String, String)>,
     /// The chosen group, or else all that match.
     chosen: Offer,
     /// All that match, where a group is chosen.
@@ -79,12 +81,18 @@ pub async fn part(visit: Visit) -> Part {
         times: Times::new(&answer.buckets, bucket_seconds, now),
         rows: answer.groups.iter().take(ROWS).map(row).collect(),
         notes: notes(answer.groups.len(), asked.cursor.map(|_| asked.remaining)),
+        uncertain: answer.uncertain.as_ref().filter(|_| !filters.include_replayed).map(|of| warn(of, &path)),
         chosen,
         all,
         no_preview,
         no_dismissal,
         commands: ["messages", "replay", "dismiss"].map(command).into(),
     })
+}
+
+fn warn(of: &Uncertain, path: &str) -> (String, String) {
+    let listed = Params::default().with("message", uncertain::letters(of)).with("include-replayed", "on");
+    (uncertain::warning(of), listed.at(path))
 }
 
 fn is_chosen(group: &Group, filters: &Filters) -> bool {

@@ -103,7 +103,11 @@ fn facts(answer: &MessageAnswer) -> Vec<(&'static str, String)> {
 
 fn attempt(attempt: &Attempt) -> (&'static str, String) {
     let to = attempt.target.as_ref().map(|target| format!(" to {}", target.topic));
-    let label = if to.is_some() { "Replayed" } else { "Dismissed" };
+    let label = match to {
+        Some(_) if attempt.cut_off => "Cut off",
+        Some(_) => "Replayed",
+        None => "Dismissed",
+    };
     let reason = attempt.reason.as_ref().map(|reason| format!(": “{reason}”")).unwrap_or_default();
     let back = if attempt.came_back { ". It came back." } else { "" };
     let (when, by) = (view::clock(attempt.at.0), view::by(attempt.by.as_deref()));

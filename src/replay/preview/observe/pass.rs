@@ -173,7 +173,7 @@ impl<'a> Pass<'a> {
         }
         let earlier = self.past.earlier(&letter);
         if let Some(earlier) = earlier.as_ref().filter(|_| !self.matcher.includes_replayed()) {
-            self.survey.leave_out_replayed(&letter.source, earlier);
+            self.survey.leave_out_replayed(earlier);
             return None;
         }
         Some(self.candidate(letter, record, earlier))
@@ -270,7 +270,7 @@ impl<'a> Pass<'a> {
         let earlier = candidate.earlier.clone().or_else(|| self.past.earlier_of_message(letter, found.replaced));
         if let Some(earlier) = earlier.as_ref().filter(|_| !self.matcher.includes_replayed()) {
             self.survey.note_redundant(letter);
-            return self.survey.leave_out_replayed(&letter.source, earlier);
+            return self.survey.leave_out_replayed(earlier);
         }
         let origin = self.past.origin(letter).filter(|_| !found.replaced);
         if origin.is_some_and(|origin| !self.matcher.includes_replayed() && self.was_answered(letter, origin)) {
@@ -344,7 +344,7 @@ impl<'a> Pass<'a> {
         let earlier = self.past.earlier_of_origin(origin);
         let was_answered = earlier.is_some() || by_partition::contains(&self.answered, origin.0, origin.1);
         if let Some(earlier) = &earlier {
-            self.survey.leave_out_replayed(&letter.source, earlier);
+            self.survey.leave_out_replayed(earlier);
         }
         if was_answered {
             self.answered.entry(letter.partition).or_default().insert(letter.offset);

@@ -61,8 +61,13 @@ impl Past {
 
     /// Whether this very dead letter was sent to the target or dismissed by a replay, whatever has become of its source topic.
     pub fn earlier(&self, letter: &DeadLetter) -> Option<Earlier> {
-        let handled = || self.index.was_handled(letter.partition, letter.offset).map(dismissed);
-        self.index.was_taken(letter.partition, letter.offset).map(earlier).or_else(handled)
+        let (partition, offset) = (letter.partition, letter.offset);
+        let handled = || self.index.was_handled(partition, offset).map(dismissed);
+        let Some(taken) = self.index.was_taken(partition, offset).map(earlier) else { return handled() };
+        match self.index.was_cut_off(partition, offset) && self.index.was_sent(&letter.source).is_none() {
+            true => Some(uncertain(handled().unwrap_or(taken))),
+            false => Some(taken),
+        }
     }
 
     /// Whether its message was, as a message may have two dead letters. `replaced`: at its source another message is today.
@@ -71,8 +76,9 @@ impl Past {
         if replaced {
             return self.index.was_sent_of_other(letter).map(earlier);
         }
-        let sent = self.index.was_sent(source).or_else(|| self.index.was_uncertain(source));
-        sent.map(earlier).or_else(|| self.index.was_dismissed(source).map(dismissed))
+        let handled = || self.index.was_dismissed(source).map(dismissed);
+        let cut_off = || self.index.was_uncertain(source).map(|seen| uncertain(handled().unwrap_or(earlier(seen))));
+        self.index.was_sent(source).map(earlier).or_else(cut_off).or_else(handled)
     }
 
     /// The dead letter of the same message that was replayed to another topic than the target, before it came back as this one: its
@@ -120,9 +126,13 @@ impl Past {
 
 fn earlier(seen: Sighting) -> Earlier {
     let (replay, uid) = (seen.replay.to_string(), seen.uid.to_string());
-    Earlier { at: seen.at, replay, uid, dismissed: false, came_back: false }
+    Earlier { at: seen.at, replay, uid, dismissed: false, came_back: false, uncertain: false }
 }
 
 fn dismissed(seen: Sighting) -> Earlier {
     Earlier { dismissed: true, ..earlier(seen) }
+}
+
+fn uncertain(earlier: Earlier) -> Earlier {
+    Earlier { uncertain: true, ..earlier }
 }

@@ -22,7 +22,7 @@ pub fn summary(
     let wrong = problems.iter().map(|problem| problem.message.as_str()).collect::<Vec<_>>().join("; ");
     let all = counted(survey.messages, "message");
     let what = match (survey.messages, count(skipped)) {
-        (0, _) if problems.is_empty() => "no dead letter matches: nothing to do".into(),
+        (0, _) if problems.is_empty() && survey.uncertain_before == 0 => "no dead letter matches: nothing to do".into(),
         (0, _) => "no other dead letter matches".into(),
         (_, 0) => format!("{all}: {selection}"),
         (messages, skipped) => {
@@ -32,7 +32,7 @@ pub fn summary(
     };
     // However many problems there are, what is selected is told.
     let wrong = (!wrong.is_empty()).then(|| clip(&wrong, LONGEST * 2 / 3));
-    let matched = survey.messages + count(&survey.replayed_before) + count(&survey.dismissed_before);
+    let matched = survey.messages + survey.left_out_before();
     let misses = survey.misses.explain().filter(|_| matched == 0);
     let way_out = sendable.map(|count| format!("spec.onUnsendable: Skip would send the {count} that can be"));
     let parts = wrong.into_iter().chain([what]).chain(misses).chain(way_out).chain(left_out(survey, under_way));
@@ -46,10 +46,14 @@ fn left_out(survey: &Survey, under_way: Option<&str>) -> Vec<String> {
     };
     let left_out = [
         (
-            count(&survey.replayed_before),
+            survey.replayed_before,
             "dead letter<|s> of <a message that was|messages that were> replayed before, left out",
         ),
-        (count(&survey.dismissed_before), "dead letter<|s> that <was|were> dismissed, left out"),
+        (
+            survey.uncertain_before,
+            "dead letter<|s> left out as uncertain: a replay was cut off, and readers with read_committed did not get <it|them>. To send <it|them>, name <its offset|their offsets> with selection.includeReplayed",
+        ),
+        (survey.dismissed_before, "dead letter<|s> that <was|were> dismissed, left out"),
         (survey.in_doubt, in_doubt.as_str()),
         (survey.unmatched, "dead letter<|s> left out, as <its|their> record is gone and can't be searched"),
         (survey.phantoms, "dead letter<|s> of <one of the |>offsets that hold no record, left out"),

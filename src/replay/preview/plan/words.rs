@@ -11,8 +11,7 @@ const LONGEST: usize = 500;
 pub fn selection(spec: &DLQReplaySpec, survey: &Survey, targets: &[PreviewTarget]) -> String {
     let which = which(&spec.selection.clone().unwrap_or_default());
     let to = if spec.action == Action::Dismiss { "to be dismissed".into() } else { where_to(survey, targets) };
-    let has_closed = !survey.replayed_before.is_empty() || !survey.dismissed_before.is_empty();
-    let which = if has_closed { which.replacen("every ", "every remaining ", 1) } else { which };
+    let which = if survey.left_out_before() > 0 { which.replacen("every ", "every remaining ", 1) } else { which };
     format!("{}, {}", clip(&which, LONGEST), clip(&to, LONGEST))
 }
 

@@ -14,10 +14,19 @@ use crate::replay::run::canary::Policy;
 
 pub(super) fn already_replayed(case: &Case<'_>) -> Vec<Problem> {
     let survey = &case.observed.survey;
-    let older = count(&forerunners(case));
+    let (forerunners, mut uncertain) = (forerunners(case), survey.uncertain.clone());
+    by_partition::subtract(&mut uncertain, &forerunners);
+    let (older, uncertain) = (count(&forerunners), count(&uncertain));
     some(survey.selected_again(), |count| {
         let told = [
-            (survey.repeated.saturating_sub(older), "replayed before: readers would get them A SECOND TIME"),
+            (
+                survey.repeated.saturating_sub(older + uncertain),
+                "replayed before: readers would get them A SECOND TIME",
+            ),
+            (
+                uncertain,
+                "cut off on the way: readers with read_committed did not get that copy, others may get a second one",
+            ),
             (older, "selected by an older dead letter too, which is skipped"),
             (survey.taken_up, "dismissed before"),
             (survey.came_back, "replayed before and came back; see that the cause is fixed"),
