@@ -74,6 +74,8 @@ pub struct Snapshot {
     pub is_checked: bool,
     /// At the end, where it is known.
     pub outstanding: Option<Outstanding>,
+    /// A cancel that is told before the ledger has it. Another owner may have sent more than this run knows.
+    pub is_unconfirmed: bool,
 }
 
 /// Why the task ended.
@@ -338,7 +340,15 @@ impl Run {
         let figures = self.active.as_ref().map(ActiveSteps::figures);
         let (account, is_checked) = (self.account.clone(), self.job.settler.is_some());
         let outstanding = if reason.is_final() { self.outstanding() } else { None };
-        self.progress.publish(Snapshot { reason, message, account, figures, is_checked, outstanding });
+        self.progress.publish(Snapshot {
+            reason,
+            message,
+            account,
+            figures,
+            is_checked,
+            outstanding,
+            is_unconfirmed: false,
+        });
     }
 
     fn outstanding(&self) -> Option<Outstanding> {

@@ -108,6 +108,7 @@ impl Progress {
     pub fn publish(&self, mut snapshot: Snapshot) {
         if self.has_told_cancel() && !snapshot.reason.is_final() {
             (snapshot.reason, snapshot.message) = (Reason::Cancelled, cancelled(&snapshot.account));
+            snapshot.is_unconfirmed = true;
         }
         self.is_explained.store(false, Ordering::Relaxed);
         self.snapshots.send_replace(Some(snapshot));
@@ -127,7 +128,7 @@ impl Progress {
         let same = |told: &Snapshot| told.reason.is_final() || (told.reason, &told.message) == (reason, &message);
         self.snapshots.send_if_modified(|told| match told.as_mut().filter(|told| !same(told)) {
             Some(told) => {
-                (told.reason, told.message) = (reason, message.clone());
+                (told.reason, told.message, told.is_unconfirmed) = (reason, message.clone(), reason.is_final());
                 true
             }
             None => false,

@@ -78,6 +78,10 @@ pub fn with_snapshot(
         status.steps = steps(std::mem::take(&mut status.steps), figures);
     }
     list(&mut status, account, &Outstanding::default());
+    if snapshot.is_unconfirmed {
+        // So whoever leads asks the ledger, should this be the run's last word.
+        status.sent_truncated = None;
+    }
     status
 }
 
@@ -197,11 +201,18 @@ mod tests {
             figures: Some(Figures::default()),
             is_checked: true,
             outstanding: None,
+            is_unconfirmed: false,
         }
     }
 
     fn status(account: Account) -> DLQReplayStatus {
         with_snapshot(DLQReplayStatus::default(), &snapshot(account), Some(1), Timestamp::UNIX_EPOCH)
+    }
+
+    #[test]
+    fn a_cancel_that_the_ledger_lacks_does_not_claim_to_list_all_that_was_sent() {
+        let early = Snapshot { reason: Reason::Cancelled, is_unconfirmed: true, ..snapshot(Account::default()) };
+        assert_eq!(with_snapshot(status(Account::default()), &early, None, Timestamp::now()).sent_truncated, None);
     }
 
     #[test]

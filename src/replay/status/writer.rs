@@ -149,7 +149,7 @@ impl StatusWriter {
             return status;
         };
         let mut status = before.clone();
-        if snapshot.account.in_doubt.is_empty() {
+        if snapshot.account.in_doubt.is_empty() && !snapshot.is_unconfirmed {
             // Nobody is to find out what is known.
             status.in_doubt.clear();
             status.sent_truncated.get_or_insert(true);
