@@ -260,7 +260,7 @@ async fn what_a_crash_has_cut_off_is_named_until_it_is_sent_or_dismissed() {
     story.start_consumer(accept()).await;
     user.reads("rest cut --yes", 0, &["cut off while sending 10 messages", "Done: 2 messages."]).await;
     user.reads("preview kr-crash", 0, &["No other dead letter matches", "10 dead letters left out as uncertain"]).await;
-    user.reads("message kr-crash 0@0", 0, &["Cut off on its way to kr-crash", "did not get it"]).await;
+    user.reads("message kr-crash 0@0", 0, &["Cut off on its way to kr-crash", "did not get that copy"]).await;
     user.reads("messages kr-crash", 0, &["while sending 10 messages", CUT_OFF, "--message 0@0-9"]).await;
 
     user.run("dismiss kr-crash --include-replayed --message 0@4 --yes", 0).await;

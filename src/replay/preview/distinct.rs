@@ -22,16 +22,10 @@ pub struct Messages {
 impl Messages {
     /// Whether the message was not seen before.
     pub fn add(&mut self, source: &Coordinates, payload: Payload, copy: Option<&Fingerprint>) -> bool {
-        match copy {
-            Some(copy) => self.copies.entry(block(source)).or_default().insert(word(source, copy)),
-            None => self
-                .places
-                .entry(payload)
-                .or_default()
-                .entry(source.topic_partition())
-                .or_default()
-                .insert(source.offset),
+        if let Some(copy) = copy {
+            return self.copies.entry(block(source)).or_default().insert(word(source, copy));
         }
+        self.places.entry(payload).or_default().entry(source.topic_partition()).or_default().insert(source.offset)
     }
 
     pub fn has(&self, source: &Coordinates, payload: Payload, copy: Option<&Fingerprint>) -> bool {

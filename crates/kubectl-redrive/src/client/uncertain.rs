@@ -4,8 +4,8 @@ use super::words::counted;
 use redrive_api::dlq_query::Uncertain;
 
 pub fn warning(uncertain: &Uncertain) -> String {
-    let (messages, them) =
-        (counted(uncertain.count.cast_signed(), "message"), if uncertain.count == 1 { "it" } else { "them" });
+    let messages = counted(uncertain.count.cast_signed(), "message");
+    let them = if uncertain.count == 1 { "it" } else { "them" };
     format!(
         "A replay was cut off while sending {messages}. Consumers with read_committed did not get {them}; others may have. \
          Lists and replays leave {them} out."

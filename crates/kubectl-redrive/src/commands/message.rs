@@ -42,10 +42,7 @@ fn page(answer: &MessageAnswer, as_hex: bool) -> Page {
         page.text(harmless(&attempted(attempt, now)));
     }
     if message.state == MessageState::Uncertain {
-        page.toned(
-            Tone::Warning,
-            "A replay was cut off while sending it. Consumers with read_committed did not get it; others may have.",
-        );
+        page.toned(Tone::Warning, "A replay was cut off while sending it. Consumers may have had it.");
     }
     page.toned(Tone::Warning, caveat(message.origin));
     page.verbatim(format!("Key: {}", line(message.key.as_ref(), message.origin)));
@@ -81,7 +78,11 @@ fn attempted(attempt: &Attempt, now: Timestamp) -> String {
     let what = attempt.target.as_ref().map_or("Dismissed".into(), |place| format!("{how} to {}", place.topic));
     let by = attempt.by.as_ref().map(|by| format!(" by {by}")).unwrap_or_default();
     let why = attempt.reason.as_ref().map(|why| format!(", \"{why}\"")).unwrap_or_default();
-    let end = if attempt.came_back { " It came back." } else { "" };
+    let end = match (attempt.came_back, attempt.cut_off) {
+        (true, _) => " It came back.",
+        (false, true) => " Consumers with read_committed did not get that copy.",
+        (false, false) => "",
+    };
     format!("{what} {}{by} ({}{why}).{end}", ago(attempt.at.0, now), attempt.replay)
 }
 
