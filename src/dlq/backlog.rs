@@ -1,7 +1,8 @@
 //! How many dead letters a topic holds, and of what age, by its offsets alone.
 
 use super::observed::Letters;
-use super::plan;
+use super::{CONTROLLER, plan};
+use crate::context::Metrics;
 use crate::kafka::admin::{Admin, AdminError, Configs, OffsetSpec, Position, Refusal, Topic};
 use crate::kafka::{Span, TopicPartition};
 use std::collections::{BTreeMap, BTreeSet};
@@ -9,7 +10,7 @@ use std::collections::{BTreeMap, BTreeSet};
 const MINUTE: i64 = 60_000;
 
 /// `None` while a partition can't tell.
-pub async fn read(admin: &Admin, topic: &Topic) -> Result<Option<Letters>, AdminError> {
+pub async fn read(admin: &Admin, metrics: &Metrics, topic: &Topic) -> Result<Option<Letters>, AdminError> {
     let positions = |spec| admin.positions_of(partitions(topic), spec);
     let (starts, ends) = tokio::try_join!(positions(OffsetSpec::Earliest), positions(OffsetSpec::Latest))?;
     let (Some(starts), Some(ends)) = (all(starts), all(ends)) else { return Ok(None) };
@@ -21,7 +22,7 @@ pub async fn read(admin: &Admin, topic: &Topic) -> Result<Option<Letters>, Admin
         return Ok(Some(Letters { spans, last_hour: Some(0), ..Letters::default() }));
     }
     let letters = Letters { messages, spans, ..Letters::default() };
-    Ok(Some(if_told(topic, with_times(admin, topic, &letters).await).unwrap_or(letters)))
+    Ok(Some(if_told(metrics, topic, with_times(admin, topic, &letters).await).unwrap_or(letters)))
 }
 
 async fn with_times(admin: &Admin, topic: &Topic, letters: &Letters) -> Result<Letters, AdminError> {
@@ -35,9 +36,13 @@ async fn with_times(admin: &Admin, topic: &Topic, letters: &Letters) -> Result<L
 }
 
 /// Searches by time are shared by all queues of a cluster, and one topic of large batches can make them late. Then only the times
-/// are left out of the status.
-fn if_told<T>(topic: &Topic, searched: Result<T, AdminError>) -> Option<T> {
-    searched.inspect_err(|error| tracing::warn!(topic = topic.name, %error, "can't tell when dead letters came")).ok()
+/// are left out of the status. That silences the alerts on age and expiry, so it is counted for the alert on stale figures.
+fn if_told<T>(metrics: &Metrics, topic: &Topic, searched: Result<T, AdminError>) -> Option<T> {
+    if let Err(error) = &searched {
+        tracing::warn!(topic = topic.name, %error, "can't tell when dead letters came");
+        metrics.failed(CONTROLLER, "SearchByTime");
+    }
+    searched.ok()
 }
 
 fn partitions(topic: &Topic) -> BTreeSet<TopicPartition> {
@@ -45,9 +50,9 @@ fn partitions(topic: &Topic) -> BTreeSet<TopicPartition> {
 }
 
 /// Those that Kafka deletes before long.
-pub async fn going(admin: &Admin, topic: &Topic, configs: &Configs, letters: &Letters) -> Vec<Span> {
+pub async fn going(admin: &Admin, metrics: &Metrics, topic: &Topic, configs: &Configs, letters: &Letters) -> Vec<Span> {
     let Some(late) = plan::late(configs, jiff::Timestamp::now().as_millisecond()) else { return vec![] };
-    if_told(topic, before(late, admin, topic, letters).await).unwrap_or_default()
+    if_told(metrics, topic, before(late, admin, topic, letters).await).unwrap_or_default()
 }
 
 async fn before(time: i64, admin: &Admin, topic: &Topic, letters: &Letters) -> Result<Vec<Span>, AdminError> {

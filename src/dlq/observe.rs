@@ -81,7 +81,7 @@ async fn ask_kafka(context: &Context, shared: &Shared, object: &ShareGroupDLQ) -
         Ok(cluster) => cluster,
         Err(error) => return KafkaSeen::Trouble(error),
     };
-    let mut seen = match read(&admin, cluster, &shared.group_topics, object, &context.config.required_prefix).await {
+    let mut seen = match read(context, &admin, cluster, &shared.group_topics, object).await {
         Ok(seen) => Box::new(seen),
         Err(error) => return KafkaSeen::Trouble(Arc::new(error)),
     };
@@ -185,14 +185,14 @@ impl Seen {
 }
 
 async fn read(
+    context: &Context,
     admin: &Admin,
     cluster: Arc<ClusterFacts>,
     group_topics: &GroupTopics,
     object: &ShareGroupDLQ,
-    required_prefix: &str,
 ) -> Result<Seen, AdminError> {
-    let topic_name = naming::topic_name(object, &cluster.brokers, required_prefix);
-    let group = &object.spec.group_id;
+    let topic_name = naming::topic_name(object, &cluster.brokers, &context.config.required_prefix);
+    let (group, metrics) = (&object.spec.group_id, &context.metrics);
     let (topic, group_configs, (sources, hidden_sources)) = tokio::try_join!(
         admin.topic(&topic_name),
         admin.group_config(group, ConfigNames::only(plan::group_keys(object))),
@@ -202,17 +202,16 @@ async fn read(
         TopicLookup::Found(topic) => {
             let configs = admin.topic_config(&topic_name, plan::topic_keys(object, topic));
             let backlog = async {
+                let letters = backlog::read(admin, metrics, topic);
                 match object.metadata.deletion_timestamp {
-                    None => backlog::read(admin, topic).await,
+                    None => letters.await,
                     // It is told what went with it, but is not to wait for that.
-                    Some(_) => {
-                        Ok(timeout(LAST_LOOK, backlog::read(admin, topic)).await.ok().and_then(Result::ok).flatten())
-                    }
+                    Some(_) => Ok(timeout(LAST_LOOK, letters).await.ok().and_then(Result::ok).flatten()),
                 }
             };
             let (configs, mut backlog) = tokio::try_join!(configs, backlog)?;
             if let (Ok(configs), Some(letters), None) = (&configs, &mut backlog, &object.metadata.deletion_timestamp) {
-                letters.going = backlog::going(admin, topic, configs, letters).await;
+                letters.going = backlog::going(admin, metrics, topic, configs, letters).await;
             }
             (Some(configs), backlog)
         }

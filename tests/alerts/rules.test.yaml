@@ -52,6 +52,7 @@ tests:
   - {series: 'redrive_replay_end_timestamp_seconds{name="yesterday",state="Failed",reason="Unsettled"}', values: -86400x60}
   - {series: 'redrive_replays{name="stuck",state="Working",reason="DLQNotReady"}', values: 1x60}
   - {series: 'redrive_errors_total{kind="WriteStatus"}', values: 0+1x60}
+  - {series: 'redrive_errors_total{kind="SearchByTime"}', values: 0+1x60}
   promql_expr_test:
   - expr: count by (alertname, name) (ALERTS{alertstate="firing"})
     eval_time: 40m
@@ -65,7 +66,7 @@ tests:
     - {value: 1, labels: '{alertname="RedriveDeadLettersExpireSoon",name="brief"}'}
     - {value: 1, labels: '{alertname="RedriveReplayFailed",name="back"}'}
     - {value: 1, labels: '{alertname="RedriveReplayStuck",name="stuck"}'}
-    - {value: 1, labels: '{alertname="RedriveStatusStale"}'}
+    - {value: 2, labels: '{alertname="RedriveStatusStale"}'}
 
 - name: nobody leads, and then nobody answers
   interval: 1m

@@ -129,6 +129,8 @@ async fn a_search_by_time_that_is_late_costs_a_queue_only_its_times() {
     let held: Vec<_> = (0..50).map(|_| story.kafka.proxy.hold(gate.clone())).collect();
     let untimed = until("no times", || story.backlog(), |backlog| backlog.oldest_time.is_none()).await;
     assert_eq!((untimed.not_replayed, untimed.last_hour), (Some(2), None));
+    let page = story.operator.get("/metrics").await.expect("its figures");
+    assert!(page.contains(r#"redrive_errors_total{controller="sharegroupdlq",kind="SearchByTime"}"#), "{page}");
     drop(held);
     until("the times again", || story.backlog(), |backlog| backlog.last_hour == Some(2)).await;
     assert_eq!(story.events("KafkaUnreachable").await, [""; 0]);
