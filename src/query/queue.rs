@@ -116,7 +116,7 @@ impl Queue<'_> {
 
     /// As far as retention has left them.
     pub fn uncertain(&self) -> Option<Uncertain> {
-        let cut_off = self.history.cut_off(self.scope.group, None);
+        let cut_off = self.past.cut_off();
         let kept = |span: &Span| Some((span.partition, cut_off.get(&span.partition)?.within(span.from, span.until)));
         let mut letters: PartitionSets = self.spans.iter().filter_map(kept).collect();
         for (start, replay) in self.replays().filter(|_| !cut_off.is_empty()) {

@@ -69,7 +69,7 @@ impl History {
     }
 
     /// The dead letters that only readers of uncommitted records can have got there.
-    pub fn cut_off(&self, group: &str, to: Option<&str>) -> PartitionSets {
+    fn cut_off(&self, group: &str, to: Option<&str>) -> PartitionSets {
         let ours = || self.replays.values().filter(|replay| replay.is_of(group));
         let mut letters = PartitionSets::new();
         for replay in ours().filter(|replay| !replay.uncertain.is_empty()) {
@@ -148,9 +148,9 @@ impl Replayed {
         latest(self.letters.get(&partition)?, offset)
     }
 
-    /// Whether a replay was cut off while sending this very dead letter, and none has committed it.
-    pub fn was_cut_off(&self, partition: i32, offset: i64) -> bool {
-        by_partition::contains(&self.cut_off, partition, offset)
+    /// The dead letters that a replay was cut off while sending, and that none has committed.
+    pub fn cut_off(&self) -> &PartitionSets {
+        &self.cut_off
     }
 
     /// Whether the dead letter may be on its target without anybody having found out yet.

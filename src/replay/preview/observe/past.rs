@@ -64,10 +64,16 @@ impl Past {
         let (partition, offset) = (letter.partition, letter.offset);
         let handled = || self.index.was_handled(partition, offset).map(dismissed);
         let Some(taken) = self.index.was_taken(partition, offset).map(earlier) else { return handled() };
-        match self.index.was_cut_off(partition, offset) && self.index.was_sent(&letter.source).is_none() {
+        match by_partition::contains(self.cut_off(), partition, offset) && self.index.was_sent(&letter.source).is_none()
+        {
             true => Some(uncertain(handled().unwrap_or(taken))),
             false => Some(taken),
         }
+    }
+
+    /// The dead letters that only readers of uncommitted records can have got.
+    pub fn cut_off(&self) -> &PartitionSets {
+        self.index.cut_off()
     }
 
     /// Whether its message was, as a message may have two dead letters. `replaced`: at its source another message is today.
