@@ -35,14 +35,13 @@ pub fn quoted(stores: &[Store<Guarded>], object: &DLQReplay, begun: bool) -> Res
 pub fn of_other(stores: &[Store<Guarded>], object: &DLQReplay) -> Result<Option<Quoted>, String> {
     let Some(token) = &object.spec.preview_token else { return Ok(None) };
     let own = preview_of(object).filter(|own| &own.token == token);
-    let is_own = own.is_some_and(|own| own.quotes.is_none());
-    if is_own && (object.spec.selection.is_some() || object.spec.target.is_some()) {
+    // Another preview of the same messages has the same token. This one is not to depend on it.
+    if own.is_some_and(|own| own.quotes.is_none()) {
         return Ok(None);
     }
     let Some((name, spec, preview)) = find(stores, object, token) else {
-        return match own.map(|own| &own.quotes) {
-            Some(None) => Ok(None),
-            Some(Some(gone)) => Err(format!(
+        return match own.and_then(|own| own.quotes.as_ref()) {
+            Some(gone) => Err(format!(
                 "DLQReplay {gone}, whose preview this one quotes, was deleted before it began, and what was selected with it; nothing is sent. Take a new preview"
             )),
             None => Err(unknown(object, token)),
