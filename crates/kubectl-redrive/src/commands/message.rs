@@ -81,6 +81,7 @@ fn attempted(attempt: &Attempt, now: Timestamp) -> String {
     let end = match (attempt.came_back, attempt.cut_off) {
         (true, _) => " It came back.",
         (false, true) => " Consumers with read_committed did not get that copy.",
+        (false, false) if attempt.target.is_some() => " If it came back, it has a newer dead letter.",
         (false, false) => "",
     };
     format!("{what} {}{by} ({}{why}).{end}", ago(attempt.at.0, now), attempt.replay)

@@ -109,7 +109,11 @@ fn attempt(attempt: &Attempt) -> (&'static str, String) {
         None => "Dismissed",
     };
     let reason = attempt.reason.as_ref().map(|reason| format!(": “{reason}”")).unwrap_or_default();
-    let back = if attempt.came_back { ". It came back." } else { "" };
+    let back = match attempt.came_back {
+        true => ". It came back.",
+        false if to.is_some() && !attempt.cut_off => ". If it came back, it has a newer dead letter.",
+        false => "",
+    };
     let (when, by) = (view::clock(attempt.at.0), view::by(attempt.by.as_deref()));
     (label, format!("{when}{}{by}{reason}{back}", to.unwrap_or_default()))
 }
