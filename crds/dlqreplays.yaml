@@ -1230,6 +1230,9 @@ spec:
                       maximum: 2147483647
                       minimum: 0
                       type: integer
+                    inSameQueue:
+                      description: "Whether the new dead letter is in this ShareGroupDLQ. False: it is another group's, or in another topic."
+                      type: boolean
                     message:
                       description: The same in the broker's words.
                       maxLength: 1024

@@ -27,7 +27,7 @@ async fn a_dead_letter_topic_made_anew_within_a_look_is_not_taken_for_one_withou
         clients.produce(topic, 1, 1).await;
         held.release();
     };
-    let (read, ()) = tokio::join!(tails.read(&admin, &settings, &sent), make_anew);
+    let (read, ()) = tokio::join!(tails.read(&admin, &settings, &sent, ("group", Default::default())), make_anew);
     assert!(matches!(read, Err(WatchError::LoseTopic { .. })), "{read:?}");
 }
 

@@ -1,5 +1,6 @@
 use super::user::{CTRL_C, User, advised, assert_says};
-use crate::support::{Operator, Story, accept, base64, forged, reject, until};
+use crate::dlq::World;
+use crate::support::{Cluster, Operator, Story, accept, base64, forged, reject, until};
 use kube::ResourceExt;
 use serde_json::{Value, json};
 
@@ -41,6 +42,46 @@ async fn an_incident_is_ended_by_the_commands_that_the_terminal_shows() {
 
     user.shell("kubectl delete dlqreplays --all", 0).await;
     user.reads("log", 0, &["all 40 done fixed", "stopped, 1 came back a guess"]).await;
+}
+
+#[tokio::test]
+async fn a_replay_does_not_depend_on_an_earlier_preview_of_the_same_messages() {
+    let (story, user) = (Story::with_one_partition("kr-twin", 4).await, User::of("kr-twin").await);
+    story.create_replay("earlier", json!({})).await;
+    story.previewed("earlier").await;
+    story.start_consumer(reject()).await;
+    let stopped = user.run("replay kr-twin --first-step 1 --yes", 2).await;
+    assert_says(&stopped, &["0@4 rejected"]);
+    user.reads("message kr-twin 0@0", 0, &["If it came back, it has a newer dead letter."]).await;
+    user.shell("kubectl delete dlqreplay earlier", 0).await;
+    story.clients.change_rules(&story.name, accept()).await;
+    user.reads(&format!("{} --yes", advised(&stopped, "rest")), 0, &["Done: 4 messages."]).await;
+}
+
+#[tokio::test]
+async fn what_came_back_is_named_by_its_dead_letter_in_this_queue() {
+    let (story, user) = (Story::with_one_partition("kr-named", 3).await, User::of("kr-named").await);
+    story.start_consumer(reject()).await;
+    story.create_replay("looked", json!({"selection": {"limit": 1}})).await;
+    let token = story.previewed("looked").await.token;
+    story.create_replay("quoting", json!({"action": "Replay", "previewToken": token})).await;
+    user.reads("status quoting --watch", 2, &["0@3 rejected"]).await;
+
+    // Another group fails 0@2, as the first dead letter of its own queue.
+    let other = "kr-named-other";
+    story.clients.create_topic(other, 1, json!({})).await;
+    let world = World { client: Cluster::shared().await.client().await, namespace: story.namespace.clone() };
+    let spec = json!({"topic": {"create": "Always"}, "groupConfig": {"share.auto.offset.reset": "earliest"}});
+    world.apply(other, &story.kafka.proxied(), spec).await;
+    world.reaches(other, "Ready").await;
+    story.clients.start_share_consumer(other, other, other, reject()).await;
+    let (offsets, target) = (json!([{"partition": 0, "ranges": "2"}]), json!({"topic": other, "groupId": other}));
+    story
+        .create_replay("elsewhere", json!({"action": "Replay", "selection": {"offsets": offsets}, "target": target}))
+        .await;
+    user.reads("status elsewhere --watch", 2, &["0@2 rejected"]).await;
+    let (_, status) = story.finished("elsewhere").await;
+    assert_eq!((status.returned[0].dead_letter_offset, status.returned[0].in_same_queue), (0, Some(false)));
 }
 
 #[tokio::test]

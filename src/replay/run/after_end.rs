@@ -111,7 +111,7 @@ impl AfterEnd {
     async fn read_returns(&mut self, now: &Sample) -> Result<(), WatchError> {
         let place = &self.job.place;
         self.tails.follow(&place.admin, &now.group.dead_letter_topic).await?;
-        let returned = self.tails.read(&place.admin, &place.settings, &self.index).await?;
+        let returned = self.tails.read(&place.admin, &place.settings, &self.index, self.job.queue()).await?;
         returned.iter().for_each(|one| self.watched.forget(&one.now.source));
         self.account.add_returned(returned);
         Ok(())

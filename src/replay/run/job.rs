@@ -47,6 +47,11 @@ pub struct Job {
 }
 
 impl Job {
+    /// The group and the dead-letter topic that the messages are from.
+    pub(super) fn queue(&self) -> (&str, TopicId) {
+        (&self.group, self.place.dead_letter_topic)
+    }
+
     /// Every topic that must stay what it is, with its id.
     pub(super) fn topics(&self) -> BTreeMap<String, TopicId> {
         let mut topics = self.route.ids.clone();

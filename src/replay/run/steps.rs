@@ -225,7 +225,7 @@ impl ActiveSteps {
             let sample = sample(job, &partitions).await?;
             check_sample(job, &sample)?;
             self.tails.follow(&job.place.admin, &sample.group.dead_letter_topic).await?;
-            let returned = self.tails.read(&job.place.admin, &job.place.settings, index).await?;
+            let returned = self.tails.read(&job.place.admin, &job.place.settings, index, job.queue()).await?;
             // The group is done with these as well, but they are not what is meant by settled.
             for source in returned.iter().map(|one| &one.now.source) {
                 self.watched.forget(source);

@@ -9,7 +9,7 @@ use crate::kafka::ledger::{Move, TailStart};
 use crate::kafka::offset_set::{OffsetSet, PartitionSets, by_partition};
 use crate::kafka::reader::{Order, Reader};
 use crate::kafka::settings::Settings;
-use crate::kafka::{Coordinates, Isolation, Span, TopicPartition};
+use crate::kafka::{Coordinates, Isolation, Span, TopicId, TopicPartition};
 use std::collections::{BTreeMap, BTreeSet};
 
 /// Which dead letter a target offset was sent for, for everything one replay has sent.
@@ -82,6 +82,8 @@ pub struct Returned {
     pub letter: (i32, i64),
     /// The dead letter it is now.
     pub now: DeadLetter,
+    /// Whether both are of one group and in one topic.
+    pub is_in_same_queue: bool,
 }
 
 /// All dead-letter topics of one group that have been in force since the first send.
@@ -154,21 +156,23 @@ impl Tails {
         self.tails.iter().map(|tail| tail.start.clone()).collect()
     }
 
-    /// Reads to the ends the topics have now and gives what came back of what was sent.
+    /// Reads to the ends the topics have now and gives what came back of what was sent. `queue`: the group and the dead-letter topic
+    /// that it was sent from.
     pub async fn read(
         &mut self,
         admin: &Admin,
         settings: &Settings,
         sent: &SentIndex,
+        queue: (&str, TopicId),
     ) -> Result<Vec<Returned>, WatchError> {
         let mut returned = Vec::new();
         // If one topic fails, what was found in the others has to be found again.
         let mut tails = self.tails.clone();
         for tail in &mut tails {
-            tail.read(admin, settings, |letter| {
-                let letter = Some(letter).filter(|letter| letter.group == self.group);
-                let back = letter.and_then(|now| Some(Returned { letter: sent.letter_sent_to(&now.source)?, now }));
-                returned.extend(back);
+            let is_in_same_queue = (self.group.as_str(), tail.start.id) == queue;
+            tail.read(admin, settings, |now| {
+                let letter = sent.letter_sent_to(&now.source).filter(|_| now.group == self.group);
+                returned.extend(letter.map(|letter| Returned { letter, now, is_in_same_queue }));
             })
             .await?;
             // Kafka answers by name: a topic that was made anew meanwhile looks as if nothing had come back.

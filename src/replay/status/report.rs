@@ -166,6 +166,7 @@ fn returned(one: &Returned) -> api::Returned {
         offset: one.letter.1,
         dead_letter_partition: one.now.partition,
         dead_letter_offset: one.now.offset,
+        in_same_queue: Some(one.is_in_same_queue),
         cause: selection::cause(one.now.cause),
         message: api::clip(&one.now.message, api::CLIPPED_MESSAGE),
         deliveries: one.now.deliveries,
@@ -259,7 +260,8 @@ mod tests {
         let scattered = || PartitionSets::from_iter((0..9).map(|p| (p, (0..200_000).step_by(2).collect())));
         let mut account = Account::new(scattered(), PartitionSets::new());
         (account.sent, account.uncertain, account.in_doubt) = (scattered(), scattered(), scattered());
-        account.add_returned((0..9_000).map(|i| Returned { letter: (0, i), now: letter(i, &message) }).collect());
+        let returned = |i| Returned { letter: (0, i), now: letter(i, &message), is_in_same_queue: true };
+        account.add_returned((0..9_000).map(returned).collect());
         let one = Step {
             number: 10_000,
             size: 1_000,

@@ -281,6 +281,10 @@ pub struct Returned {
     #[schemars(range(min = 0))]
     pub dead_letter_offset: i64,
 
+    /// Whether the new dead letter is in this ShareGroupDLQ. False: it is another group's, or in another topic.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub in_same_queue: Option<bool>,
+
     /// Why it was dead-lettered again.
     pub cause: Cause,
 

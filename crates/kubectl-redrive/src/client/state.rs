@@ -5,7 +5,7 @@ use jiff::{SignedDuration, Timestamp};
 use redrive_api::dlq_query::Activity;
 use redrive_api::outcome::{self, Reason};
 use redrive_api::{Action, Condition, DLQReplay, DLQReplaySpec, Preview, Progress, Step, Strategy};
-use redrive_api::{Problem, ProblemType, REPLAY_REQUESTED_BY, conditions};
+use redrive_api::{Problem, ProblemType, REPLAY_REQUESTED_BY, Returned, conditions};
 
 fn conditions(replay: &DLQReplay) -> &[Condition] {
     replay.status.as_ref().map(|status| status.conditions.as_slice()).unwrap_or_default()
@@ -69,6 +69,20 @@ pub fn is_skippable(problem: &Problem, preview: &Preview) -> bool {
     let kinds =
         [TargetMissing, NotAuthorized, PayloadUnavailable, TooLarge, KeyRequired, SourceRecreated, UnknownSource];
     kinds.contains(&problem.type_) && problem.messages < preview.messages
+}
+
+/// Partition and offset of a message that came back, in the replay's own queue. If it came back to another, it has only its old
+/// dead letter here.
+pub fn returned_letter(replay: &DLQReplay, one: &Returned) -> (i32, i64) {
+    // An older operator does not tell.
+    let went_to_source = || {
+        replay.spec.target.as_ref().is_none_or(|target| target.topic.is_none() && target.group_id.is_none())
+            && preview(replay).is_some_and(|preview| preview.quotes.is_none())
+    };
+    match one.in_same_queue.unwrap_or_else(went_to_source) {
+        true => (one.dead_letter_partition, one.dead_letter_offset),
+        false => (one.partition, one.offset),
+    }
 }
 
 /// The steps that the status still has, and the one in hand.

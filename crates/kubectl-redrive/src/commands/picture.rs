@@ -146,16 +146,9 @@ fn stopped(progress: &Progress) -> String {
 }
 
 fn returned(page: &mut Page, cluster: &Cluster, replay: &DLQReplay) {
-    // From another topic they come back to another group's queue. In this one they have their old names.
-    let is_home = replay.spec.target.as_ref().is_none_or(|target| target.topic.is_none() && target.group_id.is_none())
-        && state::preview(replay).is_some_and(|preview| preview.quotes.is_none());
+    let name = |(partition, offset)| format!("{partition}@{offset}");
     let named = replay.status.iter().flat_map(|status| &status.returned).take(NAMED);
-    let named: Vec<_> = named
-        .map(|one| match is_home {
-            true => (format!("{}@{}", one.dead_letter_partition, one.dead_letter_offset), one.cause),
-            false => (format!("{}@{}", one.partition, one.offset), one.cause),
-        })
-        .collect();
+    let named: Vec<_> = named.map(|one| (name(state::returned_letter(replay, one)), one.cause)).collect();
     for (letter, cause) in &named {
         page.text(format!("  {letter}   {}", words::cause(*cause)));
     }

@@ -67,7 +67,7 @@ async fn progress(visit: &Visit, replay: &DLQReplay) -> Result<Page, Failure> {
     let (missing, no_reading) =
         tokio::try_join!(visit.missing(right, queue), visit.missing(Right::ReadMessages, queue))?;
     let returned = replay.status.as_ref().map(|status| status.returned.as_slice()).unwrap_or_default();
-    let letters = returned.iter().take(RETURNED).map(|one| (one.dead_letter_partition, one.dead_letter_offset));
+    let letters = returned.iter().take(RETURNED).map(|one| state::returned_letter(replay, one));
     let causes: BTreeSet<_> = returned.iter().map(|one| view::cause(one.cause)).collect();
     let ((lead, detail), (steps, later_steps), offer) = (lead(replay, now), steps(replay), offer(replay));
     let mut page = Replay {
