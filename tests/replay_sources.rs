@@ -252,8 +252,10 @@ async fn more_source_topics_than_a_group_reads_are_refused_with_a_way_out() {
     let records: Value = (0..1100).map(letter).collect();
     story.clients.ask("produce", json!({"topic": story.dead_letter_topic(), "records": records})).await;
     story.create_replay("all", json!({})).await;
-    let words = "more than 1000 source topics";
-    story.until_replay("all", words, |status| message(status).contains(words)).await;
+    let (reason, status) = story.finished("all").await;
+    assert!(reason == "Blocked" && message(&status).contains("more than 1000 source topics"), "{}", message(&status));
+    let user = crate::plugin::user::User::of(&story.name).await;
+    user.reads("replay sources-many --yes", 5, &["--source-topic"]).await;
     story.create_replay("own", json!({"selection": {"sourceTopics": [story.name]}})).await;
     assert_eq!(story.previewed("own").await.messages, 2);
 }

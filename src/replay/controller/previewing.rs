@@ -4,7 +4,7 @@ use super::{Controller, ReconcileError};
 use crate::api::outcome::Reason;
 use crate::api::{Action as Ask, DLQReplay, DLQReplaySpec, Preview, Progress};
 use crate::replay::CONTROLLER;
-use crate::replay::preview::observe::Observed;
+use crate::replay::preview::observe::{ObserveError, Observed};
 use crate::replay::preview::plan::Planned;
 use crate::replay::preview::quote;
 use crate::replay::start::{self, Before, Queue, StartError};
@@ -31,6 +31,10 @@ impl Controller {
         let before = earlier.map(Before::Run).or(before.map(Before::Renew)).unwrap_or(Before::None);
         let (observed, planned) = match self.look(object, queue, &spec, before).await {
             Ok(seen) => seen,
+            // Trying again would only read all of them again.
+            Err(StartError::Observe(error @ ObserveError::LimitSources { .. })) => {
+                return self.finish(object, Reason::Blocked, &error.to_string()).await;
+            }
             Err(error) => return self.tell_no_preview(object, &error).await,
         };
         let quotes = quoted.as_ref().and_then(|quoted| quoted.name.clone());

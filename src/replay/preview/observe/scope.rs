@@ -26,7 +26,7 @@ pub enum ObserveError {
     #[error("the brokers left the offsets of {partition} out of their answer")]
     MissOffsets { partition: TopicPartition },
     #[error(
-        "the dead letters name more than {topics} source topics or {partitions} partitions, and may be forged. Make a new preview with fewer in selection.sourceTopics or selection.sourcePartitions"
+        "the dead letters name more than {topics} source topics or {partitions} partitions, and may be forged. Choose fewer in a new preview: selection.sourceTopics (--source-topic), sourcePartitions or limit"
     )]
     LimitSources { topics: usize, partitions: usize },
     #[error("the configs of group {group} can't be read: {refusal}. It takes DescribeConfigs on the group")]
