@@ -47,10 +47,13 @@ fn heading(replay: &DLQReplay) -> String {
 }
 
 fn steps(replay: &DLQReplay, has_bars: bool) -> Vec<String> {
-    let (all, width) = (state::steps(replay), number(state::progress(replay).selected).len());
+    let progress = state::progress(replay);
+    let (all, width) = (state::steps(replay), number(progress.selected).len());
+    // A step does not count its uncertain messages.
+    let unsent = if progress.uncertain + progress.in_doubt > 0 { "not sent or uncertain" } else { "not sent" };
     let line = |step: &&Step| {
         let bar = if has_bars { bar(step) + "   " } else { String::new() };
-        format!("  {:>width$}   {bar}{}", number(step.size), stands(step))
+        format!("  {:>width$}   {bar}{}", number(step.size), stands(step, unsent))
     };
     all[all.len().saturating_sub(STEPS)..].iter().map(line).collect()
 }
@@ -60,7 +63,7 @@ fn bar(step: &Step) -> String {
     (1..=BAR).map(|part| if part * step.size <= done * BAR { '█' } else { '░' }).collect()
 }
 
-fn stands(step: &Step) -> String {
+fn stands(step: &Step, unsent: &str) -> String {
     let open = match step.verdict {
         Some(StepVerdict::Settled) => return "done".into(),
         Some(StepVerdict::Unchecked) => return "sent".into(),
@@ -71,7 +74,7 @@ fn stands(step: &Step) -> String {
         (step.settled, "done"),
         (step.returned, "came back"),
         (step.sent - step.settled - step.returned, open),
-        (step.size - step.sent, "not sent"),
+        (step.size - step.sent, unsent),
     ];
     let told = parts.iter().filter(|(count, _)| *count > 0).map(|(count, what)| format!("{} {what}", number(*count)));
     told.collect::<Vec<_>>().join(", ")

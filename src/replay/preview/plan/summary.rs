@@ -51,7 +51,7 @@ fn left_out(survey: &Survey, under_way: Option<&str>) -> Vec<String> {
         ),
         (
             survey.uncertain_before,
-            "dead letter<|s> left out as uncertain: a replay was cut off, and readers with read_committed did not get <it|them>. To send <it|them>, name <its offset|their offsets> with selection.includeReplayed",
+            "dead letter<|s> left out as uncertain: a replay was cut off, and readers with read_committed did not get <it|them>. To send or dismiss <it|them>, name <its offset|their offsets> with selection.includeReplayed",
         ),
         (survey.dismissed_before, "dead letter<|s> that <was|were> dismissed, left out"),
         (survey.in_doubt, in_doubt.as_str()),
