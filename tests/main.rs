@@ -24,6 +24,7 @@ mod pods;
 mod query;
 mod quotas;
 mod released;
+mod replay_aborts;
 mod replay_canary;
 mod replay_cases;
 mod replay_chaos;

@@ -10,7 +10,7 @@ mod soak;
 mod takeover;
 mod transactions;
 
-use crate::support::{AS_SHIPPED, Kafka, Operator, Options, Story, java, message, reason, until_within};
+use crate::support::{AS_SHIPPED, Kafka, Operator, Options, Story, accept, java, message, reason, until_within};
 use redrive::api::DLQReplayStatus;
 use redrive::kafka::TopicPartition;
 use redrive::kafka::record::Header;
@@ -175,20 +175,36 @@ async fn ledger_bytes(story: &Story) -> usize {
     ledger.iter().map(|record| record.value.as_ref().map_or(0, Vec::len)).sum()
 }
 
+/// One with offsets on the topic and no member: it keeps transactions small, and takes no processor time.
+async fn leave_share_group(story: &Story, topic: &str) {
+    story.clients.start_share_consumer(topic, topic, topic, accept()).await;
+    let offsets = || story.clients.ask("shareOffsets", json!({"group": topic}));
+    until_within(PATIENCE, "its offsets", offsets, |offsets| offsets[0]["start"].is_i64()).await;
+    story.clients.stop_share_consumer(topic).await;
+}
+
 #[tokio::test]
 #[ignore = "a measurement: make bench"]
 async fn sending() {
-    for (size, count) in [(100, 500_000), (1024, 300_000), (10_240, 60_000)] {
+    for (size, count, is_read) in
+        [(100, 500_000, false), (1024, 300_000, false), (10_240, 60_000, false), (100, 500_000, true)]
+    {
         let count = number("BENCH_RECORDS", count);
-        let name = format!("bench-sending-{size}");
+        let name = format!("bench-sending-{size}-{is_read}");
         let story = filled(&name, count, size).await;
         for topic in ["to", "peer", "kcat"] {
             story.clients.create_topic(&format!("{name}-{topic}"), 2, json!({})).await;
         }
         let peer = producer_rate(story.kafka, &format!("{name}-peer"), count, size, &[]).await;
-        let target = json!({"topic": format!("{name}-to")});
-        let spec =
-            json!({"action": "Replay", "strategy": "AllAtOnce", "target": target, "messagesPerSecond": 1_000_000});
+        let to = format!("{name}-to");
+        if is_read {
+            println!("to a topic of a share group");
+            leave_share_group(&story, &to).await;
+        }
+        let spec = json!({
+            "action": "Replay", "strategy": "AllAtOnce", "target": {"topic": to}, "messagesPerSecond": 1_000_000,
+            "allowOtherReaders": [to],
+        });
         story.create_replay("run", spec).await;
         let over = |status: &DLQReplayStatus| status.completion_time.is_some();
         let replay = story.until_replay_within(PATIENCE, "run", "the end", over).await;

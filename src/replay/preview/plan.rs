@@ -25,6 +25,9 @@ use jiff::Timestamp;
 use serde_json::json;
 use std::collections::BTreeMap;
 
+/// Kafka's default for each partition of a share group.
+const RECORD_LOCKS: i64 = 2000;
+
 /// What the plan is made for.
 pub struct Asked<'a> {
     pub spec: &'a api::DLQReplaySpec,
@@ -71,8 +74,11 @@ pub struct MakeTokenError(#[from] serde_json::Error);
 pub fn plan(asked: &Asked<'_>, observed: &Observed) -> Result<Planned, MakeTokenError> {
     let settling_group = targets::settling_group(asked, observed);
     let settling = settling_group.as_ref().and_then(|group| observed.groups.get(group));
-    let policy = policy(asked.spec, settling.map(|group| &group.configs));
+    let mut policy = policy(asked.spec, settling.map(|group| &group.configs));
     let targets = targets::targets(asked, observed, settling_group.as_deref());
+    if settling_group.is_none() && !targets::has_share_group(&targets) {
+        policy.most_in_partition = None;
+    }
     let problems::Found { problems, skipped, sendable } = problems::find(&problems::Case {
         asked,
         observed,
@@ -130,7 +136,15 @@ pub fn policy(spec: &api::DLQReplaySpec, configs: Option<&Configs>) -> Policy {
         step_timeout: i64::from(spec.canary.step_timeout_seconds) * 1000,
         redelivery_time: redelivery,
         all_at_once: spec.strategy == api::Strategy::AllAtOnce,
+        most_in_partition: Some(most_in_partition(number("share.partition.max.record.locks", RECORD_LOCKS))),
     }
+}
+
+/// In Kafka 4.4, aborted records hold the record locks of a share group with read_committed until a later record is acknowledged.
+/// Once they hold all, none is fetched any more. So two aborted transactions in a row have to leave some. Other groups, of which
+/// nothing is known, are taken to have the default.
+fn most_in_partition(record_locks: i64) -> usize {
+    (record_locks.clamp(3, RECORD_LOCKS) * 9 / 20) as usize
 }
 
 fn token(asked: &Asked<'_>, observed: &Observed) -> Result<String, serde_json::Error> {

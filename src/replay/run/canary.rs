@@ -22,6 +22,8 @@ pub struct Policy {
     pub redelivery_time: Millis,
     /// One step of everything instead of growing ones.
     pub all_at_once: bool,
+    /// Records of one transaction in one partition. None: no share group reads the target, so there is no limit.
+    pub most_in_partition: Option<usize>,
 }
 
 /// What the user asks for at this moment.

@@ -4,7 +4,8 @@ use super::account::Account;
 use super::canary::Policy;
 use super::consumer_wait::ConsumerWait;
 use super::place::Place;
-use super::route::Route;
+use super::route::{Limits, Route};
+use super::slice::Routing;
 use super::tails::SentIndex;
 use super::watch::Settler;
 use crate::context::{Corrections, Leadership};
@@ -47,6 +48,10 @@ pub struct Job {
 }
 
 impl Job {
+    pub(super) fn routing<'r>(&'r self, limits: &'r Limits) -> Routing<'r> {
+        Routing { route: &self.route, limits, most_in_partition: self.policy.most_in_partition }
+    }
+
     /// The group and the dead-letter topic that the messages are from.
     pub(super) fn queue(&self) -> (&str, TopicId) {
         (&self.group, self.place.dead_letter_topic)

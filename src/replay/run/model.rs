@@ -323,7 +323,7 @@ proptest! {
         turns in prop::collection::vec(turn(), 1..120),
     ) {
         let policy =
-            Policy { initial_step: 10, max_step: 40, step_timeout: 60_000, redelivery_time: 1, all_at_once };
+            Policy { initial_step: 10, max_step: 40, step_timeout: 60_000, redelivery_time: 1, all_at_once, most_in_partition: None };
         let mut world = World::new(policy, selected, resumes);
         for turn in &turns {
             let before = (world.over, world.target.len());

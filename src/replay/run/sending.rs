@@ -7,7 +7,7 @@ use super::canary::Action;
 use super::owner::OwnError;
 use super::pace;
 use super::place::Place;
-use super::slice::{self, Routing, Slice};
+use super::slice::{self, Slice};
 use super::steps::{ActiveSteps, LOOK, Recorded, check_sample, sample};
 use super::unsendable::{Unsendable, Why};
 use super::watch::{self, WatchError};
@@ -59,7 +59,7 @@ impl Run {
         let most = if active.careful > 0 { 1 } else { active.pacer.size(requests.per_second) };
         let size = pace::off_full_fetches(most.min(at_most).min(active.intended)) as usize;
         let busy = self.progress.busy("reading the original messages");
-        let routing = Routing { route: &self.job.route, limits: &self.limits };
+        let routing = self.job.routing(&self.limits);
         let slice = active.builder.next(routing, size).await?;
         // What was read before this is of the topics that were previewed.
         watch::check_topics(&self.job.place.admin, &self.job.topics()).await?;
@@ -167,7 +167,7 @@ impl Run {
             [Entry::Outcome(outcome)].into_iter().chain(intent.map(Entry::Intent)).collect()
         };
         let _busy = self.progress.busy(format!("sending {}", counted(letters.len() as u64, "message")));
-        let routing = Routing { route: &self.job.route, limits: &self.limits };
+        let routing = self.job.routing(&self.limits);
         let ahead = pace::off_full_fetches(active.pacer.size(requests.per_second).min(left)) as usize;
         let prepare = async {
             if requests.per_second >= FAST && active.careful == 0 && ahead > 0 {

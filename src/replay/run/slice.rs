@@ -4,13 +4,13 @@ use super::letters::{Found, Letters, LettersError, PendingLetter};
 use super::moves::{Moves, Sent};
 use super::route::{Limits, Route};
 use super::unsendable::{Unsendable, Why, letters_of};
-use crate::kafka::Coordinates;
 use crate::kafka::ledger::Move;
 use crate::kafka::offset_set::{PartitionSets, by_partition};
 use crate::kafka::reader::{Fetched, Fetcher, ReadError};
 use crate::kafka::record::Record;
 use crate::kafka::sender::{Acknowledged, Outgoing};
 use crate::kafka::settings::Settings;
+use crate::kafka::{Coordinates, TopicPartition};
 use crate::replay::messages::letter::Letter;
 use crate::replay::messages::original::fingerprint;
 use crate::replay::messages::outgoing::RecordBuilder;
@@ -37,6 +37,8 @@ pub enum SliceError {
 pub struct Routing<'r> {
     pub route: &'r Route,
     pub limits: &'r Limits,
+    /// Records of the slice in one partition, if there is a limit.
+    pub most_in_partition: Option<usize>,
 }
 
 /// Records ready to be sent, their letters in the same order, and the letters that can't be sent.
@@ -65,6 +67,14 @@ impl Slice {
     /// All that is about to be sent.
     pub fn offsets(&self) -> PartitionSets {
         by_partition::of(self.letters.iter().map(|letter| (letter.partition, letter.offset)))
+    }
+
+    /// How many more it takes, wherever they go. None once a partition is nearly full: each few would cost a fetch.
+    fn room(&self, most_in_partition: usize) -> Option<usize> {
+        let mut counts: BTreeMap<&TopicPartition, usize> = BTreeMap::new();
+        self.records.iter().for_each(|record| *counts.entry(&record.to).or_default() += 1);
+        let room = most_in_partition - counts.into_values().max().unwrap_or(0);
+        (room > most_in_partition / 4).then_some(room)
     }
 }
 
@@ -139,7 +149,8 @@ impl SliceBuilder {
         let mut slice = Slice::default();
         while slice.len() < size && slice.bytes < MOST_BYTES {
             let fitting = (MOST_BYTES - slice.bytes).div_ceil(self.each);
-            let count = fitting.clamp(1, size - slice.len());
+            let Some(room) = routing.most_in_partition.map_or(Some(size), |most| slice.room(most)) else { break };
+            let count = fitting.min(room).clamp(1, size - slice.len());
             let due = self.letters.peek(skip + slice.len(), count).await?;
             if due.is_empty() {
                 break;

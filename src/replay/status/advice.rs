@@ -8,7 +8,7 @@ use crate::api::{AS_CLI, Action, DLQReplay, DLQReplayStatus, Progress, Watch, cl
 use crate::replay::plural::agreeing;
 use kube::ResourceExt;
 
-const STALLED: &str = "See that the group's consumers run. Restart one that runs and takes nothing; share.isolation.level: read_committed in groupConfig keeps it from stalling again";
+const STALLED: &str = "See that the group's consumers run. Restart one that runs and takes nothing; share.isolation.level: read_committed in groupConfig keeps it from stalling again. A group that has this may be stuck at aborted records: see docs/replay-states.md";
 const GROUP_WAS_EMPTY: &str = "GroupWasEmpty: the group's start offset passed some messages while it had no member, so they may have been skipped: see whether somebody altered its offsets";
 
 /// The message of the summary: what happened, then what to do. If it is too long, the advice stays whole.

@@ -49,6 +49,10 @@ pub fn targets(asked: &Asked<'_>, observed: &Observed, settling_group: Option<&s
     messages.into_iter().map(|(topic, count)| one(observed, settling_group, topic, count)).collect()
 }
 
+pub fn has_share_group(targets: &[PreviewTarget]) -> bool {
+    targets.iter().flat_map(|target| &target.groups).any(|group| group.type_ == GroupType::Share)
+}
+
 fn one(observed: &Observed, settling_group: Option<&str>, topic: &str, messages: u64) -> PreviewTarget {
     let found = observed.topics.get(topic).and_then(TopicFacts::found);
     let readers = observed.readers.iter().filter(|reader| reader.topics.contains(topic));

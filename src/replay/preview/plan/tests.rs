@@ -114,3 +114,18 @@ fn a_missing_right_to_another_groups_dead_letter_topic_is_told_as_that() {
         assert!(problem(&planned, ProblemType::DeadLettersWouldBeLost).is_none(), "{strategy}");
     }
 }
+
+#[test]
+fn a_transaction_leaves_record_locks_to_any_share_group_of_the_target() {
+    let most = |spec: &Value, observed: &Observed| planned(spec, observed).policy.most_in_partition;
+    let (mut observed, elsewhere) = (samples::observed(&[("orders", 0..3)]), json!({"target": {"topic": "scratch"}}));
+    assert_eq!((most(&json!({}), &observed), most(&elsewhere, &observed)), (Some(900), None));
+    observed.readers.push(Reader {
+        group: "idle".into(),
+        kind: GroupKind::Share,
+        members: 0,
+        topics: ["scratch".into()].into(),
+    });
+    assert_eq!(most(&elsewhere, &observed), Some(900));
+    assert_eq!([100, 4000].map(most_in_partition), [45, 900]);
+}

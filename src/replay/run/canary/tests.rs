@@ -1,8 +1,14 @@
 use super::*;
 use proptest::prelude::*;
 
-const POLICY: Policy =
-    Policy { initial_step: 10, max_step: 40, step_timeout: 60_000, redelivery_time: 150_000, all_at_once: false };
+const POLICY: Policy = Policy {
+    initial_step: 10,
+    max_step: 40,
+    step_timeout: 60_000,
+    redelivery_time: 150_000,
+    all_at_once: false,
+    most_in_partition: None,
+};
 
 fn observation(settled: u64, pending: u64) -> Observation {
     let standing = Standing { settled, pending, ..Standing::default() };
@@ -408,6 +414,7 @@ impl World {
 fn policy() -> impl Strategy<Value = Policy> {
     (any::<bool>(), 1u64..50, 0u64..100, 1i64..200_000).prop_map(
         |(all_at_once, initial_step, more, redelivery_time)| Policy {
+            most_in_partition: None,
             all_at_once,
             initial_step,
             max_step: initial_step + more,
