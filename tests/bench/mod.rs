@@ -10,7 +10,7 @@ mod soak;
 mod takeover;
 mod transactions;
 
-use crate::support::{AS_SHIPPED, Kafka, Operator, Options, Story, accept, java, message, reason, until_within};
+use crate::support::{AS_SHIPPED, Kafka, Operator, Options, Story, accept, java, message, reason, until, until_within};
 use redrive::api::DLQReplayStatus;
 use redrive::kafka::TopicPartition;
 use redrive::kafka::record::Header;
@@ -179,7 +179,8 @@ async fn ledger_bytes(story: &Story) -> usize {
 async fn leave_share_group(story: &Story, topic: &str) {
     story.clients.start_share_consumer(topic, topic, topic, accept()).await;
     let offsets = || story.clients.ask("shareOffsets", json!({"group": topic}));
-    until_within(PATIENCE, "its offsets", offsets, |offsets| offsets[0]["start"].is_i64()).await;
+    // They have no start yet: the topic is empty.
+    until("its offsets", offsets, |offsets| offsets[0].is_object()).await;
     story.clients.stop_share_consumer(topic).await;
 }
 
@@ -220,7 +221,8 @@ async fn sending() {
             row(&format!("the same, beside kcat -C \\| kcat -P ({size} B)"), told(ours), told(kcat), ours / kcat);
         }
         println!(
-            "ledger: {:.3} bytes for each message; peak memory of the operator: {} MiB",
+            "{} slices; ledger: {:.3} bytes for each message; peak memory of the operator: {} MiB",
+            entries(&story, "outcome").await.len(),
             ledger_bytes(&story).await as f64 / sent as f64,
             story.operator.peak_memory() >> 20
         );
