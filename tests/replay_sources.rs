@@ -1,6 +1,8 @@
 //! Source topics that are not what they were when their messages were dead-lettered.
 
-use crate::support::{Found, Story, accept, forged, message, until};
+use crate::query;
+use crate::support::{Found, Story, accept, base64, forged, message, until};
+use redrive::api::dlq_query::{Message, MessageState, MessagesQuestion};
 use redrive::api::{Preview, Problem, ProblemType, SourceStatus};
 use serde_json::{Value, json};
 
@@ -24,6 +26,16 @@ async fn sent(story: &Story, replay: &str) -> Vec<String> {
     let mut sent: Vec<_> = found.iter().filter(is_ours).map(text).collect();
     sent.sort();
     sent
+}
+
+/// Four dead letters with copies, and four more from the same offsets of the topic that was made anew.
+async fn with_letters_of_two_topics(name: &str) -> Story {
+    let story = Story::begin(name).await.and_dead_letters(4, json!({"copyRecords": true})).await;
+    make_anew(&story).await;
+    let new: Vec<Value> = (0..4).map(|i| json!({"partition": i % 2, "value": base64(&format!("new{i}"))})).collect();
+    story.clients.ask("produce", json!({"topic": story.name, "records": new})).await;
+    story.reject_until(8).await;
+    story
 }
 
 /// A consumer that accepts, once the group has offsets in the topic.
@@ -90,18 +102,13 @@ async fn where_another_record_is_in_a_messages_place_its_copy_is_sent_and_the_pr
     assert_eq!(reason, "AllSettled", "{}", message(&status));
     let preview = status.preview.expect("a preview");
     let told = problem(&preview, ProblemType::HeadersLost);
-    assert!(told.message.contains("in the place of 4 of them another record is now"), "{}", told.message);
+    assert!(told.message.contains("for 4 of them the topic was made anew"), "{}", told.message);
     assert_eq!(sent(&story, "try").await, ["v0", "v1", "v2", "v3"]);
 }
 
 #[tokio::test]
 async fn messages_from_before_and_after_a_source_was_made_anew_are_told_apart_at_the_same_offsets() {
-    let story = Story::begin("sources-twice").await.and_dead_letters(4, json!({"copyRecords": true})).await;
-    make_anew(&story).await;
-    let new: Vec<Value> =
-        (0..4).map(|i| json!({"partition": i % 2, "value": crate::support::base64(&format!("new{i}"))})).collect();
-    story.clients.ask("produce", json!({"topic": story.name, "records": new})).await;
-    story.reject_until(8).await;
+    let story = with_letters_of_two_topics("sources-twice").await;
     start_consumer(&story).await;
     // The older ones first: what was sent of them is not the newer ones.
     story.create_replay("older", json!({"action": "Replay", "selection": {"limit": 4}})).await;
@@ -115,6 +122,57 @@ async fn messages_from_before_and_after_a_source_was_made_anew_are_told_apart_at
     let (reason, status) = story.finished("newer").await;
     assert_eq!(reason, "AllSettled", "{}", message(&status));
     assert_eq!(sent(&story, "newer").await, ["new0", "new1", "new2", "new3"]);
+}
+
+/// Of the first topic's first message.
+async fn forge_second_letter(story: &Story) {
+    let second = forged(&story.name, &story.name, 0, 0, json!({"key": base64("k0"), "value": base64("v0")}));
+    story.clients.ask("produce", json!({"topic": story.dead_letter_topic(), "records": [second]})).await;
+}
+
+/// The values of the listed messages that are in that state, sorted.
+async fn listed(story: &Story, question: Value, state: MessageState) -> Vec<String> {
+    let messages = query::ask::<MessagesQuestion>(story, question).await.messages;
+    let value = |message: &Message| Some(message.value.as_ref()?.text()?.to_owned());
+    let mut values: Vec<_> = messages.iter().filter(|message| message.state == state).filter_map(value).collect();
+    values.sort();
+    values
+}
+
+#[tokio::test]
+async fn messages_at_the_same_offsets_of_two_old_topics_are_each_sent_once() {
+    let story = with_letters_of_two_topics("sources-thrice").await;
+    forge_second_letter(&story).await;
+    make_anew(&story).await;
+    start_consumer(&story).await;
+    story.create_replay("older", json!({"action": "Replay", "selection": {"limit": 4}})).await;
+    let (reason, status) = story.finished("older").await;
+    assert_eq!(reason, "AllSettled", "{}", message(&status));
+    assert_eq!(sent(&story, "older").await, ["v0", "v1", "v2", "v3"]);
+    let newer = ["new0", "new1", "new2", "new3"];
+    for question in [json!({}), json!({"selection": {"includeReplayed": true}})] {
+        assert_eq!(listed(&story, question, MessageState::Open).await, newer);
+    }
+    story.create_replay("newer", json!({"action": "Replay"})).await;
+    let (reason, status) = story.finished("newer").await;
+    assert_eq!(reason, "AllSettled", "{}", message(&status));
+    assert_eq!(sent(&story, "newer").await, newer);
+}
+
+#[tokio::test]
+async fn a_message_of_an_old_topic_is_not_sent_again_once_the_dead_letter_it_went_by_is_gone() {
+    let dlq = json!({"copyRecords": true, "topic": {"partitions": 1}});
+    let story = Story::begin("sources-expired").await.and_dead_letters(1, dlq).await;
+    forge_second_letter(&story).await;
+    make_anew(&story).await;
+    start_consumer(&story).await;
+    story.create_replay("first", json!({"action": "Replay", "selection": {"limit": 1}})).await;
+    story.finished("first").await;
+    assert_eq!(sent(&story, "first").await, ["v0"]);
+    story.clients.ask("deleteRecords", json!({"topic": story.dead_letter_topic(), "partition": 0, "before": 1})).await;
+    story.create_replay("again", json!({"action": "Replay"})).await;
+    let (reason, status) = story.finished("again").await;
+    assert_eq!(reason, "NothingSelected", "{}", message(&status));
 }
 
 #[tokio::test]
@@ -156,8 +214,7 @@ async fn records_of_aborted_transactions_and_newer_ones_of_the_same_key_are_told
     story.clients.ask("alterConfigs", compact).await;
     story.apply_dlq(json!({})).await;
     story.until_dlq("Ready", "True").await;
-    let record =
-        |key: &str| json!({"partition": 0, "key": crate::support::base64(key), "value": crate::support::base64("v")});
+    let record = |key: &str| json!({"partition": 0, "key": base64(key), "value": base64("v")});
     let aborted = json!({"topic": "sources-warn", "records": [record("a")], "transaction": "abort"});
     story.clients.ask("produce", aborted).await;
     story.clients.ask("produce", json!({"topic": "sources-warn", "records": [record("b"), record("c")]})).await;

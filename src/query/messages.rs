@@ -10,7 +10,6 @@ use crate::api::dlq_query::{
 };
 use crate::api::{CLIPPED_MESSAGE, Selection, clip};
 use crate::kafka::Coordinates;
-use crate::kafka::dead_letter::DeadLetter;
 use crate::kafka::record::Record;
 use crate::replay::messages::original::Payload;
 use crate::replay::messages::selection::cause;
@@ -77,7 +76,7 @@ pub fn row<T>(queue: &Queue<'_>, opened: &Opened<T>, excerpts: Option<Excerpts>)
         error: clip(&letter.message, CLIPPED_MESSAGE),
         deliveries: letter.deliveries,
         returns: if found.replaced { 0 } else { queue.past.attempts(letter) },
-        state: state(queue, letter, found.replaced),
+        state: state(queue, opened),
         origin: match found.payload {
             Payload::Original => Origin::Source,
             Payload::Copy => Origin::Copy,
@@ -93,9 +92,9 @@ pub fn place(at: &Coordinates) -> Place {
     Place { topic: at.topic.clone(), partition: at.partition, offset: at.offset }
 }
 
-fn state(queue: &Queue<'_>, letter: &DeadLetter, replaced: bool) -> MessageState {
-    match queue.past.earlier(letter).or_else(|| queue.past.earlier_of_message(letter, replaced)) {
-        _ if queue.past.is_in_doubt(letter) => MessageState::Uncertain,
+fn state<T>(queue: &Queue<'_>, opened: &Opened<T>) -> MessageState {
+    match &opened.earlier {
+        _ if queue.past.is_in_doubt(&opened.letter) => MessageState::Uncertain,
         Some(earlier) if earlier.dismissed => MessageState::Dismissed,
         Some(earlier) if earlier.uncertain => MessageState::Uncertain,
         Some(_) => MessageState::Replayed,

@@ -16,11 +16,13 @@ pub struct Replayed {
     uncertain: Sightings,
     /// What was sent or is uncertain of source topics that are others today.
     of_others: Sightings,
-    /// The dead letters that the replays of these have selected, by uid.
-    selected: HashMap<Arc<str>, PartitionSets>,
+    /// The replays of these, by uid.
+    others_by: HashMap<Arc<str>, OfOthers>,
     dismissed: Sightings,
     /// By target partition.
     copies: Sightings,
+    /// The ends of the dead-letter topic before a replay's first send, by uid.
+    ends_before: HashMap<Arc<str>, BTreeMap<i32, i64>>,
     /// Dead letters that were sent or are uncertain, by partition of the dead-letter topic.
     letters: Letters,
     /// Those of them that no replay has committed.
@@ -43,6 +45,14 @@ pub struct Sighting {
     /// `namespace/name` of the replay object.
     pub replay: Arc<str>,
     pub uid: Arc<str>,
+}
+
+/// The dead letters of a replay that has sent from source topics that are others today.
+#[derive(Clone, Debug)]
+struct OfOthers {
+    selected: PartitionSets,
+    /// Those from such topics that were sent or are uncertain.
+    taken: PartitionSets,
 }
 
 /// Copies on one target partition, and the dead letters of one partition that they pair up with by rank.
@@ -100,6 +110,7 @@ impl Replayed {
     fn add(&mut self, replay: &ReplayHistory, to: Option<&str>, counts: &impl Fn((&str, TopicId)) -> bool) {
         let Some(start) = &replay.start else { return };
         let by = Sighting { at: 0, replay: format!("{}/{}", start.namespace, start.name).into(), uid: uid(start) };
+        self.ends_before.insert(by.uid.clone(), start.dead_letter_ends.clone());
         let sent = || replay.sent_moves().filter(|(of, ..)| of.is_to(to));
         let uncertain = || replay.uncertain_moves().filter(|(of, ..)| of.is_to(to));
         for (of, _, at) in sent().chain(uncertain()) {
@@ -117,8 +128,10 @@ impl Replayed {
             let seen = if is_current(of) { &mut self.uncertain } else { &mut self.of_others };
             see(seen, (&of.source, &of.source_offsets), at, &by);
         }
-        if sent().chain(uncertain()).any(|(of, ..)| !is_current(of)) {
-            self.selected.insert(uid(start), start.selected.clone());
+        for (of, ..) in sent().chain(uncertain()).filter(|(of, ..)| !is_current(of)) {
+            let first = || OfOthers { selected: start.selected.clone(), taken: PartitionSets::new() };
+            let taken = &mut self.others_by.entry(by.uid.clone()).or_insert_with(first).taken;
+            taken.entry(of.letter_partition).or_default().union_with(&of.letters);
         }
         for entry in &replay.dismissed {
             entry.gone.iter().for_each(|gone| see(&mut self.handled, gone, entry.at, &by));
@@ -168,14 +181,20 @@ impl Replayed {
         latest(self.uncertain.get(&source.topic_partition())?, source.offset)
     }
 
-    /// The latest replay that sent the letter's message by another dead letter, or may have, where the source topic was made anew.
-    /// What was sent from that place before the letter was written was another message. So it was if that replay had selected
-    /// this letter too: it had told their copies apart.
-    pub fn was_sent_of_other(&self, letter: &DeadLetter) -> Option<Sighting> {
-        let is_selected = |sets: &PartitionSets| by_partition::contains(sets, letter.partition, letter.offset);
-        let is_apart = |seen: &Sighting| letter.has_copy && self.selected.get(&seen.uid).is_some_and(is_selected);
-        let sets = self.of_others.get(&letter.source.topic_partition())?.iter();
-        latest(sets.filter(|(_, seen)| seen.at >= letter.timestamp && !is_apart(seen)), letter.source.offset)
+    /// The replays that may have sent the letter's message by another dead letter, where the source topic was made anew. What was
+    /// sent from that place before the letter was written was another message. So it was if that replay had selected this letter
+    /// too: it had told their copies apart.
+    pub fn sent_of_other(&self, letter: &DeadLetter) -> impl Iterator<Item = &Sighting> {
+        let is_selected = |of: &OfOthers| by_partition::contains(&of.selected, letter.partition, letter.offset);
+        let is_apart = move |seen: &Sighting| letter.has_copy && self.others_by.get(&seen.uid).is_some_and(is_selected);
+        let sets = self.of_others.get(&letter.source.topic_partition()).into_iter().flatten();
+        let from_there = sets.filter(|(offsets, _)| offsets.contains(letter.source.offset)).map(|(_, seen)| seen);
+        from_there.filter(move |seen| seen.at >= letter.timestamp && !is_apart(seen))
+    }
+
+    /// The dead letters that this replay has sent, or may have, of source topics that are others today.
+    pub fn taken_of_others(&self, uid: &str) -> Option<&PartitionSets> {
+        self.others_by.get(uid).map(|of| &of.taken)
     }
 
     /// The latest object that marked the message at `source` as handled.
@@ -191,6 +210,14 @@ impl Replayed {
     /// The replay that sent the copy at `target`.
     pub fn came_back_from(&self, target: &Coordinates) -> Option<Sighting> {
         latest(self.copies.get(&target.topic_partition())?, target.offset)
+    }
+
+    /// Whether a replay has put a copy at the letter's source after the letter was written. Then that topic was made anew, and
+    /// the copy may well be of the same message, but it has not come back.
+    pub fn is_before_copy(&self, letter: &DeadLetter) -> bool {
+        // There may be thousands of replays, and most messages are no copies.
+        let by = (self.attempt_of(&letter.source) > 0).then(|| self.came_back_from(&letter.source)).flatten();
+        by.and_then(|by| self.ends_before.get(&by.uid)?.get(&letter.partition)).is_some_and(|end| letter.offset < *end)
     }
 
     /// The dead letter whose message the copy at `place` is, by partition and offset: where the look is at another topic than that

@@ -8,6 +8,7 @@ mod tests;
 
 use super::glimpse::{Glimpse, Wanted};
 use super::past::Past;
+use super::sent_copies::SentCopies;
 use super::topics::{TopicFacts, look_up};
 use super::{ObserveError, Scope};
 use crate::kafka::dead_letter::{self, Cause, DeadLetter};
@@ -17,7 +18,7 @@ use crate::kafka::record::{Header, Headers, Record};
 use crate::kafka::{Coordinates, Isolation, Span};
 use crate::replay::Millis;
 use crate::replay::messages::letter::Letter;
-use crate::replay::messages::original::{self, Found, LetterFacts, Payload};
+use crate::replay::messages::original::{self, Fingerprint, Found, LetterFacts, Payload};
 use crate::replay::messages::outgoing;
 use crate::replay::messages::selection::{Filter, Matcher};
 use crate::replay::now;
@@ -38,6 +39,7 @@ pub struct Pass<'a> {
     past: &'a Past,
     committed: Fetcher,
     all: Fetcher,
+    sent_copies: SentCopies,
     now: i64,
     /// Dead letters that were left out because their messages were sent by way of earlier ones.
     answered: PartitionSets,
@@ -82,6 +84,7 @@ impl<'a> Pass<'a> {
             past,
             committed,
             all,
+            sent_copies: SentCopies::default(),
             now: now(),
             answered: PartitionSets::new(),
             near_header: OnceLock::new(),
@@ -100,6 +103,7 @@ impl<'a> Pass<'a> {
         while let Some(batch) = reader.next_batch().await {
             let candidates = self.choose(batch?);
             self.look_up_sources(&candidates).await?;
+            self.read_sent_copies(&candidates).await?;
             let originals = self.originals(&candidates).await?;
             for candidate in candidates {
                 if self.matcher.limit().is_some_and(|limit| self.survey.messages >= limit) {
@@ -200,6 +204,14 @@ impl<'a> Pass<'a> {
         Ok(())
     }
 
+    async fn read_sent_copies(&mut self, candidates: &[Candidate]) -> Result<(), ObserveError> {
+        let replays: BTreeMap<_, _> = candidates.iter().flat_map(|one| self.past.to_compare(&one.letter)).collect();
+        for (uid, taken) in replays {
+            self.sent_copies.read(self.at, uid, taken).await?;
+        }
+        Ok(())
+    }
+
     /// What is there now at the candidates' sources. A lock that timed out over a transaction marker leaves a dead letter
     /// of no message, and compaction takes messages away, so being in the log is not enough.
     async fn originals(&self, candidates: &[Candidate]) -> Result<Originals, ObserveError> {
@@ -255,7 +267,8 @@ impl<'a> Pass<'a> {
             self.survey.phantoms += 1;
             return self.survey.note_redundant(letter);
         }
-        let found = self.find(letter, candidate.copy.as_ref().map(original::fingerprint), there);
+        let copy = candidate.copy.as_ref().map(original::fingerprint);
+        let found = self.find(letter, copy, there);
         // Where a message was before its topic was made anew a copy of another one may be.
         let attempts = if found.replaced { 0 } else { self.past.attempts(letter) };
         if !self.matcher.matches_attempts(attempts) {
@@ -267,7 +280,7 @@ impl<'a> Pass<'a> {
         if !self.matches_content(&candidate, found.payload, record) {
             return;
         }
-        let earlier = candidate.earlier.clone().or_else(|| self.past.earlier_of_message(letter, found.replaced));
+        let earlier = candidate.earlier.clone().or_else(|| self.earlier_of_message(letter, found, copy));
         if let Some(earlier) = earlier.as_ref().filter(|_| !self.matcher.includes_replayed()) {
             self.survey.note_redundant(letter);
             return self.survey.leave_out_replayed(earlier);
@@ -280,6 +293,15 @@ impl<'a> Pass<'a> {
         let message = letter.message.clone();
         let entry = Entry { message: &message, earlier, origin, ..self.examine(&candidate, found, record, originals) };
         self.survey.add(Letter::new(candidate.letter, attempts + 1), entry);
+    }
+
+    /// The replay that sent or dismissed the message by another of its dead letters.
+    fn earlier_of_message(&self, letter: &DeadLetter, found: Found, copy: Option<Fingerprint>) -> Option<Earlier> {
+        if !found.replaced {
+            return self.past.earlier_of_message(letter);
+        }
+        let is_ruled_out = |uid: &str| copy.is_some_and(|copy| self.sent_copies.rules_out(uid, &letter.source, &copy));
+        self.past.earlier_of_replaced(letter, is_ruled_out)
     }
 
     /// What is to be said of the `record` that would be sent, or of its absence.
@@ -352,7 +374,7 @@ impl<'a> Pass<'a> {
         was_answered
     }
 
-    fn find(&self, letter: &DeadLetter, copy: Option<original::Fingerprint>, there: Option<&Glimpse>) -> Found {
+    fn find(&self, letter: &DeadLetter, copy: Option<Fingerprint>, there: Option<&Glimpse>) -> Found {
         let facts = self.topics.get(&letter.source.topic);
         let past_end = facts.is_some_and(|facts| facts.ends_before(&letter.source));
         let source_is_other = past_end || self.past.is_source_other(letter);

@@ -76,15 +76,25 @@ impl Past {
         self.index.cut_off()
     }
 
-    /// Whether its message was, as a message may have two dead letters. `replaced`: at its source another message is today.
-    pub fn earlier_of_message(&self, letter: &DeadLetter, replaced: bool) -> Option<Earlier> {
+    /// Whether its message was, as a message may have two dead letters. For a message of the source topic as it is today.
+    pub fn earlier_of_message(&self, letter: &DeadLetter) -> Option<Earlier> {
         let source = &letter.source;
-        if replaced {
-            return self.index.was_sent_of_other(letter).map(earlier);
-        }
         let handled = || self.index.was_dismissed(source).map(dismissed);
         let cut_off = || self.index.was_uncertain(source).map(|seen| uncertain(handled().unwrap_or(earlier(seen))));
         self.index.was_sent(source).map(earlier).or_else(cut_off).or_else(handled)
+    }
+
+    /// The same for a message of a topic that was made anew since. `is_ruled_out`: for the replay of that uid.
+    pub fn earlier_of_replaced(&self, letter: &DeadLetter, is_ruled_out: impl Fn(&str) -> bool) -> Option<Earlier> {
+        let possible = self.index.sent_of_other(letter).filter(|seen| !is_ruled_out(&seen.uid));
+        possible.max_by_key(|seen| seen.at).cloned().map(earlier)
+    }
+
+    /// The replays that only the copies can rule out, by uid, and the dead letters that hold those.
+    pub fn to_compare(&self, letter: &DeadLetter) -> impl Iterator<Item = (&str, &PartitionSets)> {
+        let is_open = || letter.has_copy && self.earlier(letter).is_none();
+        let possible = self.index.sent_of_other(letter).filter(move |_| is_open());
+        possible.filter_map(|seen| Some((&*seen.uid, self.index.taken_of_others(&seen.uid)?)))
     }
 
     /// The dead letter of the same message that was replayed to another topic than the target, before it came back as this one: its
@@ -105,7 +115,7 @@ impl Past {
 
     /// The replay after which the message came back as this dead letter.
     pub fn came_back(&self, letter: &DeadLetter) -> Option<Earlier> {
-        let back = self.index.came_back_from(&letter.source)?;
+        let back = self.index.came_back_from(&letter.source).filter(|_| !self.index.is_before_copy(letter))?;
         Some(Earlier { came_back: true, ..earlier(back) })
     }
 
@@ -122,6 +132,7 @@ impl Past {
     /// Whether the dead letter is from before its source topic was made anew.
     pub fn is_source_other(&self, letter: &DeadLetter) -> bool {
         self.identities.others_until.get(&letter.source.topic).is_some_and(|until| letter.timestamp <= *until)
+            || self.index.is_before_copy(letter)
     }
 
     /// Whether its source topic certainly is what it was then.

@@ -7,6 +7,7 @@ use crate::kafka::reader::Fetcher;
 use crate::kafka::record::Record;
 use crate::kafka::{Coordinates, Span};
 use crate::replay::messages::original::{Found, Payload, fingerprint};
+use crate::replay::preview::survey::Earlier;
 use bytes::BytesMut;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Mutex, PoisonError};
@@ -38,6 +39,8 @@ pub struct Opened<T> {
     pub letter: DeadLetter,
     pub found: Found,
     pub record: Option<T>,
+    /// The replay that sent or dismissed the message, by this dead letter or another.
+    pub earlier: Option<Earlier>,
     /// Whether the source topic may not be read.
     pub is_closed: bool,
 }
@@ -89,6 +92,7 @@ impl<'a> Stepwise<'a> {
     pub async fn check(&mut self, slots: Vec<Slot>) -> Result<Checked, ObserveError> {
         let candidates: Vec<_> = slots.into_iter().filter_map(|slot| Some(*slot.candidate?)).collect();
         self.look_up_sources(&candidates).await?;
+        self.pass.read_sent_copies(&candidates).await?;
         Ok(Checked { originals: self.pass.originals(&candidates).await?, candidates: candidates.into_iter() })
     }
 
@@ -120,6 +124,7 @@ impl<'a> Stepwise<'a> {
         let are_there: Vec<_> = places.iter().map(|at| letters.get(at).is_some_and(Option::is_some)).collect();
         let (candidates, copies): (Vec<_>, Vec<_>) = places.iter().filter_map(|at| letters.take(at)?).unzip();
         self.look_up_sources(&candidates).await?;
+        self.pass.read_sent_copies(&candidates).await?;
         let sources = candidates.iter().map(|candidate| &candidate.letter.source);
         let sources: Vec<_> = sources.filter(|source| self.pass.can_be_read(source)).collect();
         let wanted = Wanted { fingerprint: true, hashes: false, room: usize::MAX };
@@ -134,7 +139,9 @@ impl<'a> Stepwise<'a> {
                 Payload::Unavailable => None,
             };
             let is_closed = self.pass.topics.get(&letter.source.topic).is_some_and(TopicFacts::is_closed);
-            Opened { letter, found, record, is_closed }
+            let earlier =
+                self.pass.past.earlier(&letter).or_else(|| self.pass.earlier_of_message(&letter, found, copy));
+            Opened { letter, found, record, earlier, is_closed }
         };
         let mut opened = candidates.into_iter().zip(copies).map(open);
         Ok(are_there.into_iter().map(|is_there| if is_there { opened.next() } else { None }).collect())

@@ -78,9 +78,7 @@ pub(super) fn headers_lost(case: &Case<'_>) -> Vec<Problem> {
     some(survey.copy_only, |copies| {
         let replaced = match count(&survey.replaced_with_copy) {
             0 => String::new(),
-            replaced => {
-                format!("; in the place of {replaced} of them another record is now, as of a topic that was made anew")
-            }
+            replaced => format!("; for {replaced} of them the topic was made anew since"),
         };
         let message = format!(
             "{copies} <message is|messages are> gone from <its|their> source topic and would be sent from the copy in the dead letter, without <its|their> headers{replaced}"
