@@ -191,6 +191,8 @@ async fn an_operator_that_is_down_is_named_and_nothing_is_claimed() {
         user.reads("check", 1, &silent),
         user.reads("pause running", 3, &["has not confirmed it"]),
     );
+    let status = user.run("status running", 3).await;
+    assert!(status.contains("No news for a while") && !status.contains("It goes on"), "{status}");
     assert_eq!(objects(&story).await, ["running"]);
 }
 

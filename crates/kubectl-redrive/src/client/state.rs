@@ -6,6 +6,7 @@ use redrive_api::dlq_query::Activity;
 use redrive_api::outcome::{self, Reason};
 use redrive_api::{Action, Condition, DLQReplay, DLQReplaySpec, Preview, Progress, Step, Strategy};
 use redrive_api::{Problem, ProblemType, REPLAY_REQUESTED_BY, Returned, conditions};
+use std::time::Duration;
 
 fn conditions(replay: &DLQReplay) -> &[Condition] {
     replay.status.as_ref().map(|status| status.conditions.as_slice()).unwrap_or_default()
@@ -33,6 +34,12 @@ pub fn is_running(replay: &DLQReplay) -> bool {
 /// Whether the status speaks of the spec as it is now.
 pub fn is_heard(replay: &DLQReplay) -> bool {
     is_over(replay) || replay.status.as_ref().is_some_and(|of| of.observed_generation == replay.metadata.generation)
+}
+
+/// For how long nobody has written to it.
+pub fn quiet(replay: &DLQReplay, now: Timestamp) -> Duration {
+    let last = replay.metadata.managed_fields.iter().flatten().filter_map(|write| write.time.as_ref()).max();
+    last.and_then(|time| now.duration_since(time.0).try_into().ok()).unwrap_or_default()
 }
 
 /// Whether the preview of the spec as it is now is there, or never will be.

@@ -6,6 +6,7 @@ use crate::client::{Cluster, Failure, FailureKind, OPERATOR_TIMEOUT, state};
 use crate::terminal::{Live, Page, Tone};
 use futures::FutureExt;
 use futures::future::{BoxFuture, Shared, pending};
+use jiff::Timestamp;
 use kube::ResourceExt;
 use redrive_api::DLQReplay;
 use std::time::{Duration, Instant};
@@ -78,7 +79,10 @@ pub fn conclude(session: &Session, replay: &DLQReplay) -> Result<Exit, Failure> 
     let mut page = picture::draw(&session.cluster, replay, session.printer.stream().can_draw());
     if Exit::of(replay) == Exit::GoesOn {
         let watch = session.cluster.command(&format!("status {} --watch", replay.name_any()));
-        page.text(format!("It goes on. Follow it:   {watch}"));
+        match silence(&session.cluster, replay, state::quiet(replay, Timestamp::now())) {
+            Some(warning) => page.toned(Tone::Warning, warning).text(format!("Follow it:   {watch}")),
+            None => page.text(format!("It goes on. Follow it:   {watch}")),
+        };
     }
     session.printer.print_object(&page, replay)?;
     Ok(Exit::of(replay))
@@ -88,7 +92,7 @@ async fn watch(session: &Session, replay: &mut DLQReplay, live: &mut Live) -> Re
     let (mut cluster, mut heard, mut trouble) = (session.cluster.clone(), Instant::now(), None);
     while Exit::of(replay) == Exit::GoesOn {
         let note = trouble.as_ref().map(|failure| format!("Trying again; the replay does not depend on it. {failure}"));
-        live.show(&running(session, replay, note.or_else(|| silence(&cluster, replay, heard))))?;
+        live.show(&running(session, replay, note.or_else(|| silence(&cluster, replay, heard.elapsed()))))?;
         match look(session, &mut cluster, replay, trouble.take().is_some()).await {
             Ok(now) if now.status == replay.status => *replay = now,
             Ok(now) => (*replay, heard) = (now, Instant::now()),
@@ -115,9 +119,9 @@ async fn look(
     cluster.changed(replay).await
 }
 
-fn silence(cluster: &Cluster, replay: &DLQReplay, heard: Instant) -> Option<String> {
+fn silence(cluster: &Cluster, replay: &DLQReplay, quiet: Duration) -> Option<String> {
     let usual = if state::is_heard(replay) { QUIET } else { OPERATOR_TIMEOUT };
-    (heard.elapsed() > usual)
+    (quiet > usual)
         .then(|| format!("No news for a while. See whether the operator runs:   {}", cluster.command("check")))
 }
 

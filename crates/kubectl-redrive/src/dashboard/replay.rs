@@ -160,9 +160,8 @@ fn in_hand(step: &Step, now: Timestamp) -> String {
 }
 
 fn message(visit: &Visit, replay: &DLQReplay, now: Timestamp) -> Option<String> {
-    let asked = replay.metadata.managed_fields.iter().flatten().filter_map(|write| write.time.as_ref()).max();
     if !state::is_heard(replay) {
-        let is_late = asked.is_some_and(|time| now.duration_since(time.0).unsigned_abs() > OPERATOR_TIMEOUT);
+        let is_late = state::quiet(replay, now) > OPERATOR_TIMEOUT;
         return is_late.then(|| visit.cluster.operator_is_silent().message);
     }
     Some(view::sentence(&visit.cluster.retold(state::message(replay)))).filter(|message| !message.is_empty())
