@@ -190,8 +190,9 @@ pub fn interrupted(before: Option<&Claim>, account: &Account) -> String {
         ),
         None => "the operator process that ran this replay ended or lost its lease in the middle".to_string(),
     };
+    let uncertain = if count(&account.uncertain) == 0 { "; none is uncertain" } else { "" };
     format!(
-        "{how}: {} of {} sent{}. status.sent and status.uncertain list them",
+        "{how}: {} of {} sent{}{uncertain}. status.sent lists what was sent",
         tally.sent,
         tally.selected,
         tally.rest()
