@@ -1,7 +1,7 @@
 //! Source topics that are not what they were when their messages were dead-lettered.
 
 use crate::query;
-use crate::support::{Found, Story, accept, base64, forged, message, until};
+use crate::support::{Found, Story, accept, base64, forged, message, reject, until};
 use redrive::api::dlq_query::{Message, MessageState, MessagesQuestion};
 use redrive::api::{Preview, Problem, ProblemType, SourceStatus};
 use serde_json::{Value, json};
@@ -173,6 +173,44 @@ async fn a_message_of_an_old_topic_is_not_sent_again_once_the_dead_letter_it_wen
     story.create_replay("again", json!({"action": "Replay"})).await;
     let (reason, status) = story.finished("again").await;
     assert_eq!(reason, "NothingSelected", "{}", message(&status));
+}
+
+#[tokio::test]
+async fn a_second_dead_letter_stays_replayed_or_dismissed_once_its_topic_is_made_anew() {
+    let rows = [("Replay", MessageState::Replayed), ("Dismiss", MessageState::Dismissed)];
+    for (action, state) in rows {
+        let name = format!("sources-second-{}", action.to_lowercase());
+        let story = Story::begin(&name).await.and_dead_letters(1, json!({"copyRecords": true})).await;
+        start_consumer(&story).await;
+        story.create_replay("first", json!({"action": action})).await;
+        story.finished("first").await;
+        story.clients.stop_share_consumer(&name).await;
+        forge_second_letter(&story).await;
+        make_anew(&story).await;
+        story.create_replay("again", json!({})).await;
+        assert_eq!(story.previewed("again").await.messages, 0, "{action}");
+        let all = json!({"selection": {"includeReplayed": true}});
+        assert_eq!(listed(&story, all, state).await, ["v0"]);
+    }
+}
+
+#[tokio::test]
+async fn what_came_back_is_known_after_its_topic_was_made_anew_and_is_not_what_failed_there_since() {
+    let story = Story::begin("sources-back").await.and_dead_letters(1, json!({"copyRecords": true})).await;
+    story.start_consumer(reject()).await;
+    story.create_replay("first", json!({"action": "Replay"})).await;
+    let (reason, status) = story.finished("first").await;
+    assert_eq!(reason, "MessagesReturned", "{}", message(&status));
+    let before = known_source(&story, |_| true).await;
+    story.clients.stop_share_consumer("sources-back").await;
+    make_anew(&story).await;
+    // The second is where the copy was.
+    let others = ["new0", "new1"].map(|value| json!({"partition": 0, "value": base64(value)}));
+    story.clients.ask("produce", json!({"topic": story.name, "records": others})).await;
+    story.reject_until(4).await;
+    // Until the queue has noticed, all dead letters count as of the old topic.
+    known_source(&story, |source| source.id != before.id).await;
+    assert_eq!(listed(&story, json!({"returnedFrom": "first"}), MessageState::Open).await, ["v0"]);
 }
 
 #[tokio::test]

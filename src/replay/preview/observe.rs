@@ -8,7 +8,7 @@ mod past;
 #[cfg(test)]
 pub mod samples;
 mod scope;
-mod sent_copies;
+mod taken_copies;
 mod topics;
 
 pub use pass::stepwise::{Checked, Opened, Slot, Stepwise};

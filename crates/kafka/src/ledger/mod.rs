@@ -9,6 +9,7 @@ mod entry;
 mod error;
 mod histories;
 mod history;
+mod remade;
 mod replayed;
 mod topic;
 
@@ -21,6 +22,7 @@ pub use entry::{
 pub use error::LedgerError;
 pub use histories::Histories;
 pub use history::{History, ReplayHistory};
+pub use remade::Taken;
 pub use replayed::{Replayed, Sighting};
 pub use topic::{Ledger, LedgerSpec, MAX_ENTRY_BYTES, Remains};
 

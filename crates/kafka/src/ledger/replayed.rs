@@ -1,7 +1,8 @@
 //! "Already replayed, when, and by which?", answered for each dead letter from the ledger alone.
 
-use super::entry::{Move, Start};
+use super::entry::{Dismissed, Move, Start};
 use super::history::{History, ReplayHistory, may_be_to};
+use super::remade::{Part, Remade, Taken, from_place};
 use crate::dead_letter::DeadLetter;
 use crate::offset_set::{OffsetSet, PartitionSets, by_partition};
 use crate::{Coordinates, TopicId, TopicPartition};
@@ -14,13 +15,12 @@ use std::sync::Arc;
 pub struct Replayed {
     sent: Sightings,
     uncertain: Sightings,
-    /// What was sent or is uncertain of source topics that are others today.
-    of_others: Sightings,
-    /// The replays of these, by uid.
-    others_by: HashMap<Arc<str>, OfOthers>,
+    remade: Remade,
     dismissed: Sightings,
     /// By target partition.
     copies: Sightings,
+    /// On targets that were made anew since.
+    lost_copies: Sightings,
     /// The ends of the dead-letter topic before a replay's first send, by uid.
     ends_before: HashMap<Arc<str>, BTreeMap<i32, i64>>,
     /// Dead letters that were sent or are uncertain, by partition of the dead-letter topic.
@@ -47,14 +47,6 @@ pub struct Sighting {
     pub uid: Arc<str>,
 }
 
-/// The dead letters of a replay that has sent from source topics that are others today.
-#[derive(Clone, Debug)]
-struct OfOthers {
-    selected: PartitionSets,
-    /// Those from such topics that were sent or are uncertain.
-    taken: PartitionSets,
-}
-
 /// Copies on one target partition, and the dead letters of one partition that they pair up with by rank.
 #[derive(Clone, Debug)]
 struct Origin {
@@ -67,7 +59,7 @@ struct Origin {
 type Letters = HashMap<i32, Vec<(OffsetSet, Sighting)>>;
 
 /// By partition, one set and sighting for each replay.
-type Sightings = HashMap<TopicPartition, Vec<(OffsetSet, Sighting)>>;
+pub(super) type Sightings = HashMap<TopicPartition, Vec<(OffsetSet, Sighting)>>;
 
 impl History {
     /// What was sent again for `group`, to be asked for each dead letter; without what was sent to or from topics that were made
@@ -120,28 +112,17 @@ impl Replayed {
             entry.unlocated.iter().for_each(|unlocated| see(&mut self.letters, unlocated, entry.at, &by));
         }
         let is_current = |of: &Move| counts((&of.source.topic, of.source_id));
-        for (of, _, at) in sent() {
-            let seen = if is_current(of) { &mut self.sent } else { &mut self.of_others };
-            see(seen, (&of.source, &of.source_offsets), at, &by);
+        for (of, _, at) in sent().filter(|(of, ..)| is_current(of)) {
+            see(&mut self.sent, (&of.source, &of.source_offsets), at, &by);
         }
-        for (of, _, at) in uncertain() {
-            let seen = if is_current(of) { &mut self.uncertain } else { &mut self.of_others };
-            see(seen, (&of.source, &of.source_offsets), at, &by);
+        for (of, _, at) in uncertain().filter(|(of, ..)| is_current(of)) {
+            see(&mut self.uncertain, (&of.source, &of.source_offsets), at, &by);
         }
-        for (of, ..) in sent().chain(uncertain()).filter(|(of, ..)| !is_current(of)) {
-            let first = || OfOthers { selected: start.selected.clone(), taken: PartitionSets::new() };
-            let taken = &mut self.others_by.entry(by.uid.clone()).or_insert_with(first).taken;
-            taken.entry(of.letter_partition).or_default().union_with(&of.letters);
+        for (of, _, at) in sent().chain(uncertain()).filter(|(of, ..)| !is_current(of)) {
+            let (letters, source) = ((of.letter_partition, &of.letters), (&of.source, &of.source_offsets));
+            self.remade.add(start, Part { letters, source, source_id: of.source_id }, at, &by);
         }
-        for entry in &replay.dismissed {
-            entry.gone.iter().for_each(|gone| see(&mut self.handled, gone, entry.at, &by));
-            for of in &entry.letters {
-                see(&mut self.handled, (&of.letter_partition, &of.letters), entry.at, &by);
-            }
-            for of in entry.letters.iter().filter(|of| counts((&of.source.topic, of.source_id))) {
-                see(&mut self.dismissed, (&of.source, &of.source_offsets), entry.at, &by);
-            }
-        }
+        replay.dismissed.iter().for_each(|entry| self.add_dismissed(start, entry, &by, counts));
         for (of, _, at) in replay.sent_moves().chain(replay.uncertain_moves()) {
             if counts((&of.target.topic, of.target_id)) {
                 let attempts = self.attempts.entry(of.target.clone()).or_default();
@@ -152,6 +133,26 @@ impl Replayed {
                     let origin = Origin { copies, partition: of.letter_partition, letters };
                     self.origins.entry(of.target.clone()).or_default().push(origin);
                 }
+            } else {
+                see(&mut self.lost_copies, (&of.target, &of.target_offsets), at, &by);
+            }
+        }
+    }
+
+    fn add_dismissed(
+        &mut self,
+        start: &Start,
+        entry: &Dismissed,
+        by: &Sighting,
+        counts: &impl Fn((&str, TopicId)) -> bool,
+    ) {
+        entry.gone.iter().for_each(|gone| see(&mut self.handled, gone, entry.at, by));
+        for of in &entry.letters {
+            let (letters, source) = ((of.letter_partition, &of.letters), (&of.source, &of.source_offsets));
+            see(&mut self.handled, (&of.letter_partition, &of.letters), entry.at, by);
+            match counts((&of.source.topic, of.source_id)) {
+                true => see(&mut self.dismissed, source, entry.at, by),
+                false => self.remade.add(start, Part { letters, source, source_id: of.source_id }, entry.at, by),
             }
         }
     }
@@ -181,20 +182,9 @@ impl Replayed {
         latest(self.uncertain.get(&source.topic_partition())?, source.offset)
     }
 
-    /// The replays that may have sent the letter's message by another dead letter, where the source topic was made anew. What was
-    /// sent from that place before the letter was written was another message. So it was if that replay had selected this letter
-    /// too: it had told their copies apart.
-    pub fn sent_of_other(&self, letter: &DeadLetter) -> impl Iterator<Item = &Sighting> {
-        let is_selected = |of: &OfOthers| by_partition::contains(&of.selected, letter.partition, letter.offset);
-        let is_apart = move |seen: &Sighting| letter.has_copy && self.others_by.get(&seen.uid).is_some_and(is_selected);
-        let sets = self.of_others.get(&letter.source.topic_partition()).into_iter().flatten();
-        let from_there = sets.filter(|(offsets, _)| offsets.contains(letter.source.offset)).map(|(_, seen)| seen);
-        from_there.filter(move |seen| seen.at >= letter.timestamp && !is_apart(seen))
-    }
-
-    /// The dead letters that this replay has sent, or may have, of source topics that are others today.
-    pub fn taken_of_others(&self, uid: &str) -> Option<&PartitionSets> {
-        self.others_by.get(uid).map(|of| &of.taken)
+    /// The replays that may have taken the letter's message by another dead letter, where the source topic was made anew.
+    pub fn taken_of_remade(&self, letter: &DeadLetter) -> impl Iterator<Item = Taken<'_>> {
+        self.remade.taken_from(letter)
     }
 
     /// The latest object that marked the message at `source` as handled.
@@ -217,7 +207,16 @@ impl Replayed {
     pub fn is_before_copy(&self, letter: &DeadLetter) -> bool {
         // There may be thousands of replays, and most messages are no copies.
         let by = (self.attempt_of(&letter.source) > 0).then(|| self.came_back_from(&letter.source)).flatten();
-        by.and_then(|by| self.ends_before.get(&by.uid)?.get(&letter.partition)).is_some_and(|end| letter.offset < *end)
+        by.is_some_and(|by| self.is_before(letter, &by.uid))
+    }
+
+    /// Whether that replay had put a copy at the letter's source, in a topic that was made anew since.
+    pub fn names_lost_copy(&self, letter: &DeadLetter, uid: &str) -> bool {
+        from_place(&self.lost_copies, letter).any(|by| *by.uid == *uid) && !self.is_before(letter, uid)
+    }
+
+    fn is_before(&self, letter: &DeadLetter, uid: &str) -> bool {
+        self.ends_before.get(uid).and_then(|ends| ends.get(&letter.partition)).is_some_and(|end| letter.offset < *end)
     }
 
     /// The dead letter whose message the copy at `place` is, by partition and offset: where the look is at another topic than that
@@ -249,7 +248,7 @@ fn uid(start: &Start) -> Arc<str> {
 }
 
 /// A replay's moves follow each other, so its set is the last one, if there is one.
-fn see<P: Clone + Eq + Hash>(
+pub(super) fn see<P: Clone + Eq + Hash>(
     sightings: &mut HashMap<P, Vec<(OffsetSet, Sighting)>>,
     (place, new): (&P, &OffsetSet),
     at: i64,

@@ -8,7 +8,7 @@ mod tests;
 
 use super::glimpse::{Glimpse, Wanted};
 use super::past::Past;
-use super::sent_copies::SentCopies;
+use super::taken_copies::TakenCopies;
 use super::topics::{TopicFacts, look_up};
 use super::{ObserveError, Scope};
 use crate::kafka::dead_letter::{self, Cause, DeadLetter};
@@ -39,7 +39,7 @@ pub struct Pass<'a> {
     past: &'a Past,
     committed: Fetcher,
     all: Fetcher,
-    sent_copies: SentCopies,
+    taken_copies: TakenCopies,
     now: i64,
     /// Dead letters that were left out because their messages were sent by way of earlier ones.
     answered: PartitionSets,
@@ -84,7 +84,7 @@ impl<'a> Pass<'a> {
             past,
             committed,
             all,
-            sent_copies: SentCopies::default(),
+            taken_copies: TakenCopies::default(),
             now: now(),
             answered: PartitionSets::new(),
             near_header: OnceLock::new(),
@@ -103,8 +103,7 @@ impl<'a> Pass<'a> {
         while let Some(batch) = reader.next_batch().await {
             let candidates = self.choose(batch?);
             self.look_up_sources(&candidates).await?;
-            self.read_sent_copies(&candidates).await?;
-            let originals = self.originals(&candidates).await?;
+            let originals = self.evidence(&candidates).await?;
             for candidate in candidates {
                 if self.matcher.limit().is_some_and(|limit| self.survey.messages >= limit) {
                     return Ok(());
@@ -204,10 +203,23 @@ impl<'a> Pass<'a> {
         Ok(())
     }
 
-    async fn read_sent_copies(&mut self, candidates: &[Candidate]) -> Result<(), ObserveError> {
-        let replays: BTreeMap<_, _> = candidates.iter().flat_map(|one| self.past.to_compare(&one.letter)).collect();
-        for (uid, taken) in replays {
-            self.sent_copies.read(self.at, uid, taken).await?;
+    /// Reads all that is needed to judge the candidates, and gives their originals.
+    async fn evidence(&mut self, candidates: &[Candidate]) -> Result<Originals, ObserveError> {
+        let originals = self.originals(candidates).await?;
+        for Candidate { letter, copy, earlier, .. } in candidates {
+            let Some(copy) = copy.as_ref().filter(|_| earlier.is_none()) else { continue };
+            let is_asked = self.past.taken_of_remade(letter).next().is_some();
+            if is_asked && self.find(letter, Some(original::fingerprint(copy)), originals.get(&letter.source)).replaced
+            {
+                self.read_taken_copies(letter).await?;
+            }
+        }
+        Ok(originals)
+    }
+
+    async fn read_taken_copies(&mut self, letter: &DeadLetter) -> Result<(), ObserveError> {
+        for taken in self.past.taken_of_remade(letter).collect::<Vec<_>>() {
+            self.taken_copies.read(self.at, taken).await?;
         }
         Ok(())
     }
@@ -300,8 +312,7 @@ impl<'a> Pass<'a> {
         if !found.replaced {
             return self.past.earlier_of_message(letter);
         }
-        let is_ruled_out = |uid: &str| copy.is_some_and(|copy| self.sent_copies.rules_out(uid, &letter.source, &copy));
-        self.past.earlier_of_replaced(letter, is_ruled_out)
+        self.past.earlier_of_replaced(letter, |taken| self.taken_copies.has(taken, &letter.source, &copy?))
     }
 
     /// What is to be said of the `record` that would be sent, or of its absence.

@@ -3,7 +3,7 @@
 use super::scope::Scope;
 use crate::api::SourceStatus;
 use crate::kafka::dead_letter::DeadLetter;
-use crate::kafka::ledger::{History, Replayed, Sighting};
+use crate::kafka::ledger::{History, Replayed, Sighting, Taken};
 use crate::kafka::offset_set::{PartitionSets, by_partition};
 use crate::kafka::{TopicId, parse_topic_id};
 use crate::replay::messages::original::CLOCKS;
@@ -84,17 +84,21 @@ impl Past {
         self.index.was_sent(source).map(earlier).or_else(cut_off).or_else(handled)
     }
 
-    /// The same for a message of a topic that was made anew since. `is_ruled_out`: for the replay of that uid.
-    pub fn earlier_of_replaced(&self, letter: &DeadLetter, is_ruled_out: impl Fn(&str) -> bool) -> Option<Earlier> {
-        let possible = self.index.sent_of_other(letter).filter(|seen| !is_ruled_out(&seen.uid));
-        possible.max_by_key(|seen| seen.at).cloned().map(earlier)
+    /// The same for a message of a topic that was made anew since. `took_it`: whether a replay did, as far as copies tell. Where
+    /// they don't, only one that came after the dead letter counts.
+    pub fn earlier_of_replaced(
+        &self,
+        letter: &DeadLetter,
+        took_it: impl Fn(&Taken<'_>) -> Option<bool>,
+    ) -> Option<Earlier> {
+        let counts = |taken: &Taken<'_>| took_it(taken).unwrap_or(taken.by.at >= letter.timestamp);
+        let last = self.taken_of_remade(letter).filter(counts).max_by_key(|taken| (!taken.dismissed, taken.by.at))?;
+        Some(Earlier { dismissed: last.dismissed, ..earlier(last.by.clone()) })
     }
 
-    /// The replays that only the copies can rule out, by uid, and the dead letters that hold those.
-    pub fn to_compare(&self, letter: &DeadLetter) -> impl Iterator<Item = (&str, &PartitionSets)> {
-        let is_open = || letter.has_copy && self.earlier(letter).is_none();
-        let possible = self.index.sent_of_other(letter).filter(move |_| is_open());
-        possible.filter_map(|seen| Some((&*seen.uid, self.index.taken_of_others(&seen.uid)?)))
+    /// The replays that come into question for that.
+    pub fn taken_of_remade(&self, letter: &DeadLetter) -> impl Iterator<Item = Taken<'_>> {
+        self.index.taken_of_remade(letter)
     }
 
     /// The dead letter of the same message that was replayed to another topic than the target, before it came back as this one: its
@@ -117,6 +121,12 @@ impl Past {
     pub fn came_back(&self, letter: &DeadLetter) -> Option<Earlier> {
         let back = self.index.came_back_from(&letter.source).filter(|_| !self.index.is_before_copy(letter))?;
         Some(Earlier { came_back: true, ..earlier(back) })
+    }
+
+    /// Whether it came back from that replay. `replaced`: its source topic was made anew since.
+    pub fn came_back_from(&self, uid: &str, letter: &DeadLetter, replaced: bool) -> bool {
+        self.came_back(letter).is_some_and(|from| from.uid == uid)
+            || (replaced && self.index.names_lost_copy(letter, uid))
     }
 
     /// How often the message was replayed before and came back.

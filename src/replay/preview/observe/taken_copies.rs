@@ -1,4 +1,4 @@
-//! Which messages earlier replays have sent of source topics that were made anew.
+//! Which messages earlier replays have sent or dismissed of source topics that were made anew.
 //!
 //! The ledger knows them by their offsets, and two old topics of one name can have had different messages at the same offset.
 //! The copies in their dead letters tell them apart. They are read only where a dead letter raises the question.
@@ -6,6 +6,7 @@
 use super::{ObserveError, Scope};
 use crate::kafka::Coordinates;
 use crate::kafka::dead_letter;
+use crate::kafka::ledger::Taken;
 use crate::kafka::offset_set::PartitionSets;
 use crate::kafka::reader::Fetcher;
 use crate::kafka::record::Record;
@@ -13,45 +14,61 @@ use crate::replay::messages::original::{Fingerprint, Payload, fingerprint};
 use crate::replay::preview::distinct::Messages;
 use bytes::BytesMut;
 use std::collections::HashMap;
+use std::sync::Arc;
 
 /// Dead letters that are read at a time.
 const BATCH: usize = 10_000;
 
-/// By the replay's uid. None where some of its dead letters are gone: any message may have been among them.
+/// By the replay's uid.
 #[derive(Default)]
-pub struct SentCopies(HashMap<String, Option<Messages>>);
+pub struct TakenCopies(HashMap<Arc<str>, Copies>);
 
-impl SentCopies {
+#[derive(Default)]
+struct Copies {
+    messages: Messages,
+    /// Retention has taken dead letters, and any message may have been among them.
+    are_some_gone: bool,
+}
+
+impl TakenCopies {
     /// Reads the dead letters that a replay has taken, once.
-    pub async fn read(&mut self, at: &Scope<'_>, uid: &str, taken: &PartitionSets) -> Result<(), ObserveError> {
-        if !self.0.contains_key(uid) {
-            self.0.insert(uid.into(), messages(at, taken).await?);
+    pub async fn read(&mut self, at: &Scope<'_>, taken: Taken<'_>) -> Result<(), ObserveError> {
+        if !self.0.contains_key(&taken.by.uid) {
+            self.0.insert(taken.by.uid.clone(), copies(at, taken.letters).await?);
         }
         Ok(())
     }
 
-    /// Whether it is certain that the replay has not sent this message.
-    pub fn rules_out(&self, uid: &str, source: &Coordinates, copy: &Fingerprint) -> bool {
-        let Some(Some(sent)) = self.0.get(uid) else { return false };
-        // A dead letter without a copy may have been of any message at its place.
-        !sent.has(source, Payload::Copy, Some(copy)) && !sent.has(source, Payload::Copy, None)
+    /// Whether the replay has taken this message. None where that can't be told.
+    pub fn has(&self, taken: &Taken<'_>, source: &Coordinates, copy: &Fingerprint) -> Option<bool> {
+        let Copies { messages, are_some_gone } = self.0.get(&taken.by.uid)?;
+        let is_there = messages.has(source, Payload::Copy, Some(copy));
+        let may_be_hidden = *are_some_gone || messages.has(source, Payload::Unavailable, None);
+        (is_there || !may_be_hidden).then_some(is_there)
     }
 }
 
-async fn messages(at: &Scope<'_>, letters: &PartitionSets) -> Result<Option<Messages>, ObserveError> {
-    let (fetcher, mut sent) = (Fetcher::new(at.settings), Messages::default());
+async fn copies(at: &Scope<'_>, letters: &PartitionSets) -> Result<Copies, ObserveError> {
+    let (fetcher, mut copies) = (Fetcher::new(at.settings), Copies::default());
     for (partition, offsets) in letters {
         let mut places = offsets.iter().map(|offset| Coordinates::new(at.dead_letter_topic, *partition, offset));
         for _ in 0..offsets.len().div_ceil(BATCH as u64) {
             let batch: Vec<_> = places.by_ref().take(BATCH).collect();
             let mut found = fetcher.fetch_as(&batch, message).await?;
-            for place in &batch {
-                let Some((source, copy)) = found.take(place).flatten() else { return Ok(None) };
-                sent.add(&source, Payload::Copy, copy.as_ref());
-            }
+            batch.iter().for_each(|place| copies.add(found.take(place).flatten()));
         }
     }
-    Ok(Some(sent))
+    Ok(copies)
+}
+
+impl Copies {
+    fn add(&mut self, message: Option<(Coordinates, Option<Fingerprint>)>) {
+        self.are_some_gone |= message.is_none();
+        if let Some((source, copy)) = message {
+            let payload = if copy.is_some() { Payload::Copy } else { Payload::Unavailable };
+            self.messages.add(&source, payload, copy.as_ref());
+        }
+    }
 }
 
 /// Where the message of a dead letter was, and its copy if it holds one.

@@ -6,7 +6,7 @@ use crate::kafka::dead_letter::{self, DeadLetter};
 use crate::kafka::reader::Fetcher;
 use crate::kafka::record::Record;
 use crate::kafka::{Coordinates, Span};
-use crate::replay::messages::original::{Found, Payload, fingerprint};
+use crate::replay::messages::original::{Fingerprint, Found, Payload, fingerprint};
 use crate::replay::preview::survey::Earlier;
 use bytes::BytesMut;
 use std::collections::{BTreeMap, BTreeSet};
@@ -92,8 +92,7 @@ impl<'a> Stepwise<'a> {
     pub async fn check(&mut self, slots: Vec<Slot>) -> Result<Checked, ObserveError> {
         let candidates: Vec<_> = slots.into_iter().filter_map(|slot| Some(*slot.candidate?)).collect();
         self.look_up_sources(&candidates).await?;
-        self.pass.read_sent_copies(&candidates).await?;
-        Ok(Checked { originals: self.pass.originals(&candidates).await?, candidates: candidates.into_iter() })
+        Ok(Checked { originals: self.pass.evidence(&candidates).await?, candidates: candidates.into_iter() })
     }
 
     /// Messages so far of which it can't be told whether they match.
@@ -124,13 +123,13 @@ impl<'a> Stepwise<'a> {
         let are_there: Vec<_> = places.iter().map(|at| letters.get(at).is_some_and(Option::is_some)).collect();
         let (candidates, copies): (Vec<_>, Vec<_>) = places.iter().filter_map(|at| letters.take(at)?).unzip();
         self.look_up_sources(&candidates).await?;
-        self.pass.read_sent_copies(&candidates).await?;
         let sources = candidates.iter().map(|candidate| &candidate.letter.source);
         let sources: Vec<_> = sources.filter(|source| self.pass.can_be_read(source)).collect();
         let wanted = Wanted { fingerprint: true, hashes: false, room: usize::MAX };
         let read = |record: Record, _: &mut BytesMut| (Glimpse::of(&record, None, wanted), keep(&record));
         let originals = self.pass.all.fetch_as(sources, read).await?;
-        let open = |(Candidate { letter, .. }, (copy, kept))| {
+        let mut opened = Vec::new();
+        for (Candidate { letter, .. }, (copy, kept)) in candidates.into_iter().zip(copies) {
             let there = originals.get(&letter.source);
             let found = self.pass.find(&letter, copy, there.map(|(facts, _)| facts));
             let record = match found.payload {
@@ -139,12 +138,24 @@ impl<'a> Stepwise<'a> {
                 Payload::Unavailable => None,
             };
             let is_closed = self.pass.topics.get(&letter.source.topic).is_some_and(TopicFacts::is_closed);
-            let earlier =
-                self.pass.past.earlier(&letter).or_else(|| self.pass.earlier_of_message(&letter, found, copy));
-            Opened { letter, found, record, earlier, is_closed }
-        };
-        let mut opened = candidates.into_iter().zip(copies).map(open);
+            let earlier = self.earlier(&letter, found, copy).await?;
+            opened.push(Opened { letter, found, record, earlier, is_closed });
+        }
+        let mut opened = opened.into_iter();
         Ok(are_there.into_iter().map(|is_there| if is_there { opened.next() } else { None }).collect())
+    }
+
+    async fn earlier(
+        &mut self,
+        letter: &DeadLetter,
+        found: Found,
+        copy: Option<Fingerprint>,
+    ) -> Result<Option<Earlier>, ObserveError> {
+        let own = self.pass.past.earlier(letter);
+        if own.is_none() && found.replaced && copy.is_some() {
+            self.pass.read_taken_copies(letter).await?;
+        }
+        Ok(own.or_else(|| self.pass.earlier_of_message(letter, found, copy)))
     }
 
     /// A forged dead letter can name any topic that the operator may read. Those that are not the group's stay closed.
