@@ -49,11 +49,16 @@ async fn the_second_dead_letter_of_a_replayed_message_is_not_open() {
     let name = "dlq-doubled";
     let story = Story::with_dead_letters(name, 4).await;
     let second = forged(name, name, 0, 0, json!({}));
-    story.clients.ask("produce", json!({"topic": story.dead_letter_topic(), "records": [second]})).await;
+    story.clients.ask("produce", json!({"topic": story.dead_letter_topic(), "records": [&second]})).await;
     story.start_consumer(accept()).await;
     story.create_replay("all", json!({"action": "Replay"})).await;
     assert_eq!(story.finished("all").await.1.progress.map(|progress| progress.sent), Some(4));
     story.until_backlog(5, 0).await;
+    // No replay passes over one that comes later.
+    story.clients.ask("produce", json!({"topic": story.dead_letter_topic(), "records": [second]})).await;
+    story.until_backlog(6, 1).await;
+    story.create_replay("late", json!({"action": "Dismiss", "selection": {"includeReplayed": true}})).await;
+    story.until_backlog(6, 0).await;
 }
 
 #[tokio::test]

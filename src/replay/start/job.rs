@@ -43,8 +43,9 @@ pub async fn new_job(
         .unzip::<_, _, BTreeMap<_, _>, BTreeMap<_, _>>();
     // Nobody need settle what is not sent.
     let settling_group = planned.settling_group.filter(|_| spec.action != Action::Dismiss);
-    // Towards another topic, or beside replayed ones, a dead letter that is passed over may still be open.
-    let is_plain = target.is_none() && !spec.selection.as_ref().is_some_and(|selection| selection.include_replayed);
+    // Towards another topic, or beside replayed ones that go again, a dead letter that is passed over may still be open.
+    let takes_replayed = spec.selection.as_ref().is_some_and(|selection| selection.include_replayed);
+    let is_plain = target.is_none() && (!takes_replayed || spec.action == Action::Dismiss);
     let start = Start {
         selected: observed.survey.selected.clone(),
         skipped: planned.skipped,
