@@ -31,8 +31,8 @@ impl<'a> Tally<'a> {
         let untouched = count(&self.account.remaining());
         let uncertain = count(&self.account.uncertain);
         let parts = [
-            (untouched, format!("the other {untouched} <is|are> {}", self.rest_is)),
             (uncertain, format!("{uncertain} <is|are> uncertain (status.uncertain)")),
+            (untouched, format!("the other {untouched} <is|are> {}", self.rest_is)),
             (count(&self.account.skipped), self.skipped()),
         ];
         parts
@@ -191,12 +191,7 @@ pub fn interrupted(before: Option<&Claim>, account: &Account) -> String {
         None => "the operator process that ran this replay ended or lost its lease in the middle".to_string(),
     };
     let uncertain = if count(&account.uncertain) == 0 { "; none is uncertain" } else { "" };
-    format!(
-        "{how}: {} of {} sent{}{uncertain}. status.sent lists what was sent",
-        tally.sent,
-        tally.selected,
-        tally.rest()
-    )
+    format!("{how}: {} of {} sent{}{uncertain}", tally.sent, tally.selected, tally.rest())
 }
 
 #[cfg(test)]
