@@ -16,6 +16,7 @@ mod messages;
 mod page;
 mod queue;
 mod report;
+mod returned;
 mod scan;
 mod sent;
 

@@ -41,6 +41,10 @@ async fn with_letters_of_two_topics(name: &str) -> Story {
 /// A consumer that accepts, once the group has offsets in the topic.
 async fn start_consumer(story: &Story) {
     story.start_consumer(accept()).await;
+    until_group_has_offsets(story).await;
+}
+
+async fn until_group_has_offsets(story: &Story) {
     let look = || story.clients.ask("snapshot", json!({"about": story.name}));
     until("the group's offsets", look, |seen: &Value| {
         seen["groups"][&story.name]["offsets"].as_array().is_some_and(|list| list.len() == 2)
@@ -211,6 +215,23 @@ async fn what_came_back_is_known_after_its_topic_was_made_anew_and_is_not_what_f
     // Until the queue has noticed, all dead letters count as of the old topic.
     known_source(&story, |source| source.id != before.id).await;
     assert_eq!(listed(&story, json!({"returnedFrom": "first"}), MessageState::Open).await, ["v0"]);
+    make_anew(&story).await;
+    assert_eq!(listed(&story, json!({"returnedFrom": "first"}), MessageState::Open).await, ["v0"]);
+}
+
+#[tokio::test]
+async fn a_message_that_came_back_from_its_old_offset_stays_open_once_that_topic_is_made_anew_too() {
+    let story = Story::begin("sources-again").await.and_dead_letters(1, json!({"copyRecords": true})).await;
+    for replay in ["first", "second"] {
+        story.start_consumer(reject()).await;
+        until_group_has_offsets(&story).await;
+        story.create_replay(replay, json!({"action": "Replay"})).await;
+        let (reason, status) = story.finished(replay).await;
+        assert_eq!(reason, "MessagesReturned", "{}", message(&status));
+        story.clients.stop_share_consumer("sources-again").await;
+        make_anew(&story).await;
+    }
+    assert_eq!(listed(&story, json!({"returnedFrom": "second"}), MessageState::Open).await, ["v0"]);
 }
 
 #[tokio::test]

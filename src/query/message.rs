@@ -4,6 +4,7 @@ use super::error::QueryError;
 use super::messages::{excerpts, place, row};
 use super::page::{Page, fit};
 use super::queue::Queue;
+use super::returned::{letter_sent_to, moves};
 use super::time;
 use crate::api::dlq_query::{Attempt, Content, MessageAnswer, MessageHeader, MessageQuestion, Place, Recipient};
 use crate::kafka::Coordinates;
@@ -99,15 +100,9 @@ async fn attempts(
     Ok(attempts)
 }
 
-fn moves(replay: &ReplayHistory) -> impl Iterator<Item = &Move> {
-    replay.sent_moves().chain(replay.uncertain_moves()).map(|(of, ..)| of)
-}
-
 fn letter_before(queue: &Queue<'_>, letter: &DeadLetter) -> Option<Coordinates> {
     let (_, replay) = queue.replay(&queue.past.came_back(letter)?.uid).ok()?;
-    moves(replay).filter(|of| of.target == letter.source.topic_partition()).find_map(|of| {
-        Some(queue.place(of.letter_partition, of.letters.nth(of.target_offsets.rank_of(letter.source.offset)?)?))
-    })
+    letter_sent_to(queue, replay, &letter.source)
 }
 
 /// What was done with one dead letter. `failed`: the record of it that is known to have come back.

@@ -4,13 +4,12 @@ use super::error::QueryError;
 use super::page::{Page, fit};
 use super::queue::Queue;
 use super::scan::{Position, Scan};
-use super::time;
+use super::{returned, time};
 use crate::api::dlq_query::{
     Content, DEFAULT_LIMIT, Message, MessageState, MessagesAnswer, MessagesQuestion, Origin, Place, Recipient,
 };
 use crate::api::{CLIPPED_MESSAGE, Selection, clip};
 use crate::kafka::Coordinates;
-use crate::kafka::dead_letter::DeadLetter;
 use crate::kafka::record::Record;
 use crate::replay::messages::original::Payload;
 use crate::replay::messages::selection::cause;
@@ -26,23 +25,21 @@ pub async fn answer(queue: &Queue<'_>, asked: &MessagesQuestion, to: &Recipient)
     let limit = (asked.limit.unwrap_or(DEFAULT_LIMIT) as usize).min(EXCERPTS / (EXCERPT + most));
     let replay = asked.returned_from.as_deref().map(|name| queue.replay(name)).transpose()?;
     let mut scan = Scan::begin(queue, &selection(asked)?, asked.order, asked.cursor.as_deref()).await?;
-    let is_wanted = |letter: &DeadLetter, replaced| {
-        replay.is_none_or(|(start, _)| queue.past.came_back_from(&start.uid, letter, replaced))
-    };
     let (mut places, mut positions) = (Vec::new(), Vec::new());
     while places.len() < limit
         && let Some(letter) = scan.next().await?
     {
-        // Whether its source was made anew shows only when it is opened.
-        if is_wanted(&letter, true) {
+        if replay.is_none_or(|(start, _)| queue.past.may_have_come_back(&letter, &start.uid)) {
             places.push(queue.place(letter.partition, letter.offset));
             positions.push(scan.position());
         }
     }
     let end = scan.position();
-    let opened = scan.pass.open(&places, |record| excerpts(record, EXCERPT, most)).await?;
-    let opened = opened.into_iter().map(|one| one.filter(|one| is_wanted(&one.letter, one.found.replaced)));
-    let rows: Vec<_> = opened.map(|one| one.map(|one| row(queue, &one, one.record.clone()))).collect();
+    let mut opened = scan.pass.open(&places, |record| excerpts(record, EXCERPT, most)).await?;
+    if let Some((_, replay)) = replay {
+        returned::confirm(queue, &mut scan.pass, replay, &mut opened).await?;
+    }
+    let rows: Vec<_> = opened.iter().map(|one| one.as_ref().map(|one| row(queue, one, one.record.clone()))).collect();
     fit(Some(to), rows.len(), |count| {
         page(queue, &rows[..count], if count < rows.len() { &positions[count - 1] } else { &end })
     })
@@ -57,7 +54,7 @@ fn selection(asked: &MessagesQuestion) -> Result<Selection, QueryError> {
     }
 }
 
-/// A row is missing where retention took its dead letter since the scan, or where it turned out not to be wanted.
+/// A row is missing where retention took its dead letter since the scan, or where it has not come back after all.
 fn page(queue: &Queue<'_>, rows: &[Option<Message>], at: &Position) -> Page<MessagesAnswer> {
     let messages = rows.iter().flatten().cloned().collect();
     at.page(MessagesAnswer { messages, unsearchable: at.unsearchable, uncertain: queue.uncertain() })

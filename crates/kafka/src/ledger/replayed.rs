@@ -184,7 +184,9 @@ impl Replayed {
 
     /// The replays that may have taken the letter's message by another dead letter, where the source topic was made anew.
     pub fn taken_of_remade(&self, letter: &DeadLetter) -> impl Iterator<Item = Taken<'_>> {
-        self.remade.taken_from(letter)
+        // A copy that came back equals the message that was once at its offset, but is not done with it.
+        let may_be_back = || self.lost_copies_at(letter).next().is_some();
+        self.remade.taken_from(letter).filter(move |taken| taken.by.at >= letter.timestamp || !may_be_back())
     }
 
     /// The latest object that marked the message at `source` as handled.
@@ -210,9 +212,9 @@ impl Replayed {
         by.is_some_and(|by| self.is_before(letter, &by.uid))
     }
 
-    /// Whether that replay had put a copy at the letter's source, in a topic that was made anew since.
-    pub fn names_lost_copy(&self, letter: &DeadLetter, uid: &str) -> bool {
-        from_place(&self.lost_copies, letter).any(|by| *by.uid == *uid) && !self.is_before(letter, uid)
+    /// The replays that had put a copy at the letter's source before it was written, in a topic that was made anew since.
+    pub fn lost_copies_at(&self, letter: &DeadLetter) -> impl Iterator<Item = &Sighting> {
+        from_place(&self.lost_copies, letter).filter(|by| !self.is_before(letter, &by.uid))
     }
 
     fn is_before(&self, letter: &DeadLetter, uid: &str) -> bool {

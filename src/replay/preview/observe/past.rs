@@ -123,10 +123,10 @@ impl Past {
         Some(Earlier { came_back: true, ..earlier(back) })
     }
 
-    /// Whether it came back from that replay. `replaced`: its source topic was made anew since.
-    pub fn came_back_from(&self, uid: &str, letter: &DeadLetter, replaced: bool) -> bool {
+    /// Whether it names a place where that replay has sent to, also in a topic that was made anew since.
+    pub fn may_have_come_back(&self, letter: &DeadLetter, uid: &str) -> bool {
         self.came_back(letter).is_some_and(|from| from.uid == uid)
-            || (replaced && self.index.names_lost_copy(letter, uid))
+            || self.index.lost_copies_at(letter).any(|by| *by.uid == *uid)
     }
 
     /// How often the message was replayed before and came back.

@@ -39,6 +39,8 @@ pub struct Opened<T> {
     pub letter: DeadLetter,
     pub found: Found,
     pub record: Option<T>,
+    /// Of the copy in the dead letter.
+    pub copy: Option<Fingerprint>,
     /// The replay that sent or dismissed the message, by this dead letter or another.
     pub earlier: Option<Earlier>,
     /// Whether the source topic may not be read.
@@ -139,7 +141,7 @@ impl<'a> Stepwise<'a> {
             };
             let is_closed = self.pass.topics.get(&letter.source.topic).is_some_and(TopicFacts::is_closed);
             let earlier = self.earlier(&letter, found, copy).await?;
-            opened.push(Opened { letter, found, record, earlier, is_closed });
+            opened.push(Opened { letter, found, record, copy, earlier, is_closed });
         }
         let mut opened = opened.into_iter();
         Ok(are_there.into_iter().map(|is_there| if is_there { opened.next() } else { None }).collect())
