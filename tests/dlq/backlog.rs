@@ -1,5 +1,6 @@
 //! What is told of the dead letters that are there, and of those nobody has dealt with yet.
 
+use crate::plugin::user::User;
 use crate::support::proxy::{Gate, Side};
 use crate::support::{Kafka, PATIENCE, Story, accept, forged, until};
 use redrive::api::{Backlog, conditions};
@@ -57,7 +58,7 @@ async fn the_second_dead_letter_of_a_replayed_message_is_not_open() {
     // No replay passes over one that comes later.
     story.clients.ask("produce", json!({"topic": story.dead_letter_topic(), "records": [second]})).await;
     story.until_backlog(6, 1).await;
-    story.create_replay("late", json!({"action": "Dismiss", "selection": {"includeReplayed": true}})).await;
+    User::of(name).await.run("dismiss dlq-doubled --include-replayed --yes", 0).await;
     story.until_backlog(6, 0).await;
 }
 

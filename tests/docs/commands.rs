@@ -13,10 +13,11 @@ const NOT_RUN: [(&str, &str); 6] = [
     ("kafka-reassign-partitions.sh --bootstrap-server ...$", "the plan for it is the user's"),
 ];
 
-const RUN_ELSEWHERE: [(&str, &str); 7] = [
+const RUN_ELSEWHERE: [(&str, &str); 8] = [
     ("./README.md: kubectl ", "plugin::manual"),
     ("docs/kubectl-redrive.md: ", "plugin::replaying"),
     ("kubectl redrive dashboard$", "dashboard"),
+    ("kubectl redrive dismiss orders --include-replayed$", "dlq::backlog"),
     ("kubectl .*ACCEPT_CLUSTER", "dlq::states"),
     ("kubectl .*ACCEPT_LEDGER", "replay_fencing"),
     ("kubectl -n shop patch dlqreplay orders .* -p '.patch.'$", "replay_ordinary::selections"),
