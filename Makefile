@@ -34,16 +34,18 @@ demo: tools
 	@$(MAKE) --no-print-directory -j3 cluster kafka build programs="etcd kube-apiserver kubectl"
 	@KEEP=$(KEEP) demo/run.sh
 
-# One summary at the end, whatever number of programs cargo runs the tests in. More of them at a time than there are cores, as
-# most of what a test does is wait for a broker or a consumer. The image is built and tried only where its base images are named.
+# One summary at the end with the cause of each failure, whatever number of programs cargo runs the tests in. More tests at a time than
+# there are cores, as they mostly wait for a broker or a consumer. The image is built and tried only where its base images are named.
 test: export RUST_TEST_THREADS ?= 7
 test: tools test-environment build
 	@{ tests/run.sh; \
 	  [ -z "$${REDRIVE_BUILD_IMAGE:-}" ] || cargo test --workspace --test redrive -- image:: --ignored; } | awk ' \
 	  { print; fflush() } \
 	  /^test .* ignored, / { left_out = left_out $$0 "\n" } \
+	  lines > 0 && lines-- { causes = causes substr($$0, 1, 400) "\n" } \
+	  /^thread .* panicked at / { causes = causes $$0 "\n"; lines = 1 } \
 	  /^test result:/ && $$4 + $$6 + $$8 { results = results $$0 "\n"; passed += $$4; failed += $$6; ignored += $$8 } \
-	  END { printf "\n%s%sall tests: %d passed; %d failed; %d ignored\n", left_out, results, passed, failed, ignored }'
+	  END { printf "\n%s%s%sall tests: %d passed; %d failed; %d ignored\n", left_out, results, causes, passed, failed, ignored }'
 
 # The upgrade begins at the released commit, which a shallow clone lacks. PODS=a_leader runs only the tests that begin so.
 has_release = $(shell git cat-file -t $$(cat tests/released/commit) 2>/dev/null)
