@@ -193,6 +193,7 @@ async fn an_operator_that_is_down_is_named_and_nothing_is_claimed() {
     );
     let status = user.run("status running", 3).await;
     assert!(status.contains("No news for a while") && !status.contains("It goes on"), "{status}");
+    user.reads("", 0, &["The replay of kr-down/kr-down: No news for a while"]).await;
     assert_eq!(objects(&story).await, ["running"]);
 }
 

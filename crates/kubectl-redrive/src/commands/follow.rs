@@ -79,7 +79,7 @@ pub fn conclude(session: &Session, replay: &DLQReplay) -> Result<Exit, Failure> 
     let mut page = picture::draw(&session.cluster, replay, session.printer.stream().can_draw());
     if Exit::of(replay) == Exit::GoesOn {
         let watch = session.cluster.command(&format!("status {} --watch", replay.name_any()));
-        match silence(&session.cluster, replay, state::quiet(replay, Timestamp::now())) {
+        match staleness(&session.cluster, replay) {
             Some(warning) => page.toned(Tone::Warning, warning).text(format!("Follow it:   {watch}")),
             None => page.text(format!("It goes on. Follow it:   {watch}")),
         };
@@ -117,6 +117,11 @@ async fn look(
         cluster.client = session.access.connect().await?.client;
     }
     cluster.changed(replay).await
+}
+
+/// A warning where a replay should go on, and nobody has written to it for long.
+pub fn staleness(cluster: &Cluster, replay: &DLQReplay) -> Option<String> {
+    silence(cluster, replay, state::quiet(replay, Timestamp::now())).filter(|_| Exit::of(replay) == Exit::GoesOn)
 }
 
 fn silence(cluster: &Cluster, replay: &DLQReplay, quiet: Duration) -> Option<String> {

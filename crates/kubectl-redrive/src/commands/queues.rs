@@ -1,6 +1,6 @@
 //! All queues, what needs a person first.
 
-use super::{Exit, Session, or_dash, output};
+use super::{Exit, Session, follow, or_dash, output};
 use crate::client::words::{self, age, ago, number};
 use crate::client::{Cluster, Failure, Scope, queue, state};
 use crate::terminal::{Column::*, Page, Table, Tone};
@@ -54,6 +54,7 @@ fn page(session: &Session, rows: &[Row<'_>], unguarded: &[&str]) -> Page {
         _ => page.table(table(session, rows)),
     };
     rows.iter().for_each(|row| troubles(&mut page, &session.cluster.beside(row.queue), row.queue));
+    rows.iter().for_each(|row| stale_replay(&mut page, &session.cluster.beside(row.queue), row));
     if !unguarded.is_empty() {
         let groups = words::harmless(&unguarded.join(", "));
         page.gap().text(format!("Share groups without a dead-letter topic: {groups}. What fails there is gone."));
@@ -83,6 +84,11 @@ fn troubles(page: &mut Page, cluster: &Cluster, queue: &ShareGroupDLQ) {
         (None, None) => return,
     };
     page.text(format!("  {}", cluster.command(&format!("show {}", queue.name_any()))));
+}
+
+fn stale_replay(page: &mut Page, cluster: &Cluster, row: &Row<'_>) {
+    let Some(warning) = row.replay.and_then(|replay| follow::staleness(cluster, replay)) else { return };
+    page.gap().toned(Tone::Warning, format!("The replay of {}/{}: {warning}", cluster.namespace, row.queue.name_any()));
 }
 
 impl Row<'_> {
