@@ -44,7 +44,7 @@ impl<'a> Tally<'a> {
 
     fn skipped(&self) -> String {
         let skipped = &self.account.skipped;
-        format!("{} could not be sent and <was|were> skipped: dead letters {}", count(skipped), name_offsets(skipped))
+        format!("{} <was|were> skipped: dead letters {}", count(skipped), name_offsets(skipped))
     }
 }
 
@@ -221,10 +221,7 @@ mod tests {
         for verdict in verdicts {
             let (_, message) = explain(&verdict, "orders", &account(), &figures);
             assert!(message.contains("the other 4 are untouched"), "{message}");
-            assert!(
-                message.contains("2 could not be sent and were skipped: dead letters 8-9 of partition 0"),
-                "{message}"
-            );
+            assert!(message.contains("2 were skipped: dead letters 8-9 of partition 0"), "{message}");
         }
         let error = RunError::Watch(WatchError::LoseTopic { topic: "orders".into() });
         let message = of_error(Reason::TargetChanged, &error, &account(), "dlq.orders");
@@ -274,7 +271,7 @@ mod tests {
         for verdict in [Verdict::AllSettled, Verdict::SentWithoutCheck] {
             let (reason, message) = explain(&verdict, "orders", &account, &Figures::default());
             assert_eq!(reason, Reason::Failed);
-            assert!(message.starts_with("nothing was sent; 10 could not be sent and were skipped"), "{message}");
+            assert!(message.starts_with("nothing was sent; 10 were skipped"), "{message}");
         }
     }
 

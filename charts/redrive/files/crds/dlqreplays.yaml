@@ -1172,7 +1172,7 @@ spec:
                     minimum: 0
                     type: integer
                   skipped:
-                    description: "Left out because they cannot be sent, with onUnsendable: Skip."
+                    description: "Left out: what compaction removed, older dead letters of a selected message, and with onUnsendable: Skip what cannot be sent."
                     format: int64
                     maximum: 9007199254740991
                     minimum: 0

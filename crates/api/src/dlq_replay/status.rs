@@ -181,7 +181,7 @@ pub struct Progress {
     #[schemars(range(min = 0))]
     pub returned: i64,
 
-    /// Left out because they cannot be sent, with onUnsendable: Skip.
+    /// Left out: what compaction removed, older dead letters of a selected message, and with onUnsendable: Skip what cannot be sent.
     #[schemars(range(min = 0))]
     pub skipped: i64,
 
