@@ -193,6 +193,9 @@ async fn an_operator_that_is_down_is_named_and_nothing_is_claimed() {
     );
     let status = user.run("status running", 3).await;
     assert!(status.contains("No news for a while") && !status.contains("It goes on"), "{status}");
+    assert_says(&status, &["A pause is saved, but the operator has not confirmed it yet."]);
+    let watched = user.run("status running --watch --timeout 1s", 3).await;
+    assert_eq!(watched.matches("No news for a while").count(), 2, "at once, and at the end: {watched}");
     user.reads("", 0, &["The replay of kr-down/kr-down: No news for a while"]).await;
     assert_eq!(objects(&story).await, ["running"]);
 }

@@ -46,22 +46,24 @@ impl Interrupt {
 
 pub async fn status(session: &Session, asked: &Status) -> Result<Exit, Failure> {
     let replay = steer::find(&session.cluster, &asked.replay.name).await?;
+    let quiet = state::quiet(&replay, Timestamp::now());
     match asked.watch {
-        true => follow(session, replay, asked.timeout, &Interrupt::listen()).await,
+        true => follow(session, replay, quiet, asked.timeout, &Interrupt::listen()).await,
         false => conclude(session, &replay),
     }
 }
 
-/// Until it ends or waits for a person, the seconds are over, or Ctrl-C.
+/// Until it ends or waits for a person, the seconds are over, or Ctrl-C. `quiet`: for how long it has had no news by now.
 pub async fn follow(
     session: &Session,
     mut replay: DLQReplay,
+    quiet: Duration,
     seconds: Option<i32>,
     interrupt: &Interrupt,
 ) -> Result<Exit, Failure> {
     let mut live = Live::on(session.printer.stream());
     let patience = seconds.map_or(Duration::MAX, |seconds| Duration::from_secs(seconds.unsigned_abs().into()));
-    match interrupt.or(timeout(patience, watch(session, &mut replay, &mut live))).await {
+    match interrupt.or(timeout(patience, watch(session, &mut replay, quiet, &mut live))).await {
         Some(Ok(Err(failure))) if failure.kind == FailureKind::NotFound => {
             let log = session.cluster.command(&format!("log {}", replay.spec.dlq_ref.name));
             session
@@ -88,14 +90,14 @@ pub fn conclude(session: &Session, replay: &DLQReplay) -> Result<Exit, Failure> 
     Ok(Exit::of(replay))
 }
 
-async fn watch(session: &Session, replay: &mut DLQReplay, live: &mut Live) -> Result<(), Failure> {
+async fn watch(session: &Session, replay: &mut DLQReplay, mut quiet: Duration, live: &mut Live) -> Result<(), Failure> {
     let (mut cluster, mut heard, mut trouble) = (session.cluster.clone(), Instant::now(), None);
     while Exit::of(replay) == Exit::GoesOn {
         let note = trouble.as_ref().map(|failure| format!("Trying again; the replay does not depend on it. {failure}"));
-        live.show(&running(session, replay, note.or_else(|| silence(&cluster, replay, heard.elapsed()))))?;
+        live.show(&running(session, replay, note.or_else(|| silence(&cluster, replay, quiet + heard.elapsed()))))?;
         match look(session, &mut cluster, replay, trouble.take().is_some()).await {
             Ok(now) if now.status == replay.status => *replay = now,
-            Ok(now) => (*replay, heard) = (now, Instant::now()),
+            Ok(now) => (*replay, heard, quiet) = (now, Instant::now(), Duration::ZERO),
             Err(failure) if matches!(failure.kind, FailureKind::Unavailable | FailureKind::Unauthenticated) => {
                 trouble = Some(failure)
             }

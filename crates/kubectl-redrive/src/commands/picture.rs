@@ -109,12 +109,24 @@ fn under_way(page: &mut Page, cluster: &Cluster, replay: &DLQReplay) {
 /// What the operator says where the figures don't say it all.
 fn hold_up(cluster: &Cluster, replay: &DLQReplay) -> Option<String> {
     use Reason::*;
+    if let Some(asked) = unconfirmed(replay) {
+        return Some(format!("A {asked} is saved, but the operator has not confirmed it yet."));
+    }
     let message = state::message(replay);
     let news = match state::reason(replay) {
         Some(Previewing | AwaitingReplay | Dismissing | Suspended) => "",
         _ => ROUTINE.iter().find_map(|routine| message.split_once(routine)).map_or(message, |(_, after)| after),
     };
     (!news.is_empty()).then(|| words::sentence(&cluster.retold(news.trim_start_matches(['.', ';', ',', ':', ' ']))))
+}
+
+fn unconfirmed(replay: &DLQReplay) -> Option<&'static str> {
+    match (replay.spec.cancel, replay.spec.suspend) {
+        _ if state::is_heard(replay) => None,
+        (true, _) => Some("cancel"),
+        (false, true) if state::reason(replay) != Some(Reason::Suspended) => Some("pause"),
+        _ => None,
+    }
 }
 
 fn ended(page: &mut Page, cluster: &Cluster, replay: &DLQReplay) {

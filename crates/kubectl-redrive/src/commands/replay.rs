@@ -167,7 +167,7 @@ impl Launch<'_> {
         let started = self.session.cluster.start(preview, token, self.action, self.decisions).await?;
         match self.consent.no_wait {
             true => follow::conclude(self.session, &started).map(|_| Exit::Good),
-            false => follow::follow(self.session, started, self.consent.timeout, interrupt).await,
+            false => follow::follow(self.session, started, Duration::ZERO, self.consent.timeout, interrupt).await,
         }
     }
 }
