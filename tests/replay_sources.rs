@@ -128,9 +128,9 @@ async fn messages_from_before_and_after_a_source_was_made_anew_are_told_apart_at
     assert_eq!(sent(&story, "newer").await, ["new0", "new1", "new2", "new3"]);
 }
 
-/// Of the first topic's first message.
-async fn forge_second_letter(story: &Story) {
-    let second = forged(&story.name, &story.name, 0, 0, json!({"key": base64("k0"), "value": base64("v0")}));
+/// Of the first topic's first message, or of its copy at that offset.
+async fn forge_second_letter(story: &Story, offset: i64) {
+    let second = forged(&story.name, &story.name, 0, offset, json!({"key": base64("k0"), "value": base64("v0")}));
     story.clients.ask("produce", json!({"topic": story.dead_letter_topic(), "records": [second]})).await;
 }
 
@@ -146,7 +146,7 @@ async fn listed(story: &Story, question: Value, state: MessageState) -> Vec<Stri
 #[tokio::test]
 async fn messages_at_the_same_offsets_of_two_old_topics_are_each_sent_once() {
     let story = with_letters_of_two_topics("sources-thrice").await;
-    forge_second_letter(&story).await;
+    forge_second_letter(&story, 0).await;
     make_anew(&story).await;
     start_consumer(&story).await;
     story.create_replay("older", json!({"action": "Replay", "selection": {"limit": 4}})).await;
@@ -167,7 +167,7 @@ async fn messages_at_the_same_offsets_of_two_old_topics_are_each_sent_once() {
 async fn a_message_of_an_old_topic_is_not_sent_again_once_the_dead_letter_it_went_by_is_gone() {
     let dlq = json!({"copyRecords": true, "topic": {"partitions": 1}});
     let story = Story::begin("sources-expired").await.and_dead_letters(1, dlq).await;
-    forge_second_letter(&story).await;
+    forge_second_letter(&story, 0).await;
     make_anew(&story).await;
     start_consumer(&story).await;
     story.create_replay("first", json!({"action": "Replay", "selection": {"limit": 1}})).await;
@@ -189,12 +189,32 @@ async fn a_second_dead_letter_stays_replayed_or_dismissed_once_its_topic_is_made
         story.create_replay("first", json!({"action": action})).await;
         story.finished("first").await;
         story.clients.stop_share_consumer(&name).await;
-        forge_second_letter(&story).await;
+        forge_second_letter(&story, 0).await;
         make_anew(&story).await;
         story.create_replay("again", json!({})).await;
         assert_eq!(story.previewed("again").await.messages, 0, "{action}");
         let all = json!({"selection": {"includeReplayed": true}});
         assert_eq!(listed(&story, all, state).await, ["v0"]);
+    }
+}
+
+#[tokio::test]
+async fn a_second_dead_letter_of_a_copy_that_came_back_stays_done_once_its_topic_is_made_anew() {
+    for action in ["Replay", "Dismiss"] {
+        let name = format!("sources-back-{}", action.to_lowercase());
+        let story = Story::begin(&name).await.and_dead_letters(1, json!({"copyRecords": true})).await;
+        story.start_consumer(reject()).await;
+        story.create_replay("first", json!({"action": "Replay"})).await;
+        assert_eq!(story.finished("first").await.0, "MessagesReturned");
+        story.clients.stop_share_consumer(&name).await;
+        start_consumer(&story).await;
+        story.create_replay("rest", json!({"action": action})).await;
+        story.finished("rest").await;
+        story.clients.stop_share_consumer(&name).await;
+        forge_second_letter(&story, 1).await;
+        make_anew(&story).await;
+        story.create_replay("again", json!({})).await;
+        assert_eq!(story.previewed("again").await.messages, 0, "{action}");
     }
 }
 

@@ -184,9 +184,10 @@ impl Replayed {
 
     /// The replays that may have taken the letter's message by another dead letter, where the source topic was made anew.
     pub fn taken_of_remade(&self, letter: &DeadLetter) -> impl Iterator<Item = Taken<'_>> {
-        // A copy that came back equals the message that was once at its offset, but is not done with it.
-        let may_be_back = || self.lost_copies_at(letter).next().is_some();
-        self.remade.taken_from(letter).filter(move |taken| taken.by.at >= letter.timestamp || !may_be_back())
+        // A copy that came back equals the message that was once at its offset. Only who came after the copy can have taken it.
+        let follows_copies =
+            |by: &Sighting| self.lost_copies_at(letter).all(|copy| copy.uid != by.uid && copy.at < by.at);
+        self.remade.taken_from(letter).filter(move |taken| taken.by.at >= letter.timestamp || follows_copies(taken.by))
     }
 
     /// The latest object that marked the message at `source` as handled.
