@@ -321,3 +321,22 @@ async fn what_a_crash_has_cut_off_is_named_until_it_is_sent_or_dismissed() {
     let committed = story.clients.read(&story.name, "read_committed").await;
     assert_eq!(committed.iter().filter(|record| record.header("redrive.replay").is_some()).count(), 11);
 }
+
+#[tokio::test]
+async fn a_replay_that_waits_for_a_paused_one_is_no_sign_that_the_operator_is_down() {
+    let (story, user) = (Story::with_one_partition("kr-waits", 30).await, User::of("kr-waits").await);
+    story.create_replay("first", json!({"action": "Replay", "selection": {"limit": 20}})).await;
+    story.until_sent("first", 10).await;
+    user.run("pause first", 0).await;
+    story.create_replay("second", json!({"action": "Replay"})).await;
+    until("that it waits", || user.run("show kr-waits", 0), |shown| shown.contains("waits for another replay")).await;
+    // As if it was last written long ago.
+    let entry = json!({"manager": "old", "operation": "Update", "apiVersion": "redrive.dev/v1alpha1",
+        "time": "2026-01-01T00:00:00Z", "fieldsType": "FieldsV1", "fieldsV1": {"f:spec": {"f:action": {}}}});
+    let aged = json!({"metadata": {"managedFields": [entry]}});
+    user.shell(&format!("kubectl patch dlqreplay second --type merge -p '{aged}'"), 0).await;
+    assert_eq!(story.replay("second").await.managed_fields().len(), 1, "nobody has written since");
+    let (status, list) = (user.run("status second", 3).await, user.run("", 0).await);
+    assert!(!status.contains("No news") && !list.contains("No news"), "{status}{list}");
+    assert_says(&list, &["paused, 10 of 20 sent"]);
+}

@@ -3,6 +3,7 @@
 use super::state;
 use jiff::Timestamp;
 use kube::ResourceExt;
+use redrive_api::outcome::Reason;
 use redrive_api::{Action, Backlog, DLQReplay, ShareGroupDLQ, conditions};
 use std::cmp::Reverse;
 
@@ -57,13 +58,13 @@ pub fn urgency(queue: &ShareGroupDLQ) -> impl Ord + use<> {
     (Reverse(need), queue.namespace(), queue.name_any())
 }
 
-/// Those of the replays that were started on this queue: the running ones first, else in the order given.
+/// Those of the replays that were started on this queue: the one that has its turn, those that wait for it, then the ended, each in the order given.
 pub fn replays<'r>(queue: &ShareGroupDLQ, all: &'r [DLQReplay]) -> Vec<&'r DLQReplay> {
     let is_of = |replay: &&DLQReplay| {
         Some(&replay.spec.dlq_ref.name) == queue.metadata.name.as_ref()
             && replay.metadata.namespace == queue.metadata.namespace
     };
     let mut started: Vec<_> = all.iter().filter(is_of).filter(|replay| replay.spec.action != Action::Preview).collect();
-    started.sort_by_key(|replay| state::is_over(replay));
+    started.sort_by_key(|replay| (state::is_over(replay), state::reason(replay) == Some(Reason::WaitingForReplay)));
     started
 }

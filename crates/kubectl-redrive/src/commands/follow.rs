@@ -9,6 +9,7 @@ use futures::future::{BoxFuture, Shared, pending};
 use jiff::Timestamp;
 use kube::ResourceExt;
 use redrive_api::DLQReplay;
+use redrive_api::outcome::Reason;
 use std::time::{Duration, Instant};
 use tokio::time::{sleep, timeout};
 
@@ -127,7 +128,14 @@ pub fn staleness(cluster: &Cluster, replay: &DLQReplay) -> Option<String> {
 }
 
 fn silence(cluster: &Cluster, replay: &DLQReplay, quiet: Duration) -> Option<String> {
-    let usual = if state::is_heard(replay) { QUIET } else { OPERATOR_TIMEOUT };
+    let usual = match state::reason(replay) {
+        _ if !state::is_heard(replay) => OPERATOR_TIMEOUT,
+        // These have no news for as long as they wait.
+        Some(Reason::WaitingForReplay | Reason::WaitingForDLQ | Reason::DLQNotReady | Reason::KafkaUnreachable) => {
+            return None;
+        }
+        _ => QUIET,
+    };
     (quiet > usual)
         .then(|| format!("No news for a while. See whether the operator runs:   {}", cluster.command("check")))
 }
