@@ -1,6 +1,7 @@
 //! What a selection finds, and what it says when it finds nothing.
 
 use super::{assert_ends_as, assert_says, declared, preview, produce};
+use crate::plugin::user::User;
 use crate::support::{Cluster, Story, accept, base64, message, until};
 use serde_json::json;
 
@@ -95,8 +96,12 @@ async fn a_message_that_came_back_is_sent_once_though_both_its_dead_letters_are_
     story.reject_until(8).await;
     story.finished("first").await;
     story.start_consumer(accept()).await;
+    let (user, older) = (User::of("typed-both").await, "typed-both --include-replayed --message 0@0");
+    user.reads(&format!("preview {older}"), 0, &["choose its newer dead letter instead"]).await;
+    user.reads(&format!("dismiss {older} --yes"), 0, &["stays open unless its newest dead letter"]).await;
     preview(&story, "all", json!({"selection": {"includeReplayed": true}})).await;
     assert_ends_as(&story, "all", "AllSettled").await;
+    user.reads("show typed-both", 0, &["4 done, 4 skipped"]).await;
     let newer = [4, 5, 6, 7].map(|offset| format!("dlq.typed-both-0@{offset}"));
     assert_eq!(story.replayed("typed-both", "all", "read_committed").await, newer);
 }

@@ -170,7 +170,9 @@ fn in_brief(reason: &str, progress: &Progress) -> String {
         Ok(Reason::Expired) => "stopped, some expired".into(),
         Ok(Reason::AwaitingReplay) => format!("preview of {}", counted(progress.selected, "message")),
         Ok(Reason::AllSettled) if progress.sent == progress.selected => format!("all {} done", number(progress.sent)),
-        Ok(Reason::AllSettled) => format!("{part} done"),
+        Ok(Reason::AllSettled) => {
+            format!("{} done, {} skipped", number(progress.sent), number(progress.selected - progress.sent))
+        }
         Ok(Reason::Dismissed) => format!("{} dismissed", number(progress.dismissed.unwrap_or_default())),
         Ok(known) if progress.sent == 0 => word(known).into(),
         Ok(known) => format!("{}, {part} sent", word(known)),

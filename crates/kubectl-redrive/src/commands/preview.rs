@@ -51,10 +51,11 @@ fn dismissal(spec: &DLQReplaySpec, preview: &Preview) -> String {
         Some(selection) if selection.limit.is_some() => "the oldest that match",
         Some(_) => "all that match",
     };
-    format!(
-        "{} would be marked as handled: {which}. Later replays leave them out.",
-        counted(preview.messages, "message")
-    )
+    let later = match spec.selection.as_ref().is_some_and(|selection| selection.include_replayed) {
+        true => "A message that came back stays open unless its newest dead letter is among them.",
+        false => "Later replays leave them out.",
+    };
+    format!("{} would be marked as handled: {which}. {later}", counted(preview.messages, "message"))
 }
 
 fn problem(page: &mut Page, cluster: &Cluster, problem: &Problem, preview: &Preview) {

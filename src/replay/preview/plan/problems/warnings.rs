@@ -21,7 +21,7 @@ pub(super) fn already_replayed(case: &Case<'_>) -> Vec<Problem> {
         let told = [
             (
                 survey.repeated.saturating_sub(older + uncertain),
-                "replayed before: readers would get them A SECOND TIME",
+                "replayed before: readers would get them A SECOND TIME. If one came back, choose its newer dead letter instead: that stays open",
             ),
             (
                 uncertain,
