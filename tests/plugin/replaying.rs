@@ -183,6 +183,8 @@ async fn an_operator_that_is_down_is_named_and_nothing_is_claimed() {
     terminal.shows("Taking the preview.").await;
     terminal.press(CTRL_C);
     assert_says(&terminal.ends(5).await, &["Nothing was changed."]);
+    story.patch_replay("running", json!({"suspend": true})).await;
+    assert!(!user.run("status running", 3).await.contains("It goes on"));
     let silent = ["The operator does not answer.", "kubectl get pods"];
     tokio::join!(
         user.reads("", 0, &["kr-down"]),
@@ -334,8 +336,11 @@ async fn a_replay_that_waits_for_a_paused_one_is_no_sign_that_the_operator_is_do
     let entry = json!({"manager": "old", "operation": "Update", "apiVersion": "redrive.dev/v1alpha1",
         "time": "2026-01-01T00:00:00Z", "fieldsType": "FieldsV1", "fieldsV1": {"f:spec": {"f:action": {}}}});
     let aged = json!({"metadata": {"managedFields": [entry]}});
-    user.shell(&format!("kubectl patch dlqreplay second --type merge -p '{aged}'"), 0).await;
-    assert_eq!(story.replay("second").await.managed_fields().len(), 1, "nobody has written since");
+    let age = || async {
+        user.shell(&format!("kubectl patch dlqreplay second --type merge -p '{aged}'"), 0).await;
+        story.replay("second").await.managed_fields().len()
+    };
+    until("that nobody has written since", age, |writers| *writers == 1).await;
     let (status, list) = (user.run("status second", 3).await, user.run("", 0).await);
     assert!(!status.contains("No news") && !list.contains("No news"), "{status}{list}");
     assert_says(&list, &["paused, 10 of 20 sent"]);

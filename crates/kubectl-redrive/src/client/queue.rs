@@ -58,7 +58,8 @@ pub fn urgency(queue: &ShareGroupDLQ) -> impl Ord + use<> {
     (Reverse(need), queue.namespace(), queue.name_any())
 }
 
-/// Those of the replays that were started on this queue: the one that has its turn, those that wait for it, then the ended, each in the order given.
+/// Those of the replays that were started on this queue: the one that has its turn, those that wait for it, then the
+/// ended, each in the order given.
 pub fn replays<'r>(queue: &ShareGroupDLQ, all: &'r [DLQReplay]) -> Vec<&'r DLQReplay> {
     let is_of = |replay: &&DLQReplay| {
         Some(&replay.spec.dlq_ref.name) == queue.metadata.name.as_ref()

@@ -84,6 +84,7 @@ pub fn conclude(session: &Session, replay: &DLQReplay) -> Result<Exit, Failure> 
         let watch = session.cluster.command(&format!("status {} --watch", replay.name_any()));
         match staleness(&session.cluster, replay) {
             Some(warning) => page.toned(Tone::Warning, warning).text(format!("Follow it:   {watch}")),
+            None if picture::unconfirmed(replay).is_some() => page.text(format!("Follow it:   {watch}")),
             None => page.text(format!("It goes on. Follow it:   {watch}")),
         };
     }

@@ -120,7 +120,8 @@ fn hold_up(cluster: &Cluster, replay: &DLQReplay) -> Option<String> {
     (!news.is_empty()).then(|| words::sentence(&cluster.retold(news.trim_start_matches(['.', ';', ',', ':', ' ']))))
 }
 
-fn unconfirmed(replay: &DLQReplay) -> Option<&'static str> {
+/// A pause or cancel that the operator has not seen.
+pub fn unconfirmed(replay: &DLQReplay) -> Option<&'static str> {
     match (replay.spec.cancel, replay.spec.suspend) {
         _ if state::is_heard(replay) => None,
         (true, _) => Some("cancel"),
