@@ -134,6 +134,15 @@ async fn forge_second_letter(story: &Story, offset: i64) {
     story.clients.ask("produce", json!({"topic": story.dead_letter_topic(), "records": [second]})).await;
 }
 
+/// How many messages a preview finds once that offset has a second dead letter and its topic is made anew.
+async fn open_after_duplicate_and_remake(story: &Story, offset: i64) -> i64 {
+    story.clients.stop_share_consumer(&story.name).await;
+    forge_second_letter(story, offset).await;
+    make_anew(story).await;
+    story.create_replay("again", json!({})).await;
+    story.previewed("again").await.messages
+}
+
 /// The values of the listed messages that are in that state, sorted.
 async fn listed(story: &Story, question: Value, state: MessageState) -> Vec<String> {
     let messages = query::ask::<MessagesQuestion>(story, question).await.messages;
@@ -188,11 +197,7 @@ async fn a_second_dead_letter_stays_replayed_or_dismissed_once_its_topic_is_made
         start_consumer(&story).await;
         story.create_replay("first", json!({"action": action})).await;
         story.finished("first").await;
-        story.clients.stop_share_consumer(&name).await;
-        forge_second_letter(&story, 0).await;
-        make_anew(&story).await;
-        story.create_replay("again", json!({})).await;
-        assert_eq!(story.previewed("again").await.messages, 0, "{action}");
+        assert_eq!(open_after_duplicate_and_remake(&story, 0).await, 0, "{action}");
         let all = json!({"selection": {"includeReplayed": true}});
         assert_eq!(listed(&story, all, state).await, ["v0"]);
     }
@@ -210,11 +215,7 @@ async fn a_second_dead_letter_of_a_copy_that_came_back_stays_done_once_its_topic
         start_consumer(&story).await;
         story.create_replay("rest", json!({"action": action})).await;
         story.finished("rest").await;
-        story.clients.stop_share_consumer(&name).await;
-        forge_second_letter(&story, 1).await;
-        make_anew(&story).await;
-        story.create_replay("again", json!({})).await;
-        assert_eq!(story.previewed("again").await.messages, 0, "{action}");
+        assert_eq!(open_after_duplicate_and_remake(&story, 1).await, 0, "{action}");
     }
 }
 
