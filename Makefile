@@ -23,7 +23,7 @@ help:
 	@echo "make test-environment  builds only what the tests and the demo run on"
 	@echo "make build             the operator and the plugin: target/debug/redrive, target/debug/kubectl-redrive"
 	@echo "make dist              the plugin for this machine, packed for krew, in dist/"
-	@echo "make crds              writes crds/ and docs/api.md anew from crates/api, and manifests/policies.yaml from the chart"
+	@echo "make crds              writes crds/ and docs/reference/api.md anew from crates/api, and manifests/policies.yaml from the chart"
 	@echo "make lint              format, clippy, the chart, and whether crds/ is up to date"
 	@echo "make audit             licences, sources and advisories of all crates (deny.toml)"
 	@echo "make sbom IMAGE=redrive   what is in that image, as dist/redrive.spdx.json"
@@ -48,13 +48,13 @@ test: tools test-environment build
 	  END { printf "\n%s%s%sall tests: %d passed; %d failed; %d ignored\n", left_out, results, causes, passed, failed, ignored }'
 
 # The upgrade begins at the released commit, which a shallow clone lacks. PODS=a_leader runs only the tests that begin so.
-has_release = $(shell git cat-file -t $$(cat tests/released/commit) 2>/dev/null)
+has_release = $(shell git cat-file -t $$(cat tests/env/released/commit) 2>/dev/null)
 test-pods: tools
-	@tests/node/run.sh --check
+	@tests/env/node/run.sh --check
 	@$(MAKE) --no-print-directory cluster kafka build programs="$(programs) kube-scheduler kube-proxy kubelet"
-	@$(if $(has_release),tests/released/build.sh $(REDRIVE_CACHE)/released,echo "The upgrade is left out: git fetch --unshallow")
+	@$(if $(has_release),tests/env/released/build.sh $(REDRIVE_CACHE)/released,echo "The upgrade is left out: git fetch --unshallow")
 	@cargo test --workspace --test redrive --no-run
-	@tests/node/run.sh $(target)/debug cargo test --offline --workspace --test redrive -- pods::$(PODS) --ignored --test-threads=1 \
+	@tests/env/node/run.sh $(target)/debug cargo test --offline --workspace --test redrive -- pods::$(PODS) --ignored --test-threads=1 \
 	  $(if $(has_release),,--skip after_an_upgrade)
 
 # The whole in short on another version than `make test` has: KUBERNETES=1.30, as conda-forge has it, or KUBERNETES=go, the newest, built from
@@ -62,7 +62,7 @@ test-pods: tools
 test-version: export REDRIVE_CLUSTER = cluster-$(KUBERNETES)
 test-version: tools kafka
 	@[ -n "$(KUBERNETES)" ] || { echo "which? make test-version KUBERNETES=1.30" >&2; exit 1; }
-	@REDRIVE_KUBERNETES=$(KUBERNETES) tests/cluster/programs.sh $(REDRIVE_CACHE)/$(REDRIVE_CLUSTER) $(programs)
+	@REDRIVE_KUBERNETES=$(KUBERNETES) tests/env/cluster/programs.sh $(REDRIVE_CACHE)/$(REDRIVE_CLUSTER) $(programs)
 	@cargo test --workspace --test redrive -- versions:: manifests::
 
 # One after the other, each in a process of its own: its brokers end with it.
@@ -76,18 +76,18 @@ bench: test-environment
 	@for part in $(BENCH); do cargo test --release --workspace --test redrive -- bench::$$part --ignored --nocapture --test-threads=1; done
 
 test-environment: tools cluster kafka
-	@tests/tools.sh prometheus promtool
-	@tests/dashboard/tools.sh
-	@tests/gitops/build.sh
+	@tests/env/tools.sh prometheus promtool
+	@tests/env/browser/tools.sh
+	@tests/env/gitops/build.sh
 
 # Etcd, the Kubernetes API server and its controllers, kubectl and helm.
 cluster: | tools
-	@tests/cluster/programs.sh $(cluster) $(programs)
+	@tests/env/cluster/programs.sh $(cluster) $(programs)
 
-helm: ; @tests/cluster/programs.sh $(cluster) helm
+helm: ; @tests/env/cluster/programs.sh $(cluster) helm
 
 kafka: | tools
-	@tests/kafka/build.sh $(REDRIVE_CACHE)/kafka
+	@tests/env/kafka/build.sh $(REDRIVE_CACHE)/kafka
 
 build: rust-tools
 	@cargo build --workspace
@@ -105,7 +105,7 @@ crds: build helm
 	$(defaults) > charts/redrive/files/defaults.yaml
 	$(target)/debug/redrive crds --write crds
 	cp crds/*.yaml charts/redrive/files/crds
-	$(target)/debug/redrive reference > docs/api.md
+	$(target)/debug/redrive reference > docs/reference/api.md
 	$(call from_chart,policies) > manifests/policies.yaml
 	$(call from_chart,asker) > manifests/asker.yaml
 
@@ -126,18 +126,18 @@ lint: lint-tools build helm
 # The advisories are fetched from RustSec's repository; the other checks need only the crates.
 CHECKS ?= advisories bans licenses sources
 audit:
-	@tests/tools.sh cargo cargo-deny
+	@tests/env/tools.sh cargo cargo-deny
 	cargo deny --locked --workspace check $(CHECKS)
 
 sbom:
 	@[ -n "$(IMAGE)" ] || { echo "of which image? make sbom IMAGE=redrive" >&2; exit 1; }
-	@tests/tools.sh syft
+	@tests/env/tools.sh syft
 	SYFT_CHECK_FOR_APP_UPDATE=false syft scan "$(IMAGE)" -o spdx-json=dist/redrive.spdx.json
 
 clean:
 	cargo clean
 	rm -rf .cache dist
 
-tools: ; @tests/tools.sh $(rust_tools) $(environment_tools)
-rust-tools: ; @tests/tools.sh $(rust_tools)
-lint-tools: ; @tests/tools.sh $(rust_tools) cargo-fmt cargo-clippy
+tools: ; @tests/env/tools.sh $(rust_tools) $(environment_tools)
+rust-tools: ; @tests/env/tools.sh $(rust_tools)
+lint-tools: ; @tests/env/tools.sh $(rust_tools) cargo-fmt cargo-clippy

@@ -1,10 +1,13 @@
 //! Redrive: the dead-letter queues of Kafka share groups (KIP-1191), declared and replayed safely.
 
-pub mod context;
-pub mod dlq;
-pub mod operator;
-pub mod query;
-pub mod replay;
+pub mod connect;
+pub mod controllers;
+pub mod engine;
+pub mod manager;
+pub mod queue;
+pub mod runtime;
+pub mod scan;
 
 pub use redrive_api as api;
 pub use redrive_kafka as kafka;
+pub use redrive_ledger as ledger;

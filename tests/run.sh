@@ -5,9 +5,9 @@ set -uo pipefail
 failed=0
 # The seeds take a third of the time with our own crates optimised. That is not in Cargo.toml, as every edit would wait for it.
 seeds=simulation::every_history
-cargo test --config=profile.test.package.redrive{,-api,-kafka}.opt-level=1 --workspace --test redrive -- $seeds || failed=1
+cargo test --config=profile.test.package.redrive{,-api,-kafka,-ledger}.opt-level=1 --workspace --test redrive -- $seeds || failed=1
 skipped=(--skip "$seeds")
-for part in "simulation::" "plugin:: query:: dashboard::" "replay_c replay_f" "replay_" "dlq:: kafka_"; do
+for part in "simulation::" "plugin:: query:: dashboard::" "replay::c replay::f" "replay::" "queue:: kafka::"; do
   read -ra names <<<"$part"
   cargo test --workspace --tests --no-fail-fast -- "${names[@]}" "${skipped[@]}" || failed=1
   for name in "${names[@]}"; do skipped+=(--skip "$name"); done

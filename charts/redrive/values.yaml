@@ -1,4 +1,4 @@
-# A section with nothing under it has its defaults. docs/install.md has examples.
+# A section with nothing under it has its defaults. docs/how-to/install.md has examples.
 
 image:
   # Required: there is no published image, so build and push your own.
@@ -23,7 +23,7 @@ replicas: 2
 
 # Namespaces whose ShareGroupDLQs and DLQReplays are worked on. None: all of them, which takes a ClusterRole. Named ones must
 # exist, and get a Role each; then there is no ClusterRole for the operator. Before one of them is deleted, delete the objects
-# there, or it hangs (docs/replay.md, "Cleaning up"). Back to all of them: --set-json 'watchNamespaces=[]'.
+# there, or it hangs (docs/how-to/replay.md, "Cleaning up"). Back to all of them: --set-json 'watchNamespaces=[]'.
 watchNamespaces: []
 
 # Install the CRDs with the chart, and keep them when it is uninstalled.
@@ -63,7 +63,7 @@ readSecrets: true
 topicOperator:
   enabled: true
 
-# Who may preview and replay is decided by verbs of their own (docs/permissions.md), by admission policies of the API server. Without
+# Who may preview and replay is decided by verbs of their own (docs/how-to/permissions.md), by admission policies of the API server. Without
 # them, who may write a DLQReplay may replay.
 policies:
   enabled: true
@@ -114,7 +114,7 @@ podMonitor:
   relabelings: []
   metricRelabelings: []
 
-# The web dashboard as a Deployment. It has no rights of its own: it acts with each user's token (docs/dashboard.md).
+# The web dashboard as a Deployment. It has no rights of its own: it acts with each user's token (docs/reference/dashboard.md).
 dashboard:
   enabled: false
   # The names by which browsers reach it, like redrive.example.com. localhost always works, for kubectl port-forward.

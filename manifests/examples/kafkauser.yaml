@@ -1,4 +1,4 @@
-# The Kafka user that strimzi.yaml names, with the rights that docs/connections.md lists: for a share group orders that reads the
+# The Kafka user that strimzi.yaml names, with the rights that docs/how-to/connections.md lists: for a share group orders that reads the
 # topic orders. It goes beside the Kafka resource, whose spec.kafka.authorization has type: simple.
 apiVersion: kafka.strimzi.io/v1        # v1beta2 before Strimzi 0.49
 kind: KafkaUser

@@ -2,8 +2,9 @@
 
 use clap::{Parser, Subcommand};
 use redrive::api;
-use redrive::context::Config;
-use redrive::operator::{manager, telemetry};
+use redrive::manager;
+use redrive::runtime::Config;
+use redrive::runtime::telemetry;
 use std::error::Error;
 use std::fs;
 use std::io::Write;

@@ -1,7 +1,7 @@
 //! Many queues on one cluster, each with a real consumer that rejects every message until it is replayed.
 
 use super::PATIENCE;
-use crate::dlq::World;
+use crate::queue::World;
 use crate::support::{Cluster, Story, base64, message, reason, until_within};
 use futures::future::join_all;
 use kube::runtime::wait::await_condition;

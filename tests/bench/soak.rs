@@ -1,7 +1,7 @@
 //! A day of work in an hour, under the chart's alerts: more resyncs than a day has, and 240 incidents on ten queues.
 
 use super::{number, queues};
-use crate::alerts::{Prometheus, rule_file};
+use crate::install::alerts::{Prometheus, rule_file};
 use crate::query::round_trip;
 use crate::support::{ApiGate, Cluster, Kafka, Operator, Options, Story};
 use redrive::api::dlq_query::{Asking, MessagesQuestion};

@@ -3,10 +3,10 @@
 use super::{PATIENCE, compare, consumer_time, filled, number, seconds};
 use crate::support::{Operator, Story, until_within};
 use redrive::kafka::admin::Admin;
-use redrive::kafka::ledger::{End, Entry, Ledger, Move, Outcome, Start};
 use redrive::kafka::offset_set::OffsetSet;
 use redrive::kafka::sender::Sender;
 use redrive::kafka::{TopicId, TopicPartition};
+use redrive::ledger::{End, Entry, Ledger, Move, Outcome, Start};
 use serde_json::json;
 use std::time::Instant;
 

@@ -1,4 +1,4 @@
-// What a flow plays on: the other side (tests/dashboard.rs), and the programs that it starts.
+// What a flow plays on: the other side (tests/dashboard/mod.rs), and the programs that it starts.
 
 const { spawn } = require("node:child_process");
 const fs = require("node:fs");

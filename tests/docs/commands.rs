@@ -6,7 +6,7 @@ use crate::plugin::manual::PAGES;
 
 const NOT_RUN: [(&str, &str); 6] = [
     ("([A-Z_]+=[^ ]+ )*(make|cargo) ", "they build Redrive, or run these very tests"),
-    ("docker ", "it takes a daemon and a registry; tests/image.rs builds the image"),
+    ("docker ", "it takes a daemon and a registry; tests/install/image.rs builds the image"),
     ("flux ", "it takes Flux's controllers"),
     ("text: (kubectl|helm) [a-z]+$", "the name of a command, without arguments"),
     ("keytool -importkeystore$", "the name of a command, without arguments"),
@@ -15,7 +15,7 @@ const NOT_RUN: [(&str, &str); 6] = [
 
 const RUN_ELSEWHERE: [(&str, &str); 8] = [
     ("./README.md: kubectl ", "plugin::manual"),
-    ("docs/kubectl-redrive.md: ", "plugin::replaying"),
+    ("docs/reference/kubectl-redrive.md: ", "plugin::replaying"),
     ("kubectl redrive dashboard$", "dashboard"),
     ("kubectl redrive dismiss orders --include-replayed$", "dlq::backlog"),
     ("kubectl .*ACCEPT_CLUSTER", "dlq::states"),

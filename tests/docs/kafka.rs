@@ -5,7 +5,7 @@ use crate::plugin::user::User;
 use crate::support::{Clients, Kafka, Options, accept, java, until};
 use serde_json::{Value, json};
 
-/// The line of docs/connections.md that makes `acls` a command.
+/// The line of docs/how-to/connections.md that makes `acls` a command.
 pub const SHORTHAND: &str = r"acls\(\) ";
 
 pub const STEPS: &[&str] = &[

@@ -13,6 +13,7 @@ pub static PRINTED: LazyLock<BTreeSet<String>> = LazyLock::new(|| {
     let sources = [
         "src",
         "crates/kafka/src",
+        "crates/ledger/src",
         "charts/redrive/templates/NOTES.txt",
         "charts/redrive/files/monitoring/alerts.yaml",
     ];

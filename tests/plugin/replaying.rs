@@ -1,5 +1,5 @@
 use super::user::{CTRL_C, User, advised, assert_says};
-use crate::dlq::World;
+use crate::queue::World;
 use crate::support::{Cluster, Operator, Story, accept, base64, forged, reject, until};
 use kube::ResourceExt;
 use serde_json::{Value, json};
@@ -206,7 +206,7 @@ async fn an_operator_that_is_down_is_named_and_nothing_is_claimed() {
 async fn the_commands_of_the_manual_work_in_their_order() {
     let (story, user) = (Story::with_one_partition("kr-manual", 200).await, User::of("kr-manual").await);
     story.start_consumer(accept()).await;
-    let manual = include_str!("../../docs/kubectl-redrive.md").replace("payments", "kr-manual");
+    let manual = include_str!("../../docs/reference/kubectl-redrive.md").replace("payments", "kr-manual");
     for block in manual.split("```sh\n").skip(1).filter_map(|rest| rest.split("```").next()) {
         let mut terminal = user.on_terminal(block);
         terminal.press("y\n");

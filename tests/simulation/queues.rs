@@ -50,7 +50,7 @@ impl Queues {
         kafka.broker_configs.insert(AUTO_CREATE.into(), dice.one_in(2).to_string());
         tell(format!("brokers: {}, with {:?}", kafka.brokers.len(), kafka.broker_configs));
         let operators = Operators::new(Duration::from_millis(RESYNC.unsigned_abs()), |context, shutdown| {
-            Box::pin(redrive::dlq::controller::run(context, shutdown))
+            Box::pin(redrive::controllers::share_group_dlq::controller::run(context, shutdown))
         });
         World::new(Self::default(), kafka, operators, dice)
     }

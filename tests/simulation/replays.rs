@@ -16,9 +16,10 @@ use super::operators::Operators;
 use super::system::{self, Millis, now, tell};
 use super::world::{Plot, TICK, World};
 use kafka_protocol::messages::ApiKey::{self, AddPartitionsToTxn, EndTxn, InitProducerId, Produce};
-use redrive::context::{Context, Shutdown};
+use redrive::controllers::context::Context;
 use redrive::kafka::config::CLEANUP;
 use redrive::kafka::topic_id_text;
+use redrive::runtime::Shutdown;
 use serde_json::json;
 use std::ops::Range;
 use std::sync::Arc;
@@ -127,7 +128,7 @@ impl World<Replays> {
 async fn control(context: Arc<Context>, shutdown: Shutdown) {
     let way = serde_json::from_value(way_to_kafka()).expect("spec.kafka");
     context.connections.resolve(&context.client, NAMESPACE, &way).await.expect("no Secret is needed");
-    redrive::replay::controller::run(context, shutdown).await;
+    redrive::controllers::replay::controller::run(context, shutdown).await;
 }
 
 /// With a few dead letters, and a consumer that may have been mended since.

@@ -1,4 +1,4 @@
-//! Kafka's own clients, in one Java process for the whole run, asked by lines of JSON (tests/kafka). A consumer that is
+//! Kafka's own clients, in one Java process for the whole run, asked by lines of JSON (tests/env/kafka). A consumer that is
 //! to crash has a process of its own.
 
 use super::cache;

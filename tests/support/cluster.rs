@@ -50,7 +50,7 @@ impl Cluster {
         cluster
     }
 
-    /// The one that tests/node/run.sh has started around this run.
+    /// The one that tests/env/node/run.sh has started around this run.
     pub fn with_nodes() -> Self {
         let kubeconfig = std::env::var_os("REDRIVE_NODES_KUBECONFIG").expect("run this by `make test-pods`");
         Self { kubeconfig: kubeconfig.into(), _keeper: None }

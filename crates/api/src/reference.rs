@@ -3,7 +3,7 @@
 use super::crds;
 use serde_json::{Value, json};
 
-/// The content of `docs/api.md`.
+/// The content of `docs/reference/api.md`.
 pub fn reference() -> String {
     let head =
         "# API reference\n\nAll kinds are of `redrive.dev/v1alpha1`. `make crds` writes this page from the types.\n";

@@ -19,7 +19,7 @@ pub use cluster::Cluster;
 pub(super) use cluster::unless_gone;
 pub use configs::{ConfigChange, ConfigEntry, ConfigNames, ConfigSource, Configs};
 pub use error::AdminError;
-pub(super) use error::right_to;
+pub use error::{right_to, shell_word};
 pub use lookups::{Operations, Partition, Topic, TopicLookup};
 pub use offsets::{OffsetSpec, Position};
 pub use topics::NewTopic;

@@ -3,11 +3,7 @@
 pub mod admin;
 pub mod config;
 pub mod connection;
-pub mod dead_letter;
-pub mod ledger;
-pub mod loss;
 pub mod oauth;
-pub mod obstacles;
 pub mod offset_set;
 pub mod partitioner;
 pub mod reader;

@@ -6,7 +6,7 @@ use crate::simulation::kafka::wire::text;
 use crate::simulation::kafka::{Kafka, LEDGER};
 use kafka_protocol::records::Record;
 use redrive::kafka::Coordinates;
-use redrive::kafka::ledger::Outcome;
+use redrive::ledger::Outcome;
 use serde_json::Value;
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -38,7 +38,7 @@ impl Written<'_> {
 
 impl Kafka {
     /// A batch that has landed in two topics of one name counts once. The first was deleted while the transaction was open, so no
-    /// reader of committed records got that copy (docs/protocol.md, "What is not covered").
+    /// reader of committed records got that copy (docs/design/protocol.md, "What is not covered").
     pub fn messages(&self) -> Vec<Written<'_>> {
         let mut messages = Vec::<Written<'_>>::new();
         for message in self.written(|topic| topic != LEDGER) {

@@ -36,7 +36,7 @@ pub enum AdminError {
 
 impl AdminError {
     /// The error for a refusal of `action`, a phrase that follows "refuses to". `right`: what it takes; see [`right_to`].
-    pub(crate) fn refused(action: impl Into<String>, right: impl Into<String>, refusal: Refusal) -> Self {
+    pub fn refused(action: impl Into<String>, right: impl Into<String>, refusal: Refusal) -> Self {
         let action = action.into();
         if refusal.is_not_authorized() {
             Self::NotAuthorized { action, right: right.into(), refusal }
@@ -74,11 +74,17 @@ impl AdminError {
     }
 }
 
+/// The text as one word of a command: Kafka allows anything in the names of groups and users.
+pub fn shell_word(text: &str) -> String {
+    let is_plain = text.chars().all(|letter| letter.is_ascii_alphanumeric() || "._-".contains(letter));
+    if is_plain { text.to_owned() } else { format!("'{}'", text.replace('\'', r"'\''")) }
+}
+
 /// An operation of Kafka's ACLs on a topic or group, with the command that grants it.
-pub(crate) fn right_to(operation: &str, kind: &str, name: &str) -> String {
+pub fn right_to(operation: &str, kind: &str, name: &str) -> String {
     format!(
         "{operation} on {kind} {name} (kafka-acls.sh --bootstrap-server ... --add --allow-principal User:... --operation {operation} --{kind} {})",
-        crate::loss::shell_word(name)
+        shell_word(name)
     )
 }
 

@@ -13,7 +13,7 @@ pub struct Refusal {
 }
 
 impl Refusal {
-    pub(crate) fn new(code: i16, message: Option<&str>) -> Self {
+    pub fn new(code: i16, message: Option<&str>) -> Self {
         Self { code, message: message.unwrap_or_default().into() }
     }
 

@@ -1,0 +1,439 @@
+use super::*;
+use proptest::collection::{btree_map, vec};
+use proptest::option;
+use proptest::prelude::*;
+use redrive_kafka::offset_set::{OffsetSet, PartitionSets};
+use redrive_kafka::{Coordinates, TopicPartition};
+use std::collections::BTreeMap;
+
+const DLQ: TopicId = TopicId::from_u128(7);
+
+fn offsets(text: &str) -> OffsetSet {
+    OffsetSet::parse(text).unwrap()
+}
+
+fn sets(partition: i32, text: &str) -> PartitionSets {
+    PartitionSets::from([(partition, offsets(text))])
+}
+
+fn start(uid: &str, group: &str) -> Start {
+    Start {
+        uid: uid.into(),
+        namespace: "shop".into(),
+        name: format!("replay-{uid}"),
+        group: group.into(),
+        token: "t".into(),
+        spec_digest: "d".into(),
+        reason: None,
+        requested_by: None,
+        strategy: "Canary".into(),
+        selected: sets(0, "0-99"),
+        topics: BTreeMap::from([("orders".into(), TopicId::from_u128(1))]),
+        settling_group: group.into(),
+        dead_letter_ends: BTreeMap::from([(0, 100)]),
+        at: 1,
+        ..Start::default()
+    }
+}
+
+fn intent(uid: &str, step: u32, letters: &str) -> Intent {
+    let letters = sets(0, letters);
+    Intent { uid: uid.into(), step, size: letters[&0].len(), letters, at: 1, ..Intent::default() }
+}
+
+/// Letters of partition 0, of source `orders-3`, sent to `orders-3`.
+fn sent(letters: &str, sources: &str, targets: &str, attempt: u32) -> Move {
+    Move {
+        letter_partition: 0,
+        letters: offsets(letters),
+        source: TopicPartition::new("orders", 3),
+        source_id: TopicId::from_u128(1),
+        source_offsets: offsets(sources),
+        target: TopicPartition::new("orders", 3),
+        target_id: TopicId::from_u128(1),
+        target_offsets: offsets(targets),
+        attempt,
+    }
+}
+
+fn outcome(uid: &str, step: u32, slice: u32, moves: Vec<Move>) -> Outcome {
+    Outcome { uid: uid.into(), step, slice, moves, at: i64::from(100 * step + slice), ..Outcome::default() }
+}
+
+fn dismissed(uid: &str, number: u32, letters: &str, sources: &str) -> Entry {
+    let one = Dismissal {
+        letter_partition: 0,
+        letters: offsets(letters),
+        source: TopicPartition::new("orders", 3),
+        source_id: TopicId::from_u128(1),
+        source_offsets: offsets(sources),
+    };
+    Entry::Dismissed(Dismissed { uid: uid.into(), number, letters: vec![one], gone: PartitionSets::new(), at: 400 })
+}
+
+fn history(entries: Vec<Entry>) -> History {
+    let mut history = History::default();
+    entries.into_iter().for_each(|entry| history.add(entry));
+    history
+}
+
+fn claim(operator: &str, term: u64) -> Entry {
+    Entry::Claim(Claim { operator: operator.into(), installation: "i".into(), term, at: 0 })
+}
+
+fn owned() -> Entry {
+    Entry::Owned(Owned { topic: "dlq.orders".into(), adopted: false, at: 0 })
+}
+
+#[test]
+fn whose_a_topic_is_says_nothing_of_what_was_sent() {
+    assert!(history(vec![owned()]).is_empty());
+    let read = codec::decode(DLQ, Some(owned().key(DLQ).as_bytes()), Some(&codec::encode(&owned())));
+    assert_eq!(read.unwrap(), Some(owned()));
+    let mut done = Done::default();
+    done.add(DLQ, owned());
+    assert_eq!(done.owned(DLQ).map(|owned| owned.topic.as_str()), Some("dlq.orders"));
+    assert_eq!((done.owned(TopicId::from_u128(8)), done.of(DLQ)), (None, None));
+}
+
+#[test]
+fn keys_name_topic_kind_and_what_tells_entries_apart() {
+    let key = |entry: Entry| entry.key(DLQ).replace(&DLQ.to_string(), "ID");
+    assert_eq!(key(claim("a", 1)), "ID/claim");
+    assert_eq!(key(Entry::Start(start("u", "g"))), "ID/start/u");
+    assert_eq!(key(Entry::Intent(intent("u", 3, "1"))), "ID/intent/u");
+    assert_eq!(key(Entry::Outcome(outcome("u", 3, 8, vec![]))), "ID/outcome/u/3/8");
+    let uncertain = Uncertain { uid: "u".into(), step: 3, number: 1, moves: vec![], unlocated: sets(0, "1"), at: 0 };
+    assert_eq!(key(Entry::Uncertain(uncertain)), "ID/uncertain/u/3/1");
+    assert_eq!(key(dismissed("u", 4, "1", "1")), "ID/dismissed/u/4");
+    assert_eq!(key(owned()), "ID/owned");
+    assert_eq!(key(Entry::Release(Release { uid: "u".into(), at: 0 })), "ID/release/u");
+}
+
+#[test]
+fn a_value_is_as_documented() {
+    let text = String::from_utf8(codec::encode(&claim("pod-1", 4))).unwrap();
+    let expected = r#"{"v":1,"kind":"claim","entry":{"operator":"pod-1","installation":"i","term":4,"at":0}}"#;
+    assert_eq!(text, expected);
+}
+
+#[test]
+fn what_says_nothing_is_left_out_and_entries_without_it_are_read() {
+    let (plain, intent) = (start("u", "g"), intent("u", 1, "1"));
+    for entry in [Entry::Start(plain.clone()), Entry::Intent(intent)] {
+        let text = String::from_utf8(codec::encode(&entry)).unwrap();
+        assert!(!text.contains("destination") && !text.contains("settled\""), "{text}");
+        let read = codec::decode(DLQ, Some(entry.key(DLQ).as_bytes()), Some(text.as_bytes())).unwrap();
+        assert_eq!(read, Some(entry));
+    }
+    let destination = Destination { topic: Some("scratch".into()), error_headers: true, ..Destination::default() };
+    let text = String::from_utf8(codec::encode(&Entry::Start(Start { destination, ..plain }))).unwrap();
+    assert!(text.contains(r#""destination":{"topic":"scratch","error_headers":true}"#), "{text}");
+}
+
+#[test]
+fn what_is_no_entry_is_refused_by_name() {
+    let key = claim("a", 1).key(DLQ);
+    let decode = |key: &str, value: &str| codec::decode(DLQ, Some(key.as_bytes()), Some(value.as_bytes()));
+    let good = String::from_utf8(codec::encode(&claim("a", 1))).unwrap();
+    assert!(decode(&key, &good).unwrap().is_some());
+    assert!(decode(&key.replace(&DLQ.to_string(), &TopicId::nil().to_string()), "anything").unwrap().is_none());
+
+    assert!(matches!(decode("claim", &good), Err(DecodeEntry::ReadKey(_))));
+    assert!(matches!(codec::decode(DLQ, None, Some(b"{}")), Err(DecodeEntry::ReadKey(_))));
+    assert!(matches!(codec::decode(DLQ, Some(key.as_bytes()), None), Err(DecodeEntry::FindValue)));
+    assert!(matches!(decode(&format!("{DLQ}/start/u"), &good), Err(DecodeEntry::MatchKey { .. })));
+    let newer = good.replace("\"v\":1", "\"v\":2");
+    assert!(matches!(decode(&key, &newer), Err(DecodeEntry::SupportVersion { found: 2 })));
+    let other = good.replace("\"claim\",", "\"oath\",");
+    assert!(matches!(decode(&key, &other), Err(DecodeEntry::KnowKind(kind)) if kind == "oath"));
+    assert!(matches!(decode(&key, "{\"v\":1,\"kind\":\"claim\",\"entry\":{}}"), Err(DecodeEntry::ParseValue(_))));
+    assert!(matches!(decode(&key, ""), Err(DecodeEntry::ParseValue(_))));
+}
+
+#[test]
+fn the_claim_of_the_highest_term_counts_and_of_equal_ones_the_later() {
+    let of = |claims: [(&str, u64); 3]| {
+        history(claims.map(|(operator, term)| claim(operator, term)).into()).claim.unwrap().operator
+    };
+    assert_eq!(of([("a", 1), ("b", 3), ("late", 2)]), "b");
+    assert_eq!(of([("a", 1), ("b", 3), ("again", 3)]), "again");
+}
+
+#[test]
+fn terms_of_different_installations_are_not_compared() {
+    let foreign = Claim { operator: "c".into(), installation: "elsewhere".into(), term: 1, at: 0 };
+    let history = history(vec![claim("a", 9), Entry::Claim(foreign.clone())]);
+    assert_eq!(history.claim, Some(foreign));
+}
+
+#[test]
+fn a_step_can_be_cut_off_more_than_once() {
+    let cut = |number, of: &str| {
+        let unlocated = sets(0, of);
+        Entry::Uncertain(Uncertain { uid: "u".into(), step: 1, number, moves: vec![], unlocated, at: 0 })
+    };
+    let history = history(vec![Entry::Start(start("u", "g")), cut(1, "5"), cut(0, "2-3"), cut(1, "6")]);
+    assert_eq!(history.replays["u"].uncertain_letters(), sets(0, "2-3,6"));
+}
+
+#[test]
+fn letters_of_the_last_intent_are_open_until_they_are_sent_or_uncertain() {
+    let mut entries = vec![
+        Entry::Start(start("u", "g")),
+        Entry::Intent(intent("u", 1, "0-9")),
+        Entry::Outcome(outcome("u", 1, 0, vec![sent("0-9", "0-9", "100-109", 1)])),
+        Entry::Intent(intent("u", 2, "10-29")),
+    ];
+    assert_eq!(history(entries.clone()).replays["u"].open_letters(), sets(0, "10-29"));
+    entries.push(Entry::Outcome(outcome("u", 2, 0, vec![sent("10-14", "10-14", "111-115", 1)])));
+    assert_eq!(history(entries.clone()).replays["u"].open_letters(), sets(0, "15-29"));
+    let moves = vec![sent("15-16", "15-16", "117-118", 1)];
+    let unlocated = sets(0, "20");
+    entries.push(Entry::Uncertain(Uncertain { uid: "u".into(), step: 2, number: 0, moves, unlocated, at: 5 }));
+    let replay = history(entries).replays.remove("u").unwrap();
+    assert_eq!(replay.open_letters(), sets(0, "17-19,21-29"));
+    assert_eq!(replay.sent(), sets(0, "0-14"));
+    assert_eq!(replay.uncertain_letters(), sets(0, "15-16,20"));
+}
+
+#[test]
+fn letters_that_were_lost_on_the_way_are_taken_where_they_may_have_gone() {
+    let cut = Uncertain { uid: "u".into(), step: 1, number: 0, moves: vec![], unlocated: sets(0, "5"), at: 0 };
+    let to = |topic: Option<&str>, is_elsewhere| {
+        let destination = Destination { topic: topic.map(str::to_owned), is_elsewhere, ..Destination::default() };
+        let start = Start { destination, ..start("u", "g") };
+        let history = history(vec![Entry::Start(start), Entry::Uncertain(cut.clone())]);
+        [None, Some("scratch"), Some("other")].map(|topic| {
+            let index = history.index_of_current("g", topic, &BTreeMap::new());
+            let taken = !history.replays["u"].taken_to(topic).is_empty();
+            assert_eq!(taken, index.was_taken(0, 5).is_some(), "the preview and the start see the same");
+            taken
+        })
+    };
+    assert_eq!(to(None, false), [true, false, false]);
+    assert_eq!(to(Some("scratch"), true), [false, true, false]);
+    assert_eq!(to(Some("scratch"), false), [true, true, false]);
+}
+
+#[test]
+fn letters_that_are_left_out_are_neither_sent_nor_open() {
+    let of_slice = Outcome { skipped: sets(0, "3-4"), ..outcome("u", 1, 0, vec![sent("0-2", "0-2", "100-102", 1)]) };
+    let entries = vec![
+        Entry::Start(Start { skipped: sets(0, "50"), ..start("u", "g") }),
+        Entry::Intent(intent("u", 1, "0-9")),
+        Entry::Outcome(of_slice),
+    ];
+    let replay = history(entries).replays.remove("u").unwrap();
+    assert_eq!((replay.sent(), replay.skipped()), (sets(0, "0-2"), sets(0, "3-4,50")));
+    assert_eq!(replay.open_letters(), sets(0, "5-9"));
+}
+
+#[test]
+fn dismissed_letters_are_known_by_their_source() {
+    let gone = Dismissed { uid: "u".into(), number: 2, letters: vec![], gone: sets(1, "7"), at: 5 };
+    let entries = vec![
+        Entry::Start(start("u", "g")),
+        dismissed("u", 0, "0-1", "10,12"),
+        Entry::Dismissed(gone),
+        dismissed("u", 0, "0-1", "10,12"),
+    ];
+    let history = history(entries);
+    let both = PartitionSets::from([(0, offsets("0-1")), (1, offsets("7"))]);
+    assert_eq!(history.replays["u"].dismissed(), both);
+    let index = history.index_of_current("g", None, &BTreeMap::new());
+    let by = |offset| index.was_dismissed(&Coordinates::new("orders", 3, offset)).map(|seen| seen.replay.to_string());
+    assert_eq!((by(12), by(11)), (Some("shop/replay-u".into()), None));
+    assert_eq!(index.was_sent(&Coordinates::new("orders", 3, 12)), None);
+    let others = history.index_of_current("h", None, &BTreeMap::new());
+    assert!(others.was_dismissed(&Coordinates::new("orders", 3, 12)).is_none());
+}
+
+#[test]
+fn the_start_of_a_replay_is_found_by_its_key_whatever_the_topic() {
+    let key = Entry::Start(start("u", "g")).key(DLQ);
+    assert_eq!(codec::start_of("u", key.as_bytes()), Some(DLQ));
+    let others = [key.replace("/start/", "/end/"), key.replace("/u", "/uu"), "start/u".into(), String::new()];
+    assert!(others.iter().all(|key| codec::start_of("u", key.as_bytes()).is_none()));
+}
+
+#[test]
+fn entries_written_before_a_field_was_added_are_read() {
+    let (key, text) = (Entry::Start(start("u", "g")).key(DLQ), codec::encode(&Entry::Start(start("u", "g"))));
+    let text = String::from_utf8(text).unwrap();
+    assert!(!["dismisses", "skipped", "tails", "dead_letter_topic"].iter().any(|field| text.contains(field)), "{text}");
+    let read = codec::decode(DLQ, Some(key.as_bytes()), Some(text.as_bytes())).unwrap();
+    assert_eq!(read, Some(Entry::Start(start("u", "g"))));
+}
+
+#[test]
+fn a_release_counts_until_something_is_sent_again() {
+    let released = |entries: Vec<Entry>| history(entries).replays["u"].released;
+    let release = Entry::Release(Release { uid: "u".into(), at: 9 });
+    let entries = vec![Entry::Start(start("u", "g")), release];
+    assert!(released(entries.clone()));
+    assert!(!released([entries, vec![Entry::Intent(intent("u", 1, "0"))]].concat()));
+}
+
+#[test]
+fn a_replay_that_is_over_is_kept_as_one() {
+    let end =
+        End { uid: "u".into(), reason: "AllSettled".into(), message: String::new(), counts: BTreeMap::new(), at: 9 };
+    let other_way = Move { letter_partition: 1, ..sent("5", "50", "104", 1) };
+    let mut entries = vec![
+        Entry::Start(start("u", "g")),
+        Entry::Outcome(outcome("u", 1, 0, vec![sent("1,3", "60-61", "100,102", 1)])),
+        Entry::Outcome(outcome("u", 2, 1, vec![sent("4", "58", "107", 1), other_way.clone()])),
+        // It would not pair up by rank.
+        Entry::Outcome(outcome("u", 2, 2, vec![sent("2", "59", "108", 1)])),
+    ];
+    let running = history(entries.clone());
+    entries.push(Entry::End(end));
+    let over = history(entries);
+    let [whole] = over.replays["u"].outcomes.as_slice() else { panic!("{:?}", over.replays["u"].outcomes) };
+    assert_eq!(whole.moves, [sent("1,3-4", "58,60-61", "100,102,107", 1), other_way, sent("2", "59", "108", 1)]);
+    assert_eq!(over.replays["u"].sent(), running.replays["u"].sent());
+}
+
+#[test]
+fn the_index_says_by_whom_and_how_often_a_message_was_sent() {
+    let again = Move { source_offsets: offsets("100"), ..sent("40", "100", "200", 2) };
+    let history = history(vec![
+        Entry::Start(start("one", "g")),
+        Entry::Outcome(outcome("one", 1, 0, vec![sent("0-1", "10,12", "100-101", 1)])),
+        Entry::Start(start("two", "g")),
+        Entry::Outcome(outcome("two", 3, 0, vec![again])),
+        Entry::Uncertain(Uncertain {
+            uid: "two".into(),
+            step: 3,
+            number: 0,
+            moves: vec![sent("41", "12", "203", 2)],
+            unlocated: PartitionSets::new(),
+            at: 300,
+        }),
+        Entry::Start(start("other", "h")),
+        Entry::Outcome(outcome("other", 1, 0, vec![sent("0", "77", "500", 1)])),
+    ]);
+    let at = |offset| Coordinates::new("orders", 3, offset);
+    let index = history.index_of_current("g", None, &BTreeMap::new());
+    let seen = index.was_sent(&at(10)).unwrap();
+    assert_eq!((seen.at, &*seen.replay, &*seen.uid), (100, "shop/replay-one", "one"));
+    assert_eq!(index.was_sent(&at(100)).map(|seen| seen.uid.to_string()), Some("two".into()));
+    assert_eq!((index.was_sent(&at(11)), index.was_sent(&at(77))), (None, None));
+    assert_eq!(index.was_uncertain(&at(12)).map(|seen| seen.uid.to_string()), Some("two".into()));
+    assert_eq!(index.was_uncertain(&at(10)), None);
+    let back = index.came_back_from(&at(101)).map(|seen| seen.uid.to_string());
+    assert_eq!((back, index.came_back_from(&at(10))), (Some("one".into()), None));
+    let elsewhere = history.index_of_current("g", Some("elsewhere"), &BTreeMap::new());
+    let origins = [100, 101, 200, 203, 10].map(|offset| elsewhere.origin_of(&at(offset)).map(|(_, letter)| letter));
+    assert_eq!(origins, [Some(0), Some(1), Some(40), Some(41), None]);
+    assert_eq!(index.origin_of(&at(100)), None, "to its own topic it is to be replayed by itself");
+    let attempts = [100, 101, 200, 203, 10, 500].map(|offset| index.attempt_of(&at(offset)));
+    assert_eq!(attempts, [1, 1, 2, 2, 0, 0]);
+
+    let current = BTreeMap::from([("orders".to_owned(), TopicId::from_u128(2))]);
+    let index = history.index_of_current("g", None, &current);
+    assert_eq!((index.was_sent(&at(10)), index.attempt_of(&at(200))), (None, 0));
+}
+
+fn any_sets() -> impl Strategy<Value = PartitionSets> {
+    btree_map(0..20i32, vec(0..500i64, 0..30).prop_map(OffsetSet::from_iter), 0..4)
+}
+
+fn any_move() -> impl Strategy<Value = Move> {
+    (0..9i32, vec(0..500i64, 0..20), ".{0,9}", any::<u128>(), 1..4u32).prop_map(
+        |(partition, of, topic, id, attempt)| {
+            let set = OffsetSet::from_iter(of);
+            Move {
+                letter_partition: partition,
+                letters: set.clone(),
+                source: TopicPartition::new(&topic, partition),
+                source_id: TopicId::from_u128(id),
+                source_offsets: set.clone(),
+                target: TopicPartition::new(topic, partition + 1),
+                target_id: TopicId::from_u128(id / 2),
+                target_offsets: set,
+                attempt,
+            }
+        },
+    )
+}
+
+fn any_entry() -> impl Strategy<Value = Entry> {
+    let text = || ".{0,12}";
+    let claim = (text(), text(), any::<u64>(), any::<i64>())
+        .prop_map(|(operator, installation, term, at)| Entry::Claim(Claim { operator, installation, term, at }));
+    let start =
+        (text(), text(), option::of(text()), any_sets(), any::<i64>()).prop_map(|(uid, name, reason, selected, at)| {
+            let ends = BTreeMap::from([(3, at)]);
+            let tails = vec![TailStart { topic: name.clone(), id: TopicId::from_u128(3), ends }];
+            let (skipped, dead_letter_topic, dismisses) = (selected.clone(), name.clone(), at % 2 == 0);
+            let destination = Destination {
+                topic: reason.clone(),
+                by_key: dismisses,
+                error_headers: at % 3 == 0,
+                is_elsewhere: at % 5 == 0,
+                ..Destination::default()
+            };
+            let start = Start { skipped, dead_letter_topic, dismisses, destination, tails, ..start(&uid, "g") };
+            Entry::Start(Start { name, requested_by: reason.clone(), reason, selected, at, ..start })
+        });
+    let target = (text(), any::<u128>(), 0..9i32, any::<i64>()).prop_map(|(topic, id, partition, end_offset)| {
+        IntentTarget { topic, id: TopicId::from_u128(id), partition, end_offset }
+    });
+    let intent = (text(), any::<u32>(), any_sets(), vec(target, 0..3)).prop_map(|(uid, step, letters, targets)| {
+        let settled = (step % 2 == 0).then(|| Settled { slices: step, tails: vec![TailStart::default()] });
+        let disturbed = (step % 3 == 0).then(|| Disturbed { step, cause: "something changed".into() });
+        Entry::Intent(Intent { uid, step, size: 9, letters, targets, settled, disturbed, at: 3 })
+    });
+    let outcome = (text(), any::<u32>(), any::<u32>(), vec(any_move(), 0..3), any_sets()).prop_map(
+        |(uid, step, slice, moves, skipped)| Entry::Outcome(Outcome { uid, step, slice, moves, skipped, at: 3 }),
+    );
+    let dismissed = (text(), any::<u32>(), vec(any_move(), 0..3), any_sets()).prop_map(|(uid, number, of, gone)| {
+        let one = |of: Move| Dismissal {
+            letter_partition: of.letter_partition,
+            letters: of.letters,
+            source: of.source,
+            source_id: of.source_id,
+            source_offsets: of.source_offsets,
+        };
+        Entry::Dismissed(Dismissed { uid, number, letters: of.into_iter().map(one).collect(), gone, at: 3 })
+    });
+    let uncertain =
+        (text(), any::<u32>(), vec(any_move(), 0..3), any_sets()).prop_map(|(uid, step, moves, unlocated)| {
+            Entry::Uncertain(Uncertain { uid, step, number: 2, moves, unlocated, at: 3 })
+        });
+    let release = (text(), any::<i64>()).prop_map(|(uid, at)| Entry::Release(Release { uid, at }));
+    let end = (text(), text(), text(), btree_map(text(), any::<u64>(), 0..3), any::<i64>())
+        .prop_map(|(uid, reason, message, counts, at)| Entry::End(End { uid, reason, message, counts, at }));
+    prop_oneof![claim, start, intent, outcome, uncertain, dismissed, release, end]
+}
+
+proptest! {
+    #[test]
+    fn every_entry_is_read_as_it_was_written(entry in any_entry(), dlq in any::<u128>()) {
+        let dlq = TopicId::from_u128(dlq);
+        let (key, value) = (entry.key(dlq), codec::encode(&entry));
+        prop_assert_eq!(codec::decode(dlq, Some(key.as_bytes()), Some(&value)).unwrap(), Some(entry));
+    }
+
+    /// Slices in any cut: each letter is either sent or open.
+    #[test]
+    fn sent_and_open_make_up_the_intent(cuts in vec(1..9i64, 1..8), committed in 0..8usize) {
+        let letters: i64 = cuts.iter().sum();
+        let mut entries = vec![Entry::Start(start("u", "g")), Entry::Intent(intent("u", 1, &format!("0-{}", letters - 1)))];
+        let (mut letter, mut target) = (0, 1000);
+        for (slice, cut) in cuts.iter().enumerate().take(committed) {
+            let of = format!("{letter}-{}", letter + cut - 1);
+            let moves = vec![sent(&of, &of, &format!("{target}-{}", target + cut - 1), 1)];
+            entries.push(Entry::Outcome(outcome("u", 1, slice as u32, moves)));
+            // A marker follows each slice.
+            (letter, target) = (letter + cut, target + cut + 1);
+        }
+        let history = history(entries);
+        let replay = &history.replays["u"];
+        let sent: u64 = replay.sent().values().map(OffsetSet::len).sum();
+        let open: u64 = replay.open_letters().values().map(OffsetSet::len).sum();
+        prop_assert_eq!((sent, sent + open), (letter as u64, letters as u64));
+    }
+}

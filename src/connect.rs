@@ -1,0 +1,10 @@
+//! Turns `spec.kafka` into a Kafka client, by way of Secrets, service bindings and Strimzi resources.
+
+pub mod error;
+pub mod pool;
+pub mod resolver;
+pub mod strimzi;
+
+pub use error::ConnectError;
+pub use pool::Clusters;
+pub use resolver::Connections;

@@ -1,0 +1,239 @@
+//! From `spec.kafka` to the settings of a Kafka client, with what its Secrets hold.
+//!
+//! Secrets are read by name when objects are looked at, once for all that are looked at together, never listed or watched: so the
+//! operator needs no more than `get`, and credentials that are changed are used within the resync time.
+
+mod binding;
+mod secret;
+
+use self::secret::{Contents, Values};
+use super::error::ConnectError;
+use super::strimzi::{self, Listener};
+use crate::api::{self, SaslMechanism};
+use crate::kafka::connection::check_system_roots;
+use crate::kafka::oauth::{self, Issuer};
+use crate::kafka::settings::{Credentials, Hidden, Identity, Mechanism, Sasl, Settings, Tls};
+use crate::runtime::InUse;
+use crate::runtime::cache::Cache;
+use crate::runtime::object::{self, Denial};
+use k8s_openapi::api::core::v1::Secret;
+use kube::{Api, Client};
+use std::time::Duration;
+
+/// Namespace and name of a Secret, or namespace and `spec.kafka`.
+type Key = (String, String);
+
+/// What is in a Secret; none: there is no such Secret.
+type Found = Result<Option<Contents>, Denial>;
+
+/// What objects connect with; clones share it.
+#[derive(Clone, Default)]
+pub struct Connections {
+    /// The settings made last.
+    known: InUse<Key, Settings>,
+    resolved: Cache<Key, Result<Settings, ConnectError>>,
+    secrets: Cache<Key, Found>,
+}
+
+impl Connections {
+    /// For objects that are looked at every `resync`.
+    pub fn new(resync: Duration) -> Self {
+        Self { known: InUse::with_pauses_of(resync), ..Self::default() }
+    }
+
+    /// By what the Secrets hold now. While the API server does not tell, or a Strimzi cluster its address, by what was told last.
+    pub async fn resolve(
+        &self,
+        client: &Client,
+        namespace: &str,
+        kafka: &api::Kafka,
+    ) -> Result<Settings, ConnectError> {
+        let key = key(namespace, kafka);
+        let resolve = async {
+            // Mostly somebody else has just read them: the room for it is not to be part of every reconcile.
+            let found = Box::pin(self.read(client, namespace, kafka)).await;
+            self.keep(&key, found)
+        };
+        self.resolved.answer(key.clone(), resolve).await
+    }
+
+    async fn read(&self, client: &Client, namespace: &str, kafka: &api::Kafka) -> Result<Settings, ConnectError> {
+        let secrets = Secrets { api: Api::namespaced(client.clone(), namespace), namespace, recent: &self.secrets };
+        if let Some(binding) = &kafka.binding_secret {
+            return binding::settings(&secrets.get("spec.kafka.bindingSecret", &binding.name).await?);
+        }
+        let mut settings = match (&kafka.strimzi_cluster, &kafka.bootstrap_servers) {
+            (Some(cluster), _) => {
+                let listener = strimzi::listener(client, namespace, cluster).await?;
+                let tls = secrets.tls_at(&listener, cluster, kafka.tls.as_ref()).await?;
+                Settings { tls, ..Settings::plaintext(listener.address) }
+            }
+            (None, Some(servers)) => {
+                Settings { tls: secrets.tls(kafka.tls.as_ref()).await?, ..Settings::plaintext(servers.trim()) }
+            }
+            (None, None) => return Err(ConnectError::FindConnection),
+        };
+        if let Some(sasl) = &kafka.sasl {
+            settings.sasl = Some(secrets.sasl(sasl).await?);
+        }
+        Ok(settings)
+    }
+
+    fn keep(&self, key: &Key, found: Result<Settings, ConnectError>) -> Result<Settings, ConnectError> {
+        match (found, self.known.get(key)) {
+            (Err(error @ (ConnectError::AskApiServer { .. } | ConnectError::AwaitAddress { .. })), Some(held)) => {
+                tracing::warn!(namespace = key.0, %error, "going on with what was read before");
+                Ok(held)
+            }
+            // The earlier ones where they are equal: they hold the token that is in use.
+            (Ok(settings), Some(held)) if held == settings => Ok(held),
+            (Ok(settings), _) => {
+                self.known.put(key.clone(), settings.clone());
+                Ok(settings)
+            }
+            (Err(error), _) => Err(error),
+        }
+    }
+
+    /// As they were last.
+    pub fn known(&self, namespace: &str, kafka: &api::Kafka) -> Option<Settings> {
+        self.known.get(&key(namespace, kafka))
+    }
+}
+
+fn key(namespace: &str, kafka: &api::Kafka) -> Key {
+    (namespace.into(), serde_json::json!(kafka).to_string())
+}
+
+/// Those of one namespace.
+struct Secrets<'a> {
+    api: Api<Secret>,
+    namespace: &'a str,
+    recent: &'a Cache<Key, Found>,
+}
+
+impl Secrets<'_> {
+    async fn tls(&self, tls: Option<&api::Tls>) -> Result<Option<Tls>, ConnectError> {
+        let Some(api::Tls { ca_secret, .. }) = tls else { return Ok(None) };
+        let ca = self.ca("spec.kafka.tls.caSecret", ca_secret.as_ref()).await?;
+        Ok(Some(Tls { ca, identity: self.identity(tls).await?, with_system_roots: false }))
+    }
+
+    /// The same with what Strimzi tells to trust, where no CA is named.
+    async fn tls_at(
+        &self,
+        listener: &Listener,
+        cluster: &api::StrimziCluster,
+        tls: Option<&api::Tls>,
+    ) -> Result<Option<Tls>, ConnectError> {
+        if !listener.is_tls || tls.is_some_and(|tls| tls.ca_secret.is_some()) {
+            return self.tls(tls).await;
+        }
+        // `tls: {}` asks for them. With only a client certificate in it, it does where the cluster's CA has no part.
+        let with_system_roots = tls.is_some_and(|tls| tls.client_secret.is_none() || listener.has_own_certificate);
+        let mut trusted = listener.certificates.clone();
+        let needs_more = trusted.is_empty() && !with_system_roots;
+        if !listener.has_own_certificate {
+            trusted.extend(self.cluster_ca(cluster, needs_more).await?);
+        }
+        if needs_more && trusted.is_empty() {
+            let (cluster, listener) = (cluster.name.clone(), listener.name.clone());
+            return Err(ConnectError::AwaitAddress { cluster, what: "the certificates", listener });
+        }
+        let ca = (!trusted.is_empty()).then(|| trusted.join("\n"));
+        Ok(Some(Tls { ca, identity: self.identity(tls).await?, with_system_roots }))
+    }
+
+    /// Unlike the status it has both CAs while one replaces the other. No Secret of another namespace is ever read.
+    async fn cluster_ca(&self, cluster: &api::StrimziCluster, is_needed: bool) -> Result<Option<String>, ConnectError> {
+        if cluster.namespace.as_deref().is_some_and(|namespace| namespace != self.namespace) {
+            return Ok(None);
+        }
+        match self.get(strimzi::FIELD, &format!("{}-cluster-ca-cert", cluster.name)).await {
+            Err(ConnectError::FindSecret { .. } | ConnectError::GetLeave { .. }) if !is_needed => Ok(None),
+            values => values?.all_cas().map(Some),
+        }
+    }
+
+    /// None: the system's roots.
+    async fn ca(&self, field: &'static str, ca: Option<&api::CaSecret>) -> Result<Option<String>, ConnectError> {
+        let Some(ca) = ca else { return system_roots(field).map(|()| None) };
+        let values = self.get(field, &ca.name).await?;
+        ca.key.as_ref().map_or_else(|| values.all_cas(), |key| values.ca(key)).map(Some)
+    }
+
+    async fn identity(&self, tls: Option<&api::Tls>) -> Result<Option<Identity>, ConnectError> {
+        let Some(client) = tls.and_then(|tls| tls.client_secret.as_ref()) else { return Ok(None) };
+        let values = self.get("spec.kafka.tls.clientSecret", &client.name).await?;
+        match (client.cert_key.as_str(), client.key_key.as_str()) {
+            // The defaults, in a Secret of type kubernetes.io/tls.
+            ("user.crt", "user.key") if !values.has("user.key") && values.has("tls.key") => {
+                values.identity("tls.crt", "tls.key").map(Some)
+            }
+            (certificates, key) => values.identity(certificates, key).map(Some),
+        }
+    }
+
+    async fn sasl(&self, sasl: &api::Sasl) -> Result<Sasl, ConnectError> {
+        let values = self.get("spec.kafka.sasl.secret", &sasl.secret.name).await?;
+        let mechanism = match sasl.mechanism {
+            SaslMechanism::Plain => Mechanism::Plain,
+            SaslMechanism::ScramSha256 => Mechanism::ScramSha256,
+            SaslMechanism::ScramSha512 => Mechanism::ScramSha512,
+            SaslMechanism::OauthBearer => return self.issuer(sasl, &values).await.map(Sasl::Token),
+        };
+        let password = Hidden::new(values.line(&sasl.secret.password_key)?);
+        let username = values.username(&sasl.secret.username_key)?;
+        Ok(Sasl::Password(Credentials { mechanism, username, password }))
+    }
+
+    async fn issuer(&self, sasl: &api::Sasl, client: &Values) -> Result<Issuer, ConnectError> {
+        let oauth = sasl.oauth.as_ref().ok_or(ConnectError::FindOauth)?;
+        let url = &oauth.token_endpoint;
+        let endpoint =
+            oauth::Endpoint::parse(url).ok_or_else(|| ConnectError::ParseEndpoint { endpoint: url.clone() })?;
+        let mut tls = Tls::default();
+        if endpoint.is_secure() {
+            tls.ca = self.ca("spec.kafka.sasl.oauth.caSecret", oauth.ca_secret.as_ref()).await?;
+        }
+        Ok(Issuer::new(oauth::Request {
+            endpoint,
+            tls,
+            client_id: client.line(&sasl.secret.username_key)?,
+            client_secret: Hidden::new(client.line(&sasl.secret.password_key)?),
+            scope: oauth.scope.clone(),
+            audience: oauth.audience.clone(),
+        }))
+    }
+
+    async fn get(&self, field: &'static str, secret: &str) -> Result<Values, ConnectError> {
+        let read = async { Ok(object::get(&self.api, secret).await?.map(Contents::from)) };
+        match self.recent.answer((self.namespace.into(), secret.into()), read).await {
+            Ok(Some(contents)) => Ok(Values { field, secret: secret.into(), contents }),
+            Ok(None) => Err(ConnectError::FindSecret { field, secret: secret.into() }),
+            Err(denial) => Err(ConnectError::denied(field, format!("Secret {secret}"), denial)),
+        }
+    }
+}
+
+/// Where no CA is named in `field`.
+fn system_roots(field: &str) -> Result<(), ConnectError> {
+    check_system_roots().map_err(|source| ConnectError::UseTls { what: field.into(), source })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_hiccup_of_the_api_server_leaves_the_connection_as_it_was() {
+        let (connections, key) = (Connections::default(), ("shop".to_owned(), "{}".to_owned()));
+        let denied = |denial| Err(ConnectError::denied("spec.kafka.sasl.secret", "Secret user".into(), denial));
+        let (hiccup, forbidden) = (denied(Denial::Trouble("429".into())), denied(Denial::Forbidden("no".into())));
+        assert_eq!(connections.keep(&key, hiccup.clone()), hiccup, "there is none yet");
+        let settings = Settings::plaintext("kafka:9092");
+        assert_eq!(connections.keep(&key, Ok(settings.clone())), Ok(settings.clone()));
+        assert_eq!(connections.keep(&key, hiccup), Ok(settings));
+        assert_eq!(connections.keep(&key, forbidden.clone()), forbidden);
+    }
+}

@@ -1,0 +1,6 @@
+//! One controller for each custom resource. Controllers share a [`context::Context`] and never import each other.
+
+pub mod context;
+pub mod query;
+pub mod replay;
+pub mod share_group_dlq;

@@ -1,0 +1,52 @@
+//! `spec.activity`: who did what, from the ledger. Pure.
+
+use super::error::QueryError;
+use super::page::{Page, first_ranges, fit};
+use super::queue::Queue;
+use super::time;
+use crate::api::Action;
+use crate::api::dlq_query::{Activity, ActivityAnswer, ActivityEnd, ActivityQuestion, DEFAULT_LIMIT, Recipient};
+use crate::kafka::offset_set::by_partition::count;
+use crate::ledger::{End, ReplayHistory, Start};
+use std::cmp::Reverse;
+use std::collections::BTreeSet;
+
+/// The cursor is the uid of the next replay.
+pub fn answer(queue: &Queue<'_>, asked: &ActivityQuestion, to: Option<&Recipient>) -> Result<Page, QueryError> {
+    let mut replays: Vec<_> = queue.replays().collect();
+    replays.sort_by_key(|(start, _)| Reverse(start.at));
+    let find = |uid: &String| replays.iter().position(|(start, _)| start.uid == *uid);
+    let replays = &replays[asked.cursor.as_ref().map_or(Some(0), find).ok_or(QueryError::ParseCursor)?..];
+    fit(to, replays.len().min(asked.limit.unwrap_or(DEFAULT_LIMIT) as usize), |rows| Page {
+        answer: ActivityAnswer { replays: replays[..rows].iter().map(|(start, replay)| row(start, replay)).collect() },
+        cursor: replays.get(rows).map(|(start, _)| start.uid.clone()),
+        scanned: rows as i64,
+        remaining: (replays.len() - rows) as i64,
+    })
+}
+
+fn row(start: &Start, replay: &ReplayHistory) -> Activity {
+    let targets: BTreeSet<_> = replay.sent_moves().map(|(of, ..)| &of.target.topic).collect();
+    let (offsets, offsets_complete) = first_ranges(&start.selected);
+    Activity {
+        namespace: start.namespace.clone(),
+        name: start.name.clone(),
+        uid: start.uid.clone(),
+        action: if start.dismisses { Action::Dismiss } else { Action::Replay },
+        by: start.requested_by.clone(),
+        reason: start.reason.clone(),
+        started_at: time(start.at),
+        targets: targets.into_iter().cloned().collect(),
+        selected: count(&start.selected),
+        sent: count(&replay.sent()),
+        dismissed: count(&replay.dismissed()),
+        offsets,
+        offsets_complete,
+        end: replay.end.clone().map(|End { at, reason, message, counts, .. }| ActivityEnd {
+            at: time(at),
+            reason,
+            message,
+            counts,
+        }),
+    }
+}

@@ -1,0 +1,36 @@
+//! Groups that seem to be abandoned: Kafka keeps their offsets for a week after their last member has left.
+
+use crate::kafka::admin::{Admin, AdminError, OffsetSpec};
+use crate::kafka::share_groups::{GroupKind, Reader};
+use crate::kafka::{Isolation, TopicPartition};
+use crate::runtime::{Millis, now};
+use std::collections::{BTreeMap, BTreeSet};
+
+const DAY: Millis = 86_400_000;
+
+/// The consumer groups without members that have left records of these partitions unread for more than a day.
+pub async fn find(
+    admin: &Admin,
+    readers: &[Reader],
+    partitions: &BTreeSet<TopicPartition>,
+) -> Result<BTreeSet<String>, AdminError> {
+    let is_empty =
+        |reader: &&Reader| reader.members == 0 && matches!(reader.kind, GroupKind::Consumer | GroupKind::Classic);
+    let empty: BTreeSet<String> = readers.iter().filter(is_empty).map(|reader| reader.group.clone()).collect();
+    if empty.is_empty() || partitions.is_empty() {
+        return Ok(BTreeSet::new());
+    }
+    let (committed, recent) = tokio::try_join!(
+        admin.consumer_groups_offsets(&empty),
+        admin.offsets(partitions, OffsetSpec::AtTime(now() - DAY), Isolation::ReadUncommitted),
+    )?;
+    // What Kafka does not tell makes no group dormant.
+    let is_behind = |offsets: &BTreeMap<TopicPartition, i64>| {
+        offsets.iter().any(|(partition, offset)| matches!(recent.get(partition), Some(Ok(first)) if offset < first))
+    };
+    Ok(committed
+        .into_iter()
+        .filter(|(_, offsets)| offsets.as_ref().is_ok_and(is_behind))
+        .map(|(group, _)| group)
+        .collect())
+}

@@ -1,0 +1,121 @@
+//! Objects and observations to start tests from.
+
+use crate::api::ShareGroupDLQ;
+use crate::controllers::share_group_dlq::brokers::{ClusterFacts, Surroundings};
+use crate::controllers::share_group_dlq::observed::{KafkaSeen, Letters, Mark, Observed, Recent, Seen};
+use crate::kafka::TopicId;
+use crate::kafka::admin::{
+    Acl, AclOperation, AclPattern, AdminError, ConfigEntry, ConfigSource, Configs, Operations, Partition, Topic,
+    TopicLookup,
+};
+use crate::kafka::config;
+use crate::kafka::share_groups::GroupKind;
+use crate::queue::loss::{BrokerSettings, BrokerUsers};
+use std::sync::Arc;
+
+pub const TOPIC_ID: TopicId = TopicId::from_u128(0xd1);
+pub const SOURCE_ID: TopicId = TopicId::from_u128(0x50);
+
+/// A ShareGroupDLQ for the group `orders`, brand-new, generation 1.
+pub fn object() -> ShareGroupDLQ {
+    let object = serde_json::json!({
+        "apiVersion": "redrive.dev/v1alpha1",
+        "kind": "ShareGroupDLQ",
+        "metadata": {"name": "orders", "namespace": "shop", "uid": "u1", "generation": 1, "resourceVersion": "7"},
+        "spec": {"kafka": {"bootstrapServers": "kafka:9092"}, "groupId": "orders"},
+        "status": {"observedGeneration": -1}
+    });
+    serde_json::from_value(object).expect("a sample object parses")
+}
+
+pub fn configs(of: &[(&str, &str)]) -> Configs {
+    let entry = |value: &str| ConfigEntry { value: Some(value.into()), is_default: false, source: ConfigSource::Topic };
+    Configs(of.iter().map(|(name, value)| ((*name).to_owned(), entry(value))).collect())
+}
+
+/// The topic `dlq.orders` with two partitions of two replicas.
+pub fn topic() -> Topic {
+    let partition = |id| Partition { id, leader: Some(1), replicas: vec![1, 2], isr: vec![1, 2] };
+    let operations = Operations::default();
+    Topic { name: "dlq.orders".into(), id: TOPIC_ID, partitions: vec![partition(0), partition(1)], operations }
+}
+
+/// Those may act as brokers, and there is no ACL on any topic.
+pub fn broker_users(users: &[&str]) -> BrokerUsers {
+    let acl = |user: &&str| Acl {
+        pattern: AclPattern::Literal("kafka-cluster".into()),
+        principal: (*user).into(),
+        host: "*".into(),
+        operation: Some(AclOperation::ClusterAction),
+        allows: true,
+    };
+    BrokerUsers::new(users.iter().map(acl).collect(), vec![])
+}
+
+/// Two brokers, everything as `object` asks for.
+pub fn seen() -> Seen {
+    let broker = || BrokerSettings { prefix: "dlq.".into(), largest_message: Some(1500), ..Default::default() };
+    let cluster = ClusterFacts {
+        id: "c1".into(),
+        share_version: 2,
+        brokers: [(1, broker()), (2, broker())].into(),
+        groups: [("orders".to_owned(), GroupKind::Share)].into(),
+        ledger: None,
+        hidden_ledger: None,
+        exposure: None,
+        surroundings: Surroundings::default(),
+    };
+    Seen {
+        cluster: Arc::new(cluster),
+        topic_name: "dlq.orders".into(),
+        topic: TopicLookup::Found(topic()),
+        kafka_topic: None,
+        managed_by: None,
+        topic_configs: Some(Ok(configs(&[(config::CONSENT, "true"), (config::CLEANUP, "delete")]))),
+        mark: Mark::Unknown,
+        users: None,
+        group_configs: Ok(configs(&[(config::TOPIC_NAME, "dlq.orders"), (config::COPY, "false")])),
+        group_refusal: None,
+        sources: ["orders".to_owned()].into(),
+        hidden_sources: None,
+        source_configs: [("orders".to_owned(), configs(&[(config::MAX_MESSAGE, "1000"), (config::RETENTION, "1000")]))]
+            .into(),
+        source_ids: [("orders".to_owned(), SOURCE_ID)].into(),
+        backlog: Some(Letters {
+            messages: 40,
+            spans: vec![],
+            not_replayed: Some(30),
+            going: vec![],
+            not_replayed_going: None,
+            oldest: Some(1_001),
+            oldest_open: Some(2_000),
+            last_hour: Some(40),
+            newest: Some(2_999),
+        }),
+    }
+}
+
+pub fn observed(seen: Seen) -> Observed {
+    let kafka = KafkaSeen::Seen(Box::new(seen));
+    Observed { kafka, peers: vec![], recent: Recent::default(), required_prefix: "dlq.".into(), now: 3_000 }
+}
+
+pub fn in_order() -> Observed {
+    observed(seen())
+}
+
+/// Kafka is away.
+pub fn unreachable() -> Observed {
+    let finish = AdminError::Unreachable { address: "kafka:9092".into(), reason: "connection refused".into() };
+    Observed { kafka: KafkaSeen::Trouble(Arc::new(finish)), ..in_order() }
+}
+
+/// Brokers that create topics, and none there yet.
+pub fn without_topic() -> Observed {
+    let mut seen = seen();
+    (seen.topic, seen.topic_configs, seen.backlog) = (TopicLookup::Missing, None, None);
+    seen.group_configs = Ok(configs(&[(config::TOPIC_NAME, ""), (config::COPY, "false")]));
+    let cluster = Arc::make_mut(&mut seen.cluster);
+    cluster.brokers.values_mut().for_each(|broker| broker.auto_create = true);
+    observed(seen)
+}

@@ -1,0 +1,66 @@
+//! The look at Kafka that tells whether the dead letters of any group are kept.
+
+use super::settings::broker_settings;
+use super::{BrokerSettings, BrokerUsers, Facts, Loss, losses};
+use crate::kafka::admin::{Admin, AdminError, ConfigNames, Configs, Refusal, TopicLookup, right_to};
+use crate::kafka::config::{CLEANUP, CONSENT, IN_SYNC, MAX_MESSAGE, TOPIC_NAME};
+use std::collections::{BTreeMap, BTreeSet};
+
+const TOPIC_AUTHORIZATION_FAILED: i16 = 29;
+
+/// What is the same for all groups of a cluster.
+#[derive(Clone, Debug)]
+pub struct Brokers {
+    share_version: i16,
+    settings: BTreeMap<i32, BrokerSettings>,
+    users: BrokerUsers,
+}
+
+/// All that makes brokers drop the group's dead letters now. An error names the right that is missing to tell.
+pub async fn dead_letter_losses(admin: &Admin, group: &str) -> Result<Vec<Loss>, AdminError> {
+    losses_under(admin, &Box::pin(broker_facts(admin)).await?, group).await
+}
+
+/// The dear part of [`dead_letter_losses`], for those who ask often: every broker is asked.
+pub async fn broker_facts(admin: &Admin) -> Result<Brokers, AdminError> {
+    let (cluster, settings, users) = tokio::join!(admin.cluster(), broker_settings(admin), BrokerUsers::find(admin));
+    Ok(Brokers { share_version: cluster?.share_version, settings: settings?, users: users? })
+}
+
+/// The rest of [`dead_letter_losses`].
+pub async fn losses_under(admin: &Admin, brokers: &Brokers, group: &str) -> Result<Vec<Loss>, AdminError> {
+    let of_group = admin.group_config(group, ConfigNames::only([TOPIC_NAME])).await?;
+    let of_group = of_group.map_err(|refusal| hidden("DescribeConfigs", "group", group, refusal))?;
+    let topic_name = of_group.value(TOPIC_NAME).unwrap_or_default();
+    let (topic, configs) = topic_with_configs(admin, topic_name).await?;
+    Ok(losses(&Facts {
+        share_version: brokers.share_version,
+        brokers: &brokers.settings,
+        users: &brokers.users,
+        group,
+        sources: &BTreeSet::new(),
+        topic_name,
+        topic: &topic,
+        configs: configs.as_ref(),
+    }))
+}
+
+async fn topic_with_configs(admin: &Admin, name: &str) -> Result<(TopicLookup, Option<Configs>), AdminError> {
+    if name.is_empty() {
+        return Ok((TopicLookup::Missing, None));
+    }
+    let keys = ConfigNames::only([CONSENT, CLEANUP, MAX_MESSAGE, IN_SYNC]);
+    match tokio::try_join!(admin.topic(name), admin.topic_config(name, keys))? {
+        (TopicLookup::NotAuthorized, _) => {
+            Err(hidden("Describe", "topic", name, Refusal::new(TOPIC_AUTHORIZATION_FAILED, None)))
+        }
+        (TopicLookup::Found(_), Err(refusal)) if !refusal.is_unknown() => {
+            Err(hidden("DescribeConfigs", "topic", name, refusal))
+        }
+        (topic, configs) => Ok((topic, configs.ok())),
+    }
+}
+
+fn hidden(operation: &str, kind: &str, name: &str, refusal: Refusal) -> AdminError {
+    AdminError::refused(format!("look at {kind} {name}"), right_to(operation, kind, name), refusal)
+}

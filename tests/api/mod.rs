@@ -1,0 +1,5 @@
+//! Validation, defaults and RBAC, as a real API server applies them.
+
+pub mod dlq_replay;
+pub mod rbac;
+pub mod share_group_dlq;

@@ -1,0 +1,9 @@
+//! The chart, manifests, image, alerts and GitOps integrations.
+
+pub mod alerts;
+pub mod chart;
+pub mod gitops;
+pub mod image;
+pub mod manifests;
+pub mod pods;
+pub mod versions;

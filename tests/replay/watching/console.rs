@@ -1,0 +1,38 @@
+//! Kafka's own console share consumer, which polls without end, with the example's ShareGroupDLQ.
+
+use crate::support::{Setting, Story, java, message, until};
+use serde_json::{Value, json};
+use std::collections::BTreeSet;
+
+const EXAMPLE: &str = include_str!("../../../manifests/examples/sharegroupdlq.yaml");
+
+async fn replay_to_console(name: &str, partitions: usize, count: usize, replay: Value) {
+    let example: Value = serde_saphyr::from_str(EXAMPLE).expect("a manifest");
+    let dlq = json!({"groupConfig": example["spec"]["groupConfig"]});
+    let story = Story::with_setting(name, count, Setting { partitions, dlq }).await;
+    let output = tempfile::NamedTempFile::new().expect("a file");
+    let mut console = java();
+    console.args(["-Xmx256m", "-XX:TieredStopAtLevel=1", "org.apache.kafka.tools.consumer.ConsoleShareConsumer"]);
+    console.args(["--bootstrap-server", &story.kafka.direct(), "--group", name, "--topic", name]);
+    console.args(["--formatter-property", "print.headers=true"]).stdout(output.reopen().expect("the file"));
+    let _console = tokio::process::Command::from(console).kill_on_drop(true).spawn().expect("java starts");
+    story.create_replay("try", replay).await;
+    let (reason, status) = story.finished("try").await;
+    assert_eq!(reason, "AllSettled", "{}", message(&status));
+    let printed = || async {
+        let text = std::fs::read_to_string(output.path()).expect("what it has printed");
+        text.lines().filter(|line| line.contains("redrive.dead_letter")).collect::<BTreeSet<_>>().len()
+    };
+    until("every message on the console", printed, |printed| *printed == count).await;
+}
+
+#[tokio::test]
+async fn the_console_share_consumer_gets_every_message_with_all_defaults() {
+    replay_to_console("console-defaults", 3, 1300, json!({"action": "Replay"})).await;
+}
+
+#[tokio::test]
+async fn the_console_share_consumer_gets_transactions_of_a_whole_fetch_and_more() {
+    let replay = json!({"action": "Replay", "messagesPerSecond": 5000, "canary": {"initialStepSize": 250}});
+    replay_to_console("console-large", 1, 3000, replay).await;
+}
