@@ -7,10 +7,11 @@ use crate::kafka::admin::{Admin, TopicLookup};
 use crate::kafka::offset_set::by_partition::count;
 use crate::queue::location::Place;
 use jiff::Timestamp;
+use parking_lot::{Mutex, MutexGuard};
 use std::collections::BTreeSet;
 use std::convert::Infallible;
+use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 use tokio::sync::watch::{Receiver, Sender};
 use tokio::time::Instant;
@@ -120,7 +121,7 @@ impl Progress {
     }
 
     fn lock(&self) -> MutexGuard<'_, Option<Waiting>> {
-        self.waiting.lock().unwrap_or_else(PoisonError::into_inner)
+        self.waiting.lock()
     }
 
     /// Says something else of what is so; the figures stay. An end stays too.

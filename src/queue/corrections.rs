@@ -1,8 +1,9 @@
 //! Settings by which dead letters are kept that others had changed, and that this process has put back. Until then dead letters were
 //! dropped, and a replay that looks only afterwards could not see it.
 
+use parking_lot::Mutex;
 use std::collections::HashMap;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 
 /// Clones share what is noted.
 #[derive(Clone, Default)]
@@ -22,12 +23,12 @@ impl Corrections {
     /// To be called before it is put back: whoever looks at Kafka later is to know.
     pub fn note(&self, cluster: &str, of: &str, what: String) {
         let (subject, at) = ((cluster.to_owned(), of.to_owned()), jiff::Timestamp::now().as_millisecond());
-        self.0.lock().unwrap_or_else(PoisonError::into_inner).insert(subject, Correction { at, what });
+        self.0.lock().insert(subject, Correction { at, what });
     }
 
     /// What was wrong with a group or topic after `since`, in milliseconds since the epoch.
     pub fn since(&self, cluster: &str, of: &str, since: i64) -> Option<String> {
-        let noted = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let noted = self.0.lock();
         let found = noted.get(&(cluster.to_owned(), of.to_owned()));
         found.filter(|correction| correction.at >= since).map(|correction| correction.what.clone())
     }

@@ -6,7 +6,8 @@ use crate::kafka::TopicId;
 use crate::kafka::admin::Admin;
 use crate::kafka::settings::Settings;
 use crate::ledger::{History, Ledger, LedgerError};
-use std::sync::{Arc, Mutex, PoisonError};
+use parking_lot::Mutex;
+use std::sync::Arc;
 
 /// Where a dead-letter topic and its ledger are.
 #[derive(Clone)]
@@ -60,13 +61,13 @@ impl Way {
 
     /// From now on it is this one, to the same cluster.
     pub fn turn(&self, kafka: &Kafka) {
-        let mut known = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut known = self.0.lock();
         if *known != *kafka {
             *known = kafka.clone();
         }
     }
 
     fn now(&self) -> Kafka {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner).clone()
+        self.0.lock().clone()
     }
 }

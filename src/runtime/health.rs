@@ -9,10 +9,11 @@ use axum::extract::State;
 use axum::http::{StatusCode, header};
 use axum::response::{IntoResponse, Response};
 use axum::routing::get;
+use parking_lot::Mutex;
 use std::collections::BTreeMap;
 use std::io;
+use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
-use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 use tokio::net::TcpListener;
 
@@ -34,7 +35,7 @@ impl Health {
 
     /// `obstacle`: why objects of the kind can't be listed yet; None once they can.
     pub fn waits(&self, kind: &str, obstacle: Option<String>) {
-        let mut waits = self.waits.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut waits = self.waits.lock();
         match obstacle {
             Some(obstacle) => waits.insert(kind.to_owned(), obstacle),
             None => waits.remove(kind),
@@ -48,7 +49,7 @@ impl Health {
 
     /// Why this process is not ready, if it is not.
     fn obstacle(&self) -> Option<String> {
-        let waits = self.waits.lock().unwrap_or_else(PoisonError::into_inner);
+        let waits = self.waits.lock();
         if !waits.is_empty() {
             return Some(waits.values().cloned().collect::<Vec<_>>().join("\n"));
         }

@@ -1,8 +1,9 @@
 //! What is kept for as long as somebody asks for it: connections, and what was read over them.
 
+use parking_lot::{Mutex, MutexGuard};
 use std::collections::HashMap;
 use std::hash::Hash;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 /// Longer than anything that is in use is left alone by default.
@@ -59,7 +60,7 @@ impl<K: Eq + Hash, V: Clone> InUse<K, V> {
     }
 
     fn entries(&self) -> MutexGuard<'_, HashMap<K, (V, Instant)>> {
-        self.entries.lock().unwrap_or_else(PoisonError::into_inner)
+        self.entries.lock()
     }
 }
 

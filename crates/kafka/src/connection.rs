@@ -46,10 +46,11 @@ pub(super) use text::{group_id, text, topic_name};
 pub(super) use transport::{Address, open};
 
 use kafka_protocol::messages::{MetadataRequest, MetadataResponse};
+use parking_lot::{Mutex, MutexGuard};
 use pool::{Lane, Pool};
 use std::collections::{BTreeMap, HashMap};
 use std::mem::discriminant;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 use tokio::time::timeout;
 
@@ -264,6 +265,6 @@ impl Connection {
     }
 
     fn known(&self) -> MutexGuard<'_, Known> {
-        self.0.known.lock().unwrap_or_else(PoisonError::into_inner)
+        self.0.known.lock()
     }
 }

@@ -7,8 +7,9 @@ pub use tls::{Hidden, Identity, Tls};
 
 use super::connection::{Address, Throttles};
 use super::oauth::Issuer;
+use parking_lot::{Mutex, MutexGuard};
 use std::hash::{Hash, Hasher};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 
 /// The name brokers show for us in their logs, quotas and group members.
 const CLIENT_ID: &str = "redrive";
@@ -35,7 +36,7 @@ pub struct Heard {
 
 impl Heard {
     pub(super) fn addresses(&self) -> MutexGuard<'_, Vec<Address>> {
-        self.addresses.lock().unwrap_or_else(PoisonError::into_inner)
+        self.addresses.lock()
     }
 }
 

@@ -7,12 +7,13 @@ use super::codec::{self, DecodeEntry};
 use super::error::LedgerError;
 use super::history::History;
 use super::topic::Ledger;
+use parking_lot::Mutex;
 use redrive_kafka::admin::Admin;
 use redrive_kafka::record::Record;
 use redrive_kafka::settings::Settings;
 use redrive_kafka::{Coordinates, Span, TopicId};
 use std::collections::{BTreeMap, HashMap};
-use std::sync::{Arc, Mutex, PoisonError, Weak};
+use std::sync::{Arc, Weak};
 use std::time::Duration;
 
 /// After its last use. Long enough to read a preview before starting it.
@@ -53,7 +54,7 @@ impl Histories {
     }
 
     fn slot(&self, key: Key) -> Arc<Slot> {
-        let mut slots = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut slots = self.0.lock();
         slots.retain(|_, slot| slot.strong_count() > 0);
         let slot = slots.get(&key).and_then(Weak::upgrade).unwrap_or_default();
         slots.insert(key, Arc::downgrade(&slot));

@@ -2,7 +2,8 @@
 //! as etcd holds every revision until it is compacted.
 
 use crate::runtime::InUse;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use parking_lot::{Mutex, MutexGuard};
+use std::sync::Arc;
 use tokio::sync::{AcquireError, Semaphore, SemaphorePermit};
 use tokio::time::{Duration, Instant, sleep};
 
@@ -75,7 +76,7 @@ impl Limit {
     }
 
     fn even_at(&self) -> MutexGuard<'_, Instant> {
-        self.even_at.lock().unwrap_or_else(PoisonError::into_inner)
+        self.even_at.lock()
     }
 }
 

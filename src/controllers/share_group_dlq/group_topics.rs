@@ -3,8 +3,9 @@
 
 use crate::kafka::admin::{Admin, AdminError};
 use crate::kafka::share_groups::ShareGroup;
+use parking_lot::{Mutex, MutexGuard};
 use std::collections::{BTreeSet, HashMap};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 /// Offsets set or deleted by hand leave no trace in the group: they are seen after this time, or a later one where there are many
@@ -46,6 +47,6 @@ impl GroupTopics {
     }
 
     fn known(&self) -> MutexGuard<'_, HashMap<(String, String), Known>> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+        self.0.lock()
     }
 }

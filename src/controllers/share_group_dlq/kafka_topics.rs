@@ -4,8 +4,9 @@ use super::kafka_topic::{Declaration, KIND, KafkaTopic, field_manager, is_writte
 use crate::connect::strimzi;
 use kube::api::{DeleteParams, DynamicObject, Patch, PatchParams, Preconditions};
 use kube::{Api, Client, ResourceExt};
+use parking_lot::Mutex;
 use serde_json::Value;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 use tokio::time::timeout;
 
@@ -79,8 +80,8 @@ impl KafkaTopics {
         Ok(Resource::NotServed)
     }
 
-    fn served(&self) -> std::sync::MutexGuard<'_, Option<&'static str>> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+    fn served(&self) -> parking_lot::MutexGuard<'_, Option<&'static str>> {
+        self.0.lock()
     }
 }
 

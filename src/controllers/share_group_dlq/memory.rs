@@ -8,10 +8,10 @@ use super::plan::{Action, Next, Plan};
 use crate::api::{ShareGroupDLQ, ShareGroupDLQStatus};
 use crate::runtime::backoff;
 use kube::ResourceExt;
+use parking_lot::{Mutex, MutexGuard};
 use std::collections::HashMap;
 use std::collections::hash_map::DefaultHasher;
 use std::hash::{Hash, Hasher};
-use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
 
 /// How long brokers may answer a describe with what was before a change.
@@ -149,7 +149,7 @@ impl Memory {
     }
 
     fn objects(&self) -> MutexGuard<'_, HashMap<Name, Remembered>> {
-        self.objects.lock().unwrap_or_else(PoisonError::into_inner)
+        self.objects.lock()
     }
 }
 

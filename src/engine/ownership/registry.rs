@@ -3,8 +3,9 @@
 
 use crate::kafka::TopicId;
 use crate::ledger::Claim;
+use parking_lot::{Mutex, MutexGuard};
 use std::collections::{HashMap, HashSet};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 
 /// Clones share what is noted.
 #[derive(Clone, Default)]
@@ -41,7 +42,7 @@ impl Ownerships {
     }
 
     fn all(&self) -> MutexGuard<'_, HashMap<TopicId, Ownership>> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+        self.0.lock()
     }
 }
 

@@ -10,8 +10,8 @@ use crate::scan::format;
 use crate::scan::resolve::{Fingerprint, Found, Payload, fingerprint};
 use crate::scan::result::Earlier;
 use bytes::BytesMut;
+use parking_lot::Mutex;
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::{Mutex, PoisonError};
 use tokio::sync::Notify;
 
 pub struct Stepwise<'a> {
@@ -73,7 +73,7 @@ impl<'a> Stepwise<'a> {
     pub async fn read(&mut self, places: &[Coordinates], room: usize) -> Result<Option<Vec<Slot>>, ObserveError> {
         let (shared, full) = (Mutex::new((&mut self.pass, 0)), Notify::new());
         let choose = |record: Record, memory: &mut BytesMut| {
-            let (pass, taken) = &mut *shared.lock().unwrap_or_else(PoisonError::into_inner);
+            let (pass, taken) = &mut *shared.lock();
             let detach = |one: Candidate| Candidate { copy: one.copy.map(|copy| copy.detached(memory)), ..one };
             let slot =
                 Slot { time: Some(record.timestamp), candidate: pass.choose_one(&record).map(detach).map(Box::new) };

@@ -4,7 +4,8 @@
 //! what the others ask. Each gets its own answer, so that one that is refused is no other's trouble.
 
 use futures::future::{BoxFuture, join_all};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use parking_lot::{Mutex, MutexGuard};
+use std::sync::Arc;
 use std::time::Duration;
 use tokio::sync::oneshot;
 use tokio::time::timeout;
@@ -86,7 +87,7 @@ impl<Q: Send + 'static, A: Send + 'static, const CHANGES: bool> Gather<Q, A, CHA
     }
 
     fn waiting(&self) -> MutexGuard<'_, Waiting<Q, A>> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+        self.0.lock()
     }
 }
 
@@ -129,7 +130,7 @@ mod tests {
     fn doubling(calls: &Calls) -> impl Fn(Vec<usize>) -> Answers<usize> + Send + Sync + 'static {
         let calls = calls.clone();
         move |questions| {
-            calls.lock().unwrap().push(questions.len());
+            calls.lock().push(questions.len());
             async move { questions.into_iter().map(|question| 2 * question).collect() }.boxed()
         }
     }
@@ -139,7 +140,7 @@ mod tests {
         let (gather, calls) = (Gather::<_, _>::default(), Calls::default());
         let answers = join_all((0..2500).map(|question| gather.ask(question, doubling(&calls)))).await;
         assert_eq!(answers, (0..2500).map(|question| Some(2 * question)).collect::<Vec<_>>());
-        assert_eq!(*calls.lock().unwrap(), [MOST, MOST, 500]);
+        assert_eq!(*calls.lock(), [MOST, MOST, 500]);
         assert_eq!(gather.ask(7, doubling(&calls)).await, Some(14), "and again later");
     }
 

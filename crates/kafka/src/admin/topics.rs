@@ -8,8 +8,8 @@ use kafka_protocol::messages::delete_topics_response::DeletableTopicResult;
 use kafka_protocol::messages::{
     CreatePartitionsRequest, CreateTopicsRequest, CreateTopicsResponse, DeleteTopicsRequest,
 };
+use parking_lot::Mutex;
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::{Mutex, PoisonError};
 
 use super::error::right_to;
 use super::{Admin, AdminError, Refusal, TopicLookup};
@@ -45,7 +45,7 @@ impl Admin {
         let begun = Mutex::default();
         let round = |open| self.creation_round(new, open, deadline, &begun);
         let answered = in_rounds(new.keys().cloned().collect(), deadline, round).await;
-        let begun = begun.into_inner().unwrap_or_else(PoisonError::into_inner);
+        let begun = begun.into_inner();
         let made = match answered {
             Ok(made) => made,
             Err(error) => return unanswered(new.keys(), &begun, &error.into()),
@@ -202,7 +202,7 @@ impl Admin {
 
 /// These may have been made: by a request that was answered, or by one that was not.
 fn note<'a>(begun: &Mutex<BTreeSet<String>>, topics: impl Iterator<Item = &'a String>) {
-    begun.lock().unwrap_or_else(PoisonError::into_inner).extend(topics.cloned());
+    begun.lock().extend(topics.cloned());
 }
 
 /// Where the time was over, or the connection refused, before all had their answer.

@@ -7,9 +7,10 @@
 use bytes::{Bytes, BytesMut};
 use kafka_protocol::messages::{ApiKey, ApiVersionsRequest, ApiVersionsResponse};
 use kafka_protocol::protocol::StrBytes;
+use parking_lot::Mutex;
 use std::collections::{BTreeMap, HashMap};
 use std::io;
-use std::sync::{Arc, Mutex, OnceLock, PoisonError};
+use std::sync::{Arc, OnceLock};
 use std::time::{Duration, Instant};
 use tokio::io::{AsyncRead, AsyncWrite, AsyncWriteExt};
 use tokio::sync::{mpsc, oneshot};
@@ -338,6 +339,6 @@ async fn read_answers(
     }
 }
 
-fn locked(waiting: &Waiting) -> std::sync::MutexGuard<'_, Unanswered> {
-    waiting.lock().unwrap_or_else(PoisonError::into_inner)
+fn locked(waiting: &Waiting) -> parking_lot::MutexGuard<'_, Unanswered> {
+    waiting.lock()
 }

@@ -1,7 +1,8 @@
 //! The open links by address and lane: made when first needed, made anew when broken.
 
+use parking_lot::{Mutex, MutexGuard};
 use std::collections::BTreeMap;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 use tokio::time::{Instant, timeout_at};
 
@@ -95,7 +96,7 @@ impl Pool {
     }
 
     pub fn close_muted(&self, longer_than: Duration) {
-        for slot in self.slots.lock().unwrap_or_else(PoisonError::into_inner).values() {
+        for slot in self.slots.lock().values() {
             slot.state().link.take_if(|link| link.muted() > longer_than);
         }
     }
@@ -132,14 +133,14 @@ impl Pool {
     }
 
     fn slot(&self, address: &Address, lane: Lane) -> Arc<Slot> {
-        let mut slots = self.slots.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut slots = self.slots.lock();
         Arc::clone(slots.entry((address.clone(), lane)).or_default())
     }
 }
 
 impl Slot {
     fn state(&self) -> MutexGuard<'_, State> {
-        self.state.lock().unwrap_or_else(PoisonError::into_inner)
+        self.state.lock()
     }
 
     fn open_link(&self) -> Option<Arc<Link>> {

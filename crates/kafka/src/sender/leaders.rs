@@ -16,8 +16,8 @@ use futures::future::join_all;
 use kafka_protocol::ResponseError::UnknownTopicId;
 use kafka_protocol::messages::produce_request::{PartitionProduceData, TopicProduceData};
 use kafka_protocol::messages::{ApiKey, ProduceRequest, ProduceResponse, TransactionalId};
+use parking_lot::Mutex;
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::{Mutex, PoisonError};
 use std::time::Duration;
 
 /// Connections to each broker, which works on one request of a connection at a time.
@@ -100,7 +100,7 @@ impl Leaders {
 
     /// Takes out the partitions whose topic has another id by now. Leaders are looked up anew before each repeat, and ids with them.
     fn refuse_replaced(&self, by_leader: &mut BTreeMap<i32, Vec<TopicPartition>>) -> Steps {
-        let mut ids = self.topic_ids.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut ids = self.topic_ids.lock();
         let mut is_replaced = |at: &mut TopicPartition| {
             let now = self.ways[0].connection.topic_id_of(at);
             now.is_some_and(|now| *ids.entry(at.topic.clone()).or_insert(now) != now)

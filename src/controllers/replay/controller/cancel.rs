@@ -10,9 +10,10 @@ use futures::future::BoxFuture;
 use kube::runtime::controller::Action;
 use kube::runtime::reflector::ObjectRef;
 use kube::{Resource, ResourceExt};
+use parking_lot::Mutex;
 use std::collections::HashMap;
 use std::convert::Infallible;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 use tokio::time::{Instant, timeout_at};
 
@@ -28,12 +29,12 @@ pub struct Cancels(Mutex<HashMap<String, Instant>>);
 
 impl Cancels {
     fn seen(&self, object: &DLQReplay) -> Instant {
-        let mut seen = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut seen = self.0.lock();
         *seen.entry(object.uid().unwrap_or_default()).or_insert_with(Instant::now)
     }
 
     pub fn forget(&self, object: &DLQReplay) {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner).remove(&object.uid().unwrap_or_default());
+        self.0.lock().remove(&object.uid().unwrap_or_default());
     }
 }
 

@@ -2,8 +2,9 @@
 //! hold up no other.
 
 use crate::api::ShareGroupDLQ;
+use parking_lot::Mutex;
 use std::collections::HashMap;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 
 const AT_ONCE: usize = 16;
@@ -18,7 +19,7 @@ impl ClusterLimits {
         let broker = dlq.status.as_ref().and_then(|status| status.broker.as_ref());
         let cluster = broker.and_then(|broker| broker.cluster_id.clone()).unwrap_or_default();
         let turns = {
-            let mut known = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+            let mut known = self.0.lock();
             known.entry(cluster).or_insert_with(|| Arc::new(Semaphore::new(AT_ONCE))).clone()
         };
         // An error would mean that it was closed, which nobody does.

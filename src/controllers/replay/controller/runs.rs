@@ -9,9 +9,10 @@ use crate::engine::{self, DlqState, Job, Requests, Snapshot};
 use crate::queue::location::Way;
 use futures::FutureExt;
 use kube::ResourceExt;
+use parking_lot::{Mutex, MutexGuard};
 use std::collections::HashMap;
+use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicI64, Ordering};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use tokio::sync::watch;
 use tokio::task::JoinSet;
 
@@ -79,7 +80,7 @@ impl Drop for Slot {
 }
 
 fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
-    mutex.lock().unwrap_or_else(PoisonError::into_inner)
+    mutex.lock()
 }
 
 #[derive(Default)]

@@ -13,8 +13,8 @@ use crate::engine::settle::sampler::WatchError;
 use futures::FutureExt;
 use kube::ResourceExt;
 use kube::runtime::controller::Action;
+use parking_lot::{Mutex, MutexGuard};
 use std::collections::HashMap;
-use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 use tokio::time::Instant;
 
@@ -74,7 +74,7 @@ impl Watches {
     }
 
     fn lock(&self) -> MutexGuard<'_, HashMap<String, Kept>> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+        self.0.lock()
     }
 }
 
