@@ -1,143 +1,158 @@
-# What is built for the tests and the demo is kept in .cache (or REDRIVE_CACHE), the crate in target (or CARGO_TARGET_DIR).
+# Everything that the tests and the demo run on is kept in .cache (or REDRIVE_CACHE). Cargo builds into target (or CARGO_TARGET_DIR).
 SHELL := bash
 .SHELLFLAGS := -euo pipefail -c
 .DELETE_ON_ERROR:
+MAKEFLAGS += --no-print-directory
 export REDRIVE_CACHE ?= $(CURDIR)/.cache
 
 target := $(abspath $(or $(CARGO_TARGET_DIR),target))
 cluster := $(REDRIVE_CACHE)/cluster
+tools := $(REDRIVE_CACHE)/tools
 helm := $(cluster)/bin/helm
+require := tests/env/require.sh
+fetch := tests/env/fetch.sh
 rust_tools := cargo cc c++ make
-environment_tools := kubernetes openssl setpriv java javac mvn
+cluster_tools := kubernetes openssl setpriv
+kafka_tools := java javac mvn setpriv
 programs := etcd kube-apiserver kubectl kube-controller-manager helm
 
-.PHONY: help demo test test-pods test-version bench test-environment cluster helm kafka build dist crds lint audit sbom clean tools rust-tools lint-tools
+.PHONY: help demo test test-pods test-version bench test-environment cluster helm kafka test-tools gitops released build test-build \
+  dist crds lint audit sbom clean rust-tools
 
 help:
-	@echo "make demo              shows Redrive at work on a real API server and a real Kafka broker"
-	@echo "make demo KEEP=1       the same, and leaves it running"
-	@echo "make test              all tests"
-	@echo "make test-pods         the chart as real pods on two nodes; needs root and containerd"
-	@echo "make test-version KUBERNETES=1.30   the whole in short on that version of Kubernetes"
-	@echo "make bench             measures, beside Kafka's own tools (docs/performance.md)"
-	@echo "make test-environment  builds only what the tests and the demo run on"
-	@echo "make build             the operator and the plugin: target/debug/redrive, target/debug/kubectl-redrive"
-	@echo "make dist              the plugin for this machine, packed for krew, in dist/"
-	@echo "make crds              writes crds/ and docs/reference/api.md anew from crates/api, and manifests/policies.yaml from the chart"
-	@echo "make lint              format, clippy, the chart, and whether crds/ is up to date"
-	@echo "make audit             licences, sources and advisories of all crates (deny.toml)"
-	@echo "make sbom IMAGE=redrive   what is in that image, as dist/redrive.spdx.json"
-	@echo "make clean             removes all that was built"
+	@echo "make demo              Run an incident on a real API server and Kafka broker"
+	@echo "make demo KEEP=1       Run the demo and leave it running"
+	@echo "make test              Run the tests, downloading what they need"
+	@echo "make test-pods         Test the chart with real pods on two nodes (needs root and containerd)"
+	@echo "make test-version KUBERNETES=1.30   Run a short end-to-end test on that Kubernetes version"
+	@echo "make bench             Benchmark against Kafka's own tools (docs/performance.md)"
+	@echo "make test-environment  Download and build what the tests run on"
+	@echo "make build             Build target/debug/redrive and target/debug/kubectl-redrive"
+	@echo "make dist              Package the plugin for krew in dist/"
+	@echo "make crds              Regenerate the CRDs, the API reference and the manifests that come from the chart"
+	@echo "make lint              Check formatting, clippy, scripts, JavaScript types, the chart and generated files"
+	@echo "make audit             Check the licenses, sources and advisories of all crates (deny.toml)"
+	@echo "make sbom IMAGE=redrive   Write that image's SBOM to dist/redrive.spdx.json"
+	@echo "make clean             Remove everything that was built or downloaded"
 
-# All at once, as the crate itself is compiled on one core. The demo does without controllers and helm.
-demo: tools
-	@$(MAKE) --no-print-directory -j3 cluster kafka build programs="etcd kube-apiserver kubectl"
+# The three steps run in parallel because the last crate compiles on one core. The demo needs no controller manager or Helm.
+demo:
+	@$(require) $(sort $(rust_tools) $(cluster_tools) $(kafka_tools))
+	@$(MAKE) -j3 cluster kafka build programs="etcd kube-apiserver kubectl"
 	@KEEP=$(KEEP) demo/run.sh
 
-# One summary at the end with the cause of each failure, whatever number of programs cargo runs the tests in. More tests at a time than
-# there are cores, as they mostly wait for a broker or a consumer. The image is built and tried only where its base images are named.
-test: export RUST_TEST_THREADS ?= 7
-test: tools test-environment build
-	@{ tests/run.sh; \
-	  [ -z "$${REDRIVE_BUILD_IMAGE:-}" ] || cargo test --workspace --test redrive -- image:: --ignored; } | awk ' \
-	  { print; fflush() } \
-	  /^test .* ignored, / { left_out = left_out $$0 "\n" } \
-	  lines > 0 && lines-- { causes = causes substr($$0, 1, 400) "\n" } \
-	  /^thread .* panicked at / { causes = causes $$0 "\n"; lines = 1 } \
-	  /^test result:/ && $$4 + $$6 + $$8 { results = results $$0 "\n"; passed += $$4; failed += $$6; ignored += $$8 } \
-	  END { printf "\n%s%s%sall tests: %d passed; %d failed; %d ignored\n", left_out, results, causes, passed, failed, ignored }'
+test: rust-tools
+	@$(MAKE) --keep-going test-environment released || echo "Part of the test environment is missing. The tests that need it are skipped."
+	@tests/run.sh
 
-# The upgrade begins at the released commit, which a shallow clone lacks. PODS=a_leader runs only the tests that begin so.
+# The upgrade test starts from the released commit, which a shallow clone lacks. PODS=leader runs only the tests with that prefix.
 has_release = $(shell git cat-file -t $$(cat tests/env/released/commit) 2>/dev/null)
-test-pods: tools
+test-pods:
 	@tests/env/node/run.sh --check
-	@$(MAKE) --no-print-directory cluster kafka build programs="$(programs) kube-scheduler kube-proxy kubelet"
-	@$(if $(has_release),tests/env/released/build.sh $(REDRIVE_CACHE)/released,echo "The upgrade is left out: git fetch --unshallow")
-	@cargo test --workspace --test redrive --no-run
-	@tests/env/node/run.sh $(target)/debug cargo test --offline --workspace --test redrive -- pods::$(PODS) --ignored --test-threads=1 \
-	  $(if $(has_release),,--skip after_an_upgrade)
+	@$(if $(has_release),$(MAKE) released,echo "Skipping the upgrade test. To include it, run: git fetch --unshallow")
+	@$(MAKE) cluster kafka test-build programs="$(programs) kube-scheduler kube-proxy kubelet"
+	@tests/env/node/run.sh $(target)/debug cargo test --offline --workspace --test redrive -- install::pods::$(PODS) --ignored --test-threads=1 \
+	  $(if $(has_release),,--skip upgrade)
 
-# The whole in short on another version than `make test` has: KUBERNETES=1.30, as conda-forge has it, or KUBERNETES=go, the newest, built from
-# Go modules.
+# KUBERNETES is a version on conda-forge, such as 1.30, or `go` for the newest one, built from Go modules.
 test-version: export REDRIVE_CLUSTER = cluster-$(KUBERNETES)
-test-version: tools kafka
-	@[ -n "$(KUBERNETES)" ] || { echo "which? make test-version KUBERNETES=1.30" >&2; exit 1; }
+test-version: rust-tools kafka
+	@[ -n "$(KUBERNETES)" ] || { echo "Name a version: make test-version KUBERNETES=1.30" >&2; exit 1; }
 	@REDRIVE_KUBERNETES=$(KUBERNETES) tests/env/cluster/programs.sh $(REDRIVE_CACHE)/$(REDRIVE_CLUSTER) $(programs)
-	@cargo test --workspace --test redrive -- versions:: manifests::
+	@cargo test --workspace --test redrive -- install::versions:: install::manifests::
 
-# One after the other, each in a process of its own: its brokers end with it.
-# BENCH names the parts (docs/performance.md); the soak of an hour runs only so.
-# What is measured are the programs as the image has them, whose build takes ten minutes or more, unless these name others.
+# Each benchmark runs in its own process, so that its brokers stop before the next one starts. BENCH selects benchmarks
+# (docs/performance.md); the one-hour soak runs only when it is named. By default they measure the binaries that the image ships,
+# which take ten minutes or more to build. REDRIVE_OPERATOR and REDRIVE_PLUGIN select other binaries.
 BENCH ?= sending transactions concurrent takeover previewing partitions querying painting declaring
 bench: export REDRIVE_OPERATOR ?= $(target)/image/redrive
 bench: export REDRIVE_PLUGIN ?= $(target)/image/kubectl-redrive
-bench: test-environment
+bench: rust-tools test-environment
 	@$(if $(filter $(target)/image/%,$(REDRIVE_OPERATOR) $(REDRIVE_PLUGIN)),cargo build --locked --profile image --workspace --bins)
-	@for part in $(BENCH); do cargo test --release --workspace --test redrive -- bench::$$part --ignored --nocapture --test-threads=1; done
+	@for name in $(BENCH); do cargo test --release --workspace --test redrive -- bench::$$name --ignored --nocapture --test-threads=1; done
 
-test-environment: tools cluster kafka
-	@tests/env/tools.sh prometheus promtool
-	@tests/env/browser/tools.sh
-	@tests/env/gitops/build.sh
+test-environment: cluster kafka test-tools gitops
 
-# Etcd, the Kubernetes API server and its controllers, kubectl and helm.
-cluster: | tools
+cluster:
+	@$(require) $(cluster_tools)
 	@tests/env/cluster/programs.sh $(cluster) $(programs)
 
-helm: ; @tests/env/cluster/programs.sh $(cluster) helm
+helm:
+	@tests/env/cluster/programs.sh $(cluster) helm
 
-kafka: | tools
+kafka:
+	@$(require) $(kafka_tools)
 	@tests/env/kafka/build.sh $(REDRIVE_CACHE)/kafka
+
+test-tools:
+	@$(fetch) prometheus promtool nginx node node_modules chromium
+
+gitops:
+	@tests/env/gitops/build.sh
+
+released: rust-tools
+	@tests/env/released/build.sh $(REDRIVE_CACHE)/released
 
 build: rust-tools
 	@cargo build --workspace
+
+# Tests enable more features of the dependencies, so whatever runs next to them uses this build and avoids a second one.
+test-build: rust-tools
+	@cargo test --workspace --no-run
 
 dist: rust-tools
 	cargo build --locked --profile image -p kubectl-redrive
 	crates/kubectl-redrive/dist.sh $(target)/image/kubectl-redrive dist
 
-# The chart has a copy, as helm takes no files from beside it, and who may do what is made from the chart.
-# Versions of helm differ in the empty lines they leave.
-from_chart = $(helm) template redrive charts/redrive -n redrive-system --set policies.anyName=true \
+# The chart holds a copy of the CRDs because Helm can't read files outside a chart. The admission policies in manifests/ are rendered
+# from the chart, without blank lines because those differ between Helm versions.
+render = $(helm) template redrive charts/redrive -n redrive-system --set policies.anyName=true \
   --api-versions admissionregistration.k8s.io/v1/MutatingAdmissionPolicy -s templates/$(1).yaml | sed '/^ *$$/d'
-defaults = { echo '\# Made from values.yaml by `make crds`.'; sed '/^ *\#/d; /^$$/d' charts/redrive/values.yaml; }
-crds: build helm
+rendered := policies requester
+defaults = { echo '\# Generated from values.yaml by `make crds`.'; sed '/^ *\#/d; /^$$/d' charts/redrive/values.yaml; }
+crds: test-build helm
 	$(defaults) > charts/redrive/files/defaults.yaml
 	$(target)/debug/redrive crds --write crds
 	cp crds/*.yaml charts/redrive/files/crds
 	$(target)/debug/redrive reference > docs/reference/api.md
-	$(call from_chart,policies) > manifests/policies.yaml
-	$(call from_chart,asker) > manifests/asker.yaml
+	for name in $(rendered); do $(call render,$$name) > manifests/$$name.yaml; done
 
-lint: lint-tools build helm
+scripts = .ci/run tests/env/cluster/testcluster $(shell find crates demo gitops manifests tests -name '*.sh')
+lint: export PATH := $(PATH):$(tools)/bin
+lint: test-build helm
+	@$(require) cargo-fmt cargo-clippy
+	@$(fetch) shellcheck node node_modules
 	cargo fmt --check
 	cargo clippy --workspace --all-targets -- -D warnings
+	shellcheck --external-sources --source-path=SCRIPTDIR $(scripts)
+	$(tools)/node_modules/.bin/tsc --project crates/kubectl-redrive/assets
 	@generated=$$(mktemp -d); trap 'rm -rf "$$generated"' EXIT; \
 	$(target)/debug/redrive crds --write "$$generated"; \
 	for crds in crds charts/redrive/files/crds; do \
-	  diff -ru --exclude=Kustomization $$crds "$$generated" || { echo "$$crds is not up to date: make crds" >&2; exit 1; }; \
+	  diff -ru --exclude=Kustomization $$crds "$$generated" || { echo "$$crds is out of date. Run: make crds" >&2; exit 1; }; \
 	done
-	for made in policies asker; do \
-	  $(call from_chart,$$made) | diff -u manifests/$$made.yaml - || { echo "manifests/$$made.yaml is not up to date: make crds" >&2; exit 1; }; \
+	@for name in $(rendered); do \
+	  $(call render,$$name) | diff -u manifests/$$name.yaml - || { echo "manifests/$$name.yaml is out of date. Run: make crds" >&2; exit 1; }; \
 	done
-	$(defaults) | diff -u charts/redrive/files/defaults.yaml - || { echo "the chart's defaults are not up to date: make crds" >&2; exit 1; }
+	@$(defaults) | diff -u charts/redrive/files/defaults.yaml - || { echo "The chart's defaults are out of date. Run: make crds" >&2; exit 1; }
 	$(helm) lint --strict charts/redrive
 
-# The advisories are fetched from RustSec's repository; the other checks need only the crates.
+# Advisories are downloaded from RustSec's repository. The other checks need only the crates.
 CHECKS ?= advisories bans licenses sources
+audit: export PATH := $(PATH):$(tools)/bin
 audit:
-	@tests/env/tools.sh cargo cargo-deny
+	@$(require) cargo
+	@$(fetch) cargo-deny
 	cargo deny --locked --workspace check $(CHECKS)
 
 sbom:
-	@[ -n "$(IMAGE)" ] || { echo "of which image? make sbom IMAGE=redrive" >&2; exit 1; }
-	@tests/env/tools.sh syft
+	@[ -n "$(IMAGE)" ] || { echo "Name an image: make sbom IMAGE=redrive" >&2; exit 1; }
+	@$(require) syft
 	SYFT_CHECK_FOR_APP_UPDATE=false syft scan "$(IMAGE)" -o spdx-json=dist/redrive.spdx.json
 
 clean:
 	cargo clean
 	rm -rf .cache dist
 
-tools: ; @tests/env/tools.sh $(rust_tools) $(environment_tools)
-rust-tools: ; @tests/env/tools.sh $(rust_tools)
-lint-tools: ; @tests/env/tools.sh $(rust_tools) cargo-fmt cargo-clippy
+rust-tools:
+	@$(require) $(rust_tools)

@@ -1,16 +1,76 @@
 #!/usr/bin/env bash
-# Runs every test once. Those of the whole go in parts, each with a broker and an API server of its own: with the topics and groups
-# of hundreds of tests, these become too slow on two cores for the tests that are about time-outs.
+# Runs every test once and ends with a summary. Tests whose environment is missing are skipped and listed; in CI that is a failure.
+#
+# End-to-end tests run in shards, each with its own broker and API server. With the topics and groups of hundreds of tests, those get too
+# slow on two cores for the tests of timeouts. A shard is a list of folders in tests/; N/M selects one of M parts of a folder.
 set -uo pipefail
+cd "$(dirname "$0")/.." || exit
+cache=${REDRIVE_CACHE:-$PWD/.cache}
+shards=("simulation" "plugin query dashboard compat" "replay:1/2" "replay:2/2" "queue kafka" "api docs install support")
+
+# These tests mostly wait for a broker or a consumer, so more of them run at a time than there are cores.
+export RUST_TEST_THREADS=${RUST_TEST_THREADS:-7}
+
+work=$(mktemp -d)
+trap 'rm -rf "$work"' EXIT
 failed=0
-# The seeds take a third of the time with our own crates optimised. That is not in Cargo.toml, as every edit would wait for it.
-seeds=simulation::every_history
-cargo test --config=profile.test.package.redrive{,-api,-kafka,-ledger}.opt-level=1 --workspace --test redrive -- $seeds || failed=1
-skipped=(--skip "$seeds")
-for part in "simulation::" "plugin:: query:: dashboard::" "replay::c replay::f" "replay::" "queue:: kafka::"; do
-  read -ra names <<<"$part"
-  cargo test --workspace --tests --no-fail-fast -- "${names[@]}" "${skipped[@]}" || failed=1
-  for name in "${names[@]}"; do skipped+=(--skip "$name"); done
+run() { "$@" 2>&1 | tee -a "$work/log" || failed=1; }
+end_to_end() { cargo test --workspace --test redrive -- "$@"; }
+
+skip_without() { # NAME PATTERN FILE...; skips the tests that match PATTERN unless every FILE is in the cache
+  local file
+  for file in "${@:3}"; do
+    if [ ! -e "$cache/$file" ]; then
+      grep -P "$2" "$work/tests" | sed "s/$/ (needs $1)/" >>"$work/skipped"
+      sed -i -f <(grep -P "$2" "$work/tests" | sed 's|.*|/^&$/d|') "$work/tests"
+      return
+    fi
+  done
+}
+
+tests_in() { # FOLDER[:N/M]
+  local part=1/1
+  if [[ $1 = *:* ]]; then part=${1#*:}; fi
+  grep "^${1%:*}::" "$work/tests" | split --number="r/$part"
+}
+
+summarize() {
+  awk '
+    /^test .* ignored, / { ignored_tests = ignored_tests $0 "\n" }
+    lines > 0 && lines-- { causes = causes substr($0, 1, 400) "\n" }
+    /^thread .* panicked at / { causes = causes $0 "\n"; lines = 1 }
+    /^test result:/ && $4 + $6 + $8 { results = results $0 "\n"; passed += $4; failed += $6; ignored += $8 }
+    END { printf "\n%s%s%sall tests: %d passed; %d failed; %d ignored\n", ignored_tests, results, causes, passed, failed, ignored }' "$work/log"
+}
+
+end_to_end --list | sed -n 's/: test$//p' >"$work/tests" || exit
+unsharded=$(sed 's/::.*//' "$work/tests" | sort -u | grep -vxFf <(tr ' :' '\n' <<<"bench ${shards[*]}"))
+if [ -n "$unsharded" ]; then
+  echo "tests/run.sh has no shard for: $unsharded" >&2
+  exit 1
+fi
+
+skip_without Kafka '^(?!simulation::)|^simulation::(conformance|schemas)::' kafka/classpath
+skip_without Kubernetes '^(?!simulation::)' cluster/bin/{kube-apiserver,kube-controller-manager,helm}
+skip_without Prometheus '^install::alerts::' tools/bin/{prometheus,promtool}
+skip_without "Node.js, Playwright and Chromium" '^dashboard::' tools/{bin/node,node_modules/complete,bin/chromium}
+skip_without nginx '^dashboard::.*shared' tools/bin/nginx
+skip_without "the GitOps checker" '^install::gitops::' gitops/judge
+skip_without "the released version" 'released_plugin' released/commit
+
+run cargo test --workspace --no-fail-fast --lib --bins --test usage
+run cargo test --workspace --doc
+for shard in "${shards[@]}"; do
+  mapfile -t names < <(for folder in $shard; do tests_in "$folder"; done)
+  if [ ${#names[@]} -gt 0 ]; then run end_to_end --exact "${names[@]}"; fi
 done
-cargo test --workspace --no-fail-fast -- "${skipped[@]}" || failed=1
+# The image test needs base images on this machine.
+if [ -n "${REDRIVE_BUILD_IMAGE:-}" ]; then run end_to_end install::image:: --ignored; fi
+
+summarize
+if [ -s "$work/skipped" ]; then
+  printf '\nSKIPPED %d tests, because make test-environment could not get what they need:\n' "$(wc -l <"$work/skipped")"
+  sed 's/^/  /' "$work/skipped"
+  if [ -n "${CI:-}" ]; then failed=1; fi
+fi
 exit "$failed"

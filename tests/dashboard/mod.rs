@@ -1,7 +1,7 @@
 //! The dashboard in a real browser. Each flow is a script in `tests/dashboard/`, which starts the plugin and Chromium. It
 //! asks this side, one line of JSON at a time, for what it needs of Kafka, the cluster and the operator.
 
-use crate::support::{Cluster, Kafka, Operator, Story, accept, cache, free, until};
+use crate::support::{Cluster, Kafka, Operator, Story, accept, cache, free, tool, until};
 use serde_json::{Value, json};
 use std::path::Path;
 use std::process::Stdio;
@@ -58,8 +58,9 @@ impl<'c> Stage<'c> {
     }
 
     pub async fn play(mut self, flow: &str) {
-        let mut node = Command::new("node");
-        node.arg(format!("{ROOT}/tests/dashboard/{flow}.js")).env("NODE_PATH", cache("browser/node_modules"));
+        let mut node = Command::new(tool("node"));
+        node.arg(format!("{ROOT}/tests/dashboard/{flow}.js")).env("NODE_PATH", cache("tools/node_modules"));
+        node.env("TOOLS", cache("tools/bin"));
         let built = Path::new(env!("CARGO_BIN_EXE_redrive")).with_file_name("kubectl-redrive");
         // `make bench` measures the program that is shipped.
         node.env("PLUGIN", std::env::var_os("REDRIVE_PLUGIN").unwrap_or(built.into()));

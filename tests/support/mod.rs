@@ -42,3 +42,8 @@ pub fn cache(folder: &str) -> PathBuf {
     assert!(found.exists(), "{} is missing: run `make test-environment`", found.display());
     found
 }
+
+/// Returns the path of a program that `tests/env/fetch.sh` provides.
+pub fn tool(name: &str) -> PathBuf {
+    cache(&format!("tools/bin/{name}"))
+}

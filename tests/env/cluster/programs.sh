@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
-# programs.sh OUT PROGRAM...: puts what a Kubernetes cluster is made of into the folder OUT/bin, with testcluster, which starts one.
-# It is taken from KUBEBUILDER_ASSETS or the PATH; where no API server is there, from conda-forge; else it is built from Go modules.
-# REDRIVE_KUBERNETES=1.30 takes that version from conda-forge, REDRIVE_KUBERNETES=go the build. Fails if a PROGRAM is missing then.
+# programs.sh OUT PROGRAM...: links the programs of a Kubernetes cluster into OUT/bin, together with testcluster, which starts one.
+# They come from KUBEBUILDER_ASSETS or the PATH, then from conda-forge, and as a last resort they are built from Go modules.
+# REDRIVE_KUBERNETES=1.30 selects that version from conda-forge, and REDRIVE_KUBERNETES=go the build. Fails if a PROGRAM is still missing.
 set -euo pipefail
 out=$(mkdir -p "${1:?programs.sh OUT PROGRAM...}/bin" && cd "$1" && pwd)
 shift
@@ -13,7 +13,7 @@ conda_forge() { # VERSION
   [ ! -e "$folder/complete" ] || return 0
   conda=$(command -v micromamba mamba conda | head -n 1)
   [ -n "$conda" ] || return 1
-  echo "Getting Kubernetes $1 from conda-forge with $(basename "$conda")"
+  echo "Downloading Kubernetes $1 from conda-forge with $(basename "$conda")"
   rm -rf "$folder"
   "$conda" create -y -q -p "$folder" --override-channels -c conda-forge \
     "kubernetes-server=$1" "kubernetes-client=$1" kubernetes-helm etcd >&2 || return 1
@@ -24,7 +24,7 @@ go_modules() {
   local sources
   sources=$(cat ./*.go go.* build.sh | cksum)
   [ "$(cat "$out/go/complete" 2>/dev/null)" != "$sources" ] || return 0
-  ../tools.sh go
+  ../require.sh go
   echo "Building Kubernetes from Go modules. The first time this takes about 15 minutes on two cores; with micromamba it takes seconds."
   GOFLAGS=-v ./build.sh "$out/go" 2> >(awk ' \
     /^go: downloading/ { if (++modules % 50 == 0) print "  " modules " modules fetched"; fflush(); next } \
@@ -33,7 +33,7 @@ go_modules() {
   echo "$sources" >"$out/go/complete"
 }
 
-# Those that are not there yet.
+# Links only the programs that are still missing.
 take_from() { # FOLDER
   local program
   for program in etcd kube-apiserver kube-controller-manager kube-scheduler kube-proxy kubelet kubectl helm; do
@@ -58,7 +58,7 @@ elif [ -z "$wanted" ] || [ "$wanted" = go ]; then
   go_modules
   from="Go modules" folder=$out/go
 else
-  echo "Kubernetes $wanted comes from conda-forge alone, by micromamba, mamba or conda" >&2
+  echo "Kubernetes $wanted is only available from conda-forge. Install micromamba, mamba or conda." >&2
   exit 1
 fi
 
@@ -71,7 +71,7 @@ take_from "$folder"
 version=$("$out/bin/kube-apiserver" --version)
 echo "The test cluster is $version from $from"
 
-# Kubernetes' own test assets have neither controllers nor helm.
+# The envtest assets include neither the controller manager nor Helm.
 IFS=: read -ra path <<<"$PATH"
 for folder in "${path[@]}"; do
   [ -z "$(missing "$@")" ] || take_from "$folder"
@@ -80,4 +80,4 @@ minor=${version#Kubernetes v}
 minor=${minor%.*}
 if [ -n "$(missing "$@")" ] && conda_forge "$minor"; then take_from "$out/conda-forge-$minor/bin"; fi
 mapfile -t missing < <(missing "$@")
-../tools.sh "${missing[@]}"
+../require.sh "${missing[@]}"

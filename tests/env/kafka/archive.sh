@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# archive.sh OUT: runs the broker and the clients of OUT once and archives the classes they loaded: both start in half the time after.
+# archive.sh OUT: runs the broker and the clients in OUT once and archives the classes that they load, which halves their startup time.
 set -euo pipefail
 out=$1
 work=$(mktemp -d)
@@ -26,12 +26,12 @@ share.coordinator.state.topic.min.isr=1
 group.share.assignment.interval.ms=0
 P
 
-start() { # NAME MAIN ARGUMENTS...: fifo NAME.in, answers in NAME.out
+start() { # NAME MAIN ARGUMENTS...; reads the FIFO NAME.in and writes NAME.out
   local name=$1; shift
   mkfifo "$work/$name.in"
   "${jvm[@]}" "-XX:ArchiveClassesAtExit=$out/$name.jsa" "$@" <"$work/$name.in" >"$work/$name.out" 2>"$work/$name.log" &
 }
-await() { # NAME TEXT: in its answers
+await() { # NAME TEXT; waits for TEXT in NAME.out
   for _ in $(seq 300); do
     grep -q "$2" "$work/$1.out" && return 0
     sleep 0.1
@@ -39,7 +39,7 @@ await() { # NAME TEXT: in its answers
   cat "$work/$1.log" "$work/$1.out" >&2
   return 1
 }
-ask() { # ID VERB ARGUMENTS
+request() { # ID VERB ARGUMENTS
   echo "{\"id\":$1,\"verb\":\"$2\",\"bootstrap\":\"127.0.0.1:$port\"$3}" >&4
   await clients "\"id\":$1,"
 }
@@ -51,17 +51,17 @@ await broker ready
 start clients dev.redrive.test.Clients
 clients=$!
 exec 4>"$work/clients.in"
-ask 1 createTopic ',"topic":"t","partitions":1'
-ask 2 alterConfigs ',"resource":"GROUP","name":"g","set":{"share.auto.offset.reset":"earliest"}'
-ask 3 produce ',"topic":"t","records":[{"value":"YQ=="}],"transaction":"commit"'
-ask 4 startShareConsumer ',"name":"s","group":"g","topics":["t"],"rules":{"default":"ACCEPT"}'
-ask 5 readTopic ',"topic":"t","isolation":"read_committed"'
+request 1 createTopic ',"topic":"t","partitions":1'
+request 2 alterConfigs ',"resource":"GROUP","name":"g","set":{"share.auto.offset.reset":"earliest"}'
+request 3 produce ',"topic":"t","records":[{"value":"YQ=="}],"transaction":"commit"'
+request 4 startShareConsumer ',"name":"s","group":"g","topics":["t"],"rules":{"default":"ACCEPT"}'
+request 5 readTopic ',"topic":"t","isolation":"read_committed"'
 for id in $(seq 6 40); do
-  ask "$id" seen ',"name":"s"'
+  request "$id" seen ',"name":"s"'
   grep -q ACCEPT "$work/clients.out" && break
   sleep 0.5
 done
-ask 99 snapshot ''
+request 99 snapshot ''
 exec 4>&-
 wait "$clients" || true
 echo stop >&3

@@ -1,17 +1,15 @@
 #!/usr/bin/env bash
-# build.sh OUT: fetches the jars of Kafka and compiles the tests' broker and clients into the folder OUT:
-#   libs/             the jars of pom.xml, by Maven
-#   test-kafka.jar    the programs of src/
-#   broker.jsa, clients.jsa   class-data archives that halve the start of each; left out where the JVM can't make them
-#   classpath         what to give java -cp, in the order the archives were made with
-# Does nothing where nothing changed. Takes a minute with an empty Maven repository, 15 s for a change in src/.
+# build.sh OUT: downloads Kafka's jars and compiles the test broker and clients into the folder OUT:
+#   libs/                     the dependencies in pom.xml
+#   test-kafka.jar            the programs in src/
+#   broker.jsa, clients.jsa   class-data archives that halve the startup time, if the JVM supports them
+#   classpath                 the value for java -cp, in the order that the archives require
+# Skips steps whose inputs are unchanged. Takes a minute with an empty Maven repository, and 15 s after a change in src/.
 set -euo pipefail
 out=$(mkdir -p "${1:?build.sh OUT}" && cd "$1" && pwd)
 cd "$(dirname "$0")"
 
-need() { command -v "$1" >/dev/null || { echo "$1 is missing: install $2" >&2; exit 1; }; }
-need java "a JDK 17 or newer"
-need javac "a JDK 17 or newer"
+../require.sh java javac
 
 sums() { cat "$@" | cksum; }
 fresh() { [ "$(cat "$out/$1.stamp" 2>/dev/null)" = "$2" ]; }
@@ -19,7 +17,7 @@ stamp() { echo "$2" >"$out/$1.stamp"; }
 
 libs=$(sums pom.xml)
 if ! fresh libs "$libs"; then
-  need mvn "Maven"
+  ../require.sh mvn
   rm -rf "$out/libs"
   mvn -q -B -Dstyle.color=never dependency:copy-dependencies -DincludeScope=runtime -DoutputDirectory="$out/libs"
   stamp libs "$libs"
@@ -37,10 +35,10 @@ fi
 cp log4j2.yaml "$out/log4j2.yaml"
 printf '%s' "$out/test-kafka.jar" "$(printf ':%s' "$out"/libs/*.jar)" >"$out/classpath"
 
-# An archive fits one build of the JVM and one class path; java ignores one that does not fit.
+# An archive is valid for one JVM build and one class path. Java ignores an archive that doesn't match.
 archives="$program $(sums archive.sh "$out/classpath") $(java -version 2>&1)"
 if ! fresh archives "$archives"; then
   rm -f "$out"/*.jsa
-  ./archive.sh "$out" || echo "no class-data archives: brokers will start, only slower" >&2
+  ./archive.sh "$out" || echo "Could not create the class-data archives, so brokers will start more slowly." >&2
   stamp archives "$archives"
 fi

@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
-# image.sh OUT.tar NAME:TAG PROGRAM... <DOCKERFILE: an image like the Dockerfile's last stage, without a builder or a registry.
-# Beside the programs it has only what the Dockerfile asks of RUN_IMAGE: glibc, libgcc and the public roots.
+# image.sh OUT.tar NAME:TAG PROGRAM... <DOCKERFILE: builds an image like the Dockerfile's last stage, without a builder or a registry.
+# Besides the programs, it holds only what the Dockerfile requires of RUN_IMAGE: glibc, libgcc and the public CA certificates.
 set -euo pipefail
 out=$1 name=$2
 shift 2

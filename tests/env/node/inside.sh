@@ -1,30 +1,30 @@
 #!/usr/bin/env bash
-# The first process in the namespaces of run.sh: starts the cluster, then the command. All state is in memory.
+# PID 1 in the namespaces that run.sh creates. Starts the cluster and then the command. All state is in memory.
 set -euo pipefail
-[ $$ = 1 ] || { echo "inside.sh changes mounts and network: start it by run.sh" >&2; exit 2; }
+[ $$ = 1 ] || { echo "inside.sh changes mounts and the network. Start it through run.sh." >&2; exit 2; }
 here=$(cd "$(dirname "$0")" && pwd)
 programs=$1
 shift
 state=/run/cluster
 export PATH=$REDRIVE_CACHE/cluster/bin:$PATH KUBECONFIG=$state/api/kubeconfig REDRIVE_NODES_KUBECONFIG=$state/api/kubeconfig
 
-# Kubelet and containerd have some paths that no setting moves.
-own_folders() {
+# The kubelet and containerd use some paths that are not configurable.
+isolate_folders() {
   for folder in /run /var/log /dev/shm; do mount -t tmpfs tmpfs $folder; done
   mkdir -p $state/{lib,work}
   mount -t overlay overlay -o lowerdir=/var/lib,upperdir=$state/lib,workdir=$state/work /var/lib
 }
 
-# A kubelet sets these for the whole machine. Here it writes to copies.
-own_kernel_settings() {
+# A kubelet sets these sysctls for the whole machine, so it gets copies to write to.
+isolate_sysctls() {
   for setting in vm/{overcommit_memory,panic_on_oom} kernel/{panic,panic_on_oops,keys/root_maxkeys,keys/root_maxbytes}; do
-    cat /proc/sys/$setting >"$state/${setting##*/}"
-    mount --bind "$state/${setting##*/}" /proc/sys/$setting
+    cat "/proc/sys/$setting" >"$state/${setting##*/}"
+    mount --bind "$state/${setting##*/}" "/proc/sys/$setting"
   done
 }
 
-# Mounted anew, they show only what is below the cgroups that run.sh has made.
-own_cgroups() {
+# Remounts the cgroup hierarchies, so that they show only the cgroups that run.sh created.
+isolate_cgroups() {
   local mounts
   mounts=$(grep ' /sys/fs/cgroup' /proc/self/mounts)
   umount --recursive --lazy /sys
@@ -53,8 +53,8 @@ start() { "${@:2}" >"$state/$1.log" 2>&1 & } # NAME COMMAND...
 
 until_works() {
   local deadline=$((SECONDS + 300))
-  until "$@" >$state/answer.log 2>&1; do
-    [ $SECONDS -lt $deadline ] || { tail -n 15 $state/*.log; echo "this still fails: $*"; exit 1; } >&2
+  until "$@" >$state/last-output.log 2>&1; do
+    [ $SECONDS -lt $deadline ] || { tail -n 15 $state/*.log; echo "timed out waiting for: $*"; exit 1; } >&2
     sleep 0.5
   done
 }
@@ -80,9 +80,9 @@ node() { # NUMBER
   until_works kubectl wait "node/$name" --for=condition=Ready
 }
 
-own_folders
-own_kernel_settings
-own_cgroups
+isolate_folders
+isolate_sysctls
+isolate_cgroups
 network
 GOGC=400 MORE_CONTROLLERS=disruption-controller,node-lifecycle-controller,endpointslice-controller \
   start api testcluster --dir $state/api --bind-address=0.0.0.0 --advertise-address=10.200.0.1 --endpoint-reconciler-type=lease \
@@ -92,7 +92,7 @@ until_works grep -q '^ready ' $state/api.log
 start scheduler kube-scheduler --kubeconfig="$KUBECONFIG" --leader-elect=false --secure-port=0
 node 1
 node 2
-# One serves both nodes, which share a network. The zeros leave the kernel's settings as they are.
+# One kube-proxy serves both nodes, which share a network. The zeros leave the kernel's settings unchanged.
 start proxy kube-proxy --kubeconfig="$KUBECONFIG" --proxy-mode=iptables --hostname-override=node-1 --oom-score-adj=0 \
   --conntrack-max-per-core=0 --conntrack-tcp-timeout-established=0 --conntrack-tcp-timeout-close-wait=0
 until_works kubectl --server=https://10.96.0.1 --request-timeout=5s get --raw /readyz

@@ -1,19 +1,32 @@
 #!/usr/bin/env bash
-# build.sh OUT: the released operator as OUT/redrive, built once from its commit, without optimisation.
+# build.sh OUT: builds the released operator and plugin into OUT, from the commit in the file `commit`.
 set -euo pipefail
 out=$(mkdir -p "${1:?build.sh OUT}" && cd "$1" && pwd)
 cd "$(dirname "$0")/../../.."
 commit=$(cat tests/env/released/commit)
 [ "$(cat "$out/commit" 2>/dev/null)" != "$commit" ] || exit 0
+rm -f "$out"/{commit,redrive,kubectl-redrive}
 
-echo "Building the released operator. This takes some minutes, once."
-mkdir -p "$out/source"
-git archive "$commit" | tar -x -C "$out/source" ||
-  { echo "The released commit is not in this clone: git fetch --unshallow" >&2; exit 1; }
-cd "$out/source"
-# OUT may lie within today's workspace.
-echo '[workspace]' >>Cargo.toml
-CARGO_INCREMENTAL=0 CARGO_PROFILE_DEV_DEBUG=false cargo build --quiet --locked --bin redrive --target-dir target
-install -s target/debug/redrive "$out/redrive"
-rm -rf "$out/source"
+if ! git cat-file -e "$commit" 2>/dev/null; then
+  echo "The released commit is not in this clone. Run: git fetch --unshallow" >&2
+  exit 1
+fi
+echo "Building the released version. This takes a few minutes, once."
+target=$(realpath -m "${CARGO_TARGET_DIR:-target}")
+source=$(mktemp -d)
+trap 'rm -rf "$source"' EXIT
+git archive "$commit" | tar -x -C "$source"
+
+# Sharing the target directory reuses the dependencies of the test build, and naming a test selects the same features as that build.
+# The `strip` setting also gives the released crates other file names than the current ones, so neither replaces the other.
+settings=()
+for crate in redrive redrive-api redrive-kafka kubectl-redrive; do settings+=(--config "profile.dev.package.$crate.strip=true"); done
+CARGO_INCREMENTAL=0 cargo build --quiet --locked --manifest-path "$source/Cargo.toml" --target-dir "$target" "${settings[@]}" \
+  --workspace --bins --test usage
+
+# The next cargo command links the current binaries back into place.
+for binary in redrive kubectl-redrive; do
+  install "$target/debug/$binary" "$out/"
+  rm "$target/debug/$binary"
+done
 echo "$commit" >"$out/commit"

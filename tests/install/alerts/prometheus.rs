@@ -1,6 +1,6 @@
 //! A real Prometheus that scrapes one operator, and its promtool.
 
-use crate::support::{Operator, free, until};
+use crate::support::{Operator, free, tool, until};
 use serde_json::{Value, json};
 use std::path::Path;
 use tempfile::TempDir;
@@ -23,7 +23,7 @@ impl Prometheus {
         });
         let (file, address) = (folder.path().join("config.json"), format!("127.0.0.1:{}", free()));
         std::fs::write(&file, config.to_string()).expect("its settings");
-        let mut command = Command::new("prometheus");
+        let mut command = Command::new(tool("prometheus"));
         command.arg("--config.file").arg(file).args(["--web.listen-address", &address]);
         command.arg("--storage.tsdb.path").arg(folder.path().join("data"));
         Self {
@@ -48,7 +48,7 @@ impl Prometheus {
 
 /// What it printed.
 pub async fn promtool(folder: &Path, arguments: &[&str]) -> Result<String, String> {
-    let output = Command::new("promtool").args(arguments).current_dir(folder).output().await;
+    let output = Command::new(tool("promtool")).args(arguments).current_dir(folder).output().await;
     let output = output.expect("promtool, which comes with Prometheus, is installed");
     let printed = String::from_utf8_lossy(&output.stdout).into_owned();
     if output.status.success() { Ok(printed) } else { Err(printed + String::from_utf8_lossy(&output.stderr).as_ref()) }

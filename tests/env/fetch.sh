@@ -1,0 +1,95 @@
+#!/usr/bin/env bash
+# fetch.sh TOOL...: makes each tool available in $REDRIVE_CACHE/tools/bin. A tool on the PATH is linked; any other is downloaded into
+# the cache, which needs no root. Tries all of them, and fails if any is still missing.
+set -uo pipefail
+here=$(cd "$(dirname "$0")" && pwd)
+cache=${REDRIVE_CACHE:-$here/../../.cache}/tools
+mkdir -p "$cache/bin"
+PATH=$PATH:/usr/sbin:$cache/bin
+
+from_conda_forge() { # PROGRAM PACKAGE
+  local conda prefix=$cache/${2%%[=>]*} program
+  conda=$(command -v micromamba mamba conda | head -n 1)
+  [ -n "$conda" ] || return 1
+  if [ ! -e "$prefix/complete" ]; then
+    echo "Downloading $2 from conda-forge"
+    rm -rf "$prefix"
+    "$conda" create -y -q -p "$prefix" --override-channels -c conda-forge "$2" || return 1
+    touch "$prefix/complete"
+  fi
+  for program in "$prefix"/{bin,sbin}/"$1"; do
+    if [ -x "$program" ]; then ln -sfn "$program" "$cache/bin/$1"; fi
+  done
+}
+
+# The marker is a copy of package.json, so that a changed version is installed.
+node_modules() {
+  if cmp -s "$here/package.json" "$cache/node_modules/complete"; then return; fi
+  provide node && provide npm || return 1
+  cp "$here/package.json" "$cache/"
+  npm install --prefix "$cache" --ignore-scripts --no-audit --no-fund || return 1
+  cp "$here/package.json" "$cache/node_modules/complete"
+}
+
+# Unpacks Debian's Chromium, with the libraries that this machine lacks and a font. Apt keeps its state in the cache too.
+chromium_from_debian() {
+  command -v apt-get >/dev/null || return 1
+  local folder=$cache/chromium package
+  local apt=(apt-get -qq -o Debug::NoLocking=1 -o "APT::Sandbox::User=$(id -un)" -o "Dir::State::lists=$folder/apt/lists" -o "Dir::Cache=$folder/apt")
+  echo "Downloading Chromium from the distribution's packages"
+  rm -rf "$folder"
+  mkdir -p "$folder"/apt/{lists,archives}/partial
+  "${apt[@]}" update || return 1
+  "${apt[@]}" install --download-only --reinstall --no-install-recommends chromium chromium-common fonts-dejavu-core || return 1
+  for package in "$folder"/apt/archives/*.deb; do dpkg -x "$package" "$folder" || return 1; done
+  rm -rf "$folder/apt"
+  [ -x "$folder/usr/lib/chromium/chromium" ] || return 1
+
+  local libraries
+  libraries=$(find "$folder" -name 'lib*.so*' -printf '%h\n' | sort -u | paste -sd:)
+  echo "<fontconfig><dir>$folder/usr/share/fonts</dir><cachedir>$folder/font-cache</cachedir></fontconfig>" >"$folder/fonts.conf"
+  printf '#!/usr/bin/env bash\nLD_LIBRARY_PATH=%q FONTCONFIG_FILE=%q exec %q "$@"\n' \
+    "$libraries" "$folder/fonts.conf" "$folder/usr/lib/chromium/chromium" >"$folder/run"
+  chmod +x "$folder/run"
+  ln -sfn "$folder/run" "$cache/bin/chromium"
+}
+
+chromium_from_playwright() {
+  node_modules || return 1
+  local -x PLAYWRIGHT_BROWSERS_PATH=$cache/playwright NODE_PATH=$cache/node_modules
+  "$cache/node_modules/.bin/playwright-core" install --no-shell chromium || return 1
+  ln -sfn "$(node -p 'require("playwright-core").chromium.executablePath()')" "$cache/bin/chromium"
+}
+
+provide() { # TOOL
+  if [ "$1" = node_modules ]; then
+    node_modules
+    return
+  fi
+
+  local installed name=$1
+  if [ "$1" = chromium ]; then name=${CHROMIUM:-chromium}; fi
+  if installed=$(command -v "$name"); then
+    [ "$installed" = "$cache/bin/$1" ] || ln -sfn "$installed" "$cache/bin/$1"
+    return
+  fi
+
+  case $1 in
+    cargo-deny) from_conda_forge "$1" cargo-deny=0.19 ;;
+    chromium) chromium_from_debian || chromium_from_playwright ;;
+    node | npm) from_conda_forge "$1" 'nodejs>=20' ;;
+    prometheus | promtool) from_conda_forge "$1" prometheus ;;
+    *) from_conda_forge "$1" "$1" ;;
+  esac
+  [ -x "$cache/bin/$1" ]
+}
+
+status=0
+for tool; do
+  if ! provide "$tool"; then
+    echo "Could not download $tool." >&2
+    [ "$tool" = node_modules ] || "$here/require.sh" "$tool"
+    status=1
+  fi
+done
+exit "$status"

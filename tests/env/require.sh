@@ -1,0 +1,49 @@
+#!/usr/bin/env bash
+# require.sh TOOL...: fails if any tool is missing on this machine, and says how to install it.
+set -euo pipefail
+
+how_to_install() {
+  case $1 in
+    cargo) echo "Install Rust 1.90 or newer: https://rustup.rs" ;;
+    cargo-fmt) echo "Run: rustup component add rustfmt" ;;
+    cargo-clippy) echo "Run: rustup component add clippy" ;;
+    cargo-deny) echo "Run: cargo install cargo-deny --locked" ;;
+    syft) echo "Install Syft: https://github.com/anchore/syft" ;;
+    go) echo "Install Go 1.26 or newer: https://go.dev/dl" ;;
+    kubernetes) echo "Install micromamba, which downloads Kubernetes (https://mamba.readthedocs.io), or Go 1.26, which builds it in 15 minutes (https://go.dev/dl)" ;;
+    kube-*) echo "Put it on the PATH (https://kubernetes.io/releases/download), or install micromamba, which downloads it (https://mamba.readthedocs.io)" ;;
+    helm) echo "Install Helm: https://helm.sh/docs/intro/install" ;;
+    java | javac) echo "Install a JDK, 17 or newer: https://adoptium.net, or apt-get install openjdk-17-jdk-headless" ;;
+    mvn) echo "Install Maven: https://maven.apache.org, or apt-get install maven" ;;
+    cc | c++ | make) echo "Install a C and C++ compiler and make: apt-get install build-essential" ;;
+    prometheus | promtool | nginx | shellcheck | node | npm) echo "Install it, or micromamba, which downloads it: https://mamba.readthedocs.io" ;;
+    chromium) echo "Install Chromium, or set CHROMIUM to the path of Chrome or Chromium" ;;
+    *) echo "Install it with your package manager" ;;
+  esac
+}
+
+is_installed() {
+  case $1 in
+    # cluster/programs.sh can use any of these.
+    kubernetes) [ -x "${KUBEBUILDER_ASSETS:-}/kube-apiserver" ] || command -v kube-apiserver micromamba mamba conda go ;;
+    *) command -v "$1" ;;
+  esac
+} >/dev/null
+
+java_is_old() {
+  local version
+  version=$(java -version 2>&1 | sed -n '1s/.*version "\([0-9]*\).*/\1/p')
+  [ "${version:-0}" -lt 17 ]
+}
+
+missing=0
+for tool; do
+  if ! is_installed "$tool"; then
+    echo "$tool is missing. $(how_to_install "$tool")" >&2
+    missing=1
+  elif [ "$tool" = java ] && java_is_old; then
+    echo "java is too old. $(how_to_install java)" >&2
+    missing=1
+  fi
+done
+exit "$missing"
