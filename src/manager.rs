@@ -1,5 +1,5 @@
-//! The life of an operator process: wait for the CRDs, campaign, run the controllers while leading, campaign again
-//! after a loss, and end in good order on SIGTERM.
+//! The lifecycle of an operator process. It waits for the CRDs, runs the controllers whenever it is the leader, and shuts down
+//! gracefully on SIGTERM.
 
 use crate::api::{DLQReplay, ShareGroupDLQ};
 use crate::connect::{Clusters, Connections};
@@ -28,58 +28,66 @@ use tokio::task::JoinSet;
 use tokio::time::sleep;
 use tower::timeout::TimeoutLayer;
 
-/// What the controllers have to finish in after a SIGTERM; with the release of the lease it stays below ten seconds.
-const GRACE: Duration = Duration::from_secs(6);
+/// How long the controllers get to finish after SIGTERM. Together with releasing the lease, shutdown stays under ten seconds.
+const GRACE_PERIOD: Duration = Duration::from_secs(6);
 
-/// What the Events that are still to be written have, beside that release.
-const LAST_WORDS: Duration = Duration::from_secs(2);
+/// How long queued Events get to be written while the lease is released.
+const EVENT_FLUSH_TIMEOUT: Duration = Duration::from_secs(2);
 
-/// How often missing CRDs are looked for.
-const CRD_PAUSE: Duration = Duration::from_secs(1);
-/// How long the API server may take to answer a call.
-const PATIENCE: Duration = Duration::from_secs(15);
-/// A connection to the API server that says nothing for so long is dead.
-const SILENCE: Duration = Duration::from_secs(70);
+const CRD_POLL_INTERVAL: Duration = Duration::from_secs(1);
+const REQUEST_TIMEOUT: Duration = Duration::from_secs(15);
+
+/// A connection to the API server that is silent for this long is considered dead.
+const READ_TIMEOUT: Duration = Duration::from_secs(70);
 
 #[derive(Debug, Error)]
 pub enum RunError {
     #[error("no API server is configured: run in a pod, or set KUBECONFIG ({0})")]
-    FindApiServer(#[source] kube::Error),
-    #[error("the address {address} can't be listened on: {source}; choose another one with --listen")]
-    Listen { address: SocketAddr, source: io::Error },
-    #[error("probes and figures can't be served any more: {0}")]
-    Serve(#[source] io::Error),
-    #[error("signals can't be handled: {0}")]
-    HandleSignals(#[source] io::Error),
-    #[error("a controller ended without being asked to")]
-    StopController,
+    NoApiServer(#[source] kube::Error),
+    #[error("can't listen on {address}: {source}; choose another address with --listen")]
+    ListenFailed { address: SocketAddr, source: io::Error },
+    #[error("the server for probes and metrics failed: {0}")]
+    ServeFailed(#[source] io::Error),
+    #[error("can't install signal handlers: {0}")]
+    SignalHandlerFailed(#[source] io::Error),
+    #[error("a controller stopped unexpectedly")]
+    ControllerStopped,
 }
 
 /// Runs the operator until SIGTERM or SIGINT.
 pub async fn run(config: Config) -> Result<(), RunError> {
-    let (client, watching) = clients().await.map_err(RunError::FindApiServer)?;
-    let shutdown = on_signals().map_err(RunError::HandleSignals)?;
+    let (client, watching) = clients().await.map_err(RunError::NoApiServer)?;
+    let shutdown = on_signals().map_err(RunError::SignalHandlerFailed)?;
     let address = config.listen;
-    let listener = listen(address).await.map_err(|source| RunError::Listen { address, source })?;
+    let listener = listen(address).await.map_err(|source| RunError::ListenFailed { address, source })?;
     let address = listener.local_addr().unwrap_or(address);
-    let (metrics, health) = (Metrics::default(), Health::new(config.lease_duration()));
+    let metrics = Metrics::default();
+    let health = Health::new(config.lease_duration());
     let identity = config.identity.clone().unwrap_or_else(unique_identity);
-    tracing::info!(version = env!("CARGO_PKG_VERSION"), %identity, %address, "redrive starts");
+    tracing::info!(version = env!("CARGO_PKG_VERSION"), %identity, %address, "starting redrive");
     tokio::spawn(config.clone().warn_of_missing_namespaces(client.clone()));
 
-    let served = health::serve(listener, health.clone(), metrics.clone());
-    let (clusters, connections) = (Clusters::default(), Connections::new(config.resync()));
-    let (corrections, ownerships) = (Corrections::default(), Ownerships::default());
-    let manager =
-        Manager { client, watching, config, identity, metrics, health, clusters, connections, corrections, ownerships };
-    // Probes are answered until the very end.
+    let server = health::serve(listener, health.clone(), metrics.clone());
+    let manager = Manager {
+        client,
+        watching,
+        identity,
+        metrics,
+        health,
+        clusters: Clusters::default(),
+        connections: Connections::new(config.resync()),
+        corrections: Corrections::default(),
+        ownerships: Ownerships::default(),
+        config,
+    };
+    // The server keeps responding to probes throughout shutdown.
     tokio::select! {
-        managed = manager.manage(shutdown) => managed,
-        served = served => served.map_err(RunError::Serve),
+        result = manager.manage(shutdown) => result,
+        result = server => result.map_err(RunError::ServeFailed),
     }
 }
 
-/// Where the kernel has no IPv6, all addresses are those of IPv4.
+/// Falls back to IPv4 if the kernel has no IPv6.
 async fn listen(address: SocketAddr) -> io::Result<TcpListener> {
     match TcpListener::bind(address).await {
         Err(error) if address.ip() == Ipv6Addr::UNSPECIFIED && error.kind() != io::ErrorKind::AddrInUse => {
@@ -89,32 +97,33 @@ async fn listen(address: SocketAddr) -> io::Result<TcpListener> {
     }
 }
 
-/// One for calls, which an API server that is cut off must not hold up for ever, and one for watches, which last.
+/// Returns a client with a request timeout, and one without it for long-running watches.
 async fn clients() -> kube::Result<(Client, Client)> {
     let mut config = kube::Config::infer().await.map_err(kube::Error::InferConfig)?;
-    // Watches are begun anew more often than that, and a list says something before.
-    config.read_timeout = Some(SILENCE);
+    // Watches restart more often than this, and a list sends data sooner.
+    config.read_timeout = Some(READ_TIMEOUT);
     // The time a connection was idle does not count.
     config.reset_reader_on_write = true;
-    let calls = ClientBuilder::try_from(config.clone())?.with_layer(&TimeoutLayer::new(PATIENCE));
-    Ok((calls.build(), Client::try_from(config)?))
+    let request_client = ClientBuilder::try_from(config.clone())?.with_layer(&TimeoutLayer::new(REQUEST_TIMEOUT));
+    Ok((request_client.build(), Client::try_from(config)?))
 }
 
 fn on_signals() -> io::Result<Shutdown> {
-    let (mut terminate, mut interrupt) = (signal(SignalKind::terminate())?, signal(SignalKind::interrupt())?);
+    let mut terminate = signal(SignalKind::terminate())?;
+    let mut interrupt = signal(SignalKind::interrupt())?;
     let (trigger, shutdown) = Shutdown::new();
     tokio::spawn(async move {
         tokio::select! {
             _ = terminate.recv() => {}
             _ = interrupt.recv() => {}
         }
-        tracing::info!("asked to stop");
+        tracing::info!("shutting down");
         trigger.request();
     });
     Ok(shutdown)
 }
 
-/// The host name tells an operator's pod; the random part tells two processes of it apart.
+/// The host name identifies the pod, and the random suffix distinguishes two processes in it.
 fn unique_identity() -> String {
     let host = rustix::system::uname().nodename().to_string_lossy().into_owned();
     format!("{host}_{}", uuid::Uuid::new_v4())
@@ -136,14 +145,14 @@ struct Manager {
 impl Manager {
     async fn manage(&self, shutdown: Shutdown) -> Result<(), RunError> {
         let candidate = self.candidate();
-        let served = async { tokio::join!(self.until_served::<ShareGroupDLQ>(), self.until_served::<DLQReplay>()) };
+        let crds_exist = async { tokio::join!(self.wait_for_crd::<ShareGroupDLQ>(), self.wait_for_crd::<DLQReplay>()) };
         tokio::select! {
-            _ = served => {}
+            _ = crds_exist => {}
             () = shutdown.clone().requested() => return Ok(()),
         }
         while !shutdown.is_requested() {
             let term = tokio::select! {
-                term = candidate.lead() => term,
+                term = candidate.acquire() => term,
                 () = shutdown.clone().requested() => return Ok(()),
             };
             self.lead(term, &shutdown).await?;
@@ -153,66 +162,67 @@ impl Manager {
 
     fn candidate(&self) -> Candidate {
         let namespace = self.config.lease_namespace.as_deref().unwrap_or(self.client.default_namespace());
-        let (name, duration) = (&self.config.lease_name, self.config.lease_duration());
+        let name = &self.config.lease_name;
+        let duration = self.config.lease_duration();
         Candidate::new(self.client.clone(), namespace, name, &self.identity, duration, self.health.clone())
     }
 
-    /// Waits until objects of the kind can be listed, in one of the namespaces at least: others may be gone. The CRD itself is
-    /// not looked at: an operator for named namespaces has no right to.
-    async fn until_served<K>(&self)
+    /// Waits until the kind can be listed in at least one namespace, as others may have been deleted. It doesn't read the CRD itself,
+    /// because an operator that is limited to some namespaces has no permission to.
+    async fn wait_for_crd<K>(&self)
     where
         K: Resource<Scope = NamespaceResourceScope, DynamicType = ()> + Clone + std::fmt::Debug,
         K: serde::de::DeserializeOwned,
     {
-        let of = |namespace: &String| Api::<K>::namespaced(self.client.clone(), namespace);
+        let namespaced_api = |namespace: &String| Api::<K>::namespaced(self.client.clone(), namespace);
         let apis: Vec<_> = match self.config.namespaces.as_slice() {
             [] => vec![Api::all(self.client.clone())],
-            named => named.iter().map(of).collect(),
+            named => named.iter().map(namespaced_api).collect(),
         };
-        let one = ListParams::default().limit(1);
-        // The first that answers, or else the last obstacle.
-        let look = || select_ok(apis.iter().map(|api| api.list_metadata(&one).boxed()));
+        let params = ListParams::default().limit(1);
+        // This yields the first success, or else the last error.
+        let try_list = || select_ok(apis.iter().map(|api| api.list_metadata(&params).boxed()));
         let kind = K::kind(&());
-        let mut told = String::new();
-        while let Err(error) = look().await {
-            let obstacle = match &error {
-                // No object is named here: it is the kind that is not there.
-                kube::Error::Api(answer) if answer.code == 404 => {
-                    format!("there is no kind {kind}: kubectl apply --server-side -f crds/")
+        let mut logged = String::new();
+        while let Err(error) = try_list().await {
+            let message = match &error {
+                // The request names no object, so a 404 means that the kind is missing.
+                kube::Error::Api(status) if status.code == 404 => {
+                    format!("the CRD for {kind} is not installed: kubectl apply --server-side -f crds/")
                 }
-                error => format!("{kind}s can't be listed yet: {}", sentence(error)),
+                error => format!("{kind}s can't be listed yet: {}", error_message(error)),
             };
-            if told != obstacle {
-                tracing::warn!("{obstacle}");
-                told.clone_from(&obstacle);
+            if logged != message {
+                tracing::warn!("{message}");
+                logged.clone_from(&message);
             }
-            self.health.waits(&kind, Some(obstacle));
-            sleep(CRD_PAUSE).await;
+            self.health.set_list_error(&kind, Some(message));
+            sleep(CRD_POLL_INTERVAL).await;
         }
-        self.health.waits(&kind, None);
+        self.health.set_list_error(&kind, None);
         self.health.saw_api_server();
     }
 
-    /// One term: runs the controllers until the term is lost or the process is to end.
+    /// Runs the controllers until the term is lost or shutdown is requested.
     async fn lead(&self, mut term: Term<'_>, shutdown: &Shutdown) -> Result<(), RunError> {
         let context = Arc::new(self.context(&term));
         tracing::info!(term = context.leadership.term(), "leading");
         self.metrics.leads(true);
         let mut controllers = start(&context, shutdown);
         let lost = tokio::select! {
-            () = term.keep() => true,
-            () = ended(&mut controllers) => false,
-            () = overdue(shutdown) => false,
+            () = term.renew_until_lost() => true,
+            () = wait_for_controllers(&mut controllers) => false,
+            () = grace_period_expired(shutdown) => false,
         };
-        // Whatever is still at work is cut short: after a loss at once, after a SIGTERM when its grace is over.
+        // Abort whatever still runs: at once after losing the lease, and after the grace period on SIGTERM.
         controllers.shutdown().await;
         self.metrics.leads(false);
         if lost {
-            tracing::warn!("not leading any more");
+            tracing::warn!("no longer the leader");
             return Ok(());
         }
-        tokio::join!(term.release(), context.events.flush(LAST_WORDS));
-        if shutdown.is_requested() { Ok(()) } else { Err(RunError::StopController) }
+        tokio::join!(term.release(), context.events.flush(EVENT_FLUSH_TIMEOUT));
+        if shutdown.is_requested() { Ok(()) } else { Err(RunError::ControllerStopped) }
     }
 
     fn context(&self, term: &Term<'_>) -> Context {
@@ -232,8 +242,8 @@ impl Manager {
     }
 }
 
-/// The API server's own words where it has some.
-fn sentence(error: &kube::Error) -> String {
+/// Prefers the API server's own message.
+fn error_message(error: &kube::Error) -> String {
     match error {
         kube::Error::Api(status) => status.message.trim().to_owned(),
         other => other.to_string(),
@@ -248,18 +258,18 @@ fn start(context: &Arc<Context>, shutdown: &Shutdown) -> JoinSet<()> {
     controllers
 }
 
-/// Returns when all controllers have ended in good order, or the first of them has not.
-async fn ended(controllers: &mut JoinSet<()>) {
-    while let Some(end) = controllers.join_next().await {
-        if let Err(error) = end {
-            tracing::error!(%error, "a controller broke down");
+/// Returns when all controllers have finished, or as soon as one panics.
+async fn wait_for_controllers(controllers: &mut JoinSet<()>) {
+    while let Some(result) = controllers.join_next().await {
+        if let Err(error) = result {
+            tracing::error!(%error, "a controller panicked");
             return;
         }
     }
 }
 
-async fn overdue(shutdown: &Shutdown) {
+async fn grace_period_expired(shutdown: &Shutdown) {
     shutdown.clone().requested().await;
-    sleep(GRACE).await;
-    tracing::warn!("the controllers did not finish in time, cutting them short");
+    sleep(GRACE_PERIOD).await;
+    tracing::warn!("the controllers did not finish in time, aborting them");
 }

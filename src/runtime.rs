@@ -30,26 +30,26 @@ use kube::runtime::watcher;
 /// The field manager of everything the operator writes.
 pub const FIELD_MANAGER: &str = "redrive";
 
-/// A watch that is begun anew each minute: one whose connection has died without a word is noticed by then.
+/// Restarts the watch every minute, so that a connection that died silently is noticed.
 pub fn watch_config() -> watcher::Config {
     watcher::Config::default().timeout(60)
 }
 
-/// For the objects of a `kube::runtime::Controller`. When it lists anew, it looks at each page as it comes, but stores them only
-/// with the last: an object of an earlier page that is new would not be found, and never be looked at.
+/// Lists without paging, for a `kube::runtime::Controller`. On a relist, the controller schedules each page as it arrives but fills its
+/// store only after the last one, so a new object on an earlier page would never be reconciled.
 pub fn unpaged_watch_config() -> watcher::Config {
     watcher::Config { page_size: None, ..watch_config() }
 }
 
-/// Since the epoch.
+/// Milliseconds, as a duration or as a time since the Unix epoch.
 pub type Millis = i64;
 
-/// For records.
+/// Returns the wall-clock time, for record timestamps.
 pub fn now() -> Millis {
     jiff::Timestamp::now().as_millisecond()
 }
 
-/// Counts of messages are far below what an i64 holds.
+/// Converts a message count, which is always far below `i64::MAX`.
 pub fn signed(count: u64) -> i64 {
     i64::try_from(count).unwrap_or(i64::MAX)
 }

@@ -1,4 +1,4 @@
-//! The operator's program.
+//! The operator's entry point.
 
 use clap::{Parser, Subcommand};
 use redrive::api;
@@ -34,17 +34,17 @@ enum Command {
     Reference,
 }
 
-/// Bytes. Without optimisation the run of a replay takes more than the 2 MiB that threads have by default.
-const STACK: usize = 16 << 20;
+/// In an unoptimized build, a replay needs more than the default 2 MiB.
+const STACK_BYTES: usize = 16 << 20;
 
 fn main() -> ExitCode {
-    let done = match Arguments::parse().command {
+    let result = match Arguments::parse().command {
         Command::Run(config) => run(*config),
         Command::Crds { write: Some(folder) } => write_crds(&folder),
         Command::Crds { write: None } => print_crds(),
         Command::Reference => write!(std::io::stdout(), "{}", api::reference()).map_err(Into::into),
     };
-    match done {
+    match result {
         Ok(()) => ExitCode::SUCCESS,
         Err(error) => {
             eprintln!("redrive: {error}");
@@ -54,14 +54,14 @@ fn main() -> ExitCode {
 }
 
 fn run(config: Config) -> Result<(), Box<dyn Error>> {
-    let config = config.tidied()?;
+    let config = config.normalized()?;
     redrive::kafka::reader::limit_unpacked(config.max_unpacked_mib);
     telemetry::start(config.log_format);
-    let runtime = tokio::runtime::Builder::new_multi_thread().enable_all().thread_stack_size(STACK).build()?;
-    let ran = runtime.block_on(manager::run(config));
-    // Looking up a host blocks a thread and may outlast its task; it must not outlast the process.
+    let runtime = tokio::runtime::Builder::new_multi_thread().enable_all().thread_stack_size(STACK_BYTES).build()?;
+    let result = runtime.block_on(manager::run(config));
+    // A DNS lookup blocks a thread and may outlive its task, but it must not keep the process alive.
     runtime.shutdown_timeout(Duration::from_secs(1));
-    Ok(ran?)
+    Ok(result?)
 }
 
 fn print_crds() -> Result<(), Box<dyn Error>> {

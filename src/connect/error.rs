@@ -1,9 +1,9 @@
-//! Why there is nothing to connect with.
+//! Errors from resolving `spec.kafka`.
 
 use crate::kafka::connection::TlsError;
 use crate::runtime::object::Denial;
 
-/// Why there is nothing to connect with. Names what a Secret has, never what is in it.
+/// Why `spec.kafka` could not be resolved. The messages may name a Secret's keys, but never its values.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum ConnectError {
     #[error("{field}: there is no Secret {secret} in this namespace; create it, or name another one")]
@@ -12,15 +12,15 @@ pub enum ConnectError {
     FindKey { field: &'static str, secret: String, key: String, present: String },
     #[error("{field}: {reason}")]
     GetLeave { field: &'static str, reason: String },
-    #[error("{field}: the API server does not give {what} at present: {reason}")]
+    #[error("{field}: could not read {what} from the API server: {reason}")]
     AskApiServer { field: &'static str, what: String, reason: String },
     #[error("{field}: {key} of Secret {secret} {reason}")]
     UseValue { field: &'static str, secret: String, key: String, reason: &'static str },
     #[error("{what} {source}")]
     UseTls { what: String, source: TlsError },
-    #[error("spec.kafka.sasl.oauth.tokenEndpoint: {endpoint} is no http or https address that can be asked")]
+    #[error("spec.kafka.sasl.oauth.tokenEndpoint: {endpoint} is not a valid http or https URL")]
     ParseEndpoint { endpoint: String },
-    #[error("spec.kafka.sasl.oauth: with mechanism OAUTHBEARER it has to say where tokens come from")]
+    #[error("spec.kafka.sasl.oauth: required with mechanism OAUTHBEARER, to say where tokens come from")]
     FindOauth,
     #[error(
         "spec.kafka.strimziCluster: there is no Kafka {cluster} (kafka.strimzi.io) in this namespace; if it is in another one, set strimziCluster.namespace"
@@ -28,19 +28,21 @@ pub enum ConnectError {
     FindCluster { cluster: String },
     #[error("spec.kafka.strimziCluster: Kafka {cluster} {reason}")]
     FindListener { cluster: String, reason: String },
-    #[error("spec.kafka.strimziCluster: Kafka {cluster} does not tell {what} of its listener {listener} yet")]
+    #[error("spec.kafka.strimziCluster: Kafka {cluster} has not yet reported {what} for its listener {listener}")]
     AwaitAddress { cluster: String, what: &'static str, listener: String },
     #[error("spec.kafka names nothing that this version can connect to")]
     FindConnection,
 }
 
 impl ConnectError {
-    /// `what`: kind and name of the object that was asked for.
+    /// `what` is the kind and name of the requested object.
     pub(crate) fn denied(field: &'static str, what: String, denial: Denial) -> Self {
         match denial {
             Denial::Forbidden(reason) => Self::GetLeave {
                 field,
-                reason: format!("the operator may not read {what}: {reason}. Grant its ServiceAccount get on that"),
+                reason: format!(
+                    "the operator may not read {what}: {reason}. Grant its ServiceAccount the get permission on it"
+                ),
             },
             Denial::Trouble(reason) => Self::AskApiServer { field, what, reason },
         }

@@ -1,7 +1,7 @@
-//! From `spec.kafka` to the settings of a Kafka client, with what its Secrets hold.
+//! Resolves `spec.kafka` and its Secrets to the settings of a Kafka client.
 //!
-//! Secrets are read by name when objects are looked at, once for all that are looked at together, never listed or watched: so the
-//! operator needs no more than `get`, and credentials that are changed are used within the resync time.
+//! Secrets are read by name during a reconcile, once for all concurrent reconciles, and are never listed or watched. The operator
+//! therefore needs only `get`, and picks up changed credentials within one resync.
 
 mod binding;
 mod secret;
@@ -23,25 +23,25 @@ use std::time::Duration;
 /// Namespace and name of a Secret, or namespace and `spec.kafka`.
 type Key = (String, String);
 
-/// What is in a Secret; none: there is no such Secret.
-type Found = Result<Option<Contents>, Denial>;
+/// `None` means that the Secret doesn't exist.
+type SecretResult = Result<Option<Contents>, Denial>;
 
-/// What objects connect with; clones share it.
+/// Resolves connection settings. Clones share the caches.
 #[derive(Clone, Default)]
 pub struct Connections {
-    /// The settings made last.
+    /// The most recently resolved settings.
     known: InUse<Key, Settings>,
     resolved: Cache<Key, Result<Settings, ConnectError>>,
-    secrets: Cache<Key, Found>,
+    secrets: Cache<Key, SecretResult>,
 }
 
 impl Connections {
-    /// For objects that are looked at every `resync`.
+    /// `resync` is the interval between reconciles of an object.
     pub fn new(resync: Duration) -> Self {
         Self { known: InUse::with_pauses_of(resync), ..Self::default() }
     }
 
-    /// By what the Secrets hold now. While the API server does not tell, or a Strimzi cluster its address, by what was told last.
+    /// Returns the current settings, or the previous ones while the API server fails or a Strimzi cluster reports no address.
     pub async fn resolve(
         &self,
         client: &Client,
@@ -50,22 +50,22 @@ impl Connections {
     ) -> Result<Settings, ConnectError> {
         let key = key(namespace, kafka);
         let resolve = async {
-            // Mostly somebody else has just read them: the room for it is not to be part of every reconcile.
-            let found = Box::pin(self.read(client, namespace, kafka)).await;
-            self.keep(&key, found)
+            // The result is usually cached, so boxing keeps this large future out of every reconcile.
+            let result = Box::pin(self.read(client, namespace, kafka)).await;
+            self.remember(&key, result)
         };
-        self.resolved.answer(key.clone(), resolve).await
+        self.resolved.get_or_fetch(key.clone(), resolve).await
     }
 
     async fn read(&self, client: &Client, namespace: &str, kafka: &api::Kafka) -> Result<Settings, ConnectError> {
-        let secrets = Secrets { api: Api::namespaced(client.clone(), namespace), namespace, recent: &self.secrets };
+        let secrets = Secrets { api: Api::namespaced(client.clone(), namespace), namespace, cache: &self.secrets };
         if let Some(binding) = &kafka.binding_secret {
             return binding::settings(&secrets.get("spec.kafka.bindingSecret", &binding.name).await?);
         }
         let mut settings = match (&kafka.strimzi_cluster, &kafka.bootstrap_servers) {
             (Some(cluster), _) => {
                 let listener = strimzi::listener(client, namespace, cluster).await?;
-                let tls = secrets.tls_at(&listener, cluster, kafka.tls.as_ref()).await?;
+                let tls = secrets.strimzi_tls(&listener, cluster, kafka.tls.as_ref()).await?;
                 Settings { tls, ..Settings::plaintext(listener.address) }
             }
             (None, Some(servers)) => {
@@ -79,14 +79,14 @@ impl Connections {
         Ok(settings)
     }
 
-    fn keep(&self, key: &Key, found: Result<Settings, ConnectError>) -> Result<Settings, ConnectError> {
-        match (found, self.known.get(key)) {
-            (Err(error @ (ConnectError::AskApiServer { .. } | ConnectError::AwaitAddress { .. })), Some(held)) => {
-                tracing::warn!(namespace = key.0, %error, "going on with what was read before");
-                Ok(held)
+    fn remember(&self, key: &Key, result: Result<Settings, ConnectError>) -> Result<Settings, ConnectError> {
+        match (result, self.known.get(key)) {
+            (Err(error @ (ConnectError::AskApiServer { .. } | ConnectError::AwaitAddress { .. })), Some(previous)) => {
+                tracing::warn!(namespace = key.0, %error, "using the previous connection settings");
+                Ok(previous)
             }
-            // The earlier ones where they are equal: they hold the token that is in use.
-            (Ok(settings), Some(held)) if held == settings => Ok(held),
+            // Prefer the previous settings if they are equal, because they hold the current OAuth token.
+            (Ok(settings), Some(previous)) if previous == settings => Ok(previous),
             (Ok(settings), _) => {
                 self.known.put(key.clone(), settings.clone());
                 Ok(settings)
@@ -95,7 +95,7 @@ impl Connections {
         }
     }
 
-    /// As they were last.
+    /// Returns the most recently resolved settings, without any request.
     pub fn known(&self, namespace: &str, kafka: &api::Kafka) -> Option<Settings> {
         self.known.get(&key(namespace, kafka))
     }
@@ -105,11 +105,11 @@ fn key(namespace: &str, kafka: &api::Kafka) -> Key {
     (namespace.into(), serde_json::json!(kafka).to_string())
 }
 
-/// Those of one namespace.
+/// The Secrets of one namespace.
 struct Secrets<'a> {
     api: Api<Secret>,
     namespace: &'a str,
-    recent: &'a Cache<Key, Found>,
+    cache: &'a Cache<Key, SecretResult>,
 }
 
 impl Secrets<'_> {
@@ -119,8 +119,8 @@ impl Secrets<'_> {
         Ok(Some(Tls { ca, identity: self.identity(tls).await?, with_system_roots: false }))
     }
 
-    /// The same with what Strimzi tells to trust, where no CA is named.
-    async fn tls_at(
+    /// Trusts the certificates that Strimzi publishes, unless the spec names a CA.
+    async fn strimzi_tls(
         &self,
         listener: &Listener,
         cluster: &api::StrimziCluster,
@@ -129,22 +129,25 @@ impl Secrets<'_> {
         if !listener.is_tls || tls.is_some_and(|tls| tls.ca_secret.is_some()) {
             return self.tls(tls).await;
         }
-        // `tls: {}` asks for them. With only a client certificate in it, it does where the cluster's CA has no part.
+        // `tls: {}` asks for the system roots. With a client certificate, they apply only if the listener has its own certificate.
         let with_system_roots = tls.is_some_and(|tls| tls.client_secret.is_none() || listener.has_own_certificate);
         let mut trusted = listener.certificates.clone();
-        let needs_more = trusted.is_empty() && !with_system_roots;
+        let needs_cluster_ca = trusted.is_empty() && !with_system_roots;
         if !listener.has_own_certificate {
-            trusted.extend(self.cluster_ca(cluster, needs_more).await?);
+            trusted.extend(self.cluster_ca(cluster, needs_cluster_ca).await?);
         }
-        if needs_more && trusted.is_empty() {
-            let (cluster, listener) = (cluster.name.clone(), listener.name.clone());
-            return Err(ConnectError::AwaitAddress { cluster, what: "the certificates", listener });
+        if needs_cluster_ca && trusted.is_empty() {
+            return Err(ConnectError::AwaitAddress {
+                cluster: cluster.name.clone(),
+                what: "the certificates",
+                listener: listener.name.clone(),
+            });
         }
         let ca = (!trusted.is_empty()).then(|| trusted.join("\n"));
         Ok(Some(Tls { ca, identity: self.identity(tls).await?, with_system_roots }))
     }
 
-    /// Unlike the status it has both CAs while one replaces the other. No Secret of another namespace is ever read.
+    /// Unlike the status, this Secret holds both CAs during a rotation. Secrets in other namespaces are never read.
     async fn cluster_ca(&self, cluster: &api::StrimziCluster, is_needed: bool) -> Result<Option<String>, ConnectError> {
         if cluster.namespace.as_deref().is_some_and(|namespace| namespace != self.namespace) {
             return Ok(None);
@@ -155,18 +158,22 @@ impl Secrets<'_> {
         }
     }
 
-    /// None: the system's roots.
+    /// `None` means the system roots.
     async fn ca(&self, field: &'static str, ca: Option<&api::CaSecret>) -> Result<Option<String>, ConnectError> {
         let Some(ca) = ca else { return system_roots(field).map(|()| None) };
         let values = self.get(field, &ca.name).await?;
-        ca.key.as_ref().map_or_else(|| values.all_cas(), |key| values.ca(key)).map(Some)
+        let pem = match &ca.key {
+            Some(key) => values.ca(key)?,
+            None => values.all_cas()?,
+        };
+        Ok(Some(pem))
     }
 
     async fn identity(&self, tls: Option<&api::Tls>) -> Result<Option<Identity>, ConnectError> {
         let Some(client) = tls.and_then(|tls| tls.client_secret.as_ref()) else { return Ok(None) };
         let values = self.get("spec.kafka.tls.clientSecret", &client.name).await?;
         match (client.cert_key.as_str(), client.key_key.as_str()) {
-            // The defaults, in a Secret of type kubernetes.io/tls.
+            // With the default key names, also accept a Secret of type kubernetes.io/tls.
             ("user.crt", "user.key") if !values.has("user.key") && values.has("tls.key") => {
                 values.identity("tls.crt", "tls.key").map(Some)
             }
@@ -208,7 +215,7 @@ impl Secrets<'_> {
 
     async fn get(&self, field: &'static str, secret: &str) -> Result<Values, ConnectError> {
         let read = async { Ok(object::get(&self.api, secret).await?.map(Contents::from)) };
-        match self.recent.answer((self.namespace.into(), secret.into()), read).await {
+        match self.cache.get_or_fetch((self.namespace.into(), secret.into()), read).await {
             Ok(Some(contents)) => Ok(Values { field, secret: secret.into(), contents }),
             Ok(None) => Err(ConnectError::FindSecret { field, secret: secret.into() }),
             Err(denial) => Err(ConnectError::denied(field, format!("Secret {secret}"), denial)),
@@ -216,7 +223,7 @@ impl Secrets<'_> {
     }
 }
 
-/// Where no CA is named in `field`.
+/// Checks that the system roots are usable, for a `field` that names no CA.
 fn system_roots(field: &str) -> Result<(), ConnectError> {
     check_system_roots().map_err(|source| ConnectError::UseTls { what: field.into(), source })
 }
@@ -226,14 +233,16 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_hiccup_of_the_api_server_leaves_the_connection_as_it_was() {
-        let (connections, key) = (Connections::default(), ("shop".to_owned(), "{}".to_owned()));
+    fn transient_error_keeps_the_previous_settings() {
+        let connections = Connections::default();
+        let key = ("shop".to_owned(), "{}".to_owned());
         let denied = |denial| Err(ConnectError::denied("spec.kafka.sasl.secret", "Secret user".into(), denial));
-        let (hiccup, forbidden) = (denied(Denial::Trouble("429".into())), denied(Denial::Forbidden("no".into())));
-        assert_eq!(connections.keep(&key, hiccup.clone()), hiccup, "there is none yet");
+        let transient = denied(Denial::Trouble("429".into()));
+        let forbidden = denied(Denial::Forbidden("no".into()));
+        assert_eq!(connections.remember(&key, transient.clone()), transient, "there are no previous settings");
         let settings = Settings::plaintext("kafka:9092");
-        assert_eq!(connections.keep(&key, Ok(settings.clone())), Ok(settings.clone()));
-        assert_eq!(connections.keep(&key, hiccup), Ok(settings));
-        assert_eq!(connections.keep(&key, forbidden.clone()), forbidden);
+        assert_eq!(connections.remember(&key, Ok(settings.clone())), Ok(settings.clone()));
+        assert_eq!(connections.remember(&key, transient), Ok(settings));
+        assert_eq!(connections.remember(&key, forbidden.clone()), forbidden);
     }
 }

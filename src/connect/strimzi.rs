@@ -1,4 +1,4 @@
-//! Strimzi's API, and a `Kafka` resource of it as a connection: a listener's address, and whom to trust there.
+//! Resolves a Strimzi `Kafka` resource to a listener's address and the certificates to trust there.
 
 use super::error::ConnectError;
 use crate::api::StrimziCluster;
@@ -8,13 +8,12 @@ use kube::{Api, Client, ResourceExt};
 use serde_json::Value;
 
 pub const GROUP: &str = "kafka.strimzi.io";
-/// Strimzi 0.49 and later, and those before.
+/// `v1` is served from Strimzi 0.49 on, and `v1beta2` by earlier versions.
 pub const VERSIONS: [&str; 2] = ["v1", "v1beta2"];
 pub(crate) const FIELD: &str = "spec.kafka.strimziCluster";
-/// By this annotation of a `Kafka` its owner lets other namespaces name it.
-const ALLOWED: &str = "redrive.dev/allowed-namespaces";
+/// The annotation by which the owner of a `Kafka` lets other namespaces use it.
+const ALLOWED_NAMESPACES: &str = "redrive.dev/allowed-namespaces";
 
-/// Strimzi's objects of one kind in one namespace.
 pub fn api(client: &Client, namespace: &str, version: &str, kind: &str) -> Api<DynamicObject> {
     let resource = ApiResource::from_gvk(&GroupVersionKind::gvk(GROUP, version, kind));
     Api::namespaced_with(client.clone(), namespace, &resource)
@@ -25,17 +24,17 @@ pub(crate) struct Listener {
     pub name: String,
     pub address: String,
     pub is_tls: bool,
-    /// Rather than one that the cluster's CA has signed.
+    /// Whether the certificate was supplied by the user rather than signed by the cluster CA.
     pub has_own_certificate: bool,
-    /// What the status tells clients to trust, in PEM.
+    /// The PEM certificates that the status tells clients to trust.
     pub certificates: Vec<String>,
 }
 
-/// The listener that an object in namespace `from` names.
+/// Resolves the listener that an object in namespace `from` refers to.
 pub(crate) async fn listener(client: &Client, from: &str, cluster: &StrimziCluster) -> Result<Listener, ConnectError> {
     let namespace = cluster.namespace.as_deref().unwrap_or(from);
     match find(client, namespace, &cluster.name).await? {
-        Some(found) if namespace == from || allows(&found, from) => read(&found.data, namespace, cluster),
+        Some(kafka) if namespace == from || allows(&kafka, from) => read(&kafka.data, namespace, cluster),
         None if namespace == from => Err(ConnectError::FindCluster { cluster: cluster.name.clone() }),
         _ => Err(not_allowed(&cluster.name, namespace, from)),
     }
@@ -44,31 +43,33 @@ pub(crate) async fn listener(client: &Client, from: &str, cluster: &StrimziClust
 async fn find(client: &Client, namespace: &str, name: &str) -> Result<Option<DynamicObject>, ConnectError> {
     let denied = |denial| ConnectError::denied(FIELD, format!("Kafka {name}"), denial);
     for version in VERSIONS {
-        // Where that version is not served, another may have it.
-        if let Some(found) = object::get(&api(client, namespace, version, "Kafka"), name).await.map_err(denied)? {
-            return Ok(Some(found));
+        // If this API version is not served, the next one may be.
+        if let Some(kafka) = object::get(&api(client, namespace, version, "Kafka"), name).await.map_err(denied)? {
+            return Ok(Some(kafka));
         }
     }
     Ok(None)
 }
 
 fn allows(kafka: &DynamicObject, namespace: &str) -> bool {
-    let allowed = kafka.annotations().get(ALLOWED).map_or("", String::as_str);
-    allowed.split(|letter: char| letter == ',' || letter.is_whitespace()).any(|one| one == namespace || one == "*")
+    let allowed = kafka.annotations().get(ALLOWED_NAMESPACES).map_or("", String::as_str);
+    allowed
+        .split(|character: char| character == ',' || character.is_whitespace())
+        .any(|entry| entry == namespace || entry == "*")
 }
 
-/// The same whether it is there or not: that is its owner's to tell. The command does not overwrite what others were granted.
+/// The message doesn't reveal whether the `Kafka` exists. Its command fails rather than overwrite an existing list.
 fn not_allowed(name: &str, namespace: &str, from: &str) -> ConnectError {
     let reason = format!(
-        "namespace {namespace} has no Kafka {name} that allows namespace {from} to use it. Its owner adds {from} to the list in \
-         its annotation, or begins one: kubectl -n {namespace} annotate kafka {name} {ALLOWED}={from}"
+        "namespace {namespace} has no Kafka {name} that allows namespace {from} to use it. Ask its owner to add {from} to the list in \
+         its annotation, or to create the list: kubectl -n {namespace} annotate kafka {name} {ALLOWED_NAMESPACES}={from}"
     );
     ConnectError::GetLeave { field: FIELD, reason }
 }
 
-fn read(found: &Value, namespace: &str, cluster: &StrimziCluster) -> Result<Listener, ConnectError> {
-    let trouble = |reason: String| ConnectError::FindListener { cluster: cluster.name.clone(), reason };
-    let listeners = list(&found["spec"]["kafka"]["listeners"]);
+fn read(kafka: &Value, namespace: &str, cluster: &StrimziCluster) -> Result<Listener, ConnectError> {
+    let unusable = |reason: String| ConnectError::FindListener { cluster: cluster.name.clone(), reason };
+    let listeners = list(&kafka["spec"]["kafka"]["listeners"]);
     let name = |listener: &Value| listener["name"].as_str().unwrap_or_default().to_owned();
     let names = || listeners.iter().map(name).collect::<Vec<_>>().join(", ");
     let wanted = |listener: &&Value| match &cluster.listener {
@@ -77,18 +78,18 @@ fn read(found: &Value, namespace: &str, cluster: &StrimziCluster) -> Result<List
     };
     let chosen: Vec<_> = listeners.iter().filter(wanted).collect();
     let [chosen] = chosen.as_slice() else {
-        let which = cluster.listener.as_ref().map_or_else(
-            || format!("has {} internal listeners, not one; name it with listener", chosen.len()),
-            |wanted| format!("has no listener {wanted}"),
-        );
-        return Err(trouble(format!("{which} (it has {})", names())));
+        let which = match &cluster.listener {
+            Some(wanted) => format!("has no listener {wanted}"),
+            None => format!("has {} internal listeners; choose one with strimziCluster.listener", chosen.len()),
+        };
+        return Err(unusable(format!("{which} (it has {})", names())));
     };
-    let told = list(&found["status"]["listeners"]).iter().find(|told| name(told) == name(chosen));
-    let address = told.and_then(|told| told["bootstrapServers"].as_str()).map(str::to_owned);
+    let status = list(&kafka["status"]["listeners"]).iter().find(|status| name(status) == name(chosen));
+    let address = status.and_then(|status| status["bootstrapServers"].as_str()).map(str::to_owned);
     let address = address.or_else(|| service(chosen, namespace, cluster)).ok_or_else(|| {
         ConnectError::AwaitAddress { cluster: cluster.name.clone(), what: "an address", listener: name(chosen) }
     })?;
-    let certificates = told.map(|told| list(&told["certificates"])).unwrap_or_default();
+    let certificates = status.map(|status| list(&status["certificates"])).unwrap_or_default();
     Ok(Listener {
         name: name(chosen),
         address,
@@ -98,9 +99,12 @@ fn read(found: &Value, namespace: &str, cluster: &StrimziCluster) -> Result<List
     })
 }
 
-/// The address that Strimzi gives an internal listener. The status lacks all of them while the cluster is paused, or not ready.
+/// Returns the address that Strimzi gives an internal listener. The status lists no addresses while the cluster is paused or unready.
 fn service(listener: &Value, namespace: &str, cluster: &StrimziCluster) -> Option<String> {
-    let port = listener["port"].as_u64().filter(|_| listener["type"] == "internal")?;
+    if listener["type"] != "internal" {
+        return None;
+    }
+    let port = listener["port"].as_u64()?;
     Some(format!("{}-kafka-bootstrap.{namespace}.svc:{port}", cluster.name))
 }
 
@@ -113,7 +117,7 @@ mod tests {
     use super::*;
     use serde_json::json;
 
-    fn found() -> Value {
+    fn kafka() -> Value {
         json!({
             "spec": {"kafka": {"listeners": [
                 {"name": "plain", "port": 9092, "type": "internal", "tls": false},
@@ -132,29 +136,29 @@ mod tests {
     }
 
     #[test]
-    fn a_listener_brings_its_address_and_whether_it_wants_tls() {
-        let plain = read(&found(), "ns", &cluster(Some("plain"))).unwrap();
+    fn listener_has_address_and_tls() {
+        let plain = read(&kafka(), "ns", &cluster(Some("plain"))).unwrap();
         assert_eq!((plain.address.as_str(), plain.is_tls), ("c-kafka-bootstrap.ns.svc:9092", false));
-        assert!(read(&found(), "ns", &cluster(Some("tls"))).unwrap().is_tls);
+        assert!(read(&kafka(), "ns", &cluster(Some("tls"))).unwrap().is_tls);
     }
 
     #[test]
-    fn a_cluster_that_is_not_ready_keeps_the_address_of_an_internal_listener() {
-        let mut found = found();
-        found["status"] = json!({"conditions": [{"type": "ReconciliationPaused", "status": "True"}]});
-        let tls = read(&found, "ns", &cluster(Some("tls"))).unwrap();
+    fn internal_listener_has_an_address_before_the_cluster_is_ready() {
+        let mut kafka = kafka();
+        kafka["status"] = json!({"conditions": [{"type": "ReconciliationPaused", "status": "True"}]});
+        let tls = read(&kafka, "ns", &cluster(Some("tls"))).unwrap();
         assert_eq!(tls.address, "c-kafka-bootstrap.ns.svc:9093");
     }
 
     #[test]
-    fn what_can_not_be_chosen_is_told() {
-        for (listener, told) in [
-            (None, "2 internal listeners, not one"),
+    fn unusable_listener_is_explained() {
+        for (listener, expected) in [
+            (None, "2 internal listeners; choose one"),
             (Some("other"), "no listener other (it has plain, tls, outside)"),
-            (Some("outside"), "does not tell an address of its listener outside yet"),
+            (Some("outside"), "has not yet reported an address for its listener outside"),
         ] {
-            let error = read(&found(), "ns", &cluster(listener)).unwrap_err().to_string();
-            assert!(error.contains(told), "{error}");
+            let error = read(&kafka(), "ns", &cluster(listener)).unwrap_err().to_string();
+            assert!(error.contains(expected), "{error}");
         }
     }
 }

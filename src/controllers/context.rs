@@ -1,6 +1,6 @@
-//! What the controllers share: built by the operator for one term of leadership, used by `dlq` and `replay`.
+//! What the controllers share during one term of leadership.
 //!
-//! It stands apart from `operator` so that the controllers need not know how an operator campaigns, serves or stops.
+//! It is separate from the manager, so that controllers know nothing about leader election, probes or signals.
 
 use crate::connect::{Clusters, Connections};
 use crate::engine::ownership::registry::Ownerships;
@@ -11,11 +11,12 @@ use kube::core::NamespaceResourceScope;
 use kube::core::error_boundary::InvalidObject;
 use kube::{Api, Client, Resource, ResourceExt};
 
-/// Everything a controller needs, for one term: another term has another context, which shares all but the leadership.
+/// Each term gets a new context. Connections, metrics and ownership records carry over.
 #[derive(Clone)]
 pub struct Context {
-    /// For calls: they end in time.
+    /// For requests, which time out.
     pub client: Client,
+    /// For watches, which don't.
     pub watching: Client,
     pub config: Config,
     pub leadership: Leadership,
@@ -29,7 +30,6 @@ pub struct Context {
 }
 
 impl Context {
-    /// The objects of one kind in one namespace.
     pub fn namespaced<K>(&self, namespace: &str) -> Api<K>
     where
         K: Resource<Scope = NamespaceResourceScope>,
@@ -38,7 +38,7 @@ impl Context {
         Api::namespaced(self.client.clone(), namespace)
     }
 
-    /// One `Api` per namespace to watch, or a single one over all of them where none is named.
+    /// Returns one `Api` per watched namespace, or a single cluster-wide one.
     pub fn watched<K>(&self) -> Vec<Api<K>>
     where
         K: Resource<Scope = NamespaceResourceScope>,
@@ -47,16 +47,15 @@ impl Context {
         if self.config.namespaces.is_empty() {
             return vec![Api::all(self.watching.clone())];
         }
-        let of = |namespace: &String| Api::namespaced(self.watching.clone(), namespace);
-        self.config.namespaces.iter().map(of).collect()
+        self.config.namespaces.iter().map(|namespace| Api::namespaced(self.watching.clone(), namespace)).collect()
     }
 
-    /// Tells of an object whose spec is not one. `controller` is also what kubectl calls the kind.
+    /// Reports an object that can't be deserialized. `controller` is also the kind's name in kubectl.
     pub fn tell_broken<K: Resource<DynamicType = ()>>(&self, controller: &str, broken: &K, error: &InvalidObject) {
         let name = broken.name_any();
         let namespace = broken.namespace().unwrap_or_default();
         let note = format!(
-            "this object can't be read and is left alone: {error}. Mend it: kubectl -n {namespace} edit {controller} {name}"
+            "this object can't be read and is ignored: {error}. Fix it with: kubectl -n {namespace} edit {controller} {name}"
         );
         tracing::error!(%name, namespace, "{note}");
         self.metrics.failed(controller, "InvalidObject");

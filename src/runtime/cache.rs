@@ -1,45 +1,45 @@
-//! Answers shared by all who ask at about the same time: objects are looked at together, and many of them name the same things.
+//! A short-lived cache that merges concurrent requests. Objects are reconciled together, and many of them name the same Secret.
 
 use super::InUse;
 use std::hash::Hash;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-/// Far below the time within which a change has to be noticed.
-const FRESH: Duration = Duration::from_secs(1);
+/// This is far below the time within which a change must be noticed.
+const TTL: Duration = Duration::from_secs(1);
 
-type Slot<A> = Arc<tokio::sync::Mutex<Option<(Instant, A)>>>;
+type Slot<V> = Arc<tokio::sync::Mutex<Option<(Instant, V)>>>;
 
-/// By question; clones share them. Failures are shared like answers.
-pub struct Cache<Q, A> {
-    slots: InUse<Q, Slot<A>>,
+/// Clones share the entries. Errors are cached like any other value.
+pub struct Cache<K, V> {
+    slots: InUse<K, Slot<V>>,
 }
 
-impl<Q, A> Clone for Cache<Q, A> {
+impl<K, V> Clone for Cache<K, V> {
     fn clone(&self) -> Self {
         Self { slots: self.slots.clone() }
     }
 }
 
-impl<Q, A> Default for Cache<Q, A> {
+impl<K, V> Default for Cache<K, V> {
     fn default() -> Self {
         Self { slots: InUse::default() }
     }
 }
 
-impl<Q: Eq + Hash, A: Clone> Cache<Q, A> {
-    /// The answer that somebody else just got, or that `ask` brings. Whoever asks meanwhile waits for it.
-    pub async fn answer(&self, question: Q, ask: impl Future<Output = A>) -> A {
-        let slot = self.slots.get_or_put(question, Slot::default);
+impl<K: Eq + Hash, V: Clone> Cache<K, V> {
+    /// Returns the cached value if it is fresh, or else the result of `fetch`. Concurrent callers wait for that result.
+    pub async fn get_or_fetch(&self, key: K, fetch: impl Future<Output = V>) -> V {
+        let slot = self.slots.get_or_put(key, Slot::default);
         let mut slot = slot.lock().await;
-        if let Some((at, answer)) = &*slot
-            && at.elapsed() < FRESH
+        if let Some((fetched_at, value)) = &*slot
+            && fetched_at.elapsed() < TTL
         {
-            return answer.clone();
+            return value.clone();
         }
-        let answer = ask.await;
-        *slot = Some((Instant::now(), answer.clone()));
-        answer
+        let value = fetch.await;
+        *slot = Some((Instant::now(), value.clone()));
+        value
     }
 }
 
@@ -49,16 +49,17 @@ mod tests {
     use std::sync::atomic::{AtomicU32, Ordering};
 
     #[tokio::test]
-    async fn those_who_ask_together_share_an_answer_and_later_ones_get_another() {
-        let (recent, asked) = (Cache::default(), AtomicU32::new(0));
-        let ask = || async {
+    async fn concurrent_requests_share_one_fetch() {
+        let cache = Cache::default();
+        let fetches = AtomicU32::new(0);
+        let fetch = || async {
             tokio::time::sleep(Duration::from_millis(10)).await;
-            asked.fetch_add(1, Ordering::Relaxed)
+            fetches.fetch_add(1, Ordering::Relaxed)
         };
-        let together = futures::future::join_all((0..1000).map(|_| recent.answer("a", ask()))).await;
-        assert!(together.iter().all(|answer| *answer == 0));
-        assert_eq!(recent.answer("b", ask()).await, 1);
-        tokio::time::sleep(FRESH).await;
-        assert_eq!(recent.answer("a", ask()).await, 2);
+        let values = futures::future::join_all((0..1000).map(|_| cache.get_or_fetch("a", fetch()))).await;
+        assert!(values.iter().all(|value| *value == 0));
+        assert_eq!(cache.get_or_fetch("b", fetch()).await, 1);
+        tokio::time::sleep(TTL).await;
+        assert_eq!(cache.get_or_fetch("a", fetch()).await, 2);
     }
 }

@@ -1,8 +1,8 @@
-//! Kubernetes Events: the turns a user wants to hear of, in `kubectl describe` and `kubectl events`.
+//! Publishes Kubernetes Events, which users see in `kubectl describe` and `kubectl events`.
 //!
-//! The same warning in the same words for the same object, within six minutes, counts up one Event's series instead of adding another.
-//! They are written one after the other beside the work they tell of, which waits for none; after the statuses that are to be
-//! written, as the API server is what many objects wait for.
+//! An identical warning for the same object within six minutes increments that Event's series instead of creating another Event.
+//! A background task writes Events one at a time, so reconciles never wait for them. Status writes go first, because the API server
+//! is the bottleneck when many objects change.
 
 use super::Metrics;
 use k8s_openapi::api::core::v1::ObjectReference;
@@ -13,113 +13,113 @@ use std::time::Duration;
 use tokio::sync::{mpsc, oneshot, watch};
 use tokio::time::{Instant, timeout, timeout_at};
 
-/// How long an Event may hold up the next.
-const PATIENCE: Duration = Duration::from_secs(5);
+/// Limits how long one Event can block the next.
+const WRITE_TIMEOUT: Duration = Duration::from_secs(5);
 
-/// As many may wait to be written. Further ones are left out, as a log would be that nobody can keep up with.
-const WAITING: usize = 10_000;
+/// Events beyond this many are dropped.
+const MAX_QUEUED: usize = 10_000;
 
-/// How long one may wait for statuses that are to be written.
-const STEPS_BACK: Duration = Duration::from_secs(10);
+/// Limits how long an Event waits for pending status writes.
+const MAX_DELAY: Duration = Duration::from_secs(10);
 
-/// As many different warnings are remembered. After that they begin new series.
-const WORDS: usize = 1000;
+/// Limits how many distinct warnings are remembered. After that, every warning starts a new series.
+const MAX_SERIES: usize = 1000;
 
-/// What the API server takes as a note (events.k8s.io/v1), in bytes.
-const LONGEST_NOTE: usize = 1024;
+/// The API server's limit for a note in events.k8s.io/v1.
+const MAX_NOTE_BYTES: usize = 1024;
 
 #[derive(Clone)]
 pub struct Events {
-    waiting: mpsc::Sender<Task>,
-    /// How many statuses are to be written.
-    statuses: watch::Sender<usize>,
+    queue: mpsc::Sender<Task>,
+    pending_statuses: watch::Sender<usize>,
     metrics: Metrics,
 }
 
-/// One status that is to be written before the Events.
-pub struct First(watch::Sender<usize>);
+/// Delays Events while one status write is pending.
+pub struct StatusWriteGuard(watch::Sender<usize>);
 
-impl Drop for First {
+impl Drop for StatusWriteGuard {
     fn drop(&mut self) {
-        self.0.send_modify(|statuses| *statuses -= 1);
+        self.0.send_modify(|pending_statuses| *pending_statuses -= 1);
     }
 }
 
 enum Task {
-    Publish(Box<Waiting>),
-    /// Answered once all before it are written.
-    Tell(oneshot::Sender<()>),
+    Publish(Box<QueuedEvent>),
+    /// Acknowledged once all earlier Events are written.
+    Flush(oneshot::Sender<()>),
 }
 
-struct Waiting {
+struct QueuedEvent {
     event: Event,
     series: String,
-    of: ObjectReference,
-    /// From then on it waits for no status any more.
-    latest: Instant,
+    object: ObjectReference,
+    /// After this, the Event no longer waits for status writes.
+    deadline: Instant,
 }
 
 impl Events {
-    /// Events reported by `identity`, the operator process. Within a tokio runtime.
+    /// Starts the writer task, so it needs a tokio runtime. `identity` names this operator replica.
     pub fn new(client: Client, identity: &str, metrics: Metrics) -> Self {
         let reporter = Reporter { controller: "redrive.dev/operator".into(), instance: Some(identity.into()) };
-        let (waiting, tasks) = mpsc::channel(WAITING);
-        let (statuses, calm) = watch::channel(0);
-        tokio::spawn(write_all(Recorders { client, reporter, warnings: HashMap::new() }, tasks, calm, metrics.clone()));
-        Self { waiting, statuses, metrics }
+        let (queue, tasks) = mpsc::channel(MAX_QUEUED);
+        let (pending_statuses, pending_receiver) = watch::channel(0);
+        let recorders = Recorders { client, reporter, warnings: HashMap::new() };
+        tokio::spawn(write_all(recorders, tasks, pending_receiver, metrics.clone()));
+        Self { queue, pending_statuses, metrics }
     }
 
-    /// Events wait until what is returned is dropped.
-    pub fn after_status(&self) -> First {
-        self.statuses.send_modify(|statuses| *statuses += 1);
-        First(self.statuses.clone())
+    /// Delays Events until the returned guard is dropped.
+    pub fn after_status(&self) -> StatusWriteGuard {
+        self.pending_statuses.send_modify(|pending_statuses| *pending_statuses += 1);
+        StatusWriteGuard(self.pending_statuses.clone())
     }
 
-    /// Returns when all Events so far are written, at the latest after `within`.
-    pub async fn flush(&self, within: Duration) {
-        let (told, written) = oneshot::channel();
-        let all = async {
-            if self.waiting.send(Task::Tell(told)).await.is_ok() {
-                // An error means that nobody writes any more.
-                let _ = written.await;
+    /// Waits until all queued Events are written, for at most `limit`.
+    pub async fn flush(&self, limit: Duration) {
+        let (acknowledge, acknowledged) = oneshot::channel();
+        let flushed = async {
+            if self.queue.send(Task::Flush(acknowledge)).await.is_ok() {
+                // An error means that the writer task has stopped, so there is nothing to wait for.
+                let _ = acknowledged.await;
             }
         };
-        if timeout(within, all).await.is_err() {
-            tracing::warn!("some Events are not written");
+        if timeout(limit, flushed).await.is_err() {
+            tracing::warn!("some Events were not written before shutdown");
         }
     }
 
-    /// Something went as it should. `reason` and `action` are CamelCase words, `note` a sentence.
-    pub fn normal(&self, of: &ObjectReference, reason: &str, action: &str, note: impl Into<String>) {
-        self.publish((EventType::Normal, ""), of, reason, action, note.into());
+    /// Publishes a Normal Event. `reason` and `action` are CamelCase words, and `note` is a sentence.
+    pub fn normal(&self, object: &ObjectReference, reason: &str, action: &str, note: impl Into<String>) {
+        self.publish((EventType::Normal, ""), object, reason, action, note.into());
     }
 
-    /// Something a user should look at.
-    pub fn warning(&self, of: &ObjectReference, reason: &str, action: &str, note: impl Into<String>) {
+    /// Publishes a Warning Event.
+    pub fn warning(&self, object: &ObjectReference, reason: &str, action: &str, note: impl Into<String>) {
         let note = note.into();
-        self.publish((EventType::Warning, &note), of, reason, action, note.clone());
+        self.publish((EventType::Warning, &note), object, reason, action, note.clone());
     }
 
-    /// The same trouble again and again, with other figures in the note: they count up one series, in the words of the first.
-    pub fn trouble(&self, of: &ObjectReference, reason: &str, action: &str, note: impl Into<String>) {
-        self.publish((EventType::Warning, reason), of, reason, action, note.into());
+    /// Publishes a recurring warning whose note varies. All of them count toward one series, which keeps the first note.
+    pub fn trouble(&self, object: &ObjectReference, reason: &str, action: &str, note: impl Into<String>) {
+        self.publish((EventType::Warning, reason), object, reason, action, note.into());
     }
 
-    /// `series`: what the same again has in common.
+    /// Warnings with the same `series` key are aggregated.
     fn publish(
         &self,
         (type_, series): (EventType, &str),
-        of: &ObjectReference,
+        object: &ObjectReference,
         reason: &str,
         action: &str,
         note: String,
     ) {
-        let note = Some(shortened(note));
+        let note = Some(truncated(note));
         let event = Event { type_, reason: reason.into(), note, action: action.into(), secondary: None };
-        let (series, latest) = (series.to_owned(), Instant::now() + STEPS_BACK);
-        let waiting = Waiting { event, series, of: of.clone(), latest };
-        if self.waiting.try_send(Task::Publish(Box::new(waiting))).is_err() {
-            leave_out(&self.metrics, reason, of, "too many wait already");
+        let deadline = Instant::now() + MAX_DELAY;
+        let queued = QueuedEvent { event, series: series.to_owned(), object: object.clone(), deadline };
+        if self.queue.try_send(Task::Publish(Box::new(queued))).is_err() {
+            report_dropped(&self.metrics, reason, object, "the queue is full");
         }
     }
 }
@@ -127,62 +127,66 @@ impl Events {
 struct Recorders {
     client: Client,
     reporter: Reporter,
-    /// By series: a recorder counts up the series of what it wrote lately, and a series keeps the words of its first.
+    /// One recorder per series, because a recorder aggregates its recent Events and keeps only the first note.
     warnings: HashMap<String, Recorder>,
 }
 
 impl Recorders {
-    /// What goes as it should is told anew each time.
-    async fn publish(&mut self, Waiting { event, series, of, .. }: &Waiting) -> Result<(), kube::Error> {
+    /// Normal Events are never aggregated, so each gets a new recorder.
+    async fn publish(&mut self, QueuedEvent { event, series, object, .. }: &QueuedEvent) -> Result<(), kube::Error> {
         let recorder = || Recorder::new(self.client.clone(), self.reporter.clone());
         if event.type_ == EventType::Normal {
-            return recorder().publish(event, of).await;
+            return recorder().publish(event, object).await;
         }
-        if self.warnings.len() >= WORDS {
+        if self.warnings.len() >= MAX_SERIES {
             self.warnings.clear();
         }
-        self.warnings.entry(series.clone()).or_insert_with(recorder).publish(event, of).await
+        self.warnings.entry(series.clone()).or_insert_with(recorder).publish(event, object).await
     }
 }
 
 async fn write_all(
     mut recorders: Recorders,
     mut tasks: mpsc::Receiver<Task>,
-    mut statuses: watch::Receiver<usize>,
+    mut pending_statuses: watch::Receiver<usize>,
     metrics: Metrics,
 ) {
     while let Some(task) = tasks.recv().await {
         match task {
-            Task::Publish(waiting) => {
-                // However that ends: it may be late, but is not to be left out for a status.
-                let _ = timeout_at(waiting.latest, statuses.wait_for(|statuses| *statuses == 0)).await;
-                write(&mut recorders, &waiting, &metrics).await;
+            Task::Publish(queued) => {
+                // A timeout is fine: status writes may delay an Event, but must not drop it.
+                let _ =
+                    timeout_at(queued.deadline, pending_statuses.wait_for(|pending_statuses| *pending_statuses == 0))
+                        .await;
+                write(&mut recorders, &queued, &metrics).await;
             }
-            // Whoever does not wait any more need not hear of it.
-            Task::Tell(told) => drop(told.send(())),
+            // The caller may have timed out already.
+            Task::Flush(acknowledge) => drop(acknowledge.send(())),
         }
     }
 }
 
-/// An Event that can't be written is logged and counted: it must not hold up what it tells of.
-async fn write(recorders: &mut Recorders, waiting: &Waiting, metrics: &Metrics) {
-    let (event, of) = (&waiting.event, &waiting.of);
-    match timeout(PATIENCE, recorders.publish(waiting)).await {
+/// Logs and counts an Event that can't be written, because that must not block a reconcile.
+async fn write(recorders: &mut Recorders, queued: &QueuedEvent, metrics: &Metrics) {
+    let QueuedEvent { event, object, .. } = queued;
+    match timeout(WRITE_TIMEOUT, recorders.publish(queued)).await {
         Ok(Ok(())) => {}
-        Ok(Err(error)) => leave_out(metrics, &event.reason, of, &error.to_string()),
-        Err(_) => leave_out(metrics, &event.reason, of, &format!("no answer within {PATIENCE:?}")),
+        Ok(Err(error)) => report_dropped(metrics, &event.reason, object, &error.to_string()),
+        Err(_) => report_dropped(metrics, &event.reason, object, &format!("no response within {WRITE_TIMEOUT:?}")),
     }
 }
 
-fn leave_out(metrics: &Metrics, reason: &str, of: &ObjectReference, obstacle: &str) {
+fn report_dropped(metrics: &Metrics, reason: &str, object: &ObjectReference, cause: &str) {
     metrics.failed("events", "PublishEvent");
-    tracing::warn!(obstacle, reason, object = of.name, "an Event could not be written");
+    tracing::warn!(cause, reason, object = object.name, "an Event could not be written");
 }
 
-fn shortened(mut note: String) -> String {
-    if note.len() > LONGEST_NOTE {
-        let whole = |at: &usize| note.is_char_boundary(*at);
-        let end = (0..=LONGEST_NOTE - '…'.len_utf8()).rev().find(whole).unwrap_or(0);
+fn truncated(mut note: String) -> String {
+    if note.len() > MAX_NOTE_BYTES {
+        let mut end = MAX_NOTE_BYTES - '…'.len_utf8();
+        while !note.is_char_boundary(end) {
+            end -= 1;
+        }
         note.truncate(end);
         note.push('…');
     }
@@ -194,9 +198,9 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_long_note_is_cut_between_characters() {
-        let short = shortened("ä".repeat(1000));
-        assert!(short.len() <= LONGEST_NOTE && short.ends_with('…'));
-        assert_eq!(shortened("as it is".into()), "as it is");
+    fn long_note_is_truncated_at_a_char_boundary() {
+        let short = truncated("ä".repeat(1000));
+        assert!(short.len() <= MAX_NOTE_BYTES && short.ends_with('…'));
+        assert_eq!(truncated("as it is".into()), "as it is");
     }
 }

@@ -1,7 +1,7 @@
-//! /healthz, /readyz and /metrics.
+//! Serves /healthz, /readyz and /metrics.
 //!
-//! Ready means that the CRDs were seen and the API server answered lately: a follower is as ready as the leader.
-//! Kafka plays no part, or one cluster's trouble would take the operator away from all the others.
+//! A replica is ready when the CRDs exist and the API server has responded recently, whether or not it is the leader. Kafka is not
+//! checked, because an outage of one cluster would then take the operator away from all the others.
 
 use super::{Metrics, boot_time};
 use axum::Router;
@@ -17,77 +17,79 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 use tokio::net::TcpListener;
 
-/// What the probes report; clones share it.
+/// The state behind the probes. Clones share it.
 #[derive(Clone, Debug)]
 pub struct Health {
-    /// What this process waits for before it begins, kind by kind.
-    waits: Arc<Mutex<BTreeMap<String, String>>>,
-    /// Milliseconds of [`boot_time`] of the API server's last answer.
-    answered: Arc<AtomicU64>,
-    patience: Duration,
+    /// For each kind that can't be listed yet, the reason.
+    list_errors: Arc<Mutex<BTreeMap<String, String>>>,
+    /// The [`boot_time`] of the API server's last response, in milliseconds.
+    last_response: Arc<AtomicU64>,
+    timeout: Duration,
 }
 
 impl Health {
-    /// `patience`: how long the API server may be silent before this process counts as not ready.
-    pub fn new(patience: Duration) -> Self {
-        Self { waits: Arc::default(), answered: Arc::default(), patience }
+    /// The replica becomes unready when the API server has not responded for `timeout`.
+    pub fn new(timeout: Duration) -> Self {
+        Self { list_errors: Arc::default(), last_response: Arc::default(), timeout }
     }
 
-    /// `obstacle`: why objects of the kind can't be listed yet; None once they can.
-    pub fn waits(&self, kind: &str, obstacle: Option<String>) {
-        let mut waits = self.waits.lock();
-        match obstacle {
-            Some(obstacle) => waits.insert(kind.to_owned(), obstacle),
-            None => waits.remove(kind),
+    /// Records why objects of `kind` can't be listed yet, or `None` once they can.
+    pub fn set_list_error(&self, kind: &str, error: Option<String>) {
+        let mut list_errors = self.list_errors.lock();
+        match error {
+            Some(error) => list_errors.insert(kind.to_owned(), error),
+            None => list_errors.remove(kind),
         };
     }
 
     pub fn saw_api_server(&self) {
         let now = u64::try_from(boot_time().as_millis()).unwrap_or(u64::MAX);
-        self.answered.store(now, Ordering::Relaxed);
+        self.last_response.store(now, Ordering::Relaxed);
     }
 
-    /// Why this process is not ready, if it is not.
-    fn obstacle(&self) -> Option<String> {
-        let waits = self.waits.lock();
-        if !waits.is_empty() {
-            return Some(waits.values().cloned().collect::<Vec<_>>().join("\n"));
+    fn unready_reason(&self) -> Option<String> {
+        let list_errors = self.list_errors.lock();
+        if !list_errors.is_empty() {
+            return Some(list_errors.values().cloned().collect::<Vec<_>>().join("\n"));
         }
-        let answered = Duration::from_millis(self.answered.load(Ordering::Relaxed));
-        if answered.is_zero() {
-            return Some("the API server has not answered yet".into());
+        let last_response = Duration::from_millis(self.last_response.load(Ordering::Relaxed));
+        if last_response.is_zero() {
+            return Some("the API server has not responded yet".into());
         }
-        (boot_time().saturating_sub(answered) > self.patience).then(|| "the API server does not answer".into())
+        if boot_time().saturating_sub(last_response) > self.timeout {
+            return Some("the API server is not responding".into());
+        }
+        None
     }
 }
 
 #[derive(Clone)]
-struct Served {
+struct AppState {
     health: Health,
     metrics: Metrics,
 }
 
-/// Serves for as long as it is polled.
+/// Serves until the future is dropped.
 pub async fn serve(listener: TcpListener, health: Health, metrics: Metrics) -> io::Result<()> {
     let router = Router::new()
         .route("/healthz", get(async || "ok"))
         .route("/readyz", get(readyz))
-        .route("/metrics", get(figures))
-        .with_state(Served { health, metrics });
+        .route("/metrics", get(scrape))
+        .with_state(AppState { health, metrics });
     axum::serve(listener, router).await
 }
 
-async fn readyz(State(served): State<Served>) -> (StatusCode, String) {
-    match served.health.obstacle() {
+async fn readyz(State(state): State<AppState>) -> (StatusCode, String) {
+    match state.health.unready_reason() {
         None => (StatusCode::OK, "ok".into()),
-        Some(obstacle) => (StatusCode::SERVICE_UNAVAILABLE, obstacle),
+        Some(reason) => (StatusCode::SERVICE_UNAVAILABLE, reason),
     }
 }
 
-async fn figures(State(served): State<Served>) -> Response {
-    let kind = [(header::CONTENT_TYPE, "application/openmetrics-text; version=1.0.0; charset=utf-8")];
-    match served.metrics.encode() {
-        Ok(page) => (kind, page).into_response(),
+async fn scrape(State(state): State<AppState>) -> Response {
+    let content_type = [(header::CONTENT_TYPE, "application/openmetrics-text; version=1.0.0; charset=utf-8")];
+    match state.metrics.encode() {
+        Ok(body) => (content_type, body).into_response(),
         Err(error) => (StatusCode::INTERNAL_SERVER_ERROR, error.to_string()).into_response(),
     }
 }
@@ -97,15 +99,15 @@ mod tests {
     use super::*;
 
     #[test]
-    fn ready_takes_crds_and_a_recent_answer() {
+    fn readiness_needs_crds_and_a_recent_response() {
         let health = Health::new(Duration::from_secs(60));
         health.saw_api_server();
-        health.waits("DLQReplay", Some("no such kind".into()));
-        assert_eq!(health.obstacle().as_deref(), Some("no such kind"));
-        health.waits("DLQReplay", None);
-        assert_eq!(health.obstacle(), None);
-        let impatient = Health { patience: Duration::ZERO, ..health };
+        health.set_list_error("DLQReplay", Some("no such kind".into()));
+        assert_eq!(health.unready_reason().as_deref(), Some("no such kind"));
+        health.set_list_error("DLQReplay", None);
+        assert_eq!(health.unready_reason(), None);
+        let timed_out = Health { timeout: Duration::ZERO, ..health };
         std::thread::sleep(Duration::from_millis(5));
-        assert_eq!(impatient.obstacle().as_deref(), Some("the API server does not answer"));
+        assert_eq!(timed_out.unready_reason().as_deref(), Some("the API server is not responding"));
     }
 }

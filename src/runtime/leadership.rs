@@ -1,15 +1,15 @@
-//! The right to act, as one process holds it for one term of the lease.
+//! One replica's leadership during one term of the lease.
 //!
-//! A term that was lost never comes back: who leads again does so under another `Leadership` with a higher term.
-//! So work that was held up in the meantime can't mistake the new term for its own.
+//! A lost term is never regained: a replica that becomes leader again gets a new `Leadership` with a higher term. Work that was
+//! delayed in the meantime therefore can't mistake the new term for its own.
 
 use rustix::time::{ClockId, clock_gettime};
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::sync::watch;
 
-/// Timers stand still while the machine is suspended, the deadline does not: a waiter looks again at least this often.
-const LOOK_AGAIN: Duration = Duration::from_secs(1);
+/// Timers stop while the machine is suspended but the deadline does not, so a waiter rechecks at least this often.
+const POLL_INTERVAL: Duration = Duration::from_secs(1);
 
 /// Time since boot, including time the machine was suspended (CLOCK_BOOTTIME).
 pub fn boot_time() -> Duration {
@@ -17,13 +17,13 @@ pub fn boot_time() -> Duration {
     Duration::new(now.tv_sec.unsigned_abs(), u32::try_from(now.tv_nsec).unwrap_or(0))
 }
 
-/// One term of leadership; clones speak of the same term.
+/// One term of leadership. Clones refer to the same term.
 #[derive(Clone, Debug)]
 pub struct Leadership {
     term: u64,
     identity: Arc<str>,
     installation: Arc<str>,
-    /// By [`boot_time`]; zero once the term was given up.
+    /// The deadline in [`boot_time`], or zero once the term was ended.
     deadline: Arc<watch::Sender<Duration>>,
 }
 
@@ -34,23 +34,23 @@ impl Leadership {
         Self { term, identity: identity.into(), installation: installation.into(), deadline }
     }
 
-    /// Whether this process may act: false before anybody else can take the lease.
+    /// Returns whether this replica may act. This turns false before another replica can take the lease.
     pub fn is_held(&self) -> bool {
         boot_time() < *self.deadline.borrow()
     }
 
-    /// How often the lease has changed hands (`leaseTransitions`): higher than that of every holder before.
+    /// Returns the lease's `leaseTransitions`, which is higher than that of every earlier holder.
     pub fn term(&self) -> u64 {
         self.term
     }
 
-    /// This process among the candidates.
+    /// Returns this replica's name in leader election.
     pub fn identity(&self) -> &str {
         &self.identity
     }
 
-    /// What the candidates have in common: `<namespace>/<name>/<uid>` of the lease. Terms of two installations,
-    /// or of a lease that was deleted and made anew, can't be compared.
+    /// Identifies the installation as `<namespace>/<name>/<uid>` of the lease. Terms of two installations can't be compared, and
+    /// neither can terms from before and after the lease was recreated.
     pub fn installation(&self) -> &str {
         &self.installation
     }
@@ -59,13 +59,13 @@ impl Leadership {
     pub async fn lost(&self) {
         let mut changes = self.deadline.subscribe();
         while self.is_held() {
-            let left = changes.borrow_and_update().saturating_sub(boot_time());
-            // Either outcome is looked into by the loop's condition.
-            let _ = tokio::time::timeout(left.min(LOOK_AGAIN), changes.changed()).await;
+            let remaining = changes.borrow_and_update().saturating_sub(boot_time());
+            // The loop condition handles both a timeout and a change.
+            let _ = tokio::time::timeout(remaining.min(POLL_INTERVAL), changes.changed()).await;
         }
     }
 
-    /// Moves the deadline after a renewal. A term that is over stays over.
+    /// Moves the deadline after a renewal, unless the term is already over.
     pub fn extend(&self, deadline: Duration) {
         self.deadline.send_if_modified(|current| {
             let held = boot_time() < *current;
@@ -86,37 +86,37 @@ impl Leadership {
 mod tests {
     use super::*;
 
-    fn term_of(left: Duration) -> Leadership {
-        Leadership::new("a", "ns/redrive/uid", 3, boot_time() + left)
+    fn term_lasting(remaining: Duration) -> Leadership {
+        Leadership::new("a", "ns/redrive/uid", 3, boot_time() + remaining)
     }
 
     #[tokio::test]
-    async fn a_term_ends_at_its_deadline() {
-        let term = term_of(Duration::from_millis(50));
+    async fn term_ends_at_its_deadline() {
+        let term = term_lasting(Duration::from_millis(50));
         assert!(term.is_held());
         term.lost().await;
         assert!(!term.is_held());
     }
 
     #[tokio::test]
-    async fn an_extended_term_lasts_longer() {
-        let term = term_of(Duration::from_millis(50));
+    async fn extend_moves_the_deadline() {
+        let term = term_lasting(Duration::from_millis(50));
         term.extend(boot_time() + Duration::from_secs(60));
         let waited = tokio::time::timeout(Duration::from_millis(150), term.lost()).await;
         assert!(waited.is_err() && term.is_held());
     }
 
     #[test]
-    fn a_lost_term_never_comes_back() {
-        let term = term_of(Duration::from_secs(60));
+    fn lost_term_cannot_be_extended() {
+        let term = term_lasting(Duration::from_secs(60));
         term.end();
         term.extend(boot_time() + Duration::from_secs(60));
         assert!(!term.is_held());
     }
 
     #[tokio::test]
-    async fn giving_up_wakes_waiters() {
-        let term = term_of(Duration::from_secs(60));
+    async fn end_wakes_waiters() {
+        let term = term_lasting(Duration::from_secs(60));
         let waiter = tokio::spawn({
             let term = term.clone();
             async move { term.lost().await }

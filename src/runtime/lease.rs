@@ -1,11 +1,11 @@
-//! Which operator process acts: a campaign for a `coordination.k8s.io/v1` Lease.
+//! Leader election with a `coordination.k8s.io/v1` Lease.
 //!
-//! It is written here, not taken from a crate, because the sending protocol needs two things no crate for kube tells:
-//! the term (`leaseTransitions`, higher with every change of hands) and a local deadline that is certain to pass before
-//! anybody else takes over. The deadline is counted from *before* a renewal was sent and is two thirds of what others
-//! wait; they count from *after* they saw the renewal, by a clock of their own. No clock is compared with another.
+//! This is hand-written because the sending protocol needs two things that no crate for kube exposes: the term (`leaseTransitions`,
+//! which rises with every new holder), and a local deadline that is certain to pass before another replica takes over. The leader
+//! counts from *before* it sent a renewal, and stops after two thirds of the lease duration. Other replicas count the full duration
+//! from *after* they saw the renewal, on their own clocks. Clocks are never compared.
 //!
-//! Every write carries the resourceVersion it is based on, so of two writers one is refused (409).
+//! Every write carries the resourceVersion that it is based on, so one of two concurrent writers gets a conflict.
 
 use super::health::Health;
 use super::{Leadership, boot_time};
@@ -18,25 +18,25 @@ use std::time::Duration;
 use thiserror::Error;
 use tokio::time::{sleep, timeout};
 
-/// A candidate looks, and a holder renews, this often within the lease's duration.
-const LOOKS_PER_LEASE: u32 = 7;
+/// A candidate polls, and the holder renews, this many times per lease duration.
+const POLLS_PER_LEASE: u32 = 7;
 
-/// The longest the release of a lease may hold up the end of the process.
+/// Limits how long releasing the lease can delay shutdown.
 const RELEASE_TIMEOUT: Duration = Duration::from_secs(2);
 
 #[derive(Debug, Error)]
 pub enum LeaseError {
     #[error("the lease could not be read: {0}")]
-    ReadLease(#[source] kube::Error),
+    ReadFailed(#[source] kube::Error),
     #[error("the lease could not be written: {0}")]
-    WriteLease(#[source] kube::Error),
-    #[error("the API server did not answer within {0:?}")]
-    AwaitAnswer(Duration),
+    WriteFailed(#[source] kube::Error),
+    #[error("the API server did not respond within {0:?}")]
+    Timeout(Duration),
     #[error("{0} holds the lease now")]
-    KeepLease(String),
+    Lost(String),
 }
 
-/// One process that would lead.
+/// One replica in the election.
 pub struct Candidate {
     api: Api<Lease>,
     namespace: String,
@@ -46,17 +46,17 @@ pub struct Candidate {
     health: Health,
 }
 
-/// A lease as this process last saw it, and when it first saw it so.
+/// The last observed version of the lease, and when this replica first saw that version.
 #[derive(Clone, Debug, PartialEq)]
-struct Seen {
+struct Observation {
     resource_version: Option<String>,
     since: Duration,
-    /// What its holder may count on.
+    /// How long the holder may assume that it still has the lease.
     duration: Duration,
 }
 
 #[derive(Debug, PartialEq)]
-enum Move {
+enum Action {
     Create,
     TakeOver,
     Wait,
@@ -72,39 +72,45 @@ impl Candidate {
         health: Health,
     ) -> Self {
         let api = Api::namespaced(client, namespace);
-        let (namespace, name, identity) = (namespace.to_owned(), name.to_owned(), identity.to_owned());
-        Self { api, namespace, name, identity, duration, health }
-    }
-
-    /// Campaigns until this process leads.
-    pub async fn lead(&self) -> Term<'_> {
-        let mut seen = None;
-        loop {
-            match self.attempt(&mut seen).await {
-                Ok(Some(term)) => return term,
-                Ok(None) => {}
-                Err(error) => tracing::warn!(%error, "campaigning for the lease failed, trying again"),
-            }
-            sleep(self.pause()).await;
+        Self {
+            api,
+            namespace: namespace.to_owned(),
+            name: name.to_owned(),
+            identity: identity.to_owned(),
+            duration,
+            health,
         }
     }
 
-    async fn attempt(&self, seen: &mut Option<Seen>) -> Result<Option<Term<'_>>, LeaseError> {
+    /// Waits until this replica is the leader.
+    pub async fn acquire(&self) -> Term<'_> {
+        let mut observed = None;
+        loop {
+            match self.attempt(&mut observed).await {
+                Ok(Some(term)) => return term,
+                Ok(None) => {}
+                Err(error) => tracing::warn!(%error, "acquiring the lease failed, retrying"),
+            }
+            sleep(self.poll_interval()).await;
+        }
+    }
+
+    async fn attempt(&self, observed: &mut Option<Observation>) -> Result<Option<Term<'_>>, LeaseError> {
         let current = self.read().await?;
-        let next = next_move(current.as_ref(), seen, boot_time(), self.duration);
+        let next = next_action(current.as_ref(), observed, boot_time(), self.duration);
         let lease = match next {
-            Move::Wait => return Ok(None),
-            Move::Create => self.claimed(Lease::default()),
-            Move::TakeOver => self.claimed(current.unwrap_or_default()),
+            Action::Wait => return Ok(None),
+            Action::Create => self.claimed(Lease::default()),
+            Action::TakeOver => self.claimed(current.unwrap_or_default()),
         };
-        let asked = boot_time();
+        let sent_at = boot_time();
         let written = match next {
-            Move::Create => self.answer(self.api.create(&PostParams::default(), &lease)).await,
-            _ => self.answer(self.api.replace(&self.name, &PostParams::default(), &lease)).await,
+            Action::Create => self.write(self.api.create(&PostParams::default(), &lease)).await,
+            _ => self.write(self.api.replace(&self.name, &PostParams::default(), &lease)).await,
         };
         match written {
-            Ok(lease) => Ok(Some(Term::new(self, lease, asked))),
-            Err(LeaseError::WriteLease(kube::Error::Api(status)))
+            Ok(lease) => Ok(Some(Term::new(self, lease, sent_at))),
+            Err(LeaseError::WriteFailed(kube::Error::Api(status)))
                 if status.is_conflict() || status.is_already_exists() =>
             {
                 Ok(None)
@@ -114,20 +120,21 @@ impl Candidate {
     }
 
     async fn read(&self) -> Result<Option<Lease>, LeaseError> {
-        let read = timeout(self.patience(), self.api.get_opt(&self.name)).await;
-        let lease = read.map_err(|_| LeaseError::AwaitAnswer(self.patience()))?.map_err(LeaseError::ReadLease)?;
+        let read = timeout(self.request_timeout(), self.api.get_opt(&self.name)).await;
+        let lease = read.map_err(|_| LeaseError::Timeout(self.request_timeout()))?.map_err(LeaseError::ReadFailed)?;
         self.health.saw_api_server();
         Ok(lease)
     }
 
-    async fn answer(&self, request: impl Future<Output = kube::Result<Lease>>) -> Result<Lease, LeaseError> {
-        let answer = timeout(self.patience(), request).await;
-        let lease = answer.map_err(|_| LeaseError::AwaitAnswer(self.patience()))?.map_err(LeaseError::WriteLease)?;
+    async fn write(&self, request: impl Future<Output = kube::Result<Lease>>) -> Result<Lease, LeaseError> {
+        let response = timeout(self.request_timeout(), request).await;
+        let lease =
+            response.map_err(|_| LeaseError::Timeout(self.request_timeout()))?.map_err(LeaseError::WriteFailed)?;
         self.health.saw_api_server();
         Ok(lease)
     }
 
-    /// The lease with this process as the holder of a new term; what others put into it stays.
+    /// Returns the lease with this replica as the holder of a new term. Fields set by other clients are kept.
     fn claimed(&self, mut lease: Lease) -> Lease {
         let now = Some(MicroTime(jiff::Timestamp::now()));
         let term = transitions(&lease) + 1;
@@ -141,16 +148,16 @@ impl Candidate {
         lease
     }
 
-    fn pause(&self) -> Duration {
-        self.duration / LOOKS_PER_LEASE
+    fn poll_interval(&self) -> Duration {
+        self.duration / POLLS_PER_LEASE
     }
 
-    /// How long an answer is waited for: a lost request must leave time for another one.
-    fn patience(&self) -> Duration {
+    /// A lost request must leave time for a retry.
+    fn request_timeout(&self) -> Duration {
         self.duration / 4
     }
 
-    /// How long a renewal lets this process act, from before it was asked for.
+    /// How long a renewal lets this replica act, counted from before the request was sent.
     fn validity(&self) -> Duration {
         self.duration * 2 / 3
     }
@@ -164,33 +171,38 @@ fn transitions(lease: &Lease) -> i32 {
     spec(lease).lease_transitions.unwrap_or(0)
 }
 
-/// What to do about the lease. A held one may be taken once it was seen unchanged for its full duration, even if it
-/// names this process: an earlier one of the same identity may still be at work.
-fn next_move(lease: Option<&Lease>, seen: &mut Option<Seen>, now: Duration, own_duration: Duration) -> Move {
+/// A held lease may be taken once it has been unchanged for its full duration. That also applies if it names this replica, because an
+/// earlier process with the same identity may still be running.
+fn next_action(
+    lease: Option<&Lease>,
+    observed: &mut Option<Observation>,
+    now: Duration,
+    own_duration: Duration,
+) -> Action {
     let Some(lease) = lease else {
-        let Some(known) = seen else { return Move::Create };
-        // Deleted under its holder, which may not have noticed yet.
-        if known.resource_version.take().is_some() {
-            known.since = now;
+        let Some(previous) = observed else { return Action::Create };
+        // The lease was deleted, and its holder may not have noticed yet.
+        if previous.resource_version.take().is_some() {
+            previous.since = now;
         }
-        return if now.saturating_sub(known.since) < known.duration { Move::Wait } else { Move::Create };
+        return if now.saturating_sub(previous.since) < previous.duration { Action::Wait } else { Action::Create };
     };
     let spec = spec(lease);
     if spec.holder_identity.as_deref().unwrap_or("").is_empty() {
-        return Move::TakeOver;
+        return Action::TakeOver;
     }
     let resource_version = lease.resource_version();
-    let since = match seen {
-        Some(known) if known.resource_version == resource_version => known.since,
+    let since = match observed {
+        Some(previous) if previous.resource_version == resource_version => previous.since,
         _ => now,
     };
-    let promised = Duration::from_secs(spec.lease_duration_seconds.unwrap_or(0).unsigned_abs().into());
-    let duration = promised.max(own_duration);
-    *seen = Some(Seen { resource_version, since, duration });
-    if now.saturating_sub(since) < duration { Move::Wait } else { Move::TakeOver }
+    let holder_duration = Duration::from_secs(spec.lease_duration_seconds.unwrap_or(0).unsigned_abs().into());
+    let duration = holder_duration.max(own_duration);
+    *observed = Some(Observation { resource_version, since, duration });
+    if now.saturating_sub(since) < duration { Action::Wait } else { Action::TakeOver }
 }
 
-/// The lease in hand.
+/// The lease while this replica holds it.
 pub struct Term<'a> {
     candidate: &'a Candidate,
     lease: Lease,
@@ -198,11 +210,11 @@ pub struct Term<'a> {
 }
 
 impl<'a> Term<'a> {
-    fn new(candidate: &'a Candidate, lease: Lease, asked: Duration) -> Self {
+    fn new(candidate: &'a Candidate, lease: Lease, sent_at: Duration) -> Self {
         let Candidate { namespace, name, identity, .. } = candidate;
         let installation = format!("{namespace}/{name}/{}", lease.uid().unwrap_or_default());
         let term = u64::from(transitions(&lease).unsigned_abs());
-        let leadership = Leadership::new(identity, &installation, term, asked + candidate.validity());
+        let leadership = Leadership::new(identity, &installation, term, sent_at + candidate.validity());
         Self { candidate, lease, leadership }
     }
 
@@ -211,73 +223,75 @@ impl<'a> Term<'a> {
     }
 
     /// Renews until the term is lost.
-    pub async fn keep(&mut self) {
+    pub async fn renew_until_lost(&mut self) {
         let leadership = self.leadership();
         tokio::select! {
             () = leadership.lost() => {}
-            error = self.renew_while_possible() => tracing::warn!(%error, "the lease is lost"),
+            error = self.renew_while_possible() => tracing::warn!(%error, "lost the lease"),
         }
         leadership.end();
     }
 
-    /// Returns only when another process was seen to hold the lease.
+    /// Returns only when the lease has another holder.
     async fn renew_while_possible(&mut self) -> LeaseError {
         loop {
-            sleep(self.candidate.pause()).await;
+            sleep(self.candidate.poll_interval()).await;
             match self.renew().await {
                 Ok(()) => {}
-                Err(error @ LeaseError::KeepLease(_)) => return error,
-                Err(error) => tracing::warn!(%error, "renewing the lease failed, trying again"),
+                Err(error @ LeaseError::Lost(_)) => return error,
+                Err(error) => tracing::warn!(%error, "renewing the lease failed, retrying"),
             }
         }
     }
 
     async fn renew(&mut self) -> Result<(), LeaseError> {
-        let asked = boot_time();
+        let sent_at = boot_time();
         let mut lease = self.lease.clone();
         lease.spec.get_or_insert_default().renew_time = Some(MicroTime(jiff::Timestamp::now()));
         let api = &self.candidate.api;
-        match self.candidate.answer(api.replace(&self.candidate.name, &PostParams::default(), &lease)).await {
+        match self.candidate.write(api.replace(&self.candidate.name, &PostParams::default(), &lease)).await {
             Ok(lease) => {
                 self.lease = lease;
-                self.leadership.extend(asked + self.candidate.validity());
+                self.leadership.extend(sent_at + self.candidate.validity());
                 Ok(())
             }
             Err(error) => {
-                // The write may have arrived, or somebody may have annotated the lease: look before the next one.
-                self.look_again().await?;
+                // The write may have succeeded, or another client may have annotated the lease, so reread it before retrying.
+                self.refresh().await?;
                 Err(error)
             }
         }
     }
 
-    async fn look_again(&mut self) -> Result<(), LeaseError> {
+    async fn refresh(&mut self) -> Result<(), LeaseError> {
         let lease = self.candidate.read().await?.unwrap_or_default();
-        let (ours, theirs) = (spec(&self.lease), spec(&lease));
-        if (&ours.holder_identity, ours.lease_transitions) != (&theirs.holder_identity, theirs.lease_transitions) {
-            return Err(LeaseError::KeepLease(theirs.holder_identity.unwrap_or_else(|| "nobody".into())));
+        let cached = spec(&self.lease);
+        let current = spec(&lease);
+        if (&cached.holder_identity, cached.lease_transitions) != (&current.holder_identity, current.lease_transitions)
+        {
+            return Err(LeaseError::Lost(current.holder_identity.unwrap_or_else(|| "no replica".into())));
         }
         self.lease = lease;
         Ok(())
     }
 
-    /// Ends the term and lets the next candidate in at once.
+    /// Ends the term, so that another replica can take over at once.
     pub async fn release(mut self) {
         self.leadership.end();
-        match timeout(RELEASE_TIMEOUT, self.empty_out()).await {
+        match timeout(RELEASE_TIMEOUT, self.clear_holder()).await {
             Ok(Ok(())) => tracing::info!("released the lease"),
-            Ok(Err(error)) => tracing::warn!(%error, "the lease could not be released, it will run out"),
-            Err(_) => tracing::warn!("the lease could not be released in time, it will run out"),
+            Ok(Err(error)) => tracing::warn!(%error, "could not release the lease; it will expire"),
+            Err(_) => tracing::warn!("releasing the lease timed out; it will expire"),
         }
     }
 
-    async fn empty_out(&mut self) -> Result<(), LeaseError> {
-        // A renewal that was cut short may have moved the resourceVersion.
-        self.look_again().await?;
+    async fn clear_holder(&mut self) -> Result<(), LeaseError> {
+        // A canceled renewal may have changed the resourceVersion.
+        self.refresh().await?;
         let mut lease = self.lease.clone();
         lease.spec.get_or_insert_default().holder_identity = Some(String::new());
         let api = &self.candidate.api;
-        self.candidate.answer(api.replace(&self.candidate.name, &PostParams::default(), &lease)).await.map(drop)
+        self.candidate.write(api.replace(&self.candidate.name, &PostParams::default(), &lease)).await.map(drop)
     }
 }
 
@@ -286,7 +300,7 @@ mod tests {
     use super::*;
     use k8s_openapi::apimachinery::pkg::apis::meta::v1::ObjectMeta;
 
-    const OWN: Duration = Duration::from_secs(15);
+    const DURATION: Duration = Duration::from_secs(15);
 
     fn held(by: &str, version: &str, seconds: i32) -> Lease {
         let metadata = ObjectMeta { resource_version: Some(version.into()), ..Default::default() };
@@ -304,48 +318,48 @@ mod tests {
     }
 
     #[test]
-    fn a_missing_lease_is_created_and_a_released_one_taken_at_once() {
-        let mut seen = None;
-        assert_eq!(next_move(None, &mut seen, at(5), OWN), Move::Create);
-        assert_eq!(next_move(Some(&held("", "1", 15)), &mut seen, at(5), OWN), Move::TakeOver);
-        assert_eq!(next_move(Some(&Lease::default()), &mut seen, at(5), OWN), Move::TakeOver);
+    fn missing_or_released_lease_is_acquired_at_once() {
+        let mut observed = None;
+        assert_eq!(next_action(None, &mut observed, at(5), DURATION), Action::Create);
+        assert_eq!(next_action(Some(&held("", "1", 15)), &mut observed, at(5), DURATION), Action::TakeOver);
+        assert_eq!(next_action(Some(&Lease::default()), &mut observed, at(5), DURATION), Action::TakeOver);
     }
 
     #[test]
-    fn a_lease_that_is_deleted_under_its_holder_is_made_anew_once_that_has_stopped() {
-        let mut seen = None;
-        assert_eq!(next_move(Some(&held("b", "1", 15)), &mut seen, at(0), OWN), Move::Wait);
-        assert_eq!(next_move(None, &mut seen, at(20), OWN), Move::Wait);
-        assert_eq!(next_move(None, &mut seen, at(34), OWN), Move::Wait);
-        assert_eq!(next_move(None, &mut seen, at(35), OWN), Move::Create);
+    fn deleted_lease_is_recreated_after_it_expires() {
+        let mut observed = None;
+        assert_eq!(next_action(Some(&held("b", "1", 15)), &mut observed, at(0), DURATION), Action::Wait);
+        assert_eq!(next_action(None, &mut observed, at(20), DURATION), Action::Wait);
+        assert_eq!(next_action(None, &mut observed, at(34), DURATION), Action::Wait);
+        assert_eq!(next_action(None, &mut observed, at(35), DURATION), Action::Create);
     }
 
     #[test]
-    fn a_held_lease_is_taken_only_after_its_full_duration_unchanged() {
-        let mut seen = None;
-        let mut moves = |version, now| next_move(Some(&held("b", version, 15)), &mut seen, at(now), OWN);
-        assert_eq!(moves("1", 100), Move::Wait);
-        assert_eq!(moves("1", 114), Move::Wait);
-        assert_eq!(moves("2", 115), Move::Wait, "a renewal starts the wait anew");
-        assert_eq!(moves("2", 129), Move::Wait);
-        assert_eq!(moves("2", 130), Move::TakeOver);
+    fn held_lease_is_taken_only_after_it_expires() {
+        let mut observed = None;
+        let mut action = |version, now| next_action(Some(&held("b", version, 15)), &mut observed, at(now), DURATION);
+        assert_eq!(action("1", 100), Action::Wait);
+        assert_eq!(action("1", 114), Action::Wait);
+        assert_eq!(action("2", 115), Action::Wait, "a renewal restarts the wait");
+        assert_eq!(action("2", 129), Action::Wait);
+        assert_eq!(action("2", 130), Action::TakeOver);
     }
 
     #[test]
-    fn the_longer_of_both_durations_counts() {
-        let mut seen = None;
+    fn longer_duration_applies() {
+        let mut observed = None;
         let lease = held("b", "1", 60);
-        assert_eq!(next_move(Some(&lease), &mut seen, at(0), OWN), Move::Wait);
-        assert_eq!(next_move(Some(&lease), &mut seen, at(59), OWN), Move::Wait);
-        assert_eq!(next_move(Some(&lease), &mut seen, at(60), OWN), Move::TakeOver);
-        let (mut seen, lease) = (None, held("b", "1", 1));
-        assert_eq!(next_move(Some(&lease), &mut seen, at(0), OWN), Move::Wait);
-        assert_eq!(next_move(Some(&lease), &mut seen, at(14), OWN), Move::Wait);
+        assert_eq!(next_action(Some(&lease), &mut observed, at(0), DURATION), Action::Wait);
+        assert_eq!(next_action(Some(&lease), &mut observed, at(59), DURATION), Action::Wait);
+        assert_eq!(next_action(Some(&lease), &mut observed, at(60), DURATION), Action::TakeOver);
+        let (mut observed, lease) = (None, held("b", "1", 1));
+        assert_eq!(next_action(Some(&lease), &mut observed, at(0), DURATION), Action::Wait);
+        assert_eq!(next_action(Some(&lease), &mut observed, at(14), DURATION), Action::Wait);
     }
 
     #[test]
-    fn a_lease_that_names_this_process_is_waited_for_like_any_other() {
-        let mut seen = None;
-        assert_eq!(next_move(Some(&held("own", "1", 15)), &mut seen, at(0), OWN), Move::Wait);
+    fn lease_with_own_identity_must_expire_too() {
+        let mut observed = None;
+        assert_eq!(next_action(Some(&held("own", "1", 15)), &mut observed, at(0), DURATION), Action::Wait);
     }
 }

@@ -1,4 +1,4 @@
-//! The operator's figures, in OpenMetrics.
+//! The operator's Prometheus metrics.
 
 mod objects;
 
@@ -15,11 +15,11 @@ use std::sync::Arc;
 /// How a reconcile ended.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, EncodeLabelValue)]
 pub enum Outcome {
-    /// Looked, and nothing was to be done.
+    /// There was nothing to do.
     Unchanged,
-    /// Changed Kafka or the status.
+    /// The reconcile changed Kafka or the status.
     Changed,
-    /// Ended early; the errors are counted by kind beside it.
+    /// The reconcile ended early. `redrive_errors_total` has the cause.
     Failed,
 }
 
@@ -41,7 +41,7 @@ struct QueryLabels {
     reason: String,
 }
 
-/// All figures; clones count into the same ones.
+/// Clones share the same metrics.
 #[derive(Clone)]
 pub struct Metrics {
     registry: Arc<Registry>,
@@ -59,19 +59,24 @@ pub struct Metrics {
 impl Default for Metrics {
     fn default() -> Self {
         let mut registry = Registry::with_prefix("redrive");
-        let (reconciles, errors, objects) = (Family::default(), Family::default(), Objects::default());
-        let (sent, settled, returned, leader) =
-            (Counter::default(), Counter::default(), Counter::default(), Gauge::default());
+        let reconciles = Family::default();
+        let errors = Family::default();
+        let sent = Counter::default();
+        let settled = Counter::default();
+        let returned = Counter::default();
+        let queries = Family::default();
+        let answer_bytes = Counter::default();
+        let objects = Objects::default();
+        let leader = Gauge::default();
         registry.register("reconciles", "Reconciles, by controller and outcome", reconciles.clone());
         registry.register("errors", "Errors, by controller and kind", errors.clone());
         registry.register("messages_sent", "Messages sent by replays", sent.clone());
         registry.register("messages_settled", "Replayed messages a consumer has settled", settled.clone());
-        registry.register("messages_returned", "Replayed messages that came back as dead letters", returned.clone());
-        let (queries, answer_bytes) = (Family::default(), Counter::default());
-        registry.register("queries", "DLQQueries that ended, by question and reason", queries.clone());
-        registry.register("query_answer_bytes", "Bytes of the answers to DLQQueries", answer_bytes.clone());
+        registry.register("messages_returned", "Replayed messages that were dead-lettered again", returned.clone());
+        registry.register("queries", "Finished DLQQueries, by query type and reason", queries.clone());
+        registry.register("query_answer_bytes", "Bytes in the results of DLQQueries", answer_bytes.clone());
         registry.register_collector(Box::new(objects.clone()));
-        registry.register("leader", "1 while this process leads", leader.clone());
+        registry.register("leader", "1 while this replica is the leader", leader.clone());
         let registry = Arc::new(registry);
         Self { registry, reconciles, errors, sent, settled, returned, queries, answer_bytes, objects, leader }
     }
@@ -104,17 +109,17 @@ impl Metrics {
         self.answer_bytes.inc_by(bytes as u64);
     }
 
-    /// These have their figures told for as long as this process leads.
+    /// Exports metrics for these queues while this replica is the leader.
     pub fn watch_queues(&self, stores: Stores<ShareGroupDLQ>) {
         self.objects.watched().queues = stores;
     }
 
-    /// As [`Self::watch_queues`].
+    /// Exports metrics for these replays while this replica is the leader.
     pub fn watch_replays(&self, stores: Stores<DLQReplay>) {
         self.objects.watched().replays = stores;
     }
 
-    /// Who does not lead does not look either: another process tells the backlogs then, and sums would count them twice.
+    /// A follower drops its per-object metrics. The new leader exports them, and sums would otherwise count them twice.
     pub fn leads(&self, leading: bool) {
         self.leader.set(leading.into());
         if !leading {
@@ -122,11 +127,11 @@ impl Metrics {
         }
     }
 
-    /// All figures as OpenMetrics text.
+    /// Encodes all metrics as OpenMetrics text.
     pub fn encode(&self) -> Result<String, fmt::Error> {
-        let mut page = String::new();
-        text::encode(&mut page, &self.registry)?;
-        Ok(page)
+        let mut encoded = String::new();
+        text::encode(&mut encoded, &self.registry)?;
+        Ok(encoded)
     }
 }
 
@@ -149,7 +154,7 @@ mod tests {
     }
 
     #[test]
-    fn figures_appear_under_their_names() -> Result<(), fmt::Error> {
+    fn metrics_are_encoded_with_their_labels() -> Result<(), fmt::Error> {
         let metrics = Metrics::default();
         metrics.reconciled("sharegroupdlq", Outcome::Changed);
         metrics.failed("sharegroupdlq", "KafkaUnreachable");
@@ -158,7 +163,7 @@ mod tests {
         metrics.watch_queues(vec![store]);
         watch.apply_watcher_event(&Event::Apply(queue("True")));
         metrics.leads(true);
-        let page = metrics.encode()?;
+        let encoded = metrics.encode()?;
         for line in [
             r#"redrive_reconciles_total{controller="sharegroupdlq",outcome="Changed"} 1"#,
             r#"redrive_errors_total{controller="sharegroupdlq",kind="KafkaUnreachable"} 1"#,
@@ -166,13 +171,13 @@ mod tests {
             r#"redrive_backlog_messages{namespace="shop",name="orders"} 40"#,
             "redrive_leader 1",
         ] {
-            assert!(page.contains(line), "{line} is not in\n{page}");
+            assert!(encoded.contains(line), "{line} is not in\n{encoded}");
         }
         watch.apply_watcher_event(&Event::Apply(queue("False")));
         assert!(!metrics.encode()?.contains("orders"));
         watch.apply_watcher_event(&Event::Apply(queue("True")));
         metrics.leads(false);
-        assert!(!metrics.encode()?.contains("orders"), "another process has the backlogs now");
+        assert!(!metrics.encode()?.contains("orders"), "a follower exports no backlog");
         Ok(())
     }
 }

@@ -1,4 +1,4 @@
-//! Single objects of the API server, read and written by name: never listed, never watched.
+//! Reads and writes single Kubernetes objects by name, without a list or a watch.
 
 use super::FIELD_MANAGER;
 use kube::api::{ObjectMeta, Patch, PatchParams};
@@ -11,34 +11,33 @@ use std::fmt::Debug;
 use std::time::Duration;
 use tokio::time::timeout;
 
-/// How long the API server may take for an answer.
-const PATIENCE: Duration = Duration::from_secs(10);
+const REQUEST_TIMEOUT: Duration = Duration::from_secs(10);
 
-/// Why it can't be told whether there is such an object.
+/// Why an object could not be read.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Denial {
-    /// The operator has no right to read it.
+    /// The operator has no permission to read it.
     Forbidden(String),
-    /// The API server has trouble of its own, or does not answer: that says nothing about the object.
+    /// The API server failed or timed out, which says nothing about the object.
     Trouble(String),
 }
 
-/// None: there is no such object, or no such kind.
+/// Returns `None` if the object or its kind doesn't exist.
 pub async fn get<K: Clone + Debug + DeserializeOwned>(api: &Api<K>, name: &str) -> Result<Option<K>, Denial> {
-    match timeout(PATIENCE, api.get(name)).await {
-        Ok(Ok(found)) => Ok(Some(found)),
-        Ok(Err(kube::Error::Api(answer))) => match answer.code {
+    match timeout(REQUEST_TIMEOUT, api.get(name)).await {
+        Ok(Ok(object)) => Ok(Some(object)),
+        Ok(Err(kube::Error::Api(status))) => match status.code {
             404 => Ok(None),
-            403 => Err(Denial::Forbidden(answer.message)),
-            code => Err(Denial::Trouble(format!("{} ({code})", answer.message))),
+            403 => Err(Denial::Forbidden(status.message)),
+            code => Err(Denial::Trouble(format!("{} ({code})", status.message))),
         },
         Ok(Err(error)) => Err(Denial::Trouble(error.to_string())),
-        Err(_) => Err(Denial::Trouble(format!("no answer within {} s", PATIENCE.as_secs()))),
+        Err(_) => Err(Denial::Trouble(format!("no response within {} s", REQUEST_TIMEOUT.as_secs()))),
     }
 }
 
-/// One server-side apply. The object as written. With a `version` the API server refuses it (409) where the object is another by
-/// now than what the status was made from.
+/// Writes the status with server-side apply and returns the updated object. With a `version`, the write fails with a conflict if the
+/// object has changed since.
 pub async fn apply_status<K>(
     client: &Client,
     object: &K,
@@ -49,7 +48,7 @@ where
     K: Resource<Scope = NamespaceResourceScope, DynamicType = ()> + Clone + Debug + DeserializeOwned,
 {
     let name = object.name_any();
-    // The uid keeps the status away from an object made anew under the same name.
+    // The UID keeps the status off an object that was recreated under the same name.
     let mut metadata = json!({"name": name, "uid": object.uid()});
     if let Some(version) = version {
         metadata["resourceVersion"] = version.into();
@@ -57,18 +56,18 @@ where
     let (api_version, kind) = (K::api_version(&()), K::kind(&()));
     let patch = json!({"apiVersion": api_version, "kind": kind, "metadata": metadata, "status": status});
     let api = Api::<K>::namespaced(client.clone(), &object.namespace().unwrap_or_default());
-    // Field validation has the API server parse it twice, a tenth of its work. An apply refuses unknown fields anyway.
-    let how = PatchParams::apply(FIELD_MANAGER).force().validation_ignore();
-    api.patch_status(&name, &how, &Patch::Apply(&patch)).await
+    // Field validation makes the API server parse the patch twice, a tenth of its work. An apply rejects unknown fields anyway.
+    let params = PatchParams::apply(FIELD_MANAGER).force().validation_ignore();
+    api.patch_status(&name, &params, &Patch::Apply(&patch)).await
 }
 
-/// The metadata as it is then.
-pub async fn set_finalizers<K>(client: &Client, object: &K, all: Vec<String>) -> Result<ObjectMeta, kube::Error>
+/// Replaces the finalizers and returns the updated metadata.
+pub async fn set_finalizers<K>(client: &Client, object: &K, finalizers: Vec<String>) -> Result<ObjectMeta, kube::Error>
 where
     K: Resource<Scope = NamespaceResourceScope, DynamicType = ()> + Clone + Debug + DeserializeOwned,
 {
-    // The resourceVersion keeps finalizers of others that came in the meantime.
-    let metadata = json!({"finalizers": all, "uid": object.uid(), "resourceVersion": object.resource_version()});
+    // The resourceVersion protects finalizers that another controller added in the meantime.
+    let metadata = json!({"finalizers": finalizers, "uid": object.uid(), "resourceVersion": object.resource_version()});
     let patch = Patch::Merge(json!({"metadata": metadata}));
     let api = Api::<K>::namespaced(client.clone(), &object.namespace().unwrap_or_default());
     Ok(api.patch_metadata(&object.name_any(), &PatchParams::default(), &patch).await?.metadata)

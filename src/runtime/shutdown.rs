@@ -1,12 +1,12 @@
-//! The wish that work ends in good order: no new work is begun, what is in hand is finished within a few seconds.
+//! Graceful shutdown: tasks start no new work, and finish what is in flight within a few seconds.
 
 use tokio::sync::watch;
 
-/// Says when. Dropped, it counts as said.
+/// Requests shutdown. Dropping it does too.
 #[derive(Debug)]
 pub struct Trigger(watch::Sender<bool>);
 
-/// Hears it; clones hear the same.
+/// Receives the shutdown request. Clones receive the same one.
 #[derive(Clone, Debug)]
 pub struct Shutdown(watch::Receiver<bool>);
 
@@ -20,7 +20,7 @@ impl Shutdown {
         *self.0.borrow() || self.0.has_changed().is_err()
     }
 
-    /// Returns once the end is asked for.
+    /// Waits until shutdown is requested.
     pub async fn requested(mut self) {
         // An error means that the trigger is gone, which is a request too.
         let _ = self.0.wait_for(|requested| *requested).await;
@@ -38,7 +38,7 @@ mod tests {
     use super::*;
 
     #[tokio::test]
-    async fn a_request_and_a_lost_trigger_are_both_heard() {
+    async fn request_or_dropped_trigger_shuts_down() {
         let (trigger, shutdown) = Shutdown::new();
         assert!(!shutdown.is_requested());
         trigger.request();

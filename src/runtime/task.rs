@@ -1,5 +1,5 @@
-//! Work in a task of its own. The runner of a controller polls all it has in hand whenever one thing of it moves: that has to cost
-//! next to nothing. And a breakdown is to be one object's failure, not the others'.
+//! Runs reconciles in their own tasks. kube's runner polls every running reconcile whenever one of them wakes, so each poll must be
+//! cheap. A separate task also confines a panic to one object.
 
 use futures::FutureExt;
 use std::pin::pin;
@@ -7,26 +7,26 @@ use std::time::Duration;
 use tokio::task::{AbortHandle, unconstrained};
 use tracing::Instrument;
 
-/// What `work` brings, or None where it broke down. It ends with whoever waits for it.
+/// Returns the output of `work`, or `None` if it panicked. Dropping the returned future aborts the task.
 pub fn in_own_task<T: Send + 'static>(
     work: impl Future<Output = T> + Send + 'static,
 ) -> impl Future<Output = Option<T>> {
-    // In the runner's span, by which log lines name the object.
+    // The runner's span adds the object's name to log lines.
     let task = tokio::spawn(work.in_current_span());
-    let ends_it = AbortOnDrop(task.abort_handle());
-    // Outside the budget of the runner's task, which many that are not ready would use up before one that is.
-    unconstrained(task).map(move |end| {
-        drop(ends_it);
-        end.ok()
+    let abort_guard = AbortOnDrop(task.abort_handle());
+    // Without `unconstrained`, pending reconciles would use up the runner's cooperative budget before it reaches a ready one.
+    unconstrained(task).map(move |result| {
+        drop(abort_guard);
+        result.ok()
     })
 }
 
-/// While `is_crowded`, polls kube's `runner` by the clock instead of at each wake: it polls all reconciles in hand each time.
-pub async fn throttled(runner: impl Future<Output = ()>, is_crowded: impl Fn() -> bool) {
+/// While `is_busy`, polls kube's `runner` on a timer instead of on every wake, because each poll visits all running reconciles.
+pub async fn throttled(runner: impl Future<Output = ()>, is_busy: impl Fn() -> bool) {
     const INTERVAL: Duration = Duration::from_millis(50);
     let mut runner = pin!(unconstrained(runner));
     while futures::poll!(&mut runner).is_pending() {
-        if is_crowded() { tokio::time::sleep(INTERVAL).await } else { futures::pending!() }
+        if is_busy() { tokio::time::sleep(INTERVAL).await } else { futures::pending!() }
     }
 }
 
@@ -45,23 +45,23 @@ mod tests {
     use tokio::sync::oneshot;
 
     #[tokio::test]
-    async fn only_a_crowded_runner_waits_after_a_wake() {
-        for is_crowded in [false, true] {
+    async fn only_a_busy_runner_is_throttled() {
+        for is_busy in [false, true] {
             let (wake, woken) = oneshot::channel::<()>();
-            let mut runner = pin!(throttled(woken.map(drop), || is_crowded));
+            let mut runner = pin!(throttled(woken.map(drop), || is_busy));
             assert!(futures::poll!(&mut runner).is_pending());
             drop(wake);
-            assert_eq!(futures::poll!(&mut runner).is_pending(), is_crowded);
-            if is_crowded {
+            assert_eq!(futures::poll!(&mut runner).is_pending(), is_busy);
+            if is_busy {
                 runner.await;
             }
         }
     }
 
     #[tokio::test]
-    async fn a_breakdown_is_told_and_what_nobody_waits_for_ends() {
+    async fn panic_yields_none_and_drop_aborts() {
         assert_eq!(in_own_task(async { 7 }).await, Some(7));
-        assert_eq!(in_own_task::<()>(async { panic!("as the test wants it") }).await, None);
+        assert_eq!(in_own_task::<()>(async { panic!("expected by the test") }).await, None);
         let (held, ended) = oneshot::channel::<()>();
         drop(in_own_task(async move {
             std::future::pending::<()>().await;

@@ -1,4 +1,4 @@
-//! The log: to stderr, as text or as JSON lines. `RUST_LOG` chooses what is told.
+//! Logs to stderr, as text or as JSON lines. `RUST_LOG` sets the level.
 
 use super::LogFormat;
 use std::io::{IsTerminal, stderr};

@@ -1,7 +1,7 @@
-//! The histories that were read lately, so that the next reader needs only what was added.
+//! Caches recently read histories, so that the next reader fetches only new entries.
 //!
-//! A preview, its start, a take-over and each page of a query all ask for the same history. What is committed never changes, and
-//! every call still asks Kafka where the ledger ends now.
+//! A preview, its start, a takeover and each page of a query all need the same history. Committed entries never change, and every
+//! call still asks Kafka for the ledger's current end.
 
 use super::codec::{self, DecodeEntry};
 use super::error::LedgerError;
@@ -16,22 +16,22 @@ use std::collections::{BTreeMap, HashMap};
 use std::sync::{Arc, Weak};
 use std::time::Duration;
 
-/// After its last use. Long enough to read a preview before starting it.
-const KEPT: Duration = Duration::from_secs(300);
+/// Counted from the last use. This is long enough for a user to read a preview before starting it.
+const TTL: Duration = Duration::from_secs(300);
 
-/// With the credentials: nobody gets what another was allowed to read.
+/// The key includes the credentials, so that one principal never gets what only another may read.
 type Key = (Settings, Ledger, TopicId);
-type Slot = tokio::sync::Mutex<Reading>;
+type Slot = tokio::sync::Mutex<CachedHistory>;
 
-/// Clones share them.
+/// Clones share the cache.
 #[derive(Clone, Default)]
 pub struct Histories(Arc<Mutex<HashMap<Key, Weak<Slot>>>>);
 
 impl Histories {
-    /// Everything committed about a dead-letter topic, up to the end of the ledger as it is now. A call that is dropped leaves
-    /// what it has read to the next.
+    /// Returns everything committed about a dead-letter topic, up to the ledger's current end. If the call is canceled, the next one
+    /// continues from where it stopped.
     ///
-    /// An owner calls it after taking over the transactional id, so that nothing can be added behind the end.
+    /// An owner calls this after taking over the transactional ID, so that no other owner can add entries afterward.
     pub async fn read(
         &self,
         ledger: &Ledger,
@@ -39,16 +39,16 @@ impl Histories {
         settings: &Settings,
         dlq: TopicId,
     ) -> Result<Arc<History>, LedgerError> {
-        // Before the lock: where Kafka is away, not each in turn is to wait for it.
+        // This comes before the lock, so that callers don't each wait in turn while Kafka is unreachable.
         let mut spans = ledger.spans(admin).await?;
         let slot = self.slot((settings.clone(), ledger.clone(), dlq));
-        let mut reading = slot.lock().await;
-        if !reading.is_within(&spans) {
-            // Most likely somebody has read further while this call waited.
+        let mut cached = slot.lock().await;
+        if !cached.is_prefix_of(&spans) {
+            // Another caller has probably read further while this one waited for the lock.
             spans = ledger.spans(admin).await?;
         }
-        let history = reading.read_on(ledger, settings, dlq, spans).await?;
-        drop(reading);
+        let history = cached.catch_up(ledger, settings, dlq, spans).await?;
+        drop(cached);
         ledger.check_kept(admin).await?;
         Ok(history)
     }
@@ -58,37 +58,37 @@ impl Histories {
         slots.retain(|_, slot| slot.strong_count() > 0);
         let slot = slots.get(&key).and_then(Weak::upgrade).unwrap_or_default();
         slots.insert(key, Arc::downgrade(&slot));
-        tokio::spawn(keep(slot.clone()));
+        tokio::spawn(keep_alive(slot.clone()));
         slot
     }
 }
 
-async fn keep(_slot: Arc<Slot>) {
-    tokio::time::sleep(KEPT).await;
+async fn keep_alive(_slot: Arc<Slot>) {
+    tokio::time::sleep(TTL).await;
 }
 
-/// A history, and the part of each of the ledger's partitions that it was made from.
+/// A history, and the range of each ledger partition that it was built from.
 #[derive(Default)]
-struct Reading {
+struct CachedHistory {
     history: Arc<History>,
     read: BTreeMap<i32, Span>,
 }
 
-impl Reading {
-    /// Whether the ledger still has all that was read. Compaction moves neither end of a log.
-    fn is_within(&self, spans: &[Span]) -> bool {
+impl CachedHistory {
+    /// Returns whether the ledger still holds everything that was read. Compaction moves neither end of a log.
+    fn is_prefix_of(&self, spans: &[Span]) -> bool {
         let fits = |read: &Span, span: &Span| read.from == span.from && read.until <= span.until;
         spans.iter().all(|span| self.read.get(&span.partition).is_none_or(|read| fits(read, span)))
     }
 
-    async fn read_on(
+    async fn catch_up(
         &mut self,
         ledger: &Ledger,
         settings: &Settings,
         dlq: TopicId,
         spans: Vec<Span>,
     ) -> Result<Arc<History>, LedgerError> {
-        if !self.is_within(&spans) {
+        if !self.is_prefix_of(&spans) {
             *self = Self::default();
         }
         let mut reader = ledger.open(settings, spans.iter().map(|span| self.unread(*span)).collect());

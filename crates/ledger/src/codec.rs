@@ -1,5 +1,5 @@
-//! Entries to records of the ledger topic and back. The format is described in `docs/design/ledger.md`; a change that an older
-//! operator would misread takes a new [`VERSION`].
+//! Encodes and decodes ledger records, as described in `docs/design/ledger.md`. A change that an older operator would misread needs
+//! a new [`VERSION`].
 
 use super::entry::Entry;
 use redrive_kafka::TopicId;
@@ -8,22 +8,22 @@ use serde::{Deserialize, Serialize};
 
 pub const VERSION: u32 = 1;
 
-/// Why a record of the ledger topic is no entry. Reading stops at the first: an owner that cannot read all of the ledger
-/// does not know what was sent.
+/// Why a ledger record can't be decoded. Reading stops at the first error, because an owner that can't read the whole ledger doesn't
+/// know what was sent.
 #[derive(Debug, thiserror::Error)]
 pub enum DecodeEntry {
-    #[error("its key is \"{0}\", which no entry has")]
-    ReadKey(String),
+    #[error("its key \"{0}\" is not a ledger key")]
+    InvalidKey(String),
     #[error("it has no value")]
-    FindValue,
+    MissingValue,
     #[error("it has format version {found}, and this operator reads up to {VERSION}: upgrade the operator")]
-    SupportVersion { found: u32 },
-    #[error("it is of the kind \"{0}\", which this operator does not know: upgrade the operator")]
-    KnowKind(String),
-    #[error("its key says \"{key}\", its value \"{value}\"")]
-    MatchKey { key: String, value: String },
-    #[error("its value is not as the format says: {0}")]
-    ParseValue(#[from] serde_json::Error),
+    UnsupportedVersion { found: u32 },
+    #[error("it has the kind \"{0}\", which this operator does not know: upgrade the operator")]
+    UnknownKind(String),
+    #[error("its key \"{key}\" does not match its value, which belongs under \"{value}\"")]
+    KeyMismatch { key: String, value: String },
+    #[error("its value is malformed: {0}")]
+    InvalidValue(#[from] serde_json::Error),
 }
 
 #[derive(Deserialize)]
@@ -32,7 +32,7 @@ struct Head {
     kind: String,
 }
 
-/// Nested rather than flattened: serde's flattening cannot read maps with numbers as keys.
+/// The entry is nested because `#[serde(flatten)]` can't read maps with numeric keys.
 #[derive(Serialize)]
 struct Envelope<'e, T> {
     v: u32,
@@ -45,7 +45,7 @@ struct Body<T> {
     entry: T,
 }
 
-/// The value of the record that holds the entry.
+/// Returns the record value for an entry.
 pub fn encode(entry: &Entry) -> Vec<u8> {
     let kind = entry.kind();
     match entry {
@@ -63,17 +63,19 @@ pub fn encode(entry: &Entry) -> Vec<u8> {
 
 fn envelope<T: Serialize>(kind: &str, entry: &T) -> Vec<u8> {
     let written = serde_json::to_vec(&Envelope { v: VERSION, kind, entry });
-    written.expect("memory takes what is written to it, and entries hold nothing that JSON has no form for")
+    written.expect("every entry can be serialized as JSON")
 }
 
-/// The dead-letter topic in whose history the replay of that uid began, if the record is the start of it.
+/// Returns the dead-letter topic if `key` belongs to the start entry of the replay with this UID.
 pub fn start_of(uid: &str, key: &[u8]) -> Option<TopicId> {
     let (topic, rest) = str::from_utf8(key).ok()?.split_once('/')?;
-    let found = rest.strip_prefix("start/")?;
-    TopicId::try_parse(topic).ok().filter(|_| found == uid)
+    if rest.strip_prefix("start/")? != uid {
+        return None;
+    }
+    TopicId::try_parse(topic).ok()
 }
 
-/// The entry of a record, or none if it is about another dead-letter topic.
+/// Returns `None` if the record is about another dead-letter topic.
 pub fn decode(dlq: TopicId, key: Option<&[u8]>, value: Option<&[u8]>) -> Result<Option<Entry>, DecodeEntry> {
     let (topic, text) = read_key(key)?;
     if topic != dlq {
@@ -82,8 +84,7 @@ pub fn decode(dlq: TopicId, key: Option<&[u8]>, value: Option<&[u8]>) -> Result<
     decode_entry(dlq, text, value).map(Some)
 }
 
-/// The entry of a record with its dead-letter topic, if it is of a kind that says what became of dead letters, or whose the
-/// topic is.
+/// Decodes only the kinds of entry that close dead letters or record topic ownership, for any dead-letter topic.
 pub fn decode_done(key: Option<&[u8]>, value: Option<&[u8]>) -> Result<Option<(TopicId, Entry)>, DecodeEntry> {
     let (topic, text) = read_key(key)?;
     match text.split('/').nth(1) {
@@ -94,32 +95,35 @@ pub fn decode_done(key: Option<&[u8]>, value: Option<&[u8]>) -> Result<Option<(T
 
 fn read_key(key: Option<&[u8]>) -> Result<(TopicId, &str), DecodeEntry> {
     let key = key.unwrap_or_default();
-    let unreadable = || DecodeEntry::ReadKey(String::from_utf8_lossy(key).into_owned());
+    let unreadable = || DecodeEntry::InvalidKey(String::from_utf8_lossy(key).into_owned());
     let text = str::from_utf8(key).map_err(|_| unreadable())?;
     let topic = text.split('/').next().and_then(|id| TopicId::try_parse(id).ok()).ok_or_else(unreadable)?;
     Ok((topic, text))
 }
 
 fn decode_entry(dlq: TopicId, text: &str, value: Option<&[u8]>) -> Result<Entry, DecodeEntry> {
-    let entry = decode_value(value.ok_or(DecodeEntry::FindValue)?)?;
+    let entry = decode_value(value.ok_or(DecodeEntry::MissingValue)?)?;
     let expected = entry.key(dlq);
-    if text == expected { Ok(entry) } else { Err(DecodeEntry::MatchKey { key: text.to_owned(), value: expected }) }
+    if text == expected { Ok(entry) } else { Err(DecodeEntry::KeyMismatch { key: text.to_owned(), value: expected }) }
 }
 
-/// The kind, where the value begins as [`encode`] writes it. That saves one of two passes over it.
-fn usual_kind(value: &[u8]) -> Option<&str> {
+/// Reads the kind from a value that starts exactly as [`encode`] writes it, which saves parsing the JSON twice.
+fn peek_kind(value: &[u8]) -> Option<&str> {
     let rest = value.strip_prefix(br#"{"v":1,"kind":""#)?;
     let (kind, rest) = rest.split_at(rest.iter().position(|byte| !byte.is_ascii_lowercase())?);
-    str::from_utf8(kind).ok().filter(|_| rest.starts_with(b"\""))
+    if !rest.starts_with(b"\"") {
+        return None;
+    }
+    str::from_utf8(kind).ok()
 }
 
 fn decode_value(value: &[u8]) -> Result<Entry, DecodeEntry> {
-    if let Some(kind) = usual_kind(value) {
+    if let Some(kind) = peek_kind(value) {
         return decode_kind(kind, value);
     }
     let head: Head = serde_json::from_slice(value)?;
     if head.v != VERSION {
-        return Err(DecodeEntry::SupportVersion { found: head.v });
+        return Err(DecodeEntry::UnsupportedVersion { found: head.v });
     }
     decode_kind(&head.kind, value)
 }
@@ -135,7 +139,7 @@ fn decode_kind(kind: &str, value: &[u8]) -> Result<Entry, DecodeEntry> {
         "release" => Entry::Release(body(value)?),
         "end" => Entry::End(body(value)?),
         "owned" => Entry::Owned(body(value)?),
-        _ => return Err(DecodeEntry::KnowKind(kind.into())),
+        _ => return Err(DecodeEntry::UnknownKind(kind.into())),
     })
 }
 

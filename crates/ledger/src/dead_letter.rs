@@ -1,26 +1,26 @@
-//! A parsed dead letter, which is what the ledger is queried about.
+//! A parsed dead letter, which is the input to ledger lookups.
 
 use redrive_kafka::Coordinates;
 use std::borrow::Cow;
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct DeadLetter {
-    /// Where the dead letter itself is.
+    /// The dead letter's own partition in the dead-letter topic.
     pub partition: i32,
     pub offset: i64,
     /// When it was dead-lettered, in milliseconds since the epoch.
     pub timestamp: i64,
-    /// The share group that gave the record up.
+    /// The share group that failed to process the record.
     pub group: String,
-    /// Where the record was that was given up: the identity of the message.
+    /// The position of the original record, which identifies the message.
     pub source: Coordinates,
     pub cause: Cause,
-    /// The broker's own words, truncated; empty where it gave none.
+    /// The broker's error message, truncated. Empty if there is none.
     pub message: Cow<'static, str>,
-    /// How often the record was delivered; none where the broker does not say.
+    /// The delivery count, if the broker reported it.
     pub deliveries: Option<i32>,
-    /// Whether there is a key or a value. The broker leaves both out with copying off, and also, unmarked, for records too
-    /// large or deleted meanwhile; so without one it cannot be told from a record whose key and value were null.
+    /// Whether the dead letter embeds a key or a value. The broker omits both when copying is off, and also, without saying so, for
+    /// records that are too large or already deleted. Such a dead letter looks the same as one for a record with a null key and value.
     pub has_copy: bool,
 }
 
@@ -28,7 +28,7 @@ pub struct DeadLetter {
 pub enum Cause {
     /// A consumer acknowledged the record with REJECT.
     Rejected,
-    /// Delivered as often as `share.delivery.count.limit` allows, never accepted.
+    /// The record reached `share.delivery.count.limit` without being accepted.
     DeliveryLimit,
     /// A cause this version does not know.
     Other,

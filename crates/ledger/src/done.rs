@@ -1,4 +1,4 @@
-//! Which dead letters are done with, and which topics are Redrive's own, of all dead-letter topics: followed as the ledger grows, never read twice.
+//! A summary of the whole ledger: which dead letters are closed, and which topics Redrive manages. It is updated incrementally.
 
 use super::codec;
 use super::entry::{Entry, Owned};
@@ -11,20 +11,18 @@ use redrive_kafka::settings::Settings;
 use redrive_kafka::{Coordinates, Isolation, Span, TopicId};
 use std::collections::{BTreeMap, HashMap};
 
-/// The dead letters that some replay sent back to their source, with its transaction committed, or dismissed, or found
-/// redundant. Uncertain ones are not among them.
+/// A dead letter is closed once a replay committed it to its source, dismissed it or found it redundant. An uncertain one stays open.
 #[derive(Clone, Debug, Default)]
 pub struct Done {
-    /// Offsets in the ledger, by its partition.
+    /// The next offset to read, by ledger partition.
     read_until: BTreeMap<i32, i64>,
-    letters: HashMap<TopicId, PartitionSets>,
+    closed: HashMap<TopicId, PartitionSets>,
     owned: HashMap<TopicId, Owned>,
 }
 
 impl Done {
-    /// Takes in what was committed since the last time; how many records were read for it. Open transactions are not waited
-    /// for: what is behind them comes the next time. An entry replaces an earlier one with the same or with more, so it is
-    /// enough to add up.
+    /// Reads what was committed since the last call, and returns the number of records. It stops at open transactions instead of
+    /// waiting. An entry only ever replaces one with the same or fewer offsets, so a union is enough.
     pub async fn catch_up(
         &mut self,
         ledger: &Ledger,
@@ -42,30 +40,38 @@ impl Done {
         Ok(read)
     }
 
-    /// Offsets by partition of that dead-letter topic.
+    /// Returns the closed offsets of a dead-letter topic.
     pub fn of(&self, dlq: TopicId) -> Option<&PartitionSets> {
-        self.letters.get(&dlq)
+        self.closed.get(&dlq)
     }
 
-    /// How that dead-letter topic came to be Redrive's, if it is.
+    /// Returns the ownership entry if Redrive manages this dead-letter topic.
     pub fn owned(&self, dlq: TopicId) -> Option<&Owned> {
         self.owned.get(&dlq)
     }
 
-    /// Takes in one entry.
     pub fn add(&mut self, dlq: TopicId, entry: Entry) {
-        let mut add = |partition, more| {
-            self.letters.entry(dlq).or_default().entry(partition).or_default().union_with(more);
+        let mut close = |partition, offsets| {
+            self.closed.entry(dlq).or_default().entry(partition).or_default().union_with(offsets);
         };
         match entry {
-            Entry::Start(start) => start.redundant.iter().for_each(|(partition, letters)| add(*partition, letters)),
+            Entry::Start(start) => {
+                for (partition, offsets) in &start.redundant {
+                    close(*partition, offsets);
+                }
+            }
             Entry::Outcome(outcome) => {
-                let back = outcome.moves.iter().filter(|of| of.is_to(None));
-                back.for_each(|of| add(of.letter_partition, &of.letters));
+                for sent in outcome.moves.iter().filter(|sent| sent.is_to(None)) {
+                    close(sent.letter_partition, &sent.letters);
+                }
             }
             Entry::Dismissed(dismissed) => {
-                dismissed.letters.iter().for_each(|of| add(of.letter_partition, &of.letters));
-                dismissed.gone.iter().for_each(|(partition, gone)| add(*partition, gone));
+                for dismissal in &dismissed.letters {
+                    close(dismissal.letter_partition, &dismissal.letters);
+                }
+                for (partition, offsets) in &dismissed.gone {
+                    close(*partition, offsets);
+                }
             }
             Entry::Owned(owned) => {
                 self.owned.insert(dlq, owned);

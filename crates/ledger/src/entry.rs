@@ -1,4 +1,4 @@
-//! What the ledger can hold: the entries, as they are in memory and in JSON.
+//! The ledger's entry types. Their JSON names are part of ledger format 1 and never change.
 
 use redrive_kafka::offset_set::{OffsetSet, PartitionSets, by_partition};
 use redrive_kafka::{TopicId, TopicPartition};
@@ -19,14 +19,14 @@ pub enum Entry {
     Owned(Owned),
 }
 
-/// An operator process has taken over the sending for this dead-letter topic.
+/// An operator replica has taken over sending for this dead-letter topic.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Claim {
-    /// The process.
+    /// The replica's identity.
     pub operator: String,
-    /// The installation it belongs to: two of them on one Kafka cluster must not share a ledger unnoticed.
+    /// Recorded so that two installations on one Kafka cluster can't share a ledger unnoticed.
     pub installation: String,
-    /// The lease's `leaseTransitions` when it was taken. A claim with a higher one outranks this one.
+    /// The lease's `leaseTransitions`. A claim with a higher term supersedes this one.
     pub term: u64,
     /// Milliseconds since the epoch, here and in every entry.
     pub at: i64,
@@ -46,96 +46,96 @@ pub struct Start {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub requested_by: Option<String>,
     pub strategy: String,
-    /// Whether the messages are marked as handled rather than sent.
+    /// Whether the messages are dismissed rather than sent.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub dismisses: bool,
-    /// The dead-letter topic's name; empty in entries of operators that did not write it.
+    /// The dead-letter topic's name. Empty in entries from older versions.
     #[serde(default, skip_serializing_if = "String::is_empty")]
     pub dead_letter_topic: String,
     /// Offsets in the dead-letter topic.
     pub selected: PartitionSets,
-    /// Those of the selected ones that are not to be sent, as they can't be.
+    /// Selected dead letters that can't be sent.
     #[serde(default, skip_serializing_if = "PartitionSets::is_empty")]
     pub skipped: PartitionSets,
-    /// Those whose source topic was made anew since they were dead-lettered: another message is, or will be, at their offsets.
+    /// Dead letters whose source topic was recreated since. Another message is, or will be, at their source offsets.
     #[serde(default, skip_serializing_if = "PartitionSets::is_empty")]
     pub replaced: PartitionSets,
-    /// Dead letters that no replay will ever take: second ones of a message, and those of no message. They are not open.
+    /// Duplicates and malformed records, which no replay will ever select. They are not open.
     #[serde(default, skip_serializing_if = "PartitionSets::is_empty")]
     pub redundant: PartitionSets,
-    /// Ids of the source and target topics by name: under another id it is another topic.
+    /// The IDs of the source and target topics, to detect that one was recreated.
     pub topics: BTreeMap<String, TopicId>,
-    /// Also that of an operator that did not write it, for messages that go elsewhere.
+    /// Older versions omit this even when the target is another topic.
     #[serde(default, skip_serializing_if = "Destination::is_source")]
     pub destination: Destination,
-    /// The group whose progress settles a message; empty where none is asked.
+    /// The group whose progress settles a message. Empty if settlement is not checked.
     pub settling_group: String,
-    /// Ends of the dead-letter topic before the first send, by partition: what came back lies from there on.
+    /// The end offsets of the dead-letter topic before the first send. Returned messages appear after them.
     pub dead_letter_ends: BTreeMap<i32, i64>,
-    /// Every topic the settling group's dead letters have gone to since the first send. Empty in entries of operators that
-    /// only knew `dead_letter_ends`.
-    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    /// Every dead-letter topic that the settling group has used since the first send. Older versions write only `dead_letter_ends`.
+    #[serde(rename = "tails", default, skip_serializing_if = "Vec::is_empty")]
     pub tails: Vec<TailStart>,
     pub at: i64,
 }
 
-/// Where the messages of a replay go, as the DLQReplay said that was previewed: it may be another one, and gone by now.
+/// Where a replay sends its messages. This is stored because it comes from the previewed DLQReplay, which may have been deleted.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Destination {
-    /// None: each message goes to the topic it came from.
+    /// `None` sends each message back to its source topic.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub topic: Option<String>,
-    /// Whether a message's key decides its partition, rather than the number it had.
+    /// Whether to partition by key instead of keeping the original partition.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub by_key: bool,
-    /// Whether the headers that tell of the failure go along.
+    /// Whether to include the dead letter's error headers.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub error_headers: bool,
-    /// Whether it is known that none of the messages came from that topic.
+    /// Whether it is known that none of the messages came from the target topic.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub is_elsewhere: bool,
-    /// Absent: that of the Java client.
+    /// `None` means the Java client's hash.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub key_hash: Option<redrive_kafka::partitioner::KeyHash>,
-    /// Whether a record keeps the time of its original.
+    /// Whether a replayed record keeps the original's timestamp.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub original_time: bool,
 }
 
 impl Destination {
-    /// Whether everything goes back to where it was, as it was.
+    /// Returns whether every message goes back to its source unchanged.
     pub fn is_source(&self) -> bool {
         *self == Self::default()
     }
 }
 
-/// From where on a dead-letter topic is read for messages that come back.
+/// The offsets from which a dead-letter topic is watched for returned messages.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct TailStart {
     pub topic: String,
     pub id: TopicId,
-    /// By partition. One that is not named is read from its beginning.
+    /// A partition that is missing here is read from its beginning.
     pub ends: BTreeMap<i32, i64>,
 }
 
-/// The next step is about to be sent. Whatever of it has no outcome may be on the target, from the recorded offsets on.
+/// Written before a step is sent. Any of its messages without an outcome may be on the target, after the recorded end offsets.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Intent {
     pub uid: String,
     pub step: u32,
-    /// Messages of the whole step; a large one has several intents, one after the other.
+    /// The size of the whole step. A large step has several consecutive intents.
     pub size: u64,
+    #[serde(rename = "letters")]
     pub letters: PartitionSets,
     pub targets: Vec<IntentTarget>,
-    /// What need not be looked at again, as it was all settled when this was written.
+    /// A checkpoint of what had settled when this was written, and needs no further checks.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub settled: Option<Settled>,
-    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[serde(rename = "disturbed", default, skip_serializing_if = "Option::is_none")]
     pub disturbed: Option<Disturbed>,
     pub at: i64,
 }
 
-/// Messages that were open by then, of this step and those before: it can't be known any more whether they were done.
+/// Records that settlement can no longer be verified for the messages that were unsettled at the time, up to and including `step`.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Disturbed {
     pub step: u32,
@@ -143,12 +143,14 @@ pub struct Disturbed {
     pub cause: String,
 }
 
-/// Up to where everything that was sent was settled, and nothing had come back. Retention may have taken it since.
+/// A checkpoint up to which every sent message had settled and none had returned. Retention may have deleted the evidence since.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Settled {
-    /// The slices below this number.
+    /// The checkpoint covers the batches below this number.
+    #[serde(rename = "slices")]
     pub slices: u32,
-    /// How far the dead-letter topics had been read by then.
+    /// How far the dead-letter topics had been read.
+    #[serde(rename = "tails")]
     pub tails: Vec<TailStart>,
 }
 
@@ -157,43 +159,48 @@ pub struct IntentTarget {
     pub topic: String,
     pub id: TopicId,
     pub partition: i32,
-    /// The high watermark before the step: nothing of the step lies below it.
+    /// The high watermark before the step. All of the step's records come after it.
     pub end_offset: i64,
 }
 
-/// A slice of a step was sent. It is in the transaction that sent the slice, so either both are there or neither.
+/// One batch of a step was sent. The entry is in the same transaction as the batch, so either both exist or neither does.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Outcome {
     pub uid: String,
     pub step: u32,
+    #[serde(rename = "slice")]
     pub slice: u32,
     pub moves: Vec<Move>,
-    /// Letters that turned out not to be sendable, and were left out.
+    /// Dead letters that turned out to be unsendable and were skipped.
     #[serde(default, skip_serializing_if = "PartitionSets::is_empty")]
     pub skipped: PartitionSets,
     pub at: i64,
 }
 
 impl Outcome {
-    /// Takes in a later one of the same replay.
+    /// Merges a later outcome of the same replay into this one.
     pub fn extend(&mut self, later: Self) {
-        (self.step, self.slice, self.at) = (later.step, later.slice, later.at);
-        for one in later.moves {
-            if !self.moves.iter_mut().any(|known| known.extend(&one)) {
-                self.moves.push(one);
+        self.step = later.step;
+        self.slice = later.slice;
+        self.at = later.at;
+        for new_move in later.moves {
+            if !self.moves.iter_mut().any(|existing| existing.extend(&new_move)) {
+                self.moves.push(new_move);
             }
         }
         by_partition::add(&mut self.skipped, &later.skipped);
     }
 }
 
-/// Letters of one dead-letter partition whose originals, of one source partition, went to one target partition.
+/// Messages that share a dead-letter partition, a source partition and a target partition.
 ///
-/// Letters and target offsets pair up by rank: within a move records are sent in ascending order of their dead letters.
-/// Source offsets are a set only, as dead letters are not in the order of their source.
+/// Dead letters and target offsets pair up by rank, because a move is sent in ascending order of dead-letter offset. The source
+/// offsets are only a set, because dead letters are not in source order.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Move {
+    #[serde(rename = "letter_partition")]
     pub letter_partition: i32,
+    #[serde(rename = "letters")]
     pub letters: OffsetSet,
     pub source: TopicPartition,
     pub source_id: TopicId,
@@ -201,24 +208,29 @@ pub struct Move {
     pub target: TopicPartition,
     pub target_id: TopicId,
     pub target_offsets: OffsetSet,
-    /// 1 for a record never sent by us before, 2 where that copy was dead-lettered and sent again, and so on.
+    /// 1 for the first replay of a message, 2 if that replayed record was dead-lettered and sent again, and so on.
     pub attempt: u32,
 }
 
 impl Move {
-    /// Whether it brought the messages to that topic; none: back to where they came from.
+    /// Returns whether the messages went to `topic`. `None` means their source topic.
     pub fn is_to(&self, topic: Option<&str>) -> bool {
         self.target.topic == topic.unwrap_or(&self.source.topic)
     }
 
-    /// Takes in what went the same way later. False, and nothing is taken in, where it went another way, or where letters and
-    /// target offsets would not pair up by rank any more.
+    /// Merges a later move along the same route. Returns false and changes nothing if the route differs, or if dead letters and
+    /// target offsets would no longer pair up by rank.
     pub fn extend(&mut self, later: &Self) -> bool {
-        let way = |of: &Self| (of.letter_partition, of.source_id, of.target_id, of.attempt);
-        let same = way(self) == way(later) && (&self.source, &self.target) == (&later.source, &later.target);
-        let ascends = |ours: &OffsetSet, more: &OffsetSet| ours.last() < more.first();
-        let fits =
-            same && ascends(&self.letters, &later.letters) && ascends(&self.target_offsets, &later.target_offsets);
+        let same_route = self.letter_partition == later.letter_partition
+            && self.source_id == later.source_id
+            && self.target_id == later.target_id
+            && self.attempt == later.attempt
+            && self.source == later.source
+            && self.target == later.target;
+        let ascends = |first: &OffsetSet, second: &OffsetSet| first.last() < second.first();
+        let fits = same_route
+            && ascends(&self.letters, &later.letters)
+            && ascends(&self.target_offsets, &later.target_offsets);
         if fits {
             self.letters.union_with(&later.letters);
             self.source_offsets.union_with(&later.source_offsets);
@@ -228,28 +240,29 @@ impl Move {
     }
 }
 
-/// Letters of a step whose slice was cut off: readers of uncommitted records may have seen them.
+/// Messages in a batch whose transaction was interrupted. Consumers with `read_uncommitted` may have seen them.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Uncertain {
     pub uid: String,
     pub step: u32,
-    /// Counts the times this replay was cut off, from 0: a step can be cut off more than once.
+    /// Counts this replay's interruptions from 0, because a step can be interrupted more than once.
     pub number: u32,
-    /// Found on the target, in an aborted transaction. `target_offsets` is empty where the log was gone.
+    /// Records found on the target in an aborted transaction. `target_offsets` is empty if the log was already deleted.
     pub moves: Vec<Move>,
-    /// Letters of which nothing more is known.
+    /// Dead letters whose records could not be located.
     pub unlocated: PartitionSets,
     pub at: i64,
 }
 
-/// Letters that were marked as handled: nothing is sent for them, and no later replay selects them by itself.
+/// Dead letters that a user dismissed. Nothing is sent for them, and later replays don't select them by default.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Dismissed {
     pub uid: String,
-    /// Counts the entries of one replay, from 0: a large selection has several.
+    /// Counts this replay's entries from 0, because a large selection has several.
     pub number: u32,
+    #[serde(rename = "letters")]
     pub letters: Vec<Dismissal>,
-    /// Letters that were deleted from the dead-letter topic before they could be looked at.
+    /// Dead letters that were deleted from the topic before they could be read.
     #[serde(default, skip_serializing_if = "PartitionSets::is_empty")]
     pub gone: PartitionSets,
     pub at: i64,
@@ -258,31 +271,33 @@ pub struct Dismissed {
 impl Dismissed {
     pub fn all_letters(&self) -> PartitionSets {
         let mut all = self.gone.clone();
-        for of in &self.letters {
-            all.entry(of.letter_partition).or_default().union_with(&of.letters);
+        for dismissal in &self.letters {
+            all.entry(dismissal.letter_partition).or_default().union_with(&dismissal.letters);
         }
         all
     }
 }
 
-/// Dismissed letters of one dead-letter partition whose originals are, or were, in one source partition.
+/// Dismissed messages that share a dead-letter partition and a source partition.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Dismissal {
+    #[serde(rename = "letter_partition")]
     pub letter_partition: i32,
+    #[serde(rename = "letters")]
     pub letters: OffsetSet,
     pub source: TopicPartition,
     pub source_id: TopicId,
     pub source_offsets: OffsetSet,
 }
 
-/// The owner stopped in good order between two slices: the next one goes on, without an interruption.
+/// The owner stopped gracefully between two batches, so the next owner can continue without recovery.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Release {
     pub uid: String,
     pub at: i64,
 }
 
-/// The replay is over; nothing of it is ever sent again.
+/// The replay has finished, and never sends again.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct End {
     pub uid: String,
@@ -292,20 +307,19 @@ pub struct End {
     pub at: i64,
 }
 
-/// The dead-letter topic is Redrive's: it was made, or allowed to be changed, for some ShareGroupDLQ. Whichever comes after that
-/// one knows it by this.
+/// Redrive manages this dead-letter topic, because it created or adopted it for a ShareGroupDLQ. The entry outlives that object, so
+/// that its successor manages the topic too.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Owned {
-    /// Its name.
     pub topic: String,
-    /// Somebody else made it.
+    /// Whether the topic existed before Redrive took it over.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub adopted: bool,
     pub at: i64,
 }
 
 impl Entry {
-    /// The record key in the compacted topic: `<dead-letter topic id>/<kind>` and what tells entries of that kind apart.
+    /// Returns the record key: `<dead-letter topic ID>/<kind>`, followed by whatever distinguishes entries of that kind.
     pub fn key(&self, dlq: TopicId) -> String {
         let kind = self.kind();
         match self {
@@ -320,7 +334,7 @@ impl Entry {
         }
     }
 
-    /// The replay that the entry is about; none where it is about the topic itself.
+    /// Returns the UID of the entry's replay, or `None` for an entry about the topic itself.
     pub fn uid(&self) -> Option<&str> {
         match self {
             Self::Claim(_) | Self::Owned(_) => None,
@@ -334,7 +348,7 @@ impl Entry {
         }
     }
 
-    /// The name of the kind in keys and values.
+    /// Returns the kind's name, as used in keys and values.
     pub fn kind(&self) -> &'static str {
         match self {
             Self::Claim(_) => "claim",

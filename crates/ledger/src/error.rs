@@ -1,4 +1,4 @@
-//! What can be wrong with the ledger.
+//! Errors from reading, writing and checking the ledger.
 
 use super::codec::DecodeEntry;
 use redrive_kafka::admin::{AdminError, Refusal};
@@ -6,32 +6,32 @@ use redrive_kafka::reader::ReadError;
 use redrive_kafka::{Coordinates, TopicPartition};
 use std::time::Duration;
 
-/// Why the ledger can't be used. Without it nothing may be sent.
+/// Why the ledger can't be used. Nothing may be sent without it.
 #[derive(Debug, thiserror::Error)]
 pub enum LedgerError {
     #[error("could not look up the ledger topic {topic}: {source}")]
     FindTopic { topic: String, source: AdminError },
     #[error(
-        "the operator may not describe the ledger topic {topic}. Grant it Describe, DescribeConfigs, Read and Write on that"
+        "the operator may not describe the ledger topic {topic}. Grant it Describe, DescribeConfigs, Read and Write on that topic"
     )]
     AuthorizeTopic { topic: String },
-    #[error("{topic} is no name a ledger topic can have")]
+    #[error("{topic} is not a valid name for the ledger topic")]
     NameTopic { topic: String },
     #[error("could not create the ledger topic {topic}: {source}")]
     CreateTopic { topic: String, source: AdminError },
-    #[error("the ledger topic {topic} has no leader for all its partitions after {} s", waited.as_secs())]
+    #[error("some partitions of the ledger topic {topic} still have no leader after {} s", waited.as_secs())]
     AwaitLeaders { topic: String, waited: Duration },
     #[error("could not read the configuration of the ledger topic {topic}: {reason}")]
     ReadConfig { topic: String, reason: String },
     #[error("the ledger topic {topic} can't be relied on: {problem}")]
     TrustTopic { topic: String, problem: String },
     #[error(
-        "the ledger topic {topic} was deleted or made anew since it was last used: what was sent is not known any more"
+        "the ledger topic {topic} was deleted or recreated since it was last used, so the record of what was sent is lost"
     )]
     KeepTopic { topic: String },
-    #[error("could not ask for the offsets of {at}: {refusal}")]
+    #[error("could not list the offsets of {at}: {refusal}")]
     AskOffsets { at: TopicPartition, refusal: Refusal },
-    #[error("could not ask for the offsets of the ledger topic {topic}: {source}")]
+    #[error("could not list the offsets of the ledger topic {topic}: {source}")]
     AskBroker { topic: String, source: AdminError },
     #[error("could not write to the ledger topic {topic}: {source}")]
     WriteEntry { topic: String, source: AdminError },
@@ -42,13 +42,13 @@ pub enum LedgerError {
 }
 
 impl LedgerError {
-    /// Whether the brokers did not answer, rather than answered something that stands in the way.
+    /// Returns whether the brokers were unreachable, as opposed to rejecting the request.
     pub fn is_unreachable(&self) -> bool {
         match self {
             Self::FindTopic { source, .. } | Self::CreateTopic { source, .. } | Self::AskBroker { source, .. } => {
                 source.is_unreachable()
             }
-            // What a leader could not take for so long may pass all the same.
+            // A leader error may still be transient even though the retries ran out.
             Self::WriteEntry { source, .. } => {
                 source.is_unreachable() || source.refusal().is_some_and(Refusal::is_passing_at_leader)
             }

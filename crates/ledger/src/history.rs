@@ -1,4 +1,4 @@
-//! What the ledger's entries say together about one dead-letter topic: the truth about what was sent.
+//! Folds the ledger's entries about one dead-letter topic into the history of what was sent.
 
 use super::entry::{Claim, Dismissed, End, Entry, Intent, Move, Outcome, Start, Uncertain};
 use redrive_kafka::TopicId;
@@ -8,91 +8,90 @@ use std::collections::{BTreeMap, BTreeSet};
 /// All entries of one dead-letter topic.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct History {
-    /// The last claim; of one installation that of the highest term.
+    /// The latest claim. Within one installation, the claim with the highest term wins.
     pub claim: Option<Claim>,
-    /// By the replay object's uid.
+    /// Keyed by the DLQReplay's UID.
     pub replays: BTreeMap<String, ReplayHistory>,
-    /// How many records were read, entries that replaced each other included.
+    /// The number of entries read, including superseded ones.
     pub entries: usize,
-    /// Which of them was the last claim: its owner has found out what had been begun before.
-    pub(super) claimed: usize,
+    /// The position of the latest claim among the entries. Its owner has recovered every send that began before it.
+    pub(super) claim_position: usize,
 }
 
 /// All entries of one replay.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct ReplayHistory {
     pub start: Option<Start>,
-    /// The last one.
+    /// The latest intent.
     pub intent: Option<Intent>,
-    /// Which of the ledger's entries that was.
-    pub(super) intended: usize,
-    /// Which of them began the replay, and which was the last that dealt with messages.
-    began: usize,
-    acted: usize,
-    /// By step and slice.
+    /// The position of that intent among the history's entries.
+    pub(super) intent_position: usize,
+    /// The positions of the start, and of the latest entry that sent or dismissed messages.
+    start_position: usize,
+    last_action_position: usize,
+    /// Sorted by step and batch.
     pub outcomes: Vec<Outcome>,
-    /// By step and number.
+    /// Sorted by step and number.
     pub uncertain: Vec<Uncertain>,
-    /// By number.
+    /// Sorted by number.
     pub dismissed: Vec<Dismissed>,
-    /// Whether the last owner handed it over in good order, and nothing was sent since.
+    /// Whether the last owner released the replay gracefully, and nothing was sent since.
     pub released: bool,
     pub end: Option<End>,
 }
 
 impl History {
-    /// Takes in one entry, later ones after earlier ones.
+    /// Entries must be added in ledger order.
     pub fn add(&mut self, entry: Entry) {
         self.entries += 1;
         if let Some(uid) = entry.uid().map(str::to_owned) {
             self.replays.entry(uid).or_default().add(entry, self.entries);
         } else if let Entry::Claim(claim) = entry {
-            self.claimed = self.entries;
-            self.claim = Some(higher(self.claim.take(), claim));
+            self.claim_position = self.entries;
+            self.claim = Some(winning_claim(self.claim.take(), claim));
         }
     }
 
-    /// Whether the topic was ever claimed, or anything was sent.
+    /// Returns true if the topic was never claimed and has no replays.
     pub fn is_empty(&self) -> bool {
         self.claim.is_none() && self.replays.is_empty()
     }
 
-    /// Whether something of the replay was begun that may be on its way, and that no later owner has found out about yet.
+    /// Returns whether the replay may have a send in flight that no later owner has recovered.
     pub fn is_open(&self, replay: &ReplayHistory) -> bool {
-        replay.end.is_none() && !replay.released && replay.intended > self.claimed
+        replay.end.is_none() && !replay.released && replay.intent_position > self.claim_position
     }
 
-    /// Offsets of the dead letters that replays of `group` had begun to send, and of which no owner has found out what became.
+    /// Returns the dead letters that replays of `group` began to send, and whose outcome no owner has determined yet.
     pub fn in_doubt(&self, group: &str) -> PartitionSets {
         self.open_letters(group, |replay| self.is_open(replay))
     }
 
-    /// Offsets of the dead letters that replays of `group` which have not ended were about to send, and as far as is known have not.
+    /// Returns the dead letters that unfinished replays of `group` intended to send, and are not known to have sent.
     pub fn unsent(&self, group: &str) -> PartitionSets {
         self.open_letters(group, |replay| replay.end.is_none())
     }
 
-    fn open_letters(&self, group: &str, of: impl Fn(&ReplayHistory) -> bool) -> PartitionSets {
-        let replays = self.replays.values().filter(|replay| replay.is_of(group) && of(replay));
+    fn open_letters(&self, group: &str, include: impl Fn(&ReplayHistory) -> bool) -> PartitionSets {
+        let replays = self.replays.values().filter(|replay| replay.is_of(group) && include(replay));
         let open: Vec<_> = replays.map(ReplayHistory::open_letters).collect();
         merged(open.iter())
     }
 
-    /// Source and target topics of all replays.
+    /// Returns the source and target topics of all replays.
     pub fn topics(&self) -> BTreeSet<String> {
         self.starts().flat_map(|start| start.topics.keys().cloned()).collect()
     }
 
-    /// Of topics that are others today than they were in some replay: when they were last what they are not any more. `current`
-    /// has the ids of today.
+    /// For each recreated topic, returns the last time a replay saw its old ID. `current` holds the current IDs.
     pub fn made_anew(&self, current: &BTreeMap<String, TopicId>) -> BTreeMap<String, i64> {
         let mut times = BTreeMap::new();
         for start in self.starts() {
-            for (topic, _) in
-                start.topics.iter().filter(|(topic, id)| current.get(*topic).is_some_and(|now| now != *id))
-            {
-                let last = times.entry(topic.clone()).or_insert(start.at);
-                *last = start.at.max(*last);
+            for (topic, id) in &start.topics {
+                if current.get(topic).is_some_and(|current_id| current_id != id) {
+                    let last = times.entry(topic.clone()).or_insert(start.at);
+                    *last = start.at.max(*last);
+                }
             }
         }
         times
@@ -104,140 +103,146 @@ impl History {
 }
 
 impl ReplayHistory {
-    /// Whether it replays dead letters of that group.
+    /// Returns whether this replays dead letters of `group`.
     pub fn is_of(&self, group: &str) -> bool {
         self.start.as_ref().is_some_and(|start| start.group == group)
     }
 
-    fn add(&mut self, entry: Entry, number: usize) {
+    fn add(&mut self, entry: Entry, position: usize) {
         match entry {
             Entry::Claim(_) | Entry::Owned(_) => {}
-            Entry::Start(start) => self.begin(start, number),
-            Entry::Intent(intent) => self.intend(intent, number),
-            Entry::Outcome(outcome) => self.conclude(outcome, number),
-            Entry::Uncertain(uncertain) => self.doubt(uncertain),
-            Entry::Dismissed(dismissed) => self.dismiss(dismissed, number),
+            Entry::Start(start) => self.add_start(start, position),
+            Entry::Intent(intent) => self.add_intent(intent, position),
+            Entry::Outcome(outcome) => self.add_outcome(outcome, position),
+            Entry::Uncertain(uncertain) => self.add_uncertain(uncertain),
+            Entry::Dismissed(dismissed) => self.add_dismissed(dismissed, position),
             Entry::Release(_) => self.released = true,
-            Entry::End(end) => self.finish(end),
+            Entry::End(end) => self.add_end(end),
         }
     }
 
-    /// The start may be told again, with more than was known at first.
-    fn begin(&mut self, start: Start, number: usize) {
+    /// A start entry may be rewritten with more information, but the replay's position stays that of the first.
+    fn add_start(&mut self, start: Start, position: usize) {
         if self.start.replace(start).is_none() {
-            self.began = number;
+            self.start_position = position;
         }
     }
 
-    fn intend(&mut self, intent: Intent, number: usize) {
+    fn add_intent(&mut self, intent: Intent, position: usize) {
         self.released = false;
-        self.intended = number;
+        self.intent_position = position;
         self.intent = Some(intent);
     }
 
-    fn conclude(&mut self, outcome: Outcome, number: usize) {
+    fn add_outcome(&mut self, outcome: Outcome, position: usize) {
         self.released = false;
-        self.acted = number;
+        self.last_action_position = position;
         let at = |other: &Outcome| (other.step, other.slice).cmp(&(outcome.step, outcome.slice));
         match self.outcomes.binary_search_by(at) {
-            Ok(place) => self.outcomes[place] = outcome,
-            Err(place) => self.outcomes.insert(place, outcome),
+            Ok(index) => self.outcomes[index] = outcome,
+            Err(index) => self.outcomes.insert(index, outcome),
         }
     }
 
-    fn doubt(&mut self, uncertain: Uncertain) {
+    fn add_uncertain(&mut self, uncertain: Uncertain) {
         let key = |entry: &Uncertain| (entry.step, entry.number);
         match self.uncertain.binary_search_by_key(&key(&uncertain), key) {
-            Ok(place) => self.uncertain[place] = uncertain,
-            Err(place) => self.uncertain.insert(place, uncertain),
+            Ok(index) => self.uncertain[index] = uncertain,
+            Err(index) => self.uncertain.insert(index, uncertain),
         }
     }
 
-    fn dismiss(&mut self, dismissed: Dismissed, number: usize) {
+    fn add_dismissed(&mut self, dismissed: Dismissed, position: usize) {
         self.released = false;
-        self.acted = number;
+        self.last_action_position = position;
         match self.dismissed.binary_search_by_key(&dismissed.number, |entry| entry.number) {
-            Ok(place) => self.dismissed[place] = dismissed,
-            Err(place) => self.dismissed.insert(place, dismissed),
+            Ok(index) => self.dismissed[index] = dismissed,
+            Err(index) => self.dismissed.insert(index, dismissed),
         }
     }
 
-    /// Whether it has sent or dismissed anything since the other one began.
+    /// Returns whether this replay sent or dismissed anything after `other` started.
     pub fn has_acted_since(&self, other: &Self) -> bool {
-        self.acted > other.began
+        self.last_action_position > other.start_position
     }
 
-    /// Nobody asks for the slices of a replay that is over: as one they take a fraction of the memory.
-    fn finish(&mut self, end: End) {
+    /// Merges the outcomes, because nothing needs the batches of a finished replay and one outcome takes far less memory.
+    fn add_end(&mut self, end: End) {
         self.end = Some(end);
-        let mut slices = std::mem::take(&mut self.outcomes).into_iter();
-        let Some(mut whole) = slices.next() else { return };
-        for slice in slices {
-            whole.extend(slice);
+        let mut outcomes = std::mem::take(&mut self.outcomes).into_iter();
+        let Some(mut merged_outcome) = outcomes.next() else { return };
+        for outcome in outcomes {
+            merged_outcome.extend(outcome);
         }
-        self.outcomes.push(whole);
+        self.outcomes.push(merged_outcome);
     }
 
-    /// The moves that were committed, with their step and time.
+    /// Returns the committed moves, each with its step and time.
     pub fn sent_moves(&self) -> impl Iterator<Item = (&Move, u32, i64)> {
-        self.outcomes.iter().flat_map(|outcome| outcome.moves.iter().map(|of| (of, outcome.step, outcome.at)))
+        self.outcomes
+            .iter()
+            .flat_map(|outcome| outcome.moves.iter().map(|sent_move| (sent_move, outcome.step, outcome.at)))
     }
 
-    /// The moves found on a target in an aborted transaction, with their step and time.
+    /// Returns the moves that were found in an aborted transaction, each with its step and time.
     pub fn uncertain_moves(&self) -> impl Iterator<Item = (&Move, u32, i64)> {
-        self.uncertain.iter().flat_map(|entry| entry.moves.iter().map(|of| (of, entry.step, entry.at)))
+        self.uncertain.iter().flat_map(|entry| entry.moves.iter().map(|sent_move| (sent_move, entry.step, entry.at)))
     }
 
-    /// Offsets of the dead letters whose records were sent and committed, once each.
+    /// Returns the dead letters whose records were committed.
     pub fn sent(&self) -> PartitionSets {
         let mut sent = PartitionSets::new();
-        self.sent_moves().for_each(|(of, ..)| add(&mut sent, of));
+        self.sent_moves().for_each(|(sent_move, ..)| add(&mut sent, sent_move));
         sent
     }
 
-    /// Offsets of the dead letters whose records only readers of uncommitted records may have seen.
+    /// Returns the dead letters whose records only `read_uncommitted` consumers may have seen.
     pub fn uncertain_letters(&self) -> PartitionSets {
         let mut uncertain = merged(self.uncertain.iter().map(|entry| &entry.unlocated));
-        self.uncertain_moves().for_each(|(of, ..)| add(&mut uncertain, of));
+        self.uncertain_moves().for_each(|(sent_move, ..)| add(&mut uncertain, sent_move));
         uncertain
     }
 
-    /// Offsets of the dead letters whose records that topic has, or may have shown to readers of uncommitted records; none: the
-    /// topics they came from.
+    /// Returns the dead letters that were sent to `topic` or are uncertain there. `None` means their source topics.
     pub fn taken_to(&self, topic: Option<&str>) -> PartitionSets {
-        let may_be_there = self.start.as_ref().is_none_or(|start| may_be_to(start, topic));
-        let mut taken = merged(self.uncertain.iter().filter(|_| may_be_there).map(|entry| &entry.unlocated));
-        let moves = self.sent_moves().chain(self.uncertain_moves()).filter(|(of, ..)| of.is_to(topic));
-        moves.for_each(|(of, ..)| add(&mut taken, of));
-        taken
+        let mut handled = PartitionSets::new();
+        if self.start.as_ref().is_none_or(|start| may_be_to(start, topic)) {
+            handled = merged(self.uncertain.iter().map(|entry| &entry.unlocated));
+        }
+        for (sent_move, ..) in self.sent_moves().chain(self.uncertain_moves()) {
+            if sent_move.is_to(topic) {
+                add(&mut handled, sent_move);
+            }
+        }
+        handled
     }
 
-    /// Offsets of the dead letters that were left out, at the start or on the way, as they can't be sent.
+    /// Returns the dead letters that were skipped as unsendable, at the start or later.
     pub fn skipped(&self) -> PartitionSets {
         let start = self.start.iter().map(|start| &start.skipped);
         merged(start.chain(self.outcomes.iter().map(|outcome| &outcome.skipped)))
     }
 
-    /// Offsets of the dead letters that were marked as handled.
+    /// Returns the dead letters that were dismissed.
     pub fn dismissed(&self) -> PartitionSets {
         let mut dismissed = PartitionSets::new();
         self.dismissed.iter().for_each(|entry| by_partition::add(&mut dismissed, &entry.all_letters()));
         dismissed
     }
 
-    /// Letters of the last intent of which nothing is known: to be looked for on their targets by a new owner.
+    /// Returns the dead letters of the last intent that have no outcome. A new owner searches the targets for them.
     pub fn open_letters(&self) -> PartitionSets {
         let mut open = self.intent.as_ref().map(|intent| intent.letters.clone()).unwrap_or_default();
-        for known in [self.sent(), self.uncertain_letters(), self.skipped()] {
-            by_partition::subtract(&mut open, &known);
+        for resolved in [self.sent(), self.uncertain_letters(), self.skipped()] {
+            by_partition::subtract(&mut open, &resolved);
         }
         open
     }
 }
 
-fn higher(known: Option<Claim>, new: Claim) -> Claim {
-    match known {
-        Some(known) if known.installation == new.installation && known.term > new.term => known,
+fn winning_claim(current: Option<Claim>, new: Claim) -> Claim {
+    match current {
+        Some(current) if current.installation == new.installation && current.term > new.term => current,
         _ => new,
     }
 }
@@ -248,11 +253,11 @@ fn merged<'s>(sets: impl Iterator<Item = &'s PartitionSets>) -> PartitionSets {
     merged
 }
 
-fn add(sets: &mut PartitionSets, of: &Move) {
-    sets.entry(of.letter_partition).or_default().union_with(&of.letters);
+fn add(sets: &mut PartitionSets, sent_move: &Move) {
+    sets.entry(sent_move.letter_partition).or_default().union_with(&sent_move.letters);
 }
 
-/// Whether what was cut off before it was known where it went may have gone to that topic; none: back to where it came from.
+/// Returns whether a replay's unlocated records may have gone to `topic`. `None` means their source topics.
 pub(super) fn may_be_to(start: &Start, topic: Option<&str>) -> bool {
     match (start.destination.topic.as_deref(), topic) {
         (Some(named), Some(topic)) => named == topic,

@@ -1,84 +1,87 @@
-//! "Already replayed, when, and by which?", answered for each dead letter from the ledger alone.
+//! Indexes a history to look up, for each dead letter, whether and by which replay it was handled.
 
 use super::entry::{Dismissed, Move, Start};
 use super::history::{History, ReplayHistory, may_be_to};
 use crate::dead_letter::DeadLetter;
-use crate::recreated::{Part, Remade, Taken, from_place};
+use crate::recreated::{HandledRange, RecreatedSources, Taken, replays_at_source};
 use redrive_kafka::offset_set::{OffsetSet, PartitionSets, by_partition};
 use redrive_kafka::{Coordinates, TopicId, TopicPartition};
 use std::collections::{BTreeMap, HashMap};
 use std::hash::Hash;
 use std::sync::Arc;
 
-/// What was sent again for one group to one target: a look at messages on another topic takes none from their source.
+/// What one group's replays sent to one target. Sending messages to another topic doesn't count as replaying them to their source.
 #[derive(Clone, Debug, Default)]
 pub struct Replayed {
-    sent: Sightings,
-    uncertain: Sightings,
-    remade: Remade,
-    dismissed: Sightings,
-    /// By target partition.
-    copies: Sightings,
-    /// On targets that were made anew since.
-    lost_copies: Sightings,
-    /// The ends of the dead-letter topic before a replay's first send, by uid.
+    sent: ReplaysByPartition,
+    uncertain: ReplaysByPartition,
+    recreated: RecreatedSources,
+    dismissed: ReplaysByPartition,
+    /// The records that replays wrote, by target partition.
+    replayed_records: ReplaysByPartition,
+    /// Replayed records on targets that were later recreated.
+    lost_records: ReplaysByPartition,
+    /// The end offsets of the dead-letter topic before each replay's first send, by replay UID.
     ends_before: HashMap<Arc<str>, BTreeMap<i32, i64>>,
-    /// Dead letters that were sent or are uncertain, by partition of the dead-letter topic.
-    letters: Letters,
-    /// Those of them that no replay has committed.
+    /// Dead letters that were sent or are uncertain.
+    letters: ReplaysByDlqPartition,
+    /// The uncertain dead letters that no replay has committed.
     cut_off: PartitionSets,
     /// Dead letters that were dismissed.
-    handled: Letters,
-    /// Dead letters that were begun, and nobody has found out yet what became of them.
+    handled: ReplaysByDlqPartition,
+    /// Dead letters whose send began, and whose outcome no owner has determined yet.
     in_doubt: PartitionSets,
-    /// Of which dead letters the copies on other topics than the target are, by partition.
+    /// Maps replayed records on topics other than the target back to their dead letters.
     origins: HashMap<TopicPartition, Vec<Origin>>,
-    /// Where copies went, by the attempt they were.
+    /// The offsets of replayed records, by attempt number.
     attempts: HashMap<TopicPartition, BTreeMap<u32, OffsetSet>>,
 }
 
-/// The replay that sent a message.
+/// A reference to the replay that handled a message.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Sighting {
-    /// When that replay last sent something of the same source partition, in milliseconds since the epoch.
+    /// When that replay last sent from the same source partition, in milliseconds since the epoch.
     pub at: i64,
     /// `namespace/name` of the replay object.
     pub replay: Arc<str>,
     pub uid: Arc<str>,
 }
 
-/// Copies on one target partition, and the dead letters of one partition that they pair up with by rank.
+/// Replayed records on one target partition, and the dead letters that they pair up with by rank.
 #[derive(Clone, Debug)]
 struct Origin {
-    copies: OffsetSet,
+    replayed_records: OffsetSet,
     partition: i32,
     letters: OffsetSet,
 }
 
-/// By partition of the dead-letter topic, one set and sighting for each replay.
-type Letters = HashMap<i32, Vec<(OffsetSet, Sighting)>>;
+/// For each partition of the dead-letter topic, the offsets that each replay handled.
+type ReplaysByDlqPartition = HashMap<i32, Vec<(OffsetSet, Sighting)>>;
 
-/// By partition, one set and sighting for each replay.
-pub(super) type Sightings = HashMap<TopicPartition, Vec<(OffsetSet, Sighting)>>;
+/// For each topic partition, the offsets that each replay handled.
+pub(super) type ReplaysByPartition = HashMap<TopicPartition, Vec<(OffsetSet, Sighting)>>;
 
 impl History {
-    /// What was sent again for `group`, to be asked for each dead letter; without what was sent to or from topics that were made
-    /// anew since: such a topic counts its offsets from 0 again. `current` has the ids of today. Of topics it lacks, as they are
-    /// deleted or may not be looked at, nothing new can have come: what is known of them stays so, or a message with two dead
-    /// letters could go twice. `to`: another target than the sources.
+    /// Indexes the replays of `group` to the target `to`, where `None` means the source topics.
+    ///
+    /// `current` holds the current topic IDs. Offsets in a topic that was recreated are indexed separately, because it restarted at 0.
+    /// A topic that is missing from `current` was deleted or is not authorized, so nothing new can have come from it. Its entries
+    /// still count, or a message with two dead letters could be sent twice.
     pub fn index_of_current(&self, group: &str, to: Option<&str>, current: &BTreeMap<String, TopicId>) -> Replayed {
         Replayed::of(self, group, to, |(topic, id)| current.get(topic).is_none_or(|now| *now == id))
     }
 
-    /// The dead letters that only readers of uncommitted records can have got there.
+    /// Returns the dead letters that only `read_uncommitted` consumers of the target can have received.
     fn cut_off(&self, group: &str, to: Option<&str>) -> PartitionSets {
-        let ours = || self.replays.values().filter(|replay| replay.is_of(group));
+        let replays = || self.replays.values().filter(|replay| replay.is_of(group));
         let mut letters = PartitionSets::new();
-        for replay in ours().filter(|replay| !replay.uncertain.is_empty()) {
+        for replay in replays().filter(|replay| !replay.uncertain.is_empty()) {
             by_partition::add(&mut letters, &replay.taken_to(to));
         }
-        for (of, ..) in ours().flat_map(ReplayHistory::sent_moves).filter(|(of, ..)| of.is_to(to)) {
-            letters.entry(of.letter_partition).and_modify(|set| set.subtract(&of.letters));
+        for (sent_move, ..) in
+            replays().flat_map(ReplayHistory::sent_moves).filter(|(sent_move, ..)| sent_move.is_to(to))
+        {
+            letters.entry(sent_move.letter_partition).and_modify(|set| set.subtract(&sent_move.letters));
         }
         letters
     }
@@ -89,52 +92,60 @@ impl Replayed {
         history: &History,
         group: &str,
         to: Option<&str>,
-        counts: impl Fn((&str, TopicId)) -> bool,
+        is_current_topic: impl Fn((&str, TopicId)) -> bool,
     ) -> Self {
         let mut index =
             Self { in_doubt: history.in_doubt(group), cut_off: history.cut_off(group, to), ..Self::default() };
         for replay in history.replays.values().filter(|replay| replay.is_of(group)) {
-            index.add(replay, to, &counts);
+            index.add(replay, to, &is_current_topic);
         }
         index
     }
 
-    fn add(&mut self, replay: &ReplayHistory, to: Option<&str>, counts: &impl Fn((&str, TopicId)) -> bool) {
+    fn add(&mut self, replay: &ReplayHistory, to: Option<&str>, is_current_topic: &impl Fn((&str, TopicId)) -> bool) {
         let Some(start) = &replay.start else { return };
         let by = Sighting { at: 0, replay: format!("{}/{}", start.namespace, start.name).into(), uid: uid(start) };
         self.ends_before.insert(by.uid.clone(), start.dead_letter_ends.clone());
-        let sent = || replay.sent_moves().filter(|(of, ..)| of.is_to(to));
-        let uncertain = || replay.uncertain_moves().filter(|(of, ..)| of.is_to(to));
-        for (of, _, at) in sent().chain(uncertain()) {
-            see(&mut self.letters, (&of.letter_partition, &of.letters), at, &by);
+        let sent = || replay.sent_moves().filter(|(sent_move, ..)| sent_move.is_to(to));
+        let uncertain = || replay.uncertain_moves().filter(|(sent_move, ..)| sent_move.is_to(to));
+        for (sent_move, _, at) in sent().chain(uncertain()) {
+            record(&mut self.letters, (&sent_move.letter_partition, &sent_move.letters), at, &by);
         }
-        for entry in replay.uncertain.iter().filter(|_| may_be_to(start, to)) {
-            entry.unlocated.iter().for_each(|unlocated| see(&mut self.letters, unlocated, entry.at, &by));
+        if may_be_to(start, to) {
+            for entry in &replay.uncertain {
+                for unlocated in &entry.unlocated {
+                    record(&mut self.letters, unlocated, entry.at, &by);
+                }
+            }
         }
-        let is_current = |of: &Move| counts((&of.source.topic, of.source_id));
-        for (of, _, at) in sent().filter(|(of, ..)| is_current(of)) {
-            see(&mut self.sent, (&of.source, &of.source_offsets), at, &by);
+        let is_current = |sent_move: &Move| is_current_topic((&sent_move.source.topic, sent_move.source_id));
+        for (sent_move, _, at) in sent().filter(|(sent_move, ..)| is_current(sent_move)) {
+            record(&mut self.sent, (&sent_move.source, &sent_move.source_offsets), at, &by);
         }
-        for (of, _, at) in uncertain().filter(|(of, ..)| is_current(of)) {
-            see(&mut self.uncertain, (&of.source, &of.source_offsets), at, &by);
+        for (sent_move, _, at) in uncertain().filter(|(sent_move, ..)| is_current(sent_move)) {
+            record(&mut self.uncertain, (&sent_move.source, &sent_move.source_offsets), at, &by);
         }
-        for (of, _, at) in sent().chain(uncertain()).filter(|(of, ..)| !is_current(of)) {
-            let (letters, source) = ((of.letter_partition, &of.letters), (&of.source, &of.source_offsets));
-            self.remade.add(start, Part { letters, source, source_id: of.source_id }, at, &by);
+        for (sent_move, _, at) in sent().chain(uncertain()).filter(|(sent_move, ..)| !is_current(sent_move)) {
+            let letters = (sent_move.letter_partition, &sent_move.letters);
+            let source = (&sent_move.source, &sent_move.source_offsets);
+            self.recreated.add(start, HandledRange { letters, source, source_id: sent_move.source_id }, at, &by);
         }
-        replay.dismissed.iter().for_each(|entry| self.add_dismissed(start, entry, &by, counts));
-        for (of, _, at) in replay.sent_moves().chain(replay.uncertain_moves()) {
-            if counts((&of.target.topic, of.target_id)) {
-                let attempts = self.attempts.entry(of.target.clone()).or_default();
-                attempts.entry(of.attempt).or_default().union_with(&of.target_offsets);
-                see(&mut self.copies, (&of.target, &of.target_offsets), at, &by);
-                if to.is_some_and(|to| to != of.target.topic) {
-                    let (copies, letters) = (of.target_offsets.clone(), of.letters.clone());
-                    let origin = Origin { copies, partition: of.letter_partition, letters };
-                    self.origins.entry(of.target.clone()).or_default().push(origin);
+        replay.dismissed.iter().for_each(|entry| self.add_dismissed(start, entry, &by, is_current_topic));
+        for (sent_move, _, at) in replay.sent_moves().chain(replay.uncertain_moves()) {
+            if is_current_topic((&sent_move.target.topic, sent_move.target_id)) {
+                let attempts = self.attempts.entry(sent_move.target.clone()).or_default();
+                attempts.entry(sent_move.attempt).or_default().union_with(&sent_move.target_offsets);
+                record(&mut self.replayed_records, (&sent_move.target, &sent_move.target_offsets), at, &by);
+                if to.is_some_and(|to| to != sent_move.target.topic) {
+                    let origin = Origin {
+                        replayed_records: sent_move.target_offsets.clone(),
+                        partition: sent_move.letter_partition,
+                        letters: sent_move.letters.clone(),
+                    };
+                    self.origins.entry(sent_move.target.clone()).or_default().push(origin);
                 }
             } else {
-                see(&mut self.lost_copies, (&of.target, &of.target_offsets), at, &by);
+                record(&mut self.lost_records, (&sent_move.target, &sent_move.target_offsets), at, &by);
             }
         }
     }
@@ -144,105 +155,120 @@ impl Replayed {
         start: &Start,
         entry: &Dismissed,
         by: &Sighting,
-        counts: &impl Fn((&str, TopicId)) -> bool,
+        is_current_topic: &impl Fn((&str, TopicId)) -> bool,
     ) {
-        entry.gone.iter().for_each(|gone| see(&mut self.handled, gone, entry.at, by));
-        for of in &entry.letters {
-            let (letters, source) = ((of.letter_partition, &of.letters), (&of.source, &of.source_offsets));
-            see(&mut self.handled, (&of.letter_partition, &of.letters), entry.at, by);
-            match counts((&of.source.topic, of.source_id)) {
-                true => see(&mut self.dismissed, source, entry.at, by),
-                false => self.remade.add(start, Part { letters, source, source_id: of.source_id }, entry.at, by),
+        entry.gone.iter().for_each(|gone| record(&mut self.handled, gone, entry.at, by));
+        for dismissal in &entry.letters {
+            let letters = (dismissal.letter_partition, &dismissal.letters);
+            let source = (&dismissal.source, &dismissal.source_offsets);
+            record(&mut self.handled, (&dismissal.letter_partition, &dismissal.letters), entry.at, by);
+            if is_current_topic((&dismissal.source.topic, dismissal.source_id)) {
+                record(&mut self.dismissed, source, entry.at, by);
+            } else {
+                self.recreated.add(
+                    start,
+                    HandledRange { letters, source, source_id: dismissal.source_id },
+                    entry.at,
+                    by,
+                );
             }
         }
     }
 
-    /// The latest replay that sent this very dead letter, or may have shown it to readers of uncommitted records.
+    /// Returns the latest replay that sent this exact dead letter, or left it uncertain.
     pub fn was_taken(&self, partition: i32, offset: i64) -> Option<Sighting> {
         latest(self.letters.get(&partition)?, offset)
     }
 
-    /// The dead letters that a replay was cut off while sending, and that none has committed.
+    /// Returns the dead letters whose send was interrupted, and that no replay has committed.
     pub fn cut_off(&self) -> &PartitionSets {
         &self.cut_off
     }
 
-    /// Whether the dead letter may be on its target without anybody having found out yet.
+    /// Returns whether the dead letter may be on its target without any owner having checked yet.
     pub fn is_in_doubt(&self, partition: i32, offset: i64) -> bool {
         by_partition::contains(&self.in_doubt, partition, offset)
     }
 
-    /// The latest replay that sent the message that was at `source`.
+    /// Returns the latest replay that sent the message at `source`.
     pub fn was_sent(&self, source: &Coordinates) -> Option<Sighting> {
         latest(self.sent.get(&source.topic_partition())?, source.offset)
     }
 
-    /// The latest replay that may have shown the message to readers of uncommitted records.
+    /// Returns the latest replay that left the message at `source` uncertain.
     pub fn was_uncertain(&self, source: &Coordinates) -> Option<Sighting> {
         latest(self.uncertain.get(&source.topic_partition())?, source.offset)
     }
 
-    /// The replays that may have taken the letter's message by another dead letter, where the source topic was made anew.
-    pub fn taken_of_remade(&self, letter: &DeadLetter) -> impl Iterator<Item = Taken<'_>> {
-        // A copy that came back equals the message that was once at its offset. Only who came after the copy can have taken it.
-        let follows_copies =
-            |by: &Sighting| self.lost_copies_at(letter).all(|copy| copy.uid != by.uid && copy.at < by.at);
-        self.remade.taken_from(letter).filter(move |taken| taken.by.at >= letter.timestamp || follows_copies(taken.by))
+    /// If the source topic was recreated, returns the replays that may have handled this message through another dead letter.
+    pub fn taken_of_remade(&self, dead_letter: &DeadLetter) -> impl Iterator<Item = Taken<'_>> {
+        // A returned record has the same payload as the message that was once at its offset. Only a later replay can have handled it.
+        let follows_replayed_records =
+            |by: &Sighting| self.lost_copies_at(dead_letter).all(|sender| sender.uid != by.uid && sender.at < by.at);
+        self.recreated
+            .taken_from(dead_letter)
+            .filter(move |taken| taken.by.at >= dead_letter.timestamp || follows_replayed_records(taken.by))
     }
 
-    /// The latest object that marked the message at `source` as handled.
+    /// Returns the latest replay that dismissed the message at `source`.
     pub fn was_dismissed(&self, source: &Coordinates) -> Option<Sighting> {
         latest(self.dismissed.get(&source.topic_partition())?, source.offset)
     }
 
-    /// The latest object that marked this very dead letter as handled.
+    /// Returns the latest replay that dismissed this exact dead letter.
     pub fn was_handled(&self, partition: i32, offset: i64) -> Option<Sighting> {
         latest(self.handled.get(&partition)?, offset)
     }
 
-    /// The replay that sent the copy at `target`.
+    /// Returns the replay that wrote the record at `target`.
     pub fn came_back_from(&self, target: &Coordinates) -> Option<Sighting> {
-        latest(self.copies.get(&target.topic_partition())?, target.offset)
+        latest(self.replayed_records.get(&target.topic_partition())?, target.offset)
     }
 
-    /// Whether a replay has put a copy at the letter's source after the letter was written. Then that topic was made anew, and
-    /// the copy may well be of the same message, but it has not come back.
-    pub fn is_before_copy(&self, letter: &DeadLetter) -> bool {
-        // There may be thousands of replays, and most messages are no copies.
-        let by = (self.attempt_of(&letter.source) > 0).then(|| self.came_back_from(&letter.source)).flatten();
-        by.is_some_and(|by| self.is_before(letter, &by.uid))
+    /// Returns whether a replay wrote the record at the dead letter's source after the dead letter was written. That means the topic
+    /// was recreated: the record may be the same message, but it has not returned.
+    pub fn is_before_copy(&self, dead_letter: &DeadLetter) -> bool {
+        // This cheap check comes first, because there may be thousands of replays and most records were not replayed.
+        if self.attempt_of(&dead_letter.source) == 0 {
+            return false;
+        }
+        self.came_back_from(&dead_letter.source).is_some_and(|by| self.is_before(dead_letter, &by.uid))
     }
 
-    /// The replays that had put a copy at the letter's source before it was written, in a topic that was made anew since.
-    pub fn lost_copies_at(&self, letter: &DeadLetter) -> impl Iterator<Item = &Sighting> {
-        from_place(&self.lost_copies, letter).filter(|by| !self.is_before(letter, &by.uid))
+    /// Returns the replays that wrote a record at the dead letter's source before it was written, in a topic that was later recreated.
+    pub fn lost_copies_at(&self, dead_letter: &DeadLetter) -> impl Iterator<Item = &Sighting> {
+        replays_at_source(&self.lost_records, dead_letter).filter(|by| !self.is_before(dead_letter, &by.uid))
     }
 
-    fn is_before(&self, letter: &DeadLetter, uid: &str) -> bool {
-        self.ends_before.get(uid).and_then(|ends| ends.get(&letter.partition)).is_some_and(|end| letter.offset < *end)
+    fn is_before(&self, dead_letter: &DeadLetter, uid: &str) -> bool {
+        self.ends_before
+            .get(uid)
+            .and_then(|ends| ends.get(&dead_letter.partition))
+            .is_some_and(|end| dead_letter.offset < *end)
     }
 
-    /// The dead letter whose message the copy at `place` is, by partition and offset: where the look is at another topic than that
-    /// of the copy, both dead letters stand for the same message there.
-    pub fn origin_of(&self, place: &Coordinates) -> Option<(i32, i64)> {
-        let origins = self.origins.get(&place.topic_partition())?;
-        // There may be thousands, and most messages are no copies.
-        self.came_back_from(place)?;
-        let letter =
-            |origin: &Origin| Some((origin.partition, origin.letters.nth(origin.copies.rank_of(place.offset)?)?));
-        origins.iter().rev().find_map(letter)
+    /// Returns the partition and offset of the dead letter that the record at `position` was replayed from. For a target other than
+    /// that record's topic, both dead letters stand for the same message.
+    pub fn origin_of(&self, position: &Coordinates) -> Option<(i32, i64)> {
+        let origins = self.origins.get(&position.topic_partition())?;
+        // There may be thousands of origins, and most records were not replayed.
+        self.came_back_from(position)?;
+        let dead_letter = |origin: &Origin| {
+            Some((origin.partition, origin.letters.nth(origin.replayed_records.rank_of(position.offset)?)?))
+        };
+        origins.iter().rev().find_map(dead_letter)
     }
 
-    /// Whether there may be two dead letters for a message in that way.
+    /// Returns whether [`Self::origin_of`] can find anything.
     pub fn has_origins(&self) -> bool {
         !self.origins.is_empty()
     }
 
-    /// The attempt number of the copy at `target`; 0 if it is none of ours.
+    /// Returns the attempt number of the record at `target`, or 0 if no replay wrote it.
     pub fn attempt_of(&self, target: &Coordinates) -> u32 {
         let Some(attempts) = self.attempts.get(&target.topic_partition()) else { return 0 };
-        let of = attempts.iter().rev().find(|(_, offsets)| offsets.contains(target.offset));
-        of.map_or(0, |(attempt, _)| *attempt)
+        let latest = attempts.iter().rev().find(|(_, offsets)| offsets.contains(target.offset));
+        latest.map_or(0, |(attempt, _)| *attempt)
     }
 }
 
@@ -250,24 +276,24 @@ fn uid(start: &Start) -> Arc<str> {
     start.uid.as_str().into()
 }
 
-/// A replay's moves follow each other, so its set is the last one, if there is one.
-pub(super) fn see<P: Clone + Eq + Hash>(
-    sightings: &mut HashMap<P, Vec<(OffsetSet, Sighting)>>,
-    (place, new): (&P, &OffsetSet),
+/// A replay's moves are added consecutively, so if it already has a set, that is the last one.
+pub(super) fn record<P: Clone + Eq + Hash>(
+    replays: &mut HashMap<P, Vec<(OffsetSet, Sighting)>>,
+    (partition, new): (&P, &OffsetSet),
     at: i64,
     by: &Sighting,
 ) {
-    let sets = sightings.entry(place.clone()).or_default();
+    let sets = replays.entry(partition.clone()).or_default();
     match sets.last_mut() {
-        Some((offsets, seen)) if seen.uid == by.uid => {
+        Some((offsets, replay)) if replay.uid == by.uid => {
             offsets.union_with(new);
-            seen.at = seen.at.max(at);
+            replay.at = replay.at.max(at);
         }
         _ => sets.push((new.clone(), Sighting { at, ..by.clone() })),
     }
 }
 
 fn latest<'s>(sets: impl IntoIterator<Item = &'s (OffsetSet, Sighting)>, offset: i64) -> Option<Sighting> {
-    let seen = sets.into_iter().filter(|(offsets, _)| offsets.contains(offset));
-    seen.map(|(_, sighting)| sighting).max_by_key(|sighting| sighting.at).cloned()
+    let matching = sets.into_iter().filter(|(offsets, _)| offsets.contains(offset));
+    matching.map(|(_, replay)| replay).max_by_key(|replay| replay.at).cloned()
 }

@@ -1,7 +1,8 @@
-//! The ledger: what was sent, kept in a compacted topic of the same Kafka cluster, in the same transactions as the records.
+//! The ledger is the source of truth for what was sent. It is a compacted topic in the same Kafka cluster, written in the same
+//! transactions as the replayed records.
 //!
-//! It is the truth. Each record is one entry about one dead-letter topic: the key names the topic, the kind of entry and what
-//! tells entries of that kind apart, the value is JSON with a format version. `docs/design/ledger.md` describes both.
+//! Each record is one entry about one dead-letter topic. The key identifies the topic and the entry, and the value is JSON with a
+//! format version. `docs/design/ledger.md` describes both.
 
 mod cache;
 mod codec;
@@ -16,9 +17,7 @@ mod recreated;
 mod tests;
 mod topic;
 
-pub use crate::cache::Histories;
-pub use crate::index::{Replayed, Sighting};
-pub use crate::recreated::Taken;
+pub use cache::Histories;
 pub use codec::{DecodeEntry, VERSION};
 pub use done::Done;
 pub use entry::{
@@ -27,6 +26,8 @@ pub use entry::{
 };
 pub use error::LedgerError;
 pub use history::{History, ReplayHistory};
+pub use index::{Replayed, Sighting};
+pub use recreated::Taken;
 pub use topic::{Ledger, LedgerSpec, MAX_ENTRY_BYTES, Remains};
 
 use redrive_kafka::admin::Append;
@@ -34,7 +35,7 @@ use redrive_kafka::sender::Outgoing;
 use redrive_kafka::{TopicId, TopicPartition};
 
 impl Entry {
-    /// The record to be sent, in the same transaction as what the entry is about.
+    /// Returns the record to send in the same transaction as the messages that the entry describes.
     pub fn outgoing(&self, ledger: &Ledger, dlq: TopicId) -> Outgoing {
         Outgoing::new(
             TopicPartition::new(&ledger.topic, ledger.partition_of(dlq)).into(),
@@ -43,7 +44,7 @@ impl Entry {
         )
     }
 
-    /// The record to be written outside of any transaction, and so without cutting off an owner that sends.
+    /// Returns the record to write outside any transaction, which does not fence a running replay.
     pub fn append(&self, ledger: &Ledger, dlq: TopicId, now: i64) -> Append {
         Append {
             at: TopicPartition::new(&ledger.topic, ledger.partition_of(dlq)),

@@ -1,72 +1,78 @@
-//! What replays have taken from source topics that were made anew since. Such a topic counts its offsets from 0 again, so a
-//! place alone names no message: the ledger can only tell which replays come into question.
+//! Tracks what replays sent or dismissed from source topics that were later recreated. A recreated topic restarts at offset 0, so a
+//! position no longer identifies a message, and the ledger can only list the replays that may have handled it.
 
 use super::entry::Start;
 use crate::dead_letter::DeadLetter;
-use crate::index::{Sighting, Sightings, see};
+use crate::index::{ReplaysByPartition, Sighting, record};
 use redrive_kafka::offset_set::{OffsetSet, PartitionSets, by_partition};
 use redrive_kafka::{TopicId, TopicPartition};
 use std::collections::HashMap;
 use std::sync::Arc;
 
 #[derive(Clone, Debug, Default)]
-pub(super) struct Remade {
-    /// Taken while their topic was still there.
-    before: Sightings,
-    /// Taken when it was another one already.
-    after: Sightings,
-    /// By uid.
-    replays: HashMap<Arc<str>, Letters>,
+pub(super) struct RecreatedSources {
+    /// Handled while the original topic still existed.
+    before: ReplaysByPartition,
+    /// Handled after the topic had been recreated.
+    after: ReplaysByPartition,
+    /// Keyed by replay UID.
+    replays: HashMap<Arc<str>, HandledByReplay>,
 }
 
-/// Of one replay.
 #[derive(Clone, Debug)]
-struct Letters {
+struct HandledByReplay {
     selected: PartitionSets,
-    taken: PartitionSets,
-    are_dismissed: bool,
+    handled: PartitionSets,
+    is_dismissal: bool,
 }
 
-/// A replay that has sent, may have sent, or has dismissed some message from the place that a dead letter names.
+/// A replay that sent, may have sent or dismissed a message at the source position that a dead letter names.
 #[derive(Clone, Copy, Debug)]
 pub struct Taken<'a> {
     pub by: &'a Sighting,
     pub dismissed: bool,
-    /// All the dead letters that it took of such topics. Their copies tell which messages these were.
+    /// All dead letters of recreated topics that the replay handled. Their embedded payloads identify the messages.
     pub letters: &'a PartitionSets,
 }
 
-/// What a move and a dismissal have in common.
-pub(super) struct Part<'a> {
+/// The fields that a move and a dismissal have in common.
+pub(super) struct HandledRange<'a> {
     pub letters: (i32, &'a OffsetSet),
     pub source: (&'a TopicPartition, &'a OffsetSet),
     pub source_id: TopicId,
 }
 
-impl Remade {
-    pub fn add(&mut self, start: &Start, of: Part<'_>, at: i64, by: &Sighting) {
-        let seen = if of.source_id.is_nil() { &mut self.after } else { &mut self.before };
-        see(seen, of.source, at, by);
-        let (taken, are_dismissed) = (PartitionSets::new(), start.dismisses);
-        let first = || Letters { selected: start.selected.clone(), taken, are_dismissed };
-        let replay = self.replays.entry(by.uid.clone()).or_insert_with(first);
-        let (partition, letters) = of.letters;
-        replay.taken.entry(partition).or_default().union_with(letters);
+impl RecreatedSources {
+    pub fn add(&mut self, start: &Start, range: HandledRange<'_>, at: i64, by: &Sighting) {
+        let by_source = if range.source_id.is_nil() { &mut self.after } else { &mut self.before };
+        record(by_source, range.source, at, by);
+        let new_entry = || HandledByReplay {
+            selected: start.selected.clone(),
+            handled: PartitionSets::new(),
+            is_dismissal: start.dismisses,
+        };
+        let replay = self.replays.entry(by.uid.clone()).or_insert_with(new_entry);
+        let (partition, letters) = range.letters;
+        replay.handled.entry(partition).or_default().union_with(letters);
     }
 
-    /// Without those that certainly took another message. A topic that was gone by then gives no later dead letter. And a replay
-    /// that had selected this letter too has told their copies apart.
-    pub fn taken_from(&self, letter: &DeadLetter) -> impl Iterator<Item = Taken<'_>> {
-        let after = from_place(&self.after, letter).filter(|by| by.at >= letter.timestamp);
-        from_place(&self.before, letter).chain(after).filter_map(|by| {
-            let of = self.replays.get(&by.uid)?;
-            let is_apart = letter.has_copy && by_partition::contains(&of.selected, letter.partition, letter.offset);
-            (!is_apart).then_some(Taken { by, dismissed: of.are_dismissed, letters: &of.taken })
+    /// Leaves out replays that certainly handled another message. A topic that was already deleted can't produce a later dead
+    /// letter, and a replay that also selected this dead letter has already compared the payloads.
+    pub fn taken_from(&self, dead_letter: &DeadLetter) -> impl Iterator<Item = Taken<'_>> {
+        let after = replays_at_source(&self.after, dead_letter).filter(|by| by.at >= dead_letter.timestamp);
+        replays_at_source(&self.before, dead_letter).chain(after).filter_map(|by| {
+            let replay = self.replays.get(&by.uid)?;
+            let was_distinguished = dead_letter.has_copy
+                && by_partition::contains(&replay.selected, dead_letter.partition, dead_letter.offset);
+            (!was_distinguished).then_some(Taken { by, dismissed: replay.is_dismissal, letters: &replay.handled })
         })
     }
 }
 
-pub(super) fn from_place<'s>(all: &'s Sightings, letter: &DeadLetter) -> impl Iterator<Item = &'s Sighting> {
-    let sets = all.get(&letter.source.topic_partition()).into_iter().flatten();
-    sets.filter(|(offsets, _)| offsets.contains(letter.source.offset)).map(|(_, by)| by)
+pub(super) fn replays_at_source<'s>(
+    by_source: &'s ReplaysByPartition,
+    dead_letter: &DeadLetter,
+) -> impl Iterator<Item = &'s Sighting> {
+    let sets = by_source.get(&dead_letter.source.topic_partition()).into_iter().flatten();
+    sets.filter(|(offsets, _)| offsets.contains(dead_letter.source.offset)).map(|(_, by)| by)
 }

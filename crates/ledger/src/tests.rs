@@ -41,7 +41,7 @@ fn intent(uid: &str, step: u32, letters: &str) -> Intent {
     Intent { uid: uid.into(), step, size: letters[&0].len(), letters, at: 1, ..Intent::default() }
 }
 
-/// Letters of partition 0, of source `orders-3`, sent to `orders-3`.
+/// Builds a move from dead-letter partition 0 and source `orders-3` back to `orders-3`.
 fn sent(letters: &str, sources: &str, targets: &str, attempt: u32) -> Move {
     Move {
         letter_partition: 0,
@@ -86,7 +86,7 @@ fn owned() -> Entry {
 }
 
 #[test]
-fn whose_a_topic_is_says_nothing_of_what_was_sent() {
+fn ownership_entry_is_not_a_send() {
     assert!(history(vec![owned()]).is_empty());
     let read = codec::decode(DLQ, Some(owned().key(DLQ).as_bytes()), Some(&codec::encode(&owned())));
     assert_eq!(read.unwrap(), Some(owned()));
@@ -97,7 +97,7 @@ fn whose_a_topic_is_says_nothing_of_what_was_sent() {
 }
 
 #[test]
-fn keys_name_topic_kind_and_what_tells_entries_apart() {
+fn keys_identify_topic_kind_and_entry() {
     let key = |entry: Entry| entry.key(DLQ).replace(&DLQ.to_string(), "ID");
     assert_eq!(key(claim("a", 1)), "ID/claim");
     assert_eq!(key(Entry::Start(start("u", "g"))), "ID/start/u");
@@ -111,14 +111,14 @@ fn keys_name_topic_kind_and_what_tells_entries_apart() {
 }
 
 #[test]
-fn a_value_is_as_documented() {
+fn value_matches_the_documented_format() {
     let text = String::from_utf8(codec::encode(&claim("pod-1", 4))).unwrap();
     let expected = r#"{"v":1,"kind":"claim","entry":{"operator":"pod-1","installation":"i","term":4,"at":0}}"#;
     assert_eq!(text, expected);
 }
 
 #[test]
-fn what_says_nothing_is_left_out_and_entries_without_it_are_read() {
+fn default_fields_are_omitted() {
     let (plain, intent) = (start("u", "g"), intent("u", 1, "1"));
     for entry in [Entry::Start(plain.clone()), Entry::Intent(intent)] {
         let text = String::from_utf8(codec::encode(&entry)).unwrap();
@@ -132,32 +132,32 @@ fn what_says_nothing_is_left_out_and_entries_without_it_are_read() {
 }
 
 #[test]
-fn what_is_no_entry_is_refused_by_name() {
+fn invalid_record_names_the_cause() {
     let key = claim("a", 1).key(DLQ);
     let decode = |key: &str, value: &str| codec::decode(DLQ, Some(key.as_bytes()), Some(value.as_bytes()));
     let good = String::from_utf8(codec::encode(&claim("a", 1))).unwrap();
     assert!(decode(&key, &good).unwrap().is_some());
     assert!(decode(&key.replace(&DLQ.to_string(), &TopicId::nil().to_string()), "anything").unwrap().is_none());
 
-    assert!(matches!(decode("claim", &good), Err(DecodeEntry::ReadKey(_))));
-    assert!(matches!(codec::decode(DLQ, None, Some(b"{}")), Err(DecodeEntry::ReadKey(_))));
-    assert!(matches!(codec::decode(DLQ, Some(key.as_bytes()), None), Err(DecodeEntry::FindValue)));
-    assert!(matches!(decode(&format!("{DLQ}/start/u"), &good), Err(DecodeEntry::MatchKey { .. })));
+    assert!(matches!(decode("claim", &good), Err(DecodeEntry::InvalidKey(_))));
+    assert!(matches!(codec::decode(DLQ, None, Some(b"{}")), Err(DecodeEntry::InvalidKey(_))));
+    assert!(matches!(codec::decode(DLQ, Some(key.as_bytes()), None), Err(DecodeEntry::MissingValue)));
+    assert!(matches!(decode(&format!("{DLQ}/start/u"), &good), Err(DecodeEntry::KeyMismatch { .. })));
     let newer = good.replace("\"v\":1", "\"v\":2");
-    assert!(matches!(decode(&key, &newer), Err(DecodeEntry::SupportVersion { found: 2 })));
+    assert!(matches!(decode(&key, &newer), Err(DecodeEntry::UnsupportedVersion { found: 2 })));
     let other = good.replace("\"claim\",", "\"oath\",");
-    assert!(matches!(decode(&key, &other), Err(DecodeEntry::KnowKind(kind)) if kind == "oath"));
-    assert!(matches!(decode(&key, "{\"v\":1,\"kind\":\"claim\",\"entry\":{}}"), Err(DecodeEntry::ParseValue(_))));
-    assert!(matches!(decode(&key, ""), Err(DecodeEntry::ParseValue(_))));
+    assert!(matches!(decode(&key, &other), Err(DecodeEntry::UnknownKind(kind)) if kind == "oath"));
+    assert!(matches!(decode(&key, "{\"v\":1,\"kind\":\"claim\",\"entry\":{}}"), Err(DecodeEntry::InvalidValue(_))));
+    assert!(matches!(decode(&key, ""), Err(DecodeEntry::InvalidValue(_))));
 }
 
 #[test]
-fn the_claim_of_the_highest_term_counts_and_of_equal_ones_the_later() {
-    let of = |claims: [(&str, u64); 3]| {
+fn highest_term_wins_then_latest_claim() {
+    let winner = |claims: [(&str, u64); 3]| {
         history(claims.map(|(operator, term)| claim(operator, term)).into()).claim.unwrap().operator
     };
-    assert_eq!(of([("a", 1), ("b", 3), ("late", 2)]), "b");
-    assert_eq!(of([("a", 1), ("b", 3), ("again", 3)]), "again");
+    assert_eq!(winner([("a", 1), ("b", 3), ("late", 2)]), "b");
+    assert_eq!(winner([("a", 1), ("b", 3), ("again", 3)]), "again");
 }
 
 #[test]
@@ -168,9 +168,9 @@ fn terms_of_different_installations_are_not_compared() {
 }
 
 #[test]
-fn a_step_can_be_cut_off_more_than_once() {
-    let cut = |number, of: &str| {
-        let unlocated = sets(0, of);
+fn step_can_be_interrupted_twice() {
+    let cut = |number, offsets: &str| {
+        let unlocated = sets(0, offsets);
         Entry::Uncertain(Uncertain { uid: "u".into(), step: 1, number, moves: vec![], unlocated, at: 0 })
     };
     let history = history(vec![Entry::Start(start("u", "g")), cut(1, "5"), cut(0, "2-3"), cut(1, "6")]);
@@ -178,7 +178,7 @@ fn a_step_can_be_cut_off_more_than_once() {
 }
 
 #[test]
-fn letters_of_the_last_intent_are_open_until_they_are_sent_or_uncertain() {
+fn intent_is_unresolved_until_sent_or_uncertain() {
     let mut entries = vec![
         Entry::Start(start("u", "g")),
         Entry::Intent(intent("u", 1, "0-9")),
@@ -198,7 +198,7 @@ fn letters_of_the_last_intent_are_open_until_they_are_sent_or_uncertain() {
 }
 
 #[test]
-fn letters_that_were_lost_on_the_way_are_taken_where_they_may_have_gone() {
+fn unlocated_records_count_for_every_possible_target() {
     let cut = Uncertain { uid: "u".into(), step: 1, number: 0, moves: vec![], unlocated: sets(0, "5"), at: 0 };
     let to = |topic: Option<&str>, is_elsewhere| {
         let destination = Destination { topic: topic.map(str::to_owned), is_elsewhere, ..Destination::default() };
@@ -217,7 +217,7 @@ fn letters_that_were_lost_on_the_way_are_taken_where_they_may_have_gone() {
 }
 
 #[test]
-fn letters_that_are_left_out_are_neither_sent_nor_open() {
+fn skipped_dead_letters_are_resolved_but_not_sent() {
     let of_slice = Outcome { skipped: sets(0, "3-4"), ..outcome("u", 1, 0, vec![sent("0-2", "0-2", "100-102", 1)]) };
     let entries = vec![
         Entry::Start(Start { skipped: sets(0, "50"), ..start("u", "g") }),
@@ -230,7 +230,7 @@ fn letters_that_are_left_out_are_neither_sent_nor_open() {
 }
 
 #[test]
-fn dismissed_letters_are_known_by_their_source() {
+fn dismissals_are_indexed_by_source() {
     let gone = Dismissed { uid: "u".into(), number: 2, letters: vec![], gone: sets(1, "7"), at: 5 };
     let entries = vec![
         Entry::Start(start("u", "g")),
@@ -250,7 +250,7 @@ fn dismissed_letters_are_known_by_their_source() {
 }
 
 #[test]
-fn the_start_of_a_replay_is_found_by_its_key_whatever_the_topic() {
+fn start_is_found_by_key_on_any_topic() {
     let key = Entry::Start(start("u", "g")).key(DLQ);
     assert_eq!(codec::start_of("u", key.as_bytes()), Some(DLQ));
     let others = [key.replace("/start/", "/end/"), key.replace("/u", "/uu"), "start/u".into(), String::new()];
@@ -258,7 +258,7 @@ fn the_start_of_a_replay_is_found_by_its_key_whatever_the_topic() {
 }
 
 #[test]
-fn entries_written_before_a_field_was_added_are_read() {
+fn older_entries_decode() {
     let (key, text) = (Entry::Start(start("u", "g")).key(DLQ), codec::encode(&Entry::Start(start("u", "g"))));
     let text = String::from_utf8(text).unwrap();
     assert!(!["dismisses", "skipped", "tails", "dead_letter_topic"].iter().any(|field| text.contains(field)), "{text}");
@@ -267,7 +267,7 @@ fn entries_written_before_a_field_was_added_are_read() {
 }
 
 #[test]
-fn a_release_counts_until_something_is_sent_again() {
+fn release_lasts_until_the_next_send() {
     let released = |entries: Vec<Entry>| history(entries).replays["u"].released;
     let release = Entry::Release(Release { uid: "u".into(), at: 9 });
     let entries = vec![Entry::Start(start("u", "g")), release];
@@ -276,7 +276,7 @@ fn a_release_counts_until_something_is_sent_again() {
 }
 
 #[test]
-fn a_replay_that_is_over_is_kept_as_one() {
+fn finished_replay_merges_its_outcomes() {
     let end =
         End { uid: "u".into(), reason: "AllSettled".into(), message: String::new(), counts: BTreeMap::new(), at: 9 };
     let other_way = Move { letter_partition: 1, ..sent("5", "50", "104", 1) };
@@ -296,7 +296,7 @@ fn a_replay_that_is_over_is_kept_as_one() {
 }
 
 #[test]
-fn the_index_says_by_whom_and_how_often_a_message_was_sent() {
+fn index_reports_sender_and_attempt() {
     let again = Move { source_offsets: offsets("100"), ..sent("40", "100", "200", 2) };
     let history = history(vec![
         Entry::Start(start("one", "g")),
@@ -327,7 +327,7 @@ fn the_index_says_by_whom_and_how_often_a_message_was_sent() {
     let elsewhere = history.index_of_current("g", Some("elsewhere"), &BTreeMap::new());
     let origins = [100, 101, 200, 203, 10].map(|offset| elsewhere.origin_of(&at(offset)).map(|(_, letter)| letter));
     assert_eq!(origins, [Some(0), Some(1), Some(40), Some(41), None]);
-    assert_eq!(index.origin_of(&at(100)), None, "to its own topic it is to be replayed by itself");
+    assert_eq!(index.origin_of(&at(100)), None, "on its own topic, the record is replayed separately");
     let attempts = [100, 101, 200, 203, 10, 500].map(|offset| index.attempt_of(&at(offset)));
     assert_eq!(attempts, [1, 1, 2, 2, 0, 0]);
 
@@ -342,8 +342,8 @@ fn any_sets() -> impl Strategy<Value = PartitionSets> {
 
 fn any_move() -> impl Strategy<Value = Move> {
     (0..9i32, vec(0..500i64, 0..20), ".{0,9}", any::<u128>(), 1..4u32).prop_map(
-        |(partition, of, topic, id, attempt)| {
-            let set = OffsetSet::from_iter(of);
+        |(partition, offsets, topic, id, attempt)| {
+            let set = OffsetSet::from_iter(offsets);
             Move {
                 letter_partition: partition,
                 letters: set.clone(),
@@ -389,15 +389,15 @@ fn any_entry() -> impl Strategy<Value = Entry> {
     let outcome = (text(), any::<u32>(), any::<u32>(), vec(any_move(), 0..3), any_sets()).prop_map(
         |(uid, step, slice, moves, skipped)| Entry::Outcome(Outcome { uid, step, slice, moves, skipped, at: 3 }),
     );
-    let dismissed = (text(), any::<u32>(), vec(any_move(), 0..3), any_sets()).prop_map(|(uid, number, of, gone)| {
-        let one = |of: Move| Dismissal {
-            letter_partition: of.letter_partition,
-            letters: of.letters,
-            source: of.source,
-            source_id: of.source_id,
-            source_offsets: of.source_offsets,
+    let dismissed = (text(), any::<u32>(), vec(any_move(), 0..3), any_sets()).prop_map(|(uid, number, moves, gone)| {
+        let dismissal = |sent_move: Move| Dismissal {
+            letter_partition: sent_move.letter_partition,
+            letters: sent_move.letters,
+            source: sent_move.source,
+            source_id: sent_move.source_id,
+            source_offsets: sent_move.source_offsets,
         };
-        Entry::Dismissed(Dismissed { uid, number, letters: of.into_iter().map(one).collect(), gone, at: 3 })
+        Entry::Dismissed(Dismissed { uid, number, letters: moves.into_iter().map(dismissal).collect(), gone, at: 3 })
     });
     let uncertain =
         (text(), any::<u32>(), vec(any_move(), 0..3), any_sets()).prop_map(|(uid, step, moves, unlocated)| {
@@ -411,29 +411,29 @@ fn any_entry() -> impl Strategy<Value = Entry> {
 
 proptest! {
     #[test]
-    fn every_entry_is_read_as_it_was_written(entry in any_entry(), dlq in any::<u128>()) {
+    fn entries_round_trip(entry in any_entry(), dlq in any::<u128>()) {
         let dlq = TopicId::from_u128(dlq);
         let (key, value) = (entry.key(dlq), codec::encode(&entry));
         prop_assert_eq!(codec::decode(dlq, Some(key.as_bytes()), Some(&value)).unwrap(), Some(entry));
     }
 
-    /// Slices in any cut: each letter is either sent or open.
+    /// However a step is split into batches, each dead letter is either sent or unresolved.
     #[test]
-    fn sent_and_open_make_up_the_intent(cuts in vec(1..9i64, 1..8), committed in 0..8usize) {
-        let letters: i64 = cuts.iter().sum();
+    fn sent_and_unresolved_add_up_to_the_intent(batch_sizes in vec(1..9i64, 1..8), committed in 0..8usize) {
+        let letters: i64 = batch_sizes.iter().sum();
         let mut entries = vec![Entry::Start(start("u", "g")), Entry::Intent(intent("u", 1, &format!("0-{}", letters - 1)))];
-        let (mut letter, mut target) = (0, 1000);
-        for (slice, cut) in cuts.iter().enumerate().take(committed) {
-            let of = format!("{letter}-{}", letter + cut - 1);
-            let moves = vec![sent(&of, &of, &format!("{target}-{}", target + cut - 1), 1)];
+        let (mut offset, mut target) = (0, 1000);
+        for (slice, size) in batch_sizes.iter().enumerate().take(committed) {
+            let range = format!("{offset}-{}", offset + size - 1);
+            let moves = vec![sent(&range, &range, &format!("{target}-{}", target + size - 1), 1)];
             entries.push(Entry::Outcome(outcome("u", 1, slice as u32, moves)));
-            // A marker follows each slice.
-            (letter, target) = (letter + cut, target + cut + 1);
+            // A transaction marker follows each batch.
+            (offset, target) = (offset + size, target + size + 1);
         }
         let history = history(entries);
         let replay = &history.replays["u"];
         let sent: u64 = replay.sent().values().map(OffsetSet::len).sum();
         let open: u64 = replay.open_letters().values().map(OffsetSet::len).sum();
-        prop_assert_eq!((sent, sent + open), (letter as u64, letters as u64));
+        prop_assert_eq!((sent, sent + open), (offset as u64, letters as u64));
     }
 }

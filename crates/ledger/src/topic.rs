@@ -1,4 +1,4 @@
-//! The topic that holds the ledger: made, found, checked and read.
+//! Finds, creates, checks and reads the ledger topic.
 
 mod creation;
 
@@ -12,24 +12,24 @@ use redrive_kafka::{Isolation, Span, TopicId, TopicPartition};
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::{Duration, Instant};
 
-/// The largest entry: a frozen selection of tens of millions of scattered dead letters fits.
+/// This is enough for a selection of tens of millions of scattered dead letters.
 pub const MAX_ENTRY_BYTES: usize = 8 << 20;
-const LEADERS_WITHIN: Duration = Duration::from_secs(30);
-const LOOK_AGAIN: Duration = Duration::from_millis(100);
-/// An open transaction of an owner that went silent is aborted after its time-out, at the latest on the coordinator's next
-/// round (every 10 s by default). Until then committed entries behind it are not to be read.
-const TRANSACTIONS_WITHIN: Duration = Duration::from_secs(45);
+const LEADER_TIMEOUT: Duration = Duration::from_secs(30);
+const POLL_INTERVAL: Duration = Duration::from_millis(100);
+/// The coordinator aborts a dead owner's transaction on its first check after the timeout, which runs every 10 s by default. Until
+/// then, committed entries after that transaction can't be read.
+const OPEN_TRANSACTION_TIMEOUT: Duration = Duration::from_secs(45);
 
-/// What to make the topic like, if it is not there.
+/// The settings for creating the ledger topic if it doesn't exist.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct LedgerSpec {
     pub topic: String,
     pub partitions: i32,
-    /// None: the brokers' default.
+    /// `None` uses the brokers' default.
     pub replication_factor: Option<i16>,
 }
 
-/// The topic as it was found. Its id is to be remembered: under another one it is another ledger.
+/// An existing ledger topic. Callers remember its ID, because a recreated topic is a different ledger.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct Ledger {
     pub topic: String,
@@ -38,31 +38,31 @@ pub struct Ledger {
     writable: bool,
 }
 
-/// What is left of all that was ever written to the ledger.
+/// How much of what was written to the ledger is still there.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Remains {
     All,
-    /// Records were deleted, and not only replaced by later ones: compaction leaves the beginning of a log where it is.
+    /// Records were deleted. Compaction can't be the cause, because it doesn't move the log start offset.
     Part,
-    /// Nothing was ever written, or what was is lost with its disk.
+    /// Nothing was ever written, or it was lost with a disk.
     Nothing,
 }
 
 impl Ledger {
-    /// None if there is no such topic.
+    /// Returns `None` if the topic doesn't exist.
     pub async fn find(admin: &Admin, topic: &str) -> Result<Option<Self>, LedgerError> {
-        Ok(look_up(admin, topic).await?.as_ref().map(Self::of))
+        Ok(look_up(admin, topic).await?.as_ref().map(Self::from_topic))
     }
 
-    /// Finds the topic, or makes it and waits until it can be written. Fails if it is not fit to be relied on: compacted, never
-    /// led by a replica that lags behind, and with the replicas that were asked for.
+    /// Finds the topic, or creates it and waits for its leaders. Fails unless the topic is compacted, has unclean leader election
+    /// turned off, and has the required replicas.
     pub async fn ensure(admin: &Admin, spec: &LedgerSpec) -> Result<Self, LedgerError> {
         let topic = find_or_create(admin, spec).await?;
         check(admin, spec, &topic).await?;
-        Ok(Self::of(&topic))
+        Ok(Self::from_topic(&topic))
     }
 
-    /// The same check of the topic as it was found; it is not made anew.
+    /// Checks the topic's settings as [`Self::ensure`] does, but never creates it.
     pub async fn check_fit(&self, admin: &Admin, spec: &LedgerSpec) -> Result<(), LedgerError> {
         match look_up(admin, &self.topic).await? {
             Some(topic) if topic.id == self.id => check(admin, spec, &topic).await,
@@ -70,12 +70,12 @@ impl Ledger {
         }
     }
 
-    fn of(topic: &Topic) -> Self {
+    fn from_topic(topic: &Topic) -> Self {
         let partitions = i32::try_from(topic.partitions.len()).unwrap_or(i32::MAX);
         Self { topic: topic.name.clone(), id: topic.id, partitions, writable: topic.operations.write }
     }
 
-    /// Whether the principal may write to it.
+    /// Returns whether the principal may write to the topic.
     pub fn is_writable(&self) -> bool {
         self.writable
     }
@@ -83,21 +83,22 @@ impl Ledger {
     pub async fn remains(&self, admin: &Admin) -> Result<Remains, LedgerError> {
         let starts = self.offsets(admin, OffsetSpec::Earliest, Isolation::ReadUncommitted).await?;
         let ends = self.offsets(admin, OffsetSpec::Latest, Isolation::ReadUncommitted).await?;
-        let is_beginning = |offset: &i64| *offset == 0;
-        Ok(match (starts.values().all(is_beginning), ends.values().all(is_beginning)) {
-            (false, _) => Remains::Part,
-            (true, true) => Remains::Nothing,
-            (true, false) => Remains::All,
-        })
+        if starts.values().any(|offset| *offset != 0) {
+            return Ok(Remains::Part);
+        }
+        if ends.values().all(|offset| *offset == 0) {
+            return Ok(Remains::Nothing);
+        }
+        Ok(Remains::All)
     }
 
-    /// The one partition that takes all entries about a dead-letter topic, so that their order is that of their commits.
+    /// All entries about one dead-letter topic go to one partition, so that they are read in commit order.
     pub fn partition_of(&self, dlq: TopicId) -> i32 {
-        // Topic ids are random, so no hash is needed to spread them. The remainder is below an i32.
+        // Topic IDs are random, so they need no hashing. The remainder always fits an i32.
         i32::try_from(dlq.as_u128() % u128::from(self.partitions.max(1).unsigned_abs())).unwrap_or(0)
     }
 
-    /// The dead-letter topic in whose history the replay of that uid began, whether the topic still exists or not.
+    /// Returns the dead-letter topic on which the replay with this UID started, even if that topic no longer exists.
     pub async fn find_start(
         &self,
         admin: &Admin,
@@ -115,11 +116,17 @@ impl Ledger {
     }
 
     pub(super) fn open(&self, settings: &Settings, spans: Vec<Span>) -> Reader {
-        let (isolation, order) = (Isolation::ReadCommitted, Order::ByTime);
-        Reader::open_patiently(settings, &self.topic, spans, isolation, order, TRANSACTIONS_WITHIN)
+        Reader::open_patiently(
+            settings,
+            &self.topic,
+            spans,
+            Isolation::ReadCommitted,
+            Order::ByTime,
+            OPEN_TRANSACTION_TIMEOUT,
+        )
     }
 
-    /// What was committed behind `read_until`, up to the first open transaction of each partition.
+    /// Returns the ranges committed after `read_until`, up to each partition's first open transaction.
     pub(super) async fn committed_since(
         &self,
         admin: &Admin,
@@ -138,14 +145,14 @@ impl Ledger {
         Ok(ends.into_iter().filter_map(span).collect())
     }
 
-    /// All there is, in all partitions: their number may have been raised since an entry was written.
+    /// Returns the full range of every partition, because the partition count may have grown since an entry was written.
     pub(super) async fn spans(&self, admin: &Admin) -> Result<Vec<Span>, LedgerError> {
-        // Tells who leads it now, too: one that led it before and was cut off may take an earlier place for the end.
+        // This also refreshes the leaders. A former leader that is partitioned off could report a stale end offset.
         self.check_kept(admin).await?;
-        // The answer for committed records would stop at the first open transaction.
+        // With `ReadCommitted`, the end would be the first open transaction.
         let isolation = Isolation::ReadUncommitted;
         let starts = match self.offsets(admin, OffsetSpec::Earliest, isolation).await {
-            // Gone for good, rather than out of reach for now.
+            // Distinguish a deleted topic from one that is temporarily unavailable.
             Err(LedgerError::AskOffsets { at, refusal }) if refusal.is_unknown() => {
                 self.check_kept(admin).await?;
                 return Err(LedgerError::AskOffsets { at, refusal });
@@ -165,18 +172,18 @@ impl Ledger {
         spec: OffsetSpec,
         isolation: Isolation,
     ) -> Result<BTreeMap<i32, i64>, LedgerError> {
-        let all: BTreeSet<_> =
+        let partitions: BTreeSet<_> =
             (0..self.partitions).map(|partition| TopicPartition::new(&self.topic, partition)).collect();
-        let answer = admin.offsets(&all, spec, isolation).await;
-        let answer = answer.map_err(|source| LedgerError::AskBroker { topic: self.topic.clone(), source })?;
+        let response = admin.offsets(&partitions, spec, isolation).await;
+        let response = response.map_err(|source| LedgerError::AskBroker { topic: self.topic.clone(), source })?;
         let offset = |(at, offset): (TopicPartition, Result<i64, _>)| match offset {
             Ok(offset) => Ok((at.partition, offset)),
             Err(refusal) => Err(LedgerError::AskOffsets { at, refusal }),
         };
-        answer.into_iter().map(offset).collect()
+        response.into_iter().map(offset).collect()
     }
 
-    /// Fails if the topic is not the one it was: then what was read may be a part only.
+    /// Fails if the topic was deleted or recreated, in which case a read may have been incomplete.
     pub async fn check_kept(&self, admin: &Admin) -> Result<(), LedgerError> {
         match look_up(admin, &self.topic).await? {
             Some(topic) if topic.id == self.id => Ok(()),
@@ -187,9 +194,9 @@ impl Ledger {
 
 async fn look_up(admin: &Admin, name: &str) -> Result<Option<Topic>, LedgerError> {
     let topic = name.to_owned();
-    let found = admin.topics(&BTreeSet::from([topic.clone()])).await;
-    let mut found = found.map_err(|source| LedgerError::FindTopic { topic: topic.clone(), source })?;
-    match found.remove(name) {
+    let lookups = admin.topics(&BTreeSet::from([topic.clone()])).await;
+    let mut lookups = lookups.map_err(|source| LedgerError::FindTopic { topic: topic.clone(), source })?;
+    match lookups.remove(name) {
         Some(TopicLookup::Found(topic)) => Ok(Some(topic)),
         Some(TopicLookup::NotAuthorized) => Err(LedgerError::AuthorizeTopic { topic }),
         Some(TopicLookup::Invalid) => Err(LedgerError::NameTopic { topic }),
@@ -197,15 +204,15 @@ async fn look_up(admin: &Admin, name: &str) -> Result<Option<Topic>, LedgerError
     }
 }
 
-/// Looks again after creating, and until every partition has a leader. A broker may still name a topic that is deleted, so one
-/// that was there may be missing the next time.
+/// Polls until every partition has a leader. A broker may still list a deleted topic, so a topic that was found may be missing on the
+/// next poll.
 async fn find_or_create(admin: &Admin, spec: &LedgerSpec) -> Result<Topic, LedgerError> {
     let since = Instant::now();
-    let mut ticks = tokio::time::interval(LOOK_AGAIN);
-    while since.elapsed() < LEADERS_WITHIN {
+    let mut ticks = tokio::time::interval(POLL_INTERVAL);
+    while since.elapsed() < LEADER_TIMEOUT {
         ticks.tick().await;
         match look_up(admin, &spec.topic).await? {
-            Some(topic) if is_led(&topic) => return Ok(topic),
+            Some(topic) if has_leaders(&topic) => return Ok(topic),
             Some(_) => {}
             None => creation::create(admin, spec).await?,
         }
@@ -213,7 +220,7 @@ async fn find_or_create(admin: &Admin, spec: &LedgerSpec) -> Result<Topic, Ledge
     Err(LedgerError::AwaitLeaders { topic: spec.topic.clone(), waited: since.elapsed() })
 }
 
-fn is_led(topic: &Topic) -> bool {
+fn has_leaders(topic: &Topic) -> bool {
     !topic.partitions.is_empty() && topic.partitions.iter().all(|partition| partition.leader.is_some())
 }
 
@@ -221,15 +228,18 @@ async fn check(admin: &Admin, spec: &LedgerSpec, topic: &Topic) -> Result<(), Le
     let failed = |reason: String| LedgerError::ReadConfig { topic: spec.topic.clone(), reason };
     let configs = admin.topic_configs(&BTreeSet::from([spec.topic.clone()])).await;
     let configs = configs.map_err(|error| failed(error.to_string()))?.remove(&spec.topic);
-    let configs = configs.ok_or_else(|| failed("the broker did not answer for it".to_owned()))?;
+    let configs = configs.ok_or_else(|| failed("the broker's response omitted it".to_owned()))?;
     let configs = configs.map_err(|refusal| {
-        let way_out = if refusal.is_not_authorized() { ". Grant DescribeConfigs on it" } else { "" };
-        failed(format!("{refusal}{way_out}"))
+        let hint = if refusal.is_not_authorized() { ". Grant DescribeConfigs on it" } else { "" };
+        failed(format!("{refusal}{hint}"))
     })?;
-    unfit(spec, topic, &configs).map_or(Ok(()), Err)
+    match unsafe_settings(spec, topic, &configs) {
+        Some(error) => Err(error),
+        None => Ok(()),
+    }
 }
 
-fn unfit(spec: &LedgerSpec, topic: &Topic, configs: &Configs) -> Option<LedgerError> {
+fn unsafe_settings(spec: &LedgerSpec, topic: &Topic, configs: &Configs) -> Option<LedgerError> {
     let replicas = topic.partitions.iter().map(|partition| partition.replicas.len()).min().unwrap_or(0);
     let problem = config_problem(configs).or_else(|| replica_problem(spec, replicas))?;
     Some(LedgerError::TrustTopic { topic: spec.topic.clone(), problem })
@@ -237,18 +247,18 @@ fn unfit(spec: &LedgerSpec, topic: &Topic, configs: &Configs) -> Option<LedgerEr
 
 fn config_problem(configs: &Configs) -> Option<String> {
     let needed = [
-        (config::CLEANUP, "compact", "entries would be deleted with time"),
-        (config::UNCLEAN_ELECTION, "false", "a replica that lags behind could become the leader"),
+        (config::CLEANUP, "compact", "retention would delete entries"),
+        (config::UNCLEAN_ELECTION, "false", "an out-of-sync replica could become the leader"),
     ];
-    needed.into_iter().find_map(|(name, value, otherwise)| {
-        let found = configs.value(name).unwrap_or_default();
-        (found != value).then(|| {
-            format!("its {name} is \"{found}\" instead of \"{value}\", so {otherwise}. Set it with kafka-configs.sh")
+    needed.into_iter().find_map(|(name, value, risk)| {
+        let actual = configs.value(name).unwrap_or_default();
+        (actual != value).then(|| {
+            format!("its {name} is \"{actual}\" instead of \"{value}\", so {risk}. Set it with kafka-configs.sh")
         })
     })
 }
 
 fn replica_problem(spec: &LedgerSpec, replicas: usize) -> Option<String> {
-    let asked = usize::try_from(spec.replication_factor?).unwrap_or(0);
-    (replicas < asked).then(|| format!("a partition of it has {replicas} replicas instead of {asked}"))
+    let required = usize::try_from(spec.replication_factor?).unwrap_or(0);
+    (replicas < required).then(|| format!("one of its partitions has {replicas} replicas instead of {required}"))
 }

@@ -1,4 +1,4 @@
-//! A whole connection in one Secret, as the Service Binding specification and Strimzi's KafkaAccess have it.
+//! Reads a whole connection from one Secret, in the format of the Service Binding specification and Strimzi's KafkaAccess.
 
 use super::{ConnectError, Values, system_roots};
 use crate::kafka::settings::{Credentials, Hidden, Mechanism, Sasl, Settings, Tls};
@@ -11,7 +11,7 @@ pub fn settings(binding: &Values) -> Result<Settings, ConnectError> {
     Ok(Settings { tls, sasl, ..Settings::plaintext(servers.trim()) })
 }
 
-/// Whether TLS and whether SASL is spoken. A slip must not lead to a connection without one of them: it would show the password.
+/// Returns whether to use TLS and whether to use SASL. A typo is an error, because connecting without TLS would expose the password.
 fn protocol(binding: &Values) -> Result<(bool, bool), ConnectError> {
     let key = "securityProtocol";
     if !binding.has(key) {
@@ -22,13 +22,14 @@ fn protocol(binding: &Values) -> Result<(bool, bool), ConnectError> {
         "SSL" => Ok((true, false)),
         "SASL_PLAINTEXT" => Ok((false, true)),
         "SASL_SSL" => Ok((true, true)),
-        _ => Err(binding.unusable(key, "is none of PLAINTEXT, SSL, SASL_PLAINTEXT and SASL_SSL")),
+        _ => Err(binding.unusable(key, "must be one of PLAINTEXT, SSL, SASL_PLAINTEXT and SASL_SSL")),
     }
 }
 
 fn tls(binding: &Values) -> Result<Tls, ConnectError> {
-    let (ca, certificates) = ("ssl.truststore.crt", "ssl.keystore.crt");
-    let ca = binding.has(ca).then(|| binding.ca(ca)).transpose()?;
+    let ca_key = "ssl.truststore.crt";
+    let certificates = "ssl.keystore.crt";
+    let ca = binding.has(ca_key).then(|| binding.ca(ca_key)).transpose()?;
     if ca.is_none() {
         system_roots("ssl.truststore.crt of spec.kafka.bindingSecret")?;
     }
@@ -41,7 +42,7 @@ fn sasl(binding: &Values) -> Result<Sasl, ConnectError> {
         "PLAIN" => Mechanism::Plain,
         "SCRAM_SHA_256" => Mechanism::ScramSha256,
         "SCRAM_SHA_512" => Mechanism::ScramSha512,
-        _ => return Err(binding.unusable("saslMechanism", "is none of PLAIN, SCRAM-SHA-256 and SCRAM-SHA-512")),
+        _ => return Err(binding.unusable("saslMechanism", "must be one of PLAIN, SCRAM-SHA-256 and SCRAM-SHA-512")),
     };
     let username = binding.line(if binding.has("username") { "username" } else { "user" })?;
     Ok(Sasl::Password(Credentials { mechanism, username, password: Hidden::new(binding.line("password")?) }))

@@ -1,4 +1,4 @@
-//! The values of a Secret, as `echo`, `--from-file` and editors leave them. An error names Secret and key, never the value.
+//! Reads Secret values as `echo`, `--from-file` and editors save them. Errors name the Secret and the key, never the value.
 
 use super::ConnectError;
 use crate::kafka::connection::{TlsError, check_ca, check_identity};
@@ -8,7 +8,7 @@ use kube::ResourceExt;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-const BINARY: &str = "is binary, and has to be PEM. Convert DER with openssl x509 -inform DER -in FILE (a key: openssl pkey -inform DER \
+const BINARY: &str = "is binary, but must be PEM. Convert DER with openssl x509 -inform DER -in FILE (a key: openssl pkey -inform DER \
     -in FILE), PKCS#12 with openssl pkcs12 -nodes -in FILE, and a JKS to PKCS#12 first with keytool -importkeystore";
 
 #[derive(Clone)]
@@ -25,19 +25,19 @@ impl From<Secret> for Contents {
     }
 }
 
-/// A KafkaUser's Secret has no key for the user's name, and its own name may have a `secretPrefix`. A copy of it in another
-/// namespace has no owner either, but still its line for JAAS.
+/// A KafkaUser's Secret has no key for the username, and its name may have a `secretPrefix`. A copy in another namespace has no owner
+/// reference either, but it still has the JAAS line.
 fn strimzi_user(secret: &Secret) -> Option<String> {
     let owner = secret.owner_references().iter().find(|owner| owner.kind == "KafkaUser");
-    let of_jaas = || {
+    let from_jaas = || {
         let line = decode(&secret.data.as_ref()?.get("sasl.jaas.config")?.0)?;
         Some(line.split_once("username=\"")?.1.split_once('"')?.0.to_owned())
     };
-    let of_name = || secret.labels().contains_key("strimzi.io/cluster").then(|| secret.name_any());
-    owner.map(|owner| owner.name.clone()).or_else(of_jaas).or_else(of_name)
+    let from_name = || secret.labels().contains_key("strimzi.io/cluster").then(|| secret.name_any());
+    owner.map(|owner| owner.name.clone()).or_else(from_jaas).or_else(from_name)
 }
 
-/// UTF-8, or UTF-16 as Windows PowerShell writes files, without the byte-order mark.
+/// Decodes UTF-8, or UTF-16 as written by Windows PowerShell, and strips the byte-order mark.
 fn decode(bytes: &[u8]) -> Option<String> {
     let wide = |bytes: &[u8], unit: fn([u8; 2]) -> u16| match bytes.as_chunks::<2>() {
         (pairs, []) => char::decode_utf16(pairs.iter().copied().map(unit)).collect::<Result<String, _>>().ok(),
@@ -50,7 +50,7 @@ fn decode(bytes: &[u8]) -> Option<String> {
     }
 }
 
-/// What is in one Secret, for the field that names it.
+/// One Secret, with the spec field that refers to it.
 pub struct Values {
     pub field: &'static str,
     pub secret: String,
@@ -67,7 +67,7 @@ impl Values {
     }
 
     fn decoded(&self, key: &str, if_binary: &'static str) -> Result<String, ConnectError> {
-        let value = self.contents.data.get(key).ok_or_else(|| self.without(key))?;
+        let value = self.contents.data.get(key).ok_or_else(|| self.missing_key(key))?;
         let text = decode(value).ok_or_else(|| self.unusable(key, if_binary))?;
         match text.trim_matches(['\n', '\r']) {
             "" => Err(self.unusable(key, "is empty")),
@@ -75,39 +75,43 @@ impl Values {
         }
     }
 
-    /// Spaces stay: they may be part of a password.
+    /// Keeps spaces, because they may be part of a password.
     pub fn line(&self, key: &str) -> Result<String, ConnectError> {
         let text = self.text(key)?;
-        match text.contains(['\n', '\r']) {
-            true => Err(self.unusable(key, "has several lines; it has to hold the value alone")),
-            false => Ok(text),
+        if text.contains(['\n', '\r']) {
+            return Err(self.unusable(key, "has several lines; it must hold only the value"));
         }
+        Ok(text)
     }
 
-    /// One of a few known words, in capitals and with underscores.
+    /// Reads an enum value, normalized to upper case with underscores.
     pub fn word(&self, key: &str) -> Result<String, ConnectError> {
         Ok(self.text(key)?.trim().trim_matches(['"', '\'']).to_ascii_uppercase().replace('-', "_"))
     }
 
     pub fn username(&self, key: &str) -> Result<String, ConnectError> {
-        self.contents.strimzi_user.clone().filter(|_| !self.has(key)).map_or_else(|| self.line(key), Ok)
+        match &self.contents.strimzi_user {
+            Some(user) if !self.has(key) => Ok(user.clone()),
+            _ => self.line(key),
+        }
     }
 
     pub fn ca(&self, key: &str) -> Result<String, ConnectError> {
         let pem = self.decoded(key, BINARY)?;
-        check_ca(&pem).map_err(|source| self.unfit(key, source))?;
+        check_ca(&pem).map_err(|source| self.tls_error(key, source))?;
         Ok(pem)
     }
 
-    /// Of all keys that are named like certificates. One that has none does not matter beside one that has.
+    /// Joins all keys that are named like certificate files. Keys without a certificate are ignored if another key has one.
     pub fn all_cas(&self) -> Result<String, ConnectError> {
-        let ending_in = |end| self.contents.data.keys().filter(|key| key.ends_with(end)).collect::<Vec<_>>();
+        let ending_in = |suffix| self.contents.data.keys().filter(|key| key.ends_with(suffix)).collect::<Vec<_>>();
         let keys = [".crt", ".pem", ".cer"].into_iter().map(ending_in).find(|keys| !keys.is_empty());
-        let mut all: Vec<_> = keys.ok_or_else(|| self.without("*.crt"))?.into_iter().map(|key| self.ca(key)).collect();
-        if all.iter().any(Result::is_ok) {
-            all.retain(|ca| !matches!(ca, Err(ConnectError::UseTls { source: TlsError::FindCertificate(_), .. })));
+        let mut cas: Vec<_> =
+            keys.ok_or_else(|| self.missing_key("*.crt"))?.into_iter().map(|key| self.ca(key)).collect();
+        if cas.iter().any(Result::is_ok) {
+            cas.retain(|ca| !matches!(ca, Err(ConnectError::UseTls { source: TlsError::FindCertificate(_), .. })));
         }
-        Ok(all.into_iter().collect::<Result<Vec<_>, _>>()?.join("\n"))
+        Ok(cas.into_iter().collect::<Result<Vec<_>, _>>()?.join("\n"))
     }
 
     pub fn identity(&self, certificates: &str, key: &str) -> Result<Identity, ConnectError> {
@@ -118,24 +122,26 @@ impl Values {
         match check_identity(&identity) {
             Ok(()) => Ok(identity),
             Err(source @ (TlsError::FindCertificate(_) | TlsError::ReadCertificate)) => {
-                Err(self.unfit(certificates, source))
+                Err(self.tls_error(certificates, source))
             }
-            Err(source) => Err(self.unfit(key, source)),
+            Err(source) => Err(self.tls_error(key, source)),
         }
     }
 
-    fn without(&self, key: &str) -> ConnectError {
-        let present: Vec<&str> = self.contents.data.keys().map(String::as_str).collect();
-        let present = match present.is_empty() {
-            // Whoever names a CA may have no right to look into the Secret, which may hold something else.
-            _ if self.field.ends_with("caSecret") || self.field == super::strimzi::FIELD => String::new(),
-            true => " (it has none)".into(),
-            false => format!(" (it has {})", present.join(", ")),
+    fn missing_key(&self, key: &str) -> ConnectError {
+        let keys: Vec<&str> = self.contents.data.keys().map(String::as_str).collect();
+        // A user who names a Secret as a CA may have no permission to read it, so its keys are not listed.
+        let present = if self.field.ends_with("caSecret") || self.field == super::strimzi::FIELD {
+            String::new()
+        } else if keys.is_empty() {
+            " (it has none)".into()
+        } else {
+            format!(" (it has {})", keys.join(", "))
         };
         ConnectError::FindKey { field: self.field, secret: self.secret.clone(), key: key.into(), present }
     }
 
-    fn unfit(&self, key: &str, source: TlsError) -> ConnectError {
+    fn tls_error(&self, key: &str, source: TlsError) -> ConnectError {
         ConnectError::UseTls { what: format!("{}: {key} of Secret {}", self.field, self.secret), source }
     }
 
@@ -150,7 +156,7 @@ mod tests {
 
     fn values() -> Values {
         let data: [(_, &[u8]); 4] =
-            [("password", b"geheim"), ("lines", b"geheim\nmore"), ("empty", b"\n"), ("bytes", b"\xff")];
+            [("password", b"hunter2"), ("lines", b"hunter2\nmore"), ("empty", b"\n"), ("bytes", b"\xff")];
         let data = Arc::new(data.into_iter().map(|(key, value)| (key.into(), value.into())).collect());
         Values {
             field: "spec.kafka.sasl.secret",
@@ -160,20 +166,20 @@ mod tests {
     }
 
     #[test]
-    fn what_is_wrong_with_a_secret_is_said_without_showing_it() {
-        assert_eq!(values().line("password"), Ok("geheim".into()));
+    fn errors_do_not_reveal_values() {
+        assert_eq!(values().line("password"), Ok("hunter2".into()));
         let table = [
             ("absent", "has no key absent (it has bytes, empty, lines, password)"),
             ("lines", "lines of Secret user has several lines"),
             ("empty", "empty of Secret user is empty"),
             ("bytes", "bytes of Secret user is not text"),
         ];
-        let of_ca = Values { field: "spec.kafka.tls.caSecret", ..values() };
-        assert!(of_ca.text("absent").unwrap_err().to_string().contains("has no key absent; add it"));
-        for (key, told) in table {
+        let ca_secret = Values { field: "spec.kafka.tls.caSecret", ..values() };
+        assert!(ca_secret.text("absent").unwrap_err().to_string().contains("has no key absent; add it"));
+        for (key, expected) in table {
             let text = values().line(key).unwrap_err().to_string();
-            assert!(text.contains(told) && text.starts_with("spec.kafka.sasl.secret: "), "{text}");
-            assert!(!text.contains("geheim"), "{text}");
+            assert!(text.contains(expected) && text.starts_with("spec.kafka.sasl.secret: "), "{text}");
+            assert!(!text.contains("hunter2"), "{text}");
         }
     }
 }

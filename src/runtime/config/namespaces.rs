@@ -1,4 +1,4 @@
-//! The namespaces that the operator is told to work in. A slip here leaves objects without a status, and nobody would know why.
+//! Validates `--namespaces`. A typo there would leave objects without a status and without an explanation.
 
 use super::Config;
 use crate::runtime::object::{self, Denial};
@@ -14,47 +14,53 @@ pub fn is_label(text: &str) -> bool {
 
 pub fn name(text: &str) -> Result<String, &'static str> {
     let text = text.trim();
-    let is_legal = text.len() <= 63 && is_label(text);
-    is_legal.then(|| text.into()).ok_or("a namespace's name has up to 63 lower-case letters, digits and '-'")
+    if text.len() > 63 || !is_label(text) {
+        return Err("a namespace name may have up to 63 lowercase letters, digits and '-'");
+    }
+    Ok(text.into())
 }
 
-/// What stands between two commas.
+/// Parses one entry of the comma-separated list.
 pub fn entry(text: &str) -> Result<String, String> {
     match text.trim() {
         "" => Ok(String::new()),
-        text => name(text).map_err(|rule| format!("{rule}; separate several by commas")),
+        text => name(text).map_err(|rule| format!("{rule}; separate namespaces with commas")),
     }
 }
 
 impl Config {
-    /// With each namespace once. A list that names none may come from an unset variable, and is not taken for all of them.
-    pub fn tidied(mut self) -> Result<Self, &'static str> {
+    /// Removes empty and duplicate namespaces. A list of only empty entries may come from an unset variable, so it is an error
+    /// rather than "all namespaces".
+    pub fn normalized(mut self) -> Result<Self, &'static str> {
         let is_limited = !self.namespaces.is_empty();
         self.namespaces.retain(|name| !name.is_empty());
         self.namespaces.sort();
         self.namespaces.dedup();
-        match is_limited && self.namespaces.is_empty() {
-            true => Err("--namespaces (REDRIVE_NAMESPACES) is empty: name some, or leave it out to work in all"),
-            false => Ok(self),
+        if is_limited && self.namespaces.is_empty() {
+            return Err(
+                "--namespaces (REDRIVE_NAMESPACES) is empty: list some namespaces, or omit it to watch all of them",
+            );
         }
+        Ok(self)
     }
 
-    /// No error, as a namespace may be made later.
+    /// Only warns, because a namespace may be created later.
     pub async fn warn_of_missing_namespaces(self, client: Client) {
         for namespace in &self.namespaces {
-            if let Some(doubt) = doubt(&client, namespace).await {
-                tracing::warn!("--namespaces names {namespace}, {doubt}");
+            if let Some(problem) = namespace_problem(&client, namespace).await {
+                tracing::warn!("--namespaces names {namespace}, {problem}");
             }
         }
     }
 }
 
-async fn doubt(client: &Client, namespace: &str) -> Option<String> {
+async fn namespace_problem(client: &Client, namespace: &str) -> Option<String> {
     const MISSING: &str = "which does not exist: create it, or correct the name";
     match object::get(&Api::<Namespace>::all(client.clone()), namespace).await {
-        Ok(found) => found.is_none().then(|| MISSING.into()),
-        Err(Denial::Trouble(why)) => Some(format!("of which the API server does not tell whether it exists: {why}")),
-        Err(Denial::Forbidden(_)) => match refusal_of_an_event(client, namespace).await? {
+        Ok(Some(_)) => None,
+        Ok(None) => Some(MISSING.into()),
+        Err(Denial::Trouble(reason)) => Some(format!("which could not be looked up: {reason}")),
+        Err(Denial::Forbidden(_)) => match dry_run_event_status(client, namespace).await? {
             404 => Some(MISSING.into()),
             403 => Some("which does not exist, or in which the operator has no Role".into()),
             _ => None,
@@ -62,11 +68,11 @@ async fn doubt(client: &Client, namespace: &str) -> Option<String> {
     }
 }
 
-/// The operator's role has no right on namespaces. But of an Event in a dry run the API server first checks the namespace.
-async fn refusal_of_an_event(client: &Client, namespace: &str) -> Option<u16> {
+/// The operator has no permission to read namespaces, but the API server checks the namespace first when it dry-runs an Event.
+async fn dry_run_event_status(client: &Client, namespace: &str) -> Option<u16> {
     let dry_run = PostParams { dry_run: true, ..PostParams::default() };
     match Api::<Event>::namespaced(client.clone(), namespace).create(&dry_run, &Event::default()).await {
-        Err(kube::Error::Api(answer)) => Some(answer.code),
+        Err(kube::Error::Api(status)) => Some(status.code),
         _ => None,
     }
 }

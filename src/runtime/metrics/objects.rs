@@ -1,4 +1,4 @@
-//! Figures of single objects. They are read from the statuses when Prometheus asks, so that none outlives its object.
+//! Per-object metrics. They are read from the statuses on each scrape, so that no series outlives its object.
 
 use crate::api::{Backlog, DLQReplay, ShareGroupDLQ, Time, conditions, outcome};
 use kube::ResourceExt;
@@ -14,22 +14,26 @@ use std::sync::Arc;
 
 pub type Stores<K> = Vec<Store<DeserializeGuard<K>>>;
 type Labels = Vec<(&'static str, String)>;
-type Figure = fn(&Backlog) -> Option<i64>;
+type BacklogValue = fn(&Backlog) -> Option<i64>;
 
-const OF_BACKLOG: [(&str, &str, Figure); 4] = [
-    ("backlog_messages", "Dead letters in the topic of a ShareGroupDLQ.", |of| Some(of.messages)),
-    ("open_messages", "Dead letters that are neither replayed nor dismissed.", |of| of.not_replayed),
-    ("oldest_open_timestamp_seconds", "When the oldest open one came.", |of| of.oldest_open_time.as_ref().map(seconds)),
-    ("open_expiry_timestamp_seconds", "From when retention may delete it.", |of| of.expiry_time.as_ref().map(seconds)),
+const BACKLOG_GAUGES: [(&str, &str, BacklogValue); 4] = [
+    ("backlog_messages", "Dead letters in the topic of a ShareGroupDLQ.", |backlog| Some(backlog.messages)),
+    ("open_messages", "Dead letters that are neither replayed nor dismissed.", |backlog| backlog.not_replayed),
+    ("oldest_open_timestamp_seconds", "When the oldest open dead letter was written.", |backlog| {
+        backlog.oldest_open_time.as_ref().map(seconds)
+    }),
+    ("open_expiry_timestamp_seconds", "When retention may delete the oldest open dead letter.", |backlog| {
+        backlog.expiry_time.as_ref().map(seconds)
+    }),
 ];
 
-const OF_CONDITIONS: [(&str, &str, &str); 3] = [
+const CONDITION_GAUGES: [(&str, &str, &str); 3] = [
     ("queue_ready", "1 while a ShareGroupDLQ is Ready, with the reason.", conditions::READY),
-    ("queue_degraded", "1 while a ShareGroupDLQ has warnings, with the gravest.", conditions::DEGRADED),
+    ("queue_degraded", "1 while a ShareGroupDLQ has warnings, with the most severe reason.", conditions::DEGRADED),
     ("queue_suspended", "1 while a ShareGroupDLQ is suspended.", conditions::SUSPENDED),
 ];
 
-/// What the controllers watch.
+/// The controllers' stores.
 #[derive(Debug, Default)]
 pub struct Watched {
     pub queues: Stores<ShareGroupDLQ>,
@@ -46,57 +50,65 @@ impl Objects {
 }
 
 impl Collector for Objects {
-    fn encode(&self, mut page: DescriptorEncoder) -> fmt::Result {
+    fn encode(&self, mut encoder: DescriptorEncoder) -> fmt::Result {
         let queues: Vec<_> = self.watched().queues.iter().flat_map(Store::state).collect();
         let replays: Vec<_> = self.watched().replays.iter().flat_map(Store::state).collect();
-        of_queues(&mut page, &readable(&queues))?;
-        of_replays(&mut page, &readable(&replays))
+        encode_queues(&mut encoder, &readable(&queues))?;
+        encode_replays(&mut encoder, &readable(&replays))
     }
 }
 
-fn readable<K>(all: &[Arc<DeserializeGuard<K>>]) -> Vec<&K> {
-    all.iter().filter_map(|object| object.0.as_ref().ok()).collect()
+fn readable<K>(objects: &[Arc<DeserializeGuard<K>>]) -> Vec<&K> {
+    objects.iter().filter_map(|object| object.0.as_ref().ok()).collect()
 }
 
-fn of_queues(page: &mut DescriptorEncoder, queues: &[&ShareGroupDLQ]) -> fmt::Result {
-    for (name, help, figure) in OF_BACKLOG {
-        gauge(page, name, help, queues.iter().filter_map(|queue| Some((named(queue), figure(backlog(queue)?)?))))?;
+fn encode_queues(encoder: &mut DescriptorEncoder, queues: &[&ShareGroupDLQ]) -> fmt::Result {
+    for (name, help, value) in BACKLOG_GAUGES {
+        gauge(
+            encoder,
+            name,
+            help,
+            queues.iter().filter_map(|queue| Some((queue_labels(queue), value(backlog(queue)?)?))),
+        )?;
     }
-    for (name, help, type_) in OF_CONDITIONS {
-        gauge(page, name, help, queues.iter().filter_map(|queue| condition(queue, type_)))?;
+    for (name, help, type_) in CONDITION_GAUGES {
+        gauge(encoder, name, help, queues.iter().filter_map(|queue| condition(queue, type_)))?;
     }
     Ok(())
 }
 
-/// While Kafka can't be looked at the status keeps old figures, which are not to be drawn as new ones.
+/// While Kafka is unreachable, the status keeps stale counts, which must not be exported as current.
 fn backlog(queue: &ShareGroupDLQ) -> Option<&Backlog> {
-    queue.status.as_ref()?.backlog.as_ref().filter(|_| conditions::is_true(queue.conditions(), conditions::SUPPORTED))
+    if !conditions::is_true(queue.conditions(), conditions::SUPPORTED) {
+        return None;
+    }
+    queue.status.as_ref()?.backlog.as_ref()
 }
 
 fn condition(queue: &ShareGroupDLQ, type_: &str) -> Option<(Labels, i64)> {
-    let told = conditions::find(queue.conditions(), type_)?;
-    let mut labels = named(queue);
-    // The encoder escapes nothing, and others may write a status too.
-    labels.push(("reason", told.reason.chars().filter(char::is_ascii_alphanumeric).collect()));
-    Some((labels, (told.status == "True").into()))
+    let condition = conditions::find(queue.conditions(), type_)?;
+    let mut labels = queue_labels(queue);
+    // The encoder does not escape label values, and another client could have written the status.
+    labels.push(("reason", condition.reason.chars().filter(char::is_ascii_alphanumeric).collect()));
+    Some((labels, (condition.status == "True").into()))
 }
 
-fn named(queue: &ShareGroupDLQ) -> Labels {
+fn queue_labels(queue: &ShareGroupDLQ) -> Labels {
     vec![("namespace", queue.namespace().unwrap_or_default()), ("name", queue.name_any())]
 }
 
-fn of_replays(page: &mut DescriptorEncoder, replays: &[&DLQReplay]) -> fmt::Result {
-    let mut ends = BTreeMap::<Labels, Vec<Option<i64>>>::new();
-    for (labels, end) in replays.iter().filter_map(|replay| state(replay)) {
-        ends.entry(labels).or_default().push(end);
+fn encode_replays(encoder: &mut DescriptorEncoder, replays: &[&DLQReplay]) -> fmt::Result {
+    let mut completions = BTreeMap::<Labels, Vec<Option<i64>>>::new();
+    for (labels, completion) in replays.iter().filter_map(|replay| state(replay)) {
+        completions.entry(labels).or_default().push(completion);
     }
-    let counts = ends.iter().map(|(labels, all)| (labels.clone(), all.len() as i64));
-    gauge(page, "replays", "DLQReplays of a ShareGroupDLQ, by state and reason.", counts)?;
-    let last = ends.into_iter().filter_map(|(labels, all)| Some((labels, all.into_iter().flatten().max()?)));
-    gauge(page, "replay_end_timestamp_seconds", "When the last of these ended.", last)
+    let counts = completions.iter().map(|(labels, times)| (labels.clone(), times.len() as i64));
+    gauge(encoder, "replays", "DLQReplays of a ShareGroupDLQ, by state and reason.", counts)?;
+    let last = completions.into_iter().filter_map(|(labels, times)| Some((labels, times.into_iter().flatten().max()?)));
+    gauge(encoder, "replay_end_timestamp_seconds", "When the latest DLQReplay with these labels finished.", last)
 }
 
-/// With the time of its end. It goes by the name of its ShareGroupDLQ: its own would make new series without end.
+/// Returns a replay's labels and completion time. The labels name its queue, because replay names would create unbounded series.
 fn state(replay: &DLQReplay) -> Option<(Labels, Option<i64>)> {
     let status = replay.status.as_ref()?;
     let reason = outcome::reason_of(&status.conditions)?;
@@ -110,13 +122,13 @@ fn state(replay: &DLQReplay) -> Option<(Labels, Option<i64>)> {
 }
 
 fn gauge(
-    page: &mut DescriptorEncoder,
+    encoder: &mut DescriptorEncoder,
     name: &str,
     help: &str,
-    all: impl Iterator<Item = (Labels, i64)>,
+    samples: impl Iterator<Item = (Labels, i64)>,
 ) -> fmt::Result {
-    let mut family = page.encode_descriptor(name, help, None, MetricType::Gauge)?;
-    for (labels, value) in all {
+    let mut family = encoder.encode_descriptor(name, help, None, MetricType::Gauge)?;
+    for (labels, value) in samples {
         family.encode_family(&labels)?.encode_gauge(&value)?;
     }
     Ok(())
