@@ -28,16 +28,16 @@ import org.apache.kafka.common.serialization.StringDeserializer;
 import org.apache.kafka.common.serialization.StringSerializer;
 
 /**
- * The shop of the demo: it produces orders, and its share group "orders" ships them or, while it is broken, rejects them.
+ * The demo's application. It produces orders, and its share group "orders" ships them, or rejects them while it is broken.
  *
- * <p>{@code Shop BOOTSTRAP} obeys the lines on stdin and ends each answer with a line "." on stdout:
+ * <p>{@code Shop BOOTSTRAP} runs the commands on stdin, and ends each response with a line "." on stdout:
  * <pre>
  * topic         creates the topic "orders" with 3 partitions
  * produce N     writes N orders to it
- * start broken  runs the consumer of the group "orders"; broken, it rejects every order
- * start fixed   ... fixed, it ships them
+ * start broken  starts a consumer that rejects every order
+ * start fixed   starts a consumer that ships every order
  * stop          stops it
- * topics        lists the topics and how many offsets of each are taken; the end of a transaction takes one too
+ * topics        lists the topics with their end offsets, which include transaction markers
  * report        counts what an independent consumer finds on the topic, and what was shipped
  * </pre>
  */
@@ -59,21 +59,21 @@ public final class Shop {
         Shop shop = new Shop(arguments[0]);
         var lines = new BufferedReader(new InputStreamReader(System.in, StandardCharsets.UTF_8));
         for (String line = lines.readLine(); line != null; line = lines.readLine()) {
-            System.out.println(shop.answer(line.strip()) + "\n.");
+            System.out.println(shop.respond(line.strip()) + "\n.");
         }
-        // A consumer that still runs must not keep the process.
+        // A running consumer must not keep the process alive.
         Runtime.getRuntime().halt(0);
     }
 
-    private String answer(String command) throws IOException {
+    private String respond(String command) throws IOException {
         try {
-            return obey(command.split(" +"));
+            return execute(command.split(" +"));
         } catch (Exception failure) {
             return "failed: " + failure;
         }
     }
 
-    private String obey(String[] words) throws Exception {
+    private String execute(String[] words) throws Exception {
         String command = String.join(" ", words);
         if (command.matches("produce \\d{1,6}")) {
             return produce(Integer.parseInt(words[1]));
@@ -85,7 +85,7 @@ public final class Shop {
             case "stop" -> stop();
             case "topics" -> topics();
             case "report" -> report();
-            default -> "failed: the shop knows these: produce N, start broken, start fixed, stop, topics, report";
+            default -> "failed: unknown command. Use: produce N, start broken, start fixed, stop, topics, report";
         };
     }
 
@@ -96,7 +96,7 @@ public final class Shop {
         return "topic " + TOPIC + " has " + PARTITIONS + " partitions";
     }
 
-    /** What topics there are, Kafka's own left out, and how far each has been written. */
+    /** Lists the topics, except Kafka's internal ones, with the sum of their end offsets. */
     private String topics() throws Exception {
         try (Admin admin = Admin.create(Map.of("bootstrap.servers", bootstrap))) {
             Map<TopicPartition, OffsetSpec> ends = new HashMap<>();
@@ -118,8 +118,8 @@ public final class Shop {
                 record.headers().add("tenant", "acme".getBytes(StandardCharsets.UTF_8));
                 sent.add(producer.send(record));
             }
-            for (Future<?> one : sent) {
-                one.get();
+            for (Future<?> future : sent) {
+                future.get();
             }
         }
         return count + " orders produced";
@@ -129,20 +129,20 @@ public final class Shop {
         stop();
         worker = new Worker(fixed);
         worker.start();
-        return "a " + (fixed ? "fixed" : "broken") + " consumer of group " + GROUP + " runs";
+        return "started a " + (fixed ? "fixed" : "broken") + " consumer in group " + GROUP;
     }
 
     private String stop() throws InterruptedException {
         if (worker == null) {
-            return "no consumer runs";
+            return "no consumer is running";
         }
         worker.stopping = true;
         worker.join();
         worker = null;
-        return "the consumer is stopped";
+        return "stopped the consumer";
     }
 
-    /** Ships or rejects what the share group gives it. */
+    /** Ships or rejects the records that the share group delivers. */
     private final class Worker extends Thread {
         private final boolean fixed;
         private volatile boolean stopping;
@@ -203,9 +203,9 @@ public final class Shop {
         }
     }
 
-    /** The orders on the topic by who sent them, read from its start to its end by a consumer without a group. */
+    /** Reads the whole topic without a group, and groups the orders by sender. */
     private Map<Origin, List<String>> count() {
-        Map<Origin, List<String>> found = new TreeMap<>();
+        Map<Origin, List<String>> orders = new TreeMap<>();
         Map<String, Object> settings = Map.of("bootstrap.servers", bootstrap, "isolation.level", "read_committed");
         try (var consumer = new KafkaConsumer<>(settings, new StringDeserializer(), new StringDeserializer())) {
             var partitions = consumer.partitionsFor(TOPIC).stream().map(info -> new TopicPartition(TOPIC, info.partition())).toList();
@@ -215,11 +215,11 @@ public final class Shop {
             Set<TopicPartition> unread = new HashSet<>(partitions);
             while (!unread.isEmpty()) {
                 for (var record : consumer.poll(Duration.ofMillis(100))) {
-                    found.computeIfAbsent(Origin.of(record), origin -> new ArrayList<>()).add(record.key());
+                    orders.computeIfAbsent(Origin.of(record), origin -> new ArrayList<>()).add(record.key());
                 }
                 unread.removeIf(partition -> consumer.position(partition) >= ends.get(partition));
             }
         }
-        return found;
+        return orders;
     }
 }

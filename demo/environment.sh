@@ -1,18 +1,18 @@
-# Starts and ends what the demo runs on: an API server, a Kafka broker, the shop and the operator. To be sourced.
-# Every process works in the folder $work, has its log there, and is listed in $work/pids.
+# Functions that start the demo's processes: an API server, a Kafka broker, the shop and the operator. Source this file.
+# Every process runs in the folder $work, logs there, and is listed in $work/pids.
 # shellcheck shell=bash
 
 repo=$(cd "$(dirname "${BASH_SOURCE[0]}")/.." && pwd)
 cache=${REDRIVE_CACHE:-$repo/.cache}
 kafka=$cache/kafka
 programs=$(cd "$repo" && realpath -m "${CARGO_TARGET_DIR:-target}/debug")
-# Short: the path of a Unix socket ends at 107 bytes.
+# The path is short because a Unix socket's path is limited to 107 bytes.
 work=$(mktemp -d /tmp/redrive-demo.XXXXXX)
 jvm=(java -Xmx256m -XX:+UseSerialGC -XX:TieredStopAtLevel=1 "-Dlog4j2.configurationFile=$kafka/log4j2.yaml" -Dlog.level=WARN)
 
 export PATH=$cache/cluster/bin:$programs:$PATH KUBECONFIG=$work/cluster/kubeconfig
 
-# start NAME COMMAND...: in the background. Its stdin is a pipe that stays open, NAME.in; its answers are in NAME.out.
+# start NAME COMMAND...: runs COMMAND in the background. It reads the FIFO NAME.in and writes to NAME.out.
 start() {
   local name=$1
   shift
@@ -21,7 +21,7 @@ start() {
   echo "$! $name" >>"$work/pids"
 }
 
-# await NAME TEXT: until the process has said so.
+# await NAME TEXT: waits until the process has printed TEXT.
 await() {
   local pid
   pid=$(sed -n "s/ $1\$//p" "$work/pids")
@@ -35,7 +35,7 @@ await() {
   return 1
 }
 
-# Two neighbouring ports that nobody listens on, below those that the system gives to outgoing connections.
+# Prints the first of two adjacent free ports, below the ephemeral range.
 free_ports() {
   local port
   while port=$((20000 + RANDOM % 10000)); do
@@ -50,7 +50,7 @@ start_cluster() {
   start cluster "$cache/cluster/bin/testcluster" --dir "$work/cluster"
 }
 
-# One node, formatted as new clusters are. What is set is what a single node needs; the rest is Kafka's default.
+# Starts a single-node cluster. Apart from what one node requires, it has Kafka's default settings.
 start_broker() { # HOST:PORT
   local bootstrap=$1 port=${1#*:}
   cat >"$work/broker.properties" <<P
@@ -74,7 +74,7 @@ start_shop() { # HOST:PORT
   start shop "${jvm[@]}" -cp "$kafka/libs/*" "$repo/demo/Shop.java" "$1"
 }
 
-# There is no kubelet here, so no pod runs: the operator runs as a process, with the rights of its ServiceAccount and no others.
+# Without a kubelet no pod can run, so the operator runs as a process, with only the permissions of its ServiceAccount.
 start_operator() {
   local server
   server=$(kubectl config view -o jsonpath='{.clusters[0].cluster.server}')

@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
-# The story of Redrive on a real API server and a real Kafka broker, in under two minutes.
-# KEEP=1 leaves all of it running at the end.
+# Runs an incident on a real API server and a real Kafka broker, in under two minutes.
+# KEEP=1 leaves everything running at the end.
 set -euo pipefail
 cd "$(dirname "$0")/.."
 # shellcheck source=demo/environment.sh
@@ -27,7 +27,7 @@ until_backlog() {
   kubectl -n shop wait sharegroupdlq/orders "--for=jsonpath={.status.backlog.messages}=$1" --timeout=60s >/dev/null
 }
 until_condition() { kubectl -n shop wait "$1" "--for=condition=$2" --timeout=90s >/dev/null; }
-# The story has to come true.
+# The demo fails if a result differs from what its text says.
 expect() {
   [ "$1" = "$2" ] || { echo "expected $2, found $1" >&2; return 1; }
 }
@@ -54,11 +54,11 @@ show "sed s/kafka.shop.svc:9092/$bootstrap/ manifests/examples/sharegroupdlq.yam
 until_condition sharegroupdlq/orders Ready
 show kubectl -n shop get sharegroupdlq
 
-chapter "3. A bad day: 120 orders, and a consumer with a bug that rejects each of them"
+chapter "3. An incident: a consumer with a bug rejects all 120 orders"
 shop produce 120
 shop start broken
 until_backlog 120
-say "On call, somebody stops the consumer, and looks:"
+say "The on-call engineer stops the consumer and inspects the queue:"
 shop stop
 show kubectl redrive -A
 show kubectl redrive messages orders -n shop --limit 3
@@ -66,26 +66,26 @@ show kubectl redrive message orders "$(kubectl redrive messages orders -n shop -
 
 chapter "4. What would a replay do? A preview changes nothing"
 show kubectl redrive preview orders -n shop | tee "$work/preview"
-say "The topics are as they were, and there is no other:"
+say "No topic was created or written to:"
 shop topics
 
-chapter "5. The consumer is started again, but the bug is still there. The replay goes ahead: a canary"
+chapter "5. The consumer restarts with the bug still there. The replay's canary catches it"
 shop start broken
 code=0
 show "$(grep -o 'kubectl redrive start .*' "$work/preview")" || code=$?
 expect "exit code $code" "exit code 2"
 until_backlog 130
 
-chapter "6. The bug is fixed: the rest, with those that came back"
+chapter "6. The bug is fixed. Replay the rest, including the messages that returned"
 shop start fixed
 show "kubectl redrive rest orders -n shop --reason 'fixed in 1.4.2' --yes"
 
 chapter "7. What an independent consumer finds on the topic"
 shop report | tee "$work/report"
 expect "$(tail -n 1 "$work/report")" "shipped: 120 of 120 orders, 0 of them twice"
-say "No order was shipped twice, and none is missing: the ten of the first canary came back, and were sent again once the bug was fixed."
+say "Every order was shipped exactly once. The ten in the first canary returned, and were sent again after the fix."
 
-chapter "8. What was done and why, and the events"
+chapter "8. The audit log and the Events"
 show kubectl redrive log -n shop
 show "kubectl -n shop get events --sort-by=.metadata.creationTimestamp \\
     -o custom-columns=OBJECT:.involvedObject.name,TYPE:.type,REASON:.reason,MESSAGE:.message | cut -c 1-120"
@@ -94,19 +94,19 @@ chapter "Done in $SECONDS s"
 if [ -n "${KEEP:-}" ]; then
   trap - EXIT
   cat <<HELP
-All of it goes on running. To look around and try more:
+Everything is still running. To explore:
     export KUBECONFIG=$KUBECONFIG PATH=$cache/cluster/bin:$programs:\$PATH
     kubectl redrive show orders -n shop
     kubectl redrive dashboard
     demo/shop.sh $work start broken; demo/shop.sh $work produce 50; kubectl -n shop get sharegroupdlq --watch
     demo/shop.sh $work start fixed; kubectl redrive replay orders -n shop
     demo/shop.sh $work report
-Kafka is at $bootstrap. Its own tools, as kafka-topics.sh and kafka-console-consumer.sh, are there as Java classes (others: ConfigCommand,
-consumer.ConsoleShareConsumer, consumer.group.ShareGroupCommand):
+Kafka is at $bootstrap. Its command-line tools are available as Java classes (also ConfigCommand, consumer.ConsoleShareConsumer and
+consumer.group.ShareGroupCommand):
     java -cp '$kafka/libs/*' org.apache.kafka.tools.TopicCommand --bootstrap-server $bootstrap --list
     java -cp '$kafka/libs/*' org.apache.kafka.tools.consumer.ConsoleConsumer --bootstrap-server $bootstrap --topic orders --from-beginning
-The operator's metrics: curl $(sed -n 's/.*redrive starts.* address=\([0-9.:]*\).*/\1/p' "$work/operator.log")/metrics
-The logs are in $work, the operator's is operator.log. To stop it, and delete them:
+The operator's metrics: curl $(sed -n 's/.*starting redrive.* address=\([0-9.:]*\).*/\1/p' "$work/operator.log")/metrics
+The logs are in $work; the operator's is operator.log. To stop the demo and delete them:
     demo/stop.sh $work
 HELP
 fi

@@ -1,6 +1,6 @@
 #!/bin/sh
 # apply.sh [--context NAME] [--kubeconfig FILE]: installs or upgrades Redrive without Helm.
-# Kustomize can't ask the API server whether it takes the policy that records who started a replay. This does.
+# It adds the policy that records who started a replay if the API server supports it, which kustomize can't detect.
 set -eu
 here=$(dirname "$0")
 group=admissionregistration.k8s.io

@@ -5,7 +5,7 @@ metadata:
   namespace: redrive-system
   labels: {app.kubernetes.io/name: redrive}
 spec:
-  # One acts, by a Lease; the other takes over when it goes.
+  # One replica is the leader. The other takes over if it fails.
   replicas: 2
   selector:
     matchLabels: {app.kubernetes.io/name: redrive}
@@ -17,7 +17,7 @@ spec:
       securityContext:
         runAsNonRoot: true
         seccompProfile: {type: RuntimeDefault}
-      # Not both on one node, where there are others.
+      # Prefer different nodes for the replicas.
       topologySpreadConstraints:
       - maxSkew: 1
         topologyKey: kubernetes.io/hostname
@@ -33,9 +33,9 @@ spec:
         livenessProbe:
           httpGet: {path: /healthz, port: http}
           periodSeconds: 10
-          # A restart interrupts replays, so a pod that is only short of processor time gets longer than the default second.
+          # A restart interrupts replays, so a CPU-starved pod gets longer than the default of one second.
           timeoutSeconds: 5
-        # Ready: the CRDs are there and the API server answers. Kafka plays no part, and neither does who leads.
+        # A pod is ready when the CRDs exist and the API server responds, regardless of Kafka and of leadership.
         readinessProbe:
           httpGet: {path: /readyz, port: http}
           periodSeconds: 5

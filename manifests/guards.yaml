@@ -1,4 +1,4 @@
-# Keeps one of the two pods through a drain. With a single replica it does not hold the drain up.
+# Keeps one of the two pods running during a drain. With a single replica, it doesn't block the drain.
 apiVersion: policy/v1
 kind: PodDisruptionBudget
 metadata:
@@ -7,12 +7,12 @@ metadata:
   labels: {app.kubernetes.io/name: redrive}
 spec:
   maxUnavailable: 1
-  # Else a drain waits for ever for pods that run but are not ready, as they are while the CRDs are missing.
+  # Otherwise a drain waits forever for pods that are running but unready, as they are while the CRDs are missing.
   unhealthyPodEvictionPolicy: AlwaysAllow
   selector:
     matchLabels: {app.kubernetes.io/name: redrive}
 ---
-# Lets in only what comes for probes and metrics. The operator's own calls are not limited.
+# Allows ingress only to the port for probes and metrics. Egress is not restricted.
 apiVersion: networking.k8s.io/v1
 kind: NetworkPolicy
 metadata:

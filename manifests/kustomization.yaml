@@ -1,4 +1,4 @@
-# The operator and all it needs: kubectl apply --server-side -k manifests
+# Installs the operator and everything that it needs: kubectl apply --server-side -k manifests
 apiVersion: kustomize.config.k8s.io/v1beta1
 kind: Kustomization
 resources:
@@ -9,12 +9,12 @@ resources:
 - service.yaml
 - guards.yaml
 - policies.yaml
-# Records who started a replay. apply.sh adds it where the API server takes it; from Kubernetes 1.36 on it can stand here:
+# Records who started a replay. apply.sh adds it if the API server supports it. From Kubernetes 1.36 on, you can uncomment it:
 # - asker.yaml
-# So that a namePrefix or nameSuffix of yours does not part the policies from their bindings, which would switch them off.
+# Keeps the policies attached to their bindings if you set a namePrefix or nameSuffix. Otherwise they would stop applying.
 configurations:
 - names.yaml
-# The image as your registry names it.
+# Set this to the image in your registry.
 images:
 - name: redrive
   newName: redrive

@@ -1,4 +1,4 @@
-# Where kustomize has to put the new name of a policy that is renamed.
+# Tells kustomize which fields refer to a policy by name.
 nameReference:
 - kind: ValidatingAdmissionPolicy
   group: admissionregistration.k8s.io

@@ -11,41 +11,40 @@ metadata:
   name: redrive
   labels: {app.kubernetes.io/name: redrive}
 rules:
-# To know what is declared, in every namespace. patch: the finalizer of those with deletionPolicy: Delete. Nothing else of
-# them is written, but for their status.
+# To watch the queues in all namespaces. patch is only for the finalizer of those with deletionPolicy: Delete.
 - apiGroups: [redrive.dev]
   resources: [sharegroupdlqs]
   verbs: [get, list, watch, patch]
-# To connect to Kafka as ShareGroupDLQs say: by the name that spec.kafka has, in the object's own namespace. Never listed, never
-# watched. Where no spec.kafka names a Secret this rule can go; or give it in single namespaces, by a Role.
+# To read the Secrets that spec.kafka names, in the object's own namespace. They are never listed or watched. Remove this rule if no
+# queue uses a Secret, or replace it with a Role in each namespace that does.
 - apiGroups: [""]
   resources: [secrets]
   verbs: [get]
-# To find the address of a Strimzi cluster, where spec.kafka.strimziCluster names one.
+# To find the address of the Strimzi cluster in spec.kafka.strimziCluster.
 - apiGroups: [kafka.strimzi.io]
   resources: [kafkas]
   verbs: [get]
-# To make, look at, change and delete the KafkaTopic of a dead-letter topic, by its name, where spec.topic.provisioner is
-# KafkaTopic. create and patch: both are needed to apply one that is not there. Never listed, never watched.
+# To manage a dead-letter topic's KafkaTopic for spec.topic.provisioner: KafkaTopic. Applying a new one needs both create and patch.
+# KafkaTopics are never listed or watched.
 - apiGroups: [kafka.strimzi.io]
   resources: [kafkatopics]
   verbs: [get, create, patch, delete]
-# To know whether the namespace goes of an object that waits for Kafka to be deleted.
+# To detect that a namespace is being deleted while a finalizer waits for Kafka.
 - apiGroups: [""]
   resources: [namespaces]
   verbs: [get]
-# To know what is asked for. delete: what has outlived its ttlSecondsAfterFinished, and old queries.
+# To watch replays and queries. delete is for old queries and for replays past their ttlSecondsAfterFinished.
 - apiGroups: [redrive.dev]
   resources: [dlqreplays, dlqqueries]
   verbs: [get, list, watch, delete]
-# To tell what was found and done.
+# To write statuses.
 - apiGroups: [redrive.dev]
   resources: [sharegroupdlqs/status, dlqreplays/status]
   verbs: [patch]
 - apiGroups: [redrive.dev]
   resources: [dlqqueries/status]
   verbs: [patch, update]
-# To tell the main turns in the object's namespace. patch: the same again counts up one Event.
+# To publish Events. patch increments the count of a repeated Event.
 - apiGroups: [events.k8s.io]
   resources: [events]
   verbs: [create, patch]
@@ -71,11 +70,11 @@ metadata:
   namespace: redrive-system
   labels: {app.kubernetes.io/name: redrive}
 rules:
-# To make the Lease that decides which process acts. A rule for create can't name the object.
+# To create the Lease for leader election. A rule for create can't name the object.
 - apiGroups: [coordination.k8s.io]
   resources: [leases]
   verbs: [create]
-# To take, renew and give back that one Lease.
+# To acquire, renew and release that Lease.
 - apiGroups: [coordination.k8s.io]
   resources: [leases]
   resourceNames: [redrive]

@@ -1,4 +1,4 @@
-# For Prometheus: /metrics of each pod.
+# Exposes each pod's /metrics to Prometheus.
 apiVersion: v1
 kind: Service
 metadata:

@@ -4,7 +4,7 @@ description: Operator for the dead-letter queues of Kafka share groups, and for 
 type: application
 version: 0.1.0
 appVersion: 0.1.0
-# Server-side apply of CRDs with CEL rules, and Events and Leases as they are used.
+# The chart relies on CEL rules in CRDs and on ValidatingAdmissionPolicy.
 kubeVersion: ">=1.30.0-0"
 keywords: [kafka, dead-letter-queue, share-groups, operator]
 annotations:

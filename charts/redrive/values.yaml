@@ -1,36 +1,36 @@
-# A section with nothing under it has its defaults. docs/how-to/install.md has examples.
+# An empty section keeps its defaults. docs/how-to/install.md has examples.
 
 image:
-  # Required: there is no published image, so build and push your own.
+  # Required. There is no published image, so build and push your own.
   repository: ""
-  # Absent: the chart's appVersion.
+  # Defaults to the chart's appVersion.
   tag: ""
-  # Wins over the tag: sha256:...
+  # Overrides the tag, for example sha256:...
   digest: ""
   pullPolicy: IfNotPresent
 imagePullSecrets: []
 
-# In place of "redrive" in names and in the label app.kubernetes.io/name.
+# Replaces "redrive" in object names and in the label app.kubernetes.io/name.
 nameOverride: ""
-# What the names of all objects begin with. Absent: the release's name, with "redrive" in it.
+# The prefix of all object names. Defaults to the release name, combined with "redrive".
 fullnameOverride: ""
-# For every object, pods included.
+# Added to every object, including pods.
 commonLabels: {}
 commonAnnotations: {}
 
-# One acts, by a Lease; the others take over when it goes.
+# One replica is the leader. The others take over if it fails.
 replicas: 2
 
-# Namespaces whose ShareGroupDLQs and DLQReplays are worked on. None: all of them, which takes a ClusterRole. Named ones must
-# exist, and get a Role each; then there is no ClusterRole for the operator. Before one of them is deleted, delete the objects
-# there, or it hangs (docs/how-to/replay.md, "Cleaning up"). Back to all of them: --set-json 'watchNamespaces=[]'.
+# Namespaces to watch. If empty, the operator watches all namespaces and gets a ClusterRole. Otherwise it gets a Role in each listed
+# namespace, which must exist. Delete Redrive's objects in such a namespace before you delete the namespace, or the deletion hangs
+# (docs/how-to/replay.md, "Cleaning up"). To watch all namespaces again: --set-json 'watchNamespaces=[]'.
 watchNamespaces: []
 
 # Install the CRDs with the chart, and keep them when it is uninstalled.
 crds:
   install: true
 
-# The operator's flags (redrive run --help). Absent: the operator's own default.
+# The operator's flags (redrive run --help). A missing value uses the operator's default.
 operator:
   ledgerTopic: redrive.ledger
   ledgerPartitions: 8
@@ -39,44 +39,44 @@ operator:
   resyncSeconds: 60
   leaseSeconds: 15
   logFormat: json
-  # What is logged: redrive=debug for more. Absent: info.
+  # The log filter, for example redrive=debug. Defaults to info.
   log: ""
 
-# Added to the operator's container and pod, as Kubernetes writes them.
+# Added to the operator's container and pod, in Kubernetes' own format.
 extraArgs: []
 extraEnv: []
 extraVolumes: []
 extraVolumeMounts: []
 
 serviceAccount:
-  # With false, name one that exists. It still gets the operator's rights.
+  # If false, set `name` to an existing ServiceAccount. It is still granted the operator's permissions.
   create: true
-  # Absent: the release's name.
+  # Defaults to the prefix of the object names.
   name: ""
   annotations: {}
 
-# Secrets with credentials for Kafka are read in the namespaces of the objects that name them. Set to false where no object names
-# one, or where you give that right yourself.
+# Lets the operator get Secrets, which it reads only in the namespace of the object that refers to them. Set this to false if no
+# object refers to a Secret, or if you grant the permission yourself.
 readSecrets: true
 
-# The right to write Strimzi's KafkaTopics, which spec.topic.provisioner: KafkaTopic needs.
+# Lets the operator write Strimzi KafkaTopics, which spec.topic.provisioner: KafkaTopic requires.
 topicOperator:
   enabled: true
 
-# Who may preview and replay is decided by verbs of their own (docs/how-to/permissions.md), by admission policies of the API server. Without
-# them, who may write a DLQReplay may replay.
+# Admission policies that require dedicated RBAC verbs to preview and replay (docs/how-to/permissions.md). Without them, any user who
+# can write a DLQReplay can replay.
 policies:
   enabled: true
-  # Whoever may write statuses in all namespaces is taken for the operator, whatever its ServiceAccount is called: for manifests
-  # that are changed after they were rendered.
+  # Treats any ServiceAccount that may write statuses in all namespaces as the operator. Use this if a tool renames the
+  # ServiceAccount after the chart is rendered.
   anyName: false
 
-# Unlike other sections, null or empty means no requests and no limits.
+# Unlike in other sections, null or empty here means no requests and no limits.
 resources:
   requests: {cpu: 50m, memory: 128Mi}
   limits: {memory: 512Mi}
 
-# Yours are merged with these. Set a field to null to remove it.
+# Your values are merged with these. Set a field to null to remove it.
 podSecurityContext:
   runAsNonRoot: true
   seccompProfile: {type: RuntimeDefault}
@@ -92,15 +92,15 @@ tolerations: []
 affinity: {}
 priorityClassName: ""
 
-# Keeps one of the pods through a drain; made where there are at least two.
+# Keeps one pod running during a drain. Created only with two or more replicas.
 podDisruptionBudget:
   enabled: true
 
-# Lets in only what comes for the probes and figures. What the operator asks itself (the API server, Kafka) is not limited.
+# Allows ingress only to the port for probes and metrics. Egress to the API server and Kafka is not restricted.
 networkPolicy:
   enabled: true
 
-# For the Prometheus operator, whose CRDs must be there. Enable one of the two.
+# These require the Prometheus operator's CRDs. Enable only one of the two.
 serviceMonitor:
   enabled: false
   interval: 30s
@@ -114,12 +114,12 @@ podMonitor:
   relabelings: []
   metricRelabelings: []
 
-# The web dashboard as a Deployment. It has no rights of its own: it acts with each user's token (docs/reference/dashboard.md).
+# Runs the web dashboard as a Deployment. It has no permissions of its own, and uses each user's token (docs/reference/dashboard.md).
 dashboard:
   enabled: false
-  # The names by which browsers reach it, like redrive.example.com. localhost always works, for kubectl port-forward.
+  # The host names that browsers use, such as redrive.example.com. localhost always works, for kubectl port-forward.
   hosts: []
-  # The header in which a login proxy brings the user's token.
+  # The header in which an authenticating proxy passes the user's token.
   tokenHeader: Authorization
   # Shown on each page.
   clusterName: ""
@@ -131,11 +131,11 @@ dashboard:
 # Alerts, for the Prometheus operator (docs/monitoring.md).
 prometheusRule:
   enabled: false
-  # Of the PrometheusRule, by which Prometheus finds it.
+  # Labels on the PrometheusRule, by which Prometheus selects it.
   labels: {}
-  # Of each alert.
+  # Labels added to each alert.
   alertLabels: {}
-  # Names of alerts to leave out.
+  # Names of alerts to disable.
   disabled: []
   # Alert when a dead letter has been open this long.
   openForSeconds: 14400
@@ -146,7 +146,7 @@ prometheusRule:
 # A ConfigMap for Grafana's sidecar.
 grafanaDashboard:
   enabled: false
-  # Absent: the release's.
+  # Defaults to the release's namespace.
   namespace: ""
   labels: {grafana_dashboard: "1"}
   annotations: {}

@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Prints the health checks and actions beside it as a patch for Argo CD's ConfigMap argocd-cm.
+# Prints the health checks and actions in this folder as a patch for Argo CD's ConfigMap argocd-cm.
 set -euo pipefail
 cd "$(dirname "$0")/resource_customizations/redrive.dev"
 indent() { sed "/./s/^/$(printf "%$1s")/" "$2"; }

@@ -1,5 +1,5 @@
-# The Kafka user that strimzi.yaml names, with the rights that docs/how-to/connections.md lists: for a share group orders that reads the
-# topic orders. It goes beside the Kafka resource, whose spec.kafka.authorization has type: simple.
+# The Kafka user for strimzi.yaml, with the ACLs from docs/how-to/connections.md for a share group "orders" that reads the topic
+# "orders". Create it in the namespace of the Kafka resource, whose spec.kafka.authorization must have type: simple.
 apiVersion: kafka.strimzi.io/v1        # v1beta2 before Strimzi 0.49
 kind: KafkaUser
 metadata:

@@ -1,4 +1,4 @@
-# A dead-letter topic behind TLS and tokens of an authorization server (OAUTHBEARER, by client credentials).
+# A dead-letter queue on a cluster with TLS and OAuth (OAUTHBEARER with client credentials).
 apiVersion: v1
 kind: Secret
 metadata:
@@ -24,5 +24,5 @@ spec:
         scope: kafka
   groupId: orders
   topic:
-    # Without it the topic is made only while the brokers create dead-letter topics by themselves, which by default they don't.
+    # Without this, the topic is created only if the brokers auto-create dead-letter topics, which is off by default.
     create: Always

@@ -1,4 +1,4 @@
-# What would a replay of everything not replayed yet do? Nothing is changed by asking.
+# Previews a replay of all open messages. A preview changes nothing.
 # Its status ends with the command that starts it: kubectl -n shop describe dlqreplay orders-first
 apiVersion: redrive.dev/v1alpha1
 kind: DLQReplay

@@ -1,4 +1,4 @@
-# How many messages are open, and why did they fail? The operator deletes this a minute after its answer:
+# Counts the open messages by cause. The operator deletes the query one minute after it has written the result:
 # kubectl -n shop get dlqquery orders-causes -o jsonpath={.status.answer}
 apiVersion: redrive.dev/v1alpha1
 kind: DLQQuery

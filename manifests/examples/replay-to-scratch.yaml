@@ -1,7 +1,7 @@
-# A preview of sending the ten oldest dead letters to another topic, all at once and unwatched: for looking at them. Start it
+# Previews sending the ten oldest dead letters to another topic for inspection, all at once and without a canary. Start it
 # with kubectl -n shop patch dlqreplay orders-scratch --field-manager=redrive-cli --type merge -p '{"spec":{"action":"Replay"}}'.
-# The topic has to exist. To try a fix there with a canary, leave strategy out and name the share group that reads the topic
-# in target.groupId; it needs a dead-letter topic of its own, so that a failure is seen.
+# The topic must exist. To try a fix there with a canary, omit strategy and set target.groupId to the share group that reads the
+# topic. That group needs its own dead-letter topic, so that Redrive can see failures.
 apiVersion: redrive.dev/v1alpha1
 kind: DLQReplay
 metadata:

@@ -1,4 +1,4 @@
-# Dead letters of the share group orders on a cluster with TLS and SCRAM. The Secrets come first:
+# A dead-letter queue on a cluster with TLS and SCRAM. Create the Secrets first:
 #   kubectl create secret generic kafka-ca --from-file=ca.crt
 #   kubectl create secret generic redrive-user --from-literal=username=redrive --from-literal=password=...
 apiVersion: redrive.dev/v1alpha1

@@ -9,10 +9,10 @@ spec:
     bootstrapServers: kafka.shop.svc:9092
   groupId: orders
   topic:
-    # Without it the topic is made only while the brokers create dead-letter topics by themselves, which by default they don't.
+    # Without this, the topic is created only if the brokers auto-create dead-letter topics, which is off by default.
     create: Always
   groupConfig:
-    # The group's first consumer begins at the oldest record. By default it would skip what was sent before it came.
+    # The group's first consumer starts at the oldest record. By default it would skip everything produced before it joined.
     share.auto.offset.reset: earliest
     # Replays are sent in transactions. Without this, kafka-console-share-consumer.sh stalls after the first.
     share.isolation.level: read_committed

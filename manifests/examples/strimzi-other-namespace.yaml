@@ -1,4 +1,4 @@
-# Dead letters of the share group orders, on a Strimzi cluster in the namespace kafka. Its owner has to allow this namespace:
+# A dead-letter queue on a Strimzi cluster in the namespace "kafka". The cluster's owner must allow this namespace:
 #   kubectl -n kafka annotate kafka my-cluster redrive.dev/allowed-namespaces=shop
 apiVersion: redrive.dev/v1alpha1
 kind: ShareGroupDLQ

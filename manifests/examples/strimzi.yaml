@@ -1,5 +1,5 @@
-# Dead letters of the share group orders on the Kafka cluster my-cluster of Strimzi, whose Topic Operator makes their topic.
-# Both are in the namespace of the Kafka resource, and so is the KafkaUser redrive of kafkauser.yaml.
+# A dead-letter queue on the Strimzi cluster my-cluster, whose Topic Operator creates the topic. This object and the KafkaUser from
+# kafkauser.yaml go into the namespace of the Kafka resource.
 apiVersion: redrive.dev/v1alpha1
 kind: ShareGroupDLQ
 metadata:
@@ -13,7 +13,7 @@ spec:
   groupId: orders
   topic:
     provisioner: KafkaTopic
-    # Without it the topic is made only while the brokers create dead-letter topics by themselves, which by default they don't.
+    # Without this, the topic is created only if the brokers auto-create dead-letter topics, which is off by default.
     create: Always
     partitions: 3
     replicationFactor: 3

@@ -1,12 +1,12 @@
 {{/*
-Puts back the defaults that Helm leaves out: of a section with nothing under it, and of values newer than the release under
---reuse-values. Every template begins with this. files/defaults.yaml is values.yaml, which templates can't read.
+Restores the defaults that Helm drops: those of an empty section, and those added since the installed release when upgrading with
+--reuse-values. Every template includes this first. files/defaults.yaml is a copy of values.yaml, which templates can't read.
 */}}
 {{- define "redrive.defaults" -}}
 {{- include "redrive.fill" (list .Values (omit (.Files.Get "files/defaults.yaml" | fromYaml) "resources")) -}}
 {{- end }}
 
-{{/* Null keeps its meaning, "leave it out", for the operator's resources and for single entries of the sections named here. */}}
+{{/* Null still means "omit" for the operator's resources, and for single entries of the sections listed here. */}}
 {{- define "redrive.fill" -}}
 {{- $values := first . }}
 {{- range $key, $default := last . }}

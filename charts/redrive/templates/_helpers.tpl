@@ -1,4 +1,4 @@
-{{/* The name of everything the chart makes: the release's, with redrive in it. */}}
+{{/* The prefix of all object names: the release name, combined with "redrive". */}}
 {{- define "redrive.name" -}}
 {{- $app := .Values.nameOverride | default "redrive" }}
 {{- if .Values.fullnameOverride }}{{ .Values.fullnameOverride }}
@@ -12,8 +12,8 @@
 {{- end }}
 
 {{/*
-Only where Helm sees the cluster is the repository asked for: what `helm template` prints may get its image later, from kustomize.
-A release that runs the image `redrive` already goes on with it.
+The repository is required only when Helm can see the cluster, because kustomize may set the image in `helm template` output later.
+A release that already runs the image `redrive` keeps it.
 */}}
 {{- define "redrive.image" -}}
 {{- if not .Values.image.repository }}
@@ -33,7 +33,7 @@ app.kubernetes.io/name: {{ .Values.nameOverride | default "redrive" | quote }}
 app.kubernetes.io/instance: {{ .Release.Name | quote }}
 {{- end }}
 
-{{/* Flux adds `+` and a digest to the version, which no label takes. */}}
+{{/* Flux appends `+` and a digest to the version, and `+` is not valid in a label. */}}
 {{- define "redrive.labels" -}}
 {{ include "redrive.selector" . }}
 app.kubernetes.io/version: {{ .Chart.AppVersion | quote }}
@@ -46,13 +46,13 @@ helm.sh/chart: {{ printf "%s-%s" .Chart.Name .Chart.Version | replace "+" "_" | 
 {{ include "redrive.metadataWith" (list . dict dict) }}
 {{- end }}
 
-{{/* The same with more, which win: (list $ LABELS ANNOTATIONS). */}}
+{{/* Labels and annotations, with extra ones that take precedence: (list $ LABELS ANNOTATIONS). */}}
 {{- define "redrive.metadataWith" -}}
 {{- $labels := merge dict (index . 1) (include "redrive.labels" (first .) | fromYaml) }}
 {{- include "redrive.plainMetadataWith" (list (first .) $labels (last .)) }}
 {{- end }}
 
-{{/* Both without Helm's labels, for pods and for what manifests/ is made from. */}}
+{{/* Variants without Helm's labels, for pods and for the templates that manifests/ is rendered from. */}}
 {{- define "redrive.plainMetadata" -}}
 {{ include "redrive.plainMetadataWith" (list . dict dict) }}
 {{- end }}
@@ -66,7 +66,7 @@ annotations: {{- toYaml . | nindent 2 }}
 {{- end }}
 {{- end }}
 
-{{/* What the operator may do with the objects it works on, in whatever namespaces. */}}
+{{/* The operator's permissions in the watched namespaces. */}}
 {{- define "redrive.rules" -}}
 - apiGroups: [redrive.dev]
   resources: [sharegroupdlqs]
@@ -83,30 +83,30 @@ annotations: {{- toYaml . | nindent 2 }}
 - apiGroups: [events.k8s.io]
   resources: [events]
   verbs: [create, patch]
-# To know whether the namespace goes of an object that waits for Kafka to be deleted.
+# To detect that a namespace is being deleted while a finalizer waits for Kafka.
 - apiGroups: [""]
   resources: [namespaces]
   verbs: [get]
-# Where spec.kafka.strimziCluster names one.
+# For spec.kafka.strimziCluster.
 - apiGroups: [kafka.strimzi.io]
   resources: [kafkas]
   verbs: [get]
 {{- if .Values.topicOperator.enabled }}
-# Where spec.topic.provisioner is KafkaTopic.
+# For spec.topic.provisioner: KafkaTopic.
 - apiGroups: [kafka.strimzi.io]
   resources: [kafkatopics]
   verbs: [get, create, patch, delete]
 {{- end }}
 {{- if .Values.readSecrets }}
-# By the names that objects have, in their own namespace; never listed.
+# Secrets are read by name, in the namespace of the object that refers to them, and never listed.
 - apiGroups: [""]
   resources: [secrets]
   verbs: [get]
 {{- end }}
 {{- end }}
 
-{{/* In which namespaces a policy holds. */}}
-{{- define "redrive.where" -}}
+{{/* Limits an admission policy to the watched namespaces. */}}
+{{- define "redrive.matchResources" -}}
 {{- if .Values.watchNamespaces -}}
 matchResources:
   matchPolicy: Equivalent

@@ -5,14 +5,14 @@
 {{- $metadata := include "redrive.plainMetadata" . }}
 {{- if $beta }}
   {{- $api = print $api "beta1" }}
-  {{- /* As a hook the beta is no part of the release, which could be neither upgraded nor removed once the API server has the beta no
-  more. With the version after it the release takes the same objects over. */}}
+  {{- /* The beta objects are installed as a hook, outside the release. Otherwise the release could be neither upgraded nor uninstalled
+  once the API server stops serving the beta. When v1 is available, the release adopts the same objects. */}}
   {{- $hook := dict "helm.sh/hook" "post-install,post-upgrade" "helm.sh/hook-delete-policy" "before-hook-creation" }}
   {{- $owner := dict "meta.helm.sh/release-name" .Release.Name "meta.helm.sh/release-namespace" .Release.Namespace }}
   {{- $metadata = include "redrive.plainMetadataWith" (list . (dict "app.kubernetes.io/managed-by" "Helm") (merge $hook $owner)) }}
 {{- end }}
 {{- if and .Values.policies.enabled (.Capabilities.APIVersions.Has (print $api "/MutatingAdmissionPolicy")) }}
-# Records who has started a replay, whatever an annotation says beforehand.
+# Records which user started a replay, overwriting any annotation that the request carries.
 apiVersion: {{ $api }}
 kind: MutatingAdmissionPolicy
 metadata:
@@ -34,22 +34,22 @@ spec:
   variables:
   - name: starts
     expression: "has(object.spec.action) && object.spec.action != 'Preview' && (oldObject == null || !has(oldObject.spec.action) || oldObject.spec.action != object.spec.action)"
-  - name: said
+  - name: submitted
     expression: "has(object.metadata.annotations) && 'redrive.dev/replay-requested-by' in object.metadata.annotations ? object.metadata.annotations['redrive.dev/replay-requested-by'] : ''"
-  - name: known
+  - name: previous
     expression: "oldObject != null && has(oldObject.metadata.annotations) && 'redrive.dev/replay-requested-by' in oldObject.metadata.annotations ? oldObject.metadata.annotations['redrive.dev/replay-requested-by'] : ''"
-  - name: right
-    expression: "variables.starts ? request.userInfo.username : variables.known"
+  - name: requester
+    expression: "variables.starts ? request.userInfo.username : variables.previous"
   matchConditions:
-  - name: a-replay
+  - name: has-spec
     expression: "has(object.spec)"
   mutations:
   - patchType: JSONPatch
     jsonPatch:
       expression: |
-        variables.said == variables.right ? [] :
+        variables.submitted == variables.requester ? [] :
         (has(object.metadata.annotations) ? [] : [JSONPatch{op: "add", path: "/metadata/annotations", value: {}}])
-        + [JSONPatch{op: "add", path: "/metadata/annotations/" + jsonpatch.escapeKey("redrive.dev/replay-requested-by"), value: variables.right}]
+        + [JSONPatch{op: "add", path: "/metadata/annotations/" + jsonpatch.escapeKey("redrive.dev/replay-requested-by"), value: variables.requester}]
 ---
 apiVersion: {{ $api }}
 kind: MutatingAdmissionPolicyBinding
@@ -58,5 +58,5 @@ metadata:
   {{- $metadata | nindent 2 }}
 spec:
   policyName: {{ $name }}-asker
-  {{- include "redrive.where" . | nindent 2 }}
+  {{- include "redrive.matchResources" . | nindent 2 }}
 {{- end }}

@@ -1,7 +1,7 @@
 {{- include "redrive.defaults" . }}
 {{- if .Values.dashboard.enabled }}
 {{- $name := printf "%s-dashboard" (include "redrive.name" .) }}
-{{- /* A name of its own keeps these pods out of the operator's Service, budget and NetworkPolicy. */}}
+{{- /* A separate name keeps these pods out of the operator's Service, PodDisruptionBudget and NetworkPolicy. */}}
 {{- $selector := dict "app.kubernetes.io/name" "redrive-dashboard" "app.kubernetes.io/instance" .Release.Name }}
 apiVersion: apps/v1
 kind: Deployment
@@ -17,7 +17,7 @@ spec:
     metadata:
       {{- include "redrive.plainMetadataWith" (list . (merge dict $selector .Values.podLabels) dict) | nindent 6 }}
     spec:
-      # It acts with its users' tokens and has none of its own.
+      # The dashboard uses its users' tokens and has none of its own.
       automountServiceAccountToken: false
       {{- range $field := list "imagePullSecrets" "nodeSelector" "tolerations" }}
       {{- with get $.Values $field }}
@@ -57,7 +57,7 @@ spec:
         volumeMounts:
         - {name: cluster, mountPath: /var/run/secrets/kubernetes.io/serviceaccount, readOnly: true}
       volumes:
-      # What a client in a pod needs to trust the API server, without the token.
+      # Provides what an in-cluster client needs to trust the API server, without the token.
       - name: cluster
         projected:
           sources:
@@ -70,7 +70,7 @@ spec:
 apiVersion: v1
 kind: Service
 metadata:
-  # Older API servers want a Service's name to begin with a letter.
+  # Older API servers require a Service name to start with a letter.
   name: {{ if regexMatch "^[0-9]" $name }}redrive-{{ end }}{{ $name }}
   namespace: {{ quote .Release.Namespace }}
   {{- include "redrive.metadataWith" (list . $selector dict) | nindent 2 }}

@@ -1,5 +1,5 @@
 {{- include "redrive.defaults" . }}
-{{- /* A flag that is given twice, or at odds with the rights, would only show as a pod that crashes. */}}
+{{- /* A flag that is repeated, or that conflicts with the RBAC rules, would otherwise only show up as a crashing pod. */}}
 {{- range .Values.extraArgs }}
   {{- $flag := regexFind "^--[a-z-]+" . | trimPrefix "--" }}
   {{- $value := $flag | replace "-" "_" | camelcase | untitle }}
@@ -24,7 +24,7 @@ spec:
       {{- include "redrive.plainMetadataWith" (list . $labels .Values.podAnnotations) | nindent 6 }}
     spec:
       serviceAccountName: {{ include "redrive.serviceAccount" . }}
-      # Also with a ServiceAccount of your own that mounts none by default.
+      # This is explicit because a custom ServiceAccount may turn it off.
       automountServiceAccountToken: true
       {{- with .Values.imagePullSecrets }}
       imagePullSecrets: {{- toYaml . | nindent 6 }}
@@ -33,7 +33,7 @@ spec:
       priorityClassName: {{ . }}
       {{- end }}
       securityContext: {{- toYaml .Values.podSecurityContext | nindent 8 }}
-      # Not both on one node, where there are others.
+      # Prefer different nodes for the replicas.
       topologySpreadConstraints:
       - maxSkew: 1
         topologyKey: kubernetes.io/hostname
@@ -89,9 +89,9 @@ spec:
         livenessProbe:
           httpGet: {path: /healthz, port: http}
           periodSeconds: 10
-          # A restart interrupts replays, so a pod that is only short of processor time gets longer than the default second.
+          # A restart interrupts replays, so a CPU-starved pod gets longer than the default of one second.
           timeoutSeconds: 5
-        # Ready: the CRDs are there and the API server answers. Kafka plays no part, and neither does who leads.
+        # A pod is ready when the CRDs exist and the API server responds, regardless of Kafka and of leadership.
         readinessProbe:
           httpGet: {path: /readyz, port: http}
           periodSeconds: 5

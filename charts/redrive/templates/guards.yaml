@@ -8,7 +8,7 @@ metadata:
   {{- include "redrive.metadata" . | nindent 2 }}
 spec:
   minAvailable: 1
-  # Else a drain waits for ever for pods that run but are not ready, as they are while the CRDs are missing.
+  # Otherwise a drain waits forever for pods that are running but unready, as they are while the CRDs are missing.
   unhealthyPodEvictionPolicy: AlwaysAllow
   selector:
     matchLabels: {{- include "redrive.selector" . | nindent 6 }}

@@ -20,7 +20,7 @@
 {{- end }}
 {{- range $values.disabled }}
   {{- if not (has . $names) }}
-    {{- fail (printf "prometheusRule.disabled: there is no alert %s. There are: %s" . (join ", " $names)) }}
+    {{- fail (printf "prometheusRule.disabled: there is no alert %s. The alerts are: %s" . (join ", " $names)) }}
   {{- end }}
 {{- end }}
 ---

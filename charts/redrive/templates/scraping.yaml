@@ -13,7 +13,7 @@ metadata:
 spec:
   {{- if eq $kind "ServiceMonitor" }}
   selector:
-    # Not app.kubernetes.io/instance, which Argo CD may change on the Service to the name of its application.
+    # This avoids app.kubernetes.io/instance, which Argo CD may overwrite on the Service with its application name.
     matchLabels: {redrive.dev/release: {{ $.Release.Name | quote }}}
   endpoints:
   {{- else }}
@@ -24,7 +24,7 @@ spec:
   - port: http
     path: /metrics
     interval: {{ $monitor.interval }}
-    # The namespace that a metric names is that of an object, not the operator's.
+    # A metric's namespace label refers to a queue or replay, not to the operator.
     honorLabels: true
     {{- with $monitor.relabelings }}
     relabelings: {{- toYaml . | nindent 4 }}

@@ -1,9 +1,9 @@
 {{- include "redrive.defaults" . }}
-# For Prometheus: /metrics of each pod.
+# Exposes each pod's /metrics to Prometheus.
 apiVersion: v1
 kind: Service
 metadata:
-  # Older API servers, as that of Kubernetes 1.34, want a Service's name to begin with a letter; a release's need not.
+  # Older API servers, including 1.34, require a Service name to start with a letter, but a release name need not.
   name: {{ if regexMatch "^[0-9]" (include "redrive.name" .) }}redrive-{{ end }}{{ include "redrive.name" . }}-metrics
   namespace: {{ .Release.Namespace | quote }}
   {{- include "redrive.metadataWith" (list . (dict "redrive.dev/release" .Release.Name) dict) | nindent 2 }}

@@ -1,5 +1,5 @@
-# The alerts of templates/monitoring.yaml, which fills in the words in capitals.
-# Each leaves out the labels of the pod, so that it goes on when another pod leads.
+# The alerts for templates/monitoring.yaml, which fills in the uppercase placeholders.
+# Each drops the pod's labels, so that it keeps firing when the leader changes.
 - alert: RedriveDeadLettersLost
   expr: |-
     count by (namespace, name, reason) (redrive_queue_ready{reason=~"LOSING_REASONS"})
@@ -7,11 +7,11 @@
   for: 5m
   labels: {severity: critical}
   annotations:
-    summary: Brokers drop the messages that fail in a share group.
-    description: "{{ $labels.reason }}. For the way out: kubectl -n {{ $labels.namespace }} describe sharegroupdlq {{ $labels.name }}"
+    summary: Brokers are dropping the messages that fail in a share group.
+    description: "{{ $labels.reason }}. For the remedy: kubectl -n {{ $labels.namespace }} describe sharegroupdlq {{ $labels.name }}"
 
 - alert: RedriveDeadLettersExpireSoon
-  # Not before half their time is over: with a short retention every new dead letter would wake somebody.
+  # This waits for half of the retention to pass, because a short retention would otherwise page on every new dead letter.
   expr: |-
     min by (namespace, name) (
       redrive_open_expiry_timestamp_seconds - time()
@@ -28,8 +28,8 @@
   for: 5m
   labels: {severity: warning}
   annotations:
-    summary: Dead letters wait to be replayed or dismissed.
-    description: "The oldest came {{ $value | humanizeDuration }} ago: kubectl redrive show {{ $labels.name }} -n {{ $labels.namespace }}"
+    summary: Dead letters are waiting to be replayed or dismissed.
+    description: "The oldest arrived {{ $value | humanizeDuration }} ago: kubectl redrive show {{ $labels.name }} -n {{ $labels.namespace }}"
 
 - alert: RedriveQueueNotReady
   expr: |-
@@ -39,7 +39,7 @@
   labels: {severity: warning}
   annotations:
     summary: A dead-letter queue does not work as declared.
-    description: "{{ $labels.reason }}. For the way out: kubectl -n {{ $labels.namespace }} describe sharegroupdlq {{ $labels.name }}"
+    description: "{{ $labels.reason }}. For the remedy: kubectl -n {{ $labels.namespace }} describe sharegroupdlq {{ $labels.name }}"
 
 - alert: RedriveQueueDegraded
   expr: |-
@@ -51,10 +51,10 @@
   labels: {severity: warning}
   annotations:
     summary: A dead-letter queue works, but is at risk.
-    description: "{{ $labels.reason }}. For the way out: kubectl -n {{ $labels.namespace }} describe sharegroupdlq {{ $labels.name }}"
+    description: "{{ $labels.reason }}. For the remedy: kubectl -n {{ $labels.namespace }} describe sharegroupdlq {{ $labels.name }}"
 
 - alert: RedriveReplayFailed
-  # For an hour, or until a later replay of the queue has settled. One that was refused before it sent anything does not count.
+  # Fires for an hour, or until a later replay of the queue has settled. A replay that was rejected before sending doesn't count.
   expr: |-
     max by (namespace, name, reason) (
       redrive_replay_end_timestamp_seconds{state="Failed", reason!~"Blocked|TokenUnknown|SelectionChanged"}
@@ -66,7 +66,7 @@
   for: 10m
   labels: {severity: warning}
   annotations:
-    summary: A replay ended badly.
+    summary: A replay failed.
     description: "{{ $labels.reason }}. Read its status before you send anything again: kubectl redrive show {{ $labels.name }} -n {{ $labels.namespace }}"
 
 - alert: RedriveReplayStuck
@@ -74,21 +74,21 @@
   for: 15m
   labels: {severity: warning}
   annotations:
-    summary: A replay waits for Kafka or for its queue.
-    description: "It is one of {{ $labels.name }}: kubectl -n {{ $labels.namespace }} get dlqreplay"
+    summary: A replay is waiting for Kafka or for its queue.
+    description: "It belongs to the queue {{ $labels.name }}: kubectl -n {{ $labels.namespace }} get dlqreplay"
 
 - alert: RedriveNoLeader
   expr: absent(redrive_leader == 1)
   for: 5m
   labels: {severity: critical, namespace: "RELEASE_NAMESPACE"}
   annotations:
-    summary: No operator is at work, or Prometheus does not reach it.
-    description: "Replays stand still, and Redrive's other alerts are silent: kubectl -n RELEASE_NAMESPACE get pods,lease"
+    summary: No operator replica is the leader, or Prometheus can't scrape it.
+    description: "Replays make no progress, and Redrive's other alerts are silent: kubectl -n RELEASE_NAMESPACE get pods,lease"
 
 - alert: RedriveStatusStale
   expr: sum by (kind) (increase(redrive_errors_total{kind=~"Watch|WriteStatus|AwaitAnswer|ReadLedger|ReadDeadLetter|SearchByTime"}[10m])) > 1.5
   for: 20m
   labels: {severity: warning, namespace: "RELEASE_NAMESPACE"}
   annotations:
-    summary: The operator can't keep statuses and figures up to date.
-    description: "It keeps failing at {{ $labels.kind }}. Its log in the namespace RELEASE_NAMESPACE says why."
+    summary: The operator can't keep statuses and metrics up to date.
+    description: "It keeps failing with {{ $labels.kind }}. Its log in the namespace RELEASE_NAMESPACE has the cause."

@@ -13,7 +13,7 @@ if summary == nil or status.observedGeneration ~= obj.metadata.generation then
   return { status = "Progressing", message = "Waiting for the Redrive operator" }
 end
 
--- What is neither at work nor over waits for a person: a preview, or a pause.
+-- A replay that is neither running nor finished is previewed or paused, and waits for a user.
 local health = "Suspended"
 if holds("Stalled") then
   health = "Degraded"

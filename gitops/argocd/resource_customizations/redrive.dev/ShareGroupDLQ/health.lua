@@ -19,7 +19,7 @@ if holds("Stalled") then
 elseif holds("Suspended") then
   health = "Suspended"
 elseif holds("Ready") then
-  -- A warning is shown, but holds up no sync: the consumers that end it may come in a later wave.
+  -- A warning is shown but doesn't block the sync, because the consumers that resolve it may come in a later wave.
   health = "Healthy"
   if holds("Degraded") then
     summary = conditions.Degraded

@@ -1,7 +1,7 @@
 local status = obj.status or {}
-local over = obj.spec.cancel == true
+local finished = obj.spec.cancel == true
 for _, condition in ipairs(status.conditions or {}) do
-  over = over or (condition.type == "Finished" and condition.status == "True")
+  finished = finished or (condition.type == "Finished" and condition.status == "True")
 end
 
 local preview = status.preview or { messages = 0 }
@@ -13,8 +13,8 @@ end
 local started = (obj.spec.action or "Preview") ~= "Preview"
 local paused = obj.spec.suspend == true
 return {
-  start = { disabled = over or started or not sendable },
-  pause = { disabled = over or paused or not started },
-  resume = { disabled = over or not paused },
-  cancel = { disabled = over or not started },
+  start = { disabled = finished or started or not sendable },
+  pause = { disabled = finished or paused or not started },
+  resume = { disabled = finished or not paused },
+  cancel = { disabled = finished or not started },
 }

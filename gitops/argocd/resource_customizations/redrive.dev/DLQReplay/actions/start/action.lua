@@ -1,7 +1,7 @@
 if obj.status == nil or obj.status.preview == nil then
   error("there is no preview yet")
 end
--- With the token, exactly what the preview shows is sent, or nothing.
+-- The token ensures that the replay sends exactly what the preview shows, or nothing.
 obj.spec.action = "Replay"
 obj.spec.previewToken = obj.status.preview.token
 return obj
