@@ -1,19 +1,19 @@
 # The operator's image: docker build -t redrive .   (or buildah bud, podman build)
 #
-# BUILD_IMAGE needs Rust and a C compiler. RUN_IMAGE needs glibc, libgcc and the roots of the public CAs; it may lack a shell. Name both
-# by digest for an image that can be made again.
+# BUILD_IMAGE needs Rust and a C compiler. RUN_IMAGE needs glibc, libgcc and the public CA certificates, but no shell. Pin both by
+# digest for a reproducible image.
 ARG BUILD_IMAGE=docker.io/library/rust:1.95.0-bookworm
 ARG RUN_IMAGE=gcr.io/distroless/cc-debian12:nonroot
 
 FROM ${BUILD_IMAGE} AS build
-# It writes the list of crates into each program, where syft and trivy find it.
+# cargo-auditable embeds the list of crates in each binary, where Syft and Trivy find it.
 RUN cargo install cargo-auditable --locked --version 0.7.7
 ARG SOURCE_DATE_EPOCH=0
 WORKDIR /src
 COPY Cargo.toml Cargo.lock ./
 COPY src src
 COPY crates crates
-# Cargo wants to know that every target of the manifest is there.
+# Cargo requires every target in the manifest to exist.
 RUN mkdir tests && echo 'fn main() {}' > tests/main.rs \
  && cargo auditable build --profile image --locked --workspace --bins \
  && install -D -t /out/usr/bin target/image/redrive target/image/kubectl-redrive \

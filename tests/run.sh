@@ -55,7 +55,7 @@ skip_without Kubernetes '^(?!simulation::)' cluster/bin/{kube-apiserver,kube-con
 skip_without Prometheus '^install::alerts::' tools/bin/{prometheus,promtool}
 skip_without "Node.js, Playwright and Chromium" '^dashboard::' tools/{bin/node,node_modules/complete,bin/chromium}
 skip_without nginx '^dashboard::.*shared' tools/bin/nginx
-skip_without "the GitOps checker" '^install::gitops::' gitops/judge
+skip_without "the GitOps checker" '^install::gitops::' gitops/checker
 skip_without "the released version" 'released_plugin' released/commit
 
 run cargo test --workspace --no-fail-fast --lib --bins --test usage

@@ -4,7 +4,7 @@ const assert = require("node:assert/strict");
 const fs = require("node:fs");
 const axe = require("axe-core");
 const { chromium } = require("playwright-core");
-const { PATIENCE, ask, onPath, until } = require("./stage");
+const { PATIENCE, ask, tool, until } = require("./stage");
 
 const FLAGS = ["--disable-gpu", "--disable-quic", "--no-first-run", "--disable-background-networking", "--disable-component-update", "--disable-sync"];
 const WIDE = { width: 1360, height: 850 };
@@ -115,7 +115,7 @@ class Person {
 }
 
 async function flow(...scenes) {
-  browser = await chromium.launch({ executablePath: onPath(process.env.CHROMIUM ?? "chromium"), args: FLAGS });
+  browser = await chromium.launch({ executablePath: tool("chromium"), args: FLAGS });
   for (const scene of scenes) {
     try {
       await scene();

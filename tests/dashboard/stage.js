@@ -52,10 +52,7 @@ async function until(what, look) {
   throw new Error(`${what} did not come about`);
 }
 
-function onPath(program) {
-  const places = [...process.env.PATH.split(":"), "/usr/sbin", ""].map((place) => `${place}/${program}`);
-  return places.find(fs.existsSync) ?? program;
-}
+const tool = (name) => `${process.env.TOOLS}/${name}`;
 
 function start(program, words) {
   const env = { ...process.env, KUBECONFIG: `${folder}/kubeconfig`, TZ: "Asia/Tokyo" };
@@ -90,7 +87,7 @@ async function loginProxy(upstream, token) {
       server { listen 127.0.0.1:${port};
         location / { proxy_pass http://127.0.0.1:${upstream}; proxy_set_header Host $host; proxy_set_header Authorization "Bearer ${token}"; } } }`;
   fs.writeFileSync(`${folder}/nginx.conf`, config);
-  start(onPath("nginx"), ["-e", "stderr", "-c", `${folder}/nginx.conf`]);
+  start(tool("nginx"), ["-e", "stderr", "-c", `${folder}/nginx.conf`]);
   await until("nginx", () => fs.existsSync(`${folder}/nginx.pid`));
   return port;
 }
@@ -103,4 +100,4 @@ function status(port, path, headers = {}, method = "GET") {
   });
 }
 
-module.exports = { PATIENCE, ask, base64, dashboard, get, grant, kubectl, loginProxy, onPath, paste, produce, status, until };
+module.exports = { PATIENCE, ask, base64, dashboard, get, grant, kubectl, loginProxy, tool, paste, produce, status, until };

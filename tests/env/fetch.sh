@@ -31,18 +31,29 @@ node_modules() {
   cp "$here/package.json" "$cache/node_modules/complete"
 }
 
-# Unpacks Debian's Chromium, with the libraries that this machine lacks and a font. Apt keeps its state in the cache too.
-chromium_from_debian() {
+# Unpacks Debian packages into FOLDER, along with the dependencies that this machine lacks. Apt keeps its state there too.
+unpack_debian_packages() { # FOLDER PACKAGE...
   command -v apt-get >/dev/null || return 1
-  local folder=$cache/chromium package
+  local folder=$1 package
   local apt=(apt-get -qq -o Debug::NoLocking=1 -o "APT::Sandbox::User=$(id -un)" -o "Dir::State::lists=$folder/apt/lists" -o "Dir::Cache=$folder/apt")
-  echo "Downloading Chromium from the distribution's packages"
+  echo "Downloading $2 from the distribution's packages"
   rm -rf "$folder"
   mkdir -p "$folder"/apt/{lists,archives}/partial
   "${apt[@]}" update || return 1
-  "${apt[@]}" install --download-only --reinstall --no-install-recommends chromium chromium-common fonts-dejavu-core || return 1
+  "${apt[@]}" install --download-only --reinstall --no-install-recommends "${@:2}" || return 1
   for package in "$folder"/apt/archives/*.deb; do dpkg -x "$package" "$folder" || return 1; done
   rm -rf "$folder/apt"
+}
+
+# The conda-forge package of Prometheus lacks promtool.
+promtool_from_debian() {
+  unpack_debian_packages "$cache/promtool" prometheus || return 1
+  ln -sfn "$cache/promtool/usr/bin/promtool" "$cache/bin/promtool"
+}
+
+chromium_from_debian() {
+  local folder=$cache/chromium
+  unpack_debian_packages "$folder" chromium chromium-common fonts-dejavu-core || return 1
   [ -x "$folder/usr/lib/chromium/chromium" ] || return 1
 
   local libraries
@@ -78,7 +89,7 @@ provide() { # TOOL
     cargo-deny) from_conda_forge "$1" cargo-deny=0.19 ;;
     chromium) chromium_from_debian || chromium_from_playwright ;;
     node | npm) from_conda_forge "$1" 'nodejs>=20' ;;
-    prometheus | promtool) from_conda_forge "$1" prometheus ;;
+    promtool) promtool_from_debian ;;
     *) from_conda_forge "$1" "$1" ;;
   esac
   [ -x "$cache/bin/$1" ]

@@ -16,7 +16,8 @@ how_to_install() {
     java | javac) echo "Install a JDK, 17 or newer: https://adoptium.net, or apt-get install openjdk-17-jdk-headless" ;;
     mvn) echo "Install Maven: https://maven.apache.org, or apt-get install maven" ;;
     cc | c++ | make) echo "Install a C and C++ compiler and make: apt-get install build-essential" ;;
-    prometheus | promtool | nginx | shellcheck | node | npm) echo "Install it, or micromamba, which downloads it: https://mamba.readthedocs.io" ;;
+    promtool) echo "Install Prometheus, which includes it: https://prometheus.io/download" ;;
+    prometheus | nginx | shellcheck | node | npm) echo "Install it, or micromamba, which downloads it: https://mamba.readthedocs.io" ;;
     chromium) echo "Install Chromium, or set CHROMIUM to the path of Chrome or Chromium" ;;
     *) echo "Install it with your package manager" ;;
   esac

@@ -33,7 +33,7 @@ fn customization(what: &str, object: &Value) -> &'static str {
 
 /// What the script returns, or without one what kstatus says.
 fn judge(script: Option<&str>, object: &Value) -> Value {
-    let mut command = Command::new(crate::support::cache("gitops").join("judge"));
+    let mut command = Command::new(crate::support::cache("gitops").join("checker"));
     let mut child = command.args(script).stdin(Stdio::piped()).stdout(Stdio::piped()).spawn().expect("it runs");
     serde_json::to_writer(child.stdin.take().expect("it is piped"), object).expect("it reads");
     serde_json::from_slice(&child.wait_with_output().expect("it ends").stdout).expect("a result")

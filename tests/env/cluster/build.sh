@@ -6,8 +6,8 @@ out=$(mkdir -p "${1:?build.sh OUT}" && cd "$1" && pwd)
 cd "$(dirname "$0")"
 version() { go list -m -f '{{.Version}}' "$1"; }
 kubernetes=$(version k8s.io/kubernetes); helm=$(version helm.sh/helm/v4)
+IFS=. read -r major minor _ <<<"${kubernetes#v}"
 # Without these linker flags the API server reports v0.0.0, which fails a chart's kubeVersion check.
-# Without the stamp the API server calls itself v0.0.0, and a chart's kubeVersion check refuses it.
 stamp="-s -w -X helm.sh/helm/v4/internal/version.version=$helm"
 for package in k8s.io/component-base/version k8s.io/client-go/pkg/version; do
   stamp+=" -X $package.gitVersion=$kubernetes -X $package.gitMajor=$major -X $package.gitMinor=$minor"

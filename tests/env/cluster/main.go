@@ -1,4 +1,4 @@
-// The programs of the test cluster in one, which build.sh gives their names by links.
+// A multi-call binary with all programs of the test cluster. build.sh links it under each program's name.
 package main
 
 import (

@@ -1,5 +1,5 @@
-// Judges the JSON object on stdin with the libraries that Flux and Argo CD use. It prints what kstatus says, or what the
-// Lua script in its argument returns.
+// Evaluates the JSON object on stdin with the libraries that Flux and Argo CD use. It prints the kstatus result, or the result of
+// the Lua script in its argument.
 package main
 
 import (

@@ -1,4 +1,4 @@
-# To stderr: stdout is for what the programs answer. The level is -Dlog.level of the JVM.
+# Logs go to stderr, because stdout carries the programs' responses. Set the level with -Dlog.level.
 Configuration:
   status: error
   Appenders:

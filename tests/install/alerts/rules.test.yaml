@@ -1,10 +1,10 @@
-# For `promtool test rules`, beside the chart's rules as rules.json. Time begins at 0, with one sample a minute.
+# Cases for `promtool test rules`, with the chart's rules in rules.json. Time starts at 0, with one sample per minute.
 rule_files: [rules.json]
 tests:
 - name: nothing fires in an hour of ordinary work
   interval: 1m
   input_series:
-  # The operator is upgraded: for a minute nobody leads.
+  # The operator is upgraded, and there is no leader for a minute.
   - {series: 'redrive_leader{pod="a"}', values: 1x30 stale}
   - {series: 'redrive_leader{pod="b"}', values: 0x31 1x30}
   - {series: 'redrive_errors_total{kind="Watch"}', values: 0x10 3x20 5x30}
@@ -18,10 +18,10 @@ tests:
   # Another is suspended before it has a topic.
   - {series: 'redrive_queue_ready{namespace="shop",name="carts",reason="CreationNotAllowed"}', values: 0x60}
   - {series: 'redrive_queue_suspended{namespace="shop",name="carts",reason="Suspended"}', values: 1x60}
-  # Dead letters come, to a topic that keeps them for a day.
+  # Dead letters arrive in a topic with one day of retention.
   - {series: 'redrive_oldest_open_timestamp_seconds{namespace="shop",name="orders"}', values: _x5 300x55}
   - {series: 'redrive_open_expiry_timestamp_seconds{namespace="shop",name="orders"}', values: _x5 86700x55}
-  # A canary comes back, the next replay settles, a stale preview is refused, and one is left lying.
+  # A canary returns, the next replay settles, a stale preview is rejected, and another preview is never started.
   - {series: 'redrive_replay_end_timestamp_seconds{namespace="shop",name="orders",state="Failed",reason="MessagesReturned"}', values: _x10 600x50}
   - {series: 'redrive_replay_end_timestamp_seconds{namespace="shop",name="orders",state="Succeeded",reason="AllSettled"}', values: _x18 1080x42}
   - {series: 'redrive_replay_end_timestamp_seconds{namespace="shop",name="orders",state="Failed",reason="SelectionChanged"}', values: _x20 1200x40}
@@ -38,7 +38,7 @@ tests:
   - {series: 'redrive_queue_ready{name="barred",reason="BrokersNotAuthorized"}', values: 1x60}
   - {series: 'redrive_queue_degraded{name="barred",reason="BrokersNotAuthorized"}', values: 1x60}
   - {series: 'redrive_queue_ready{name="mistyped",reason="GroupNotSeen"}', values: 1x60}
-  # It goes on firing when another pod leads.
+  # The alert keeps firing when the leader changes.
   - {series: 'redrive_queue_ready{name="away",reason="KafkaUnreachable",pod="a"}', values: 0x37 stale}
   - {series: 'redrive_queue_ready{name="away",reason="KafkaUnreachable",pod="b"}', values: _x38 0x22}
   - {series: 'redrive_queue_ready{name="ledger",reason="Ready"}', values: 1x60}
