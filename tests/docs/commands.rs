@@ -1,39 +1,45 @@
-//! Every printed command is run by a test, or is named here with the reason why not.
+//! Checks that every documented command is either run by a test or exempted with a reason.
 
-use super::printed::{PRINTED, matching};
-use super::{installing, kafka, on_call, pem};
+use super::extract::{DOCUMENTED_COMMANDS, entries_matching};
+use super::{install, kafka, on_call, pem};
 use crate::plugin::manual::PAGES;
 
-const NOT_RUN: [(&str, &str); 6] = [
-    ("([A-Z_]+=[^ ]+ )*(make|cargo) ", "they build Redrive, or run these very tests"),
-    ("docker ", "it takes a daemon and a registry; tests/install/image.rs builds the image"),
-    ("flux ", "it takes Flux's controllers"),
-    ("text: (kubectl|helm) [a-z]+$", "the name of a command, without arguments"),
-    ("keytool -importkeystore$", "the name of a command, without arguments"),
-    ("kafka-reassign-partitions.sh --bootstrap-server ...$", "the plan for it is the user's"),
+/// Patterns for the commands that no test runs, each with the reason.
+const EXEMPT: [(&str, &str); 7] = [
+    ("([A-Z_]+=[^ ]+ )*(make|cargo) ", "builds Redrive or runs these tests"),
+    ("docker ", "needs a daemon and a registry; tests/install/image.rs builds the image"),
+    ("flux ", "needs the Flux controllers"),
+    ("DEMO=|demo/(shop|stop).sh ", "needs a running demo; demo/run.sh runs the same scripts"),
+    ("text: (kubectl|helm) [a-z]+$", "only names a command"),
+    ("keytool -importkeystore$", "only names a command"),
+    ("kafka-reassign-partitions.sh --bootstrap-server ...$", "needs a reassignment plan from the user"),
 ];
 
-const RUN_ELSEWHERE: [(&str, &str); 8] = [
-    ("./README.md: kubectl ", "plugin::manual"),
+/// Patterns for the commands that a test runs without a pattern list of its own, each with that test's module.
+const RUN_ELSEWHERE: [(&str, &str); 9] = [
+    ("README.md: kubectl ", "plugin::manual"),
+    ("docs/tutorial/first-replay.md: kubectl ", "docs::tutorial"),
     ("docs/reference/kubectl-redrive.md: ", "plugin::replaying"),
     ("kubectl redrive dashboard$", "dashboard"),
-    ("kubectl redrive dismiss orders --include-replayed$", "dlq::backlog"),
-    ("kubectl .*ACCEPT_CLUSTER", "dlq::states"),
-    ("kubectl .*ACCEPT_LEDGER", "replay_fencing"),
-    ("kubectl -n shop patch dlqreplay orders .* -p '.patch.'$", "replay_ordinary::selections"),
+    ("kubectl redrive dismiss orders --include-replayed$", "queue::backlog"),
+    ("kubectl .*ACCEPT_CLUSTER", "queue::states"),
+    ("kubectl .*ACCEPT_LEDGER", "replay::fencing"),
+    ("kubectl -n shop patch dlqreplay orders .* -p '.patch.'$", "replay::ordinary::selections"),
     ("kubectl redrive start orders -n shop --token [^ ]+$", "plugin::manual"),
 ];
 
 #[test]
-fn no_printed_command_is_without_a_test() {
-    let of_pages = format!("docs/({}).md: kubectl ", PAGES.join("|"));
-    let here = [installing::STEPS, kafka::STEPS, on_call::STEERING, on_call::AFTERWARDS].concat();
-    let paired = NOT_RUN.iter().chain(&RUN_ELSEWHERE).chain(&pem::INPUTS).map(|(pattern, _)| *pattern);
-    let mut left = PRINTED.clone();
-    for pattern in paired.chain(here).chain([kafka::SHORTHAND, of_pages.as_str()]) {
-        let found = matching(pattern);
-        assert!(!found.is_empty(), "nothing prints {pattern} any more");
-        left.retain(|entry| !found.contains(&entry));
+fn every_documented_command_is_tested_or_exempt() {
+    let manual_pages = format!("({}): kubectl ", PAGES.join("|"));
+    let mut patterns = [install::COMMANDS, kafka::COMMANDS, on_call::DURING_REPLAY, on_call::AFTER_REPLAY].concat();
+    patterns.extend([kafka::ACLS_FUNCTION, manual_pages.as_str()]);
+    patterns.extend(EXEMPT.iter().chain(&RUN_ELSEWHERE).chain(&pem::CONVERSIONS).map(|(pattern, _)| *pattern));
+
+    let mut untested = DOCUMENTED_COMMANDS.clone();
+    for pattern in patterns {
+        let entries = entries_matching(pattern);
+        assert!(!entries.is_empty(), "no documented command matches {pattern}");
+        untested.retain(|entry| !entries.contains(&entry));
     }
-    assert!(left.is_empty(), "add these to the steps of a test in tests/docs/: {left:#?}");
+    assert!(untested.is_empty(), "add these commands to a test in tests/docs/: {untested:#?}");
 }

@@ -1,14 +1,15 @@
-//! The printed commands of Kafka's own tools, on a broker of the test's own.
+//! Runs the documented commands for Kafka's command-line tools, on a dedicated broker.
 
-use super::printed::commands;
+use super::extract::commands;
 use crate::plugin::user::User;
 use crate::support::{Clients, Kafka, Options, accept, java, until};
 use serde_json::{Value, json};
 
-/// The line of docs/how-to/connections.md that makes `acls` a command.
-pub const SHORTHAND: &str = r"acls\(\) ";
+/// Matches the line in docs/how-to/connections.md that defines the shell function `acls`.
+pub const ACLS_FUNCTION: &str = r"acls\(\) ";
 
-pub const STEPS: &[&str] = &[
+/// Patterns for the commands, in the order in which they run.
+pub const COMMANDS: &[&str] = &[
     "kafka-features.sh ",
     "kafka-topics.sh .* --create ",
     "kafka-configs.sh ",
@@ -18,7 +19,7 @@ pub const STEPS: &[&str] = &[
     "kafka-topics.sh .* --delete ",
 ];
 
-const CLASSES: [(&str, &str); 5] = [
+const TOOL_CLASSES: [(&str, &str); 5] = [
     ("acls", "AclCommand"),
     ("configs", "ConfigCommand"),
     ("features", "FeatureCommand"),
@@ -26,7 +27,7 @@ const CLASSES: [(&str, &str); 5] = [
     ("topics", "TopicCommand"),
 ];
 
-const BLANKS: [(&str, &str); 11] = [
+const SUBSTITUTIONS: [(&str, &str); 11] = [
     ("server ...", "server \"$BROKERS\""),
     ("kafka.shop.svc:9092", "\"$BROKERS\""),
     ("User:...", "User:redrive"),
@@ -41,48 +42,60 @@ const BLANKS: [(&str, &str); 11] = [
 ];
 
 #[tokio::test]
-async fn kafkas_tools_take_the_printed_commands() {
+async fn documented_kafka_commands_succeed() {
     let properties =
         "authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer\nsuper.users=User:ANONYMOUS\n";
     let kafka = Kafka::own(Options { share_version: 1, properties: properties.into(), ..Options::default() }).await;
-    let (clients, user) = (kafka.clients(), User::without_cluster());
-    stopped_group(&clients).await;
-    user.write("tools", &tools(kafka));
-    for command in commands(STEPS, &BLANKS) {
-        assert!(command.starts_with("acls ") || command.contains("$BROKERS"), "{command} is for another broker");
-        let told = user.shell(&format!(". ./tools; {command}"), 0).await;
-        // Some of them exit with 0 whatever happened.
-        assert!(!told.contains("Error") && !told.contains("Exception"), "{told}");
+    let clients = kafka.clients();
+    let user = User::without_cluster();
+    create_empty_group(&clients).await;
+    user.write("tools", &tool_functions(kafka));
+    for command in commands(COMMANDS, &SUBSTITUTIONS) {
+        assert!(
+            command.starts_with("acls ") || command.contains("$BROKERS"),
+            "{command} does not target the test broker"
+        );
+        let output = user.shell(&format!(". ./tools; {command}"), 0).await;
+        // Some of the tools exit with 0 even when they fail.
+        assert!(!output.contains("Error") && !output.contains("Exception"), "{output}");
         if command.contains("--reset-offsets") {
-            until("the new start", || offsets(&clients), |offsets| offsets[0]["start"] == 2).await;
+            until("the start offset to be reset", || offsets(&clients), |offsets| offsets[0]["start"] == 2).await;
         }
     }
 }
 
-/// Kafka's scripts are not among its jars. Each of them starts one class.
-fn tools(kafka: &Kafka) -> String {
-    let options: Vec<_> = java().get_args().map(|word| format!("'{}'", word.display())).collect();
+/// Defines a shell function for each tool, because Kafka's jars contain the tools' classes but not their scripts.
+fn tool_functions(kafka: &Kafka) -> String {
+    let options: Vec<_> = java().get_args().map(|argument| format!("'{}'", argument.display())).collect();
     let java = format!("java -Xmx128m -XX:+UseSerialGC -XX:TieredStopAtLevel=1 {}", options.join(" "));
     let script = |(name, class)| format!("kafka-{name}.sh() {{ {java} org.apache.kafka.tools.{class} \"$@\"; }}\n");
-    format!("BROKERS={}\n{}{}", kafka.direct(), CLASSES.map(script).concat(), commands(&[SHORTHAND], &[]).concat())
+    format!(
+        "BROKERS={}\n{}{}",
+        kafka.direct(),
+        TOOL_CLASSES.map(script).concat(),
+        commands(&[ACLS_FUNCTION], &[]).concat()
+    )
 }
 
 async fn offsets(clients: &Clients) -> Value {
     clients.ask("shareOffsets", json!({"group": "orders"})).await
 }
 
-/// It has an offset and no member: only then does Kafka change its offsets.
-async fn stopped_group(clients: &Clients) {
+/// Creates a share group that has an offset but no members, because Kafka alters offsets only for an empty group.
+async fn create_empty_group(clients: &Clients) {
     clients.create_topic("orders", 1, json!({})).await;
     clients.produce("orders", 5, 1).await;
-    clients.start_share_consumer("of-the-pages", "orders", "orders", accept()).await;
-    let after_a_record = async || {
+    clients.start_share_consumer("docs-consumer", "orders", "orders", accept()).await;
+    let produce_and_get_offsets = async || {
         clients.produce("orders", 1, 1).await;
         clients.try_ask("shareOffsets", json!({"group": "orders"})).await
     };
-    let has_read = |told: &Result<Value, _>| told.as_ref().is_ok_and(|of| of[0]["start"].as_i64() > Some(5));
-    until("an offset", after_a_record, has_read).await.expect("it was waited for");
-    clients.stop_share_consumer("of-the-pages").await;
+    let has_advanced =
+        |result: &Result<Value, _>| result.as_ref().is_ok_and(|offsets| offsets[0]["start"].as_i64() > Some(5));
+    until("the group to have an offset", produce_and_get_offsets, has_advanced)
+        .await
+        .expect("the last request succeeded");
+    clients.stop_share_consumer("docs-consumer").await;
     let group = || clients.ask("shareGroup", json!({"group": "orders"}));
     until("a group without members", group, |group| group["members"] == json!([])).await;
 }

@@ -1,12 +1,12 @@
-//! The commands that alerts, their pages and the operator's messages name for a queue and its replay.
+//! Runs the commands that alerts, runbooks and status messages suggest for a queue and its replay.
 
-use super::printed::commands;
+use super::extract::commands;
 use crate::plugin::user::User;
 use crate::support::{Story, accept};
 
 const NAME: &str = "printed";
 
-pub const STEERING: &[&str] = &[
+pub const DURING_REPLAY: &[&str] = &[
     "text: kubectl redrive pause ",
     "text: kubectl redrive resume ",
     "text: kubectl patch dlqreplay ",
@@ -14,7 +14,7 @@ pub const STEERING: &[&str] = &[
     "text: kubectl redrive cancel ",
 ];
 
-pub const AFTERWARDS: &[&str] = &[
+pub const AFTER_REPLAY: &[&str] = &[
     "text: kubectl redrive (-n|messages|show|log|version)",
     "text: kubectl redrive rest ",
     "text: kubectl redrive replay ",
@@ -22,7 +22,7 @@ pub const AFTERWARDS: &[&str] = &[
     "text: kubectl -n shop annotate .*/orphan=",
 ];
 
-const BLANKS: [(&str, &str); 8] = [
+const SUBSTITUTIONS: [(&str, &str); 8] = [
     ("dlqreplay orders", "dlqreplay running"),
     ("{{", "{"),
     ("}}", "}"),
@@ -34,18 +34,20 @@ const BLANKS: [(&str, &str); 8] = [
 ];
 
 #[tokio::test]
-async fn a_replay_is_steered_and_a_queue_looked_at_as_printed() {
-    let (story, user) = (Story::with_one_partition(NAME, 30).await, User::of(NAME).await);
-    // Without a consumer it stays at its first step, however long the commands take.
+async fn documented_on_call_commands_succeed() {
+    let story = Story::with_one_partition(NAME, 30).await;
+    let user = User::of(NAME).await;
+    // Without a consumer, the replay stays at its first step, however long the commands take.
     story.create_replay("running", serde_json::json!({"action": "Replay"})).await;
     story.until_sent("running", 10).await;
-    for command in commands(STEERING, &BLANKS) {
+    for command in commands(DURING_REPLAY, &SUBSTITUTIONS) {
         user.shell(&command, 0).await;
     }
     assert_eq!(story.finished("running").await.0, "Cancelled");
     story.start_consumer(accept()).await;
-    for command in commands(AFTERWARDS, &BLANKS) {
-        let yes = if command.contains("redrive rest ") || command.contains("redrive replay ") { " --yes" } else { "" };
+    for command in commands(AFTER_REPLAY, &SUBSTITUTIONS) {
+        let prompts = command.contains("redrive rest ") || command.contains("redrive replay ");
+        let yes = if prompts { " --yes" } else { "" };
         user.shell(&format!("EDITOR=true {command}{yes}"), 0).await;
     }
     story.clients.stop_share_consumer(NAME).await;

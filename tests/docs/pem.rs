@@ -1,10 +1,10 @@
-//! The printed commands that make PEM of other files.
+//! Runs the documented commands that convert certificates and keys to PEM.
 
-use super::printed::commands;
+use super::extract::commands;
 use crate::plugin::user::User;
 
-/// Each with how openssl makes the FILE that it is for.
-pub const INPUTS: [(&str, &str); 6] = [
+/// Patterns for the commands, each with the openssl arguments that create its input file.
+pub const CONVERSIONS: [(&str, &str); 6] = [
     ("openssl x509 -inform DER ", "x509 -in crt -outform DER"),
     ("openssl x509 -in ", "x509 -in crt -trustout"),
     ("openssl pkcs7 ", "crl2pkcs7 -nocrl -certfile crt"),
@@ -14,13 +14,13 @@ pub const INPUTS: [(&str, &str); 6] = [
 ];
 
 #[tokio::test]
-async fn openssl_makes_pem_as_printed() {
+async fn documented_openssl_commands_produce_pem() {
     let user = User::without_cluster();
     user.shell("openssl req -x509 -newkey rsa:2048 -nodes -subj /CN=kafka -keyout key -out crt", 0).await;
-    for (pattern, making) in INPUTS {
+    for (pattern, create_input) in CONVERSIONS {
         let expected = super::read(user.file(if pattern.contains("pkey") { "key" } else { "crt" }));
         for command in commands(&[pattern], &[]) {
-            user.shell(&format!("openssl {making} -out FILE; {command} <<<secret >pem"), 0).await;
+            user.shell(&format!("openssl {create_input} -out FILE; {command} <<<secret >pem"), 0).await;
             assert!(super::read(user.file("pem")).contains(&expected), "{command}");
         }
     }

@@ -1,10 +1,11 @@
-//! The printed commands that install, move, upgrade and remove Redrive, on a cluster of the test's own.
+//! Runs the documented commands that install, upgrade, uninstall and move Redrive, on a dedicated cluster.
 
-use super::printed::commands;
+use super::extract::commands;
 use crate::plugin::user::User;
 use crate::support::{Cluster, strimzi};
 
-pub const STEPS: &[&str] = &[
+/// Patterns for the commands, in the order in which they run.
+pub const COMMANDS: &[&str] = &[
     "redrive run --help",
     "helm template redrive ",
     "helm install redrive .* --create-namespace --set ",
@@ -24,26 +25,27 @@ pub const STEPS: &[&str] = &[
     "helm install redrive .* --take-ownership ",
 ];
 
-const BLANKS: [(&str, &str); 4] = [
+const SUBSTITUTIONS: [(&str, &str); 4] = [
     ("my-cluster", "our"),
     ("kafka orders {ALLOWED}={from}", "kafka our redrive.dev/allowed-namespaces=billing"),
     ("TAG", "0.1.1"),
-    // The namespace goes first. On a slow machine it takes its objects with it before kubectl gets to them.
+    // The namespace is deleted first, and on a slow machine its objects can disappear before kubectl deletes them.
     ("delete -k manifests", "delete -k manifests --ignore-not-found"),
 ];
 
 #[tokio::test]
-async fn redrive_is_installed_upgraded_removed_and_moved_as_printed() {
-    let (cluster, user) = (Cluster::bare().await, User::without_cluster());
+async fn documented_install_commands_succeed() {
+    let cluster = Cluster::bare().await;
+    let user = User::without_cluster();
     user.write("config", &cluster.kubeconfig_by_way_of(cluster.port()));
     for namespace in ["kafka", "shop"] {
         cluster.namespace(namespace).await;
         strimzi::kafka(&cluster, namespace, "plain", false, "kafka.invalid:9092").await;
     }
     user.shell("kubectl create namespace argocd; kubectl -n argocd create configmap argocd-cm", 0).await;
-    let has_policy = cluster.mutating_policies().await.is_some();
-    for command in commands(STEPS, &BLANKS) {
-        if has_policy || !command.contains("mutatingadmissionpolicy") {
+    let supports_mutating_policies = cluster.mutating_policies().await.is_some();
+    for command in commands(COMMANDS, &SUBSTITUTIONS) {
+        if supports_mutating_policies || !command.contains("mutatingadmissionpolicy") {
             user.shell(&format!("set -o pipefail; cd '{}'; {command}", env!("CARGO_MANIFEST_DIR")), 0).await;
         }
     }
