@@ -6,7 +6,7 @@ use crate::plugin::manual::PAGES;
 
 /// Patterns for the commands that no test runs, each with the reason.
 const EXEMPT: [(&str, &str); 7] = [
-    ("([A-Z_]+=[^ ]+ )*(make|cargo) ", "builds Redrive or runs these tests"),
+    ("([A-Z_]+=[^ ]+ )*(make|cargo|git) ", "fetches or builds Redrive, or runs these tests"),
     ("docker ", "needs a daemon and a registry; tests/install/image.rs builds the image"),
     ("flux ", "needs the Flux controllers"),
     ("DEMO=|demo/(shop|stop).sh ", "needs a running demo; demo/run.sh runs the same scripts"),

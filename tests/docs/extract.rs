@@ -38,10 +38,10 @@ const PAGE_TOOLS: &str = "redrive|make|cargo|docker|git|curl|flux|argocd|kustomi
 
 /// The placeholders in message templates, and the values from the documentation's examples that replace them.
 const PLACEHOLDERS: [(&str, &str); 11] = [
-    ("{AS_CLI}", AS_CLI),
+    ("{FIELD_MANAGER_FLAG}", AS_CLI),
     ("{ORPHAN}", ORPHAN),
-    ("{CONSENT}", CONSENT),
-    ("{consent}", CONSENT),
+    ("{DLQ_ENABLED}", CONSENT),
+    ("{dlq_enable}", CONSENT),
     ("{CLEANUP}", CLEANUP),
     ("{name}={value}", "cleanup.policy=delete"),
     ("{name}", "orders"),

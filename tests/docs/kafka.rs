@@ -31,7 +31,7 @@ const SUBSTITUTIONS: [(&str, &str); 11] = [
     ("server ...", "server \"$BROKERS\""),
     ("kafka.shop.svc:9092", "\"$BROKERS\""),
     ("User:...", "User:redrive"),
-    ("{SHARE_VERSION}", "2"),
+    ("{MIN_SHARE_VERSION}", "2"),
     ("--add {}", "--add --allow-principal User:broker"),
     ("{operation} --{kind}", "Read --group"),
     ("{}{replicas}{configs}", "redrive.ledger --replication-factor 1 --config cleanup.policy=compact"),

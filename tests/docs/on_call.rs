@@ -10,7 +10,7 @@ pub const DURING_REPLAY: &[&str] = &[
     "text: kubectl redrive pause ",
     "text: kubectl redrive resume ",
     "text: kubectl patch dlqreplay ",
-    "text: kubectl redrive pace ",
+    "text: kubectl redrive rate ",
     "text: kubectl redrive cancel ",
 ];
 
