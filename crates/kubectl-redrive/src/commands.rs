@@ -2,23 +2,24 @@
 
 mod check;
 pub mod complete;
+mod control;
 mod follow;
 mod log;
 mod message;
 mod messages;
 mod output;
-mod picture;
 mod preview;
+mod progress;
 mod queues;
 mod replay;
 mod show;
-mod steer;
 
-use crate::arguments::{Arguments, Command, Output};
-use crate::client::words::number;
-use crate::client::{Access, Cluster, Failure, Scope, Steer, state};
+use crate::api::{Cluster, Scope, Steer, status};
+use crate::args::{Access, Arguments, Command, Output};
 use crate::dashboard;
-use crate::terminal::{Live, Page, Stream};
+use crate::failure::Failure;
+use crate::format::terminal::{Live, Page, Stream};
+use crate::format::text::number;
 use output::Printer;
 use redrive_api::DLQReplay;
 use redrive_api::dlq_query::{Asking, Question};
@@ -36,19 +37,19 @@ pub enum Exit {
 
 impl Exit {
     fn of(replay: &DLQReplay) -> Self {
-        match state::reason(replay).map(Reason::stage) {
-            _ if state::is_over(replay) && state::progress(replay).returned > 0 => Self::Returned,
+        match status::reason(replay).map(Reason::stage) {
+            _ if status::is_over(replay) && status::progress(replay).returned > 0 => Self::Returned,
             Some(Stage::Succeeded) => Self::Good,
-            _ if state::is_over(replay) => Self::Otherwise,
+            _ if status::is_over(replay) => Self::Otherwise,
             // Right after the start the status still speaks of the preview.
-            Some(Stage::Resting) if state::is_heard(replay) && !is_leaving_rest(replay) => Self::WaitsForPerson,
+            Some(Stage::Resting) if status::is_heard(replay) && !is_leaving_rest(replay) => Self::WaitsForPerson,
             _ => Self::GoesOn,
         }
     }
 }
 
 fn is_leaving_rest(replay: &DLQReplay) -> bool {
-    replay.spec.cancel || (state::is_running(replay) && !replay.spec.suspend)
+    replay.spec.cancel || (status::is_running(replay) && !replay.spec.suspend)
 }
 
 /// What every command has.
@@ -77,12 +78,12 @@ pub async fn run(arguments: Arguments) -> Result<Exit, Failure> {
         Command::Rest(asked) => replay::rest(&session.await?, &asked).await,
         Command::Dismiss(asked) => replay::dismiss(&session.await?, &asked).await,
         Command::Status(asked) => follow::status(&session.await?, &asked).await,
-        Command::Pause(replay) => steer::steer(&session.await?, &replay.name, Steer::Pause).await,
-        Command::Resume(replay) => steer::steer(&session.await?, &replay.name, Steer::Resume).await,
+        Command::Pause(replay) => control::steer(&session.await?, &replay.name, Steer::Pause).await,
+        Command::Resume(replay) => control::steer(&session.await?, &replay.name, Steer::Resume).await,
         Command::Pace { replay, per_second } => {
-            steer::steer(&session.await?, &replay.name, Steer::Pace(per_second)).await
+            control::steer(&session.await?, &replay.name, Steer::Pace(per_second)).await
         }
-        Command::Cancel(replay) => steer::steer(&session.await?, &replay.name, Steer::Cancel).await,
+        Command::Cancel(replay) => control::steer(&session.await?, &replay.name, Steer::Cancel).await,
         Command::Log { queue, limit } => log::log(&session.await?, queue.as_deref(), limit).await,
         Command::Check { queue } => check::check(&session.await?, &queue.unwrap_or_default()).await,
         Command::Report { file } => check::report(&session.await?, file).await,
@@ -110,7 +111,7 @@ impl Session {
     async fn open(access: &Access, scope: Scope, printer: Printer) -> Result<Self, Failure> {
         // A later login is to the same cluster, even if the user has switched the context meanwhile.
         let pinned = Access { context: access.context_name()?, ..access.clone() };
-        Ok(Self { cluster: access.connect().await?, access: pinned, scope, printer })
+        Ok(Self { cluster: Cluster::connect(access).await?, access: pinned, scope, printer })
     }
 
     /// The answer, and where more of it begins. A terminal shows meanwhile how far the search is.

@@ -1,17 +1,18 @@
 //! `kubectl redrive`: an ordinary Kubernetes client that acts with its user's own rights. All state is in the objects, so a
 //! terminal that is closed, or another one beside it, makes no difference.
 
-mod arguments;
-mod client;
+mod api;
+mod args;
 mod commands;
 mod dashboard;
-mod terminal;
+mod failure;
+mod format;
 
-use arguments::Arguments;
+use args::Arguments;
 use clap::Parser;
 use commands::Exit;
+use format::terminal::{Page, Stream};
 use std::process::ExitCode;
-use terminal::{Page, Stream};
 
 /// Does what the command line says.
 pub async fn run() -> ExitCode {

@@ -1,9 +1,11 @@
 //! `check`, `version` and `report`.
 
 use super::{Exit, Printer, Session};
-use crate::client::check::{Finding, VERSION, Verdict};
-use crate::client::{Access, Failure};
-use crate::terminal::{Page, Tone};
+use crate::api::Cluster;
+use crate::api::{check::Finding, check::VERSION, check::Verdict};
+use crate::args::Access;
+use crate::failure::Failure;
+use crate::format::terminal::{Page, Tone};
 use jiff::Timestamp;
 use serde_json::json;
 use std::{fs::File, io::Write, path::PathBuf};
@@ -16,7 +18,7 @@ pub async fn check(session: &Session, queue: &str) -> Result<Exit, Failure> {
 pub async fn version(printer: Printer, access: Option<&Access>) -> Result<Exit, Failure> {
     let own = Verdict::Ok.on("plugin", VERSION);
     let Some(access) = access else { return print(printer, &[own]) };
-    let all = async { access.connect().await?.versions().await };
+    let all = async { Cluster::connect(access).await?.versions().await };
     print(printer, &all.await.unwrap_or_else(|failure| vec![own, Verdict::Failed.on("cluster", failure.message)]))
 }
 

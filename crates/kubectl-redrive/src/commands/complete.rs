@@ -1,9 +1,10 @@
 //! Completion. For bash, zsh and fish alike, kubectl runs `kubectl_complete-redrive` with the words typed so far.
 
 use super::Exit;
-use crate::arguments::Arguments;
-use crate::client::{Access, Failure, Scope, call, state};
-use crate::terminal::{Page, Stream};
+use crate::api::{Cluster, Scope, call, status};
+use crate::args::{Access, Arguments};
+use crate::failure::Failure;
+use crate::format::terminal::{Page, Stream};
 use clap::{Arg, Command, CommandFactory};
 use k8s_openapi::api::core::v1::Namespace;
 use kube::{Api, ResourceExt};
@@ -90,7 +91,7 @@ impl<'a> Typed<'a> {
     }
 
     async fn offers(&self, begun: &str) -> Result<Vec<String>, Failure> {
-        let cluster = async { self.access().connect().await };
+        let cluster = async { Cluster::connect(&self.access()).await };
         Ok(match self.expected() {
             _ if begun.starts_with('-') => {
                 self.command.get_arguments().filter_map(Arg::get_long).map(|long| format!("--{long}")).collect()
@@ -114,9 +115,9 @@ impl<'a> Typed<'a> {
         let is_preview = replay.spec.action == Action::Preview;
         match self.command.get_name() {
             "status" => true,
-            "start" => is_preview && !state::is_over(replay),
-            "rest" => !is_preview && state::is_over(replay),
-            _ => state::is_running(replay),
+            "start" => is_preview && !status::is_over(replay),
+            "rest" => !is_preview && status::is_over(replay),
+            _ => status::is_running(replay),
         }
     }
 

@@ -1,9 +1,10 @@
 //! Following a replay. It needs nobody to watch it, so whatever ends the watching leaves it running.
 
-use super::{Exit, Session, picture, steer};
-use crate::arguments::Status;
-use crate::client::{Cluster, Failure, FailureKind, OPERATOR_TIMEOUT, state};
-use crate::terminal::{Live, Page, Tone};
+use super::{Exit, Session, control, progress};
+use crate::api::{Cluster, OPERATOR_TIMEOUT, status};
+use crate::args::Status;
+use crate::failure::{Failure, FailureKind};
+use crate::format::terminal::{Live, Page, Tone};
 use futures::FutureExt;
 use futures::future::{BoxFuture, Shared, pending};
 use jiff::Timestamp;
@@ -46,8 +47,8 @@ impl Interrupt {
 }
 
 pub async fn status(session: &Session, asked: &Status) -> Result<Exit, Failure> {
-    let replay = steer::find(&session.cluster, &asked.replay.name).await?;
-    let quiet = state::quiet(&replay, Timestamp::now());
+    let replay = control::find(&session.cluster, &asked.replay.name).await?;
+    let quiet = status::quiet(&replay, Timestamp::now());
     match asked.watch {
         true => follow(session, replay, quiet, asked.timeout, &Interrupt::listen()).await,
         false => conclude(session, &replay),
@@ -79,12 +80,12 @@ pub async fn follow(
 }
 
 pub fn conclude(session: &Session, replay: &DLQReplay) -> Result<Exit, Failure> {
-    let mut page = picture::draw(&session.cluster, replay, session.printer.stream().can_draw());
+    let mut page = progress::draw(&session.cluster, replay, session.printer.stream().can_draw());
     if Exit::of(replay) == Exit::GoesOn {
         let watch = session.cluster.command(&format!("status {} --watch", replay.name_any()));
         match staleness(&session.cluster, replay) {
             Some(warning) => page.toned(Tone::Warning, warning).text(format!("Follow it:   {watch}")),
-            None if picture::unconfirmed(replay).is_some() => page.text(format!("Follow it:   {watch}")),
+            None if progress::unconfirmed(replay).is_some() => page.text(format!("Follow it:   {watch}")),
             None => page.text(format!("It goes on. Follow it:   {watch}")),
         };
     }
@@ -118,19 +119,19 @@ async fn look(
 ) -> Result<DLQReplay, Failure> {
     if had_trouble {
         sleep(RETRY).await;
-        cluster.client = session.access.connect().await?.client;
+        cluster.client = Cluster::connect(&session.access).await?.client;
     }
     cluster.changed(replay).await
 }
 
 /// A warning where a replay should go on, and nobody has written to it for long.
 pub fn staleness(cluster: &Cluster, replay: &DLQReplay) -> Option<String> {
-    silence(cluster, replay, state::quiet(replay, Timestamp::now())).filter(|_| Exit::of(replay) == Exit::GoesOn)
+    silence(cluster, replay, status::quiet(replay, Timestamp::now())).filter(|_| Exit::of(replay) == Exit::GoesOn)
 }
 
 fn silence(cluster: &Cluster, replay: &DLQReplay, quiet: Duration) -> Option<String> {
-    let usual = match state::reason(replay) {
-        _ if !state::is_heard(replay) => OPERATOR_TIMEOUT,
+    let usual = match status::reason(replay) {
+        _ if !status::is_heard(replay) => OPERATOR_TIMEOUT,
         // These have no news for as long as they wait.
         Some(Reason::WaitingForReplay | Reason::WaitingForDLQ | Reason::DLQNotReady | Reason::KafkaUnreachable) => {
             return None;
@@ -143,7 +144,7 @@ fn silence(cluster: &Cluster, replay: &DLQReplay, quiet: Duration) -> Option<Str
 
 fn running(session: &Session, replay: &DLQReplay, note: Option<String>) -> Page {
     let (cluster, can_draw) = (&session.cluster, session.printer.stream().can_draw());
-    let mut page = if can_draw { picture::draw(cluster, replay, true) } else { picture::line(cluster, replay) };
+    let mut page = if can_draw { progress::draw(cluster, replay, true) } else { progress::line(cluster, replay) };
     page.toned(Tone::Warning, note.unwrap_or_default());
     if can_draw {
         page.text(format!("Ctrl-C leaves it running.   {}", cluster.command(&format!("pause {}", replay.name_any()))));

@@ -1,9 +1,11 @@
 //! Who replayed what. It is read from the ledger, which also knows replays whose objects are deleted.
 
 use super::{Exit, Session, or_dash};
-use crate::client::words::ago;
-use crate::client::{Cluster, Failure, Scope, state};
-use crate::terminal::{Column::*, Page, Stream, Table};
+use crate::api::{Cluster, Scope};
+use crate::failure::Failure;
+use crate::format::summary;
+use crate::format::terminal::{Column::*, Page, Stream, Table};
+use crate::format::text::ago;
 use futures::{StreamExt, stream};
 use jiff::Timestamp;
 use kube::ResourceExt;
@@ -35,7 +37,7 @@ pub async fn log(session: &Session, queue: Option<&str>, limit: u16) -> Result<E
     entries.truncate(limit.into());
     for replay in session.cluster.replays(session.scope).await? {
         let is_it = |entry: &&mut Entry| replay.metadata.uid.as_ref() == Some(&entry.activity.uid);
-        entries.iter_mut().filter(is_it).for_each(|entry| entry.outcome = state::brief(&replay));
+        entries.iter_mut().filter(is_it).for_each(|entry| entry.outcome = summary::brief(&replay));
     }
     if !entries.is_empty() {
         page.table(table(session, &entries, queues.len() > 1));
@@ -62,7 +64,7 @@ async fn gather(cluster: &Cluster, queues: &[ShareGroupDLQ], limit: i32) -> Resu
         match answer {
             Ok(answer) => entries.extend(answer.replays.into_iter().map(|activity| Entry {
                 queue: queue.clone(),
-                outcome: state::brief_activity(&activity),
+                outcome: summary::brief_activity(&activity),
                 activity,
             })),
             Err(failure) => {

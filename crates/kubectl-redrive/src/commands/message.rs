@@ -2,16 +2,18 @@
 
 use super::messages::{line, name};
 use super::{Exit, Session};
-use crate::arguments;
-use crate::client::words::{ago, harmless};
-use crate::client::{Failure, Letters, payload};
-use crate::terminal::{Column::*, Page, Stream, Table, Tone};
+use crate::args;
+use crate::args::Letters;
+use crate::failure::Failure;
+use crate::format::payload;
+use crate::format::terminal::{Column::*, Page, Stream, Table, Tone};
+use crate::format::text::{ago, harmless};
 use jiff::Timestamp;
 use redrive_api::Cause;
 use redrive_api::dlq_query::{Attempt, Message, MessageAnswer, MessageQuestion, MessageState, Origin, Place};
 use serde_json::json;
 
-pub async fn show(session: &Session, asked: &arguments::Message) -> Result<Exit, Failure> {
+pub async fn show(session: &Session, asked: &args::Message) -> Result<Exit, Failure> {
     let Letters { partition, first: offset, last } = asked.letter;
     if offset != last {
         return Err(Failure::new(format!("Name one message, such as {partition}@{offset}.")));

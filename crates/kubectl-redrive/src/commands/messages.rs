@@ -1,10 +1,12 @@
 //! The messages of a queue, a line each.
 
 use super::{Exit, Session};
-use crate::arguments::Messages;
-use crate::client::words::{self, age, counted, number, quoted};
-use crate::client::{Cluster, Failure, Filters, payload, uncertain};
-use crate::terminal::{Column::*, Page, Table, Tone};
+use crate::api::Cluster;
+use crate::args::{Filters, Messages};
+use crate::failure::Failure;
+use crate::format::terminal::{Column::*, Page, Table, Tone};
+use crate::format::text::{self, age, counted, number, quoted};
+use crate::format::{payload, uncertain};
 use jiff::Timestamp;
 use redrive_api::Selection;
 use redrive_api::dlq_query::{
@@ -80,7 +82,7 @@ fn table(messages: &[Message], now: Timestamp, is_wide: bool) -> Table {
         [
             name(message),
             age(message.dead_lettered_at.0, now),
-            words::cause(message.cause).into(),
+            text::cause(message.cause).into(),
             format!("{:?}", message.state).to_lowercase(),
             message.source.to_string(),
             line(message.key.as_ref(), message.origin),

@@ -1,9 +1,10 @@
 //! `-o`: a page for people, or data for scripts.
 
-use crate::arguments::Output;
-use crate::client::words::steers;
-use crate::client::{Failure, Object};
-use crate::terminal::{Page, Stream};
+use crate::api::Object;
+use crate::args::Output;
+use crate::failure::Failure;
+use crate::format::terminal::{Page, Stream};
+use crate::format::text::steers;
 use kube::ResourceExt;
 use serde_json::{Value, json};
 

@@ -1,8 +1,8 @@
 //! A preview in words, problems first.
 
-use crate::client::words::{ago, counted, number, sentence};
-use crate::client::{Cluster, state};
-use crate::terminal::{Page, Tone};
+use crate::api::{Cluster, status};
+use crate::format::terminal::{Page, Tone};
+use crate::format::text::{ago, counted, number, sentence};
 use jiff::{SignedDuration, Timestamp};
 use kube::ResourceExt;
 use redrive_api::{Action, DLQReplay, DLQReplaySpec, OnUnsendable, Preview, Problem, ProblemType};
@@ -16,7 +16,7 @@ pub fn offer(cluster: &Cluster, replay: &DLQReplay) -> Page {
     // A replay's target is fixed, so nothing mends that.
     let is_dead_end = |problem: &Problem| problem.type_ == ProblemType::TargetIsDeadLetterTopic;
     if let Some(preview) = open(replay).filter(|preview| !preview.problems.iter().any(is_dead_end)) {
-        let label = if state::is_blocked(preview) { "Once that is mended" } else { "Send exactly these" };
+        let label = if status::is_blocked(preview) { "Once that is mended" } else { "Send exactly these" };
         let start = cluster.command(&format!("start {} --token {}", replay.name_any(), preview.token));
         page.text(format!("{label}:\n  {start}"));
     }
@@ -25,7 +25,7 @@ pub fn offer(cluster: &Cluster, replay: &DLQReplay) -> Page {
 
 /// The preview, unless the object has ended, as where nothing is selected.
 pub fn open(replay: &DLQReplay) -> Option<&Preview> {
-    state::preview(replay).filter(|_| !state::is_over(replay))
+    status::preview(replay).filter(|_| !status::is_over(replay))
 }
 
 pub fn tell(cluster: &Cluster, replay: &DLQReplay, action: Action) -> Page {
@@ -34,7 +34,7 @@ pub fn tell(cluster: &Cluster, replay: &DLQReplay, action: Action) -> Page {
         page.text(format!("As previewed {}:", ago(old.taken_at.0, now)));
     }
     match open(replay) {
-        None => page.text(sentence(&cluster.retold(state::message(replay)))),
+        None => page.text(sentence(&cluster.retold(status::message(replay)))),
         // What would go wrong in sending does not matter to what is not sent.
         Some(preview) if action == Action::Dismiss => page.text(dismissal(&replay.spec, preview)),
         Some(preview) => {
@@ -70,7 +70,7 @@ fn problem(page: &mut Page, cluster: &Cluster, problem: &Problem, preview: &Prev
         ProblemType::UnknownSource => "  The flags for that are --exclude and --source-topic",
         _ if problem.message.contains("trustSources") => "  The flag for that is --trust-source TOPIC",
         _ if problem.message.contains("errorHeaders") => "  The flags for that are --exclude and --error-headers drop",
-        _ if state::is_skippable(problem, preview) => "  To send the others: add --skip-unsendable",
+        _ if status::is_skippable(problem, preview) => "  To send the others: add --skip-unsendable",
         _ => "",
     });
 }
@@ -83,7 +83,7 @@ fn extent(preview: &Preview) -> String {
 }
 
 fn steps(spec: &DLQReplaySpec, preview: &Preview) -> String {
-    let sizes: Vec<_> = state::planned_steps(spec, preview.messages).take(2).collect();
+    let sizes: Vec<_> = status::planned_steps(spec, preview.messages).take(2).collect();
     let how = match sizes[..] {
         [first, _] if first >= spec.canary.max_step_size.into() => {
             format!("{} at a time while none comes back", number(first))

@@ -1,9 +1,11 @@
 //! All queues, what needs a person first.
 
 use super::{Exit, Session, follow, or_dash, output};
-use crate::client::words::{self, age, ago, number};
-use crate::client::{Cluster, Failure, Scope, queue, state};
-use crate::terminal::{Column::*, Page, Table, Tone};
+use crate::api::{Cluster, Scope, queue};
+use crate::failure::Failure;
+use crate::format::summary;
+use crate::format::terminal::{Column::*, Page, Table, Tone};
+use crate::format::text::{self, age, ago, number};
 use futures::future::join_all;
 use jiff::Timestamp;
 use kube::ResourceExt;
@@ -56,7 +58,7 @@ fn page(session: &Session, rows: &[Row<'_>], unguarded: &[&str]) -> Page {
     rows.iter().for_each(|row| troubles(&mut page, &session.cluster.beside(row.queue), row.queue));
     rows.iter().for_each(|row| stale_replay(&mut page, &session.cluster.beside(row.queue), row));
     if !unguarded.is_empty() {
-        let groups = words::harmless(&unguarded.join(", "));
+        let groups = text::harmless(&unguarded.join(", "));
         page.gap().text(format!("Share groups without a dead-letter topic: {groups}. What fails there is gone."));
     }
     page
@@ -99,7 +101,7 @@ impl Row<'_> {
             queue.name_any(),
             open.map_or("?".into(), number),
             or_dash(queue::open_since(queue).map(|time| age(time, now))),
-            self.cause.map_or(if open > Some(0) { "?" } else { "-" }, words::cause).into(),
+            self.cause.map_or(if open > Some(0) { "?" } else { "-" }, text::cause).into(),
             or_dash(self.replay.map(|replay| last_replay(replay, now))),
             queue.spec.group_id.clone(),
             or_dash(queue.status.as_ref().and_then(|status| status.topic.as_ref()).map(|topic| &topic.name)),
@@ -120,7 +122,7 @@ impl Row<'_> {
 
 fn last_replay(replay: &DLQReplay, now: Timestamp) -> String {
     match replay.status.as_ref().and_then(|status| status.completion_time.as_ref()) {
-        Some(ended) => format!("{}, {}", state::brief(replay), ago(ended.0, now)),
-        None => state::brief(replay),
+        Some(ended) => format!("{}, {}", summary::brief(replay), ago(ended.0, now)),
+        None => summary::brief(replay),
     }
 }

@@ -1,13 +1,12 @@
 //! From a wish to a replay: a preview, a question, and then exactly what was shown.
 
 use super::follow::{self, Interrupt};
-use super::{Exit, Session, preview, steer};
-use crate::arguments::{Consent, Dismiss, Rest, Start, Wish};
-use crate::client::words::{counted, sentence};
-use crate::client::{
-    Cluster, Decisions, Failure, FailureKind, Filters, OPERATOR_TIMEOUT, queue, state, unless_forbidden,
-};
-use crate::terminal::{self, Live, Page, Stream, Tone};
+use super::{Exit, Session, control, preview};
+use crate::api::{Cluster, OPERATOR_TIMEOUT, queue, status};
+use crate::args::{Consent, Decisions, Dismiss, Filters, Rest, Start, Wish};
+use crate::failure::{Failure, FailureKind, unless_forbidden};
+use crate::format::terminal::{self, Live, Page, Stream, Tone};
+use crate::format::text::{counted, sentence};
 use jiff::Timestamp;
 use kube::ResourceExt;
 use redrive_api::outcome::Reason;
@@ -27,7 +26,11 @@ pub async fn preview(session: &Session, wish: &Wish) -> Result<Exit, Failure> {
     let Some(taken) = taken.transpose()? else { return given_up() };
     warn_of_delay(cluster, &taken).await?;
     session.printer.print_object(&preview::offer(cluster, &taken), &taken)?;
-    Ok(if preview::open(&taken).is_some_and(|found| !state::is_blocked(found)) { Exit::Good } else { Exit::of(&taken) })
+    Ok(if preview::open(&taken).is_some_and(|found| !status::is_blocked(found)) {
+        Exit::Good
+    } else {
+        Exit::of(&taken)
+    })
 }
 
 pub async fn replay(session: &Session, wish: &Wish, consent: Consent) -> Result<Exit, Failure> {
@@ -42,10 +45,10 @@ pub async fn dismiss(session: &Session, asked: &Dismiss) -> Result<Exit, Failure
 
 pub async fn rest(session: &Session, asked: &Rest) -> Result<Exit, Failure> {
     let (cluster, is_replay) = (&session.cluster, |one: &DLQReplay| one.spec.action == Action::Replay);
-    let earlier = steer::find_among(cluster, &asked.replay.name, is_replay).await?;
+    let earlier = control::find_among(cluster, &asked.replay.name, is_replay).await?;
     let queue = &earlier.spec.dlq_ref.name;
     let (spec, show) = (cluster.rest(&earlier).await?, cluster.command(&format!("show {queue}")));
-    if let uncertain @ 1.. = state::progress(&earlier).uncertain {
+    if let uncertain @ 1.. = status::progress(&earlier).uncertain {
         let name = earlier.name_any();
         let told = format!(
             "{name} was cut off while sending {}. The rest does NOT send those. See what is open:\n  {show}",
@@ -138,13 +141,13 @@ impl Launch<'_> {
     async fn ask(&self, object: DLQReplay) -> Result<Answer, Failure> {
         let Session { cluster, printer, .. } = self.session;
         // What blocked an older preview may be mended by now. The operator looks again before it sends.
-        let is_binding = !state::is_previewed(&object) && self.action == Action::Replay;
+        let is_binding = !status::is_previewed(&object) && self.action == Action::Replay;
         let taken = previewed(cluster, object).await?;
         let mut page = preview::tell(cluster, &taken, self.action);
-        let Some(shown) = preview::open(&taken).filter(|shown| !(is_binding && state::is_blocked(shown))) else {
+        let Some(shown) = preview::open(&taken).filter(|shown| !(is_binding && status::is_blocked(shown))) else {
             return printer.print_object(&page, &taken).map(|()| Answer::Impossible(Exit::of(&taken)));
         };
-        if self.action == Action::Replay && state::is_blocked(shown) {
+        if self.action == Action::Replay && status::is_blocked(shown) {
             page.text("The operator looks again at the start. If it is still blocked, nothing is sent.");
         }
         if self.action == Action::Replay {
@@ -202,12 +205,12 @@ async fn previewed(cluster: &Cluster, object: DLQReplay) -> Result<DLQReplay, Fa
 
 async fn wait_for_preview(cluster: &Cluster, mut object: DLQReplay, live: &mut Live) -> Result<DLQReplay, Failure> {
     let mut held_since = None;
-    while !state::is_previewed(&object) {
+    while !status::is_previewed(&object) {
         if matches!(
-            state::reason(&object),
+            status::reason(&object),
             Some(Reason::WaitingForDLQ | Reason::DLQNotReady | Reason::KafkaUnreachable)
         ) {
-            let why = sentence(&cluster.retold(state::message(&object)));
+            let why = sentence(&cluster.retold(status::message(&object)));
             if held_since.get_or_insert_with(Instant::now).elapsed() > OPERATOR_TIMEOUT {
                 return Err(Failure::new(format!("{why}\nGave up waiting. Nothing was changed.")));
             }

@@ -1,9 +1,11 @@
 //! One queue: how many are open, from what causes, and its replays.
 
 use super::{Exit, Session, or_dash, output};
-use crate::client::words::{self, ago, number, span};
-use crate::client::{Cluster, Failure, FailureKind, Scope, queue, state};
-use crate::terminal::{Column::*, Page, Stream, Table, Tone};
+use crate::api::{Cluster, Scope, queue, status};
+use crate::failure::{Failure, FailureKind};
+use crate::format::summary;
+use crate::format::terminal::{Column::*, Page, Stream, Table, Tone};
+use crate::format::text::{self, ago, number, span};
 use jiff::Timestamp;
 use kube::ResourceExt;
 use redrive_api::dlq_query::{Group, GroupsQuestion};
@@ -85,15 +87,7 @@ fn causes(groups: &[Group], now: Timestamp, is_wide: bool) -> Table {
     let row = |group: &Group| {
         let [count, returned] = [group.count, group.returned].map(|count| number(count.cast_signed()));
         let [first, last] = [&group.first, &group.last].map(|time| ago(time.0, now));
-        [
-            count,
-            words::cause(group.cause).into(),
-            group.source_topic.clone(),
-            first,
-            last,
-            returned,
-            group.error.clone(),
-        ]
+        [count, text::cause(group.cause).into(), group.source_topic.clone(), first, last, returned, group.error.clone()]
     };
     Table::new(columns, groups.iter().take(CAUSES).map(row), is_wide)
 }
@@ -110,8 +104,8 @@ fn left_out(groups: &[Group], is_truncated: bool) -> String {
 
 fn history(replays: &[&DLQReplay], now: Timestamp, is_wide: bool) -> Table {
     let row = |replay: &&DLQReplay| {
-        let (by, when) = (state::requested_by(replay), state::began(replay).map(|time| ago(time, now)));
-        [replay.name_any(), or_dash(by), or_dash(when), state::brief(replay), or_dash(replay.spec.reason.as_ref())]
+        let (by, when) = (status::requested_by(replay), status::began(replay).map(|time| ago(time, now)));
+        [replay.name_any(), or_dash(by), or_dash(when), summary::brief(replay), or_dash(replay.spec.reason.as_ref())]
     };
     let columns = [Name("REPLAY"), Spare("BY"), Spare("WHEN"), Name("STATE"), Spare("REASON")];
     Table::new(columns, replays.iter().take(REPLAYS).map(row), is_wide)

@@ -1,7 +1,11 @@
 //! What the buttons do. Nothing is sent or dismissed but by `start`, with the token of the preview that was shown.
 
-use super::{flags, params::Params, view, visit::Visit};
-use crate::client::{Decisions, Destination, Failure, Filters, Steer, Steps};
+use super::context::Visit;
+use super::params::Params;
+use super::{flags, view};
+use crate::api::Steer;
+use crate::args::{Decisions, Destination, Filters, Steps};
+use crate::failure::Failure;
 use axum::response::{IntoResponse, Response};
 use http::StatusCode;
 use kube::ResourceExt;

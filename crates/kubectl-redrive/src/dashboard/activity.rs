@@ -1,10 +1,13 @@
 //! Who did what, and why. The DLQReplays are shown at once; the ledger then adds those that were deleted.
 
+use super::context::{AT_ONCE, Visible, Visit};
+use super::events;
 use super::page::{Page, Part, render};
+use super::params::Params;
 use super::view::{self, Pager, Tone};
-use super::visit::{AT_ONCE, Visible, Visit};
-use super::{events, params::Params};
-use crate::client::{Cluster, Failure, queue, state};
+use crate::api::{Cluster, queue, status};
+use crate::failure::Failure;
+use crate::format::summary;
 use askama::Template;
 use futures::{StreamExt, stream};
 use jiff::Timestamp;
@@ -122,17 +125,17 @@ fn log(mut rows: Vec<Row>, notes: Vec<String>, params: &Params) -> Log {
 
 fn of_object(replay: &DLQReplay) -> Row {
     // Without figures while it runs, or the ledger would be read anew at each.
-    let running = state::reason(replay).filter(|_| state::is_running(replay)).map(state::word);
+    let running = status::reason(replay).filter(|_| status::is_running(replay)).map(summary::word);
     Row {
         uid: replay.uid().unwrap_or_default(),
-        at: state::began(replay).unwrap_or_default(),
+        at: status::began(replay).unwrap_or_default(),
         link: Some(view::replay_path(replay)),
         queue: format!("{}/{}", replay.namespace().unwrap_or_default(), replay.spec.dlq_ref.name),
-        by: state::requested_by(replay).unwrap_or_default().into(),
-        what: what(replay.spec.action, state::progress(replay).selected, &view::targets(replay)),
+        by: status::requested_by(replay).unwrap_or_default().into(),
+        what: what(replay.spec.action, status::progress(replay).selected, &view::targets(replay)),
         reason: replay.spec.reason.clone().unwrap_or_default(),
-        tone: Tone::of(state::reason(replay)),
-        end: view::capital(running.unwrap_or(&state::brief(replay))),
+        tone: Tone::of(status::reason(replay)),
+        end: view::capital(running.unwrap_or(&summary::brief(replay))),
     }
 }
 
@@ -146,7 +149,7 @@ fn of_entry(entry: &Activity, queue: &str) -> Row {
         what: what(entry.action, entry.selected.cast_signed(), &entry.targets),
         reason: entry.reason.clone().unwrap_or_default(),
         tone: Tone::of(entry.end.as_ref().and_then(|end| end.reason.parse().ok())),
-        end: view::capital(&state::brief_activity(entry)),
+        end: view::capital(&summary::brief_activity(entry)),
     }
 }
 

@@ -1,9 +1,9 @@
 //! Whether Redrive works here, what the user may do, and the zip for a bug report.
 
+use super::context::Visit;
 use super::page::{Page, Part, render};
-use super::visit::Visit;
-use crate::client::check::{Finding, Verdict};
-use crate::client::{Failure, Scope};
+use crate::api::{Scope, check::Finding, check::Verdict};
+use crate::failure::Failure;
 use askama::Template;
 use axum::response::{IntoResponse, Response};
 use kube::ResourceExt;

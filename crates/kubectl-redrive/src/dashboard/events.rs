@@ -1,8 +1,8 @@
 //! The stream that tells a page when to ask again. It carries no data, so a missed event costs nothing but a moment.
 
+use super::context::{Visible, Visit, within};
 use super::params::Params;
-use super::visit::{Visible, Visit, within};
-use crate::client::{Cluster, Object};
+use crate::api::{Cluster, Object};
 use axum::response::{IntoResponse, Response, Sse, sse::Event};
 use futures::stream::{self, BoxStream, StreamExt};
 use kube::api::{Api, ListParams, WatchEvent, WatchParams};

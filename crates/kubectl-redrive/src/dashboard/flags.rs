@@ -1,7 +1,9 @@
 //! Parameters have the names of the plugin's flags and are read by the same code. So every view is also a command.
 
 use super::params::Params;
-use crate::client::{Failure, Filters, words::quoted};
+use crate::args::Filters;
+use crate::failure::Failure;
+use crate::format::text::quoted;
 use clap::{Arg, Args, Command};
 use jiff::{Timestamp, civil};
 use redrive_api::Selection;

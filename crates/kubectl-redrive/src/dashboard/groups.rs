@@ -1,9 +1,14 @@
 //! The part of a queue's page that says when and why its messages failed, and offers what to do with many at once.
 
+use super::charts::Times;
+use super::context::Visit;
 use super::flags::{self, GROUP};
 use super::page::{Part, render};
-use super::{params::Params, pictures::Times, view, visit::Visit};
-use crate::client::{Filters, Right, queue, uncertain, words};
+use super::params::Params;
+use super::view;
+use crate::api::{Right, queue};
+use crate::args::Filters;
+use crate::format::{text, uncertain};
 use askama::Template;
 use jiff::Timestamp;
 use redrive_api::dlq_query::{Group, GroupsQuestion, Uncertain};
@@ -67,7 +72,7 @@ pub async fn part(visit: Visit) -> Part {
     let answer = asked.answer.unwrap_or_default();
 
     let path = view::queue_path(&cluster.namespace, name);
-    let count = |count: u64| words::number(count.cast_signed()) + if asked.cursor.is_some() { " or more" } else { "" };
+    let count = |count: u64| text::number(count.cast_signed()) + if asked.cursor.is_some() { " or more" } else { "" };
     let offer = |params: &Params, what| Offer { address: params.at(&format!("{path}/preview")), what };
     let all = offer(&params.without(&GROUP), format!("all {} {which}", count(answer.messages)));
     let in_group = answer.groups.iter().filter(|group| is_chosen(group, &filters)).map(|group| group.count).sum();
@@ -105,17 +110,17 @@ fn is_chosen(group: &Group, filters: &Filters) -> bool {
 fn row(group: &Group, all: &[Group], is_chosen: bool, params: &Params, path: &str) -> Row {
     let alike = all.iter().filter(|other| (other.cause, &other.source_topic) == (group.cause, &group.source_topic));
     let error = if alike.count() > 1 { group.error.trim_end_matches('…') } else { "" };
-    let own = params.with("cause", words::cause(group.cause)).with("source-topic", &group.source_topic);
+    let own = params.with("cause", text::cause(group.cause)).with("source-topic", &group.source_topic);
     Row {
         link: if is_chosen { params.without(&GROUP) } else { own.with("error-contains", error) }.at(path),
         is_chosen,
         cause: view::cause(group.cause),
         error: group.error.clone(),
-        returned: (group.returned > 0).then(|| words::number(group.returned.cast_signed())),
+        returned: (group.returned > 0).then(|| text::number(group.returned.cast_signed())),
         topic: group.source_topic.clone(),
         first: view::clock(group.first.0),
         last: view::clock(group.last.0),
-        count: words::number(group.count.cast_signed()),
+        count: text::number(group.count.cast_signed()),
     }
 }
 

@@ -1,8 +1,12 @@
 //! One message, opened.
 
+use super::context::Visit;
+use super::messages::line;
 use super::page::{Part, render};
-use super::{messages::line, view, visit::Visit};
-use crate::client::{Failure, FailureKind, Letters, payload, words};
+use super::view;
+use crate::args::Letters;
+use crate::failure::{Failure, FailureKind};
+use crate::format::{payload, text};
 use askama::Template;
 use axum::response::{IntoResponse, Response};
 use redrive_api::clip;
@@ -73,9 +77,9 @@ fn about(origin: Origin, value: Option<&Content>) -> String {
     let size = match value.map(|value| (value.bytes.len().min(SHOWN) as i64, value.size as i64)) {
         None => "The value is null".into(),
         Some((shown, size)) if shown < size => {
-            format!("The first {} of {} bytes", words::number(shown), words::number(size))
+            format!("The first {} of {} bytes", text::number(shown), text::number(size))
         }
-        Some((_, size)) => words::counted(size, "byte"),
+        Some((_, size)) => text::counted(size, "byte"),
     };
     match origin {
         Origin::Source => format!("{size}, read from the source topic."),

@@ -1,8 +1,12 @@
 //! Lists of messages: the one on a queue's page, and the few that a replay's page shows.
 
+use super::context::Visit;
 use super::page::{Part, render};
-use super::{flags, params::Params, view, visit::Visit};
-use crate::client::{Failure, Right, payload, words};
+use super::params::Params;
+use super::{flags, view};
+use crate::api::Right;
+use crate::failure::Failure;
+use crate::format::{payload, text};
 use askama::Template;
 use redrive_api::dlq_query::{Content, Message, MessageState, MessagesQuestion, Order, Origin};
 
@@ -49,7 +53,7 @@ pub async fn part(visit: Visit) -> Part {
         visit.missing(Right::Dismiss, name)
     )?;
     let unfinished = asked.next_query().map(|_| {
-        format!("Searched {} so far; {} are older.", view::messages(asked.scanned), words::number(asked.remaining))
+        format!("Searched {} so far; {} are older.", view::messages(asked.scanned), text::number(asked.remaining))
     });
     let (answer, path) = (asked.answer.unwrap_or_default(), view::queue_path(&cluster.namespace, name));
     let gone = answer.unsearchable.cast_signed();

@@ -1,9 +1,9 @@
 //! Whether an operator stands behind the figures of a page. A status keeps its last ones when none does.
 
+use super::context::{AT_ONCE, Visit, within};
 use super::params::Params;
-use super::visit::{AT_ONCE, Visit, within};
-use crate::client::check::NO_QUEUE;
-use crate::client::{Failure, FailureKind, Right};
+use crate::api::{Right, check::NO_QUEUE};
+use crate::failure::{Failure, FailureKind};
 use futures::future::join_all;
 use http::StatusCode;
 use kube::ResourceExt;

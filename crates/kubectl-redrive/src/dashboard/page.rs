@@ -1,8 +1,11 @@
 //! From what a handler gives, a page or a failure, to the HTML around it.
 
-use super::login::{Door, Login};
-use super::{assets::address, operator, params::Params};
-use crate::client::{Failure, FailureKind, words};
+use super::assets::address;
+use super::auth::{Door, Login};
+use super::operator;
+use super::params::Params;
+use crate::failure::{Failure, FailureKind};
+use crate::format::text;
 use askama::Template;
 use axum::Extension;
 use axum::extract::Request;
@@ -35,7 +38,7 @@ pub fn render(template: &impl Template) -> Part {
 fn visible(text: &str) -> String {
     let mut shown = String::with_capacity(text.len());
     for c in text.chars() {
-        match words::steers(c) && !matches!(c, '\n' | '\r' | '\t') {
+        match text::steers(c) && !matches!(c, '\n' | '\r' | '\t') {
             true => shown.extend(c.escape_unicode()),
             false => shown.push(c),
         }
@@ -96,7 +99,7 @@ impl Frame {
 }
 
 #[derive(Template)]
-#[template(path = "frame.html")]
+#[template(path = "layout.html")]
 struct Framed {
     frame: Frame,
     page: Page,
@@ -104,7 +107,7 @@ struct Framed {
 }
 
 #[derive(Template)]
-#[template(path = "refusal.html")]
+#[template(path = "error.html")]
 struct Refusal<'a> {
     title: &'a str,
     message: &'a str,

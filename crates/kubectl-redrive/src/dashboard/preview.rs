@@ -1,10 +1,13 @@
 //! The page of a replay before it is started: what would happen, problems first.
 
+use super::context::Visit;
 use super::page::{Page, Part, render};
 use super::problems::{self, Told};
-use super::visit::Visit;
 use super::{actions, events, messages, view};
-use crate::client::{Failure, Letters, Right, queue, state, unless_forbidden, words};
+use crate::api::{Right, queue, status};
+use crate::args::Letters;
+use crate::failure::{Failure, unless_forbidden};
+use crate::format::text;
 use askama::Template;
 use jiff::SignedDuration;
 use redrive_api::dlq_query::GroupsQuestion;
@@ -92,11 +95,11 @@ fn facts(spec: &DLQReplaySpec, preview: &Preview, dismisses: bool) -> Vec<(&'sta
         return [("Effect", effect.into())].into_iter().chain(seen).collect();
     }
     let pace = i64::from(spec.messages_per_second);
-    let least = words::span(SignedDuration::from_secs((preview.messages / pace.max(1)).max(1)));
+    let least = text::span(SignedDuration::from_secs((preview.messages / pace.max(1)).max(1)));
     let consumers = preview.targets.iter().take(SAMPLE).map(|to| format!("{} reading {}", to.live_consumers, to.topic));
     let sending = [
         ("Steps", steps(spec, preview.messages)),
-        ("Pace", format!("{} a second at most, so about {least} or longer", words::number(pace))),
+        ("Pace", format!("{} a second at most, so about {least} or longer", text::number(pace))),
         ("Consumers", consumers.collect::<Vec<_>>().join(", ")),
         ("May get them too", spec.allow_other_readers.join(", ")),
         ("Paused", if spec.suspend { "It starts paused, until somebody resumes it." } else { "" }.into()),
@@ -105,7 +108,7 @@ fn facts(spec: &DLQReplaySpec, preview: &Preview, dismisses: bool) -> Vec<(&'sta
 }
 
 fn steps(spec: &DLQReplaySpec, messages: i64) -> String {
-    let sizes: Vec<_> = state::planned_steps(spec, messages).take(4).map(words::number).collect();
+    let sizes: Vec<_> = status::planned_steps(spec, messages).take(4).map(text::number).collect();
     let then = match sizes.as_slice() {
         [] | [_] => return "All in one step".into(),
         [_, second, third, _] => format!("{second}, {third} and so on"),
@@ -140,12 +143,12 @@ struct Newer {
 /// How many messages match that the preview has not seen.
 pub async fn newer(visit: Visit) -> Part {
     let replay = visit.cluster.replay(&visit.name).await?;
-    let bounds = state::preview(&replay).into_iter().flat_map(|preview| &preview.bounds).filter(|of| of.until > 0);
+    let bounds = status::preview(&replay).into_iter().flat_map(|preview| &preview.bounds).filter(|of| of.until > 0);
     let seen = bounds.map(|of| Letters { partition: of.partition, first: 0, last: of.until - 1 }.ranges()).collect();
     let selection =
         Selection { exclude_offsets: seen, limit: None, ..replay.spec.selection.clone().unwrap_or_default() };
     let question = GroupsQuestion { selection: Some(selection), ..GroupsQuestion::default() };
     let asked = visit.cluster.pages(&replay.spec.dlq_ref.name, question).await?;
     let (count, more) = (asked.answer.unwrap_or_default().messages, asked.cursor.map_or("", |_| " or more"));
-    render(&Newer { count: (count > 0).then(|| words::number(count.cast_signed()) + more) })
+    render(&Newer { count: (count > 0).then(|| text::number(count.cast_signed()) + more) })
 }

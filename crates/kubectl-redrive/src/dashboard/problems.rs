@@ -1,7 +1,8 @@
 //! The problems of a preview, each with the decision that gets past it, if there is one. Pure.
 
 use super::view;
-use crate::client::{state, words};
+use crate::api::status;
+use crate::format::text;
 use redrive_api::{DLQReplaySpec, Preview, Problem, ProblemType};
 use std::collections::BTreeSet;
 
@@ -66,7 +67,7 @@ fn decisions(problem: &Problem, spec: &DLQReplaySpec, preview: &Preview) -> Vec<
         }
         _ if !problem.blocking => Vec::new(),
         ProblemType::OtherReaders => other_readers(problem, preview),
-        _ if state::is_skippable(problem, preview) => {
+        _ if status::is_skippable(problem, preview) => {
             one("skip-unsendable", format!("Leave {count} in the queue, and send the others"))
         }
         _ => Vec::new(),
@@ -87,7 +88,7 @@ fn other_readers(problem: &Problem, preview: &Preview) -> Vec<Decision> {
 /// The decisions for a command, each with a space before it.
 pub fn as_flags(problems: &[Told]) -> String {
     let flag = |decision: &Decision| match &decision.value {
-        Some(value) => format!(" --{}={}", decision.flag, words::quoted(value)),
+        Some(value) => format!(" --{}={}", decision.flag, text::quoted(value)),
         None => format!(" --{}", decision.flag),
     };
     let decisions = problems.iter().flat_map(|told| &told.decisions).filter(|decision| !decision.flag.is_empty());
@@ -97,7 +98,7 @@ pub fn as_flags(problems: &[Told]) -> String {
 /// What is left without the messages that can't be sent. Two problems may be about the same ones.
 pub fn sendable(preview: &Preview) -> String {
     let skipped =
-        preview.problems.iter().filter(|of| of.type_ == ProblemType::Superseded || state::is_skippable(of, preview));
+        preview.problems.iter().filter(|of| of.type_ == ProblemType::Superseded || status::is_skippable(of, preview));
     let left = view::messages(preview.messages - skipped.clone().map(|problem| problem.messages).max().unwrap_or(0));
     if skipped.count() > 1 { format!("up to {left}") } else { left }
 }

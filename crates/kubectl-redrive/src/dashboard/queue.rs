@@ -1,9 +1,14 @@
 //! The page of one queue. Its causes, its messages and the opened message are parts.
 
+use super::context::Visit;
+use super::page::Page;
+use super::params::Params;
 use super::view::{self, Tone};
-use super::visit::Visit;
-use super::{events, flags, page::Page, params::Params, standing};
-use crate::client::{Failure, Filters, Right, Scope, queue, state, unless_forbidden};
+use super::{events, flags, health};
+use crate::api::{Right, Scope, queue, status};
+use crate::args::Filters;
+use crate::failure::{Failure, unless_forbidden};
+use crate::format::summary;
 use askama::Template;
 use jiff::Timestamp;
 use redrive_api::{DLQReplay, ShareGroupDLQ};
@@ -52,13 +57,13 @@ pub async fn page(visit: Visit) -> Result<Page, Failure> {
     let (dlq, replays, missing) =
         tokio::try_join!(cluster.queue(name), replays, visit.missing(Right::ReadMessages, name))?;
     let replays = replays.unwrap_or_default();
-    let (trouble, told) = (standing::trouble(&dlq), |message| view::sentence(&cluster.retold(message)));
+    let (trouble, told) = (health::trouble(&dlq), |message| view::sentence(&cluster.retold(message)));
     let page = Queue {
         visit: &visit,
         path: view::queue_path(&cluster.namespace, name),
         lead: lead(&dlq),
-        detail: standing::last_failure(&dlq),
-        trouble: trouble.map(|message| (standing::trouble_title(&dlq), told(message))),
+        detail: health::last_failure(&dlq),
+        trouble: trouble.map(|message| (health::trouble_title(&dlq), told(message))),
         warning: queue::warning(&dlq).filter(|warning| trouble != Some(warning)).map(told),
         missing,
         filters: flags::written::<Filters>(params),
@@ -82,7 +87,7 @@ fn lead(dlq: &ShareGroupDLQ) -> String {
 
 /// It changes when the messages may have.
 fn version(dlq: &ShareGroupDLQ, replays: &[DLQReplay]) -> String {
-    let ended = queue::replays(dlq, replays).into_iter().filter(|replay| state::is_over(replay)).count();
+    let ended = queue::replays(dlq, replays).into_iter().filter(|replay| status::is_over(replay)).count();
     format!("{:?} {ended}", queue::backlog(dlq).map(|of| (of.messages, of.not_replayed, &of.newest_time)))
 }
 
@@ -93,16 +98,16 @@ fn facts(dlq: &ShareGroupDLQ) -> Vec<(&'static str, String)> {
         ("Share group", dlq.spec.group_id.clone()),
         ("Topic", topic.map(|topic| topic.name.clone()).unwrap_or_default()),
         ("Oldest open", oldest.map(|time| view::ago(time.0)).unwrap_or_default()),
-        ("Oldest expires", standing::expiry(dlq, Timestamp::now())),
+        ("Oldest expires", health::expiry(dlq, Timestamp::now())),
     ]
 }
 
 fn replay(replay: &DLQReplay) -> Replay {
     Replay {
         link: view::replay_path(replay),
-        tone: Tone::of(state::reason(replay)),
-        runs: state::is_running(replay),
-        brief: view::capital(&state::brief(replay)),
+        tone: Tone::of(status::reason(replay)),
+        runs: status::is_running(replay),
+        brief: view::capital(&summary::brief(replay)),
         started: view::started(replay),
     }
 }

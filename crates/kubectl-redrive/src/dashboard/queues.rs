@@ -1,11 +1,15 @@
 //! The first page: all queues, the worst first.
 
-use super::pictures::{Bar, Trend};
-use super::standing::{self, Standing};
+use super::charts::{Bar, Trend};
+use super::context::{Visible, Visit};
+use super::events;
+use super::health::{self, Standing};
+use super::page::Page;
+use super::params::Params;
 use super::view::{self, Pager, Tone};
-use super::visit::{Visible, Visit};
-use super::{events, page::Page, params::Params};
-use crate::client::{Failure, queue, state, words};
+use crate::api::{queue, status};
+use crate::failure::Failure;
+use crate::format::text;
 use askama::Template;
 use jiff::Timestamp;
 use kube::ResourceExt;
@@ -88,7 +92,7 @@ fn title(found: &[Judged<'_>], visible: &Visible) -> String {
         0 if found.iter().any(|(standing, ..)| *standing == Standing::Open) => "Nothing is urgent".into(),
         0 => "Nothing needs you".into(),
         1 => "1 queue needs you".into(),
-        many => format!("{} queues need you", words::number(many as i64)),
+        many => format!("{} queues need you", text::number(many as i64)),
     }
 }
 
@@ -106,13 +110,13 @@ fn row((standing, dlq, replay): Judged<'_>, now: Timestamp) -> Row {
         lead,
         detail: clip(&detail, LONGEST_DETAIL),
         bar: running
-            .map(state::progress)
+            .map(status::progress)
             .map(|of| Bar::new(of.selected, of.sent, of.settled, of.returned, of.selected)),
-        open: queue::open(dlq).map_or("?".into(), words::number),
-        last_hour: new.map(|count| format!("+{}", words::number(count))).unwrap_or_default(),
+        open: queue::open(dlq).map_or("?".into(), text::number),
+        last_hour: new.map(|count| format!("+{}", text::number(count))).unwrap_or_default(),
         trend: backlog.filter(|of| of.not_replayed.is_some()).and_then(|of| Trend::new(&of.trend, now)),
-        oldest: oldest.map(|time| words::span(now.duration_since(time.0))).unwrap_or_default(),
-        expiry: standing::expiry(dlq, now),
+        oldest: oldest.map(|time| text::span(now.duration_since(time.0))).unwrap_or_default(),
+        expiry: health::expiry(dlq, now),
     }
 }
 

@@ -1,9 +1,14 @@
 //! The page of a replay that runs or has ended.
 
+use super::charts::Bar;
+use super::context::Visit;
+use super::page::Page;
 use super::view::{self, Tone};
-use super::{actions, events, messages, page::Page, pictures::Bar, preview, visit::Visit};
-use crate::client::words::{number, span};
-use crate::client::{Failure, OPERATOR_TIMEOUT, Right, Scope, queue, state};
+use super::{actions, events, messages, preview};
+use crate::api::{OPERATOR_TIMEOUT, Right, Scope, queue, status};
+use crate::failure::Failure;
+use crate::format::summary;
+use crate::format::text::{number, span};
 use askama::Template;
 use jiff::Timestamp;
 use redrive_api::{Action, DLQReplay, Progress, Step, StepVerdict, outcome::Reason};
@@ -53,8 +58,8 @@ struct StepRow {
 
 pub async fn page(visit: Visit) -> Result<Page, Failure> {
     let replay = visit.cluster.replay(&visit.name).await?;
-    match state::preview(&replay) {
-        Some(seen) if replay.spec.action == Action::Preview && !state::is_over(&replay) => {
+    match status::preview(&replay) {
+        Some(seen) if replay.spec.action == Action::Preview && !status::is_over(&replay) => {
             preview::page(&visit, &replay, seen).await
         }
         _ => progress(&visit, &replay).await,
@@ -63,18 +68,18 @@ pub async fn page(visit: Visit) -> Result<Page, Failure> {
 
 async fn progress(visit: &Visit, replay: &DLQReplay) -> Result<Page, Failure> {
     let (spec, queue, now) = (&replay.spec, &replay.spec.dlq_ref.name, Timestamp::now());
-    let right = if state::is_over(replay) { Right::Preview } else { Right::to(spec.action, spec) };
+    let right = if status::is_over(replay) { Right::Preview } else { Right::to(spec.action, spec) };
     let (missing, no_reading) =
         tokio::try_join!(visit.missing(right, queue), visit.missing(Right::ReadMessages, queue))?;
     let returned = replay.status.as_ref().map(|status| status.returned.as_slice()).unwrap_or_default();
-    let letters = returned.iter().take(RETURNED).map(|one| state::returned_letter(replay, one));
+    let letters = returned.iter().take(RETURNED).map(|one| status::returned_letter(replay, one));
     let causes: BTreeSet<_> = returned.iter().map(|one| view::cause(one.cause)).collect();
     let ((lead, detail), (steps, later_steps), offer) = (lead(replay, now), steps(replay), offer(replay));
     let mut page = Replay {
         visit,
         replay,
         title: title(replay),
-        tone: if returned.is_empty() { Tone::of(state::reason(replay)) } else { Tone::Needs },
+        tone: if returned.is_empty() { Tone::of(status::reason(replay)) } else { Tone::Needs },
         lead,
         detail,
         message: message(visit, replay, now),
@@ -105,17 +110,17 @@ async fn is_overtaken(visit: &Visit, replay: &DLQReplay) -> bool {
         // A queue's figures may be older than this replay's end.
         let has_followed = |other: &&DLQReplay| {
             other.metadata.creation_timestamp > replay.metadata.creation_timestamp
-                && matches!(state::reason(other), Some(Reason::AllSettled | Reason::Dismissed))
+                && matches!(status::reason(other), Some(Reason::AllSettled | Reason::Dismissed))
         };
         !is_watched && queue::open(&dlq) == Some(0) && queue::replays(&dlq, &all).iter().any(has_followed)
     })
 }
 
 fn title(replay: &DLQReplay) -> String {
-    let Progress { selected, skipped, sent, returned, dismissed, .. } = state::progress(replay);
+    let Progress { selected, skipped, sent, returned, dismissed, .. } = status::progress(replay);
     let to = view::to(&view::targets(replay));
-    match (replay.spec.action, state::is_over(replay)) {
-        (_, false) if state::preview(replay).is_none() => "Looking at the messages".into(),
+    match (replay.spec.action, status::is_over(replay)) {
+        (_, false) if status::preview(replay).is_none() => "Looking at the messages".into(),
         (Action::Preview, true) => "This preview has ended".into(),
         (Action::Dismiss, false) => format!("Dismissing {}", view::messages(selected)),
         (Action::Dismiss, true) => format!("Dismissed {}", view::messages(dismissed.unwrap_or(0))),
@@ -128,23 +133,23 @@ fn title(replay: &DLQReplay) -> String {
 
 /// What matters, which a screen reader is told at each change, and what explains it.
 fn lead(replay: &DLQReplay, now: Timestamp) -> (String, String) {
-    let (progress, steps) = (state::progress(replay), state::steps(replay));
+    let (progress, steps) = (status::progress(replay), status::steps(replay));
     let plain = |lead: &str, detail: &str| (lead.to_owned(), detail.to_owned());
-    match (state::reason(replay), steps.last()) {
-        _ if !state::is_heard(replay) && replay.spec.cancel => {
+    match (status::reason(replay), steps.last()) {
+        _ if !status::is_heard(replay) && replay.spec.cancel => {
             plain("Waiting for the operator.", "It is asked to cancel.")
         }
-        _ if !state::is_heard(replay) => plain("Waiting for the operator.", ""),
+        _ if !status::is_heard(replay) => plain("Waiting for the operator.", ""),
         _ if progress.returned > 0 => plain("Mend the consumer first.", "Nothing more is sent."),
         (Some(Reason::Previewing), _) => plain("Nothing is sent yet.", ""),
         (Some(Reason::Suspended), _) => plain("Paused.", "Nothing more is sent until somebody resumes it."),
         (Some(Reason::AllSettled), _) => plain("Done.", "None came back."),
         (Some(Reason::Sending | Reason::Settling), Some(step)) => {
-            let all = state::planned_steps(&replay.spec, progress.selected - progress.skipped).count() as i64;
+            let all = status::planned_steps(&replay.spec, progress.selected - progress.skipped).count() as i64;
             (format!("Step {} of {}.", step.number, number(all.max(step.number.into()))), in_hand(step, now))
         }
         (reason, _) => (
-            format!("{}.", view::capital(&reason.map_or(state::brief(replay), |of| state::word(of).into()))),
+            format!("{}.", view::capital(&reason.map_or(summary::brief(replay), |of| summary::word(of).into()))),
             String::new(),
         ),
     }
@@ -160,11 +165,11 @@ fn in_hand(step: &Step, now: Timestamp) -> String {
 }
 
 fn message(visit: &Visit, replay: &DLQReplay, now: Timestamp) -> Option<String> {
-    if !state::is_heard(replay) {
-        let is_late = state::quiet(replay, now) > OPERATOR_TIMEOUT;
+    if !status::is_heard(replay) {
+        let is_late = status::quiet(replay, now) > OPERATOR_TIMEOUT;
         return is_late.then(|| visit.cluster.operator_is_silent().message);
     }
-    Some(view::sentence(&visit.cluster.retold(state::message(replay)))).filter(|message| !message.is_empty())
+    Some(view::sentence(&visit.cluster.retold(status::message(replay)))).filter(|message| !message.is_empty())
 }
 
 /// They add up to what was selected.
@@ -172,10 +177,10 @@ fn figures(replay: &DLQReplay) -> Vec<(Tone, &'static str, String)> {
     if replay.spec.action != Action::Replay {
         return Vec::new();
     }
-    let of = state::progress(replay);
-    let open = if state::is_over(replay) { "Sent, not seen done" } else { "With the consumers" };
+    let of = status::progress(replay);
+    let open = if status::is_over(replay) { "Sent, not seen done" } else { "With the consumers" };
     // While it runs, some are in doubt for a moment with every send.
-    let (on_the_way, in_doubt) = if state::is_over(replay) { (0, of.in_doubt) } else { (of.in_doubt, 0) };
+    let (on_the_way, in_doubt) = if status::is_over(replay) { (0, of.in_doubt) } else { (of.in_doubt, 0) };
     let usual = [
         (Tone::Good, "Done", of.settled),
         (Tone::Running, open, (of.sent - of.settled - of.returned - of.expired).max(0) + on_the_way),
@@ -186,18 +191,18 @@ fn figures(replay: &DLQReplay) -> Vec<(Tone, &'static str, String)> {
     let seldom = seldom.into_iter().filter(|(_, count)| *count > 0).map(|(label, count)| (Tone::Plain, label, count));
     let unsent = (Tone::Ahead, "Not sent", of.remaining);
     let usual =
-        usual.into_iter().filter(|(tone, _, count)| *tone != Tone::Running || *count > 0 || !state::is_over(replay));
+        usual.into_iter().filter(|(tone, _, count)| *tone != Tone::Running || *count > 0 || !status::is_over(replay));
     usual.chain([unsent]).chain(seldom).map(|(tone, label, count)| (tone, label, number(count))).collect()
 }
 
 /// The last steps and the next ones, and how many come after those.
 fn steps(replay: &DLQReplay) -> (Vec<StepRow>, usize) {
-    let (progress, taken) = (state::progress(replay), state::steps(replay));
+    let (progress, taken) = (status::progress(replay), status::steps(replay));
     let taken = &taken[taken.len().saturating_sub(STEPS_BEHIND)..];
     let last = taken.last().map_or(0, |step| step.number);
     let is_left = replay.spec.action == Action::Replay && progress.remaining > 0;
     let messages = if is_left { progress.selected - progress.skipped } else { 0 };
-    let mut planned = state::planned_steps(&replay.spec, messages).skip(last as usize);
+    let mut planned = status::planned_steps(&replay.spec, messages).skip(last as usize);
     let ahead: Vec<_> = planned.by_ref().take(STEPS_AHEAD).collect();
     let scale = taken.iter().map(|step| step.size).chain(ahead.iter().copied()).max().unwrap_or(1);
     let behind = taken.iter().map(|step| {
@@ -229,14 +234,14 @@ fn facts(replay: &DLQReplay) -> Vec<(&'static str, String)> {
         (if has_started { "Started" } else { "Created" }, view::started(replay)),
         ("Ended", ended.map(|time| view::ago(time.0)).unwrap_or_default()),
         ("Reason", spec.reason.clone().unwrap_or_default()),
-        ("Messages", state::preview(replay).map(view::selected).unwrap_or_default()),
+        ("Messages", status::preview(replay).map(view::selected).unwrap_or_default()),
         ("Pace", pace.unwrap_or_default()),
         (
             "Time left",
-            match state::time_left(replay) {
+            match status::time_left(replay) {
                 Some(left) => format!("About {}", span(left)),
                 // The line stays, so that the buttons below it do not jump.
-                None if state::is_running(replay) => "Not known".into(),
+                None if status::is_running(replay) => "Not known".into(),
                 None => String::new(),
             },
         ),
@@ -244,11 +249,11 @@ fn facts(replay: &DLQReplay) -> Vec<(&'static str, String)> {
 }
 
 fn offer(replay: &DLQReplay) -> Offer {
-    let (of, pace) = (state::progress(replay), replay.spec.messages_per_second);
+    let (of, pace) = (status::progress(replay), replay.spec.messages_per_second);
     let address = |action| actions::address(replay, action, replay.spec.action);
     match of.remaining + of.returned + of.skipped {
-        _ if state::is_running(replay) && replay.spec.cancel => Offer::Nothing,
-        _ if state::is_running(replay) => {
+        _ if status::is_running(replay) && replay.spec.cancel => Offer::Nothing,
+        _ if status::is_running(replay) => {
             let (slower, faster) = ((pace / 2).max(1), (pace * 2).min(FASTEST));
             Offer::Steer { address: address("steer"), unsent: number(of.remaining), slower, faster }
         }
@@ -262,7 +267,7 @@ fn offer(replay: &DLQReplay) -> Offer {
 fn is_rest_known(replay: &DLQReplay) -> bool {
     let has_limit = replay.spec.selection.as_ref().is_some_and(|selection| selection.limit.is_some());
     let has_begun = replay.status.as_ref().is_some_and(|status| status.owner.is_some());
-    state::reason(replay) != Some(Reason::LedgerLost) && (has_begun || !has_limit)
+    status::reason(replay) != Some(Reason::LedgerLost) && (has_begun || !has_limit)
 }
 
 fn commands(visit: &Visit, replay: &DLQReplay, offer: &Offer) -> Vec<String> {

@@ -1,12 +1,12 @@
 //! Every address, and what a request passes on its way there.
 
-use super::login::{self, Door};
+use super::auth::{self, Door};
 use super::page::{self, Frame};
 use super::{
-    actions, activity, assets, check, events, groups, guard, message, messages, operator, preview, queue, queues,
-    replay,
+    actions, activity, assets, check, events, groups, message, messages, operator, preview, queue, queues, replay,
+    security,
 };
-use crate::client::FailureKind;
+use crate::failure::FailureKind;
 use axum::Router;
 use axum::extract::{DefaultBodyLimit, Request, State};
 use axum::middleware::{Next, from_fn_with_state};
@@ -19,8 +19,8 @@ const LARGEST_FORM: usize = 64 * 1024;
 
 pub fn router(door: Arc<Door>) -> Router {
     let entrance = match door.options.shared {
-        true => Router::new().route("/sign-in", post(login::sign_in)).route("/sign-out", post(login::sign_out)),
-        false => Router::new().route("/enter", get(login::enter)),
+        true => Router::new().route("/sign-in", post(auth::sign_in)).route("/sign-out", post(auth::sign_out)),
+        false => Router::new().route("/enter", get(auth::enter)),
     };
     pages()
         .route_layer(from_fn_with_state(door.clone(), admitted))
@@ -60,14 +60,14 @@ fn pages() -> Router<Arc<Door>> {
 }
 
 async fn guarded(State(door): State<Arc<Door>>, request: Request, next: Next) -> Response {
-    let mut response = match guard::check(&door.options.hosts, request.method(), request.headers()) {
+    let mut response = match security::check(&door.options.hosts, request.method(), request.headers()) {
         Ok(()) => {
             let frame = Frame::of(&door, &request);
             page::framed(frame, next.run(request).await)
         }
         Err(why) => (StatusCode::FORBIDDEN, why).into_response(),
     };
-    guard::protect(response.headers_mut());
+    security::protect(response.headers_mut());
     response
 }
 

@@ -1,7 +1,8 @@
 //! Small pieces that several pages show.
 
 use super::params::Params;
-use crate::client::{state, words};
+use crate::api::status;
+use crate::format::text;
 use jiff::Timestamp;
 use kube::ResourceExt;
 use redrive_api::outcome::{Reason, Stage};
@@ -61,7 +62,7 @@ pub fn sentence(text: &str) -> String {
 }
 
 pub fn ago(time: Timestamp) -> String {
-    words::ago(time, Timestamp::now())
+    text::ago(time, Timestamp::now())
 }
 
 /// In UTC, with the day unless it is today.
@@ -71,7 +72,7 @@ pub fn clock(time: Timestamp) -> String {
 }
 
 pub fn messages(count: i64) -> String {
-    words::counted(count, "message")
+    text::counted(count, "message")
 }
 
 pub fn cause(cause: Cause) -> &'static str {
@@ -92,7 +93,7 @@ pub fn to(topics: &[String]) -> String {
 }
 
 pub fn targets(replay: &DLQReplay) -> Vec<String> {
-    state::preview(replay).iter().flat_map(|preview| &preview.targets).map(|target| target.topic.clone()).collect()
+    status::preview(replay).iter().flat_map(|preview| &preview.targets).map(|target| target.topic.clone()).collect()
 }
 
 #[derive(askama::Template)]
@@ -119,7 +120,7 @@ pub fn finds(typed: &str, texts: &[&str]) -> bool {
 
 /// `12 min ago by USER`.
 pub fn started(replay: &DLQReplay) -> String {
-    state::began(replay).map(ago).unwrap_or_default() + &by(state::requested_by(replay))
+    status::began(replay).map(ago).unwrap_or_default() + &by(status::requested_by(replay))
 }
 
 pub fn by(user: Option<&str>) -> String {

@@ -1,7 +1,7 @@
 //! Inline SVG, with its sizes in attributes: the Content-Security-Policy allows no inline style.
 
 use super::view::{self, Tone};
-use crate::client::words;
+use crate::format::text;
 use askama::Template;
 use jiff::{SignedDuration, Timestamp};
 use redrive_api::TrendPoint;
@@ -54,13 +54,13 @@ impl Trend {
         let most = known.iter().map(|(_, open)| *open).max().filter(|most| *most > 0)?;
         let point =
             |(hour, open): &(i64, i64)| format!("{},{:.1} ", 4 * hour, 23.0 - 21.0 * *open as f64 / most as f64);
-        Some(Self { points: known.iter().map(point).collect(), most: words::number(most) })
+        Some(Self { points: known.iter().map(point).collect(), most: text::number(most) })
     }
 }
 
 /// When messages failed, up to now.
 #[derive(Template)]
-#[template(path = "times.html")]
+#[template(path = "histogram.html")]
 pub struct Times {
     columns: Vec<Column>,
     span: String,
@@ -102,12 +102,12 @@ impl Times {
             let told = format!("{} from {} UTC", view::messages(count.cast_signed()), time(place));
             Column { place, height: (count * 100 / most).max(3), told }
         };
-        let each = words::span(SignedDuration::from_secs(stretch));
+        let each = text::span(SignedDuration::from_secs(stretch));
         Some(Self {
             columns: counts.into_iter().enumerate().filter(|(_, count)| *count > 0).map(column).collect(),
-            span: words::span(SignedDuration::from_secs(stretch * COLUMNS)),
+            span: text::span(SignedDuration::from_secs(stretch * COLUMNS)),
             until: now.strftime("%R").to_string(),
-            scale: format!("peak: {} in {each}", words::number(most.cast_signed())),
+            scale: format!("peak: {} in {each}", text::number(most.cast_signed())),
         })
     }
 }

@@ -1,6 +1,7 @@
 //! What keeps other sites out: the checks of Host and Origin, and the headers of every answer.
 
-use http::{HeaderMap, HeaderValue, Method, uri::Authority};
+use crate::args::host_name;
+use http::{HeaderMap, HeaderValue, Method};
 
 const POLICY: &str = "default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self'; connect-src 'self'; \
                       form-action 'self'; base-uri 'none'; frame-ancestors 'none'";
@@ -8,15 +9,6 @@ const THIS_MACHINE: [&str; 3] = ["127.0.0.1", "localhost", "[::1]"];
 
 pub fn header<'h>(headers: &'h HeaderMap, name: &str) -> Option<&'h str> {
     headers.get(name)?.to_str().ok()
-}
-
-/// The name in a host or an address, as people write them.
-pub fn host_name(text: &str) -> Result<String, String> {
-    let bare = text.split_once("://").map_or(text, |(_, rest)| rest).trim_end_matches('/');
-    match bare.parse::<Authority>() {
-        Ok(authority) if !bare.contains(['@', '*']) => Ok(authority.host().to_ascii_lowercase()),
-        _ => Err("write a host name without a path, such as redrive.example.com".into()),
-    }
 }
 
 /// Why the request is refused, if it is.

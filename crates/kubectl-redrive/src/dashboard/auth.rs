@@ -1,8 +1,11 @@
 //! Who comes in. On one's own machine: whoever has the one-time key, with the kubeconfig's login. Shared: whoever brings
 //! a token that the API server takes, with that token.
 
-use super::{guard::header, options::Options, params::Params};
-use crate::client::{Cluster, Failure, FailureKind};
+use super::params::Params;
+use super::security::header;
+use crate::api::Cluster;
+use crate::args::Options;
+use crate::failure::{Failure, FailureKind};
 use axum::extract::{RawQuery, State};
 use axum::response::{IntoResponse, Redirect, Response};
 use http::HeaderMap;

@@ -6,7 +6,7 @@ mod table;
 pub use page::{Page, Tone};
 pub use table::{Column, Table};
 
-use crate::client::Failure;
+use crate::failure::Failure;
 use std::env;
 use std::io::{self, ErrorKind, IsTerminal, Write, stderr, stdin, stdout};
 use unicode_width::UnicodeWidthStr;

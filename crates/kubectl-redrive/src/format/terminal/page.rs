@@ -1,7 +1,7 @@
 //! What a command has to say, before it is fitted to a width. Pure.
 
 use super::Table;
-use crate::client::words::harmless;
+use crate::format::text::harmless;
 use unicode_width::UnicodeWidthStr;
 
 /// With the number of its colour. The words always say the same.

@@ -1,7 +1,9 @@
 //! Whether a queue needs a person, and why. Pure.
 
 use super::view::{self, Tone};
-use crate::client::{queue, state, words};
+use crate::api::{queue, status};
+use crate::format::summary;
+use crate::format::text;
 use jiff::{SignedDuration, Timestamp};
 use redrive_api::{DLQReplay, ShareGroupDLQ, conditions};
 
@@ -24,8 +26,8 @@ pub enum Standing {
 impl Standing {
     /// `replay`: the one that runs, or else the last.
     pub fn of(dlq: &ShareGroupDLQ, replay: Option<&DLQReplay>, now: Timestamp) -> Self {
-        let runs = replay.is_some_and(state::is_running);
-        let is_stuck = replay.is_some_and(|replay| Tone::of(state::reason(replay)) == Tone::Needs);
+        let runs = replay.is_some_and(status::is_running);
+        let is_stuck = replay.is_some_and(|replay| Tone::of(status::reason(replay)) == Tone::Needs);
         let is_open = queue::open(dlq) != Some(0);
         let is_fresh = newest(dlq).is_some_and(|time| now.duration_since(time) < FRESH);
         let rules = [
@@ -52,7 +54,7 @@ impl Standing {
 
     /// What matters, and what explains it.
     pub fn words(self, dlq: &ShareGroupDLQ, replay: Option<&DLQReplay>, now: Timestamp) -> (String, String) {
-        let brief = replay.map(|replay| format!("{}.", view::capital(&state::brief(replay)))).unwrap_or_default();
+        let brief = replay.map(|replay| format!("{}.", view::capital(&summary::brief(replay)))).unwrap_or_default();
         let told = |message: Option<&str>| view::sentence(message.unwrap_or_default());
         match self {
             Self::Trouble => (format!("{}.", trouble_title(dlq)), told(trouble(dlq))),
@@ -87,7 +89,7 @@ pub fn trouble_title(dlq: &ShareGroupDLQ) -> &'static str {
 /// When Kafka may delete the oldest open message: `in 9 h`. Empty if never.
 pub fn expiry(dlq: &ShareGroupDLQ, now: Timestamp) -> String {
     let told =
-        |left: SignedDuration| if left.is_positive() { format!("in {}", words::span(left)) } else { "now".into() };
+        |left: SignedDuration| if left.is_positive() { format!("in {}", text::span(left)) } else { "now".into() };
     time_left(dlq, now).map(told).unwrap_or_default()
 }
 

@@ -1,9 +1,10 @@
 //! How a replay stands or ended.
 
 use super::{Exit, preview};
-use crate::client::words::{self, ago, counted, harmless, number, span};
-use crate::client::{Cluster, state};
-use crate::terminal::{Page, Tone};
+use crate::api::{Cluster, status};
+use crate::format::summary;
+use crate::format::terminal::{Page, Tone};
+use crate::format::text::{self, ago, counted, harmless, number, span};
 use jiff::Timestamp;
 use kube::ResourceExt;
 use redrive_api::outcome::Reason;
@@ -18,12 +19,12 @@ const NAMED: usize = 3;
 const ROUTINE: [&str; 3] = ["getting ready to send", "sent: sending", "waiting for the group to settle it"];
 
 pub fn draw(cluster: &Cluster, replay: &DLQReplay, has_bars: bool) -> Page {
-    if replay.spec.action == Action::Preview && state::is_previewed(replay) {
+    if replay.spec.action == Action::Preview && status::is_previewed(replay) {
         return preview::offer(cluster, replay);
     }
     let mut page = Page::new();
     page.text(heading(replay)).verbatim(steps(replay, has_bars).join("\n"));
-    match state::is_over(replay) {
+    match status::is_over(replay) {
         true => ended(&mut page, cluster, replay),
         false => under_way(&mut page, cluster, replay),
     }
@@ -39,7 +40,7 @@ pub fn line(cluster: &Cluster, replay: &DLQReplay) -> Page {
 }
 
 fn heading(replay: &DLQReplay) -> String {
-    let by = state::requested_by(replay).map(|by| format!("by {by}"));
+    let by = status::requested_by(replay).map(|by| format!("by {by}"));
     let ended = replay.status.as_ref().and_then(|status| status.completion_time.as_ref());
     let when = ended.map(|time| format!("ended {}", ago(time.0, Timestamp::now())));
     let why = replay.spec.reason.as_ref().map(|why| format!("\"{why}\""));
@@ -47,8 +48,8 @@ fn heading(replay: &DLQReplay) -> String {
 }
 
 fn steps(replay: &DLQReplay, has_bars: bool) -> Vec<String> {
-    let progress = state::progress(replay);
-    let (all, width) = (state::steps(replay), number(progress.selected).len());
+    let progress = status::progress(replay);
+    let (all, width) = (status::steps(replay), number(progress.selected).len());
     // A step does not count its uncertain messages.
     let unsent = if progress.uncertain + progress.in_doubt > 0 { "not sent or uncertain" } else { "not sent" };
     let line = |step: &&Step| {
@@ -81,12 +82,12 @@ fn stands(step: &Step, unsent: &str) -> String {
 }
 
 fn figures(replay: &DLQReplay) -> String {
-    let progress = state::progress(replay);
+    let progress = status::progress(replay);
     match replay.spec.action {
         Action::Dismiss => {
             format!("{} of {} dismissed.", number(progress.dismissed.unwrap_or(0)), number(progress.selected))
         }
-        Action::Replay => format!("{}.", state::tally(&progress)),
+        Action::Replay => format!("{}.", summary::tally(&progress)),
         Action::Preview => "The preview is not there yet.".into(),
     }
 }
@@ -101,7 +102,7 @@ fn under_way(page: &mut Page, cluster: &Cluster, replay: &DLQReplay) {
     } else if let Some(why) = hold_up(cluster, replay) {
         page.toned(Tone::Warning, why);
     } else if replay.spec.action == Action::Replay {
-        let left = state::time_left(replay).map(|time| format!(" About {} left.", span(time))).unwrap_or_default();
+        let left = status::time_left(replay).map(|time| format!(" About {} left.", span(time))).unwrap_or_default();
         page.text(format!("Up to {} a second.{left}", number(replay.spec.messages_per_second.into())));
     }
 }
@@ -112,30 +113,30 @@ fn hold_up(cluster: &Cluster, replay: &DLQReplay) -> Option<String> {
     if let Some(asked) = unconfirmed(replay) {
         return Some(format!("A {asked} is saved, but the operator has not confirmed it yet."));
     }
-    let message = state::message(replay);
-    let news = match state::reason(replay) {
+    let message = status::message(replay);
+    let news = match status::reason(replay) {
         Some(Previewing | AwaitingReplay | Dismissing | Suspended) => "",
         _ => ROUTINE.iter().find_map(|routine| message.split_once(routine)).map_or(message, |(_, after)| after),
     };
-    (!news.is_empty()).then(|| words::sentence(&cluster.retold(news.trim_start_matches(['.', ';', ',', ':', ' ']))))
+    (!news.is_empty()).then(|| text::sentence(&cluster.retold(news.trim_start_matches(['.', ';', ',', ':', ' ']))))
 }
 
 /// A pause or cancel that the operator has not seen.
 pub fn unconfirmed(replay: &DLQReplay) -> Option<&'static str> {
     match (replay.spec.cancel, replay.spec.suspend) {
-        _ if state::is_heard(replay) => None,
+        _ if status::is_heard(replay) => None,
         (true, _) => Some("cancel"),
-        (false, true) if state::reason(replay) != Some(Reason::Suspended) => Some("pause"),
+        (false, true) if status::reason(replay) != Some(Reason::Suspended) => Some("pause"),
         _ => None,
     }
 }
 
 fn ended(page: &mut Page, cluster: &Cluster, replay: &DLQReplay) {
-    let (progress, told) = (state::progress(replay), words::sentence(&cluster.retold(state::message(replay))));
+    let (progress, told) = (status::progress(replay), text::sentence(&cluster.retold(status::message(replay))));
     // Where there is a doubt, the operator's own words say it.
     let watch = replay.status.as_ref().and_then(|status| status.watch.clone()).unwrap_or_default();
     let is_certain = !watch.group_was_empty && watch.doubt.is_none();
-    match state::reason(replay) {
+    match status::reason(replay) {
         Some(Reason::AllSettled) if is_certain && progress.settled == progress.selected => {
             page.toned(Tone::Good, format!("Done: {}. None came back.", counted(progress.sent, "message")))
         }
@@ -164,11 +165,11 @@ fn stopped(progress: &Progress) -> String {
 fn returned(page: &mut Page, cluster: &Cluster, replay: &DLQReplay) {
     let name = |(partition, offset)| format!("{partition}@{offset}");
     let named = replay.status.iter().flat_map(|status| &status.returned).take(NAMED);
-    let named: Vec<_> = named.map(|one| (name(state::returned_letter(replay, one)), one.cause)).collect();
+    let named: Vec<_> = named.map(|one| (name(status::returned_letter(replay, one)), one.cause)).collect();
     for (letter, cause) in &named {
-        page.text(format!("  {letter}   {}", words::cause(*cause)));
+        page.text(format!("  {letter}   {}", text::cause(*cause)));
     }
-    if let more @ 1.. = state::progress(replay).returned - named.len() as i64 {
+    if let more @ 1.. = status::progress(replay).returned - named.len() as i64 {
         page.text(format!("  and {} more", number(more)));
     }
     if let Some((letter, _)) = named.first() {

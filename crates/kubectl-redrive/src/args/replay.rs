@@ -1,9 +1,8 @@
 //! From flags to the rest of a DLQReplay's spec: where to, in which steps, and what a person has decided.
 
-use super::filters::distinct;
+use super::values::{distinct, seconds, variant};
 use clap::{Args, value_parser};
 use redrive_api::{DLQReplaySpec, ErrorHeaders, KeyHash, OnUnsendable, Partitioning, RecordTime, Strategy, Target};
-use serde::de::DeserializeOwned;
 use serde_json::{Value, json};
 
 #[derive(Args, Clone, Debug, Default)]
@@ -103,7 +102,7 @@ impl Decisions {
     }
 
     /// The fields of that spec which they change.
-    pub(super) fn patch(&self, spec: &DLQReplaySpec) -> Value {
+    pub fn patch(&self, spec: &DLQReplaySpec) -> Value {
         let mut decided = spec.clone();
         self.apply(&mut decided);
         let (before, after) = (json!(spec), json!(decided));
@@ -115,23 +114,4 @@ impl Decisions {
 fn add(list: &mut Vec<String>, more: &[String]) {
     let new: Vec<_> = distinct(more).into_iter().filter(|one| !list.contains(one)).collect();
     list.extend(new);
-}
-
-/// A value of one of the API's enums, written `DeliveryLimit`, `delivery-limit` or `DELIVERY_LIMIT`.
-pub(super) fn variant<T: DeserializeOwned>(text: &str) -> Result<T, String> {
-    let capital =
-        |word: &str| word.split_at_checked(1).map(|(first, rest)| first.to_uppercase() + &rest.to_lowercase());
-    let name: String = text.split(['-', '_', ' ']).map(|word| capital(word).unwrap_or(word.into())).collect();
-    let read = serde_json::from_value(json!(name)).or_else(|_| serde_json::from_value(json!(text)));
-    read.map_err(|error| error.to_string().replace("unknown variant", "there is no").replace('`', ""))
-}
-
-/// `90`, `90s`, `5m`.
-pub fn seconds(text: &str) -> Result<i32, &'static str> {
-    let span = || text.parse::<jiff::SignedDuration>().ok()?.as_secs().try_into().ok();
-    text.parse()
-        .ok()
-        .or_else(span)
-        .filter(|seconds| *seconds > 0)
-        .ok_or("write a second or more, such as 90s, 5m or 2h")
 }

@@ -1,6 +1,7 @@
 //! Whether Redrive is usable here, whether the versions fit, and what the user may do.
 
-use super::{Cluster, Failure, FailureKind, Right, call};
+use super::{Cluster, Right, call};
+use crate::failure::{Failure, FailureKind};
 use k8s_openapi::api::apps::v1::Deployment;
 use kube::api::ListParams;
 use kube::{Api, ResourceExt};
@@ -111,7 +112,8 @@ impl Cluster {
 
 fn operator(deployment: &Deployment) -> Finding {
     let ready = deployment.status.as_ref().and_then(|status| status.ready_replicas).unwrap_or(0);
-    let (namespace, pods) = (deployment.namespace().unwrap_or_default(), super::words::counted(ready.into(), "pod"));
+    let (namespace, pods) =
+        (deployment.namespace().unwrap_or_default(), crate::format::text::counted(ready.into(), "pod"));
     let image_tag = || {
         let image = deployment.spec.as_ref()?.template.spec.as_ref()?.containers.first()?.image.as_ref()?;
         Some(image.split('@').next()?.rsplit('/').next()?.split_once(':')?.1)

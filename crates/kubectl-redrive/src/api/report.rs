@@ -1,7 +1,8 @@
 //! A zip for a bug report. No Secret and no message is read for it.
 
 use super::check::OF_REDRIVE;
-use super::{Cluster, Failure, Scope, call};
+use super::{Cluster, Scope, call};
+use crate::failure::Failure;
 use k8s_openapi::api::core::v1::{Event, Pod};
 use kube::api::{ListParams, LogParams};
 use kube::{Api, ResourceExt};

@@ -1,7 +1,9 @@
 //! Previewing a replay, starting exactly what was previewed, and steering it.
 
 use super::cluster::MANAGER;
-use super::{Cluster, Decisions, Failure, FailureKind, Right, call, state};
+use super::{Cluster, Right, call, status};
+use crate::args::Decisions;
+use crate::failure::{Failure, FailureKind};
 use kube::ResourceExt;
 use kube::api::{DeleteParams, Patch, PatchParams, Preconditions};
 use redrive_api::{Action, DLQReplay, DLQReplaySpec};
@@ -21,7 +23,7 @@ pub enum Steer {
 }
 
 impl Cluster {
-    /// Returns at once; [`state::is_previewed`] tells when the preview is there.
+    /// Returns at once; [`status::is_previewed`] tells when the preview is there.
     pub async fn create_preview(&self, spec: DLQReplaySpec) -> Result<DLQReplay, Failure> {
         let (queue, asked) = (spec.dlq_ref.name.clone(), json!([spec.selection, spec.target]));
         let ttl_seconds_after_finished = Some(UNUSED_SECONDS);
@@ -100,7 +102,7 @@ impl Cluster {
         self.refuse_started(preview)?;
         self.refuse_ended(preview)?;
         // The operator would take the token of another object, and with it that one's messages.
-        if state::preview(preview).is_none_or(|own| own.token != token) {
+        if status::preview(preview).is_none_or(|own| own.token != token) {
             let told = format!("{} has another preview than that of this token. Nothing is done.", preview.name_any());
             return Err(self.see_status(preview, &told));
         }
@@ -112,7 +114,7 @@ impl Cluster {
         Ok(spec)
     }
 
-    /// Returns at once; [`state::is_heard`] tells when the operator has seen it.
+    /// Returns at once; [`status::is_heard`] tells when the operator has seen it.
     pub async fn steer(&self, replay: &DLQReplay, steer: Steer) -> Result<DLQReplay, Failure> {
         self.refuse_ended(replay)?;
         let spec = match steer {
@@ -147,7 +149,7 @@ impl Cluster {
     }
 
     fn refuse_ended(&self, replay: &DLQReplay) -> Result<(), Failure> {
-        match state::is_over(replay) {
+        match status::is_over(replay) {
             true => Err(self.see_status(replay, &format!("{} has ended already.", replay.name_any()))),
             false => Ok(()),
         }

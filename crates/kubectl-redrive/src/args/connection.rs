@@ -1,10 +1,10 @@
 //! Which cluster, and as whom: found as kubectl finds it.
 
-use super::words::quoted;
-use super::{Cluster, Failure};
+use crate::failure::Failure;
+use crate::format::text::quoted;
 use clap::Args;
+use kube::Config;
 use kube::config::{KubeConfigOptions, Kubeconfig};
-use kube::{Client, Config};
 use std::env;
 use std::fmt::Display;
 use std::path::PathBuf;
@@ -39,18 +39,6 @@ pub struct Access {
 }
 
 impl Access {
-    /// Reads the kubeconfig anew and logs in anew each time.
-    pub async fn connect(&self) -> Result<Cluster, Failure> {
-        let config = self.config().await?;
-        let namespace = config.default_namespace.clone();
-        let client = Client::try_from(config).map_err(|error| match error {
-            kube::Error::Auth(_) => Failure::of("log in", &error),
-            _ => unusable(error),
-        })?;
-        let implied_namespace = self.namespace.is_none().then(|| namespace.clone());
-        Ok(Cluster { implied_namespace, ..Cluster::new(client, namespace, self.flags()) })
-    }
-
     pub async fn config(&self) -> Result<Config, Failure> {
         let Self { context, cluster, user, .. } = self.clone();
         let options = KubeConfigOptions { context, cluster, user };
@@ -108,6 +96,6 @@ impl Access {
     }
 }
 
-fn unusable(error: impl Display) -> Failure {
+pub fn unusable(error: impl Display) -> Failure {
     Failure::new(format!("The kubeconfig can't be used: {error}"))
 }

@@ -1,8 +1,9 @@
 //! What a replay has left. Its filters are not simply used again: they would also match dead letters that came since, a limit would
 //! take the next ones, and `includeReplayed` would send everything once more.
 
-use super::filters::{by_partition, distinct};
-use super::{Cluster, Failure, FailureKind, Letters, state};
+use super::{Cluster, status};
+use crate::args::{Letters, by_partition, distinct};
+use crate::failure::{Failure, FailureKind};
 use kube::ResourceExt;
 use redrive_api::dlq_query::{MessagesQuestion, SentQuestion};
 use redrive_api::outcome::Reason;
@@ -15,11 +16,11 @@ impl Cluster {
     /// The spec of a preview of what that replay did not send, and what came back from it. None: it left nothing.
     /// It is to be started with the action of the earlier one.
     pub async fn rest(&self, earlier: &DLQReplay) -> Result<Option<DLQReplaySpec>, Failure> {
-        if !state::is_over(earlier) || earlier.spec.action == Action::Preview {
+        if !status::is_over(earlier) || earlier.spec.action == Action::Preview {
             let told = format!("{} has no rest: it is not a replay that has ended.", earlier.name_any());
             return Err(self.see_status(earlier, &told));
         }
-        if state::reason(earlier) == Some(Reason::LedgerLost) {
+        if status::reason(earlier) == Some(Reason::LedgerLost) {
             return Err(self.see_status(earlier, "The ledger no longer knows what was sent, so the rest is not known."));
         }
         let previewed = self.previewed_spec(earlier).await?;
@@ -45,10 +46,10 @@ impl Cluster {
 
     /// A replay that quotes the token of another one has that one's selection and target.
     async fn previewed_spec(&self, earlier: &DLQReplay) -> Result<DLQReplaySpec, Failure> {
-        let preview = state::preview(earlier).ok_or_else(|| unknown(earlier, "it had no preview"))?;
+        let preview = status::preview(earlier).ok_or_else(|| unknown(earlier, "it had no preview"))?;
         let Some(name) = &preview.quotes else { return Ok(earlier.spec.clone()) };
         match self.replay(name).await {
-            Ok(quoted) if state::preview(&quoted).is_some_and(|its| its.token == preview.token) => Ok(quoted.spec),
+            Ok(quoted) if status::preview(&quoted).is_some_and(|its| its.token == preview.token) => Ok(quoted.spec),
             Err(failure) if failure.kind != FailureKind::NotFound => Err(failure),
             _ => Err(unknown(earlier, &format!("it ran the preview {name}, which is gone"))),
         }
@@ -97,13 +98,13 @@ impl Cluster {
 }
 
 fn sent_nothing(replay: &DLQReplay) -> bool {
-    let progress = state::progress(replay);
+    let progress = status::progress(replay);
     replay.spec.action == Action::Replay && progress.sent + progress.uncertain + progress.in_doubt == 0
 }
 
 /// The rest of a replay that never began.
 fn all_of(earlier: &DLQReplay, previewed: &DLQReplaySpec) -> Result<Selection, Failure> {
-    let bounds = state::preview(earlier).map(|preview| preview.bounds.as_slice()).unwrap_or_default();
+    let bounds = status::preview(earlier).map(|preview| preview.bounds.as_slice()).unwrap_or_default();
     let same = within(previewed.selection.clone().unwrap_or_default(), bounds);
     same.ok_or_else(|| unknown(earlier, "it never began, and its limit may take other messages now"))
 }

@@ -1,6 +1,6 @@
 //! Messages whose replay was cut off. They count as open, yet no list or replay takes them unasked, so they have to be named.
 
-use super::words::counted;
+use super::text::counted;
 use redrive_api::dlq_query::Uncertain;
 
 pub fn warning(uncertain: &Uncertain) -> String {

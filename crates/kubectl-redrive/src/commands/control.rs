@@ -1,9 +1,11 @@
 //! `pause`, `resume`, `pace` and `cancel`. None says that it is so before the operator does.
 
 use super::{Exit, Session};
-use crate::client::words::counted;
-use crate::client::{Cluster, Failure, FailureKind, OPERATOR_TIMEOUT, Scope, Steer, queue, state};
-use crate::terminal::{Page, Tone};
+use crate::api::{Cluster, OPERATOR_TIMEOUT, Scope, Steer, queue, status};
+use crate::failure::{Failure, FailureKind};
+use crate::format::summary;
+use crate::format::terminal::{Page, Tone};
+use crate::format::text::counted;
 use kube::ResourceExt;
 use redrive_api::{Action, DLQReplay};
 use std::time::Instant;
@@ -31,7 +33,7 @@ pub async fn find_among(cluster: &Cluster, name: &str, counts: fn(&DLQReplay) ->
     };
     let (queue, all) = (cluster.queue(name).await.map_err(|_| missing)?, cluster.replays(Scope::Namespace).await?);
     let replays: Vec<_> = queue::replays(&queue, &all).into_iter().filter(|one| counts(one)).collect();
-    let running: Vec<_> = replays.iter().filter(|one| state::is_running(one)).map(|one| one.name_any()).collect();
+    let running: Vec<_> = replays.iter().filter(|one| status::is_running(one)).map(|one| one.name_any()).collect();
     if running.len() > 1 {
         return Err(Failure::new(format!(
             "Several replays of {name} have not ended. Name one: {}.",
@@ -50,9 +52,9 @@ async fn unambiguous(cluster: &Cluster, named: DLQReplay, name: &str) -> Result<
     if named.spec.dlq_ref.name != name {
         return Ok(named);
     }
-    let is_other = |one: &DLQReplay| one.spec.dlq_ref.name == name && one.name_any() != name && state::is_running(one);
+    let is_other = |one: &DLQReplay| one.spec.dlq_ref.name == name && one.name_any() != name && status::is_running(one);
     match cluster.replays(Scope::Namespace).await?.into_iter().find(is_other) {
-        Some(other) if !state::is_running(&named) => Err(Failure::new(format!(
+        Some(other) if !status::is_running(&named) => Err(Failure::new(format!(
             "{name} names both a queue and a DLQReplay that is not running. Name the one that runs: {}.",
             other.name_any()
         ))),
@@ -62,17 +64,17 @@ async fn unambiguous(cluster: &Cluster, named: DLQReplay, name: &str) -> Result<
 
 fn is_done(replay: &DLQReplay, steer: Steer) -> bool {
     match steer {
-        Steer::Cancel => state::is_over(replay),
+        Steer::Cancel => status::is_over(replay),
         Steer::Pause => Exit::of(replay) != Exit::GoesOn,
-        Steer::Resume | Steer::Pace(_) => state::is_heard(replay),
+        Steer::Resume | Steer::Pace(_) => status::is_heard(replay),
     }
 }
 
 fn page(cluster: &Cluster, replay: &DLQReplay, steer: Steer) -> Page {
-    let (mut page, name, tally) = (Page::new(), replay.name_any(), state::tally(&state::progress(replay)));
+    let (mut page, name, tally) = (Page::new(), replay.name_any(), summary::tally(&status::progress(replay)));
     let watch = cluster.command(&format!("status {name} --watch"));
     match steer {
-        _ if state::is_over(replay) => return super::picture::draw(cluster, replay, false),
+        _ if status::is_over(replay) => return super::progress::draw(cluster, replay, false),
         _ if !is_done(replay, steer) => page.toned(
             Tone::Warning,
             format!("The change is saved, but the operator has not confirmed it yet.\n  {watch}"),

@@ -1,8 +1,9 @@
 //! One request of a user who is let in: what its address names, and what that user may see and do.
 
-use super::login::{Door, Login};
+use super::auth::{Door, Login};
 use super::params::Params;
-use crate::client::{Cluster, Failure, Right, Scope, call, unless_forbidden};
+use crate::api::{Cluster, Right, Scope, call};
+use crate::failure::{Failure, unless_forbidden};
 use axum::extract::{FromRequestParts, Path};
 use futures::{StreamExt, TryStreamExt, stream};
 use http::request::Parts;

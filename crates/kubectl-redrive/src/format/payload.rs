@@ -15,7 +15,7 @@ pub fn text(bytes: &[u8], is_cut: bool) -> Option<&str> {
 
 /// On one line: text as it is, anything else as `0x` and hexadecimal digits.
 pub fn line(bytes: &[u8], is_cut: bool) -> String {
-    let shown = text(bytes, is_cut).map_or_else(|| format!("0x{}", digits(bytes, "")), super::words::harmless);
+    let shown = text(bytes, is_cut).map_or_else(|| format!("0x{}", digits(bytes, "")), crate::format::text::harmless);
     if is_cut { shown + "…" } else { shown }
 }
 

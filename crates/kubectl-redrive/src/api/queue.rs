@@ -1,6 +1,6 @@
 //! Where a queue stands. Pure.
 
-use super::state;
+use super::status;
 use jiff::Timestamp;
 use kube::ResourceExt;
 use redrive_api::outcome::Reason;
@@ -29,7 +29,7 @@ pub fn expires(queue: &ShareGroupDLQ) -> Option<Timestamp> {
 /// Share groups without a dead-letter topic, in the Kafka clusters of these queues.
 pub fn groups_without_dlq(queues: &[ShareGroupDLQ]) -> Vec<&str> {
     let brokers = queues.iter().filter_map(|queue| queue.status.as_ref()?.broker.as_ref());
-    super::filters::distinct(&brokers.flat_map(|of| &of.groups_without_dlq).map(String::as_str).collect::<Vec<_>>())
+    crate::args::distinct(&brokers.flat_map(|of| &of.groups_without_dlq).map(String::as_str).collect::<Vec<_>>())
 }
 
 /// Why it is not Ready.
@@ -42,7 +42,7 @@ pub fn trouble(queue: &ShareGroupDLQ) -> Option<&str> {
 
 /// Why a replay that is started now would send only later, when nobody may be watching.
 pub fn delay(queue: &ShareGroupDLQ) -> Option<String> {
-    let why = super::words::sentence(trouble(queue)?);
+    let why = crate::format::text::sentence(trouble(queue)?);
     Some(format!("{} is not ready. A replay waits for that, then sends by itself.\n{why}", queue.name_any()))
 }
 
@@ -66,6 +66,6 @@ pub fn replays<'r>(queue: &ShareGroupDLQ, all: &'r [DLQReplay]) -> Vec<&'r DLQRe
             && replay.metadata.namespace == queue.metadata.namespace
     };
     let mut started: Vec<_> = all.iter().filter(is_of).filter(|replay| replay.spec.action != Action::Preview).collect();
-    started.sort_by_key(|replay| (state::is_over(replay), state::reason(replay) == Some(Reason::WaitingForReplay)));
+    started.sort_by_key(|replay| (status::is_over(replay), status::reason(replay) == Some(Reason::WaitingForReplay)));
     started
 }

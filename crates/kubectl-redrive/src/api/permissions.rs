@@ -1,6 +1,7 @@
 //! What the user may do. Only the API server enforces it: these questions are for telling it early.
 
-use super::{Cluster, Failure, call};
+use super::{Cluster, call};
+use crate::failure::Failure;
 use k8s_openapi::api::authentication::v1::SelfSubjectReview;
 use k8s_openapi::api::authorization::v1::{ResourceAttributes, SelfSubjectAccessReview, SelfSubjectAccessReviewSpec};
 use kube::Api;
@@ -90,10 +91,12 @@ impl Cluster {
         queue: &str,
     ) -> Result<T, Failure> {
         match result {
-            Err(failure) if failure.kind == super::FailureKind::Forbidden => match self.missing(right, queue).await {
-                Ok(Some(missing)) => Err(failure.kind.saying(missing)),
-                _ => Err(failure),
-            },
+            Err(failure) if failure.kind == crate::failure::FailureKind::Forbidden => {
+                match self.missing(right, queue).await {
+                    Ok(Some(missing)) => Err(failure.kind.saying(missing)),
+                    _ => Err(failure),
+                }
+            }
             other => other,
         }
     }

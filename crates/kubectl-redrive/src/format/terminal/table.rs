@@ -1,6 +1,6 @@
 //! Tables that fit the terminal. Pure.
 
-use crate::client::words::harmless;
+use crate::format::text::harmless;
 use unicode_width::UnicodeWidthStr;
 
 const GAP: &str = "   ";

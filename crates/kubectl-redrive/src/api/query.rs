@@ -1,6 +1,7 @@
 //! Asking the operator about dead letters: one DLQQuery for each page.
 
-use super::{Cluster, Failure, FailureKind, OPERATOR_TIMEOUT, Right, call};
+use super::{Cluster, OPERATOR_TIMEOUT, Right, call};
+use crate::failure::{Failure, FailureKind};
 use kube::ResourceExt;
 use kube::api::DeleteParams;
 use redrive_api::DLQQuery;

@@ -1,12 +1,12 @@
 //! From flags to `spec.selection`. Each flag also goes by the name of its field.
 
-use super::Failure;
-use super::options::variant;
+use super::values::{distinct, variant};
+use crate::failure::Failure;
 use clap::builder::NonEmptyStringValueParser;
 use clap::{Args, value_parser};
 use jiff::{Span, SpanRelativeTo, Timestamp, civil, tz::TimeZone};
 use redrive_api::{Cause, HeaderMatch, KeyEncoding, PartitionRanges, Period, Selection, Time};
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::str::FromStr;
 
 #[derive(Args, Clone, Debug, Default)]
@@ -129,15 +129,10 @@ impl FromStr for Letters {
 }
 
 /// One entry for each partition, as the API server demands.
-pub(super) fn by_partition(lists: impl IntoIterator<Item = PartitionRanges>) -> Vec<PartitionRanges> {
+pub fn by_partition(lists: impl IntoIterator<Item = PartitionRanges>) -> Vec<PartitionRanges> {
     let mut joined = BTreeMap::<i32, Vec<String>>::new();
     lists.into_iter().for_each(|list| joined.entry(list.partition).or_default().push(list.ranges));
     joined.into_iter().map(|(partition, ranges)| PartitionRanges { partition, ranges: ranges.join(",") }).collect()
-}
-
-/// The API server refuses a list that has a value twice.
-pub(super) fn distinct<T: Clone + Ord>(values: &[T]) -> Vec<T> {
-    BTreeSet::from_iter(values).into_iter().cloned().collect()
 }
 
 fn header(text: &str) -> Result<HeaderMatch, &'static str> {

@@ -1,7 +1,8 @@
 //! One namespace of one cluster, and Redrive's objects in it.
 
-use super::words::{nearest, quoted};
-use super::{Failure, FailureKind};
+use crate::args::{Access, unusable};
+use crate::failure::{Failure, FailureKind};
+use crate::format::text::{nearest, quoted};
 use futures::StreamExt;
 use kube::api::{ListParams, PostParams, WatchEvent, WatchParams};
 use kube::core::NamespaceResourceScope;
@@ -43,15 +44,27 @@ pub enum Scope {
 pub struct Cluster {
     pub client: Client,
     pub namespace: String,
-    /// See [`super::Access::flags`].
+    /// See [`crate::args::Access::flags`].
     pub flags: String,
     /// The namespace that a printed command need not name.
-    pub(super) implied_namespace: Option<String>,
+    implied_namespace: Option<String>,
 }
 
 impl Cluster {
     pub fn new(client: Client, namespace: impl Into<String>, flags: impl Into<String>) -> Self {
         Self { client, namespace: namespace.into(), flags: flags.into(), implied_namespace: None }
+    }
+
+    /// Reads the kubeconfig anew and logs in anew each time.
+    pub async fn connect(access: &Access) -> Result<Cluster, Failure> {
+        let config = access.config().await?;
+        let namespace = config.default_namespace.clone();
+        let client = Client::try_from(config).map_err(|error| match error {
+            kube::Error::Auth(_) => Failure::of("log in", &error),
+            _ => unusable(error),
+        })?;
+        let implied_namespace = access.namespace.is_none().then(|| namespace.clone());
+        Ok(Cluster { implied_namespace, ..Cluster::new(client, namespace, access.flags()) })
     }
 
     /// The same cluster, in the namespace of that object.
@@ -69,7 +82,7 @@ impl Cluster {
 
     /// What the operator says, with its commands made to mean this cluster. It does not know the user's context.
     pub fn retold(&self, message: &str) -> String {
-        let plain = super::words::harmless(message).replace("kubectl ", &format!("kubectl{} ", self.flags));
+        let plain = crate::format::text::harmless(message).replace("kubectl ", &format!("kubectl{} ", self.flags));
         // kubectl takes no flags before the name of a plugin.
         plain.replace(&format!("kubectl{} redrive ", self.flags), &format!("kubectl redrive{} ", self.flags))
     }
@@ -85,7 +98,7 @@ impl Cluster {
     /// Previews too; the newest first.
     pub async fn replays(&self, scope: Scope) -> Result<Vec<DLQReplay>, Failure> {
         let mut replays: Vec<DLQReplay> = self.list(scope, "replays").await?;
-        replays.sort_by_key(|replay| Reverse((super::state::began(replay), !super::state::is_over(replay))));
+        replays.sort_by_key(|replay| Reverse((super::status::began(replay), !super::status::is_over(replay))));
         Ok(replays)
     }
 

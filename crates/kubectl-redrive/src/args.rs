@@ -1,9 +1,20 @@
 //! What one may type.
 
-use crate::client::{Access, Decisions, Destination, Filters, Letters, Steps, seconds};
-use crate::dashboard;
+mod connection;
+mod dashboard;
+mod filters;
+mod replay;
+mod values;
+
+pub use connection::{Access, unusable};
+pub use dashboard::{Options, host_name};
+pub use filters::{Filters, Letters, by_partition};
+pub use replay::{Decisions, Destination, Steps};
+pub use values::distinct;
+
 use clap::{Args, Parser, Subcommand, ValueEnum, value_parser};
 use std::path::PathBuf;
+use values::seconds;
 
 const AFTER_HELP: &str = "\
 An incident:
@@ -89,7 +100,7 @@ pub enum Command {
         limit: u16,
     },
     /// All of this in a browser
-    Dashboard(dashboard::Options),
+    Dashboard(Options),
     /// Whether Redrive is usable here, and what you may do
     Check {
         /// Check your rights on this queue alone

@@ -1,0 +1,7 @@
+//! Formatting: text that the commands and the dashboard share, and terminal output.
+
+pub mod payload;
+pub mod summary;
+pub mod terminal;
+pub mod text;
+pub mod uncertain;
