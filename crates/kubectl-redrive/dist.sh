@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
-# Packs the plugin that was built for this machine: dist.sh PROGRAM FOLDER
-# FOLDER gets the archive, and redrive.yaml: a krew manifest that names every archive of this version in it.
-# DIST_URL is where the archives will be served. By default it is the release of the repository in Cargo.toml.
+# Packages a plugin binary built for this platform: dist.sh PROGRAM FOLDER
+# Writes the archive to FOLDER, along with redrive.yaml, a krew manifest that lists every archive of this version there.
+# DIST_URL is the URL that will serve the archives. It defaults to the release page of the repository in Cargo.toml.
 set -euo pipefail
 [ $# = 2 ] || { echo "usage: $0 PROGRAM FOLDER" >&2; exit 1; }
 program=$1 folder=$2
@@ -32,8 +32,8 @@ spec:
   homepage: $home
   shortDescription: Inspect and replay Kafka dead-letter queues
   description: |
-    Shows the dead letters of Kafka share groups, and replays them step by step.
-    It needs the Redrive operator in the cluster.
+    Shows the dead letters of Kafka share groups and replays them step by step.
+    Requires the Redrive operator in the cluster.
   platforms:
 END
 for archive in "kubectl-redrive_${version}_"*.tar.gz; do

@@ -1,27 +1,62 @@
-// Keeps a page current. All HTML comes from the server; this only decides when to ask for it.
-//
-// <main> is made of Kubernetes objects, and is asked for again whenever the stream of events says that one changed.
-// A [data-part] takes a question to the operator. It is asked for only when its address or its data-version changes.
+// @ts-check
+/// <reference path="globals.d.ts" />
 
-const main = document.querySelector("main");
-const live = document.querySelector("#live");
-const notice = document.querySelector("#notice");
-const operator = document.querySelector("#operator");
+// Keeps a page up to date. The server renders all HTML; this script only decides when to fetch it.
+//
+// <main> is built from Kubernetes objects and is refetched whenever the event stream reports a change.
+// A [data-part] fragment costs a query to the operator, so it is refetched only when its URL or data-version changes.
+
+/**
+ * An element that makes htmx requests, with the outcome of its last one.
+ * @typedef {HTMLElement & { failed?: boolean, notFound?: boolean }} Requester
+ */
+/** @typedef {{ url: string, version: string | undefined, ok: boolean, nextLoadAt: number }} LastLoad */
+/** @typedef {Requester & { loading?: boolean, lastLoad?: LastLoad }} Fragment */
+
+const main = /** @type {Requester} */ (document.querySelector("main"));
+const live = /** @type {HTMLElement} */ (document.querySelector("#live"));
+const notice = /** @type {HTMLElement} */ (document.querySelector("#notice"));
+const operator = /** @type {HTMLElement} */ (document.querySelector("#operator"));
 
 const RETRY_MS = 5000;
-const LATE_MS = 10000;
-// A part that took one second rests for ten, so that an open page never keeps the operator busy.
-const REST = 10;
-// The server says something every 15 s.
-const SILENCE_MS = 40000;
-const OPERATOR_MS = 30000;
+const SLOW_REFRESH_MS = 10000;
+// A fragment that took one second to load waits ten before the next load, so an open page never saturates the operator.
+const COOLDOWN_FACTOR = 10;
+// The server sends an event at least every 15 s.
+const STREAM_TIMEOUT_MS = 40000;
+const OPERATOR_CHECK_MS = 30000;
+
+/** @type {EventSource | undefined} */
+let stream;
+/** @type {number | undefined} */
+let streamTimer;
+let isRefreshQueued = false;
+let lastRefresh = Promise.resolve();
+let lastLive = new Date();
+let isConnected = true;
+let operatorResponds = false;
+let nextOperatorCheckAt = 0;
+/**
+ * The element whose request caused the current notice.
+ * @type {Element | undefined}
+ */
+let noticeSource;
 
 Object.assign(Idiomorph.defaults.callbacks, {
-  // What a person has opened, ticked or typed is theirs.
+  /**
+   * Preserves what the user has opened, checked or typed.
+   * @param {string} name
+   * @param {Element} element
+   */
   beforeAttributeUpdated: (name, element) =>
     !["open", "checked", "selected"].includes(name) && !(name === "value" && element.matches("[type=text], [type=search]")),
+  /**
+   * The nodes can be of any kind, so input properties may be missing.
+   * @param {Partial<HTMLInputElement>} old
+   * @param {Partial<HTMLInputElement>} fresh
+   */
   beforeNodeMorphed(old, fresh) {
-    // A tick is about one thing, and must not pass to the next.
+    // A checked box must not stay checked when its element is reused for something else.
     if (old.type === "checkbox" && (old.name !== fresh.name || old.value !== fresh.value)) old.checked = false;
     if (!old.dataset?.part || old.id !== fresh.id) return true;
     Object.assign(old.dataset, fresh.dataset);
@@ -29,175 +64,224 @@ Object.assign(Idiomorph.defaults.callbacks, {
   },
 });
 
-/** Fetches into an element, and tells whether that went well. */
-async function fill(target, address, select) {
-  const asked = htmx.ajax("GET", address, { source: target, target, select, swap: "morph:innerHTML" });
-  return asked.then(() => !target.refused, () => false);
+/**
+ * Fetches HTML into an element and returns whether that succeeded.
+ * @param {Requester} target
+ * @param {string} url
+ * @param {string} [select]
+ */
+async function fetchInto(target, url, select) {
+  const request = htmx.ajax("GET", url, { source: target, target, select, swap: "morph:innerHTML" });
+  return request.then(() => !target.failed, () => false);
 }
 
-async function load(part) {
-  const { part: address, version } = part.dataset;
-  const moved = part.shown?.address !== address;
-  const due = moved || ((part.shown.version !== version || !part.shown.well) && Date.now() > part.shown.restsUntil);
-  const inUse = part.matches("[data-holds-still]:has(tr:hover, :checked)");
-  if (part.loading || !due || inUse) return;
-  const began = Date.now();
-  part.loading = true;
-  part.ariaBusy = moved;
-  const well = await fill(part, address);
-  part.shown = { address, version, well, restsUntil: Date.now() + (well ? REST * (Date.now() - began) : RETRY_MS) };
-  part.loading = part.ariaBusy = false;
-  loadParts();
+/** @param {Fragment} fragment */
+async function loadFragment(fragment) {
+  const { part: url = "", version } = fragment.dataset;
+  const last = fragment.lastLoad;
+  const urlChanged = last?.url !== url;
+  const isDue = urlChanged || ((last.version !== version || !last.ok) && Date.now() > last.nextLoadAt);
+  const isInUse = fragment.matches("[data-holds-still]:has(tr:hover, :checked)");
+  if (fragment.loading || !isDue || isInUse) return;
+  const started = Date.now();
+  fragment.loading = true;
+  fragment.ariaBusy = String(urlChanged);
+  const ok = await fetchInto(fragment, url);
+  const delay = ok ? COOLDOWN_FACTOR * (Date.now() - started) : RETRY_MS;
+  fragment.lastLoad = { url, version, ok, nextLoadAt: Date.now() + delay };
+  fragment.loading = false;
+  fragment.ariaBusy = "false";
+  loadFragments();
 }
 
-function loadParts() {
-  if (!document.hidden) main.querySelectorAll("[data-part]").forEach(load);
-  const opened = main.querySelector("#message")?.dataset.message;
-  for (const row of main.querySelectorAll("tr[data-message]")) row.ariaCurrent = row.dataset.message === opened || null;
+/**
+ * @param {string} selector
+ * @returns {NodeListOf<HTMLElement>}
+ */
+function findAll(selector) {
+  return main.querySelectorAll(selector);
 }
 
-let stream, silence, waiting;
-let refreshed = Promise.resolve();
-let lastLive = new Date();
-let isConnected = true;
+function loadFragments() {
+  if (!document.hidden) findAll("[data-part]").forEach(loadFragment);
+  const openMessage = findAll("#message")[0]?.dataset.message;
+  for (const row of findAll("tr[data-message]")) row.ariaCurrent = row.dataset.message === openMessage ? "true" : null;
+}
 
-function tell(connected) {
+/** @param {boolean} connected */
+function setConnected(connected) {
   isConnected = connected;
   if (connected) lastLive = new Date();
   showLiveness();
 }
 
 function showLiveness() {
-  const ofOperator = operator.textContent ? "Not live" : operator.answers ? "Live" : "Connected";
-  const lost = main.gone ? "Deleted" : `Not live since ${lastLive.toISOString().slice(11, 16)} UTC`;
-  const text = isConnected ? ofOperator : lost;
+  const connectedText = operator.textContent ? "Not live" : operatorResponds ? "Live" : "Connected";
+  const disconnectedText = main.notFound ? "Deleted" : `Not live since ${lastLive.toISOString().slice(11, 16)} UTC`;
+  const text = isConnected ? connectedText : disconnectedText;
   if (live.textContent !== text) live.textContent = text;
   live.className = isConnected && !operator.textContent ? "" : "needs";
 }
 
-/** A broken connection has no status here. The page's own request tells of it. */
-function hearOperator() {
-  const read = async (answer) => (answer.headers.has("redrive-version") ? { status: answer.status, why: await answer.text() } : {});
-  return fetch(operator.dataset.address, { headers: { "hx-request": "true" } }).then(read).catch(() => ({}));
+/**
+ * Returns null if the dashboard itself is unreachable. The page's own refresh reports that.
+ * @returns {Promise<{ status: number, message: string } | null>}
+ */
+async function fetchOperatorStatus() {
+  try {
+    const response = await fetch(operator.dataset.address ?? "", { headers: { "hx-request": "true" } });
+    if (!response.headers.has("redrive-version")) return null;
+    return { status: response.status, message: await response.text() };
+  } catch {
+    return null;
+  }
 }
 
-/** Objects keep their last figures while no operator runs, so the stream alone does not make a page live. */
-async function askOperator() {
-  if (document.hidden || !main.dataset.events || Date.now() < operator.restsUntil) return;
-  operator.restsUntil = Infinity;
-  const { status, why } = await hearOperator();
-  const warning = status === 503 ? `These figures may be old. ${why}` : "";
+/** Objects keep their last status while the operator is down, so a working stream does not prove that a page is live. */
+async function checkOperator() {
+  if (document.hidden || !main.dataset.events || Date.now() < nextOperatorCheckAt) return;
+  nextOperatorCheckAt = Infinity;
+  const result = await fetchOperatorStatus();
+  const warning = result?.status === 503 ? `These counts may be out of date. ${result.message}` : "";
   if (operator.textContent !== warning) operator.textContent = warning;
-  operator.answers = status === 200;
-  operator.restsUntil = Date.now() + (status < 500 ? OPERATOR_MS : RETRY_MS);
+  operatorResponds = result?.status === 200;
+  nextOperatorCheckAt = Date.now() + (result && result.status < 500 ? OPERATOR_CHECK_MS : RETRY_MS);
   showLiveness();
 }
 
-/** One at a time, and at most one waits. */
+/** Refetches the page. One refresh runs at a time, and at most one more is queued. */
 function refresh() {
-  if (waiting) return refreshed;
-  waiting = true;
-  return (refreshed = refreshed.then(async () => {
-    waiting = false;
-    const late = setTimeout(tell, LATE_MS, false);
-    const well = await fill(main, location.pathname + location.search, "main > *");
-    clearTimeout(late);
-    if (well && notice.about === main) notice.replaceChildren();
-    tell(well && stream?.readyState !== EventSource.CLOSED);
-    loadParts();
-  }));
+  if (isRefreshQueued) return lastRefresh;
+  isRefreshQueued = true;
+  lastRefresh = lastRefresh.then(async () => {
+    isRefreshQueued = false;
+    const slowTimer = setTimeout(setConnected, SLOW_REFRESH_MS, false);
+    const ok = await fetchInto(main, location.pathname + location.search, "main > *");
+    clearTimeout(slowTimer);
+    if (ok && noticeSource === main) notice.replaceChildren();
+    setConnected(ok && stream?.readyState !== EventSource.CLOSED);
+    loadFragments();
+  });
+  return lastRefresh;
 }
 
-/** A hidden tab gives up its stream: a browser has only six connections to a host. */
-function listen() {
+/** Opens the event stream. A hidden tab closes it, because browsers allow only six connections per host. */
+function connect() {
   stream?.close();
-  clearTimeout(silence);
+  clearTimeout(streamTimer);
   if (document.hidden || !main.dataset.events) return;
   stream = new EventSource(main.dataset.events);
-  stream.onerror = broken;
-  stream.onopen = () => live.textContent || tell(true);
+  stream.onerror = reconnectLater;
+  stream.onopen = () => live.textContent || setConnected(true);
   stream.onmessage = () => {
-    clearTimeout(silence);
-    silence = setTimeout(broken, SILENCE_MS);
+    clearTimeout(streamTimer);
+    streamTimer = setTimeout(reconnectLater, STREAM_TIMEOUT_MS);
     refresh();
   };
-  silence = setTimeout(broken, SILENCE_MS);
+  streamTimer = setTimeout(reconnectLater, STREAM_TIMEOUT_MS);
 }
 
-function broken() {
-  stream.close();
-  clearTimeout(silence);
-  silence = setTimeout(listen, RETRY_MS);
-  tell(false);
-  // The page itself can say why.
+function reconnectLater() {
+  stream?.close();
+  clearTimeout(streamTimer);
+  streamTimer = setTimeout(connect, RETRY_MS);
+  setConnected(false);
+  // Stream errors carry no details, but a failed refresh shows the cause.
   refresh();
 }
 
-function say(about, text) {
-  notice.about = about;
+/**
+ * @param {Element} source
+ * @param {string} text
+ */
+function showNotice(source, text) {
+  noticeSource = source;
   if (notice.textContent !== text) notice.textContent = text;
 }
 
+/** @param {Event} event */
+function targetOf(event) {
+  return /** @type {HTMLElement & { form?: HTMLFormElement | null }} */ (event.target);
+}
+
 document.addEventListener("htmx:beforeSwap", ({ detail }) => {
-  const { xhr, requestConfig: { elt: asker } } = detail;
-  // A login proxy may answer with a page of its own.
-  const ours = xhr.getResponseHeader("redrive-version");
-  asker.refused = xhr.status >= 400 || !ours;
-  asker.gone = ours && xhr.status === 404;
-  // Its last figures stay, as they may be all that is left of it.
-  if (main.gone) main.querySelectorAll("[hx-post] button:not([data-part] *)").forEach((button) => (button.disabled = true));
-  // Somebody ticked a row while this was on its way.
-  if (asker.matches("[data-holds-still]:has(:checked)")) {
-    asker.refused = true;
+  const { xhr } = detail;
+  /** @type {Requester} */
+  const requester = detail.requestConfig.elt;
+  // A login proxy may respond with its own page.
+  const isFromDashboard = Boolean(xhr.getResponseHeader("redrive-version"));
+  requester.failed = xhr.status >= 400 || !isFromDashboard;
+  requester.notFound = isFromDashboard && xhr.status === 404;
+  // A deleted object's last counts stay visible, because they may be the only record of it.
+  if (main.notFound) {
+    for (const button of findAll("[hx-post] button:not([data-part] *)")) button.toggleAttribute("disabled", true);
+  }
+  // The user selected a row while this request was in flight.
+  if (requester.matches("[data-holds-still]:has(:checked)")) {
+    requester.failed = true;
     detail.shouldSwap = false;
     return;
   }
-  if (!asker.refused) return;
-  detail.shouldSwap = detail.isError = false;
-  const why = ours ? xhr.responseText : `A proxy answered in place of the dashboard (${xhr.status}). Reload the page.`;
-  if (asker.dataset.part) {
-    asker.replaceChildren(Object.assign(document.createElement("p"), { className: "failure", textContent: why }));
-  } else if (asker !== main || !main.querySelector("#refusal")) {
-    say(asker, why);
+  if (!requester.failed) return;
+  detail.shouldSwap = false;
+  detail.isError = false;
+  const message = isFromDashboard
+    ? xhr.responseText
+    : `A proxy responded instead of the dashboard (${xhr.status}). Reload the page.`;
+  if (requester.dataset.part) {
+    requester.replaceChildren(Object.assign(document.createElement("p"), { className: "failure", textContent: message }));
+  } else if (requester !== main || !main.querySelector("#refusal")) {
+    showNotice(requester, message);
   }
 });
 
-for (const event of ["htmx:sendError", "htmx:timeout"]) {
-  document.addEventListener(event, ({ target }) => {
-    const doubt = target.matches("form") ? " Your last action may not have arrived." : "";
-    if (doubt || !notice.textContent) say(doubt ? target : main, `The dashboard does not answer.${doubt}`);
+for (const type of ["htmx:sendError", "htmx:timeout"]) {
+  document.addEventListener(type, (event) => {
+    const target = targetOf(event);
+    if (target.matches("form")) {
+      showNotice(target, "The dashboard is not responding. Your last action may not have arrived.");
+    } else if (!notice.textContent) {
+      showNotice(main, "The dashboard is not responding.");
+    }
   });
 }
 
-// Opening and closing a message keeps the list, its ticks and the place in it.
+// Opening or closing a message does not reload the page, so the list keeps its selection and scroll position.
 document.addEventListener("click", async (event) => {
-  const link = event.target.closest("a[data-focus]");
+  /** @type {HTMLAnchorElement | null} */
+  const link = targetOf(event).closest("a[data-focus]");
   if (!link || event.ctrlKey || event.metaKey || event.shiftKey) return;
   event.preventDefault();
   history.pushState(null, "", link.href);
   await refresh();
-  document.getElementById(link.dataset.focus)?.focus();
+  document.getElementById(link.dataset.focus ?? "")?.focus();
 });
 
-document.addEventListener("keydown", ({ key }) => key === "Escape" && document.querySelector("#close")?.click());
-document.addEventListener("change", ({ target: { form } }) => {
-  form?.querySelectorAll(".count").forEach((count) => (count.textContent = form.querySelectorAll(":checked").length));
+document.addEventListener("keydown", ({ key }) => {
+  if (key === "Escape") document.getElementById("close")?.click();
 });
-// The second half of a double click on Pause would land on Resume.
-document.addEventListener("click", (event) => event.detail > 1 && event.target.closest(".head button") && event.preventDefault());
+document.addEventListener("change", (event) => {
+  const { form } = targetOf(event);
+  if (!form) return;
+  for (const count of form.querySelectorAll(".count")) count.textContent = String(form.querySelectorAll(":checked").length);
+});
+// The second click of a double click on Pause would land on Resume.
+document.addEventListener("click", (event) => {
+  if (event.detail > 1 && targetOf(event).closest(".head button")) event.preventDefault();
+});
 document.addEventListener("submit", () => notice.replaceChildren());
 document.addEventListener("acted", async () => {
   await refresh();
-  // The button that was pressed may be gone. What comes next is at the top.
+  // If the clicked button is gone, move focus to the top, where the next actions are.
   if (document.activeElement !== document.body) return;
   main.focus();
   scrollTo(0, 0);
 });
-document.addEventListener("visibilitychange", listen);
+document.addEventListener("visibilitychange", connect);
 addEventListener("popstate", refresh);
 document.addEventListener("DOMContentLoaded", () => {
-  listen();
-  loadParts();
-  setInterval(loadParts, 1000);
-  setInterval(askOperator, 1000);
+  connect();
+  loadFragments();
+  setInterval(loadFragments, 1000);
+  setInterval(checkOperator, 1000);
 });
