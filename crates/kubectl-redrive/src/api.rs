@@ -4,12 +4,14 @@ pub mod check;
 mod cluster;
 mod permissions;
 mod query;
-pub mod queue;
+mod queue;
 mod remainder;
 mod replay;
 mod report;
 pub mod status;
+mod watch;
 
-pub use cluster::{Cluster, OPERATOR_TIMEOUT, Object, Scope, call};
-pub use permissions::Right;
-pub use replay::Steer;
+pub use cluster::{Cluster, OPERATOR_TIMEOUT, Object, Scope, call, object_json, qualified_name};
+pub use permissions::Permission;
+pub use queue::{QueueView, groups_without_dlq};
+pub use replay::Control;

@@ -1,4 +1,4 @@
-//! What one may type.
+//! Command-line arguments. Doc comments on commands and flags are the `--help` text.
 
 mod connection;
 mod dashboard;
@@ -6,10 +6,10 @@ mod filters;
 mod replay;
 mod values;
 
-pub use connection::{Access, unusable};
-pub use dashboard::{Options, host_name};
-pub use filters::{Filters, Letters, by_partition};
-pub use replay::{Decisions, Destination, Steps};
+pub use connection::{ConnectionFlags, invalid_kubeconfig};
+pub use dashboard::{DashboardOptions, host_name};
+pub use filters::{Filters, OffsetRange, by_partition};
+pub use replay::{Overrides, StepFlags, TargetFlags};
 pub use values::distinct;
 
 use clap::{Args, Parser, Subcommand, ValueEnum, value_parser};
@@ -17,24 +17,24 @@ use std::path::PathBuf;
 use values::seconds;
 
 const AFTER_HELP: &str = "\
-An incident:
+Examples:
   kubectl redrive -A
   kubectl redrive messages payments -n shop
   kubectl redrive replay payments -n shop --reason 'fixed in 2.4.1'
 
-Exit codes: 0 good end, 1 error of use or access, 2 messages came back,
-3 the replay goes on, 4 it waits for a person, 5 it ended otherwise.";
+Exit codes: 0 success, 1 usage or access error, 2 messages returned to the queue,
+3 replay still running, 4 waiting for a user, 5 ended without success.";
 
-/// Look at the dead-letter queues of Kafka share groups, and replay them
+/// Inspect and replay the dead-letter queues of Kafka share groups
 #[derive(Parser)]
 #[command(name = "kubectl-redrive", bin_name = "kubectl redrive", version, after_help = AFTER_HELP)]
-pub struct Arguments {
+pub struct Cli {
     #[command(flatten)]
-    pub access: Access,
-    /// All namespaces: for queues, log and report
+    pub connection: ConnectionFlags,
+    /// Use all namespaces (queues, log and report only)
     #[arg(short = 'A', long, global = true)]
     pub all_namespaces: bool,
-    /// json, yaml, wide or name
+    /// Output format: json, yaml, wide or name
     #[arg(short, long, global = true, value_name = "FORMAT", hide_possible_values = true)]
     pub output: Option<Output>,
     #[command(subcommand)]
@@ -51,96 +51,98 @@ pub enum Output {
 
 #[derive(Subcommand)]
 pub enum Command {
-    /// All queues, what needs a person first (the default)
+    /// List queues, most urgent first (default command)
     #[command(aliases = ["list", "ls"])]
     Queues,
-    /// One queue: how many are open, why, and its replays
-    Show(Queue),
-    /// The open messages of a queue, the newest first
-    Messages(Messages),
-    /// One message: headers, payload and earlier attempts
-    Message(Message),
-    /// What a replay would do. Sends nothing
-    Preview(Wish),
-    /// Preview, ask, send step by step, and follow
+    /// Show a queue's open messages by cause, and its replays
+    Show(QueueArg),
+    /// List a queue's open messages, newest first
+    Messages(MessagesArgs),
+    /// Show a message's headers, payload and earlier replays
+    Message(MessageArgs),
+    /// Show what a replay would do, without sending anything
+    Preview(ReplayArgs),
+    /// Preview a replay, confirm it and watch its progress
     Replay {
         #[command(flatten)]
-        wish: Wish,
+        args: ReplayArgs,
         #[command(flatten)]
-        consent: Consent,
+        script: ScriptFlags,
     },
-    /// Start a preview that exists
-    Start(Start),
-    /// Replay what a replay did not send, and what came back from it
-    Rest(Rest),
-    /// Mark messages as handled. Sends nothing
-    Dismiss(Dismiss),
-    /// How a replay stands or ended
-    Status(Status),
-    /// Send nothing more until resume
-    Pause(Replay),
-    /// Go on with a paused replay
-    Resume(Replay),
-    /// Set how many messages a second a replay may send
-    Pace {
+    /// Start an existing preview
+    Start(StartArgs),
+    /// Replay the unsent and returned messages of a finished replay
+    Rest(RestArgs),
+    /// Mark messages as handled without sending them
+    Dismiss(DismissArgs),
+    /// Show a replay's progress or result
+    Status(StatusArgs),
+    /// Pause a replay
+    Pause(ReplayArg),
+    /// Resume a paused replay
+    Resume(ReplayArg),
+    /// Change a replay's rate limit
+    #[command(alias = "pace")]
+    Rate {
         #[command(flatten)]
-        replay: Replay,
+        replay: ReplayArg,
+        /// Maximum messages per second
         #[arg(value_parser = value_parser!(i32).range(1..=1_000_000))]
         per_second: i32,
     },
-    /// Stop a replay for good. What was sent stays sent
-    Cancel(Replay),
-    /// Who replayed what, when, why, and how it ended
+    /// Cancel a replay; messages already sent are not recalled
+    Cancel(ReplayArg),
+    /// Show the history of replays and dismissals
     Log {
-        /// Without it: all queues
+        /// Name of the ShareGroupDLQ [default: all queues]
         #[arg(value_parser = name)]
         queue: Option<String>,
-        /// This many replays at most, the newest first
+        /// Maximum number of replays to show, newest first
         #[arg(long, value_name = "N", default_value_t = 20, value_parser = value_parser!(u16).range(1..))]
         limit: u16,
     },
-    /// All of this in a browser
-    Dashboard(Options),
-    /// Whether Redrive is usable here, and what you may do
+    /// Serve the web dashboard
+    Dashboard(DashboardOptions),
+    /// Check the installation and your permissions
     Check {
-        /// Check your rights on this queue alone
+        /// Check your permissions on this queue only
         #[arg(value_parser = name)]
         queue: Option<String>,
     },
-    /// Write a zip for a bug report, without secrets or payloads
+    /// Write a zip file for a bug report, without secrets or payloads
     Report {
-        /// By default redrive-report-TIME.zip
+        /// File to write [default: redrive-report-TIME.zip]
         file: Option<PathBuf>,
     },
-    /// Whether plugin, CRDs and operator fit
+    /// Show whether the plugin, CRD and operator versions match
     Version {
-        /// Only the plugin's; needs no cluster
+        /// Show only the plugin version, without contacting the cluster
         #[arg(long)]
         client: bool,
     },
-    /// Print the script kubectl_complete-redrive, to be put on your PATH
+    /// Print the kubectl_complete-redrive script, to install on your PATH
     Completion,
 }
 
 #[derive(Args)]
-pub struct Queue {
+pub struct QueueArg {
     /// Name of the ShareGroupDLQ
     #[arg(value_name = "QUEUE", value_parser = name)]
     pub name: String,
 }
 
 #[derive(Args)]
-pub struct Replay {
-    /// Name of the DLQReplay, or of a queue for its running or last one
+pub struct ReplayArg {
+    /// Name of the DLQReplay, or a queue name for its running or latest replay
     #[arg(value_name = "REPLAY", value_parser = name)]
     pub name: String,
 }
 
 #[derive(Args)]
-pub struct Messages {
+pub struct MessagesArgs {
     #[command(flatten)]
-    pub queue: Queue,
-    /// Older ones, from where the last list ended
+    pub queue: QueueArg,
+    /// List older messages, starting where the previous list ended
     #[arg(long, value_name = "P@OFFSET")]
     pub before: Option<String>,
     #[command(flatten)]
@@ -148,105 +150,105 @@ pub struct Messages {
 }
 
 #[derive(Args)]
-pub struct Message {
+pub struct MessageArgs {
     #[command(flatten)]
-    pub queue: Queue,
-    /// As in the column MESSAGE: 0@4711
+    pub queue: QueueArg,
+    /// Partition and offset from the MESSAGE column, such as 0@4711
     #[arg(value_name = "P@OFFSET")]
-    pub letter: Letters,
-    /// Only the value, byte for byte, for a file or a pipe
+    pub offset: OffsetRange,
+    /// Print only the raw value, for a file or a pipe
     #[arg(long, conflicts_with = "hex")]
     pub raw: bool,
-    /// The value as a hex dump
+    /// Print the value as a hex dump
     #[arg(long)]
     pub hex: bool,
 }
 
 #[derive(Args)]
-pub struct Wish {
+pub struct ReplayArgs {
     #[command(flatten)]
-    pub queue: Queue,
+    pub queue: QueueArg,
     #[command(flatten)]
     pub filters: Filters,
     #[command(flatten)]
-    pub destination: Destination,
+    pub target: TargetFlags,
     #[command(flatten)]
-    pub steps: Steps,
+    pub steps: StepFlags,
     #[command(flatten)]
-    pub decisions: Decisions,
+    pub overrides: Overrides,
 }
 
 #[derive(Args)]
-pub struct Start {
+pub struct StartArgs {
     /// Name of the DLQReplay
     #[arg(value_name = "PREVIEW", value_parser = name)]
     pub name: String,
-    /// The token of the preview that you saw. With it you are not asked
+    /// Token of the preview that you reviewed; skips the confirmation prompt
     #[arg(long)]
     pub token: Option<String>,
-    /// Mark its messages as handled, and send none
+    /// Dismiss the previewed messages instead of sending them
     #[arg(long)]
     pub dismiss: bool,
     #[command(flatten)]
-    pub decisions: Decisions,
+    pub overrides: Overrides,
     #[command(flatten)]
-    pub consent: Consent,
+    pub script: ScriptFlags,
 }
 
 #[derive(Args)]
-pub struct Rest {
+pub struct RestArgs {
     #[command(flatten)]
-    pub replay: Replay,
+    pub replay: ReplayArg,
     #[command(flatten)]
-    pub steps: Steps,
+    pub steps: StepFlags,
     #[command(flatten)]
-    pub decisions: Decisions,
+    pub overrides: Overrides,
     #[command(flatten)]
-    pub consent: Consent,
+    pub script: ScriptFlags,
 }
 
 #[derive(Args)]
-pub struct Dismiss {
+pub struct DismissArgs {
     #[command(flatten)]
-    pub queue: Queue,
-    /// Why, in your words; kept in the log
+    pub queue: QueueArg,
+    /// Reason to record in the log
     #[arg(long, value_name = "TEXT")]
     pub reason: Option<String>,
     #[command(flatten)]
     pub filters: Filters,
     #[command(flatten)]
-    pub consent: Consent,
+    pub script: ScriptFlags,
 }
 
 #[derive(Args)]
-pub struct Status {
+pub struct StatusArgs {
     #[command(flatten)]
-    pub replay: Replay,
-    /// Follow it until it ends, or waits for a person
+    pub replay: ReplayArg,
+    /// Watch until the replay finishes or waits for a user
     #[arg(short, long)]
     pub watch: bool,
-    /// Stop following after this time, such as 10m
+    /// Stop watching after this time, such as 10m
     #[arg(long, value_name = "TIME", value_parser = seconds, requires = "watch")]
     pub timeout: Option<i32>,
 }
 
 #[derive(Args, Clone, Copy)]
-#[command(next_help_heading = "For scripts")]
-pub struct Consent {
-    /// Don't ask
+#[command(next_help_heading = "Scripting")]
+pub struct ScriptFlags {
+    /// Skip the confirmation prompt
     #[arg(short, long)]
     pub yes: bool,
-    /// Start it, and don't follow it
+    /// Exit as soon as the replay has started
     #[arg(long, conflicts_with = "timeout")]
     pub no_wait: bool,
-    /// Stop following after this time, such as 10m. The replay goes on
+    /// Stop watching after this time, such as 10m; the replay keeps running
     #[arg(long, value_name = "TIME", value_parser = seconds)]
     pub timeout: Option<i32>,
 }
 
-/// Also as `-o name` prints it.
+/// Parses an object name. Also accepts the `KIND/NAME` form that `-o name` prints.
 fn name(text: &str) -> Result<String, String> {
-    let is_kind = |kind: &str| ["sharegroupdlq", "sgdlq", "dlqreplay"].iter().any(|ours| kind.starts_with(ours));
+    let is_kind = |kind: &str| ["sharegroupdlq", "sgdlq", "dlqreplay"].iter().any(|prefix| kind.starts_with(prefix));
     match text.split_once('/') {
         Some((kind, rest)) if is_kind(kind) => name(rest),
         Some((namespace, rest)) => Err(format!("write it as {rest} -n {namespace}")),

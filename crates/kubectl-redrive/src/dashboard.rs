@@ -1,7 +1,8 @@
-//! The dashboard: pages rendered here from what the API server tells the one who looks. It keeps no state but logins.
+//! The dashboard: server-rendered pages, built with the viewing user's own permissions. Its only state is a login
+//! cache.
 //!
-//! A page is made of Kubernetes objects alone, so that it is there at once. What takes a question to the operator is a
-//! part with an address of its own. `assets/live.js` fetches both anew when `events` says that something changed.
+//! A page uses only Kubernetes objects, so it loads immediately. Content that needs a query to the operator is a
+//! fragment with its own URL. `assets/live.js` refetches both when `events` reports a change.
 
 mod actions;
 mod activity;
@@ -28,32 +29,33 @@ mod routes;
 mod security;
 mod view;
 
-use crate::args::Options;
+use crate::args::DashboardOptions;
 use crate::failure::Failure;
-use auth::Door;
+use auth::Auth;
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
 use std::{io, sync::Arc};
 use tokio::net::TcpListener;
 
-pub async fn run(config: kube::Config, options: Options) -> Result<(), Failure> {
+pub async fn run(config: kube::Config, options: DashboardOptions) -> Result<(), Failure> {
     let port = options.port;
-    let unusable = |error| Failure::new(format!("Can't listen on port {port}: {error}. Name another with --port."));
-    let listener = listen(&options).await.map_err(unusable)?;
-    let door = Arc::new(Door::new(config, options, listener.local_addr().map_err(unusable)?.port()));
-    door.open().await?;
-    // Streams of events never end, so there is nothing to wait for. Replays go on in the operator.
+    let bind_failure =
+        |error| Failure::new(format!("Could not listen on port {port}: {error}. Choose another with --port."));
+    let listener = listen(&options).await.map_err(bind_failure)?;
+    let auth = Arc::new(Auth::new(config, options, listener.local_addr().map_err(bind_failure)?.port()));
+    auth.announce().await?;
+    // There is no graceful shutdown, because event streams never end. Replays keep running in the operator.
     let ended = tokio::select! {
-        served = axum::serve(listener, routes::router(door)).into_future() => served,
+        served = axum::serve(listener, routes::router(auth)).into_future() => served,
         interrupted = tokio::signal::ctrl_c() => interrupted,
         terminated = terminated() => terminated,
     };
     ended.map_err(|error| Failure::new(format!("The dashboard stopped: {error}")))
 }
 
-async fn listen(options: &Options) -> io::Result<TcpListener> {
+async fn listen(options: &DashboardOptions) -> io::Result<TcpListener> {
     let addresses: Vec<IpAddr> = match (options.address, options.shared) {
         (Some(address), _) => vec![address],
-        // The first takes both families, where the pod has IPv6 at all.
+        // The IPv6 socket is dual-stack. IPv4 is the fallback for pods without IPv6.
         (None, true) => vec![Ipv6Addr::UNSPECIFIED.into(), Ipv4Addr::UNSPECIFIED.into()],
         (None, false) => vec![Ipv4Addr::LOCALHOST.into()],
     };
@@ -61,7 +63,7 @@ async fn listen(options: &Options) -> io::Result<TcpListener> {
     TcpListener::bind(sockets.as_slice()).await
 }
 
-/// The first process of a container has to ask for this signal.
+/// Waits for SIGTERM. As PID 1 in a container, the process would ignore it without a handler.
 #[cfg(unix)]
 async fn terminated() -> io::Result<()> {
     use tokio::signal::unix::{SignalKind, signal};

@@ -1,8 +1,8 @@
-//! What went wrong, as a user reads it.
+//! The error type of the plugin and the dashboard.
 
 use std::error::Error;
 
-/// A sentence with the cause, and the way out.
+/// An error for the user. The message gives the cause, then the remedy.
 #[derive(Clone, Debug, thiserror::Error)]
 #[error("{message}")]
 pub struct Failure {
@@ -12,63 +12,63 @@ pub struct Failure {
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum FailureKind {
-    /// What was asked for can't be done as it stands.
-    Refused,
+    /// The request is invalid, or not possible in the current state.
+    Rejected,
     Unauthenticated,
     Forbidden,
     NotFound,
-    /// The cluster or the operator does not answer. It may later.
+    /// The cluster or the operator is not responding. A retry may succeed.
     Unavailable,
 }
 
 impl FailureKind {
-    pub fn saying(self, message: impl Into<String>) -> Failure {
+    pub fn with_message(self, message: impl Into<String>) -> Failure {
         Failure { kind: self, message: message.into() }
     }
 }
 
 impl Failure {
     pub fn new(message: impl Into<String>) -> Self {
-        FailureKind::Refused.saying(message)
+        FailureKind::Rejected.with_message(message)
     }
 
-    /// `doing`: what the user wanted, as in "replay payments".
-    pub fn of(doing: &str, error: &kube::Error) -> Self {
+    /// `operation` completes the sentence "Could not ...", as in "replay payments".
+    pub fn from_kube(operation: &str, error: &kube::Error) -> Self {
         match error {
-            kube::Error::Api(answer) => Self::of_answer(doing, answer.code, &answer.message),
+            kube::Error::Api(status) => Self::from_status(operation, status.code, &status.message),
             kube::Error::Auth(error) => {
-                FailureKind::Unauthenticated.saying(format!("The login failed: {}", root_cause(error)))
+                FailureKind::Unauthenticated.with_message(format!("Authentication failed: {}", root_cause(error)))
             }
             kube::Error::SerdeError(error) => Self::new(format!(
-                "Could not {doing}: the answer can't be read ({error}). Use the plugin of the operator's version."
+                "Could not {operation}: invalid response ({error}). Use the plugin version that matches the operator."
             )),
-            _ => FailureKind::Unavailable.saying(format!("The cluster does not answer: {}", root_cause(error))),
+            _ => FailureKind::Unavailable.with_message(format!("The cluster is not responding: {}", root_cause(error))),
         }
     }
 
-    fn of_answer(doing: &str, code: u16, message: &str) -> Self {
+    fn from_status(operation: &str, code: u16, message: &str) -> Self {
         let cause = without_preamble(message);
         let is_unknown_kind = message.contains("the requested resource") || message.contains("page not found");
         match code {
-            401 => FailureKind::Unauthenticated.saying("The cluster does not accept your login. Log in again."),
-            403 => FailureKind::Forbidden.saying(format!("You may not {doing}: {cause}")),
+            401 => FailureKind::Unauthenticated.with_message("The cluster rejected your credentials. Log in again."),
+            403 => FailureKind::Forbidden.with_message(format!("You are not allowed to {operation}: {cause}")),
             404 if is_unknown_kind => Self::new(format!(
-                "Could not {doing}: Redrive is not installed in this cluster, or is older than this plugin. \
-                 Install it, or name another --context."
+                "Could not {operation}: Redrive is not installed in this cluster, or is older than this plugin. \
+                 Install it, or use another --context."
             )),
-            404 => FailureKind::NotFound.saying(format!("Could not {doing}: {cause}")),
-            429 | 500.. => FailureKind::Unavailable.saying(format!("Could not {doing}: {cause}")),
-            _ => Self::new(format!("Could not {doing}: {cause}")),
+            404 => FailureKind::NotFound.with_message(format!("Could not {operation}: {cause}")),
+            429 | 500.. => FailureKind::Unavailable.with_message(format!("Could not {operation}: {cause}")),
+            _ => Self::new(format!("Could not {operation}: {cause}")),
         }
     }
 }
 
-/// The outer errors of an HTTP client say little more than "client error".
+/// Returns the innermost error, because the HTTP client's outer errors say little more than "client error".
 fn root_cause(error: &dyn Error) -> String {
     error.source().map_or_else(|| error.to_string(), root_cause)
 }
 
-/// What the API server says after the names of the object and the policy.
+/// Strips the object and policy names from the start of an API server message.
 fn without_preamble(message: &str) -> &str {
     let after = |marker| message.split_once(marker).map(|(_, rest)| rest);
     ["denied request: ", "is forbidden: ", "is invalid: "].into_iter().find_map(after).unwrap_or(message)

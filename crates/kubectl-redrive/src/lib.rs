@@ -1,5 +1,5 @@
-//! `kubectl redrive`: an ordinary Kubernetes client that acts with its user's own rights. All state is in the objects, so a
-//! terminal that is closed, or another one beside it, makes no difference.
+//! `kubectl redrive`: an ordinary Kubernetes client that runs with the user's own permissions. All state lives in
+//! Kubernetes objects, so it is safe to close the terminal or to run several commands at once.
 
 mod api;
 mod args;
@@ -8,24 +8,24 @@ mod dashboard;
 mod failure;
 mod format;
 
-use args::Arguments;
+use args::Cli;
 use clap::Parser;
 use commands::Exit;
 use format::terminal::{Page, Stream};
 use std::process::ExitCode;
 
-/// Does what the command line says.
+/// Parses the command line and runs the command.
 pub async fn run() -> ExitCode {
-    let exit = match commands::complete::asked_words() {
-        Some(words) => commands::complete::offer(&words).await,
-        None => match Arguments::try_parse() {
-            Ok(arguments) => commands::run(arguments).await,
-            // clap's own code for a wrong use is 2, which here says that messages came back.
-            Err(told) => Ok(if told.print().is_err() || told.use_stderr() { Exit::Error } else { Exit::Good }),
+    let exit = match commands::complete::requested_words() {
+        Some(words) => commands::complete::complete(&words).await,
+        None => match Cli::try_parse() {
+            Ok(cli) => commands::run(cli).await,
+            // clap exits with 2 on a usage error, but here 2 means that messages returned.
+            Err(error) => Ok(if error.print().is_err() || error.use_stderr() { Exit::Error } else { Exit::Success }),
         },
     };
     let exit = exit.unwrap_or_else(|failure| {
-        // There is no further place to say that stderr can't be written.
+        // If stderr cannot be written, there is nowhere left to report that.
         drop(Stream::Err.show(Page::new().text(failure.message)));
         Exit::Error
     });

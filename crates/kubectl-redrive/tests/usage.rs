@@ -1,17 +1,27 @@
-//! What needs no cluster. This file also makes `cargo test --workspace` build the program, which the operator's tests run.
+//! Tests that need no cluster. This file also makes `cargo test --workspace` build the binary that the end-to-end tests run.
 
 use std::process::Command;
 
+fn run(args: &[&str]) -> String {
+    let output = Command::new(env!("CARGO_BIN_EXE_kubectl-redrive")).args(args).output().expect("the plugin runs");
+    assert!(output.status.success(), "{args:?}: {output:?}");
+    String::from_utf8(output.stdout).expect("UTF-8 output")
+}
+
 #[test]
-fn every_command_has_a_help() {
-    let run = |words: &[&str]| {
-        let output = Command::new(env!("CARGO_BIN_EXE_kubectl-redrive")).args(words).output().expect("it runs");
-        assert!(output.status.success(), "{words:?}: {output:?}");
-        String::from_utf8(output.stdout).expect("text")
-    };
-    let offered = run(&["__complete", ""]);
-    assert!(offered.contains("replay\n"), "{offered}");
-    for command in offered.lines().filter(|word| !["help", ":4"].contains(word)) {
+fn every_command_has_help() {
+    let commands = run(&["__complete", ""]);
+    assert!(commands.contains("replay\n"), "{commands}");
+    for command in commands.lines().filter(|word| !["help", ":4"].contains(word)) {
         assert!(run(&[command, "--help"]).contains(&format!("Usage: kubectl redrive {command}")));
+    }
+}
+
+#[test]
+fn pace_is_an_alias_of_rate() {
+    assert_eq!(run(&["pace", "--help"]), run(&["rate", "--help"]));
+    // clap rejects an unknown flag before it reaches --help.
+    for flag in ["--rate", "--pace", "--messages-per-second"] {
+        assert!(run(&["replay", "orders", flag, "5", "--help"]).contains("--rate <N>"));
     }
 }

@@ -1,7 +1,8 @@
-//! Whether Redrive is usable here, whether the versions fit, and what the user may do.
+//! Checks the installation, the component versions and the user's permissions.
 
-use super::{Cluster, Right, call};
+use super::{Cluster, Permission, call};
 use crate::failure::{Failure, FailureKind};
+use crate::format::text::plural;
 use k8s_openapi::api::apps::v1::Deployment;
 use kube::api::ListParams;
 use kube::{Api, ResourceExt};
@@ -10,9 +11,11 @@ use serde::Serialize;
 use serde_json::{Value, json};
 
 pub const VERSION: &str = env!("CARGO_PKG_VERSION");
-/// Asked about where no queue is meant. The operator answers that there is none, without a call to Kafka.
-pub const NO_QUEUE: &str = "check";
-pub(super) const OF_REDRIVE: &str = "app.kubernetes.io/name=redrive";
+/// Placeholder queue name for pings. The operator reports it as not found without calling Kafka.
+pub const PING_QUEUE: &str = "check";
+pub(super) const OPERATOR_SELECTOR: &str = "app.kubernetes.io/name=redrive";
+/// Identifies the test query in JSON output.
+const QUERY_CHECK: &str = "question";
 
 #[derive(Clone, Debug, Serialize)]
 pub struct Finding {
@@ -21,123 +24,151 @@ pub struct Finding {
     pub message: String,
 }
 
+impl Finding {
+    /// Returns the name to display for this check.
+    pub fn label(&self) -> &str {
+        if self.what == QUERY_CHECK { "query" } else { &self.what }
+    }
+}
+
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
 pub enum Verdict {
     Ok,
-    /// A right that the user lacks. Nothing is broken.
+    /// The user lacks a permission. The installation itself is fine.
     Denied,
     Unknown,
     Failed,
 }
 
 impl Verdict {
-    pub fn on(self, what: &str, message: impl Into<String>) -> Finding {
+    pub fn finding(self, what: &str, message: impl Into<String>) -> Finding {
         Finding { what: what.into(), verdict: self, message: message.into() }
     }
 }
 
 impl Cluster {
-    /// Of the plugin, the CRDs and the operator.
+    /// Checks the versions of the plugin, the CRDs and the operator.
     pub async fn versions(&self) -> Result<Vec<Finding>, Failure> {
-        let mut findings = vec![Verdict::Ok.on("plugin", VERSION), self.crds().await?];
-        findings.extend(self.operators().await);
+        let mut findings = vec![Verdict::Ok.finding("plugin", VERSION), self.check_crds().await?];
+        findings.extend(self.check_operators().await);
         Ok(findings)
     }
 
-    /// The versions, a question to the operator, and the rights on that queue, or on every queue if it is empty.
+    /// Checks the versions, a test query and the user's permissions on `queue`. An empty `queue` means all queues.
     pub async fn check(&self, queue: &str) -> Result<Vec<Finding>, Failure> {
         let mut findings = self.versions().await?;
-        findings.push(self.round_trip(queue).await);
-        findings.push(Verdict::Ok.on("login", format!("{} in namespace {}", self.whoami().await?, self.namespace)));
-        for right in
-            [Right::See, Right::ReadMessages, Right::Preview, Right::Dismiss, Right::Replay, Right::ReplayTo("")]
-        {
-            findings.push(match self.missing(right, queue).await? {
-                None => Verdict::Ok.on(&right.doing(), ""),
-                Some(_) => Verdict::Denied.on(&right.doing(), format!("takes the role {}", right.role())),
+        findings.push(self.check_query(queue).await);
+        findings
+            .push(Verdict::Ok.finding("login", format!("{} in namespace {}", self.whoami().await?, self.namespace)));
+        for permission in [
+            Permission::View,
+            Permission::ReadMessages,
+            Permission::Preview,
+            Permission::Dismiss,
+            Permission::Replay,
+            Permission::ReplayTo(""),
+        ] {
+            findings.push(match self.missing_permission(permission, queue).await? {
+                None => Verdict::Ok.finding(&permission.operation(), ""),
+                Some(_) => {
+                    Verdict::Denied.finding(&permission.operation(), format!("requires the role {}", permission.role()))
+                }
             });
         }
         Ok(findings)
     }
 
-    /// By the OpenAPI document, which every user may read. The CRDs themselves are for administrators.
-    async fn crds(&self) -> Result<Finding, Failure> {
+    /// Checks the CRDs through the OpenAPI document, which every user can read. Only administrators can read the CRDs.
+    async fn check_crds(&self) -> Result<Finding, Failure> {
         let mut request = http::Request::new(Vec::new());
         *request.uri_mut() = http::Uri::from_static("/openapi/v3/apis/redrive.dev/v1alpha1");
         let served: Value = match call("read the CRDs", self.client.request(request)).await {
-            Err(failure) if matches!(failure.kind, FailureKind::NotFound | FailureKind::Refused) => {
-                return Ok(Verdict::Failed.on("CRDs", "Redrive is not installed in this cluster"));
+            Err(failure) if matches!(failure.kind, FailureKind::NotFound | FailureKind::Rejected) => {
+                return Ok(Verdict::Failed.finding("CRDs", "Redrive is not installed in this cluster"));
             }
             served => served?,
         };
-        let lacking = redrive_api::crds().into_iter().find_map(|crd| {
+        let missing_field = redrive_api::crds().into_iter().find_map(|crd| {
             let kind = &crd.spec.names.kind;
-            let own = &json!(crd.spec.versions)[0]["schema"]["openAPIV3Schema"];
-            first_lacking(kind, own, &served["components"]["schemas"][format!("dev.redrive.v1alpha1.{kind}")])
+            let expected = &json!(crd.spec.versions)[0]["schema"]["openAPIV3Schema"];
+            first_missing_field(
+                kind,
+                expected,
+                &served["components"]["schemas"][format!("dev.redrive.v1alpha1.{kind}")],
+            )
         });
-        Ok(match lacking {
-            Some(field) => Verdict::Failed.on("CRDs", format!("older than the plugin: no {field}. Upgrade Redrive")),
-            None => Verdict::Ok.on("CRDs", "have every field that the plugin knows"),
+        Ok(match missing_field {
+            Some(field) => {
+                Verdict::Failed.finding("CRDs", format!("older than the plugin: {field} is missing. Upgrade Redrive"))
+            }
+            None => Verdict::Ok.finding("CRDs", "have every field that the plugin uses"),
         })
     }
 
-    async fn operators(&self) -> Vec<Finding> {
-        let (api, params) = (Api::<Deployment>::all(self.client.clone()), ListParams::default().labels(OF_REDRIVE));
-        let unknown = match call("list Deployments", api.list(&params)).await {
-            Ok(found) if !found.items.is_empty() => return found.iter().map(operator).collect(),
-            Ok(_) => format!("no Deployment has the label {OF_REDRIVE}"),
-            Err(failure) if failure.kind == FailureKind::Forbidden => "you may not see its Deployment".into(),
+    async fn check_operators(&self) -> Vec<Finding> {
+        let api = Api::<Deployment>::all(self.client.clone());
+        let params = ListParams::default().labels(OPERATOR_SELECTOR);
+        let reason = match call("list Deployments", api.list(&params)).await {
+            Ok(deployments) if !deployments.items.is_empty() => {
+                return deployments.iter().map(operator_finding).collect();
+            }
+            Ok(_) => format!("no Deployment has the label {OPERATOR_SELECTOR}"),
+            Err(failure) if failure.kind == FailureKind::Forbidden => {
+                "you are not allowed to list its Deployment".into()
+            }
             Err(failure) => failure.message,
         };
-        vec![Verdict::Unknown.on("operator", unknown)]
+        vec![Verdict::Unknown.finding("operator", reason)]
     }
 
-    async fn round_trip(&self, queue: &str) -> Finding {
-        let (verdict, message) = match self.ping(if queue.is_empty() { NO_QUEUE } else { queue }).await {
-            Err(failure) if failure.kind == FailureKind::Forbidden => (Verdict::Unknown, "you may not ask one".into()),
-            // Where no queue is named, "there is no such queue" is answer enough.
+    async fn check_query(&self, queue: &str) -> Finding {
+        let (verdict, message) = match self.ping(if queue.is_empty() { PING_QUEUE } else { queue }).await {
+            Err(failure) if failure.kind == FailureKind::Forbidden => {
+                (Verdict::Unknown, "you are not allowed to run queries".into())
+            }
+            // For the placeholder queue, "not found" proves that the operator responds.
             Err(failure) if failure.kind != FailureKind::NotFound || !queue.is_empty() => {
                 (Verdict::Failed, failure.message)
             }
-            _ => (Verdict::Ok, "the operator answers".into()),
+            _ => (Verdict::Ok, "the operator responds".into()),
         };
-        verdict.on("question", message)
+        verdict.finding(QUERY_CHECK, message)
     }
 
-    /// Asks the operator a small question, to see that it is there.
+    /// Runs a minimal query to check that the operator responds.
     pub async fn ping(&self, queue: &str) -> Result<(), Failure> {
-        self.ask(queue, ActivityQuestion { limit: Some(1), ..ActivityQuestion::default() }).await.map(drop)
+        self.query(queue, ActivityQuestion { limit: Some(1), ..ActivityQuestion::default() }).await.map(drop)
     }
 }
 
-fn operator(deployment: &Deployment) -> Finding {
+fn operator_finding(deployment: &Deployment) -> Finding {
     let ready = deployment.status.as_ref().and_then(|status| status.ready_replicas).unwrap_or(0);
-    let (namespace, pods) =
-        (deployment.namespace().unwrap_or_default(), crate::format::text::counted(ready.into(), "pod"));
+    let namespace = deployment.namespace().unwrap_or_default();
+    let pods = plural(ready.into(), "pod");
     let image_tag = || {
         let image = deployment.spec.as_ref()?.template.spec.as_ref()?.containers.first()?.image.as_ref()?;
         Some(image.split('@').next()?.rsplit('/').next()?.split_once(':')?.1)
     };
     let version = deployment.labels().get("app.kubernetes.io/version").map(String::as_str).or_else(image_tag);
-    let told = format!("{} in {namespace}, {pods} ready", version.unwrap_or("no version"));
-    match version
-        .is_some_and(|version| version.trim_start_matches('v').split('.').take(2).eq(VERSION.split('.').take(2)))
-    {
-        true if ready > 0 => Verdict::Ok.on("operator", told),
-        // It may be that of another team. Whether the one of this namespace works is shown by a question.
-        true => Verdict::Unknown.on("operator", told),
-        false => Verdict::Unknown.on("operator", format!("{told}; not the plugin's version")),
+    let description = format!("{} in {namespace}, {pods} ready", version.unwrap_or("no version"));
+    let is_same_minor = version
+        .is_some_and(|version| version.trim_start_matches('v').split('.').take(2).eq(VERSION.split('.').take(2)));
+    if !is_same_minor {
+        return Verdict::Unknown.finding("operator", format!("{description}; differs from the plugin version"));
     }
+    // An unready Deployment may belong to another team. The test query shows whether this namespace is served.
+    let verdict = if ready > 0 { Verdict::Ok } else { Verdict::Unknown };
+    verdict.finding("operator", description)
 }
 
-/// The path of the first field of one schema that the other lacks.
-fn first_lacking(path: &str, own: &Value, served: &Value) -> Option<String> {
+/// Returns the path of the first field in `expected` that `served` lacks.
+fn first_missing_field(path: &str, expected: &Value, served: &Value) -> Option<String> {
     if served.is_null() {
         return Some(path.into());
     }
-    if let Some(items) = own.get("items") {
-        return first_lacking(path, items, &served["items"]);
+    if let Some(items) = expected.get("items") {
+        return first_missing_field(path, items, &served["items"]);
     }
-    let mut fields = own["properties"].as_object()?.iter().filter(|(name, _)| *name != "metadata");
-    fields.find_map(|(name, field)| first_lacking(&format!("{path}.{name}"), field, &served["properties"][name]))
+    let mut fields = expected["properties"].as_object()?.iter().filter(|(name, _)| *name != "metadata");
+    fields.find_map(|(name, field)| first_missing_field(&format!("{path}.{name}"), field, &served["properties"][name]))
 }

@@ -1,7 +1,7 @@
-//! What the user may do. Only the API server enforces it: these questions are for telling it early.
+//! Permission checks. The API server enforces permissions; these checks only give the user an earlier, clearer message.
 
 use super::{Cluster, call};
-use crate::failure::Failure;
+use crate::failure::{Failure, FailureKind};
 use k8s_openapi::api::authentication::v1::SelfSubjectReview;
 use k8s_openapi::api::authorization::v1::{ResourceAttributes, SelfSubjectAccessReview, SelfSubjectAccessReviewSpec};
 use kube::Api;
@@ -9,20 +9,20 @@ use kube::api::PostParams;
 use redrive_api::{Action, DLQReplaySpec};
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Right<'a> {
-    See,
+pub enum Permission<'a> {
+    View,
     ReadMessages,
     Preview,
     Dismiss,
-    /// To the source topics.
+    /// Replay to the source topics.
     Replay,
-    /// To this topic; empty: to any.
+    /// Replay to this topic, or to any topic if it is empty.
     ReplayTo(&'a str),
 }
 
-impl<'a> Right<'a> {
-    /// What it takes to start that action, and to pause, pace or cancel it.
-    pub fn to(action: Action, spec: &'a DLQReplaySpec) -> Self {
+impl<'a> Permission<'a> {
+    /// Returns the permission needed to start the action, and to pause, cancel or change the rate of it.
+    pub fn for_action(action: Action, spec: &'a DLQReplaySpec) -> Self {
         match (action, spec.target.as_ref().and_then(|target| target.topic.as_deref())) {
             (Action::Preview, _) => Self::Preview,
             (Action::Dismiss, _) => Self::Dismiss,
@@ -31,9 +31,10 @@ impl<'a> Right<'a> {
         }
     }
 
-    pub fn doing(self) -> String {
+    /// Describes the permission. `check -o json` uses this text to identify its findings.
+    pub fn operation(self) -> String {
         match self {
-            Self::See => "see queues".into(),
+            Self::View => "see queues".into(),
             Self::ReadMessages => "read messages".into(),
             Self::Preview => "preview replays".into(),
             Self::Dismiss => "dismiss messages".into(),
@@ -43,39 +44,44 @@ impl<'a> Right<'a> {
         }
     }
 
-    /// The smallest role of the chart that has it.
+    /// Returns the least privileged role in the Helm chart that grants this permission.
     pub fn role(self) -> &'static str {
         match self {
-            Self::See => "redrive-viewer",
+            Self::View => "redrive-viewer",
             Self::ReadMessages | Self::Preview => "redrive-previewer",
             Self::Dismiss | Self::Replay => "redrive-replayer",
             Self::ReplayTo(_) => "redrive-admin",
         }
     }
 
-    /// Verb, resource and name.
-    fn takes(self, queue: &'a str) -> Vec<[&'a str; 3]> {
+    /// Returns the required RBAC rules as `[verb, resource, name]`.
+    fn required_rules(self, queue: &'a str) -> Vec<[&'a str; 3]> {
         let on_queue = |verb| [verb, "sharegroupdlqs", queue];
         match self {
-            Self::See => vec![on_queue("get")],
+            Self::View => vec![on_queue("get")],
             Self::ReadMessages => vec![on_queue("preview"), ["create", "dlqqueries", ""]],
             Self::Preview => vec![on_queue("preview"), ["create", "dlqreplays", ""]],
             Self::Dismiss => vec![on_queue("preview"), on_queue("replay"), ["patch", "dlqreplays", ""]],
-            Self::Replay => [Self::Dismiss.takes(queue), vec![on_queue("publish")]].concat(),
-            Self::ReplayTo(topic) => [Self::Dismiss.takes(queue), vec![["publish", "targettopics", topic]]].concat(),
+            Self::Replay => [Self::Dismiss.required_rules(queue), vec![on_queue("publish")]].concat(),
+            Self::ReplayTo(topic) => {
+                [Self::Dismiss.required_rules(queue), vec![["publish", "targettopics", topic]]].concat()
+            }
         }
     }
 }
 
 impl Cluster {
-    /// The right that the user lacks and what to ask for, in words. An empty `queue` is every queue.
-    pub async fn missing(&self, right: Right<'_>, queue: &str) -> Result<Option<String>, Failure> {
-        for [verb, resource, name] in right.takes(queue) {
+    /// If the user lacks the permission, returns a message that names the role to request. An empty `queue` means all
+    /// queues.
+    pub async fn missing_permission(&self, permission: Permission<'_>, queue: &str) -> Result<Option<String>, Failure> {
+        for [verb, resource, name] in permission.required_rules(queue) {
             if !self.is_allowed(verb, resource, name).await? {
                 let object = if name.is_empty() { resource.into() } else { format!("{resource}/{name}") };
-                let (doing, role, namespace) = (right.doing(), right.role(), &self.namespace);
+                let operation = permission.operation();
+                let role = permission.role();
+                let namespace = &self.namespace;
                 return Ok(Some(format!(
-                    "You may not {doing}: that takes the verb {verb} on {object}. \
+                    "You are not allowed to {operation}: this requires the verb {verb} on {object}. \
                      Ask for the role {role} in namespace {namespace}."
                 )));
             }
@@ -83,17 +89,17 @@ impl Cluster {
         Ok(None)
     }
 
-    /// A refusal for want of that right gets the role to ask for. Any other result stays as it is.
-    pub(super) async fn explained<T>(
+    /// Adds the required role to a Forbidden error caused by this permission. Other results pass through.
+    pub(super) async fn explain_denial<T>(
         &self,
         result: Result<T, Failure>,
-        right: Right<'_>,
+        permission: Permission<'_>,
         queue: &str,
     ) -> Result<T, Failure> {
         match result {
-            Err(failure) if failure.kind == crate::failure::FailureKind::Forbidden => {
-                match self.missing(right, queue).await {
-                    Ok(Some(missing)) => Err(failure.kind.saying(missing)),
+            Err(failure) if failure.kind == FailureKind::Forbidden => {
+                match self.missing_permission(permission, queue).await {
+                    Ok(Some(message)) => Err(failure.kind.with_message(message)),
                     _ => Err(failure),
                 }
             }
@@ -102,9 +108,10 @@ impl Cluster {
     }
 
     pub async fn whoami(&self) -> Result<String, Failure> {
-        let (api, review) = (Api::all(self.client.clone()), SelfSubjectReview::default());
-        let answer = call("ask who you are", api.create(&PostParams::default(), &review)).await?;
-        Ok(answer.status.and_then(|status| status.user_info?.username).unwrap_or_default())
+        let api = Api::all(self.client.clone());
+        let review = SelfSubjectReview::default();
+        let response = call("look up your identity", api.create(&PostParams::default(), &review)).await?;
+        Ok(response.status.and_then(|status| status.user_info?.username).unwrap_or_default())
     }
 
     async fn is_allowed(&self, verb: &str, resource: &str, name: &str) -> Result<bool, Failure> {
@@ -117,8 +124,9 @@ impl Cluster {
             ..ResourceAttributes::default()
         };
         let spec = SelfSubjectAccessReviewSpec { resource_attributes: Some(attributes), ..Default::default() };
-        let (api, review) = (Api::all(self.client.clone()), SelfSubjectAccessReview { spec, ..Default::default() });
-        let answer = call("ask what you may do", api.create(&PostParams::default(), &review)).await?;
-        Ok(answer.status.is_some_and(|status| status.allowed))
+        let api = Api::all(self.client.clone());
+        let review = SelfSubjectAccessReview { spec, ..Default::default() };
+        let response = call("check your permissions", api.create(&PostParams::default(), &review)).await?;
+        Ok(response.status.is_some_and(|status| status.allowed))
     }
 }

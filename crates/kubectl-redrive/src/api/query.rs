@@ -1,6 +1,6 @@
-//! Asking the operator about dead letters: one DLQQuery for each page.
+//! Queries the operator about dead letters, with one DLQQuery per page of results.
 
-use super::{Cluster, OPERATOR_TIMEOUT, Right, call};
+use super::{Cluster, OPERATOR_TIMEOUT, Permission, call};
 use crate::failure::{Failure, FailureKind};
 use kube::ResourceExt;
 use kube::api::DeleteParams;
@@ -8,47 +8,52 @@ use redrive_api::DLQQuery;
 use redrive_api::dlq_query::{AskError, Asking, Question};
 use std::time::{Duration, Instant};
 
-/// How long a question that the operator has seen may wait for its turn.
-const TURN_TIMEOUT: Duration = Duration::from_secs(120);
+/// How long a query may stay queued after the operator has observed it.
+const QUEUED_TIMEOUT: Duration = Duration::from_secs(120);
 
 impl Cluster {
-    /// The answer up to the question's limit, over as many pages as it takes.
-    pub async fn ask<Q: Question>(&self, queue: &str, question: Q) -> Result<Q::Answer, Failure> {
-        self.pages(queue, question).await?.answer.ok_or_else(|| self.operator_is_silent())
+    /// Fetches as many pages as needed to reach the query's limit.
+    pub async fn query<Q: Question>(&self, queue: &str, question: Q) -> Result<Q::Answer, Failure> {
+        self.query_pages(queue, question).await?.answer.ok_or_else(|| self.operator_timeout())
     }
 
-    /// The same with the cursor, which is set where the limit left some out.
-    pub async fn pages<Q: Question>(&self, queue: &str, question: Q) -> Result<Asking<Q>, Failure> {
+    /// Like [`Self::query`], but also returns the cursor, which is set if the limit truncated the result.
+    pub async fn query_pages<Q: Question>(&self, queue: &str, question: Q) -> Result<Asking<Q>, Failure> {
         let mut asking = Asking::new(queue, question);
-        while self.page(&mut asking, |_| ()).await? {}
+        while self.query_page(&mut asking, |_| ()).await? {}
         Ok(asking)
     }
 
-    /// Adds one page to `asking`, and tells whether more are to come. `waits` hears why the question has to wait.
-    pub async fn page<Q: Question>(&self, asking: &mut Asking<Q>, waits: impl FnMut(&str)) -> Result<bool, Failure> {
+    /// Adds one page to `asking` and returns whether more follow. `on_wait` receives the reason while the query is
+    /// queued.
+    pub async fn query_page<Q: Question>(
+        &self,
+        asking: &mut Asking<Q>,
+        on_wait: impl FnMut(&str),
+    ) -> Result<bool, Failure> {
         let Some(query) = asking.next_query() else { return Ok(false) };
         let queue = query.spec.dlq_ref.name.clone();
-        let made = self.create(&format!("ask about {queue}"), &queue, query).await;
-        let made = self.explained(made, Right::ReadMessages, &queue).await?;
-        let name = made.name_any();
-        let answered = self.answered(made, waits).await;
-        // Only to spare etcd: where this fails, the operator deletes it.
-        drop(call("delete the question", self.api::<DLQQuery>().delete(&name, &DeleteParams::default())).await);
-        asking.take(&answered?)?;
+        let created = self.create(&format!("query {queue}"), &queue, query).await;
+        let created = self.explain_denial(created, Permission::ReadMessages, &queue).await?;
+        let name = created.name_any();
+        let result = self.wait_for_result(created, on_wait).await;
+        // Deleting early only saves space in etcd. If it fails, the operator deletes the query later.
+        drop(call("delete the query", self.api::<DLQQuery>().delete(&name, &DeleteParams::default())).await);
+        asking.take(&result?)?;
         Ok(asking.next_query().is_some())
     }
 
-    async fn answered(&self, mut query: DLQQuery, mut waits: impl FnMut(&str)) -> Result<DLQQuery, Failure> {
-        let began = Instant::now();
+    async fn wait_for_result(&self, mut query: DLQQuery, mut on_wait: impl FnMut(&str)) -> Result<DLQQuery, Failure> {
+        let started = Instant::now();
         while !query.is_over() {
-            let patience = if query.state().is_some() { TURN_TIMEOUT } else { OPERATOR_TIMEOUT };
-            if began.elapsed() > patience {
-                return Err(self.operator_is_silent());
+            let timeout_after = if query.state().is_some() { QUEUED_TIMEOUT } else { OPERATOR_TIMEOUT };
+            if started.elapsed() > timeout_after {
+                return Err(self.operator_timeout());
             }
             if let Some(state) = query.state() {
-                waits(&state.message);
+                on_wait(&state.message);
             }
-            query = self.changed(&query).await?;
+            query = self.wait_for_change(&query).await?;
         }
         Ok(query)
     }
@@ -57,7 +62,7 @@ impl Cluster {
 impl From<AskError> for Failure {
     fn from(error: AskError) -> Self {
         let is_missing = matches!(&error, AskError::Refused { reason, .. } if reason.ends_with("NotFound"));
-        let kind = if is_missing { FailureKind::NotFound } else { FailureKind::Refused };
-        kind.saying(format!("{}: {error}", if is_missing { "Not found" } else { "No answer" }))
+        let kind = if is_missing { FailureKind::NotFound } else { FailureKind::Rejected };
+        kind.with_message(format!("{}: {error}", if is_missing { "Not found" } else { "Query failed" }))
     }
 }

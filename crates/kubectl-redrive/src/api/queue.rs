@@ -1,71 +1,145 @@
-//! Where a queue stands. Pure.
+//! The plugin's view of a queue. Code outside `api` does not depend on the queue's Kubernetes kind.
 
-use super::status;
+use super::{Cluster, Scope, object_json, qualified_name, status};
+use crate::failure::Failure;
+use crate::format::text::sentence;
 use jiff::Timestamp;
-use kube::ResourceExt;
 use redrive_api::outcome::Reason;
-use redrive_api::{Action, Backlog, DLQReplay, ShareGroupDLQ, conditions};
+use redrive_api::{Action, Backlog, Condition, DLQReplay, ShareGroupDLQ, conditions};
+use serde_json::Value;
 use std::cmp::Reverse;
+use std::collections::BTreeSet;
 
-pub fn backlog(queue: &ShareGroupDLQ) -> Option<&Backlog> {
-    queue.status.as_ref()?.backlog.as_ref()
-}
+pub struct QueueView(ShareGroupDLQ);
 
-/// Dead letters that were neither replayed nor dismissed. None: not known.
-pub fn open(queue: &ShareGroupDLQ) -> Option<i64> {
-    backlog(queue)?.not_replayed
-}
+impl Cluster {
+    pub async fn queues(&self, scope: Scope) -> Result<Vec<QueueView>, Failure> {
+        Ok(self.list(scope, "queues").await?.into_iter().map(QueueView).collect())
+    }
 
-/// When the oldest open one was dead-lettered.
-pub fn open_since(queue: &ShareGroupDLQ) -> Option<Timestamp> {
-    Some(backlog(queue)?.oldest_open_time.as_ref()?.0)
-}
-
-/// From when retention may delete it.
-pub fn expires(queue: &ShareGroupDLQ) -> Option<Timestamp> {
-    Some(backlog(queue)?.expiry_time.as_ref()?.0)
-}
-
-/// Share groups without a dead-letter topic, in the Kafka clusters of these queues.
-pub fn groups_without_dlq(queues: &[ShareGroupDLQ]) -> Vec<&str> {
-    let brokers = queues.iter().filter_map(|queue| queue.status.as_ref()?.broker.as_ref());
-    crate::args::distinct(&brokers.flat_map(|of| &of.groups_without_dlq).map(String::as_str).collect::<Vec<_>>())
-}
-
-/// Why it is not Ready.
-pub fn trouble(queue: &ShareGroupDLQ) -> Option<&str> {
-    match conditions::find(queue.conditions(), conditions::READY) {
-        Some(ready) => (ready.status != "True").then_some(&ready.message),
-        None => Some("the operator has not looked at it yet"),
+    pub async fn queue(&self, name: &str) -> Result<QueueView, Failure> {
+        self.get(name, "queue").await.map(QueueView)
     }
 }
 
-/// Why a replay that is started now would send only later, when nobody may be watching.
-pub fn delay(queue: &ShareGroupDLQ) -> Option<String> {
-    let why = crate::format::text::sentence(trouble(queue)?);
-    Some(format!("{} is not ready. A replay waits for that, then sends by itself.\n{why}", queue.name_any()))
+impl QueueView {
+    pub fn name(&self) -> &str {
+        self.0.metadata.name.as_deref().unwrap_or_default()
+    }
+
+    pub fn namespace(&self) -> &str {
+        self.0.metadata.namespace.as_deref().unwrap_or_default()
+    }
+
+    pub fn uid(&self) -> &str {
+        self.0.metadata.uid.as_deref().unwrap_or_default()
+    }
+
+    /// Returns the name as `-o name` prints it.
+    pub fn qualified_name(&self) -> String {
+        qualified_name(&self.0)
+    }
+
+    /// Returns the underlying object as `-o json` prints it.
+    pub fn to_json(&self) -> Value {
+        object_json(&self.0)
+    }
+
+    pub fn group_id(&self) -> &str {
+        &self.0.spec.group_id
+    }
+
+    /// Returns the dead-letter topic, or `None` if the operator has never reached Kafka for this queue.
+    pub fn topic(&self) -> Option<&str> {
+        Some(&self.0.status.as_ref()?.topic.as_ref()?.name)
+    }
+
+    pub fn backlog(&self) -> Option<&Backlog> {
+        self.0.status.as_ref()?.backlog.as_ref()
+    }
+
+    /// Returns the number of dead letters that were neither replayed nor dismissed, if it is known.
+    pub fn open_count(&self) -> Option<i64> {
+        self.backlog()?.not_replayed
+    }
+
+    /// Returns when the oldest open message was dead-lettered.
+    pub fn oldest_open_time(&self) -> Option<Timestamp> {
+        Some(self.backlog()?.oldest_open_time.as_ref()?.0)
+    }
+
+    /// Returns when the newest message was dead-lettered.
+    pub fn newest_time(&self) -> Option<Timestamp> {
+        Some(self.backlog()?.newest_time.as_ref()?.0)
+    }
+
+    /// Returns the earliest time at which retention may delete the oldest open message.
+    pub fn expiry_time(&self) -> Option<Timestamp> {
+        Some(self.backlog()?.expiry_time.as_ref()?.0)
+    }
+
+    /// Returns why the queue is not Ready, or `None` if it is.
+    pub fn not_ready_message(&self) -> Option<&str> {
+        match self.condition(conditions::READY) {
+            Some(ready) => (ready.status != "True").then_some(&ready.message),
+            None => Some("the operator has not reconciled it yet"),
+        }
+    }
+
+    /// Returns why the queue is not Ready, or why it needs attention even though it is Ready.
+    pub fn problem(&self) -> Option<&str> {
+        let caveat = self.condition(conditions::READY).filter(|ready| ready.reason != conditions::READY);
+        self.not_ready_message().or(caveat.map(|ready| ready.message.as_str()))
+    }
+
+    /// Returns the Degraded message, or else the message of a Ready condition that has a caveat.
+    pub fn warning(&self) -> Option<&str> {
+        let if_true = |type_| self.condition(type_).filter(|condition| condition.status == "True");
+        let caveat = if_true(conditions::READY).filter(|ready| ready.reason != "Ready");
+        if_true(conditions::DEGRADED).or(caveat).map(|condition| condition.message.as_str())
+    }
+
+    /// Warns that a replay started now would send later, possibly when nobody is watching.
+    pub fn delay_warning(&self) -> Option<String> {
+        let reason = sentence(self.not_ready_message()?);
+        Some(format!("{} is not ready. A replay waits until it is, then starts automatically.\n{reason}", self.name()))
+    }
+
+    /// Returns a sort key that puts the queues that most need attention first.
+    pub fn urgency(&self) -> impl Ord + use<> {
+        let is_not_ready = self.not_ready_message().is_some();
+        let severity = (is_not_ready, self.open_count().unwrap_or(i64::MAX), self.warning().is_some());
+        (Reverse(severity), self.namespace().to_owned(), self.name().to_owned())
+    }
+
+    /// Returns this queue's started replays: first the active one, then those waiting for it, then the finished ones.
+    /// Each of these groups keeps the order of `all`.
+    pub fn replays<'r>(&self, all: &'r [DLQReplay]) -> Vec<&'r DLQReplay> {
+        let is_started_here = |replay: &&DLQReplay| {
+            replay.spec.dlq_ref.name == self.name()
+                && replay.metadata.namespace == self.0.metadata.namespace
+                && replay.spec.action != Action::Preview
+        };
+        let mut started: Vec<_> = all.iter().filter(is_started_here).collect();
+        started.sort_by_key(|replay| {
+            (status::is_finished(replay), status::reason(replay) == Some(Reason::WaitingForReplay))
+        });
+        started
+    }
+
+    /// Returns the running replay, or else the most recent one.
+    pub fn latest_replay<'r>(&self, all: &'r [DLQReplay]) -> Option<&'r DLQReplay> {
+        self.replays(all).first().copied()
+    }
+
+    fn condition(&self, type_: &str) -> Option<&Condition> {
+        conditions::find(self.0.conditions(), type_)
+    }
 }
 
-pub fn warning(queue: &ShareGroupDLQ) -> Option<&str> {
-    let holds = |type_| conditions::find(queue.conditions(), type_).filter(|told| told.status == "True");
-    let with_doubt = holds(conditions::READY).filter(|ready| ready.reason != "Ready");
-    holds(conditions::DEGRADED).or(with_doubt).map(|told| told.message.as_str())
-}
-
-/// Sorts what needs a person first.
-pub fn urgency(queue: &ShareGroupDLQ) -> impl Ord + use<> {
-    let need = (trouble(queue).is_some(), open(queue).unwrap_or(i64::MAX), warning(queue).is_some());
-    (Reverse(need), queue.namespace(), queue.name_any())
-}
-
-/// Those of the replays that were started on this queue: the one that has its turn, those that wait for it, then the
-/// ended, each in the order given.
-pub fn replays<'r>(queue: &ShareGroupDLQ, all: &'r [DLQReplay]) -> Vec<&'r DLQReplay> {
-    let is_of = |replay: &&DLQReplay| {
-        Some(&replay.spec.dlq_ref.name) == queue.metadata.name.as_ref()
-            && replay.metadata.namespace == queue.metadata.namespace
-    };
-    let mut started: Vec<_> = all.iter().filter(is_of).filter(|replay| replay.spec.action != Action::Preview).collect();
-    started.sort_by_key(|replay| (status::is_over(replay), status::reason(replay) == Some(Reason::WaitingForReplay)));
-    started
+/// Returns the share groups that have no dead-letter topic in the Kafka clusters of these queues, sorted by name.
+pub fn groups_without_dlq(queues: &[QueueView]) -> Vec<&str> {
+    let brokers = queues.iter().filter_map(|queue| queue.0.status.as_ref()?.broker.as_ref());
+    let groups: BTreeSet<_> = brokers.flat_map(|broker| &broker.groups_without_dlq).map(String::as_str).collect();
+    groups.into_iter().collect()
 }

@@ -1,86 +1,89 @@
-//! A zip for a bug report. No Secret and no message is read for it.
+//! Builds the zip file for a bug report. It never reads Secrets or message contents.
 
-use super::check::OF_REDRIVE;
+use super::check::OPERATOR_SELECTOR;
 use super::{Cluster, Scope, call};
 use crate::failure::Failure;
 use k8s_openapi::api::core::v1::{Event, Pod};
 use kube::api::{ListParams, LogParams};
 use kube::{Api, ResourceExt};
-use redrive_api::DLQReplay;
+use redrive_api::{DLQReplay, ShareGroupDLQ};
 use serde::Serialize;
 use serde_json::{Value, json};
 use std::io::{Cursor, Write};
 use zip::{ZipWriter, result::ZipResult, write::SimpleFileOptions};
 
 const LOG_LINES: i64 = 5000;
-const HIDDEN: &str = "(hidden)";
+const REDACTED: &str = "(hidden)";
 
-/// A file's name, and its text or why there is none.
-type Part = (String, Result<String, Failure>);
+/// A file name with its contents, or with the error that prevented reading them.
+type ReportFile = (String, Result<String, Failure>);
 
 impl Cluster {
-    /// The zip, and what could not be read for it.
+    /// Returns the zip file and a list of what could not be included.
     pub async fn report(&self, scope: Scope) -> Result<(Vec<u8>, Vec<String>), Failure> {
-        let replays = self.replays(scope).await.map(|all| all.into_iter().map(without_content).collect());
-        let mut parts = vec![
+        let replays = self.replays(scope).await.map(|all| all.into_iter().map(redact).collect());
+        let mut files = vec![
             ("check.json".into(), Ok(format!("{:#}", json!(self.check("").await?)))),
-            ("queues.json".into(), self.queues(scope).await.map(written)),
-            ("replays.json".into(), replays.map(written)),
-            ("events.json".into(), self.events(scope).await.map(written)),
+            ("queues.json".into(), self.list::<ShareGroupDLQ>(scope, "queues").await.map(to_json)),
+            ("replays.json".into(), replays.map(to_json)),
+            ("events.json".into(), self.events(scope).await.map(to_json)),
         ];
-        parts.extend(self.logs().await);
-        let gap = |(name, text): &Part| Some(format!("{name}: {}", text.as_ref().err()?));
-        let gaps: Vec<_> = parts.iter().filter_map(gap).collect();
-        parts.push(("missing.txt".into(), Ok(gaps.join("\n"))));
-        let zip = zipped(parts).map_err(|error| Failure::new(format!("The report can't be packed: {error}")))?;
-        Ok((zip, gaps))
+        files.extend(self.logs().await);
+        let omission = |(name, text): &ReportFile| Some(format!("{name}: {}", text.as_ref().err()?));
+        let omissions: Vec<_> = files.iter().filter_map(omission).collect();
+        files.push(("missing.txt".into(), Ok(omissions.join("\n"))));
+        let zip = zip_files(files).map_err(|error| Failure::new(format!("Could not create the report: {error}")))?;
+        Ok((zip, omissions))
     }
 
     async fn events(&self, scope: Scope) -> Result<Vec<Event>, Failure> {
         let api = if scope == Scope::AllNamespaces { Api::all(self.client.clone()) } else { self.api() };
-        let ours = ListParams::default().fields("involvedObject.apiVersion=redrive.dev/v1alpha1");
-        Ok(call("list events", api.list(&ours)).await?.items)
+        let params = ListParams::default().fields("involvedObject.apiVersion=redrive.dev/v1alpha1");
+        Ok(call("list events", api.list(&params)).await?.items)
     }
 
-    async fn logs(&self) -> Vec<Part> {
-        let (api, ours) = (Api::<Pod>::all(self.client.clone()), ListParams::default().labels(OF_REDRIVE));
-        match call("list the operator's pods", api.list(&ours)).await {
+    async fn logs(&self) -> Vec<ReportFile> {
+        let api = Api::<Pod>::all(self.client.clone());
+        let params = ListParams::default().labels(OPERATOR_SELECTOR);
+        match call("list the operator's pods", api.list(&params)).await {
             Ok(pods) => futures::future::join_all(pods.items.into_iter().map(|pod| self.log(pod))).await,
             Err(failure) => vec![("logs".into(), Err(failure))],
         }
     }
 
-    async fn log(&self, pod: Pod) -> Part {
+    async fn log(&self, pod: Pod) -> ReportFile {
         let container = pod.spec.as_ref().and_then(|spec| spec.containers.first()).map(|first| first.name.clone());
         let params = LogParams { container, tail_lines: Some(LOG_LINES), ..LogParams::default() };
-        let (there, name) = (self.beside(&pod), pod.name_any());
-        (format!("logs/{}/{name}.log", there.namespace), call("read it", there.api::<Pod>().logs(&name, &params)).await)
+        let cluster = self.in_namespace(&pod.namespace().unwrap_or_default());
+        let name = pod.name_any();
+        let log = call("read the log", cluster.api::<Pod>().logs(&name, &params)).await;
+        (format!("logs/{}/{name}.log", cluster.namespace), log)
     }
 }
 
-/// What somebody searched for is a piece of a message.
-fn without_content(mut replay: DLQReplay) -> DLQReplay {
+/// Redacts search terms, because they can contain message data.
+fn redact(mut replay: DLQReplay) -> DLQReplay {
     if let Some(selection) = &mut replay.spec.selection {
         let headers = selection.headers.iter_mut().map(|header| &mut header.value);
-        let pieces = selection.keys.iter_mut().chain(headers).chain(&mut selection.payload_contains);
-        pieces.for_each(|piece| *piece = HIDDEN.into());
+        let values = selection.keys.iter_mut().chain(headers).chain(&mut selection.payload_contains);
+        values.for_each(|value| *value = REDACTED.into());
     }
     replay
 }
 
-/// Annotations of other tools and managed fields repeat parts of the spec.
-fn written<K: ResourceExt + Serialize>(objects: Vec<K>) -> String {
-    let plain = |mut object: K| {
+/// Drops managed fields and other tools' annotations, because they can repeat redacted parts of the spec.
+fn to_json<K: ResourceExt + Serialize>(objects: Vec<K>) -> String {
+    let strip_metadata = |mut object: K| {
         object.meta_mut().managed_fields = None;
         object.annotations_mut().retain(|name, _| name.starts_with("redrive.dev/"));
         json!(object)
     };
-    format!("{:#}", objects.into_iter().map(plain).collect::<Value>())
+    format!("{:#}", objects.into_iter().map(strip_metadata).collect::<Value>())
 }
 
-fn zipped(parts: Vec<Part>) -> ZipResult<Vec<u8>> {
+fn zip_files(files: Vec<ReportFile>) -> ZipResult<Vec<u8>> {
     let mut zip = ZipWriter::new(Cursor::new(Vec::new()));
-    for (name, text) in parts {
+    for (name, text) in files {
         if let Ok(text) = text {
             zip.start_file(name, SimpleFileOptions::default())?;
             zip.write_all(text.as_bytes())?;

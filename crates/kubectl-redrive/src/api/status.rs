@@ -1,4 +1,4 @@
-//! Where a replay stands, in plain words. Pure.
+//! Reads the status of a DLQReplay. No I/O.
 
 use jiff::{SignedDuration, Timestamp};
 use redrive_api::outcome::{self, Reason};
@@ -10,40 +10,43 @@ pub fn conditions(replay: &DLQReplay) -> &[Condition] {
     replay.status.as_ref().map(|status| status.conditions.as_slice()).unwrap_or_default()
 }
 
-/// None: not looked at yet, or a reason of a newer version.
+/// Returns `None` if the replay has not been reconciled yet, or if the reason comes from a newer operator.
 pub fn reason(replay: &DLQReplay) -> Option<Reason> {
     outcome::reason_of(conditions(replay))
 }
 
-/// What the operator says of it.
+/// Returns the message of the Succeeded condition.
 pub fn message(replay: &DLQReplay) -> &str {
-    conditions::find(conditions(replay), conditions::SUCCEEDED).map_or("", |told| &told.message)
+    conditions::find(conditions(replay), conditions::SUCCEEDED).map_or("", |condition| &condition.message)
 }
 
-pub fn is_over(replay: &DLQReplay) -> bool {
+pub fn is_finished(replay: &DLQReplay) -> bool {
     outcome::is_over(conditions(replay))
 }
 
-/// Started, and not ended. It may be paused, or wait.
+/// Returns whether the replay has started and not finished. It may be paused or waiting.
 pub fn is_running(replay: &DLQReplay) -> bool {
-    replay.spec.action != Action::Preview && !is_over(replay)
+    replay.spec.action != Action::Preview && !is_finished(replay)
 }
 
-/// Whether the status speaks of the spec as it is now.
-pub fn is_heard(replay: &DLQReplay) -> bool {
-    is_over(replay) || replay.status.as_ref().is_some_and(|of| of.observed_generation == replay.metadata.generation)
+/// Returns whether the status reflects the current generation of the spec.
+pub fn is_observed(replay: &DLQReplay) -> bool {
+    is_finished(replay)
+        || replay.status.as_ref().is_some_and(|status| status.observed_generation == replay.metadata.generation)
 }
 
-/// For how long nobody has written to it.
-pub fn quiet(replay: &DLQReplay, now: Timestamp) -> Duration {
+/// Returns the time since the last write to the object.
+pub fn idle_time(replay: &DLQReplay, now: Timestamp) -> Duration {
     let last = replay.metadata.managed_fields.iter().flatten().filter_map(|write| write.time.as_ref()).max();
     last.and_then(|time| now.duration_since(time.0).try_into().ok()).unwrap_or_default()
 }
 
-/// Whether the preview of the spec as it is now is there, or never will be.
+/// Returns whether the preview of the current spec is ready, or will never be because the replay has finished.
 pub fn is_previewed(replay: &DLQReplay) -> bool {
-    let is_current = |told: &Condition| told.status == "True" && told.observed_generation == replay.metadata.generation;
-    is_over(replay) || conditions::find(conditions(replay), conditions::PREVIEWED).is_some_and(is_current)
+    let is_current = |condition: &Condition| {
+        condition.status == "True" && condition.observed_generation == replay.metadata.generation
+    };
+    is_finished(replay) || conditions::find(conditions(replay), conditions::PREVIEWED).is_some_and(is_current)
 }
 
 pub fn preview(replay: &DLQReplay) -> Option<&Preview> {
@@ -54,8 +57,8 @@ pub fn progress(replay: &DLQReplay) -> Progress {
     replay.status.as_ref().and_then(|status| status.progress.clone()).unwrap_or_default()
 }
 
-/// When it started, or else when it was made.
-pub fn began(replay: &DLQReplay) -> Option<Timestamp> {
+/// Returns the start time, or the creation time if the replay has not started.
+pub fn start_time(replay: &DLQReplay) -> Option<Timestamp> {
     let started = replay.status.as_ref().and_then(|status| status.start_time.as_ref());
     started.or(replay.metadata.creation_timestamp.as_ref()).map(|time| time.0)
 }
@@ -68,7 +71,7 @@ pub fn is_blocked(preview: &Preview) -> bool {
     preview.problems.iter().any(|problem| problem.blocking)
 }
 
-/// Whether it is about single messages, so that `onUnsendable: Skip` sends the others.
+/// Returns whether the problem affects only some messages, so that `onUnsendable: Skip` can send the others.
 pub fn is_skippable(problem: &Problem, preview: &Preview) -> bool {
     use ProblemType::*;
     let kinds =
@@ -76,48 +79,51 @@ pub fn is_skippable(problem: &Problem, preview: &Preview) -> bool {
     kinds.contains(&problem.type_) && problem.messages < preview.messages
 }
 
-/// Partition and offset of a message that came back, in the replay's own queue. If it came back to another, it has only its old
-/// dead letter here.
-pub fn returned_letter(replay: &DLQReplay, one: &Returned) -> (i32, i64) {
-    // An older operator does not tell.
+/// Returns the partition and offset of a returned message in the replay's own queue. If the message returned to another
+/// queue, this is its original dead letter.
+pub fn returned_dead_letter(replay: &DLQReplay, returned: &Returned) -> (i32, i64) {
+    // Older operators do not set `inSameQueue`.
     let went_to_source = || {
         replay.spec.target.as_ref().is_none_or(|target| target.topic.is_none() && target.group_id.is_none())
             && preview(replay).is_some_and(|preview| preview.quotes.is_none())
     };
-    match one.in_same_queue.unwrap_or_else(went_to_source) {
-        true => (one.dead_letter_partition, one.dead_letter_offset),
-        false => (one.partition, one.offset),
+    if returned.in_same_queue.unwrap_or_else(went_to_source) {
+        (returned.dead_letter_partition, returned.dead_letter_offset)
+    } else {
+        (returned.partition, returned.offset)
     }
 }
 
-/// The steps that the status still has, and the one in hand.
+/// Returns the finished steps that the status still lists, followed by the current step.
 pub fn steps(replay: &DLQReplay) -> Vec<&Step> {
     let Some(status) = &replay.status else { return Vec::new() };
-    let in_hand = status.step.iter().filter(|step| status.steps.last().is_none_or(|last| last.number < step.number));
-    status.steps.iter().chain(in_hand).collect()
+    let current_step =
+        status.step.iter().filter(|step| status.steps.last().is_none_or(|last| last.number < step.number));
+    status.steps.iter().chain(current_step).collect()
 }
 
-/// The sizes of the steps in which so many messages go if all goes well.
+/// Returns the step sizes for `messages` messages, assuming that every step succeeds.
 pub fn planned_steps(spec: &DLQReplaySpec, messages: i64) -> impl Iterator<Item = i64> + use<> {
-    let (mut size, most) = match spec.strategy {
+    let (mut size, max_size) = match spec.strategy {
         Strategy::Canary => (spec.canary.initial_step_size.into(), spec.canary.max_step_size.into()),
         Strategy::AllAtOnce => (messages, messages),
     };
-    let mut left = messages;
+    let mut remaining = messages;
     std::iter::from_fn(move || {
-        let step = size.min(most).min(left);
-        (size, left) = (step * 2, left - step);
+        let step = size.min(max_size).min(remaining);
+        size = step * 2;
+        remaining -= step;
         (step > 0).then_some(step)
     })
 }
 
-/// A guess from the last step that ended, and never less than the pace allows.
+/// Estimates the remaining time from the last finished step. The estimate never beats the rate limit.
 pub fn time_left(replay: &DLQReplay) -> Option<SignedDuration> {
-    let [.., before, last] = steps(replay)[..] else { return None };
-    let took = last.started_at.as_ref()?.0.duration_since(before.started_at.as_ref()?.0).as_secs();
+    let [.., previous, last] = steps(replay)[..] else { return None };
+    let elapsed = last.started_at.as_ref()?.0.duration_since(previous.started_at.as_ref()?.0).as_secs();
     let Progress { remaining, .. } = progress(replay);
-    let by_consumers = remaining.saturating_mul(took).checked_div(before.size)?;
+    let by_consumers = remaining.saturating_mul(elapsed).checked_div(previous.size)?;
     let seconds = by_consumers.max(remaining.checked_div(replay.spec.messages_per_second.into())?);
-    let goes_on = matches!(reason(replay), Some(Reason::Sending | Reason::Settling));
-    (goes_on && seconds > 0).then(|| SignedDuration::from_secs(seconds))
+    let is_sending = matches!(reason(replay), Some(Reason::Sending | Reason::Settling));
+    (is_sending && seconds > 0).then(|| SignedDuration::from_secs(seconds))
 }

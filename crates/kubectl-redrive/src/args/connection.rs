@@ -1,7 +1,7 @@
-//! Which cluster, and as whom: found as kubectl finds it.
+//! Connection flags and kubeconfig loading, following kubectl's rules.
 
 use crate::failure::Failure;
-use crate::format::text::quoted;
+use crate::format::text::shell_quote;
 use clap::Args;
 use kube::Config;
 use kube::config::{KubeConfigOptions, Kubeconfig};
@@ -13,41 +13,41 @@ use std::time::Duration;
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(10);
 
 #[derive(Args, Clone, Debug, Default)]
-#[command(next_help_heading = "As in kubectl")]
-pub struct Access {
-    /// The namespace; by default that of the context
+#[command(next_help_heading = "Connection (as in kubectl)")]
+pub struct ConnectionFlags {
+    /// Namespace [default: the context's namespace]
     #[arg(short, long, global = true)]
     pub namespace: Option<String>,
-    /// The context of the kubeconfig
+    /// Kubeconfig context to use
     #[arg(long, global = true)]
     pub context: Option<String>,
-    /// The kubeconfig, or several as in $KUBECONFIG
+    /// Kubeconfig file, or a list of files as in $KUBECONFIG
     #[arg(long, global = true, value_name = "FILE")]
     pub kubeconfig: Option<String>,
-    /// The cluster of the kubeconfig
+    /// Kubeconfig cluster to use
     #[arg(long, global = true, hide_short_help = true)]
     pub cluster: Option<String>,
-    /// The user of the kubeconfig
+    /// Kubeconfig user to use
     #[arg(long, global = true, hide_short_help = true)]
     pub user: Option<String>,
-    /// Act as this user
+    /// User to impersonate
     #[arg(long = "as", global = true, value_name = "USER")]
     pub as_user: Option<String>,
-    /// With --as: act as a member of this group
+    /// Group to impersonate (requires --as)
     #[arg(long = "as-group", global = true, value_name = "GROUP", hide_short_help = true)]
     pub as_groups: Vec<String>,
 }
 
-impl Access {
+impl ConnectionFlags {
     pub async fn config(&self) -> Result<Config, Failure> {
         let Self { context, cluster, user, .. } = self.clone();
         let options = KubeConfigOptions { context, cluster, user };
         let mut config = match self.read()? {
-            Some(file) => Config::from_custom_kubeconfig(file, &options).await.map_err(unusable)?,
-            None => Config::incluster()
-                .ok()
-                .filter(|_| self.context.is_none())
-                .ok_or_else(|| Failure::new("There is no kubeconfig. Name one with --kubeconfig or $KUBECONFIG."))?,
+            Some(file) => Config::from_custom_kubeconfig(file, &options).await.map_err(invalid_kubeconfig)?,
+            None => match Config::incluster() {
+                Ok(config) if self.context.is_none() => config,
+                _ => return Err(Failure::new("No kubeconfig found. Specify one with --kubeconfig or $KUBECONFIG.")),
+            },
         };
         config.connect_timeout = Some(CONNECT_TIMEOUT);
         config.default_namespace = self.namespace.clone().unwrap_or(config.default_namespace);
@@ -55,7 +55,7 @@ impl Access {
             config.auth_info.impersonate = self.as_user.clone();
             config.auth_info.impersonate_groups = Some(self.as_groups.clone());
         } else if !self.as_groups.is_empty() {
-            return Err(Failure::new("--as-group needs --as."));
+            return Err(Failure::new("--as-group requires --as."));
         }
         Ok(config)
     }
@@ -64,7 +64,8 @@ impl Access {
         Ok(self.context.clone().or(self.read()?.and_then(|file| file.current_context)))
     }
 
-    /// What a printed command needs to mean the same cluster and user, each with a space before it.
+    /// Returns the flags that a printed command needs to reach the same cluster as the same user. Each has a leading
+    /// space.
     pub fn flags(&self) -> String {
         let given = [
             ("--context", self.context.as_slice()),
@@ -74,19 +75,19 @@ impl Access {
             ("--as", self.as_user.as_slice()),
             ("--as-group", &self.as_groups),
         ];
-        let each = given.into_iter().flat_map(|(flag, values)| values.iter().map(move |value| (flag, value)));
-        each.map(|(flag, value)| [" ", flag, " ", &quoted(value)].concat()).collect()
+        let pairs = given.into_iter().flat_map(|(flag, values)| values.iter().map(move |value| (flag, value)));
+        pairs.map(|(flag, value)| [" ", flag, " ", &shell_quote(value)].concat()).collect()
     }
 
     fn read(&self) -> Result<Option<Kubeconfig>, Failure> {
         let files = self.paths().into_iter().map(Kubeconfig::read_from);
-        files.reduce(|all, next| all?.merge(next?)).transpose().map_err(unusable)
+        files.reduce(|all, next| all?.merge(next?)).transpose().map_err(invalid_kubeconfig)
     }
 
-    /// Like kubectl, it passes over files of $KUBECONFIG that are not there.
+    /// Returns the kubeconfig files. Like kubectl, this skips files in $KUBECONFIG that do not exist.
     fn paths(&self) -> Vec<PathBuf> {
-        if let Some(named) = &self.kubeconfig {
-            return env::split_paths(named).collect();
+        if let Some(explicit) = &self.kubeconfig {
+            return env::split_paths(explicit).collect();
         }
         let listed: Vec<_> = match env::var_os("KUBECONFIG").filter(|paths| !paths.is_empty()) {
             Some(paths) => env::split_paths(&paths).collect(),
@@ -96,6 +97,6 @@ impl Access {
     }
 }
 
-pub fn unusable(error: impl Display) -> Failure {
-    Failure::new(format!("The kubeconfig can't be used: {error}"))
+pub fn invalid_kubeconfig(error: impl Display) -> Failure {
+    Failure::new(format!("Invalid kubeconfig: {error}"))
 }

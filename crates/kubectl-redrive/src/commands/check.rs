@@ -1,9 +1,9 @@
-//! `check`, `version` and `report`.
+//! The `check`, `version` and `report` commands.
 
 use super::{Exit, Printer, Session};
 use crate::api::Cluster;
-use crate::api::{check::Finding, check::VERSION, check::Verdict};
-use crate::args::Access;
+use crate::api::check::{Finding, VERSION, Verdict};
+use crate::args::ConnectionFlags;
 use crate::failure::Failure;
 use crate::format::terminal::{Page, Tone};
 use jiff::Timestamp;
@@ -14,40 +14,45 @@ pub async fn check(session: &Session, queue: &str) -> Result<Exit, Failure> {
     print(session.printer, &session.cluster.check(queue).await?)
 }
 
-/// The plugin's own is told also where there is no cluster.
-pub async fn version(printer: Printer, access: Option<&Access>) -> Result<Exit, Failure> {
-    let own = Verdict::Ok.on("plugin", VERSION);
-    let Some(access) = access else { return print(printer, &[own]) };
-    let all = async { Cluster::connect(access).await?.versions().await };
-    print(printer, &all.await.unwrap_or_else(|failure| vec![own, Verdict::Failed.on("cluster", failure.message)]))
+/// Prints the plugin version even if the cluster is unreachable.
+pub async fn version(printer: Printer, connection: Option<&ConnectionFlags>) -> Result<Exit, Failure> {
+    let plugin = Verdict::Ok.finding("plugin", VERSION);
+    let Some(connection) = connection else { return print(printer, &[plugin]) };
+    let all = async { Cluster::connect(connection).await?.versions().await };
+    print(
+        printer,
+        &all.await.unwrap_or_else(|failure| vec![plugin, Verdict::Failed.finding("cluster", failure.message)]),
+    )
 }
 
 fn print(printer: Printer, findings: &[Finding]) -> Result<Exit, Failure> {
-    let (mut page, width) = (Page::new(), findings.iter().map(|finding| finding.what.len()).max().unwrap_or(0));
-    for Finding { what, verdict, message } in findings {
-        let (tone, word) = match verdict {
+    let mut page = Page::new();
+    let width = findings.iter().map(|finding| finding.label().len()).max().unwrap_or(0);
+    for finding in findings {
+        let (tone, verdict) = match finding.verdict {
             Verdict::Ok => (Tone::Plain, "ok"),
             Verdict::Denied => (Tone::Warning, "no"),
             Verdict::Unknown => (Tone::Warning, "?"),
             Verdict::Failed => (Tone::Bad, "FAIL"),
         };
-        page.toned(tone, format!("{what:<width$}   {word:<4} {message}").trim_end());
+        page.colored(tone, format!("{:<width$}   {verdict:<4} {}", finding.label(), finding.message).trim_end());
     }
     printer.print(&page, &json!({"items": findings}), [])?;
-    Ok(if findings.iter().any(|finding| finding.verdict == Verdict::Failed) { Exit::Error } else { Exit::Good })
+    Ok(if findings.iter().any(|finding| finding.verdict == Verdict::Failed) { Exit::Error } else { Exit::Success })
 }
 
 pub async fn report(session: &Session, file: Option<PathBuf>) -> Result<Exit, Failure> {
     let path = file.unwrap_or_else(|| Timestamp::now().strftime("redrive-report-%Y%m%d-%H%M%S.zip").to_string().into());
-    let (name, (zip, missing)) = (path.display().to_string(), session.cluster.report(session.scope).await?);
+    let name = path.display().to_string();
+    let (zip, missing) = session.cluster.report(session.scope).await?;
     let written = File::create_new(&path).and_then(|mut file| file.write_all(&zip));
-    written.map_err(|error| Failure::new(format!("Could not write {name}: {error}. Name another file.")))?;
+    written.map_err(|error| Failure::new(format!("Could not write {name}: {error}. Specify another file.")))?;
     let mut page = Page::new();
-    for gap in &missing {
-        page.toned(Tone::Warning, format!("Left out {gap}"));
+    for omission in &missing {
+        page.colored(Tone::Warning, format!("Skipped {omission}"));
     }
-    page.text(format!("Wrote {name}. It holds no Secret and no message."));
-    page.text("It does name brokers, topics, groups and users. Look at it before you share it.");
+    page.text(format!("Wrote {name}. It contains no Secrets or message contents."));
+    page.text("It does contain broker, topic, group and user names. Review it before you share it.");
     session.printer.print(&page, &json!({"file": name, "missing": missing}), [name.clone()])?;
-    Ok(Exit::Good)
+    Ok(Exit::Success)
 }

@@ -1,8 +1,8 @@
-//! Completion. For bash, zsh and fish alike, kubectl runs `kubectl_complete-redrive` with the words typed so far.
+//! Shell completion. In bash, zsh and fish, kubectl runs `kubectl_complete-redrive` with the words typed so far.
 
 use super::Exit;
 use crate::api::{Cluster, Scope, call, status};
-use crate::args::{Access, Arguments};
+use crate::args::{Cli, ConnectionFlags};
 use crate::failure::Failure;
 use crate::format::terminal::{Page, Stream};
 use clap::{Arg, Command, CommandFactory};
@@ -13,57 +13,57 @@ use std::collections::BTreeMap;
 use std::env;
 use std::time::Duration;
 
-/// The last line tells the shell what else to offer.
+/// The last output line is a Cobra directive that tells the shell whether to also complete file names.
 const FILES: &str = ":0";
 const NO_FILES: &str = ":4";
-const PATIENCE: Duration = Duration::from_secs(5);
+const TIMEOUT: Duration = Duration::from_secs(5);
 
 pub fn script() -> Result<Exit, Failure> {
-    Stream::Out.write(b"#!/bin/sh\nexec kubectl-redrive __complete \"$@\"\n").map(|()| Exit::Good)
+    Stream::Out.write(b"#!/bin/sh\nexec kubectl-redrive __complete \"$@\"\n").map(|()| Exit::Success)
 }
 
-/// The words to complete, if the program was started for that. They are unfinished, so clap would refuse them.
-pub fn asked_words() -> Option<Vec<String>> {
+/// Returns the words to complete if this is a completion request. clap would reject the incomplete command line.
+pub fn requested_words() -> Option<Vec<String>> {
     let mut words = env::args_os().skip(1).map(|word| word.to_string_lossy().into_owned());
     (words.next()? == "__complete").then(|| words.collect())
 }
 
-pub async fn offer(words: &[String]) -> Result<Exit, Failure> {
-    let (begun, before) = words.split_last().map_or(("", words), |(begun, before)| (begun, before));
-    let mut root = Arguments::command();
+pub async fn complete(words: &[String]) -> Result<Exit, Failure> {
+    let (prefix, before) = words.split_last().map_or(("", words), |(prefix, before)| (prefix, before));
+    let mut root = Cli::command();
     root.build();
-    let mut typed = Typed { command: &root, positionals: 0, values: BTreeMap::new(), open_flag: None };
-    before.iter().for_each(|word| typed.take(word));
-    let begun = match begun.split_once('=').filter(|_| begun.starts_with('-')) {
-        Some((flag, value)) => {
-            typed.take(flag);
+    let mut line = CommandLine { command: &root, positionals: 0, values: BTreeMap::new(), pending_flag: None };
+    before.iter().for_each(|word| line.consume(word));
+    let prefix = match prefix.split_once('=') {
+        Some((flag, value)) if flag.starts_with('-') => {
+            line.consume(flag);
             value
         }
-        None => begun,
+        _ => prefix,
     };
-    // A command line that is being typed is no place for errors.
-    let mut offered =
-        tokio::time::timeout(PATIENCE, typed.offers(begun)).await.ok().and_then(Result::ok).unwrap_or_default();
-    offered.retain(|word| word.starts_with(begun));
-    offered.push(if typed.expected() == Some("FILE") { FILES } else { NO_FILES }.into());
-    Stream::Out.show(Page::new().verbatim(offered.join("\n"))).map(|()| Exit::Good)
+    // Errors are ignored, because printing them would garble the line being typed.
+    let mut candidates =
+        tokio::time::timeout(TIMEOUT, line.candidates(prefix)).await.ok().and_then(Result::ok).unwrap_or_default();
+    candidates.retain(|word| word.starts_with(prefix));
+    candidates.push(if line.expected() == Some("FILE") { FILES } else { NO_FILES }.into());
+    Stream::Out.show(Page::new().verbatim(candidates.join("\n"))).map(|()| Exit::Success)
 }
 
-struct Typed<'a> {
+struct CommandLine<'a> {
     command: &'a Command,
     positionals: usize,
-    /// By the flags' ids.
+    /// Flag values by clap argument ID.
     values: BTreeMap<&'a str, &'a str>,
     /// The flag whose value comes next.
-    open_flag: Option<&'a Arg>,
+    pending_flag: Option<&'a Arg>,
 }
 
-impl<'a> Typed<'a> {
-    fn take(&mut self, word: &'a str) {
-        if let Some(flag) = self.open_flag.take() {
+impl<'a> CommandLine<'a> {
+    fn consume(&mut self, word: &'a str) {
+        if let Some(flag) = self.pending_flag.take() {
             self.values.insert(flag.get_id().as_str(), word);
         } else if word.starts_with('-') {
-            self.take_flag(word);
+            self.consume_flag(word);
         } else if let Some(command) = self.command.find_subcommand(word) {
             self.command = command;
         } else {
@@ -71,38 +71,40 @@ impl<'a> Typed<'a> {
         }
     }
 
-    fn take_flag(&mut self, word: &'a str) {
-        let short = || word.split_at_checked(2).filter(|_| !word.starts_with("--"));
+    fn consume_flag(&mut self, word: &'a str) {
+        let short = || if word.starts_with("--") { None } else { word.split_at_checked(2) };
         let (name, value) = word.split_once('=').or_else(short).unwrap_or((word, ""));
-        let is_meant = |flag: &&Arg| match name.strip_prefix("--") {
+        let is_match = |flag: &&Arg| match name.strip_prefix("--") {
             Some(long) => flag.get_long() == Some(long),
             None => flag.get_short() == name.chars().nth(1),
         };
-        self.open_flag = self.command.get_arguments().find(is_meant).filter(|flag| flag.get_action().takes_values());
-        if self.open_flag.is_some() && !value.is_empty() {
-            self.take(value);
+        self.pending_flag = self.command.get_arguments().find(is_match).filter(|flag| flag.get_action().takes_values());
+        if self.pending_flag.is_some() && !value.is_empty() {
+            self.consume(value);
         }
     }
 
-    /// What the help calls the next word.
+    /// Returns the value name of the next argument, such as `QUEUE`.
     fn expected(&self) -> Option<&str> {
-        let argument = self.open_flag.or_else(|| self.command.get_positionals().nth(self.positionals))?;
+        let argument = self.pending_flag.or_else(|| self.command.get_positionals().nth(self.positionals))?;
         Some(argument.get_value_names()?.first()?.as_str())
     }
 
-    async fn offers(&self, begun: &str) -> Result<Vec<String>, Failure> {
-        let cluster = async { Cluster::connect(&self.access()).await };
+    async fn candidates(&self, prefix: &str) -> Result<Vec<String>, Failure> {
+        let cluster = async { Cluster::connect(&self.connection()).await };
         Ok(match self.expected() {
-            _ if begun.starts_with('-') => {
+            _ if prefix.starts_with('-') => {
                 self.command.get_arguments().filter_map(Arg::get_long).map(|long| format!("--{long}")).collect()
             }
             None => self.command.get_subcommands().map(|command| command.get_name().into()).collect(),
             Some("FORMAT") => ["json", "yaml", "wide", "name"].map(String::from).into(),
             Some("CAUSE") => ["rejected", "delivery-limit", "other"].map(String::from).into(),
-            Some("QUEUE") => names(cluster.await?.queues(Scope::Namespace).await?),
-            Some("REPLAY" | "PREVIEW") => {
-                names(cluster.await?.replays(Scope::Namespace).await?.into_iter().filter(|one| self.suits(one)))
+            Some("QUEUE") => {
+                cluster.await?.queues(Scope::Namespace).await?.iter().map(|queue| queue.name().into()).collect()
             }
+            Some("REPLAY" | "PREVIEW") => names(
+                cluster.await?.replays(Scope::Namespace).await?.into_iter().filter(|replay| self.applies_to(replay)),
+            ),
             Some("NAMESPACE") => {
                 let api = Api::<Namespace>::all(cluster.await?.client);
                 names(call("list namespaces", api.list(&Default::default())).await?)
@@ -111,21 +113,21 @@ impl<'a> Typed<'a> {
         })
     }
 
-    fn suits(&self, replay: &DLQReplay) -> bool {
+    fn applies_to(&self, replay: &DLQReplay) -> bool {
         let is_preview = replay.spec.action == Action::Preview;
         match self.command.get_name() {
             "status" => true,
-            "start" => is_preview && !status::is_over(replay),
-            "rest" => !is_preview && status::is_over(replay),
+            "start" => is_preview && !status::is_finished(replay),
+            "rest" => !is_preview && status::is_finished(replay),
             _ => status::is_running(replay),
         }
     }
 
-    fn access(&self) -> Access {
+    fn connection(&self) -> ConnectionFlags {
         let ids = ["namespace", "context", "kubeconfig", "cluster", "user", "as_user", "as_groups"];
         let [namespace, context, kubeconfig, cluster, user, as_user, group] =
             ids.map(|id| self.values.get(id).map(|value| (*value).to_owned()));
-        Access { namespace, context, kubeconfig, cluster, user, as_user, as_groups: Vec::from_iter(group) }
+        ConnectionFlags { namespace, context, kubeconfig, cluster, user, as_user, as_groups: Vec::from_iter(group) }
     }
 }
 

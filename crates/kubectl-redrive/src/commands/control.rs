@@ -1,92 +1,104 @@
-//! `pause`, `resume`, `pace` and `cancel`. None says that it is so before the operator does.
+//! The `pause`, `resume`, `rate` and `cancel` commands. Each reports success only after the operator confirms the
+//! change.
 
 use super::{Exit, Session};
-use crate::api::{Cluster, OPERATOR_TIMEOUT, Scope, Steer, queue, status};
+use crate::api::{Cluster, Control, OPERATOR_TIMEOUT, Scope, status};
 use crate::failure::{Failure, FailureKind};
 use crate::format::summary;
 use crate::format::terminal::{Page, Tone};
-use crate::format::text::counted;
+use crate::format::text::plural;
 use kube::ResourceExt;
 use redrive_api::{Action, DLQReplay};
 use std::time::Instant;
 
-pub async fn steer(session: &Session, name: &str, steer: Steer) -> Result<Exit, Failure> {
+pub async fn control(session: &Session, name: &str, control: Control) -> Result<Exit, Failure> {
     let cluster = &session.cluster;
-    let (mut replay, began) = (cluster.steer(&find(cluster, name).await?, steer).await?, Instant::now());
-    while !is_done(&replay, steer) && began.elapsed() < OPERATOR_TIMEOUT {
-        replay = cluster.changed(&replay).await?;
+    let mut replay = cluster.control(&find(cluster, name).await?, control).await?;
+    let started = Instant::now();
+    while !is_confirmed(&replay, control) && started.elapsed() < OPERATOR_TIMEOUT {
+        replay = cluster.wait_for_change(&replay).await?;
     }
-    session.printer.print_object(&page(cluster, &replay, steer), &replay)?;
-    Ok(if is_done(&replay, steer) { Exit::Good } else { Exit::GoesOn })
+    session.printer.print_object(&page(cluster, &replay, control), &replay)?;
+    Ok(if is_confirmed(&replay, control) { Exit::Success } else { Exit::StillRunning })
 }
 
-/// By its own name, or by that of its queue: then the one that runs, or else the last.
+/// Finds a replay by name. A queue name selects the queue's running replay, or else its latest one.
 pub async fn find(cluster: &Cluster, name: &str) -> Result<DLQReplay, Failure> {
     find_among(cluster, name, |_| true).await
 }
 
-/// The same, where the name of a queue stands only for some of its objects.
-pub async fn find_among(cluster: &Cluster, name: &str, counts: fn(&DLQReplay) -> bool) -> Result<DLQReplay, Failure> {
-    let missing = match cluster.replay(name).await {
+/// Like [`find`], but a queue name selects only among replays that match `is_candidate`.
+pub async fn find_among(
+    cluster: &Cluster,
+    name: &str,
+    is_candidate: fn(&DLQReplay) -> bool,
+) -> Result<DLQReplay, Failure> {
+    let not_found = match cluster.replay(name).await {
         Err(failure) if failure.kind == FailureKind::NotFound => failure,
-        found => return unambiguous(cluster, found?, name).await,
+        result => return ensure_unambiguous(cluster, result?, name).await,
     };
-    let (queue, all) = (cluster.queue(name).await.map_err(|_| missing)?, cluster.replays(Scope::Namespace).await?);
-    let replays: Vec<_> = queue::replays(&queue, &all).into_iter().filter(|one| counts(one)).collect();
-    let running: Vec<_> = replays.iter().filter(|one| status::is_running(one)).map(|one| one.name_any()).collect();
+    let queue = cluster.queue(name).await.map_err(|_| not_found)?;
+    let all = cluster.replays(Scope::Namespace).await?;
+    let replays: Vec<_> = queue.replays(&all).into_iter().filter(|replay| is_candidate(replay)).collect();
+    let running: Vec<_> =
+        replays.iter().filter(|replay| status::is_running(replay)).map(|replay| replay.name_any()).collect();
     if running.len() > 1 {
         return Err(Failure::new(format!(
-            "Several replays of {name} have not ended. Name one: {}.",
+            "Queue {name} has several unfinished replays. Specify one: {}.",
             running.join(", ")
         )));
     }
-    replays
-        .first()
-        .copied()
-        .cloned()
-        .ok_or_else(|| Failure::new(format!("Queue {name} has no replay that was started.")))
+    let latest = replays.first().ok_or_else(|| Failure::new(format!("Queue {name} has no started replay.")))?;
+    Ok((*latest).clone())
 }
 
-/// Whoever types the name of a queue to stop its replay must not be told that an idle namesake has stopped.
-async fn unambiguous(cluster: &Cluster, named: DLQReplay, name: &str) -> Result<DLQReplay, Failure> {
+/// Rejects an idle replay that shares its queue's name while another replay runs. Otherwise a user who passes the queue
+/// name to stop the running replay would be told that it had stopped.
+async fn ensure_unambiguous(cluster: &Cluster, named: DLQReplay, name: &str) -> Result<DLQReplay, Failure> {
     if named.spec.dlq_ref.name != name {
         return Ok(named);
     }
-    let is_other = |one: &DLQReplay| one.spec.dlq_ref.name == name && one.name_any() != name && status::is_running(one);
+    let is_other = |replay: &DLQReplay| {
+        replay.spec.dlq_ref.name == name && replay.name_any() != name && status::is_running(replay)
+    };
     match cluster.replays(Scope::Namespace).await?.into_iter().find(is_other) {
         Some(other) if !status::is_running(&named) => Err(Failure::new(format!(
-            "{name} names both a queue and a DLQReplay that is not running. Name the one that runs: {}.",
+            "{name} is both a queue and a DLQReplay that is not running. Specify the running replay: {}.",
             other.name_any()
         ))),
         _ => Ok(named),
     }
 }
 
-fn is_done(replay: &DLQReplay, steer: Steer) -> bool {
-    match steer {
-        Steer::Cancel => status::is_over(replay),
-        Steer::Pause => Exit::of(replay) != Exit::GoesOn,
-        Steer::Resume | Steer::Pace(_) => status::is_heard(replay),
+fn is_confirmed(replay: &DLQReplay, control: Control) -> bool {
+    match control {
+        Control::Cancel => status::is_finished(replay),
+        Control::Pause => Exit::for_replay(replay) != Exit::StillRunning,
+        Control::Resume | Control::Rate(_) => status::is_observed(replay),
     }
 }
 
-fn page(cluster: &Cluster, replay: &DLQReplay, steer: Steer) -> Page {
-    let (mut page, name, tally) = (Page::new(), replay.name_any(), summary::tally(&status::progress(replay)));
+fn page(cluster: &Cluster, replay: &DLQReplay, control: Control) -> Page {
+    let mut page = Page::new();
+    let name = replay.name_any();
+    let counts = summary::counts(&status::progress(replay));
     let watch = cluster.command(&format!("status {name} --watch"));
-    match steer {
-        _ if status::is_over(replay) => return super::progress::draw(cluster, replay, false),
-        _ if !is_done(replay, steer) => page.toned(
+    match control {
+        _ if status::is_finished(replay) => return super::progress::draw(cluster, replay, false),
+        _ if !is_confirmed(replay, control) => page.colored(
             Tone::Warning,
             format!("The change is saved, but the operator has not confirmed it yet.\n  {watch}"),
         ),
         _ if replay.spec.action == Action::Preview => {
-            page.text(format!("{name} is a preview. The change counts once it starts."))
+            page.text(format!("{name} is a preview. The change takes effect when it starts."))
         }
-        Steer::Pause => {
-            page.text(format!("{name} is paused: {tally}.\nGo on:   {}", cluster.command(&format!("resume {name}"))))
+        Control::Pause => {
+            page.text(format!("{name} is paused: {counts}.\nResume:   {}", cluster.command(&format!("resume {name}"))))
         }
-        Steer::Pace(pace) => page.text(format!("{name} sends {} a second at most.", counted(pace.into(), "message"))),
-        Steer::Resume | Steer::Cancel => page.text(format!("{name} goes on.\nFollow it:   {watch}")),
+        Control::Rate(rate) => {
+            page.text(format!("{name} is limited to {} per second.", plural(rate.into(), "message")))
+        }
+        Control::Resume | Control::Cancel => page.text(format!("{name} is running.\nWatch it:   {watch}")),
     };
     page
 }

@@ -1,10 +1,10 @@
-//! Following a replay. It needs nobody to watch it, so whatever ends the watching leaves it running.
+//! Watches a replay. The replay runs in the operator, so it continues however the watch ends.
 
 use super::{Exit, Session, control, progress};
 use crate::api::{Cluster, OPERATOR_TIMEOUT, status};
-use crate::args::Status;
+use crate::args::StatusArgs;
 use crate::failure::{Failure, FailureKind};
-use crate::format::terminal::{Live, Page, Tone};
+use crate::format::terminal::{LiveView, Page, Tone};
 use futures::FutureExt;
 use futures::future::{BoxFuture, Shared, pending};
 use jiff::Timestamp;
@@ -14,95 +14,109 @@ use redrive_api::outcome::Reason;
 use std::time::{Duration, Instant};
 use tokio::time::{sleep, timeout};
 
-/// Between two tries to reach the cluster. Each may run the user's login program.
-const RETRY: Duration = Duration::from_secs(3);
-/// Longer than a step takes by default.
-const QUIET: Duration = Duration::from_secs(90);
+/// Delay between reconnect attempts. Each attempt may run the user's credential plugin.
+const RETRY_DELAY: Duration = Duration::from_secs(3);
+/// This is longer than the default step timeout.
+const STALE_AFTER: Duration = Duration::from_secs(90);
 
-/// Ctrl-C. It is remembered, so that none is lost between two waits.
+/// Listens for Ctrl-C and remembers it, so that a press between two waits is not lost.
 pub struct Interrupt(Shared<BoxFuture<'static, ()>>);
 
 impl Interrupt {
     pub fn listen() -> Self {
         let pressed = async {
-            // Without a handler, Ctrl-C ends the program as it always does.
+            // If no handler can be installed, Ctrl-C terminates the process as usual.
             if tokio::signal::ctrl_c().await.is_err() {
                 pending::<()>().await;
             }
         };
         let pressed = pressed.boxed().shared();
-        // The first poll sets the handler.
+        // The first poll installs the handler.
         pressed.clone().now_or_never();
         Self(pressed)
     }
 
-    /// None if Ctrl-C came first.
+    /// Runs `work` and returns its output, or `None` if Ctrl-C comes first.
     pub async fn or<T>(&self, work: impl Future<Output = T>) -> Option<T> {
         tokio::select! {
             biased;
             () = self.0.clone() => None,
-            done = work => Some(done),
+            output = work => Some(output),
         }
     }
 }
 
-pub async fn status(session: &Session, asked: &Status) -> Result<Exit, Failure> {
-    let replay = control::find(&session.cluster, &asked.replay.name).await?;
-    let quiet = status::quiet(&replay, Timestamp::now());
-    match asked.watch {
-        true => follow(session, replay, quiet, asked.timeout, &Interrupt::listen()).await,
-        false => conclude(session, &replay),
+pub async fn status(session: &Session, args: &StatusArgs) -> Result<Exit, Failure> {
+    let replay = control::find(&session.cluster, &args.replay.name).await?;
+    let idle = status::idle_time(&replay, Timestamp::now());
+    if args.watch {
+        follow(session, replay, idle, args.timeout, &Interrupt::listen()).await
+    } else {
+        print_result(session, &replay)
     }
 }
 
-/// Until it ends or waits for a person, the seconds are over, or Ctrl-C. `quiet`: for how long it has had no news by now.
+/// Watches until the replay finishes or needs a user, the timeout of `seconds` expires, or the user presses Ctrl-C.
+/// `idle` is how long the replay has already gone without an update.
 pub async fn follow(
     session: &Session,
     mut replay: DLQReplay,
-    quiet: Duration,
+    idle: Duration,
     seconds: Option<i32>,
     interrupt: &Interrupt,
 ) -> Result<Exit, Failure> {
-    let mut live = Live::on(session.printer.stream());
-    let patience = seconds.map_or(Duration::MAX, |seconds| Duration::from_secs(seconds.unsigned_abs().into()));
-    match interrupt.or(timeout(patience, watch(session, &mut replay, quiet, &mut live))).await {
+    let mut live = LiveView::on(session.printer.stream());
+    let timeout_after = seconds.map_or(Duration::MAX, |seconds| Duration::from_secs(seconds.unsigned_abs().into()));
+    match interrupt.or(timeout(timeout_after, watch(session, &mut replay, idle, &mut live))).await {
         Some(Ok(Err(failure))) if failure.kind == FailureKind::NotFound => {
             let log = session.cluster.command(&format!("log {}", replay.spec.dlq_ref.name));
-            session
-                .printer
-                .stream()
-                .show(Page::new().text(format!("{failure} That cancels it.\nWhat it sent:   {log}")))?;
-            Ok(Exit::Otherwise)
+            let message = format!("{failure} Deleting a replay cancels it.\nSee what it sent:   {log}");
+            session.printer.stream().show(Page::new().text(message))?;
+            Ok(Exit::Incomplete)
         }
-        Some(Ok(Err(failure))) => Err(Failure::new(format!("{failure}\n{} goes on.", replay.name_any()))),
-        _ => live.clear().and_then(|()| conclude(session, &replay)),
+        Some(Ok(Err(failure))) => Err(Failure::new(format!("{failure}\n{} keeps running.", replay.name_any()))),
+        _ => live.clear().and_then(|()| print_result(session, &replay)),
     }
 }
 
-pub fn conclude(session: &Session, replay: &DLQReplay) -> Result<Exit, Failure> {
-    let mut page = progress::draw(&session.cluster, replay, session.printer.stream().can_draw());
-    if Exit::of(replay) == Exit::GoesOn {
+pub fn print_result(session: &Session, replay: &DLQReplay) -> Result<Exit, Failure> {
+    let mut page = progress::draw(&session.cluster, replay, session.printer.stream().can_redraw());
+    if Exit::for_replay(replay) == Exit::StillRunning {
         let watch = session.cluster.command(&format!("status {} --watch", replay.name_any()));
-        match staleness(&session.cluster, replay) {
-            Some(warning) => page.toned(Tone::Warning, warning).text(format!("Follow it:   {watch}")),
-            None if progress::unconfirmed(replay).is_some() => page.text(format!("Follow it:   {watch}")),
-            None => page.text(format!("It goes on. Follow it:   {watch}")),
+        match check_stale(&session.cluster, replay) {
+            Some(warning) => page.colored(Tone::Warning, warning).text(format!("Watch it:   {watch}")),
+            None if progress::unconfirmed(replay).is_some() => page.text(format!("Watch it:   {watch}")),
+            None => page.text(format!("Still running. Watch it:   {watch}")),
         };
     }
     session.printer.print_object(&page, replay)?;
-    Ok(Exit::of(replay))
+    Ok(Exit::for_replay(replay))
 }
 
-async fn watch(session: &Session, replay: &mut DLQReplay, mut quiet: Duration, live: &mut Live) -> Result<(), Failure> {
-    let (mut cluster, mut heard, mut trouble) = (session.cluster.clone(), Instant::now(), None);
-    while Exit::of(replay) == Exit::GoesOn {
-        let note = trouble.as_ref().map(|failure| format!("Trying again; the replay does not depend on it. {failure}"));
-        live.show(&running(session, replay, note.or_else(|| silence(&cluster, replay, quiet + heard.elapsed()))))?;
-        match look(session, &mut cluster, replay, trouble.take().is_some()).await {
-            Ok(now) if now.status == replay.status => *replay = now,
-            Ok(now) => (*replay, heard, quiet) = (now, Instant::now(), Duration::ZERO),
+async fn watch(
+    session: &Session,
+    replay: &mut DLQReplay,
+    mut idle: Duration,
+    live: &mut LiveView,
+) -> Result<(), Failure> {
+    let mut cluster = session.cluster.clone();
+    let mut last_update = Instant::now();
+    let mut last_error = None;
+    while Exit::for_replay(replay) == Exit::StillRunning {
+        let note = match &last_error {
+            Some(failure) => Some(format!("Retrying; the replay is not affected. {failure}")),
+            None => stale_warning(&cluster, replay, idle + last_update.elapsed()),
+        };
+        live.show(&live_page(session, replay, note))?;
+        match poll(session, &mut cluster, replay, last_error.take().is_some()).await {
+            Ok(current) if current.status == replay.status => *replay = current,
+            Ok(current) => {
+                *replay = current;
+                last_update = Instant::now();
+                idle = Duration::ZERO;
+            }
             Err(failure) if matches!(failure.kind, FailureKind::Unavailable | FailureKind::Unauthenticated) => {
-                trouble = Some(failure)
+                last_error = Some(failure)
             }
             Err(failure) => return Err(failure),
         }
@@ -110,43 +124,47 @@ async fn watch(session: &Session, replay: &mut DLQReplay, mut quiet: Duration, l
     Ok(())
 }
 
-/// After trouble with a new login: the user may have renewed theirs in another window.
-async fn look(
+/// Waits for the next change. Reconnects after an error, because the user may have renewed their credentials elsewhere.
+async fn poll(
     session: &Session,
     cluster: &mut Cluster,
     replay: &DLQReplay,
-    had_trouble: bool,
+    reconnect: bool,
 ) -> Result<DLQReplay, Failure> {
-    if had_trouble {
-        sleep(RETRY).await;
-        cluster.client = Cluster::connect(&session.access).await?.client;
+    if reconnect {
+        sleep(RETRY_DELAY).await;
+        cluster.client = Cluster::connect(&session.connection).await?.client;
     }
-    cluster.changed(replay).await
+    cluster.wait_for_change(replay).await
 }
 
-/// A warning where a replay should go on, and nobody has written to it for long.
-pub fn staleness(cluster: &Cluster, replay: &DLQReplay) -> Option<String> {
-    silence(cluster, replay, status::quiet(replay, Timestamp::now())).filter(|_| Exit::of(replay) == Exit::GoesOn)
+/// Returns a warning if a replay should be progressing but has not been updated for a long time.
+pub fn check_stale(cluster: &Cluster, replay: &DLQReplay) -> Option<String> {
+    if Exit::for_replay(replay) != Exit::StillRunning {
+        return None;
+    }
+    stale_warning(cluster, replay, status::idle_time(replay, Timestamp::now()))
 }
 
-fn silence(cluster: &Cluster, replay: &DLQReplay, quiet: Duration) -> Option<String> {
-    let usual = match status::reason(replay) {
-        _ if !status::is_heard(replay) => OPERATOR_TIMEOUT,
-        // These have no news for as long as they wait.
+fn stale_warning(cluster: &Cluster, replay: &DLQReplay, idle: Duration) -> Option<String> {
+    let threshold = match status::reason(replay) {
+        _ if !status::is_observed(replay) => OPERATOR_TIMEOUT,
+        // The status does not change while a replay waits for one of these.
         Some(Reason::WaitingForReplay | Reason::WaitingForDLQ | Reason::DLQNotReady | Reason::KafkaUnreachable) => {
             return None;
         }
-        _ => QUIET,
+        _ => STALE_AFTER,
     };
-    (quiet > usual)
-        .then(|| format!("No news for a while. See whether the operator runs:   {}", cluster.command("check")))
+    (idle > threshold)
+        .then(|| format!("No recent updates. Check that the operator is running:   {}", cluster.command("check")))
 }
 
-fn running(session: &Session, replay: &DLQReplay, note: Option<String>) -> Page {
-    let (cluster, can_draw) = (&session.cluster, session.printer.stream().can_draw());
-    let mut page = if can_draw { progress::draw(cluster, replay, true) } else { progress::line(cluster, replay) };
-    page.toned(Tone::Warning, note.unwrap_or_default());
-    if can_draw {
+fn live_page(session: &Session, replay: &DLQReplay, note: Option<String>) -> Page {
+    let cluster = &session.cluster;
+    let can_redraw = session.printer.stream().can_redraw();
+    let mut page = if can_redraw { progress::draw(cluster, replay, true) } else { progress::line(cluster, replay) };
+    page.colored(Tone::Warning, note.unwrap_or_default());
+    if can_redraw {
         page.text(format!("Ctrl-C leaves it running.   {}", cluster.command(&format!("pause {}", replay.name_any()))));
     }
     page

@@ -1,11 +1,11 @@
-//! The messages of a queue, a line each.
+//! The `messages` command, which lists a queue's messages one per line.
 
 use super::{Exit, Session};
 use crate::api::Cluster;
-use crate::args::{Filters, Messages};
+use crate::args::{Filters, MessagesArgs};
 use crate::failure::Failure;
 use crate::format::terminal::{Column::*, Page, Table, Tone};
-use crate::format::text::{self, age, counted, number, quoted};
+use crate::format::text::{self, age, number, plural, shell_quote};
 use crate::format::{payload, uncertain};
 use jiff::Timestamp;
 use redrive_api::Selection;
@@ -14,40 +14,50 @@ use redrive_api::dlq_query::{
 };
 use serde_json::json;
 
-const SHOWN: i32 = 20;
+const DEFAULT_LIMIT: i32 = 20;
 
-pub async fn list(session: &Session, asked: &Messages) -> Result<Exit, Failure> {
-    let (queue, now) = (&asked.queue.name, Timestamp::now());
-    let selection = Filters { limit: None, ..asked.filters.clone() }.selection(now)?;
+pub async fn list(session: &Session, args: &MessagesArgs) -> Result<Exit, Failure> {
+    let queue = &args.queue.name;
+    let now = Timestamp::now();
+    let selection = Filters { limit: None, ..args.filters.clone() }.selection(now)?;
     session.cluster.queue(queue).await?;
     let question = MessagesQuestion {
         selection: selection.clone(),
-        limit: asked.filters.limit.or(Some(SHOWN)),
-        cursor: asked.before.clone(),
+        limit: args.filters.limit.or(Some(DEFAULT_LIMIT)),
+        cursor: args.before.clone(),
         ..MessagesQuestion::default()
     };
-    let (answer, before) = session.ask(queue, question).await?;
+    let (answer, before) = session.query(queue, question).await?;
     let shown = answer.messages.len() as u64;
-    let is_whole = before.is_none() && asked.before.is_none();
-    let matching = if is_whole { Some(shown) } else { count(session, queue, selection).await? };
-    let before = before.filter(|_| matching != Some(shown));
+    let is_complete = before.is_none() && args.before.is_none();
+    let matching = if is_complete { Some(shown) } else { count(session, queue, selection).await? };
+    let before = if matching == Some(shown) { None } else { before };
     let mut page = Page::new();
     match shown {
-        0 if asked.filters.include_replayed => page.text("No message matches."),
-        0 if answer.uncertain.is_some() => page.text("No message matches, apart from any named below."),
-        0 => page.text("No open message matches. --include-replayed also shows those that were handled."),
+        0 if args.filters.include_replayed => page.text("No messages match."),
+        0 if answer.uncertain.is_some() => page.text("No messages match, except any listed below."),
+        0 => page.text("No open messages match. Add --include-replayed to show replayed and dismissed messages."),
         _ => page.table(table(&answer.messages, now, session.printer.is_wide())),
     };
     if let Some(before) = &before {
-        let of = matching.map_or("shown".into(), |all| format!("of {} that match", number(all.cast_signed())));
-        page.text(format!("{} {of}. Older ones: add --before={}", number(shown.cast_signed()), quoted(before)));
+        let total = matching.map_or("shown".into(), |all| format!("of {} matching", number(all.cast_signed())));
+        page.text(format!(
+            "{} {total}. For older messages, add --before={}",
+            number(shown.cast_signed()),
+            shell_quote(before)
+        ));
     }
     if answer.unsearchable > 0 {
-        let unseen = counted(answer.unsearchable.cast_signed(), "message");
-        page.toned(Tone::Warning, format!("{unseen} could not be searched: the original can't be read any more."));
+        let unsearchable = plural(answer.unsearchable.cast_signed(), "message");
+        page.colored(
+            Tone::Warning,
+            format!("{unsearchable} could not be searched: the original records are no longer readable."),
+        );
     }
-    if let Some(uncertain) = answer.uncertain.as_ref().filter(|_| !asked.filters.include_replayed) {
-        warn_of_uncertain(&mut page, &session.cluster, queue, uncertain);
+    if !args.filters.include_replayed
+        && let Some(uncertain) = &answer.uncertain
+    {
+        warn_about_uncertain(&mut page, &session.cluster, queue, uncertain);
     }
     let data = json!({
         "items": answer.messages,
@@ -57,27 +67,32 @@ pub async fn list(session: &Session, asked: &Messages) -> Result<Exit, Failure> 
         "uncertain": answer.uncertain,
     });
     session.printer.print(&page, &data, answer.messages.iter().map(name))?;
-    Ok(Exit::Good)
+    Ok(Exit::Success)
 }
 
-pub fn warn_of_uncertain(page: &mut Page, cluster: &Cluster, queue: &str, uncertain: &Uncertain) {
+pub fn warn_about_uncertain(page: &mut Page, cluster: &Cluster, queue: &str, uncertain: &Uncertain) {
     let replay =
-        cluster.command(&format!("replay {queue} --include-replayed --message {}", uncertain::letters(uncertain)));
-    let more = if uncertain.offsets_complete { "" } else { "\nThose are the first. Look again for the others." };
-    page.gap().toned(Tone::Warning, uncertain::warning(uncertain));
-    page.text(format!("Once the group has caught up, send those that were not done:\n  {replay}{more}"));
+        cluster.command(&format!("replay {queue} --include-replayed --message {}", uncertain::ranges(uncertain)));
+    let more =
+        if uncertain.offsets_complete { "" } else { "\nThis list is truncated. Check again afterward for the others." };
+    page.blank_line().colored(Tone::Warning, uncertain::warning(uncertain));
+    page.text(format!("Once the group has caught up, replay those that were not processed:\n  {replay}{more}"));
 }
 
-/// How many match, if one page tells. The first twenty are not to wait for a search through a million.
+/// Counts the matches if one query page is enough. Listing twenty messages should not wait for a scan of a million.
 async fn count(session: &Session, queue: &str, selection: Option<Selection>) -> Result<Option<u64>, Failure> {
     let mut asking = Asking::new(queue, GroupsQuestion { selection, ..GroupsQuestion::default() });
-    let has_more = session.cluster.page(&mut asking, |_| ()).await?;
-    Ok(asking.answer.filter(|_| !has_more).map(|answer| answer.messages))
+    let has_more = session.cluster.query_page(&mut asking, |_| ()).await?;
+    if has_more {
+        return Ok(None);
+    }
+    Ok(asking.answer.map(|answer| answer.messages))
 }
 
 fn table(messages: &[Message], now: Timestamp, is_wide: bool) -> Table {
     let state = Name("STATE").only_if(messages.iter().any(|message| message.state != MessageState::Open));
-    let columns = [Name("MESSAGE"), Spare("AGE"), Spare("CAUSE"), state, Wide("FROM"), Text("KEY"), Text("VALUE")];
+    let columns =
+        [Name("MESSAGE"), Optional("AGE"), Optional("CAUSE"), state, Wide("FROM"), Text("KEY"), Text("VALUE")];
     let row = |message: &Message| {
         [
             name(message),

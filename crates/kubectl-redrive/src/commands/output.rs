@@ -1,12 +1,11 @@
-//! `-o`: a page for people, or data for scripts.
+//! Handles `-o`: text for people, or structured data for scripts.
 
-use crate::api::Object;
+use crate::api::{Object, object_json, qualified_name};
 use crate::args::Output;
 use crate::failure::Failure;
 use crate::format::terminal::{Page, Stream};
-use crate::format::text::steers;
-use kube::ResourceExt;
-use serde_json::{Value, json};
+use crate::format::text::is_unsafe_char;
+use serde_json::Value;
 
 #[derive(Clone, Copy)]
 pub struct Printer(pub Option<Output>);
@@ -20,12 +19,12 @@ impl Printer {
         matches!(self.0, None | Some(Output::Wide))
     }
 
-    /// Where words go that accompany a replay. Data has stdout to itself.
+    /// Returns the stream for progress messages. With structured output, stdout carries only the data.
     pub fn stream(self) -> Stream {
         if self.is_text() { Stream::Out } else { Stream::Err }
     }
 
-    /// Prints the one of the three that was asked for.
+    /// Prints `page`, `data` or `names`, depending on the output format.
     pub fn print(self, page: &Page, data: &Value, names: impl IntoIterator<Item = String>) -> Result<(), Failure> {
         let text = match self.0 {
             None | Some(Output::Wide) => return Stream::Out.show(page),
@@ -36,39 +35,30 @@ impl Printer {
         Stream::Out.write(escaped(&text).as_bytes())
     }
 
-    pub fn print_object(self, page: &Page, of: &impl Object) -> Result<(), Failure> {
-        self.print(page, &object(of), [name(of)])
+    pub fn print_object(self, page: &Page, object: &impl Object) -> Result<(), Failure> {
+        self.print(page, &object_json(object), [qualified_name(object)])
     }
-}
-
-/// As kubectl prints it.
-pub fn object<K: Object>(object: &K) -> Value {
-    let mut object = object.clone();
-    object.meta_mut().managed_fields = None;
-    json!(object)
-}
-
-pub fn name<K: Object>(object: &K) -> String {
-    format!("{}.redrive.dev/{}", K::kind(&()).to_lowercase(), object.name_any())
 }
 
 fn yaml(data: &Value) -> Result<String, Failure> {
     let text = serde_saphyr::to_string(data).map_err(|error| Failure::new(format!("Could not write YAML: {error}")))?;
-    // An escape counts only within double quotes. JSON has them everywhere, and is YAML too.
+    // YAML escapes work only inside double quotes. JSON quotes every string and is also valid YAML.
     Ok(if text.contains(needs_escape) { format!("{data:#}\n") } else { text })
 }
 
 fn needs_escape(c: char) -> bool {
-    steers(c) && c != '\n'
+    is_unsafe_char(c) && c != '\n'
 }
 
-/// JSON escapes only the first 32 control characters by itself.
+/// Escapes the remaining unsafe characters, because JSON itself escapes only the first 32 control characters.
 fn escaped(json: &str) -> String {
-    json.chars().fold(String::with_capacity(json.len()), |mut text, c| {
-        match needs_escape(c) {
-            true => text += &format!("\\u{:04x}", u32::from(c)),
-            false => text.push(c),
+    let mut text = String::with_capacity(json.len());
+    for c in json.chars() {
+        if needs_escape(c) {
+            text += &format!("\\u{:04x}", u32::from(c));
+        } else {
+            text.push(c);
         }
-        text
-    })
+    }
+    text
 }

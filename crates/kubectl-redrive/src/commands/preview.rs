@@ -1,101 +1,106 @@
-//! A preview in words, problems first.
+//! Renders a preview, problems first.
 
 use crate::api::{Cluster, status};
 use crate::format::terminal::{Page, Tone};
-use crate::format::text::{ago, counted, number, sentence};
+use crate::format::text::{ago, number, plural, sentence};
 use jiff::{SignedDuration, Timestamp};
 use kube::ResourceExt;
 use redrive_api::{Action, DLQReplay, DLQReplaySpec, OnUnsendable, Preview, Problem, ProblemType};
 
-/// An older preview is shown with its age: its problems may be gone.
-const FRESH: SignedDuration = SignedDuration::from_secs(10);
+/// Older previews are shown with their age, because their problems may have been fixed since.
+const RECENT: SignedDuration = SignedDuration::from_secs(10);
 
-/// The preview, and the command that starts it.
-pub fn offer(cluster: &Cluster, replay: &DLQReplay) -> Page {
-    let mut page = tell(cluster, replay, Action::Replay);
-    // A replay's target is fixed, so nothing mends that.
-    let is_dead_end = |problem: &Problem| problem.type_ == ProblemType::TargetIsDeadLetterTopic;
-    if let Some(preview) = open(replay).filter(|preview| !preview.problems.iter().any(is_dead_end)) {
-        let label = if status::is_blocked(preview) { "Once that is mended" } else { "Send exactly these" };
+/// Renders the preview and the command that starts it.
+pub fn with_start_command(cluster: &Cluster, replay: &DLQReplay) -> Page {
+    let mut page = describe(cluster, replay, Action::Replay);
+    // A replay's target is immutable, so this problem cannot be fixed.
+    let is_unresolvable = |problem: &Problem| problem.type_ == ProblemType::TargetIsDeadLetterTopic;
+    if let Some(preview) = startable(replay).filter(|preview| !preview.problems.iter().any(is_unresolvable)) {
+        let label = if status::is_blocked(preview) { "After fixing that" } else { "To send exactly these messages" };
         let start = cluster.command(&format!("start {} --token {}", replay.name_any(), preview.token));
         page.text(format!("{label}:\n  {start}"));
     }
     page
 }
 
-/// The preview, unless the object has ended, as where nothing is selected.
-pub fn open(replay: &DLQReplay) -> Option<&Preview> {
-    status::preview(replay).filter(|_| !status::is_over(replay))
+/// Returns the preview unless the object has already finished, as it does when nothing is selected.
+pub fn startable(replay: &DLQReplay) -> Option<&Preview> {
+    if status::is_finished(replay) { None } else { status::preview(replay) }
 }
 
-pub fn tell(cluster: &Cluster, replay: &DLQReplay, action: Action) -> Page {
-    let (mut page, now) = (Page::new(), Timestamp::now());
-    if let Some(old) = open(replay).filter(|preview| now.duration_since(preview.taken_at.0) > FRESH) {
+pub fn describe(cluster: &Cluster, replay: &DLQReplay, action: Action) -> Page {
+    let mut page = Page::new();
+    let now = Timestamp::now();
+    if let Some(old) = startable(replay).filter(|preview| now.duration_since(preview.taken_at.0) > RECENT) {
         page.text(format!("As previewed {}:", ago(old.taken_at.0, now)));
     }
-    match open(replay) {
-        None => page.text(sentence(&cluster.retold(status::message(replay)))),
-        // What would go wrong in sending does not matter to what is not sent.
+    match startable(replay) {
+        None => page.text(sentence(&cluster.with_connection_flags(status::message(replay)))),
+        // A dismissal sends nothing, so sending problems do not apply.
         Some(preview) if action == Action::Dismiss => page.text(dismissal(&replay.spec, preview)),
         Some(preview) => {
-            preview.problems.iter().for_each(|one| problem(&mut page, cluster, one, preview));
-            page.text(cluster.retold(&extent(preview))).text(steps(&replay.spec, preview))
+            for problem in &preview.problems {
+                add_problem(&mut page, cluster, problem, preview);
+            }
+            page.text(cluster.with_connection_flags(&scope_summary(preview))).text(steps(&replay.spec, preview))
         }
     };
     page
 }
 
 fn dismissal(spec: &DLQReplaySpec, preview: &Preview) -> String {
-    let which = match &spec.selection {
+    let scope = match &spec.selection {
         None => "all that are open",
         Some(selection) if selection.limit.is_some() => "the oldest that match",
         Some(_) => "all that match",
     };
-    let later = match spec.selection.as_ref().is_some_and(|selection| selection.include_replayed) {
-        true => "A message that came back stays open unless its newest dead letter is among them.",
-        false => "Later replays leave them out.",
+    let later = if spec.selection.as_ref().is_some_and(|selection| selection.include_replayed) {
+        "A returned message stays open unless its newest dead letter is among them."
+    } else {
+        "Later replays skip them."
     };
-    format!("{} would be marked as handled: {which}. {later}", counted(preview.messages, "message"))
+    format!("{} would be marked as handled: {scope}. {later}", plural(preview.messages, "message"))
 }
 
-fn problem(page: &mut Page, cluster: &Cluster, problem: &Problem, preview: &Preview) {
+fn add_problem(page: &mut Page, cluster: &Cluster, problem: &Problem, preview: &Preview) {
     let (tone, label) = if problem.blocking { (Tone::Bad, "Blocked") } else { (Tone::Warning, "Warning") };
-    page.toned(tone, format!("{label}: {}", cluster.retold(&problem.message)));
+    page.colored(tone, format!("{label}: {}", cluster.with_connection_flags(&problem.message)));
     page.text(match problem.type_ {
         ProblemType::StepTimeoutShort => "  To wait longer: add --step-timeout TIME",
-        ProblemType::KeyHashDiffers => "  The flag for that is --key-hash",
+        ProblemType::KeyHashDiffers => "  To choose the hash: add --key-hash HASH",
         _ if !problem.blocking => "",
-        ProblemType::OtherReaders => "  If they may: add --allow-reader GROUP for each",
+        ProblemType::OtherReaders => "  To allow them: add --allow-reader GROUP for each",
         ProblemType::NoSettlingGroup => "  Add --group GROUP, or --strategy all-at-once",
-        ProblemType::UnknownSource => "  The flags for that are --exclude and --source-topic",
-        _ if problem.message.contains("trustSources") => "  The flag for that is --trust-source TOPIC",
-        _ if problem.message.contains("errorHeaders") => "  The flags for that are --exclude and --error-headers drop",
+        ProblemType::UnknownSource => "  Use --exclude or --source-topic",
+        _ if problem.message.contains("trustSources") => "  If it is the same topic: add --trust-source TOPIC",
+        _ if problem.message.contains("errorHeaders") => "  Use --exclude or --error-headers drop",
         _ if status::is_skippable(problem, preview) => "  To send the others: add --skip-unsendable",
         _ => "",
     });
 }
 
-/// The summary without its problems: how many go where, and what is left out.
-fn extent(preview: &Preview) -> String {
-    let rest = preview.problems.iter().fold(preview.summary.clone(), |rest, told| rest.replacen(&told.message, "", 1));
+/// Returns the operator's summary without the problem messages: how many messages go where, and which are skipped.
+fn scope_summary(preview: &Preview) -> String {
+    let rest =
+        preview.problems.iter().fold(preview.summary.clone(), |rest, problem| rest.replacen(&problem.message, "", 1));
     let parts = rest.split("; ").filter(|part| !part.is_empty());
     sentence(&parts.collect::<Vec<_>>().join("; "))
 }
 
 fn steps(spec: &DLQReplaySpec, preview: &Preview) -> String {
     let sizes: Vec<_> = status::planned_steps(spec, preview.messages).take(2).collect();
-    let how = match sizes[..] {
+    let plan = match sizes[..] {
         [first, _] if first >= spec.canary.max_step_size.into() => {
-            format!("{} at a time while none comes back", number(first))
+            format!("{} at a time while none return", number(first))
         }
-        [first, _] => format!("{} first, then larger steps while none comes back", number(first)),
+        [first, _] => format!("{} first, then larger steps while none return", number(first)),
         _ => "All in one step".into(),
     };
-    format!("{how}, up to {} a second.", number(spec.messages_per_second.into()))
+    format!("{plan}, up to {} per second.", number(spec.messages_per_second.into()))
 }
 
-pub fn question(spec: &DLQReplaySpec, preview: &Preview, action: Action) -> String {
-    let messages = counted(preview.messages, "message");
+pub fn confirmation_prompt(spec: &DLQReplaySpec, preview: &Preview, action: Action) -> String {
+    let messages = plural(preview.messages, "message");
     let topics = preview.targets.iter().map(|target| target.topic.as_str()).collect::<Vec<_>>().join(", ");
     let has_superseded = preview.problems.iter().any(|problem| problem.type_ == ProblemType::Superseded);
     match (action, spec.on_unsendable == OnUnsendable::Skip || has_superseded) {

@@ -1,125 +1,135 @@
-//! From a wish to a replay: a preview, a question, and then exactly what was shown.
+//! The commands that start a replay or dismissal: preview, confirm, then run exactly what was shown.
 
 use super::follow::{self, Interrupt};
 use super::{Exit, Session, control, preview};
-use crate::api::{Cluster, OPERATOR_TIMEOUT, queue, status};
-use crate::args::{Consent, Decisions, Dismiss, Filters, Rest, Start, Wish};
+use crate::api::{Cluster, OPERATOR_TIMEOUT, QueueView, status};
+use crate::args::{DismissArgs, Filters, Overrides, ReplayArgs, RestArgs, ScriptFlags, StartArgs};
 use crate::failure::{Failure, FailureKind, unless_forbidden};
-use crate::format::terminal::{self, Live, Page, Stream, Tone};
-use crate::format::text::{counted, sentence};
+use crate::format::terminal::{self, LiveView, Page, Stream, Tone};
+use crate::format::text::{plural, sentence};
 use jiff::Timestamp;
 use kube::ResourceExt;
 use redrive_api::outcome::Reason;
 use redrive_api::{Action, DLQReplay, DLQReplaySpec};
 use std::time::{Duration, Instant};
 
-/// While a preview takes long: between two looks whether the operator is there at all.
-const PING: Duration = Duration::from_secs(5);
+/// How often to check that the operator is alive while waiting for a preview.
+const PING_INTERVAL: Duration = Duration::from_secs(5);
 
-pub async fn preview(session: &Session, wish: &Wish) -> Result<Exit, Failure> {
+pub async fn preview(session: &Session, args: &ReplayArgs) -> Result<Exit, Failure> {
     let cluster = &session.cluster;
-    let made = cluster.create_preview(spec_of(cluster, wish).await?).await?;
-    let taken = Interrupt::listen().or(previewed(cluster, made.clone())).await;
-    if !matches!(&taken, Some(Ok(taken)) if preview::open(taken).is_some()) {
-        discard(cluster, &made).await?;
+    let created = cluster.create_preview(build_spec(cluster, args).await?).await?;
+    let ready = Interrupt::listen().or(await_preview(cluster, created.clone())).await;
+    if !matches!(&ready, Some(Ok(ready)) if preview::startable(ready).is_some()) {
+        discard(cluster, &created).await?;
     }
-    let Some(taken) = taken.transpose()? else { return given_up() };
-    warn_of_delay(cluster, &taken).await?;
-    session.printer.print_object(&preview::offer(cluster, &taken), &taken)?;
-    Ok(if preview::open(&taken).is_some_and(|found| !status::is_blocked(found)) {
-        Exit::Good
+    let Some(ready) = ready.transpose()? else { return report_aborted() };
+    warn_about_delay(cluster, &ready).await?;
+    session.printer.print_object(&preview::with_start_command(cluster, &ready), &ready)?;
+    Ok(if preview::startable(&ready).is_some_and(|preview| !status::is_blocked(preview)) {
+        Exit::Success
     } else {
-        Exit::of(&taken)
+        Exit::for_replay(&ready)
     })
 }
 
-pub async fn replay(session: &Session, wish: &Wish, consent: Consent) -> Result<Exit, Failure> {
-    launch_new(session, spec_of(&session.cluster, wish).await?, Action::Replay, consent).await
+pub async fn replay(session: &Session, args: &ReplayArgs, script: ScriptFlags) -> Result<Exit, Failure> {
+    preview_and_start(session, build_spec(&session.cluster, args).await?, Action::Replay, script).await
 }
 
-pub async fn dismiss(session: &Session, asked: &Dismiss) -> Result<Exit, Failure> {
-    let mut spec = selecting(&session.cluster, &asked.queue.name, &asked.filters).await?;
-    Decisions { reason: asked.reason.clone(), ..Decisions::default() }.apply(&mut spec);
-    launch_new(session, spec, Action::Dismiss, asked.consent).await
+pub async fn dismiss(session: &Session, args: &DismissArgs) -> Result<Exit, Failure> {
+    let mut spec = selection_spec(&session.cluster, &args.queue.name, &args.filters).await?;
+    Overrides { reason: args.reason.clone(), ..Overrides::default() }.apply(&mut spec);
+    preview_and_start(session, spec, Action::Dismiss, args.script).await
 }
 
-pub async fn rest(session: &Session, asked: &Rest) -> Result<Exit, Failure> {
-    let (cluster, is_replay) = (&session.cluster, |one: &DLQReplay| one.spec.action == Action::Replay);
-    let earlier = control::find_among(cluster, &asked.replay.name, is_replay).await?;
+pub async fn rest(session: &Session, args: &RestArgs) -> Result<Exit, Failure> {
+    let cluster = &session.cluster;
+    let is_replay = |replay: &DLQReplay| replay.spec.action == Action::Replay;
+    let earlier = control::find_among(cluster, &args.replay.name, is_replay).await?;
     let queue = &earlier.spec.dlq_ref.name;
-    let (spec, show) = (cluster.rest(&earlier).await?, cluster.command(&format!("show {queue}")));
+    let spec = cluster.remainder(&earlier).await?;
+    let show = cluster.command(&format!("show {queue}"));
     if let uncertain @ 1.. = status::progress(&earlier).uncertain {
         let name = earlier.name_any();
-        let told = format!(
-            "{name} was cut off while sending {}. The rest does NOT send those. See what is open:\n  {show}",
-            counted(uncertain, "message")
+        let message = format!(
+            "{name} was interrupted while sending {}. This command does NOT send those. See what is open:\n  {show}",
+            plural(uncertain, "message")
         );
-        Stream::Err.show(Page::new().toned(Tone::Warning, told))?;
+        Stream::Err.show(Page::new().colored(Tone::Warning, message))?;
     }
     let Some(mut spec) = spec else {
-        let told = format!("{} has left nothing to send. Other messages may be open:\n  {show}", earlier.name_any());
-        return session.printer.print_object(Page::new().text(told), &earlier).map(|()| Exit::Good);
+        let message =
+            format!("{} has no remaining messages. Other messages may be open:\n  {show}", earlier.name_any());
+        return session.printer.print_object(Page::new().text(message), &earlier).map(|()| Exit::Success);
     };
-    let told = format!("The rest of {}: what it left, and what came back from it.", earlier.name_any());
-    session.printer.stream().show(Page::new().text(told))?;
+    let message = format!("Selecting the remaining and returned messages of {}.", earlier.name_any());
+    session.printer.stream().show(Page::new().text(message))?;
     if earlier.spec.selection.as_ref().is_some_and(|selection| selection.include_replayed) {
         let list = cluster.command(&format!("messages {queue} --include-replayed"));
-        let told = format!(
-            "It also chose messages that were dismissed or replayed before. The rest does NOT send those. To choose them again:\n  {list}"
+        let message = format!(
+            "That replay also selected messages that were already dismissed or replayed. This command does NOT send those. To select them again:\n  {list}"
         );
-        session.printer.stream().show(Page::new().toned(Tone::Warning, told))?;
+        session.printer.stream().show(Page::new().colored(Tone::Warning, message))?;
     }
-    asked.steps.apply(&mut spec);
-    asked.decisions.apply(&mut spec);
-    launch_new(session, spec, earlier.spec.action, asked.consent).await
+    args.steps.apply(&mut spec);
+    args.overrides.apply(&mut spec);
+    preview_and_start(session, spec, earlier.spec.action, args.script).await
 }
 
-pub async fn start(session: &Session, asked: &Start) -> Result<Exit, Failure> {
-    let found = session.cluster.replay(&asked.name).await?;
-    let decided = session.cluster.decide(&found, &asked.decisions).await?;
+pub async fn start(session: &Session, args: &StartArgs) -> Result<Exit, Failure> {
+    let existing = session.cluster.replay(&args.name).await?;
+    let updated = session.cluster.apply_overrides(&existing, &args.overrides).await?;
     let launch = Launch {
         session,
-        action: if asked.dismiss { Action::Dismiss } else { Action::Replay },
-        consent: Consent { yes: asked.consent.yes || asked.token.is_some(), ..asked.consent },
-        token: asked.token.as_deref(),
-        decisions: &asked.decisions,
-        is_own: false,
+        action: if args.dismiss { Action::Dismiss } else { Action::Replay },
+        script: ScriptFlags { yes: args.script.yes || args.token.is_some(), ..args.script },
+        token: args.token.as_deref(),
+        overrides: &args.overrides,
+        owns_preview: false,
     };
-    launch.run(decided).await
+    launch.run(updated).await
 }
 
-async fn selecting(cluster: &Cluster, queue: &str, filters: &Filters) -> Result<DLQReplaySpec, Failure> {
+async fn selection_spec(cluster: &Cluster, queue: &str, filters: &Filters) -> Result<DLQReplaySpec, Failure> {
     let selection = filters.selection(Timestamp::now())?;
     cluster.queue(queue).await?;
     Ok(DLQReplaySpec { selection, ..DLQReplaySpec::preview_of(queue) })
 }
 
-async fn spec_of(cluster: &Cluster, wish: &Wish) -> Result<DLQReplaySpec, Failure> {
-    let mut spec = selecting(cluster, &wish.queue.name, &wish.filters).await?;
-    spec.target = wish.destination.target();
-    wish.steps.apply(&mut spec);
-    wish.decisions.apply(&mut spec);
+async fn build_spec(cluster: &Cluster, args: &ReplayArgs) -> Result<DLQReplaySpec, Failure> {
+    let mut spec = selection_spec(cluster, &args.queue.name, &args.filters).await?;
+    spec.target = args.target.target();
+    args.steps.apply(&mut spec);
+    args.overrides.apply(&mut spec);
     Ok(spec)
 }
 
-async fn launch_new(session: &Session, spec: DLQReplaySpec, action: Action, consent: Consent) -> Result<Exit, Failure> {
-    let made = session.cluster.create_preview(spec).await?;
-    Launch { session, action, consent, token: None, decisions: &Decisions::default(), is_own: true }.run(made).await
+async fn preview_and_start(
+    session: &Session,
+    spec: DLQReplaySpec,
+    action: Action,
+    script: ScriptFlags,
+) -> Result<Exit, Failure> {
+    let created = session.cluster.create_preview(spec).await?;
+    Launch { session, action, script, token: None, overrides: &Overrides::default(), owns_preview: true }
+        .run(created)
+        .await
 }
 
 struct Launch<'a> {
     session: &'a Session,
     action: Action,
-    consent: Consent,
-    /// Of a preview that the user has seen before.
+    script: ScriptFlags,
+    /// The token of a preview that the user has already reviewed.
     token: Option<&'a str>,
-    decisions: &'a Decisions,
-    /// Whether this command made the preview. Then it removes it again unless it is started.
-    is_own: bool,
+    overrides: &'a Overrides,
+    /// Whether this command created the preview. If so, it deletes the preview unless it is started.
+    owns_preview: bool,
 }
 
-enum Answer {
-    Go { preview: Box<DLQReplay>, token: String },
+enum Confirmation {
+    Confirmed { preview: Box<DLQReplay>, token: String },
     Declined,
     Impossible(Exit),
 }
@@ -127,103 +137,107 @@ enum Answer {
 impl Launch<'_> {
     async fn run(&self, object: DLQReplay) -> Result<Exit, Failure> {
         let interrupt = Interrupt::listen();
-        let answer = interrupt.or(self.ask(object.clone())).await.unwrap_or(Ok(Answer::Declined));
-        if self.is_own && !matches!(answer, Ok(Answer::Go { .. })) {
+        let confirmation = interrupt.or(self.confirm(object.clone())).await.unwrap_or(Ok(Confirmation::Declined));
+        if self.owns_preview && !matches!(confirmation, Ok(Confirmation::Confirmed { .. })) {
             discard(&self.session.cluster, &object).await?;
         }
-        match answer? {
-            Answer::Go { preview, token } => self.go(&preview, &token, &interrupt).await,
-            Answer::Declined => given_up(),
-            Answer::Impossible(exit) => Ok(exit),
+        match confirmation? {
+            Confirmation::Confirmed { preview, token } => self.start(&preview, &token, &interrupt).await,
+            Confirmation::Declined => report_aborted(),
+            Confirmation::Impossible(exit) => Ok(exit),
         }
     }
 
-    async fn ask(&self, object: DLQReplay) -> Result<Answer, Failure> {
+    async fn confirm(&self, object: DLQReplay) -> Result<Confirmation, Failure> {
         let Session { cluster, printer, .. } = self.session;
-        // What blocked an older preview may be mended by now. The operator looks again before it sends.
-        let is_binding = !status::is_previewed(&object) && self.action == Action::Replay;
-        let taken = previewed(cluster, object).await?;
-        let mut page = preview::tell(cluster, &taken, self.action);
-        let Some(shown) = preview::open(&taken).filter(|shown| !(is_binding && status::is_blocked(shown))) else {
-            return printer.print_object(&page, &taken).map(|()| Answer::Impossible(Exit::of(&taken)));
+        // The problems of an older preview may be fixed by now, and the operator checks again before it sends.
+        let stop_if_blocked = !status::is_previewed(&object) && self.action == Action::Replay;
+        let ready = await_preview(cluster, object).await?;
+        let mut page = preview::describe(cluster, &ready, self.action);
+        let Some(shown) = preview::startable(&ready).filter(|shown| !(stop_if_blocked && status::is_blocked(shown)))
+        else {
+            return printer.print_object(&page, &ready).map(|()| Confirmation::Impossible(Exit::for_replay(&ready)));
         };
         if self.action == Action::Replay && status::is_blocked(shown) {
-            page.text("The operator looks again at the start. If it is still blocked, nothing is sent.");
+            page.text("The operator checks again at the start. If the replay is still blocked, nothing is sent.");
         }
         if self.action == Action::Replay {
-            warn_of_delay(cluster, &taken).await?;
+            warn_about_delay(cluster, &ready).await?;
         }
-        // Who is asked has to see the preview, also with stdout in a file.
-        let stream = if self.consent.yes || Stream::Out.is_terminal() { printer.stream() } else { Stream::Err };
+        // A user who is prompted must see the preview, even if stdout is redirected.
+        let stream = if self.script.yes || Stream::Out.is_terminal() { printer.stream() } else { Stream::Err };
         stream.show(&page)?;
         let token = self.token.unwrap_or(&shown.token).to_owned();
-        cluster.rehearse_start(&taken, &token, self.action, self.decisions).await?;
-        let question = preview::question(&taken.spec, shown, self.action);
-        match self.consent.yes || terminal::confirm(stream, &question).await? {
-            true => stream.show(Page::new().gap()).map(|()| Answer::Go { preview: taken.into(), token }),
-            false => Ok(Answer::Declined),
+        cluster.dry_run_start(&ready, &token, self.action, self.overrides).await?;
+        let question = preview::confirmation_prompt(&ready.spec, shown, self.action);
+        if !self.script.yes && !terminal::confirm(stream, &question).await? {
+            return Ok(Confirmation::Declined);
         }
+        stream.show(Page::new().blank_line())?;
+        Ok(Confirmation::Confirmed { preview: ready.into(), token })
     }
 
-    async fn go(&self, preview: &DLQReplay, token: &str, interrupt: &Interrupt) -> Result<Exit, Failure> {
-        // Ctrl-C waits for this answer: else nobody would know whether it has started.
-        let started = self.session.cluster.start(preview, token, self.action, self.decisions).await?;
-        match self.consent.no_wait {
-            true => follow::conclude(self.session, &started).map(|_| Exit::Good),
-            false => follow::follow(self.session, started, Duration::ZERO, self.consent.timeout, interrupt).await,
+    async fn start(&self, preview: &DLQReplay, token: &str, interrupt: &Interrupt) -> Result<Exit, Failure> {
+        // Ctrl-C does not interrupt this request, or the user would not know whether the replay has started.
+        let started = self.session.cluster.start(preview, token, self.action, self.overrides).await?;
+        if self.script.no_wait {
+            follow::print_result(self.session, &started).map(|_| Exit::Success)
+        } else {
+            follow::follow(self.session, started, Duration::ZERO, self.script.timeout, interrupt).await
         }
     }
 }
 
-async fn warn_of_delay(cluster: &Cluster, preview: &DLQReplay) -> Result<(), Failure> {
-    let found = unless_forbidden(cluster.queue(&preview.spec.dlq_ref.name).await)?;
-    let Some(why) = found.as_ref().and_then(queue::delay) else { return Ok(()) };
-    Stream::Err.show(Page::new().toned(Tone::Warning, format!("Warning: {}", cluster.retold(&why))))
+async fn warn_about_delay(cluster: &Cluster, preview: &DLQReplay) -> Result<(), Failure> {
+    let queue = unless_forbidden(cluster.queue(&preview.spec.dlq_ref.name).await)?;
+    let Some(reason) = queue.as_ref().and_then(QueueView::delay_warning) else { return Ok(()) };
+    Stream::Err.show(Page::new().colored(Tone::Warning, format!("Warning: {}", cluster.with_connection_flags(&reason))))
 }
 
-fn given_up() -> Result<Exit, Failure> {
-    Stream::Err.show(Page::new().gap().text("Nothing was changed.")).map(|()| Exit::Otherwise)
+fn report_aborted() -> Result<Exit, Failure> {
+    Stream::Err.show(Page::new().blank_line().text("Nothing was changed.")).map(|()| Exit::Incomplete)
 }
 
-/// A further Ctrl-C leaves the preview to its time to live.
+/// Deletes the preview. Another Ctrl-C skips this and leaves the preview to its TTL.
 async fn discard(cluster: &Cluster, preview: &DLQReplay) -> Result<(), Failure> {
     Interrupt::listen().or(cluster.discard(preview)).await.unwrap_or(Ok(()))
 }
 
-/// A large preview and a missing operator are equally silent. Only a question tells them apart.
-async fn previewed(cluster: &Cluster, object: DLQReplay) -> Result<DLQReplay, Failure> {
-    let (queue, mut live) = (object.spec.dlq_ref.name.clone(), Live::on(Stream::Err));
-    if Stream::Err.can_draw() {
-        live.show(Page::new().text("Taking the preview."))?;
+/// Waits for the preview. A slow preview looks the same as a dead operator, so this also pings the operator.
+async fn await_preview(cluster: &Cluster, object: DLQReplay) -> Result<DLQReplay, Failure> {
+    let queue = object.spec.dlq_ref.name.clone();
+    let mut live = LiveView::on(Stream::Err);
+    if Stream::Err.can_redraw() {
+        live.show(Page::new().text("Preparing the preview."))?;
     }
-    let taken = tokio::select! {
-        taken = wait_for_preview(cluster, object, &mut live) => taken,
-        failure = until_silent(cluster, &queue) => Err(failure),
+    let ready = tokio::select! {
+        ready = poll_preview(cluster, object, &mut live) => ready,
+        failure = until_operator_timeout(cluster, &queue) => Err(failure),
     };
-    live.clear().and(taken)
+    live.clear().and(ready)
 }
 
-async fn wait_for_preview(cluster: &Cluster, mut object: DLQReplay, live: &mut Live) -> Result<DLQReplay, Failure> {
-    let mut held_since = None;
+async fn poll_preview(cluster: &Cluster, mut object: DLQReplay, live: &mut LiveView) -> Result<DLQReplay, Failure> {
+    let mut waiting_since = None;
     while !status::is_previewed(&object) {
         if matches!(
             status::reason(&object),
             Some(Reason::WaitingForDLQ | Reason::DLQNotReady | Reason::KafkaUnreachable)
         ) {
-            let why = sentence(&cluster.retold(status::message(&object)));
-            if held_since.get_or_insert_with(Instant::now).elapsed() > OPERATOR_TIMEOUT {
-                return Err(Failure::new(format!("{why}\nGave up waiting. Nothing was changed.")));
+            let reason = sentence(&cluster.with_connection_flags(status::message(&object)));
+            if waiting_since.get_or_insert_with(Instant::now).elapsed() > OPERATOR_TIMEOUT {
+                return Err(Failure::new(format!("{reason}\nTimed out. Nothing was changed.")));
             }
-            live.show(Page::new().text(why))?;
+            live.show(Page::new().text(reason))?;
         }
-        object = cluster.changed(&object).await?;
+        object = cluster.wait_for_change(&object).await?;
     }
     Ok(object)
 }
 
-async fn until_silent(cluster: &Cluster, queue: &str) -> Failure {
+async fn until_operator_timeout(cluster: &Cluster, queue: &str) -> Failure {
     loop {
-        tokio::time::sleep(PING).await;
+        tokio::time::sleep(PING_INTERVAL).await;
         if let Err(failure @ Failure { kind: FailureKind::Unavailable, .. }) = cluster.ping(queue).await {
             return failure;
         }

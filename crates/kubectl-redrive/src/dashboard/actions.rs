@@ -1,102 +1,112 @@
-//! What the buttons do. Nothing is sent or dismissed but by `start`, with the token of the preview that was shown.
+//! Handlers for the buttons. Only `start` sends or dismisses messages, and it requires the displayed preview's token.
 
-use super::context::Visit;
+use super::context::RequestContext;
 use super::params::Params;
 use super::{flags, view};
-use crate::api::Steer;
-use crate::args::{Decisions, Destination, Filters, Steps};
+use crate::api::Control;
+use crate::args::{Filters, Overrides, StepFlags, TargetFlags};
 use crate::failure::Failure;
 use axum::response::{IntoResponse, Response};
 use http::StatusCode;
 use kube::ResourceExt;
 use redrive_api::{Action, DLQReplay, DLQReplaySpec, Selection};
 
-type Done = Result<Response, Failure>;
+type ActionResult = Result<Response, Failure>;
 
-/// The filters are in the address, the ticked messages in the form.
-pub async fn preview(visit: Visit, form: String) -> Done {
+/// Creates a preview from the filters in the URL and the selected messages in the form.
+pub async fn preview(context: RequestContext, form: String) -> ActionResult {
     let form = Params::parse(&form);
-    let filters = match (visit.params.has("ticked"), form.has("message")) {
-        (true, true) => visit.params.with("message", form.all("message").join(",")),
-        (true, false) => return Err(Failure::new("No message is ticked.")),
-        (false, _) => visit.params.clone(),
+    let filters = match (context.params.has("ticked"), form.has("message")) {
+        (true, true) => context.params.with("message", form.all("message").join(",")),
+        (true, false) => return Err(Failure::new("No messages are selected.")),
+        (false, _) => context.params.clone(),
     };
-    let spec = DLQReplaySpec { selection: flags::selection(&filters)?, ..DLQReplaySpec::preview_of(&visit.name) };
-    show_preview(&visit, spec, intent(&form)).await
+    let spec = DLQReplaySpec { selection: flags::selection(&filters)?, ..DLQReplaySpec::preview_of(&context.name) };
+    show_preview(&context, spec, intent(&form)).await
 }
 
-/// A new preview with the filters of this one, and the settings in the form if it has any.
-pub async fn again(visit: Visit, form: String) -> Done {
-    let (form, mut spec) = (Params::parse(&form), shown(&visit).await?.spec);
+/// Creates a new preview with this one's filters and any settings in the form.
+pub async fn preview_again(context: RequestContext, form: String) -> ActionResult {
+    let form = Params::parse(&form);
+    let mut spec = displayed_replay(&context).await?.spec;
     if spec.action != Action::Preview {
-        return Err(Failure::new("Somebody has started this preview already."));
+        return Err(Failure::new("This preview has already been started."));
     }
-    flags::read::<Decisions>(&form)?.apply(&mut spec);
+    flags::parse::<Overrides>(&form)?.apply(&mut spec);
     if form.has("strategy") {
-        change(&mut spec, &form)?;
+        apply_settings(&mut spec, &form)?;
     }
-    show_preview(&visit, spec, intent(&visit.params)).await
+    show_preview(&context, spec, intent(&context.params)).await
 }
 
-fn change(spec: &mut DLQReplaySpec, form: &Params) -> Result<(), Failure> {
-    flags::read::<Steps>(form)?.apply(spec);
-    let limit = flags::read::<Filters>(form)?.limit;
+fn apply_settings(spec: &mut DLQReplaySpec, form: &Params) -> Result<(), Failure> {
+    flags::parse::<StepFlags>(form)?.apply(spec);
+    let limit = flags::parse::<Filters>(form)?.limit;
     let selection = Selection { limit, ..spec.selection.take().unwrap_or_default() };
     spec.selection = (selection != Selection::default()).then_some(selection);
-    let (named, mut target) = (flags::read::<Destination>(form)?, spec.target.take().unwrap_or_default());
-    let topic = named.to.map(|topic| topic.trim().to_owned());
+    let target_flags = flags::parse::<TargetFlags>(form)?;
+    let mut target = spec.target.take().unwrap_or_default();
+    let topic = target_flags.to.map(|topic| topic.trim().to_owned());
     if topic != target.topic {
-        // They were allowed for another topic.
+        // These readers were allowed for the previous target topic only.
         spec.allow_other_readers.clear();
     }
-    (target.topic, target.group_id) = (topic, named.group);
+    target.topic = topic;
+    target.group_id = target_flags.group;
     spec.target = (target != Default::default()).then_some(target);
     Ok(())
 }
 
-pub async fn start(visit: Visit, form: String) -> Done {
+pub async fn start(context: RequestContext, form: String) -> ActionResult {
     let form = Params::parse(&form);
-    let decisions: Decisions = flags::read(&form)?;
-    let preview = shown(&visit).await?;
-    visit.cluster.start(&preview, form.text("token"), intent(&visit.params), &decisions).await?;
+    let overrides: Overrides = flags::parse(&form)?;
+    let preview = displayed_replay(&context).await?;
+    context.cluster.start(&preview, form.text("token"), intent(&context.params), &overrides).await?;
     Ok(refresh())
 }
 
-pub async fn steer(visit: Visit, form: String) -> Done {
+pub async fn control(context: RequestContext, form: String) -> ActionResult {
     let form = Params::parse(&form);
-    let steer = match (form.text("do"), flags::read::<Steps>(&form)?.pace) {
-        ("pause", None) => Steer::Pause,
-        ("resume", None) => Steer::Resume,
-        ("cancel", None) => Steer::Cancel,
-        ("", Some(pace)) => Steer::Pace(pace),
-        _ => return Err(Failure::new("Ask for one of pause, resume, cancel and a pace.")),
+    let control = match (form.text("do"), flags::parse::<StepFlags>(&form)?.rate) {
+        ("pause", None) => Control::Pause,
+        ("resume", None) => Control::Resume,
+        ("cancel", None) => Control::Cancel,
+        ("", Some(rate)) => Control::Rate(rate),
+        _ => return Err(Failure::new("Specify exactly one of pause, resume, cancel or a rate.")),
     };
-    visit.cluster.steer(&shown(&visit).await?, steer).await?;
+    context.cluster.control(&displayed_replay(&context).await?, control).await?;
     Ok(refresh())
 }
 
-pub async fn rest(visit: Visit) -> Done {
-    let earlier = shown(&visit).await?;
-    let spec = visit.cluster.rest(&earlier).await?.ok_or_else(|| Failure::new("Nothing of this replay is left."))?;
-    show_preview(&visit, spec, earlier.spec.action).await
+pub async fn rest(context: RequestContext) -> ActionResult {
+    let earlier = displayed_replay(&context).await?;
+    let spec = context
+        .cluster
+        .remainder(&earlier)
+        .await?
+        .ok_or_else(|| Failure::new("This replay has no remaining messages."))?;
+    show_preview(&context, spec, earlier.spec.action).await
 }
 
-/// The address of an action on that very object.
-pub fn address(replay: &DLQReplay, action: &str, intent: Action) -> String {
+/// Returns the URL of an action. It includes the UID, so it cannot affect a recreated object.
+pub fn url(replay: &DLQReplay, action: &str, intent: Action) -> String {
     with_intent(intent)
         .with("uid", replay.uid().unwrap_or_default())
-        .at(&format!("{}/{action}", view::replay_path(replay)))
+        .url(&format!("{}/{action}", view::replay_path(replay)))
 }
 
-async fn shown(visit: &Visit) -> Result<DLQReplay, Failure> {
-    let replay = visit.cluster.replay(&visit.name).await?;
-    match replay.uid().as_deref() == visit.params.get("uid") {
-        true => Ok(replay),
-        false => Err(Failure::new(format!("{} was made anew since you saw it. Reload the page.", visit.name))),
+async fn displayed_replay(context: &RequestContext) -> Result<DLQReplay, Failure> {
+    let replay = context.cluster.replay(&context.name).await?;
+    if replay.uid().as_deref() != context.params.get("uid") {
+        return Err(Failure::new(format!(
+            "{} was recreated after this page was loaded. Reload the page.",
+            context.name
+        )));
     }
+    Ok(replay)
 }
 
-/// A preview does not say what it is for, so its address does.
+/// Returns whether the preview is for a replay or a dismissal. The object does not record this, so the URL does.
 pub fn intent(params: &Params) -> Action {
     if params.text("do") == "dismiss" { Action::Dismiss } else { Action::Replay }
 }
@@ -105,9 +115,9 @@ fn with_intent(intent: Action) -> Params {
     Params::default().with("do", if intent == Action::Dismiss { "dismiss" } else { "" })
 }
 
-async fn show_preview(visit: &Visit, spec: DLQReplaySpec, intent: Action) -> Done {
-    let made = visit.cluster.create_preview(spec).await?;
-    Ok([("hx-redirect", with_intent(intent).at(&view::replay_path(&made)))].into_response())
+async fn show_preview(context: &RequestContext, spec: DLQReplaySpec, intent: Action) -> ActionResult {
+    let created = context.cluster.create_preview(spec).await?;
+    Ok([("hx-redirect", with_intent(intent).url(&view::replay_path(&created)))].into_response())
 }
 
 fn refresh() -> Response {

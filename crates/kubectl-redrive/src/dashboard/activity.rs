@@ -1,11 +1,11 @@
-//! Who did what, and why. The DLQReplays are shown at once; the ledger then adds those that were deleted.
+//! The activity page. It shows existing DLQReplays immediately, then adds deleted ones from the ledger.
 
-use super::context::{AT_ONCE, Visible, Visit};
+use super::context::{MAX_CONCURRENT_REQUESTS, RequestContext, VisibleObjects};
 use super::events;
-use super::page::{Page, Part, render};
+use super::page::{Fragment, Page, render};
 use super::params::Params;
 use super::view::{self, Pager, Tone};
-use crate::api::{Cluster, queue, status};
+use crate::api::{Cluster, status};
 use crate::failure::Failure;
 use crate::format::summary;
 use askama::Template;
@@ -18,14 +18,15 @@ use std::cmp::Reverse;
 use std::collections::HashSet;
 use std::hash::{BuildHasher, BuildHasherDefault, DefaultHasher};
 
-/// Queues whose ledger is read for one page, and entries of each where there are several.
-const LEDGERS: usize = 20;
-const ENTRIES: i32 = 100;
-const NOTES: usize = 3;
+/// How many queues' ledgers are read for one page.
+const MAX_LEDGERS: usize = 20;
+/// How many entries are read from each ledger when the page covers several queues.
+const ENTRIES_PER_LEDGER: i32 = 100;
+const MAX_NOTES: usize = 3;
 
 #[derive(Template)]
 #[template(path = "activity.html")]
-struct Feed<'a> {
+struct ActivityPage<'a> {
     params: &'a Params,
     version: u64,
     log: Log,
@@ -42,14 +43,14 @@ struct Log {
 struct Row {
     uid: String,
     at: Timestamp,
-    /// None where only the ledger has it.
+    /// `None` if the DLQReplay was deleted and only the ledger entry remains.
     link: Option<String>,
     queue: String,
     by: String,
-    what: String,
+    summary: String,
     reason: String,
     tone: Tone,
-    end: String,
+    outcome: String,
 }
 
 impl Row {
@@ -58,102 +59,107 @@ impl Row {
     }
 }
 
-pub async fn page(visit: Visit) -> Result<Page, Failure> {
-    let visible = visible(&visit).await?;
-    let rows: Vec<_> = visible.replays.iter().map(of_object).collect();
-    let states: Vec<_> = rows.iter().map(|row| (&row.uid, &row.end)).collect();
+pub async fn page(context: RequestContext) -> Result<Page, Failure> {
+    let visible = visible(&context).await?;
+    let rows: Vec<_> = visible.replays.iter().map(replay_row).collect();
+    let states: Vec<_> = rows.iter().map(|row| (&row.uid, &row.outcome)).collect();
     let version = BuildHasherDefault::<DefaultHasher>::default().hash_one(states);
-    let log = log(rows, vec!["Reading the ledger…".into()], &visit.params);
-    Page::new("Activity", events::of_all(&visible), &Feed { params: &visit.params, version, log })
+    let log = log(rows, vec!["Reading the ledger…".into()], &context.params);
+    Page::new("Activity", events::url_for_all(&visible), &ActivityPage { params: &context.params, version, log })
 }
 
-pub async fn part(visit: Visit) -> Part {
-    let Visible { mut queues, replays, .. } = visible(&visit).await?;
-    let (mut rows, mut notes): (Vec<_>, _) = (replays.iter().map(of_object).collect(), Vec::new());
-    if queues.len() > LEDGERS {
+pub async fn fragment(context: RequestContext) -> Fragment {
+    let VisibleObjects { mut queues, replays, .. } = visible(&context).await?;
+    let mut rows: Vec<_> = replays.iter().map(replay_row).collect();
+    let mut notes = Vec::new();
+    if queues.len() > MAX_LEDGERS {
         notes.push(format!(
-            "Deleted replays are shown for the {LEDGERS} queues that failed last. Each queue's page leads to its own."
+"Deleted replays are shown only for the {MAX_LEDGERS} queues with the most recent failures. Each queue's page links to its own activity."
         ));
     }
-    queues.sort_by_key(|dlq| Reverse(queue::backlog(dlq).and_then(|backlog| backlog.newest_time.clone())));
-    let limit = if queues.len() == 1 { LARGEST_LIMIT } else { ENTRIES };
+    queues.sort_by_key(|queue| Reverse(queue.newest_time()));
+    let limit = if queues.len() == 1 { LARGEST_LIMIT } else { ENTRIES_PER_LEDGER };
     // A queue that never reached Kafka has no ledger.
-    let known = queues.iter().filter(|dlq| dlq.status.as_ref().is_some_and(|status| status.topic.is_some()));
-    let asked: Vec<_> =
-        known.take(LEDGERS).map(|dlq| ledger(visit.cluster.beside(dlq), dlq.name_any(), limit)).collect();
-    for (more, note) in stream::iter(asked).buffered(AT_ONCE).collect::<Vec<_>>().await {
+    let with_ledger = queues.iter().filter(|queue| queue.topic().is_some());
+    let queries: Vec<_> = with_ledger
+        .take(MAX_LEDGERS)
+        .map(|queue| ledger(context.cluster.in_namespace(queue.namespace()), queue.name().into(), limit))
+        .collect();
+    for (more, note) in stream::iter(queries).buffered(MAX_CONCURRENT_REQUESTS).collect::<Vec<_>>().await {
         rows.extend(more);
         notes.extend(note);
     }
-    if notes.len() > NOTES {
-        let more = notes.split_off(NOTES).len();
-        notes.push(format!("More queues whose ledger is not shown in full: {more}."));
+    if notes.len() > MAX_NOTES {
+        let more = notes.split_off(MAX_NOTES).len();
+        notes.push(format!("Other queues with incomplete history: {more}."));
     }
-    render(&log(rows, notes, &visit.params))
+    render(&log(rows, notes, &context.params))
 }
 
-async fn visible(visit: &Visit) -> Result<Visible, Failure> {
-    let mut visible = visit.visible().await?;
-    let is_meant = |queue: &str| visit.params.get("queue").is_none_or(|named| named == queue);
-    visible.queues.retain(|dlq| is_meant(&dlq.name_any()));
-    visible.replays.retain(|replay| replay.spec.action != Action::Preview && is_meant(&replay.spec.dlq_ref.name));
+async fn visible(context: &RequestContext) -> Result<VisibleObjects, Failure> {
+    let mut visible = context.visible().await?;
+    let is_selected = |queue: &str| context.params.get("queue").is_none_or(|selected| selected == queue);
+    visible.queues.retain(|queue| is_selected(queue.name()));
+    visible.replays.retain(|replay| replay.spec.action != Action::Preview && is_selected(&replay.spec.dlq_ref.name));
     Ok(visible)
 }
 
-/// The entries of a queue, and what is missing from them.
+/// Returns a queue's ledger entries, and a note if they are incomplete.
 async fn ledger(cluster: Cluster, name: String, limit: i32) -> (Vec<Row>, Option<String>) {
     let queue = format!("{}/{name}", cluster.namespace);
-    match cluster.ask(&name, ActivityQuestion { limit: Some(limit), cursor: None }).await {
+    match cluster.query(&name, ActivityQuestion { limit: Some(limit), cursor: None }).await {
         Ok(answer) => {
-            let cut =
-                (answer.replays.len() >= limit as usize).then(|| format!("Of {queue} the last {limit} are shown."));
-            (answer.replays.iter().map(|entry| of_entry(entry, &queue)).collect(), cut)
+            let truncation_note = (answer.replays.len() >= limit as usize)
+                .then(|| format!("Showing the last {limit} entries of {queue}."));
+            (answer.replays.iter().map(|entry| ledger_row(entry, &queue)).collect(), truncation_note)
         }
         Err(failure) => (Vec::new(), Some(format!("Deleted replays of {queue} are not shown. {failure}"))),
     }
 }
 
 fn log(mut rows: Vec<Row>, notes: Vec<String>, params: &Params) -> Log {
-    let (mut seen, find) = (HashSet::new(), params.text("find"));
+    let mut seen = HashSet::new();
+    let find = params.text("find");
     rows.retain(|row| {
-        seen.insert(row.uid.clone()) && view::finds(find, &[&row.queue, &row.by, &row.what, &row.reason, &row.end])
+        seen.insert(row.uid.clone())
+            && view::matches_search(find, &[&row.queue, &row.by, &row.summary, &row.reason, &row.outcome])
     });
     rows.sort_by_key(|row| Reverse(row.at));
     let (rows, pager) = view::paged(rows, params, "/activity");
     Log { rows, pager, notes }
 }
 
-fn of_object(replay: &DLQReplay) -> Row {
-    // Without figures while it runs, or the ledger would be read anew at each.
-    let running = status::reason(replay).filter(|_| status::is_running(replay)).map(summary::word);
+fn replay_row(replay: &DLQReplay) -> Row {
+    // A running replay is shown without counts. Each change of the outcome text makes the page reread the ledger.
+    let running = if status::is_running(replay) { status::reason(replay).map(summary::reason_label) } else { None };
     Row {
         uid: replay.uid().unwrap_or_default(),
-        at: status::began(replay).unwrap_or_default(),
+        at: status::start_time(replay).unwrap_or_default(),
         link: Some(view::replay_path(replay)),
         queue: format!("{}/{}", replay.namespace().unwrap_or_default(), replay.spec.dlq_ref.name),
         by: status::requested_by(replay).unwrap_or_default().into(),
-        what: what(replay.spec.action, status::progress(replay).selected, &view::targets(replay)),
+        summary: summary(replay.spec.action, status::progress(replay).selected, &view::targets(replay)),
         reason: replay.spec.reason.clone().unwrap_or_default(),
-        tone: Tone::of(status::reason(replay)),
-        end: view::capital(running.unwrap_or(&summary::brief(replay))),
+        tone: Tone::for_reason(status::reason(replay)),
+        outcome: view::capitalize(running.unwrap_or(&summary::brief(replay))),
     }
 }
 
-fn of_entry(entry: &Activity, queue: &str) -> Row {
+fn ledger_row(entry: &Activity, queue: &str) -> Row {
     Row {
         uid: entry.uid.clone(),
         at: entry.started_at.0,
         link: None,
         queue: queue.into(),
         by: entry.by.clone().unwrap_or_default(),
-        what: what(entry.action, entry.selected.cast_signed(), &entry.targets),
+        summary: summary(entry.action, entry.selected.cast_signed(), &entry.targets),
         reason: entry.reason.clone().unwrap_or_default(),
-        tone: Tone::of(entry.end.as_ref().and_then(|end| end.reason.parse().ok())),
-        end: view::capital(&summary::brief_activity(entry)),
+        tone: Tone::for_reason(entry.end.as_ref().and_then(|end| end.reason.parse().ok())),
+        outcome: view::capitalize(&summary::brief_from_ledger(entry)),
     }
 }
 
-fn what(action: Action, selected: i64, targets: &[String]) -> String {
+fn summary(action: Action, selected: i64, targets: &[String]) -> String {
     match action {
         Action::Dismiss => format!("Dismissal of {}", view::messages(selected)),
         _ => format!("Replay of {}{}", view::messages(selected), view::to(targets)),

@@ -1,4 +1,4 @@
-//! Style and scripts, which are part of the program.
+//! Static files, embedded in the binary.
 
 use axum::extract::Path;
 use axum::response::{IntoResponse, Response};
@@ -14,8 +14,8 @@ const FILES: [(&str, &str, &str); 5] = [
     ("idiomorph.js", "text/javascript", include_str!("../../assets/vendor/idiomorph-ext.min.js")),
 ];
 
-/// It changes with the files, so that a browser may keep them.
-pub fn address(name: &str) -> String {
+/// Returns the asset's URL. It includes a hash of the files, so browsers can cache them.
+pub fn url(name: &str) -> String {
     static VERSION: LazyLock<u64> = LazyLock::new(|| BuildHasherDefault::<DefaultHasher>::default().hash_one(FILES));
     format!("/assets/{name}?{:x}", *VERSION)
 }

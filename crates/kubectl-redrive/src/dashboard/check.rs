@@ -1,12 +1,12 @@
-//! Whether Redrive works here, what the user may do, and the zip for a bug report.
+//! The check page: installation checks, the user's permissions and the bug report download.
 
-use super::context::Visit;
-use super::page::{Page, Part, render};
-use crate::api::{Scope, check::Finding, check::Verdict};
+use super::context::RequestContext;
+use super::page::{Fragment, Page, render};
+use crate::api::Scope;
+use crate::api::check::{Finding, Verdict};
 use crate::failure::Failure;
 use askama::Template;
 use axum::response::{IntoResponse, Response};
-use kube::ResourceExt;
 
 #[derive(Template)]
 #[template(path = "check.html")]
@@ -21,23 +21,23 @@ struct Findings {
     findings: Vec<Finding>,
 }
 
-pub async fn page(mut visit: Visit) -> Result<Page, Failure> {
-    // A namespace with a queue tells more. Where none can be listed, the findings say why.
-    if let Ok(visible) = visit.visible().await
-        && visible.queues.iter().all(|dlq| dlq.namespace().as_ref() != Some(&visit.cluster.namespace))
-        && let Some(dlq) = visible.queues.first()
+pub async fn page(mut context: RequestContext) -> Result<Page, Failure> {
+    // Prefer a namespace that has a queue. If listing fails, the findings explain why.
+    if let Ok(visible) = context.visible().await
+        && visible.queues.iter().all(|queue| queue.namespace() != context.cluster.namespace)
+        && let Some(queue) = visible.queues.first()
     {
-        visit.cluster = visit.cluster.beside(dlq);
+        context.cluster = context.cluster.in_namespace(queue.namespace());
     }
-    let commands = ["check", "report"].map(|words| visit.cluster.command(words));
-    Page::new("Check", String::new(), &Check { namespace: &visit.cluster.namespace, commands })
+    let commands = ["check", "report"].map(|subcommand| context.cluster.command(subcommand));
+    Page::new("Check", String::new(), &Check { namespace: &context.cluster.namespace, commands })
 }
 
-pub async fn part(visit: Visit) -> Part {
-    render(&Findings { findings: visit.cluster.check("").await? })
+pub async fn fragment(context: RequestContext) -> Fragment {
+    render(&Findings { findings: context.cluster.check("").await? })
 }
 
-pub async fn report(visit: Visit) -> Result<Response, Failure> {
-    let (zip, _) = visit.cluster.report(Scope::Namespace).await?;
+pub async fn report(context: RequestContext) -> Result<Response, Failure> {
+    let (zip, _) = context.cluster.report(Scope::Namespace).await?;
     Ok(([("content-disposition", "attachment; filename=\"redrive-report.zip\"")], zip).into_response())
 }

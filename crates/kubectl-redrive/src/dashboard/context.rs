@@ -1,124 +1,125 @@
-//! One request of a user who is let in: what its address names, and what that user may see and do.
+//! The context of an authenticated request: what its URL refers to, and what the user can see and do.
 
-use super::auth::{Door, Login};
+use super::auth::{Auth, Login};
 use super::params::Params;
-use crate::api::{Cluster, Right, Scope, call};
+use crate::api::{Cluster, Permission, QueueView, Scope, call};
 use crate::failure::{Failure, unless_forbidden};
 use axum::extract::{FromRequestParts, Path};
 use futures::{StreamExt, TryStreamExt, stream};
 use http::request::Parts;
 use k8s_openapi::api::core::v1::Namespace;
 use kube::{Api, ResourceExt, api::ListParams};
+use redrive_api::DLQReplay;
 use redrive_api::dlq_query::{Asking, Question};
-use redrive_api::{DLQReplay, ShareGroupDLQ};
 use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-/// How long a button goes by what was heard of a right. The API server decides each action anew.
-const RIGHTS_KEPT: Duration = Duration::from_secs(10);
-/// After this no further page of an answer is asked for, unless only few messages are left to look at.
-const SEARCH_TIME: Duration = Duration::from_secs(8);
-const FEW: i64 = 2000;
-/// Namespaces that are tried for a user who may not list queues in all at once.
-const TRIED_NAMESPACES: u32 = 100;
-pub const AT_ONCE: usize = 8;
+/// The cache only enables and disables buttons. The API server still authorizes every action.
+const PERMISSION_CACHE_TTL: Duration = Duration::from_secs(10);
+/// After this time a search fetches no more pages, unless at most [`FINISH_SEARCH_BELOW`] messages remain to scan.
+const SEARCH_TIMEOUT: Duration = Duration::from_secs(8);
+const FINISH_SEARCH_BELOW: i64 = 2000;
+/// How many namespaces are tried for a user who cannot list queues cluster-wide.
+const MAX_PROBED_NAMESPACES: u32 = 100;
+pub const MAX_CONCURRENT_REQUESTS: usize = 8;
 
-pub struct Visit {
-    /// In the namespace of the address.
+pub struct RequestContext {
+    /// Bound to the namespace in the URL.
     pub cluster: Cluster,
-    /// Of the queue or replay in the address.
+    /// The name of the queue or replay in the URL.
     pub name: String,
     pub params: Params,
     login: Arc<Login>,
-    door: Arc<Door>,
+    auth: Arc<Auth>,
 }
 
 #[derive(Default)]
-pub struct Visible {
-    pub queues: Vec<ShareGroupDLQ>,
+pub struct VisibleObjects {
+    pub queues: Vec<QueueView>,
     pub replays: Vec<DLQReplay>,
-    /// None: all of them.
+    /// `None` means all namespaces.
     pub namespaces: Option<Vec<String>>,
 }
 
-impl FromRequestParts<Arc<Door>> for Visit {
+impl FromRequestParts<Arc<Auth>> for RequestContext {
     type Rejection = Failure;
 
-    async fn from_request_parts(parts: &mut Parts, door: &Arc<Door>) -> Result<Self, Failure> {
-        let login: Arc<Login> = parts.extensions.remove().ok_or_else(|| Failure::new("This page has no login."))?;
+    async fn from_request_parts(parts: &mut Parts, auth: &Arc<Auth>) -> Result<Self, Failure> {
+        let login: Arc<Login> =
+            parts.extensions.remove().ok_or_else(|| Failure::new("This request is not authenticated."))?;
         let params = Params::parse(parts.uri.query().unwrap_or_default());
-        let (namespace, name) = match Path::<(String, String)>::from_request_parts(parts, door).await {
-            Ok(Path(named)) => named,
+        let (namespace, name) = match Path::<(String, String)>::from_request_parts(parts, auth).await {
+            Ok(Path(segments)) => segments,
             Err(_) => (params.get("namespace").unwrap_or(&login.cluster.namespace).trim().into(), String::new()),
         };
-        Ok(Self { cluster: within(&login.cluster, &namespace), name, params, login, door: door.clone() })
+        Ok(Self { cluster: login.cluster.in_namespace(&namespace), name, params, login, auth: auth.clone() })
     }
 }
 
-pub fn within(cluster: &Cluster, namespace: &str) -> Cluster {
-    Cluster::new(cluster.client.clone(), namespace, &cluster.flags)
-}
-
-impl Visit {
-    /// The right that the user lacks on that queue, in words.
-    pub async fn missing(&self, right: Right<'_>, queue: &str) -> Result<Option<String>, Failure> {
-        let key = format!("{}/{queue}/{right:?}", self.cluster.namespace);
-        let mut rights = self.login.rights.lock().await;
-        rights.retain(|_, (heard, _)| heard.elapsed() < RIGHTS_KEPT);
-        if let Some((_, known)) = rights.get(&key) {
-            return Ok(known.clone());
+impl RequestContext {
+    /// Returns a denial message if the user lacks the permission on the queue. Results are cached briefly.
+    pub async fn missing_permission(&self, permission: Permission<'_>, queue: &str) -> Result<Option<String>, Failure> {
+        let key = format!("{}/{queue}/{permission:?}", self.cluster.namespace);
+        let mut permissions = self.login.permissions.lock().await;
+        permissions.retain(|_, (cached_at, _)| cached_at.elapsed() < PERMISSION_CACHE_TTL);
+        if let Some((_, cached)) = permissions.get(&key) {
+            return Ok(cached.clone());
         }
-        drop(rights);
-        let missing = self.cluster.missing(right, queue).await?;
-        self.login.rights.lock().await.insert(key, (Instant::now(), missing.clone()));
-        Ok(missing)
+        drop(permissions);
+        let denial = self.cluster.missing_permission(permission, queue).await?;
+        self.login.permissions.lock().await.insert(key, (Instant::now(), denial.clone()));
+        Ok(denial)
     }
 
-    /// As much of the answer as comes within some seconds.
+    /// Runs a query for about [`SEARCH_TIMEOUT`] and returns the possibly partial result.
     pub async fn search<Q: Question>(&self, queue: &str, question: Q) -> Result<Asking<Q>, Failure> {
-        let (mut asking, began) = (Asking::new(queue, question), Instant::now());
-        while self.cluster.page(&mut asking, |_| ()).await?
-            && (began.elapsed() < SEARCH_TIME || asking.remaining <= FEW)
+        let mut asking = Asking::new(queue, question);
+        let started = Instant::now();
+        while self.cluster.query_page(&mut asking, |_| ()).await?
+            && (started.elapsed() < SEARCH_TIMEOUT || asking.remaining <= FINISH_SEARCH_BELOW)
         {}
         Ok(asking)
     }
 
-    /// The queues and replays of the namespace that the address names, or of all that the user may see.
-    pub async fn visible(&self) -> Result<Visible, Failure> {
+    /// Lists the queues and replays in the URL's namespace, or else in every namespace that the user can see.
+    pub async fn visible(&self) -> Result<VisibleObjects, Failure> {
         if self.params.has("namespace") {
             return list(self.cluster.clone(), Scope::Namespace).await;
         }
         if let Some(all) = unless_forbidden(list(self.cluster.clone(), Scope::AllNamespaces).await)? {
             return Ok(all);
         }
-        let places: Vec<_> = self.namespaces().await?.iter().map(|name| within(&self.cluster, name)).collect();
-        let each = stream::iter(places).map(|cluster| list(cluster, Scope::Namespace)).buffered(AT_ONCE);
-        let found: Vec<_> = each.map(unless_forbidden).try_collect().await?;
-        let (mut all, mut namespaces) = (Visible::default(), Vec::new());
-        for one in found.into_iter().flatten() {
-            all.queues.extend(one.queues);
-            all.replays.extend(one.replays);
-            namespaces.extend(one.namespaces.unwrap_or_default());
+        let clusters: Vec<_> = self.namespaces().await?.iter().map(|name| self.cluster.in_namespace(name)).collect();
+        let lists =
+            stream::iter(clusters).map(|cluster| list(cluster, Scope::Namespace)).buffered(MAX_CONCURRENT_REQUESTS);
+        let results: Vec<_> = lists.map(unless_forbidden).try_collect().await?;
+        let mut all = VisibleObjects::default();
+        let mut namespaces = Vec::new();
+        for objects in results.into_iter().flatten() {
+            all.queues.extend(objects.queues);
+            all.replays.extend(objects.replays);
+            namespaces.extend(objects.namespaces.unwrap_or_default());
         }
-        Ok(Visible { namespaces: Some(namespaces), ..all })
+        Ok(VisibleObjects { namespaces: Some(namespaces), ..all })
     }
 
-    /// Kubernetes can't say where a user has rights. These are the likely places.
+    /// Guesses the user's namespaces, because Kubernetes cannot list the namespaces in which a user has permissions.
     async fn namespaces(&self) -> Result<BTreeSet<String>, Failure> {
-        let mut names = self.door.options.namespaces.clone();
+        let mut names = self.auth.options.namespaces.clone();
         if names.is_empty() {
-            let (api, some) =
-                (Api::<Namespace>::all(self.cluster.client.clone()), ListParams::default().limit(TRIED_NAMESPACES));
-            let listed = unless_forbidden(call("list namespaces", api.list(&some)).await)?;
+            let api = Api::<Namespace>::all(self.cluster.client.clone());
+            let params = ListParams::default().limit(MAX_PROBED_NAMESPACES);
+            let listed = unless_forbidden(call("list namespaces", api.list(&params)).await)?;
             names.extend(listed.into_iter().flatten().map(|namespace| namespace.name_any()));
         }
-        let of_account = self.login.user.strip_prefix("system:serviceaccount:").and_then(|rest| rest.split(':').next());
-        Ok(names.into_iter().chain(of_account.map(String::from)).chain([self.cluster.namespace.clone()]).collect())
+        let own_namespace =
+            self.login.user.strip_prefix("system:serviceaccount:").and_then(|rest| rest.split(':').next());
+        Ok(names.into_iter().chain(own_namespace.map(String::from)).chain([self.cluster.namespace.clone()]).collect())
     }
 }
 
-async fn list(cluster: Cluster, scope: Scope) -> Result<Visible, Failure> {
+async fn list(cluster: Cluster, scope: Scope) -> Result<VisibleObjects, Failure> {
     let (queues, replays) = tokio::try_join!(cluster.queues(scope), cluster.replays(scope))?;
-    Ok(Visible { queues, replays, namespaces: (scope == Scope::Namespace).then(|| vec![cluster.namespace]) })
+    Ok(VisibleObjects { queues, replays, namespaces: (scope == Scope::Namespace).then(|| vec![cluster.namespace]) })
 }

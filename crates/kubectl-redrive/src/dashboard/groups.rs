@@ -1,34 +1,34 @@
-//! The part of a queue's page that says when and why its messages failed, and offers what to do with many at once.
+//! The queue page fragment that shows when and why messages failed, with the bulk actions.
 
-use super::charts::Times;
-use super::context::Visit;
-use super::flags::{self, GROUP};
-use super::page::{Part, render};
+use super::charts::Histogram;
+use super::context::RequestContext;
+use super::flags::{self, GROUP_FILTERS};
+use super::page::{Fragment, render};
 use super::params::Params;
 use super::view;
-use crate::api::{Right, queue};
+use crate::api::Permission;
 use crate::args::Filters;
 use crate::format::{text, uncertain};
 use askama::Template;
 use jiff::Timestamp;
 use redrive_api::dlq_query::{Group, GroupsQuestion, Uncertain};
 
-const ROWS: usize = 20;
+const MAX_ROWS: usize = 20;
 
 #[derive(Template)]
 #[template(path = "groups.html")]
 struct Groups {
-    times: Option<Times>,
+    histogram: Option<Histogram>,
     rows: Vec<Row>,
     notes: Vec<String>,
-    /// The warning, and the address that lists them.
+    /// A warning about uncertain messages, and the URL that lists them.
     uncertain: Option<(String, String)>,
-    /// The chosen group, or else all that match.
-    chosen: Offer,
-    /// All that match, where a group is chosen.
-    all: Option<Offer>,
-    no_preview: Option<String>,
-    no_dismissal: Option<String>,
+    /// Acts on the chosen group, or else on all matching messages.
+    chosen: BulkAction,
+    /// Acts on all matching messages. Set only if a group is chosen.
+    all: Option<BulkAction>,
+    preview_denial: Option<String>,
+    dismiss_denial: Option<String>,
     commands: Vec<String>,
 }
 
@@ -44,60 +44,65 @@ struct Row {
     count: String,
 }
 
-struct Offer {
-    address: String,
-    what: String,
+struct BulkAction {
+    url: String,
+    label: String,
 }
 
-pub async fn part(visit: Visit) -> Part {
-    let Visit { cluster, name, .. } = &visit;
-    let (params, now) = (visit.params.without(&["before"]), Timestamp::now());
-    let filters: Filters = flags::read(&params)?;
-    let (dlq, no_preview, no_dismissal) = tokio::try_join!(
+pub async fn fragment(context: RequestContext) -> Fragment {
+    let RequestContext { cluster, name, .. } = &context;
+    let params = context.params.without(&["before"]);
+    let now = Timestamp::now();
+    let filters: Filters = flags::parse(&params)?;
+    let (queue, preview_denial, dismiss_denial) = tokio::try_join!(
         cluster.queue(name),
-        visit.missing(Right::Preview, name),
-        visit.missing(Right::Dismiss, name)
+        context.missing_permission(Permission::Preview, name),
+        context.missing_permission(Permission::Dismiss, name)
     )?;
-    let oldest = queue::backlog(&dlq).and_then(|of| of.oldest_open_time.as_ref().or(of.oldest_time.as_ref()));
-    let bucket_seconds = Times::bucket_seconds(oldest.map_or(now, |time| time.0), now);
-    let selection = flags::selection(&params.without(&GROUP))?;
-    let is_unknown = queue::backlog(&dlq).is_some_and(|backlog| backlog.not_replayed.is_none());
-    let which = match selection {
+    let oldest = queue.backlog().and_then(|backlog| backlog.oldest_open_time.as_ref().or(backlog.oldest_time.as_ref()));
+    let bucket_seconds = Histogram::bucket_seconds(oldest.map_or(now, |time| time.0), now);
+    let selection = flags::selection(&params.without(&GROUP_FILTERS))?;
+    let is_unknown = queue.backlog().is_some_and(|backlog| backlog.not_replayed.is_none());
+    let qualifier = match selection {
         Some(_) => "that match",
         None if is_unknown => "that may be open",
         None => "open",
     };
-    let asked =
-        visit.search(name, GroupsQuestion { selection, bucket_seconds: Some(bucket_seconds), cursor: None }).await?;
-    let answer = asked.answer.unwrap_or_default();
+    let search =
+        context.search(name, GroupsQuestion { selection, bucket_seconds: Some(bucket_seconds), cursor: None }).await?;
+    let answer = search.answer.unwrap_or_default();
 
     let path = view::queue_path(&cluster.namespace, name);
-    let count = |count: u64| text::number(count.cast_signed()) + if asked.cursor.is_some() { " or more" } else { "" };
-    let offer = |params: &Params, what| Offer { address: params.at(&format!("{path}/preview")), what };
-    let all = offer(&params.without(&GROUP), format!("all {} {which}", count(answer.messages)));
+    let count = |count: u64| text::number(count.cast_signed()) + if search.cursor.is_some() { " or more" } else { "" };
+    let bulk_action = |params: &Params, label| BulkAction { url: params.url(&format!("{path}/preview")), label };
+    let all = bulk_action(&params.without(&GROUP_FILTERS), format!("all {} {qualifier}", count(answer.messages)));
     let in_group = answer.groups.iter().filter(|group| is_chosen(group, &filters)).map(|group| group.count).sum();
-    let (chosen, all) = match GROUP.iter().any(|name| params.has(name)) {
-        true => (offer(&params, format!("this group of {}", count(in_group))), Some(all)),
-        false => (all, None),
+    let (chosen, all) = if GROUP_FILTERS.iter().any(|name| params.has(name)) {
+        (bulk_action(&params, format!("this group of {}", count(in_group))), Some(all))
+    } else {
+        (all, None)
     };
     let row = |group| row(group, &answer.groups, all.is_some() && is_chosen(group, &filters), &params, &path);
-    let command = |verb| cluster.command(&format!("{verb} {name}{}", flags::written::<Filters>(&params)));
+    let command = |verb| cluster.command(&format!("{verb} {name}{}", flags::to_shell_args::<Filters>(&params)));
     render(&Groups {
-        times: Times::new(&answer.buckets, bucket_seconds, now),
-        rows: answer.groups.iter().take(ROWS).map(row).collect(),
-        notes: notes(answer.groups.len(), asked.cursor.map(|_| asked.remaining)),
-        uncertain: answer.uncertain.as_ref().filter(|_| !filters.include_replayed).map(|of| warn(of, &path)),
+        histogram: Histogram::new(&answer.buckets, bucket_seconds, now),
+        rows: answer.groups.iter().take(MAX_ROWS).map(row).collect(),
+        notes: notes(answer.groups.len(), search.cursor.map(|_| search.remaining)),
+        uncertain: match &answer.uncertain {
+            Some(uncertain) if !filters.include_replayed => Some(uncertain_warning(uncertain, &path)),
+            _ => None,
+        },
         chosen,
         all,
-        no_preview,
-        no_dismissal,
+        preview_denial,
+        dismiss_denial,
         commands: ["messages", "replay", "dismiss"].map(command).into(),
     })
 }
 
-fn warn(of: &Uncertain, path: &str) -> (String, String) {
-    let listed = Params::default().with("message", uncertain::letters(of)).with("include-replayed", "on");
-    (uncertain::warning(of), listed.at(path))
+fn uncertain_warning(uncertain: &Uncertain, path: &str) -> (String, String) {
+    let listed = Params::default().with("message", uncertain::ranges(uncertain)).with("include-replayed", "on");
+    (uncertain::warning(uncertain), listed.url(path))
 }
 
 fn is_chosen(group: &Group, filters: &Filters) -> bool {
@@ -106,13 +111,14 @@ fn is_chosen(group: &Group, filters: &Filters) -> bool {
         && filters.error_contains.as_ref().is_none_or(|text| group.error.contains(text))
 }
 
-/// A row's link chooses its group, or lets go of it.
+/// Builds a row whose link selects its group, or deselects it if it is already chosen.
 fn row(group: &Group, all: &[Group], is_chosen: bool, params: &Params, path: &str) -> Row {
-    let alike = all.iter().filter(|other| (other.cause, &other.source_topic) == (group.cause, &group.source_topic));
-    let error = if alike.count() > 1 { group.error.trim_end_matches('…') } else { "" };
-    let own = params.with("cause", text::cause(group.cause)).with("source-topic", &group.source_topic);
+    let similar = all.iter().filter(|other| (other.cause, &other.source_topic) == (group.cause, &group.source_topic));
+    let error = if similar.count() > 1 { group.error.trim_end_matches('…') } else { "" };
+    let group_params = params.with("cause", text::cause(group.cause)).with("source-topic", &group.source_topic);
     Row {
-        link: if is_chosen { params.without(&GROUP) } else { own.with("error-contains", error) }.at(path),
+        link: if is_chosen { params.without(&GROUP_FILTERS) } else { group_params.with("error-contains", error) }
+            .url(path),
         is_chosen,
         cause: view::cause(group.cause),
         error: group.error.clone(),
@@ -125,8 +131,8 @@ fn row(group: &Group, all: &[Group], is_chosen: bool, params: &Params, path: &st
 }
 
 fn notes(groups: usize, uncounted: Option<i64>) -> Vec<String> {
-    let cut = (groups > ROWS).then(|| format!("These are the {ROWS} largest of {groups} groups."));
+    let truncated = (groups > MAX_ROWS).then(|| format!("Showing the {MAX_ROWS} largest of {groups} groups."));
     let uncounted =
         uncounted.map(|left| format!("{} are not counted here. A preview counts all.", view::messages(left)));
-    cut.into_iter().chain(uncounted).collect()
+    truncated.into_iter().chain(uncounted).collect()
 }

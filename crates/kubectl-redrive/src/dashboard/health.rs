@@ -1,102 +1,93 @@
-//! Whether a queue needs a person, and why. Pure.
+//! Classifies whether a queue needs attention, and why. No I/O.
 
 use super::view::{self, Tone};
-use crate::api::{queue, status};
+use crate::api::{QueueView, status};
 use crate::format::summary;
 use crate::format::text;
 use jiff::{SignedDuration, Timestamp};
-use redrive_api::{DLQReplay, ShareGroupDLQ, conditions};
+use redrive_api::DLQReplay;
 
-const FRESH: SignedDuration = SignedDuration::from_hours(1);
-const SOON: SignedDuration = SignedDuration::from_hours(24);
+const RECENT: SignedDuration = SignedDuration::from_hours(1);
+const EXPIRY_WARNING: SignedDuration = SignedDuration::from_hours(24);
 
-/// The most urgent first.
+/// Ordered from most to least urgent.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub enum Standing {
-    Trouble,
-    Held,
+pub enum Health {
+    Unhealthy,
+    ReplayHeld,
     Expiring,
-    Stopped,
+    ReplayFailed,
     Failing,
     Replaying,
     Open,
-    Quiet,
+    Empty,
 }
 
-impl Standing {
-    /// `replay`: the one that runs, or else the last.
-    pub fn of(dlq: &ShareGroupDLQ, replay: Option<&DLQReplay>, now: Timestamp) -> Self {
-        let runs = replay.is_some_and(status::is_running);
-        let is_stuck = replay.is_some_and(|replay| Tone::of(status::reason(replay)) == Tone::Needs);
-        let is_open = queue::open(dlq) != Some(0);
-        let is_fresh = newest(dlq).is_some_and(|time| now.duration_since(time) < FRESH);
+impl Health {
+    /// `replay` is the queue's running replay, or else its latest one.
+    pub fn assess(queue: &QueueView, replay: Option<&DLQReplay>, now: Timestamp) -> Self {
+        let is_running = replay.is_some_and(status::is_running);
+        let is_stuck = replay.is_some_and(|replay| Tone::for_reason(status::reason(replay)) == Tone::Attention);
+        let is_open = queue.open_count() != Some(0);
+        let is_fresh = queue.newest_time().is_some_and(|time| now.duration_since(time) < RECENT);
         let rules = [
-            (trouble(dlq).is_some(), Self::Trouble),
-            (runs && is_stuck, Self::Held),
-            (runs, Self::Replaying),
-            (time_left(dlq, now).is_some_and(|left| left < SOON), Self::Expiring),
-            (is_open && is_stuck, Self::Stopped),
+            (queue.problem().is_some(), Self::Unhealthy),
+            (is_running && is_stuck, Self::ReplayHeld),
+            (is_running, Self::Replaying),
+            (time_left(queue, now).is_some_and(|left| left < EXPIRY_WARNING), Self::Expiring),
+            (is_open && is_stuck, Self::ReplayFailed),
             (is_open && is_fresh, Self::Failing),
             (is_open, Self::Open),
         ];
-        rules.into_iter().find(|(holds, _)| *holds).map_or(Self::Quiet, |(_, standing)| standing)
+        rules.into_iter().find(|(applies, _)| *applies).map_or(Self::Empty, |(_, health)| health)
     }
 
-    /// The part of the list in which it stands.
+    /// Returns the section of the queue list that the queue belongs in.
     pub fn heading(self) -> (Tone, &'static str) {
         match self {
             Self::Replaying => (Tone::Running, "Being replayed"),
             Self::Open => (Tone::Plain, "Open, nothing new"),
-            Self::Quiet => (Tone::Plain, "Quiet"),
-            _ => (Tone::Needs, "Needs you"),
+            Self::Empty => (Tone::Plain, "Quiet"),
+            _ => (Tone::Attention, "Needs attention"),
         }
     }
 
-    /// What matters, and what explains it.
-    pub fn words(self, dlq: &ShareGroupDLQ, replay: Option<&DLQReplay>, now: Timestamp) -> (String, String) {
-        let brief = replay.map(|replay| format!("{}.", view::capital(&summary::brief(replay)))).unwrap_or_default();
-        let told = |message: Option<&str>| view::sentence(message.unwrap_or_default());
+    /// Returns a headline and its explanation.
+    pub fn describe(self, queue: &QueueView, replay: Option<&DLQReplay>, now: Timestamp) -> (String, String) {
+        let brief = replay.map(|replay| format!("{}.", view::capitalize(&summary::brief(replay)))).unwrap_or_default();
+        let sentence = |message: Option<&str>| view::sentence(message.unwrap_or_default());
         match self {
-            Self::Trouble => (format!("{}.", trouble_title(dlq)), told(trouble(dlq))),
-            Self::Held => ("A replay is held up.".into(), brief),
+            Self::Unhealthy => (format!("{}.", problem_title(queue)), sentence(queue.problem())),
+            Self::ReplayHeld => ("A replay is paused or waiting.".into(), brief),
             Self::Expiring => {
-                let when = expiry(dlq, now);
+                let when = expiry(queue, now);
                 (format!("Kafka may delete the oldest {when}."), "Replay or dismiss them first.".into())
             }
-            Self::Stopped => ("The last replay did not end well.".into(), brief),
-            Self::Failing => ("New failures.".into(), last_failure(dlq)),
+            Self::ReplayFailed => ("The last replay failed.".into(), brief),
+            Self::Failing => ("New failures.".into(), last_failure(queue)),
             Self::Replaying => (String::new(), brief),
-            Self::Open | Self::Quiet => (String::new(), told(queue::warning(dlq))),
+            Self::Open | Self::Empty => (String::new(), sentence(queue.warning())),
         }
     }
 }
 
-/// Why it is not Ready, or what a person has to see to although it is.
-pub fn trouble(dlq: &ShareGroupDLQ) -> Option<&str> {
-    let reserved =
-        conditions::find(dlq.conditions(), conditions::READY).filter(|ready| ready.reason != conditions::READY);
-    queue::trouble(dlq).or(reserved.map(|ready| ready.message.as_str()))
+fn time_left(queue: &QueueView, now: Timestamp) -> Option<SignedDuration> {
+    Some(queue.expiry_time()?.duration_since(now))
 }
 
-fn time_left(dlq: &ShareGroupDLQ, now: Timestamp) -> Option<SignedDuration> {
-    Some(queue::backlog(dlq)?.expiry_time.as_ref()?.0.duration_since(now))
+pub fn problem_title(queue: &QueueView) -> &'static str {
+    if queue.not_ready_message().is_some() { "Not ready" } else { "Ready, with a warning" }
 }
 
-pub fn trouble_title(dlq: &ShareGroupDLQ) -> &'static str {
-    if queue::trouble(dlq).is_some() { "Not ready" } else { "Ready, but in doubt" }
+/// Formats when Kafka may delete the oldest open message, such as `in 9 h`. Empty if it never expires.
+pub fn expiry(queue: &QueueView, now: Timestamp) -> String {
+    match time_left(queue, now) {
+        Some(left) if left.is_positive() => format!("in {}", text::duration(left)),
+        Some(_) => "now".into(),
+        None => String::new(),
+    }
 }
 
-/// When Kafka may delete the oldest open message: `in 9 h`. Empty if never.
-pub fn expiry(dlq: &ShareGroupDLQ, now: Timestamp) -> String {
-    let told =
-        |left: SignedDuration| if left.is_positive() { format!("in {}", text::span(left)) } else { "now".into() };
-    time_left(dlq, now).map(told).unwrap_or_default()
-}
-
-fn newest(dlq: &ShareGroupDLQ) -> Option<Timestamp> {
-    Some(queue::backlog(dlq)?.newest_time.as_ref()?.0)
-}
-
-pub fn last_failure(dlq: &ShareGroupDLQ) -> String {
-    newest(dlq).map(|time| format!("The last one failed {}.", view::ago(time))).unwrap_or_default()
+pub fn last_failure(queue: &QueueView) -> String {
+    queue.newest_time().map(|time| format!("The last one failed {}.", view::ago(time))).unwrap_or_default()
 }

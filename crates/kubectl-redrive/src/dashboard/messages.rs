@@ -1,16 +1,16 @@
-//! Lists of messages: the one on a queue's page, and the few that a replay's page shows.
+//! Message lists: the full list on a queue page, and the sample on a replay page.
 
-use super::context::Visit;
-use super::page::{Part, render};
+use super::context::RequestContext;
+use super::page::{Fragment, render};
 use super::params::Params;
 use super::{flags, view};
-use crate::api::Right;
+use crate::api::Permission;
 use crate::failure::Failure;
 use crate::format::{payload, text};
 use askama::Template;
 use redrive_api::dlq_query::{Content, Message, MessageState, MessagesQuestion, Order, Origin};
 
-const ROWS: i32 = 25;
+const MAX_ROWS: i32 = 25;
 
 #[derive(Template)]
 #[template(path = "messages.html")]
@@ -20,109 +20,118 @@ struct Messages {
     notes: Vec<String>,
     newest: Option<String>,
     older: Option<String>,
-    /// Where the ticked ones are sent.
-    address: String,
-    no_preview: Option<String>,
-    no_dismissal: Option<String>,
+    /// The URL that the selected messages are posted to.
+    url: String,
+    preview_denial: Option<String>,
+    dismiss_denial: Option<String>,
 }
 
 #[derive(Template)]
 #[template(path = "message_table.html")]
 struct Table {
     rows: Vec<Row>,
-    has_ticks: bool,
+    has_checkboxes: bool,
 }
 
 struct Row {
-    place: String,
+    position: String,
     link: String,
     key: String,
     value: String,
-    mark: &'static str,
+    state_label: &'static str,
     source: String,
     failed: String,
 }
 
-pub async fn part(visit: Visit) -> Part {
-    let Visit { cluster, name, params, .. } = &visit;
+pub async fn fragment(context: RequestContext) -> Fragment {
+    let RequestContext { cluster, name, params, .. } = &context;
     let question = question(params)?;
     let is_filtered = question.selection.is_some();
-    let (asked, no_preview, no_dismissal) = tokio::try_join!(
-        visit.search(name, question),
-        visit.missing(Right::Preview, name),
-        visit.missing(Right::Dismiss, name)
+    let (search, preview_denial, dismiss_denial) = tokio::try_join!(
+        context.search(name, question),
+        context.missing_permission(Permission::Preview, name),
+        context.missing_permission(Permission::Dismiss, name)
     )?;
-    let unfinished = asked.next_query().map(|_| {
-        format!("Searched {} so far; {} are older.", view::messages(asked.scanned), text::number(asked.remaining))
+    let unfinished = search.next_query().map(|_| {
+        format!(
+            "Searched {} so far; {} older ones remain.",
+            view::messages(search.scanned),
+            text::number(search.remaining)
+        )
     });
-    let (answer, path) = (asked.answer.unwrap_or_default(), view::queue_path(&cluster.namespace, name));
+    let answer = search.answer.unwrap_or_default();
+    let path = view::queue_path(&cluster.namespace, name);
     let gone = answer.unsearchable.cast_signed();
     let gone = (gone > 0).then(|| format!("{} could not be searched: the originals are gone.", view::messages(gone)));
     render(&Messages {
-        table: Table { rows: answer.messages.iter().map(|one| row(one, params, &path)).collect(), has_ticks: true },
+        table: Table {
+            rows: answer.messages.iter().map(|message| row(message, params, &path)).collect(),
+            has_checkboxes: true,
+        },
         is_filtered,
         notes: unfinished.into_iter().chain(gone).collect(),
-        newest: params.has("before").then(|| params.without(&["before"]).at(&path)),
-        older: asked.cursor.map(|cursor| params.with("before", cursor).at(&path)),
-        address: params.only(&["include-replayed"]).with("ticked", "on").at(&format!("{path}/preview")),
-        no_preview,
-        no_dismissal,
+        newest: params.has("before").then(|| params.without(&["before"]).url(&path)),
+        older: search.cursor.map(|cursor| params.with("before", cursor).url(&path)),
+        url: params.only(&["include-replayed"]).with("ticked", "on").url(&format!("{path}/preview")),
+        preview_denial,
+        dismiss_denial,
     })
 }
 
-/// The address of [`sample`] for these dead letters. None if there are none.
-pub fn sample_address(queue_path: &str, letters: impl Iterator<Item = (i32, i64)>) -> Option<String> {
-    let places: Vec<_> = letters.map(|(partition, offset)| format!("{partition}@{offset}")).collect();
-    let params = Params::default().with("message", places.join(",")).with("include-replayed", "on");
-    params.has("message").then(|| params.at(&format!("{queue_path}/sample")))
+/// Returns the URL of [`sample`] for these dead letters, or `None` if there are none.
+pub fn sample_url(queue_path: &str, dead_letters: impl Iterator<Item = (i32, i64)>) -> Option<String> {
+    let positions: Vec<_> = dead_letters.map(|(partition, offset)| format!("{partition}@{offset}")).collect();
+    let params = Params::default().with("message", positions.join(",")).with("include-replayed", "on");
+    params.has("message").then(|| params.url(&format!("{queue_path}/sample")))
 }
 
-pub async fn sample(visit: Visit) -> Part {
-    let question = MessagesQuestion { order: Order::Oldest, ..question(&visit.params)? };
-    let answer = visit.search(&visit.name, question).await?.answer.unwrap_or_default();
-    let path = view::queue_path(&visit.cluster.namespace, &visit.name);
-    let rows = answer.messages.iter().map(|one| row(one, &Params::default(), &path)).collect();
-    render(&Table { rows, has_ticks: false })
+pub async fn sample(context: RequestContext) -> Fragment {
+    let question = MessagesQuestion { order: Order::Oldest, ..question(&context.params)? };
+    let answer = context.search(&context.name, question).await?.answer.unwrap_or_default();
+    let path = view::queue_path(&context.cluster.namespace, &context.name);
+    let rows = answer.messages.iter().map(|message| row(message, &Params::default(), &path)).collect();
+    render(&Table { rows, has_checkboxes: false })
 }
 
 fn question(params: &Params) -> Result<MessagesQuestion, Failure> {
-    let (selection, cursor) = (flags::selection(params)?, params.get("before").map(String::from));
-    Ok(MessagesQuestion { selection, cursor, limit: Some(ROWS), ..MessagesQuestion::default() })
+    let selection = flags::selection(params)?;
+    let cursor = params.get("before").map(String::from);
+    Ok(MessagesQuestion { selection, cursor, limit: Some(MAX_ROWS), ..MessagesQuestion::default() })
 }
 
 fn row(message: &Message, params: &Params, path: &str) -> Row {
-    let place = format!("{}@{}", message.partition, message.offset);
+    let position = format!("{}@{}", message.partition, message.offset);
     let absent = match message.origin {
         Origin::Gone => "(gone)",
         Origin::Forbidden => "(not readable)",
         Origin::Source | Origin::Copy => "(null)",
     };
     Row {
-        link: params.with("open", &place).at(path),
-        place,
+        link: params.with("open", &position).url(path),
+        position,
         key: message.key.as_ref().map_or(absent.into(), line),
         value: message.value.as_ref().map_or(absent.into(), line),
-        mark: mark(message),
+        state_label: state_label(message),
         source: message.source.topic.clone(),
         failed: view::clock(message.dead_lettered_at.0),
     }
 }
 
-fn mark(message: &Message) -> &'static str {
+fn state_label(message: &Message) -> &'static str {
     match message.state {
-        MessageState::Open if message.returns > 0 => "came back",
+        MessageState::Open if message.returns > 0 => "returned",
         MessageState::Open => "",
         MessageState::Replayed => "replayed",
         MessageState::Dismissed => "dismissed",
-        MessageState::Uncertain => "perhaps sent",
+        MessageState::Uncertain => "possibly sent",
     }
 }
 
-/// The beginning of a key, a header or a value.
+/// Formats the start of a key, header or value on one line.
 pub fn line(content: &Content) -> String {
-    const LONGEST: usize = 512;
-    let begin = Content::excerpt(&content.bytes, LONGEST).bytes;
-    match payload::line(&begin, begin.len() < content.size) {
+    const MAX_BYTES: usize = 512;
+    let prefix = Content::excerpt(&content.bytes, MAX_BYTES).bytes;
+    match payload::line(&prefix, prefix.len() < content.size) {
         blank if blank.trim().is_empty() => format!("\"{blank}\""),
         line => line,
     }

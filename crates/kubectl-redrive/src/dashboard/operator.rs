@@ -1,41 +1,44 @@
-//! Whether an operator stands behind the figures of a page. A status keeps its last ones when none does.
+//! Checks that an operator is running. Without one, statuses keep their last counts and a page would look current.
 
-use super::context::{AT_ONCE, Visit, within};
+use super::context::{MAX_CONCURRENT_REQUESTS, RequestContext};
 use super::params::Params;
-use crate::api::{Right, check::NO_QUEUE};
+use crate::api::{Permission, check::PING_QUEUE};
 use crate::failure::{Failure, FailureKind};
 use futures::future::join_all;
 use http::StatusCode;
-use kube::ResourceExt;
 use std::collections::BTreeSet;
 
-/// Where the page at that path asks. `place`: the namespace among its parameters.
-pub fn address(path: &str, place: &Params) -> String {
+/// Returns the URL that the page at `path` polls. `params` holds the page's `namespace` parameter, if any.
+pub fn url(path: &str, params: &Params) -> String {
     match path.split('/').nth(2) {
-        Some(namespace) => place.with("namespace", namespace).at("/operator"),
-        None => place.at("/operator"),
+        Some(namespace) => params.with("namespace", namespace).url("/operator"),
+        None => params.url("/operator"),
     }
 }
 
-/// No content: there is no queue, or the user may not ask.
-pub async fn presence(visit: Visit) -> Result<StatusCode, Failure> {
-    let namespaces: BTreeSet<String> = match visit.params.has("namespace") {
-        true => [visit.cluster.namespace.clone()].into(),
-        false => visit.visible().await?.queues.iter().filter_map(ResourceExt::namespace).collect(),
+/// Responds with 204 if there is no queue or the user is not allowed to run queries.
+pub async fn status(context: RequestContext) -> Result<StatusCode, Failure> {
+    let namespaces: BTreeSet<String> = if context.params.has("namespace") {
+        [context.cluster.namespace.clone()].into()
+    } else {
+        context.visible().await?.queues.iter().map(|queue| queue.namespace().into()).collect()
     };
-    // Each is waited for, so that each deletes its question.
-    let asked = join_all(namespaces.iter().take(AT_ONCE).map(|namespace| has_answered(&visit, namespace))).await;
-    let answers: Vec<bool> = asked.into_iter().collect::<Result<_, _>>()?;
-    Ok(if answers.contains(&true) { StatusCode::OK } else { StatusCode::NO_CONTENT })
+    // Wait for every ping, even after one fails, so that each deletes its DLQQuery.
+    let results = join_all(
+        namespaces.iter().take(MAX_CONCURRENT_REQUESTS).map(|namespace| operator_responds(&context, namespace)),
+    )
+    .await;
+    let responses: Vec<bool> = results.into_iter().collect::<Result<_, _>>()?;
+    Ok(if responses.contains(&true) { StatusCode::OK } else { StatusCode::NO_CONTENT })
 }
 
-async fn has_answered(visit: &Visit, namespace: &str) -> Result<bool, Failure> {
-    let cluster = within(&visit.cluster, namespace);
-    // An open page is not to fill the audit log with refusals.
-    if cluster.missing(Right::ReadMessages, NO_QUEUE).await?.is_some() {
+async fn operator_responds(context: &RequestContext, namespace: &str) -> Result<bool, Failure> {
+    let cluster = context.cluster.in_namespace(namespace);
+    // Check the permission first, so that an open page does not fill the audit log with denied requests.
+    if cluster.missing_permission(Permission::ReadMessages, PING_QUEUE).await?.is_some() {
         return Ok(false);
     }
-    match cluster.ping(NO_QUEUE).await {
+    match cluster.ping(PING_QUEUE).await {
         Err(failure) if failure.kind != FailureKind::NotFound => Err(failure),
         _ => Ok(true),
     }

@@ -1,7 +1,7 @@
-//! From what a handler gives, a page or a failure, to the HTML around it.
+//! Wraps a handler's result, a page or an error, in the common HTML layout.
 
-use super::assets::address;
-use super::auth::{Door, Login};
+use super::assets::url;
+use super::auth::{Auth, Login};
 use super::operator;
 use super::params::Params;
 use crate::failure::{Failure, FailureKind};
@@ -13,12 +13,12 @@ use axum::response::{Html, IntoResponse, Response};
 use http::StatusCode;
 use std::sync::Arc;
 
-pub type Part = Result<Html<String>, Failure>;
+pub type Fragment = Result<Html<String>, Failure>;
 
 #[derive(Clone)]
 pub struct Page {
     title: String,
-    /// The address of its stream of events; empty where it is not live.
+    /// The URL of the page's event stream. Empty if the page does not update live.
     events: String,
     body: String,
 }
@@ -29,21 +29,22 @@ impl Page {
     }
 }
 
-/// askama escapes markup. What would turn the direction of the text, or not be seen, is spelled out here.
-pub fn render(template: &impl Template) -> Part {
-    let html = template.render().map_err(|error| Failure::new(format!("The page can't be drawn: {error}")))?;
-    Ok(Html(visible(&html)))
+/// Renders a template. askama escapes markup; this also escapes control and bidirectional formatting characters.
+pub fn render(template: &impl Template) -> Fragment {
+    let html = template.render().map_err(|error| Failure::new(format!("Could not render the page: {error}")))?;
+    Ok(Html(escape_unsafe(&html)))
 }
 
-fn visible(text: &str) -> String {
-    let mut shown = String::with_capacity(text.len());
+fn escape_unsafe(text: &str) -> String {
+    let mut escaped = String::with_capacity(text.len());
     for c in text.chars() {
-        match text::steers(c) && !matches!(c, '\n' | '\r' | '\t') {
-            true => shown.extend(c.escape_unicode()),
-            false => shown.push(c),
+        if text::is_unsafe_char(c) && !matches!(c, '\n' | '\r' | '\t') {
+            escaped.extend(c.escape_unicode());
+        } else {
+            escaped.push(c);
         }
     }
-    shown
+    escaped
 }
 
 impl IntoResponse for Page {
@@ -54,79 +55,81 @@ impl IntoResponse for Page {
 
 impl IntoResponse for Failure {
     fn into_response(self) -> Response {
-        (headline(self.kind).0, Extension(self.clone()), visible(&self.message)).into_response()
+        (status_and_title(self.kind).0, Extension(self.clone()), escape_unsafe(&self.message)).into_response()
     }
 }
 
-fn headline(kind: FailureKind) -> (StatusCode, &'static str) {
+fn status_and_title(kind: FailureKind) -> (StatusCode, &'static str) {
     match kind {
-        FailureKind::Refused => (StatusCode::BAD_REQUEST, "That did not work"),
+        FailureKind::Rejected => (StatusCode::BAD_REQUEST, "Request failed"),
         FailureKind::Unauthenticated => (StatusCode::UNAUTHORIZED, "Sign in"),
-        FailureKind::Forbidden => (StatusCode::FORBIDDEN, "A right is missing"),
+        FailureKind::Forbidden => (StatusCode::FORBIDDEN, "Permission denied"),
         FailureKind::NotFound => (StatusCode::NOT_FOUND, "Not found"),
-        FailureKind::Unavailable => (StatusCode::SERVICE_UNAVAILABLE, "No answer"),
+        FailureKind::Unavailable => (StatusCode::SERVICE_UNAVAILABLE, "Unavailable"),
     }
 }
 
-/// What stands around every page.
-pub struct Frame {
+/// The data for the header and navigation around every page.
+pub struct Layout {
     cluster: String,
-    /// Name, address, and whether the page belongs to it.
+    /// The name and URL of each section, and whether the page belongs to it.
     sections: [(&'static str, String, bool); 3],
-    /// Where to ask whether an operator answers.
+    /// The URL that reports whether an operator responds.
     operator: String,
-    signs_in: bool,
+    handles_sign_in: bool,
     is_shared: bool,
-    /// A script shows a failure itself, where it happened.
-    by_script: bool,
+    /// Errors of htmx requests get no error page, because the script shows them in place.
+    is_htmx_request: bool,
 }
 
-impl Frame {
-    pub fn of(door: &Door, request: &Request) -> Self {
-        let (options, path) = (&door.options, request.uri().path());
-        let place = Params::parse(request.uri().query().unwrap_or_default()).only(&["namespace"]);
+impl Layout {
+    pub fn new(auth: &Auth, request: &Request) -> Self {
+        let options = &auth.options;
+        let path = request.uri().path();
+        let params = Params::parse(request.uri().query().unwrap_or_default()).only(&["namespace"]);
         let current = if matches!(path, "/activity" | "/check") { path } else { "/" };
         let sections = [("Queues", "/"), ("Activity", "/activity"), ("Check", "/check")];
         Self {
             cluster: options.cluster_name.clone().or(options.context_name.clone()).unwrap_or_default(),
-            sections: sections.map(|(name, path)| (name, place.at(path), path == current)),
-            operator: operator::address(path, &place),
-            signs_in: door.signs_in(request.headers()),
+            sections: sections.map(|(name, path)| (name, params.url(path), path == current)),
+            operator: operator::url(path, &params),
+            handles_sign_in: auth.handles_sign_in(request.headers()),
             is_shared: options.shared,
-            by_script: request.headers().contains_key("hx-request"),
+            is_htmx_request: request.headers().contains_key("hx-request"),
         }
     }
 }
 
 #[derive(Template)]
 #[template(path = "layout.html")]
-struct Framed {
-    frame: Frame,
+struct Document {
+    layout: Layout,
     page: Page,
     user: Option<String>,
 }
 
 #[derive(Template)]
 #[template(path = "error.html")]
-struct Refusal<'a> {
+struct ErrorPage<'a> {
     title: &'a str,
     message: &'a str,
     is_login: bool,
-    frame: &'a Frame,
+    layout: &'a Layout,
 }
 
-pub fn framed(frame: Frame, mut response: Response) -> Response {
+pub fn apply_layout(layout: Layout, mut response: Response) -> Response {
     let user = response.extensions().get::<Arc<Login>>().map(|login| login.user.clone());
     let page = match (response.extensions_mut().remove::<Page>(), response.extensions().get::<Failure>()) {
         (Some(page), _) => Ok(page),
-        (None, Some(failure)) if !frame.by_script => refusal(failure, &frame),
+        (None, Some(failure)) if !layout.is_htmx_request => error_page(failure, &layout),
         _ => return response,
     };
-    (response.status(), page.and_then(|page| render(&Framed { frame, page, user }))).into_response()
+    (response.status(), page.and_then(|page| render(&Document { layout, page, user }))).into_response()
 }
 
-fn refusal(failure: &Failure, frame: &Frame) -> Result<Page, Failure> {
-    let (title, is_login) = (headline(failure.kind).1, failure.kind == FailureKind::Unauthenticated);
+fn error_page(failure: &Failure, layout: &Layout) -> Result<Page, Failure> {
+    let title = status_and_title(failure.kind).1;
+    let is_login = failure.kind == FailureKind::Unauthenticated;
     let events = if failure.kind == FailureKind::Unavailable { "/events" } else { "" };
-    Page::new(title, events.into(), &Refusal { title, message: &failure.message, is_login, frame })
+    Page::new(title, events.into(), &ErrorPage { title, message: &failure.message, is_login, layout })
 }

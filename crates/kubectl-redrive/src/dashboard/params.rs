@@ -1,10 +1,10 @@
-//! The parameters of an address or a form.
+//! The parameters of a URL or a form.
 
 #[derive(Clone, Debug, Default)]
 pub struct Params(Vec<(String, String)>);
 
 impl Params {
-    /// A field that was left empty counts as absent.
+    /// Empty fields are treated as absent.
     pub fn parse(encoded: &str) -> Self {
         Self(form_urlencoded::parse(encoded.as_bytes()).into_owned().filter(|(_, value)| !value.is_empty()).collect())
     }
@@ -39,12 +39,15 @@ impl Params {
 
     pub fn with(&self, name: &str, value: impl ToString) -> Self {
         let mut changed = self.without(&[name]);
-        changed.0.extend(Some((name.to_owned(), value.to_string())).filter(|pair| !pair.1.is_empty()));
+        let value = value.to_string();
+        if !value.is_empty() {
+            changed.0.push((name.to_owned(), value));
+        }
         changed
     }
 
-    /// The address of that path with these parameters.
-    pub fn at(&self, path: &str) -> String {
+    /// Returns `path` with these parameters as its query string.
+    pub fn url(&self, path: &str) -> String {
         match form_urlencoded::Serializer::new(String::new()).extend_pairs(&self.0).finish().as_str() {
             "" => path.into(),
             encoded => format!("{path}?{encoded}"),

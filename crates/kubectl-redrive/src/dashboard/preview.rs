@@ -1,11 +1,11 @@
-//! The page of a replay before it is started: what would happen, problems first.
+//! The page of a replay that has not started: what it would do, problems first.
 
-use super::context::Visit;
-use super::page::{Page, Part, render};
-use super::problems::{self, Told};
+use super::context::RequestContext;
+use super::page::{Fragment, Page, render};
+use super::problems::{self, ProblemView};
 use super::{actions, events, messages, view};
-use crate::api::{Right, queue, status};
-use crate::args::Letters;
+use crate::api::{Permission, QueueView, status};
+use crate::args::OffsetRange;
 use crate::failure::{Failure, unless_forbidden};
 use crate::format::text;
 use askama::Template;
@@ -13,98 +13,109 @@ use jiff::SignedDuration;
 use redrive_api::dlq_query::GroupsQuestion;
 use redrive_api::{Action, DLQReplay, DLQReplaySpec, Preview, Selection, Strategy};
 
-const SAMPLE: usize = 5;
+const SAMPLE_SIZE: usize = 5;
 
 #[derive(Template)]
 #[template(path = "preview.html")]
-struct Previewed<'a> {
-    visit: &'a Visit,
+struct PreviewPage<'a> {
+    context: &'a RequestContext,
     replay: &'a DLQReplay,
     token: &'a str,
-    /// What the button does: `Replay 12 messages to orders`.
-    deed: String,
-    dismisses: bool,
-    problems: Vec<Told>,
+    /// The label of the start button, such as `Replay 12 messages to orders`.
+    action_label: String,
+    is_dismissal: bool,
+    problems: Vec<ProblemView>,
     delay: Option<String>,
-    /// Why the button can't be used.
-    obstacle: Option<String>,
-    no_preview: Option<String>,
+    /// Why the start button is disabled.
+    disabled_reason: Option<String>,
+    preview_denial: Option<String>,
     facts: Vec<(&'static str, String)>,
     settings: [(&'static str, &'static str, String); 7],
     sample: Option<String>,
-    /// The version of the part that counts newer messages, where there may be any.
+    /// The version of the fragment that counts newer messages. `None` if there cannot be any.
     newer: Option<String>,
     start: String,
     again: String,
     commands: [String; 1],
 }
 
-pub async fn page(visit: &Visit, replay: &DLQReplay, preview: &Preview) -> Result<Page, Failure> {
-    let (cluster, spec, intent) = (&visit.cluster, &replay.spec, actions::intent(&visit.params));
-    let (name, dismisses) = (&spec.dlq_ref.name, intent == Action::Dismiss);
-    let (no_start, no_preview, no_reading, dlq) = tokio::try_join!(
-        visit.missing(Right::to(intent, spec), name),
-        visit.missing(Right::Preview, name),
-        visit.missing(Right::ReadMessages, name),
+pub async fn page(context: &RequestContext, replay: &DLQReplay, preview: &Preview) -> Result<Page, Failure> {
+    let cluster = &context.cluster;
+    let spec = &replay.spec;
+    let intent = actions::intent(&context.params);
+    let name = &spec.dlq_ref.name;
+    let is_dismissal = intent == Action::Dismiss;
+    let (start_denial, preview_denial, read_denial, queue) = tokio::try_join!(
+        context.missing_permission(Permission::for_action(intent, spec), name),
+        context.missing_permission(Permission::Preview, name),
+        context.missing_permission(Permission::ReadMessages, name),
         async { unless_forbidden(cluster.queue(name).await) }
     )?;
-    let problems = if dismisses { Vec::new() } else { problems::of(spec, preview) };
-    let newest = dlq.as_ref().and_then(|dlq| queue::backlog(dlq)?.newest_time.as_ref());
-    let sample = preview.sample.iter().take(SAMPLE).filter(|_| no_reading.is_none());
-    let flags = if dismisses { " --dismiss".into() } else { problems::as_flags(&problems) };
-    let page = Previewed {
-        visit,
+    let problems = if is_dismissal { Vec::new() } else { problems::list(spec, preview) };
+    let can_read = read_denial.is_none();
+    let newest = queue.as_ref().and_then(QueueView::newest_time);
+    let sample = preview.sample.iter().take(if can_read { SAMPLE_SIZE } else { 0 });
+    let delay = if is_dismissal { None } else { queue.as_ref().and_then(QueueView::delay_warning) };
+    let flags = if is_dismissal { " --dismiss".into() } else { problems::as_flags(&problems) };
+    let page = PreviewPage {
+        context,
         replay,
         token: &preview.token,
-        deed: match dismisses {
-            true => format!("Dismiss {} of {name}", view::messages(preview.messages)),
-            false => format!("Replay {}{}", problems::sendable(preview), view::to(&view::targets(replay))),
+        action_label: if is_dismissal {
+            format!("Dismiss {} of {name}", view::messages(preview.messages))
+        } else {
+            format!("Replay {}{}", problems::sendable(preview), view::to(&view::targets(replay)))
         },
-        dismisses,
-        obstacle: no_start.or_else(|| obstacle(preview, &problems).map(String::from)),
+        is_dismissal,
+        disabled_reason: start_denial.or_else(|| disabled_reason(preview, &problems).map(String::from)),
         problems,
-        delay: dlq.as_ref().filter(|_| !dismisses).and_then(queue::delay).map(|why| cluster.retold(&why)),
-        no_preview,
-        facts: facts(spec, preview, dismisses),
+        delay: delay.map(|warning| cluster.with_connection_flags(&warning)),
+        preview_denial,
+        facts: facts(spec, preview, is_dismissal),
         settings: settings(spec),
-        sample: messages::sample_address(
+        sample: messages::sample_url(
             &view::queue_path(&cluster.namespace, name),
-            sample.map(|one| (one.partition, one.offset)),
+            sample.map(|entry| (entry.partition, entry.offset)),
         ),
-        newer: newest
-            .filter(|time| no_reading.is_none() && **time >= preview.evaluation_time)
-            .map(|time| time.0.to_string()),
-        start: actions::address(replay, "start", intent),
-        again: actions::address(replay, "again", intent),
-        commands: [cluster.command(&format!("start {} --token {}{flags}", visit.name, preview.token))],
+        newer: newest.filter(|time| can_read && *time >= preview.evaluation_time.0).map(|time| time.to_string()),
+        start: actions::url(replay, "start", intent),
+        again: actions::url(replay, "again", intent),
+        commands: [cluster.command(&format!("start {} --token {}{flags}", context.name, preview.token))],
     };
-    Page::new(&format!("{}?", page.deed), events::of_replay(cluster, replay), &page)
+    Page::new(&format!("{}?", page.action_label), events::url_for_replay(cluster, replay), &page)
 }
 
-fn obstacle(preview: &Preview, problems: &[Told]) -> Option<&'static str> {
+fn disabled_reason(preview: &Preview, problems: &[ProblemView]) -> Option<&'static str> {
     if preview.messages == 0 {
-        return Some("No open message matches.");
+        return Some("No open messages match.");
     }
-    problems.iter().any(Told::is_dead_end).then_some("A problem has to be mended first. Then look again.")
+    problems
+        .iter()
+        .any(ProblemView::is_unresolvable)
+        .then_some("Fix the blocking problem first, then refresh the preview.")
 }
 
-fn facts(spec: &DLQReplaySpec, preview: &Preview, dismisses: bool) -> Vec<(&'static str, String)> {
-    let seen = [("Messages", view::selected(preview)), ("Looked at", view::ago(preview.taken_at.0))];
-    if dismisses {
-        let effect = "They no longer count as open, for good. They stay in Kafka until retention deletes them.";
-        return [("Effect", effect.into())].into_iter().chain(seen).collect();
+fn facts(spec: &DLQReplaySpec, preview: &Preview, is_dismissal: bool) -> Vec<(&'static str, String)> {
+    let scanned = [("Messages", view::selected(preview)), ("Previewed", view::ago(preview.taken_at.0))];
+    if is_dismissal {
+        let effect = "They permanently stop counting as open. They stay in Kafka until retention deletes them.";
+        return [("Effect", effect.into())].into_iter().chain(scanned).collect();
     }
-    let pace = i64::from(spec.messages_per_second);
-    let least = text::span(SignedDuration::from_secs((preview.messages / pace.max(1)).max(1)));
-    let consumers = preview.targets.iter().take(SAMPLE).map(|to| format!("{} reading {}", to.live_consumers, to.topic));
+    let rate = i64::from(spec.messages_per_second);
+    let min_duration = text::duration(SignedDuration::from_secs((preview.messages / rate.max(1)).max(1)));
+    let consumers = preview
+        .targets
+        .iter()
+        .take(SAMPLE_SIZE)
+        .map(|target| format!("{} reading {}", target.live_consumers, target.topic));
     let sending = [
         ("Steps", steps(spec, preview.messages)),
-        ("Pace", format!("{} a second at most, so about {least} or longer", text::number(pace))),
+        ("Rate", format!("Up to {} per second, so about {min_duration} or longer", text::number(rate))),
         ("Consumers", consumers.collect::<Vec<_>>().join(", ")),
-        ("May get them too", spec.allow_other_readers.join(", ")),
-        ("Paused", if spec.suspend { "It starts paused, until somebody resumes it." } else { "" }.into()),
+        ("Other allowed groups", spec.allow_other_readers.join(", ")),
+        ("Paused", if spec.suspend { "The replay starts paused and must be resumed." } else { "" }.into()),
     ];
-    sending.into_iter().chain(seen).collect()
+    sending.into_iter().chain(scanned).collect()
 }
 
 fn steps(spec: &DLQReplaySpec, messages: i64) -> String {
@@ -114,20 +125,21 @@ fn steps(spec: &DLQReplaySpec, messages: i64) -> String {
         [_, second, third, _] => format!("{second}, {third} and so on"),
         [_, rest @ ..] => rest.join(" and "),
     };
-    format!("{} first, then {then}. If one comes back, nothing more is sent.", sizes[0])
+    format!("{} first, then {then}. If a message returns, nothing more is sent.", sizes[0])
 }
 
-/// The fields of "Send differently": name, label, value.
+/// Returns the name, label and value of each field under "Replay settings".
 fn settings(spec: &DLQReplaySpec) -> [(&'static str, &'static str, String); 7] {
-    let (target, limit) = (spec.target.clone().unwrap_or_default(), spec.selection.as_ref().and_then(|of| of.limit));
+    let target = spec.target.clone().unwrap_or_default();
+    let limit = spec.selection.as_ref().and_then(|selection| selection.limit);
     [
-        ("to", "To another topic", target.topic.unwrap_or_default()),
-        ("group", "Group that reads it", target.group_id.unwrap_or_default()),
-        ("limit", "Only this many", limit.map(|limit| limit.to_string()).unwrap_or_default()),
-        ("pace", "Messages a second", spec.messages_per_second.to_string()),
+        ("to", "Target topic", target.topic.unwrap_or_default()),
+        ("group", "Target share group", target.group_id.unwrap_or_default()),
+        ("limit", "Message limit", limit.map(|limit| limit.to_string()).unwrap_or_default()),
+        ("pace", "Messages per second", spec.messages_per_second.to_string()),
         ("first-step", "First step", spec.canary.initial_step_size.to_string()),
         ("max-step", "Largest step", spec.canary.max_step_size.to_string()),
-        ("step-timeout", "Time for a step", format!("{}s", spec.canary.step_timeout_seconds)),
+        ("step-timeout", "Step timeout", format!("{}s", spec.canary.step_timeout_seconds)),
     ]
 }
 
@@ -140,15 +152,19 @@ struct Newer {
     count: Option<String>,
 }
 
-/// How many messages match that the preview has not seen.
-pub async fn newer(visit: Visit) -> Part {
-    let replay = visit.cluster.replay(&visit.name).await?;
-    let bounds = status::preview(&replay).into_iter().flat_map(|preview| &preview.bounds).filter(|of| of.until > 0);
-    let seen = bounds.map(|of| Letters { partition: of.partition, first: 0, last: of.until - 1 }.ranges()).collect();
+/// Counts the matching messages that arrived after the preview.
+pub async fn newer(context: RequestContext) -> Fragment {
+    let replay = context.cluster.replay(&context.name).await?;
+    let bounds =
+        status::preview(&replay).into_iter().flat_map(|preview| &preview.bounds).filter(|bound| bound.until > 0);
+    let scanned = bounds
+        .map(|bound| OffsetRange { partition: bound.partition, first: 0, last: bound.until - 1 }.ranges())
+        .collect();
     let selection =
-        Selection { exclude_offsets: seen, limit: None, ..replay.spec.selection.clone().unwrap_or_default() };
+        Selection { exclude_offsets: scanned, limit: None, ..replay.spec.selection.clone().unwrap_or_default() };
     let question = GroupsQuestion { selection: Some(selection), ..GroupsQuestion::default() };
-    let asked = visit.cluster.pages(&replay.spec.dlq_ref.name, question).await?;
-    let (count, more) = (asked.answer.unwrap_or_default().messages, asked.cursor.map_or("", |_| " or more"));
+    let result = context.cluster.query_pages(&replay.spec.dlq_ref.name, question).await?;
+    let count = result.answer.unwrap_or_default().messages;
+    let more = result.cursor.map_or("", |_| " or more");
     render(&Newer { count: (count > 0).then(|| text::number(count.cast_signed()) + more) })
 }

@@ -1,32 +1,30 @@
-//! The first page: all queues, the worst first.
+//! The start page: all queues, most urgent first.
 
 use super::charts::{Bar, Trend};
-use super::context::{Visible, Visit};
+use super::context::{RequestContext, VisibleObjects};
 use super::events;
-use super::health::{self, Standing};
+use super::health::{self, Health};
 use super::page::Page;
 use super::params::Params;
 use super::view::{self, Pager, Tone};
-use crate::api::{queue, status};
+use crate::api::{QueueView, groups_without_dlq, status};
 use crate::failure::Failure;
 use crate::format::text;
 use askama::Template;
 use jiff::Timestamp;
-use kube::ResourceExt;
-use redrive_api::{DLQReplay, ShareGroupDLQ, clip};
-use std::collections::BTreeSet;
+use redrive_api::{DLQReplay, clip};
 
-const LONGEST_DETAIL: usize = 200;
-const NAMED_GROUPS: usize = 20;
+const MAX_DETAIL_LENGTH: usize = 200;
+const MAX_LISTED_GROUPS: usize = 20;
 
 #[derive(Template)]
 #[template(path = "queues.html")]
-struct Queues {
+struct QueuesPage {
     title: String,
-    /// None: all.
+    /// `None` means all namespaces.
     namespaces: Option<String>,
     params: Params,
-    parts: Vec<(Tone, &'static str, Vec<Row>)>,
+    sections: Vec<(Tone, &'static str, Vec<Row>)>,
     pager: Pager,
     flags: String,
     /// Share groups without a dead-letter topic.
@@ -48,81 +46,82 @@ struct Row {
     expiry: String,
 }
 
-type Judged<'a> = (Standing, &'a ShareGroupDLQ, Option<&'a DLQReplay>);
+type RankedQueue<'a> = (Health, &'a QueueView, Option<&'a DLQReplay>);
 
-pub async fn page(visit: Visit) -> Result<Page, Failure> {
-    let (visible, now) = (visit.visible().await?, Timestamp::now());
-    let found = worst_first(&visible, visit.params.text("find"), now);
-    let title = title(&found, &visible);
-    let (shown, pager) = view::paged(found, &visit.params, "/");
-    let part = |alike: &[Judged<'_>]| {
-        let (tone, heading) = alike[0].0.heading();
-        (tone, heading, alike.iter().map(|judged| row(*judged, now)).collect())
+pub async fn page(context: RequestContext) -> Result<Page, Failure> {
+    let visible = context.visible().await?;
+    let now = Timestamp::now();
+    let ranked = rank_queues(&visible, context.params.text("find"), now);
+    let title = title(&ranked, &visible);
+    let (shown, pager) = view::paged(ranked, &context.params, "/");
+    let section = |queues: &[RankedQueue<'_>]| {
+        let (tone, heading) = queues[0].0.heading();
+        (tone, heading, queues.iter().map(|ranked| row(*ranked, now)).collect())
     };
-    let page = Queues {
+    let page = QueuesPage {
         title,
         namespaces: visible.namespaces.as_ref().map(|names| names.join(", ")),
-        params: visit.params,
-        parts: shown.chunk_by(|a, b| a.0.heading() == b.0.heading()).map(part).collect(),
+        params: context.params,
+        sections: shown.chunk_by(|a, b| a.0.heading() == b.0.heading()).map(section).collect(),
         pager,
-        flags: visit.cluster.flags,
+        flags: context.cluster.flags,
         unprotected: unprotected(&visible.queues),
     };
-    Page::new(&page.title, events::of_all(&visible), &page)
+    Page::new(&page.title, events::url_for_all(&visible), &page)
 }
 
-fn worst_first<'a>(visible: &'a Visible, find: &str, now: Timestamp) -> Vec<Judged<'a>> {
-    let is_found = |dlq: &&ShareGroupDLQ| {
-        view::finds(find, &[&format!("{}/{}", dlq.namespace().unwrap_or_default(), dlq.name_any()), &dlq.spec.group_id])
+fn rank_queues<'a>(visible: &'a VisibleObjects, find: &str, now: Timestamp) -> Vec<RankedQueue<'a>> {
+    let is_match = |queue: &&QueueView| {
+        view::matches_search(find, &[&format!("{}/{}", queue.namespace(), queue.name()), queue.group_id()])
     };
-    let judge = |dlq| {
-        let replay = queue::replays(dlq, &visible.replays).first().copied();
-        (Standing::of(dlq, replay, now), dlq, replay)
+    let rank = |queue: &'a QueueView| {
+        let replay = queue.latest_replay(&visible.replays);
+        (Health::assess(queue, replay, now), queue, replay)
     };
-    let mut found: Vec<_> = visible.queues.iter().filter(is_found).map(judge).collect();
-    found.sort_by_cached_key(|(standing, dlq, _)| (*standing, queue::urgency(dlq)));
-    found
+    let mut ranked: Vec<_> = visible.queues.iter().filter(is_match).map(rank).collect();
+    ranked.sort_by_cached_key(|(health, queue, _)| (*health, queue.urgency()));
+    ranked
 }
 
-fn title(found: &[Judged<'_>], visible: &Visible) -> String {
-    match found.iter().filter(|(standing, ..)| standing.heading().0 == Tone::Needs).count() {
-        0 if visible.namespaces.as_ref().is_some_and(Vec::is_empty) => "Name your namespace".into(),
+fn title(ranked: &[RankedQueue<'_>], visible: &VisibleObjects) -> String {
+    match ranked.iter().filter(|(health, ..)| health.heading().0 == Tone::Attention).count() {
+        0 if visible.namespaces.as_ref().is_some_and(Vec::is_empty) => "Enter your namespace".into(),
         0 if visible.queues.is_empty() => "No queues yet".into(),
-        0 if found.is_empty() => "No queue matches".into(),
-        0 if found.iter().any(|(standing, ..)| *standing == Standing::Open) => "Nothing is urgent".into(),
-        0 => "Nothing needs you".into(),
-        1 => "1 queue needs you".into(),
-        many => format!("{} queues need you", text::number(many as i64)),
+        0 if ranked.is_empty() => "No queues match".into(),
+        0 if ranked.iter().any(|(health, ..)| *health == Health::Open) => "Nothing is urgent".into(),
+        0 => "Nothing needs attention".into(),
+        1 => "1 queue needs attention".into(),
+        many => format!("{} queues need attention", text::number(many as i64)),
     }
 }
 
-fn row((standing, dlq, replay): Judged<'_>, now: Timestamp) -> Row {
-    let (name, namespace, backlog) = (dlq.name_any(), dlq.namespace().unwrap_or_default(), queue::backlog(dlq));
-    let (lead, detail) = standing.words(dlq, replay, now);
-    let running = replay.filter(|_| matches!(standing, Standing::Replaying | Standing::Held));
+fn row((health, queue, replay): RankedQueue<'_>, now: Timestamp) -> Row {
+    let backlog = queue.backlog();
+    let (lead, detail) = health.describe(queue, replay, now);
+    let running = if matches!(health, Health::Replaying | Health::ReplayHeld) { replay } else { None };
     let new = backlog.and_then(|backlog| backlog.last_hour).filter(|count| *count > 0);
-    let oldest = backlog.and_then(|backlog| backlog.oldest_open_time.as_ref());
     Row {
-        id: dlq.uid().unwrap_or_default(),
-        link: running.map_or_else(|| view::queue_path(&namespace, &name), view::replay_path),
-        name,
-        namespace,
+        id: queue.uid().into(),
+        link: running.map_or_else(|| view::queue_path(queue.namespace(), queue.name()), view::replay_path),
+        name: queue.name().into(),
+        namespace: queue.namespace().into(),
         lead,
-        detail: clip(&detail, LONGEST_DETAIL),
-        bar: running
-            .map(status::progress)
-            .map(|of| Bar::new(of.selected, of.sent, of.settled, of.returned, of.selected)),
-        open: queue::open(dlq).map_or("?".into(), text::number),
+        detail: clip(&detail, MAX_DETAIL_LENGTH),
+        bar: running.map(status::progress).map(|progress| {
+            Bar::new(progress.selected, progress.sent, progress.settled, progress.returned, progress.selected)
+        }),
+        open: queue.open_count().map_or("?".into(), text::number),
         last_hour: new.map(|count| format!("+{}", text::number(count))).unwrap_or_default(),
-        trend: backlog.filter(|of| of.not_replayed.is_some()).and_then(|of| Trend::new(&of.trend, now)),
-        oldest: oldest.map(|time| text::span(now.duration_since(time.0))).unwrap_or_default(),
-        expiry: health::expiry(dlq, now),
+        trend: backlog
+            .filter(|backlog| backlog.not_replayed.is_some())
+            .and_then(|backlog| Trend::new(&backlog.trend, now)),
+        oldest: queue.oldest_open_time().map(|time| text::duration(now.duration_since(time))).unwrap_or_default(),
+        expiry: health::expiry(queue, now),
     }
 }
 
-fn unprotected(queues: &[ShareGroupDLQ]) -> String {
-    let brokers = queues.iter().filter_map(|dlq| dlq.status.as_ref()?.broker.as_ref());
-    let groups: BTreeSet<&str> = brokers.flat_map(|broker| &broker.groups_without_dlq).map(String::as_str).collect();
-    let more = (groups.len() >= NAMED_GROUPS).then_some("…");
-    groups.into_iter().take(NAMED_GROUPS).chain(more).collect::<Vec<_>>().join(", ")
+fn unprotected(queues: &[QueueView]) -> String {
+    let groups = groups_without_dlq(queues);
+    let more = (groups.len() >= MAX_LISTED_GROUPS).then_some("…");
+    groups.into_iter().take(MAX_LISTED_GROUPS).chain(more).collect::<Vec<_>>().join(", ")
 }

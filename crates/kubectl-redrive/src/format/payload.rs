@@ -1,51 +1,56 @@
-//! The bytes of a message, for reading.
+//! Formats keys, values and headers for display.
 
-const BYTES_A_LINE: usize = 16;
-/// Deeper levels are not indented further, so that the text stays near the size of the payload.
-const DEEPEST: usize = 20;
+use super::text::sanitize;
 
-/// The bytes as text, unless they are binary. `is_cut`: the last character may be incomplete.
-pub fn text(bytes: &[u8], is_cut: bool) -> Option<&str> {
+const BYTES_PER_LINE: usize = 16;
+/// Indentation is capped so that deep nesting cannot make the output much larger than the payload.
+const MAX_INDENT_DEPTH: usize = 20;
+
+/// Returns the bytes as text, or `None` if they are binary. If `is_truncated`, the last character may be incomplete.
+pub fn text(bytes: &[u8], is_truncated: bool) -> Option<&str> {
     let text = match str::from_utf8(bytes) {
-        Err(error) if is_cut && error.error_len().is_none() => str::from_utf8(&bytes[..error.valid_up_to()]),
-        whole => whole,
+        Err(error) if is_truncated && error.error_len().is_none() => str::from_utf8(&bytes[..error.valid_up_to()]),
+        result => result,
     };
     text.ok().filter(|text| !text.contains(|c| c < '\x07'))
 }
 
-/// On one line: text as it is, anything else as `0x` and hexadecimal digits.
-pub fn line(bytes: &[u8], is_cut: bool) -> String {
-    let shown = text(bytes, is_cut).map_or_else(|| format!("0x{}", digits(bytes, "")), crate::format::text::harmless);
-    if is_cut { shown + "…" } else { shown }
+/// Formats the bytes on one line: text as is, binary data as `0x` and hex digits.
+pub fn line(bytes: &[u8], is_truncated: bool) -> String {
+    let shown = text(bytes, is_truncated).map_or_else(|| format!("0x{}", hex_digits(bytes, "")), sanitize);
+    if is_truncated { shown + "…" } else { shown }
 }
 
-/// JSON indented, other text as it is, anything else as [`hex`].
+/// Indents JSON, leaves other text as is, and formats binary data with [`hex`].
 pub fn pretty(bytes: &[u8]) -> String {
     match text(bytes, false) {
-        Some(json) if serde_json::from_str::<serde::de::IgnoredAny>(json).is_ok() => indented(json),
+        Some(json) if serde_json::from_str::<serde::de::IgnoredAny>(json).is_ok() => indent_json(json),
         Some(text) => text.into(),
         None => hex(bytes),
     }
 }
 
-/// Offsets, bytes and their letters.
+/// Formats a hex dump with offsets and an ASCII column.
 pub fn hex(bytes: &[u8]) -> String {
-    let letter = |byte: &u8| if matches!(byte, b' '..=b'~') { char::from(*byte) } else { '.' };
+    let to_ascii = |byte: &u8| if matches!(byte, b' '..=b'~') { char::from(*byte) } else { '.' };
     let line = |(index, bytes): (usize, &[u8])| {
-        let letters: String = bytes.iter().map(letter).collect();
-        format!("{:08x}  {:<47}  {letters}", index * BYTES_A_LINE, digits(bytes, " "))
+        let ascii: String = bytes.iter().map(to_ascii).collect();
+        format!("{:08x}  {:<47}  {ascii}", index * BYTES_PER_LINE, hex_digits(bytes, " "))
     };
-    bytes.chunks(BYTES_A_LINE).enumerate().map(line).collect::<Vec<_>>().join("\n")
+    bytes.chunks(BYTES_PER_LINE).enumerate().map(line).collect::<Vec<_>>().join("\n")
 }
 
-fn digits(bytes: &[u8], between: &str) -> String {
-    bytes.iter().map(|byte| format!("{byte:02x}")).collect::<Vec<_>>().join(between)
+fn hex_digits(bytes: &[u8], separator: &str) -> String {
+    bytes.iter().map(|byte| format!("{byte:02x}")).collect::<Vec<_>>().join(separator)
 }
 
-/// Changes white space only. Parsing and printing would round numbers and drop repeated keys, and either may be the very fault.
-fn indented(json: &str) -> String {
-    let (mut out, mut depth, mut chars) = (String::new(), 0, json.chars());
-    let new_line = |depth: usize| format!("\n{}", "  ".repeat(depth.min(DEEPEST)));
+/// Changes only whitespace. Reserializing would round numbers and drop duplicate keys, and either may be what broke the
+/// consumer.
+fn indent_json(json: &str) -> String {
+    let mut out = String::new();
+    let mut depth = 0;
+    let mut chars = json.chars();
+    let new_line = |depth: usize| format!("\n{}", "  ".repeat(depth.min(MAX_INDENT_DEPTH)));
     while let Some(c) = chars.next() {
         let is_first = out.ends_with(['{', '[']);
         match c {
@@ -88,13 +93,13 @@ mod tests {
     use serde_json::Value;
 
     #[test]
-    fn json_keeps_its_numbers_its_order_and_its_repeated_keys() {
+    fn pretty_preserves_numbers_order_and_duplicate_keys() {
         let shown = pretty(br#"{"z":12.50, "z":123456789012345678901234,"a":[ ]}"#);
         assert_eq!(shown, "{\n  \"z\": 12.50,\n  \"z\": 123456789012345678901234,\n  \"a\": []\n}");
     }
 
     #[test]
-    fn text_cut_within_a_character_is_still_text() {
+    fn truncated_utf8_is_text() {
         assert_eq!([line(b"M\xc3", true), line(b"M\xc3", false), line(b"\0a", false)], ["M…", "0x4dc3", "0x0061"]);
     }
 
@@ -110,7 +115,7 @@ mod tests {
     proptest! {
         #![proptest_config(ProptestConfig { rng_seed: RngSeed::Fixed(1), ..ProptestConfig::default() })]
         #[test]
-        fn json_is_indented_as_serde_does_it(json in any_json()) {
+        fn indentation_matches_serde(json in any_json()) {
             prop_assert_eq!(pretty(json.to_string().as_bytes()), format!("{json:#}"));
         }
     }

@@ -1,13 +1,13 @@
 //! One-line summaries of a replay.
 
-use super::text::{counted, number};
-use crate::api::status::{conditions, is_heard, progress};
+use super::text::{number, plural};
+use crate::api::status::{conditions, is_observed, progress};
 use redrive_api::dlq_query::Activity;
 use redrive_api::outcome::Reason;
 use redrive_api::{DLQReplay, Progress, conditions};
 
-/// `70 of 408 sent, 54 done, none came back`, and whatever else became of any.
-pub fn tally(progress: &Progress) -> String {
+/// Formats progress as `70 of 408 sent, 54 done, none returned`, followed by any other nonzero counts.
+pub fn counts(progress: &Progress) -> String {
     let [selected, sent, settled] = [progress.selected, progress.sent, progress.settled].map(number);
     let returned = if progress.returned == 0 { "none".into() } else { number(progress.returned) };
     let others = [
@@ -16,58 +16,63 @@ pub fn tally(progress: &Progress) -> String {
         (progress.expired, "deleted before they were done"),
     ];
     let others =
-        others.iter().filter(|(count, _)| *count > 0).map(|(count, what)| format!("{} {what}", number(*count)));
-    let main = format!("{sent} of {selected} sent, {settled} done, {returned} came back");
+        others.iter().filter(|(count, _)| *count > 0).map(|(count, label)| format!("{} {label}", number(*count)));
+    let main = format!("{sent} of {selected} sent, {settled} done, {returned} returned");
     [main].into_iter().chain(others).collect::<Vec<_>>().join(", ")
 }
 
-/// A few words, for a list.
+/// Summarizes a replay in a few words, for a table cell.
 pub fn brief(replay: &DLQReplay) -> String {
-    match conditions::find(conditions(replay), conditions::SUCCEEDED).filter(|_| is_heard(replay)) {
-        Some(told) => in_brief(&told.reason, &progress(replay)),
-        None => "waits for the operator".into(),
+    match conditions::find(conditions(replay), conditions::SUCCEEDED) {
+        Some(condition) if is_observed(replay) => describe(&condition.reason, &progress(replay)),
+        _ => "waiting for the operator".into(),
     }
 }
 
-/// The same of an entry of the ledger.
-pub fn brief_activity(activity: &Activity) -> String {
+/// Like [`brief`], for a ledger entry.
+pub fn brief_from_ledger(activity: &Activity) -> String {
     let [selected, sent, dismissed] = [activity.selected, activity.sent, activity.dismissed].map(u64::cast_signed);
     let Some(end) = &activity.end else {
         return format!("not ended, {} of {}", number(sent + dismissed), number(selected));
     };
     let returned = end.counts.get("returned").map_or(0, |count| count.cast_signed());
-    // The ledger has the figures of the moment when it stopped.
+    // The ledger holds the counts from when the replay stopped, so more messages may have returned since.
     let settled = end.counts.get("settled").map_or(0, |count| count.cast_signed());
     if returned > 0 && returned + settled < sent {
-        return format!("stopped, {} or more came back", number(returned));
+        return format!("stopped, {} or more returned", number(returned));
     }
-    in_brief(&end.reason, &Progress { selected, sent, returned, dismissed: Some(dismissed), ..Progress::default() })
+    describe(&end.reason, &Progress { selected, sent, returned, dismissed: Some(dismissed), ..Progress::default() })
 }
 
-fn in_brief(reason: &str, progress: &Progress) -> String {
-    let part = format!("{} of {}", number(progress.sent), number(progress.selected));
+/// Converts a summary to the stable wording of `outcome` in `log -o json`, which scripts may match.
+pub fn json_outcome(brief: &str) -> String {
+    brief.replace(" returned", " came back").replace("waiting for ", "waits for ").replace("canceled", "cancelled")
+}
+
+fn describe(reason: &str, progress: &Progress) -> String {
+    let fraction = format!("{} of {}", number(progress.sent), number(progress.selected));
     match reason.parse() {
-        Ok(_) if progress.returned > 0 => format!("stopped, {} came back", number(progress.returned)),
+        Ok(_) if progress.returned > 0 => format!("stopped, {} returned", number(progress.returned)),
         Ok(_) if progress.expired > 0 => format!("stopped, {} expired", number(progress.expired)),
         Ok(Reason::Expired) => "stopped, some expired".into(),
-        Ok(Reason::AwaitingReplay) => format!("preview of {}", counted(progress.selected, "message")),
+        Ok(Reason::AwaitingReplay) => format!("preview of {}", plural(progress.selected, "message")),
         Ok(Reason::AllSettled) if progress.sent == progress.selected => format!("all {} done", number(progress.sent)),
         Ok(Reason::AllSettled) => {
             format!("{} done, {} skipped", number(progress.sent), number(progress.selected - progress.sent))
         }
         Ok(Reason::Dismissed) => format!("{} dismissed", number(progress.dismissed.unwrap_or_default())),
-        Ok(known) if progress.sent == 0 => word(known).into(),
-        Ok(known) => format!("{}, {part} sent", word(known)),
-        Err(_) => format!("{reason}, {part} sent"),
+        Ok(reason) if progress.sent == 0 => reason_label(reason).into(),
+        Ok(reason) => format!("{}, {fraction} sent", reason_label(reason)),
+        Err(_) => format!("{reason}, {fraction} sent"),
     }
 }
 
-pub fn word(reason: Reason) -> &'static str {
+pub fn reason_label(reason: Reason) -> &'static str {
     match reason {
         Reason::Previewing => "starting",
-        Reason::WaitingForDLQ | Reason::DLQNotReady => "waits for the queue",
-        Reason::WaitingForReplay => "waits for another replay",
-        Reason::KafkaUnreachable => "waits for Kafka",
+        Reason::WaitingForDLQ | Reason::DLQNotReady => "waiting for the queue",
+        Reason::WaitingForReplay => "waiting for another replay",
+        Reason::KafkaUnreachable => "waiting for Kafka",
         Reason::Dismissing => "dismissing",
         Reason::Recovering => "recovering",
         Reason::AwaitingReplay => "not started",
@@ -76,10 +81,25 @@ pub fn word(reason: Reason) -> &'static str {
         Reason::SentWithoutCheck => "unchecked",
         Reason::NothingSelected | Reason::AlreadyReplayed => "nothing to do",
         Reason::Dismissed => "dismissed",
-        Reason::Cancelled => "cancelled",
+        Reason::Cancelled => "canceled",
         Reason::Interrupted => "interrupted",
         Reason::Blocked => "blocked",
         other if other.is_final() => "stopped",
         _ => "running",
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn json_outcome_is_stable() {
+        let outcome = |reason, returned| {
+            json_outcome(&describe(reason, &Progress { selected: 9, sent: 5, returned, ..Progress::default() }))
+        };
+        assert_eq!(outcome("MessagesReturned", 2), "stopped, 2 came back");
+        assert_eq!(outcome("KafkaUnreachable", 0), "waits for Kafka, 5 of 9 sent");
+        assert_eq!(outcome("Cancelled", 0), "cancelled, 5 of 9 sent");
     }
 }

@@ -1,4 +1,4 @@
-//! All that is printed passes through here, so that no text of others can steer the terminal.
+//! Terminal output. Commands print through this module so that untrusted text cannot inject escape sequences.
 
 mod page;
 mod table;
@@ -11,8 +11,8 @@ use std::env;
 use std::io::{self, ErrorKind, IsTerminal, Write, stderr, stdin, stdout};
 use unicode_width::UnicodeWidthStr;
 
-/// Columns that are used at most.
-const WIDEST: usize = 100;
+/// Output is wrapped at this many columns even in a wider terminal.
+const MAX_WIDTH: usize = 100;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Stream {
@@ -28,37 +28,40 @@ impl Stream {
         }
     }
 
-    pub fn can_draw(self) -> bool {
+    pub fn can_redraw(self) -> bool {
         self.is_terminal() && env::var_os("TERM").is_none_or(|term| term != "dumb")
     }
 
-    /// Columns and rows.
+    /// Returns the terminal size as columns and rows.
     fn size(self) -> (usize, usize) {
         let size = match self {
             Self::Out => terminal_size::terminal_size_of(stdout()),
             Self::Err => terminal_size::terminal_size_of(stderr()),
         };
-        size.map_or((WIDEST, usize::MAX), |(columns, rows)| (columns.0.into(), rows.0.into()))
+        size.map_or((MAX_WIDTH, usize::MAX), |(columns, rows)| (columns.0.into(), rows.0.into()))
     }
 
     pub fn show(self, page: &Page) -> Result<(), Failure> {
-        self.write(self.painted(&self.lines(page)).as_bytes())
+        self.write(self.colorize(&self.lines(page)).as_bytes())
     }
 
     fn lines(self, page: &Page) -> Vec<(Tone, String)> {
-        page.lines(self.size().0.min(WIDEST))
+        page.lines(self.size().0.min(MAX_WIDTH))
     }
 
-    fn painted(self, lines: &[(Tone, String)]) -> String {
-        let has_colour = self.can_draw() && env::var_os("NO_COLOR").is_none_or(|value| value.is_empty());
-        let painted = |(tone, line): &(Tone, String)| match has_colour && *tone != Tone::Plain {
-            true => format!("\x1b[{}m{line}\x1b[0m\n", *tone as u8),
-            false => format!("{line}\n"),
+    fn colorize(self, lines: &[(Tone, String)]) -> String {
+        let has_color = self.can_redraw() && env::var_os("NO_COLOR").is_none_or(|value| value.is_empty());
+        let colorize = |(tone, line): &(Tone, String)| {
+            if has_color && *tone != Tone::Plain {
+                format!("\x1b[{}m{line}\x1b[0m\n", *tone as u8)
+            } else {
+                format!("{line}\n")
+            }
         };
-        lines.iter().map(painted).collect()
+        lines.iter().map(colorize).collect()
     }
 
-    /// Unchecked. A reader that has had enough, like `head`, is no error.
+    /// Writes the bytes without sanitizing them. A closed pipe, as with `head`, is not an error.
     pub fn write(self, bytes: &[u8]) -> Result<(), Failure> {
         let written = match self {
             Self::Out => stdout().write_all(bytes).and_then(|()| stdout().flush()),
@@ -66,27 +69,27 @@ impl Stream {
         };
         match written {
             Err(error) if error.kind() != ErrorKind::BrokenPipe => {
-                Err(Failure::new(format!("Could not print: {error}")))
+                Err(Failure::new(format!("Could not write output: {error}")))
             }
             _ => Ok(()),
         }
     }
 }
 
-/// A page that takes the place of the one before it. Without a terminal it is printed below it.
-pub struct Live {
+/// Redraws a page in place. Without a terminal, each new version is printed below the previous one.
+pub struct LiveView {
     stream: Stream,
     shown: Vec<(Tone, String)>,
 }
 
-impl Live {
+impl LiveView {
     pub fn on(stream: Stream) -> Self {
         Self { stream, shown: Vec::new() }
     }
 
     pub fn show(&mut self, page: &Page) -> Result<(), Failure> {
         let mut lines = self.stream.lines(page);
-        // What has scrolled away can't be drawn over.
+        // Lines that scroll off the screen cannot be redrawn.
         while self.rows(&lines) >= self.stream.size().1 && !lines.is_empty() {
             lines.remove(0);
         }
@@ -94,9 +97,9 @@ impl Live {
             return Ok(());
         }
         let rows = self.rows(&self.shown);
-        let erase = if rows > 0 && self.stream.can_draw() { format!("\r\x1b[{rows}A\x1b[J") } else { String::new() };
+        let erase = if rows > 0 && self.stream.can_redraw() { format!("\r\x1b[{rows}A\x1b[J") } else { String::new() };
         self.shown = lines;
-        self.stream.write((erase + &self.stream.painted(&self.shown)).as_bytes())
+        self.stream.write((erase + &self.stream.colorize(&self.shown)).as_bytes())
     }
 
     pub fn clear(&mut self) -> Result<(), Failure> {
@@ -109,17 +112,20 @@ impl Live {
     }
 }
 
-/// Whether the user says yes.
+/// Prompts the user and returns whether the answer is yes.
 pub async fn confirm(stream: Stream, question: &str) -> Result<bool, Failure> {
     if !stdin().is_terminal() || !stream.is_terminal() {
-        return Err(Failure::new("Nothing was changed: there is no terminal to ask on. Add --yes to go ahead."));
+        return Err(Failure::new(
+            "Nothing was changed: there is no terminal for the confirmation prompt. Add --yes to skip it.",
+        ));
     }
-    let asked = stream.painted(&stream.lines(Page::new().text(format!("{question} [y/N]"))));
-    stream.write(format!("{} ", asked.trim_end()).as_bytes())?;
-    // Not on a thread of tokio's, which would keep the program from ending after Ctrl-C.
-    let (answer, answered) = tokio::sync::oneshot::channel();
-    std::thread::spawn(|| answer.send(stdin().lines().next().transpose()));
-    let line = answered.await.map_err(io::Error::other).flatten();
-    let line = line.map_err(|error| Failure::new(format!("Nothing was changed: the answer can't be read: {error}")))?;
+    let prompt = stream.colorize(&stream.lines(Page::new().text(format!("{question} [y/N]"))));
+    stream.write(format!("{} ", prompt.trim_end()).as_bytes())?;
+    // A blocking tokio task would keep the process from exiting after Ctrl-C, so this uses a plain thread.
+    let (sender, receiver) = tokio::sync::oneshot::channel();
+    std::thread::spawn(|| sender.send(stdin().lines().next().transpose()));
+    let line = receiver.await.map_err(io::Error::other).flatten();
+    let line =
+        line.map_err(|error| Failure::new(format!("Nothing was changed: could not read your answer: {error}")))?;
     Ok(matches!(line.unwrap_or_default().trim().to_lowercase().as_str(), "y" | "yes"))
 }

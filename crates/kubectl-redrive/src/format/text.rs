@@ -1,21 +1,21 @@
-//! Small pieces of text: ages, numbers, and what others have written.
+//! Formats durations, numbers and untrusted text.
 
 use jiff::{SignedDuration, Timestamp};
 use redrive_api::Cause;
 
-/// For a column, as kubectl writes it: `12m`.
+/// Formats an age for a table column, as kubectl does: `12m`.
 pub fn age(time: Timestamp, now: Timestamp) -> String {
     let (count, unit) = largest_unit(now.duration_since(time));
     format!("{count}{}", &unit[..1])
 }
 
-/// For a sentence: `12 min ago`.
+/// Formats an age for a sentence: `12 min ago`.
 pub fn ago(time: Timestamp, now: Timestamp) -> String {
-    format!("{} ago", span(now.duration_since(time)))
+    format!("{} ago", duration(now.duration_since(time)))
 }
 
-/// `12 min`.
-pub fn span(time: SignedDuration) -> String {
+/// Formats a duration with a single unit: `12 min`.
+pub fn duration(time: SignedDuration) -> String {
     let (count, unit) = largest_unit(time);
     format!("{count} {unit}")
 }
@@ -29,7 +29,7 @@ fn largest_unit(time: SignedDuration) -> (i64, &'static str) {
     }
 }
 
-/// `1,204`.
+/// Formats a number with thousands separators: `1,204`.
 pub fn number(count: i64) -> String {
     match count / 1000 {
         0 => count.to_string(),
@@ -37,12 +37,12 @@ pub fn number(count: i64) -> String {
     }
 }
 
-/// `1 message`, `1,204 messages`.
-pub fn counted(count: i64, what: &str) -> String {
-    format!("{} {what}{}", number(count), if count == 1 { "" } else { "s" })
+/// Formats a count with its noun: `1 message`, `1,204 messages`.
+pub fn plural(count: i64, noun: &str) -> String {
+    format!("{} {noun}{}", number(count), if count == 1 { "" } else { "s" })
 }
 
-/// As `--cause` takes it.
+/// Returns the cause as `--cause` spells it.
 pub fn cause(cause: Cause) -> &'static str {
     match cause {
         Cause::Rejected => "rejected",
@@ -51,7 +51,7 @@ pub fn cause(cause: Cause) -> &'static str {
     }
 }
 
-/// A message of the operator, with a capital letter unless it begins with the name of a field or an object.
+/// Capitalizes an operator message, unless it starts with a field or object name.
 pub fn sentence(message: &str) -> String {
     let is_word = message.split([' ', ':', ',']).next().is_some_and(|word| word.chars().all(char::is_lowercase));
     match message.split_at_checked(1) {
@@ -60,30 +60,33 @@ pub fn sentence(message: &str) -> String {
     }
 }
 
-/// Text of others on one line, with nothing in it that steers a terminal.
-pub fn harmless(text: &str) -> String {
-    text.replace(['\n', '\r', '\t'], " ").replace(steers, "·")
+/// Puts untrusted text on one line and replaces characters that could control a terminal.
+pub fn sanitize(text: &str) -> String {
+    text.replace(['\n', '\r', '\t'], " ").replace(is_unsafe_char, "·")
 }
 
-/// Control characters, and the marks that turn the direction of the text after them.
-pub fn steers(c: char) -> bool {
+/// Matches control characters and Unicode bidirectional formatting characters.
+pub fn is_unsafe_char(c: char) -> bool {
     c.is_control()
         || matches!(c, '\u{61c}' | '\u{200e}' | '\u{200f}' | '\u{2028}'..='\u{202e}' | '\u{2066}'..='\u{2069}')
 }
 
-/// As a shell takes it for one word.
-pub fn quoted(word: &str) -> String {
+/// Quotes a word for a POSIX shell if necessary.
+pub fn shell_quote(word: &str) -> String {
     let is_plain = |c: char| c.is_ascii_alphanumeric() || "-_./:@=,+".contains(c);
-    match !word.is_empty() && word.chars().all(is_plain) {
-        true => word.into(),
-        false => format!("'{}'", word.replace('\'', r"'\''")),
+    if !word.is_empty() && word.chars().all(is_plain) {
+        word.into()
+    } else {
+        format!("'{}'", word.replace('\'', r"'\''"))
     }
 }
 
-/// The name that was meant, if one is near.
-pub fn nearest(name: &str, there: impl Iterator<Item = String>) -> Option<String> {
-    let near = there.map(|one| (strsim::jaro_winkler(name, &one), one)).filter(|(nearness, _)| *nearness > 0.8);
-    near.max_by(|(a, _), (b, _)| a.total_cmp(b)).map(|(_, one)| one)
+/// Returns the candidate most similar to a mistyped name, if any is close enough.
+pub fn closest_match(name: &str, candidates: impl Iterator<Item = String>) -> Option<String> {
+    let similar = candidates
+        .map(|candidate| (strsim::jaro_winkler(name, &candidate), candidate))
+        .filter(|(similarity, _)| *similarity > 0.8);
+    similar.max_by(|(a, _), (b, _)| a.total_cmp(b)).map(|(_, candidate)| candidate)
 }
 
 #[cfg(test)]
@@ -91,27 +94,27 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_span_has_one_unit() {
+    fn duration_uses_one_unit() {
         for (seconds, expected) in [(-5, "0 s"), (119, "119 s"), (120, "2 min"), (7200, "2 h"), (172_800, "2 days")] {
-            assert_eq!(span(SignedDuration::from_secs(seconds)), expected);
+            assert_eq!(duration(SignedDuration::from_secs(seconds)), expected);
         }
     }
 
     #[test]
-    fn thousands_are_set_apart() {
+    fn number_separates_thousands() {
         assert_eq!([0, 999, 1004, 12_000_030].map(number), ["0", "999", "1,004", "12,000,030"]);
     }
 
     #[test]
-    fn text_of_others_moves_nothing() {
+    fn sanitize_replaces_control_characters() {
         assert_eq!(
-            harmless("fixed\x1b[2J in\n2.4 \u{202e}gpj\u{9b} Müller 你好"),
+            sanitize("fixed\x1b[2J in\n2.4 \u{202e}gpj\u{9b} Müller 你好"),
             "fixed·[2J in 2.4 ·gpj· Müller 你好"
         );
     }
 
     #[test]
-    fn a_printed_word_can_be_pasted() {
-        assert_eq!(["shop", "it's", "", "$(id)"].map(quoted), ["shop", r"'it'\''s'", "''", "'$(id)'"]);
+    fn shell_quote_escapes_special_characters() {
+        assert_eq!(["shop", "it's", "", "$(id)"].map(shell_quote), ["shop", r"'it'\''s'", "''", "'$(id)'"]);
     }
 }

@@ -1,10 +1,10 @@
-//! What a command has to say, before it is fitted to a width. Pure.
+//! A command's output, before it is wrapped to the terminal width. No I/O.
 
 use super::Table;
-use crate::format::text::harmless;
+use crate::format::text::sanitize;
 use unicode_width::UnicodeWidthStr;
 
-/// With the number of its colour. The words always say the same.
+/// The values are ANSI color codes. Color never carries information that the text lacks.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Tone {
     Plain = 0,
@@ -28,14 +28,14 @@ impl Page {
     }
 
     pub fn text(&mut self, text: impl Into<String>) -> &mut Self {
-        self.toned(Tone::Plain, text)
+        self.colored(Tone::Plain, text)
     }
 
-    pub fn toned(&mut self, tone: Tone, text: impl Into<String>) -> &mut Self {
+    pub fn colored(&mut self, tone: Tone, text: impl Into<String>) -> &mut Self {
         self.push(Block::Text(tone, text.into()))
     }
 
-    /// Lines that are not wrapped.
+    /// Adds lines that are never wrapped.
     pub fn verbatim(&mut self, text: impl Into<String>) -> &mut Self {
         self.push(Block::Verbatim(text.into()))
     }
@@ -44,7 +44,7 @@ impl Page {
         self.push(Block::Table(table))
     }
 
-    pub fn gap(&mut self) -> &mut Self {
+    pub fn blank_line(&mut self) -> &mut Self {
         self.verbatim("\n")
     }
 
@@ -57,9 +57,9 @@ impl Page {
         let lines = |block: &Block| {
             let (tone, lines) = match block {
                 Block::Text(tone, text) => {
-                    (*tone, text.lines().flat_map(|line| wrap(&harmless(line), width)).collect())
+                    (*tone, text.lines().flat_map(|line| wrap(&sanitize(line), width)).collect())
                 }
-                Block::Verbatim(text) => (Tone::Plain, text.lines().map(harmless).collect()),
+                Block::Verbatim(text) => (Tone::Plain, text.lines().map(sanitize).collect()),
                 Block::Table(table) => (Tone::Plain, table.lines(width)),
             };
             lines.into_iter().map(move |line| (tone, line))
@@ -69,16 +69,18 @@ impl Page {
 }
 
 fn wrap(text: &str, width: usize) -> Vec<String> {
-    let (mut lines, mut line, mut rest) = (Vec::new(), String::new(), text);
+    let mut lines = Vec::new();
+    let mut line = String::new();
+    let mut rest = text;
     while !rest.is_empty() {
-        let (piece, after) = rest.split_at(unbreakable(rest));
+        let (piece, after) = rest.split_at(unbreakable_length(rest));
         if line.width() + piece.trim_end().width() > width && !line.trim().is_empty() {
             lines.push(line.trim_end().into());
             line = "  ".into();
         }
         line += piece;
         rest = after;
-        // A command ends its line, so that no word or full stop is copied with it.
+        // A command ends its line, so that the user does not copy trailing words or punctuation with it.
         if piece.trim().contains(' ') && !rest.is_empty() {
             lines.push(line.trim_end_matches([' ', '.', ',', ';']).into());
             line = "  ".into();
@@ -88,8 +90,9 @@ fn wrap(text: &str, width: usize) -> Vec<String> {
     lines
 }
 
-/// The length of the first word with its space, or of a whole command: half a command, pasted, may do something else.
-fn unbreakable(text: &str) -> usize {
+/// Returns the length of the first word with its space, or of a whole command. Commands are never wrapped, because
+/// pasting half of one could do something different.
+fn unbreakable_length(text: &str) -> usize {
     let mut words = text.split_inclusive(' ');
     let first = words.next().unwrap_or_default();
     let mut length = first.len();
@@ -112,7 +115,7 @@ mod tests {
     use super::wrap;
 
     #[test]
-    fn sentences_are_wrapped_and_commands_are_not() {
+    fn wrap_keeps_commands_whole() {
         let command = r#"kubectl patch ... -p "spec: {a: 1, b: 2}" -n shop"#;
         let lines = wrap(&format!("It is paused. Go on: {command}. Or wait."), 14);
         assert_eq!(lines, ["It is paused.", "  Go on:", &format!("  {command}"), "  Or wait."]);
