@@ -1,6 +1,7 @@
 //! Parses URL and form parameters as the plugin's flags, so that every view has an equivalent command.
 
 use super::params::Params;
+use super::view;
 use crate::args::Filters;
 use crate::failure::Failure;
 use crate::format::text::shell_quote;
@@ -10,6 +11,20 @@ use redrive_api::Selection;
 
 /// The filters that identify one row of the causes table.
 pub const GROUP_FILTERS: [&str; 3] = ["cause", "source-topic", "error-contains"];
+
+/// The label of the form field for each flag whose value can be invalid.
+const FIELD_LABELS: [(&str, &str); 10] = [
+    ("--since", "Failed since"),
+    ("--until", "Failed before"),
+    ("--header", "Header"),
+    ("--source-partition", "Source partition"),
+    ("--to", "Target topic"),
+    ("--limit", "Message limit"),
+    ("--rate", "Messages per second"),
+    ("--first-step", "First step"),
+    ("--max-step", "Largest step"),
+    ("--step-timeout", "Step timeout"),
+];
 
 fn command<T: Args>() -> Command {
     T::augment_args(Command::new("").no_binary_name(true).args_override_self(true))
@@ -46,14 +61,28 @@ pub fn parse<T: Args>(params: &Params) -> Result<T, Failure> {
     let matches = command::<T>().try_get_matches_from(to_args::<T>(params));
     matches.and_then(|matches| T::from_arg_matches(&matches)).map_err(|error| {
         let message = error.to_string();
-        Failure::new(super::view::sentence(
-            message.trim_start_matches("error: ").split("\n\n").next().unwrap_or_default(),
-        ))
+        let summary = message.trim_start_matches("error: ").split("\n\n").next().unwrap_or_default();
+        Failure::new(view::sentence(&with_field_labels(summary)))
     })
 }
 
+/// Replaces flags in an error message, with any value name after them, by the labels of their form fields.
+fn with_field_labels(message: &str) -> String {
+    let mut message = message.to_owned();
+    for (flag, label) in FIELD_LABELS {
+        for value_name in ["<N>", "<TIME>", "<TOPIC>", "<NAME=VALUE>"] {
+            message = message.replace(&format!("{flag} {value_name}"), label);
+        }
+        for separator in [' ', ','] {
+            message = message.replace(&format!("{flag}{separator}"), &format!("'{label}'{separator}"));
+        }
+    }
+    message
+}
+
 pub fn selection(params: &Params) -> Result<Option<Selection>, Failure> {
-    parse::<Filters>(params)?.selection(Timestamp::now())
+    let selection = parse::<Filters>(params)?.selection(Timestamp::now());
+    selection.map_err(|failure| Failure::new(with_field_labels(&failure.message)))
 }
 
 /// Formats the flags of `T` for a shell, each with a leading space.
@@ -66,4 +95,23 @@ pub fn unknown<T: Args>(params: &Params) -> Vec<String> {
     let command = command::<T>();
     let names = params.pairs().iter().map(|(name, _)| name);
     names.filter(|name| !command.get_arguments().any(|flag| has_name(flag, name))).cloned().collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::args::StepFlags;
+
+    #[test]
+    fn pace_parameter_sets_rate() {
+        assert_eq!(parse::<StepFlags>(&Params::parse("pace=7")).expect("a valid rate").rate, Some(7));
+    }
+
+    #[test]
+    fn errors_name_form_fields() {
+        let message = parse::<StepFlags>(&Params::parse("pace=0")).expect_err("an invalid rate").message;
+        assert!(message.starts_with("Invalid value '0' for 'Messages per second'"), "{message}");
+        let message = selection(&Params::parse("since=soon")).expect_err("an invalid time").message;
+        assert!(message.starts_with("'Failed since' soon: expected"), "{message}");
+    }
 }
