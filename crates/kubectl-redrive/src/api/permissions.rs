@@ -1,0 +1,132 @@
+//! Permission checks. The API server enforces permissions; these checks only give the user an earlier, clearer message.
+
+use super::{Cluster, call};
+use crate::failure::{Failure, FailureKind};
+use k8s_openapi::api::authentication::v1::SelfSubjectReview;
+use k8s_openapi::api::authorization::v1::{ResourceAttributes, SelfSubjectAccessReview, SelfSubjectAccessReviewSpec};
+use kube::Api;
+use kube::api::PostParams;
+use redrive_api::{Action, DLQReplaySpec};
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Permission<'a> {
+    View,
+    ReadMessages,
+    Preview,
+    Dismiss,
+    /// Replay to the source topics.
+    Replay,
+    /// Replay to this topic, or to any topic if it is empty.
+    ReplayTo(&'a str),
+}
+
+impl<'a> Permission<'a> {
+    /// Returns the permission needed to start the action, and to pause, cancel or change the rate of it.
+    pub fn for_action(action: Action, spec: &'a DLQReplaySpec) -> Self {
+        match (action, spec.target.as_ref().and_then(|target| target.topic.as_deref())) {
+            (Action::Preview, _) => Self::Preview,
+            (Action::Dismiss, _) => Self::Dismiss,
+            (Action::Replay, None) => Self::Replay,
+            (Action::Replay, Some(topic)) => Self::ReplayTo(topic),
+        }
+    }
+
+    /// Describes the permission. `check -o json` uses this text to identify its findings.
+    pub fn operation(self) -> String {
+        match self {
+            Self::View => "see queues".into(),
+            Self::ReadMessages => "read messages".into(),
+            Self::Preview => "preview replays".into(),
+            Self::Dismiss => "dismiss messages".into(),
+            Self::Replay => "replay messages".into(),
+            Self::ReplayTo("") => "replay to any topic".into(),
+            Self::ReplayTo(topic) => format!("replay to topic {topic}"),
+        }
+    }
+
+    /// Returns the least privileged role in the Helm chart that grants this permission.
+    pub fn role(self) -> &'static str {
+        match self {
+            Self::View => "redrive-viewer",
+            Self::ReadMessages | Self::Preview => "redrive-previewer",
+            Self::Dismiss | Self::Replay => "redrive-replayer",
+            Self::ReplayTo(_) => "redrive-admin",
+        }
+    }
+
+    /// Returns the required RBAC rules as `[verb, resource, name]`.
+    fn required_rules(self, queue: &'a str) -> Vec<[&'a str; 3]> {
+        let on_queue = |verb| [verb, "sharegroupdlqs", queue];
+        match self {
+            Self::View => vec![on_queue("get")],
+            Self::ReadMessages => vec![on_queue("preview"), ["create", "dlqqueries", ""]],
+            Self::Preview => vec![on_queue("preview"), ["create", "dlqreplays", ""]],
+            Self::Dismiss => vec![on_queue("preview"), on_queue("replay"), ["patch", "dlqreplays", ""]],
+            Self::Replay => [Self::Dismiss.required_rules(queue), vec![on_queue("publish")]].concat(),
+            Self::ReplayTo(topic) => {
+                [Self::Dismiss.required_rules(queue), vec![["publish", "targettopics", topic]]].concat()
+            }
+        }
+    }
+}
+
+impl Cluster {
+    /// If the user lacks the permission, returns a message that names the role to request. An empty `queue` means all
+    /// queues.
+    pub async fn missing_permission(&self, permission: Permission<'_>, queue: &str) -> Result<Option<String>, Failure> {
+        for [verb, resource, name] in permission.required_rules(queue) {
+            if !self.is_allowed(verb, resource, name).await? {
+                let object = if name.is_empty() { resource.into() } else { format!("{resource}/{name}") };
+                let operation = permission.operation();
+                let role = permission.role();
+                let namespace = &self.namespace;
+                return Ok(Some(format!(
+                    "You are not allowed to {operation}: this requires the verb {verb} on {object}. \
+                     Ask for the role {role} in namespace {namespace}."
+                )));
+            }
+        }
+        Ok(None)
+    }
+
+    /// Adds the required role to a Forbidden error caused by this permission. Other results pass through.
+    pub(super) async fn explain_denial<T>(
+        &self,
+        result: Result<T, Failure>,
+        permission: Permission<'_>,
+        queue: &str,
+    ) -> Result<T, Failure> {
+        match result {
+            Err(failure) if failure.kind == FailureKind::Forbidden => {
+                match self.missing_permission(permission, queue).await {
+                    Ok(Some(message)) => Err(failure.kind.with_message(message)),
+                    _ => Err(failure),
+                }
+            }
+            other => other,
+        }
+    }
+
+    pub async fn whoami(&self) -> Result<String, Failure> {
+        let api = Api::all(self.client.clone());
+        let review = SelfSubjectReview::default();
+        let response = call("look up your identity", api.create(&PostParams::default(), &review)).await?;
+        Ok(response.status.and_then(|status| status.user_info?.username).unwrap_or_default())
+    }
+
+    async fn is_allowed(&self, verb: &str, resource: &str, name: &str) -> Result<bool, Failure> {
+        let attributes = ResourceAttributes {
+            group: Some("redrive.dev".into()),
+            namespace: Some(self.namespace.clone()),
+            resource: Some(resource.into()),
+            name: Some(name.into()),
+            verb: Some(verb.into()),
+            ..ResourceAttributes::default()
+        };
+        let spec = SelfSubjectAccessReviewSpec { resource_attributes: Some(attributes), ..Default::default() };
+        let api = Api::all(self.client.clone());
+        let review = SelfSubjectAccessReview { spec, ..Default::default() };
+        let response = call("check your permissions", api.create(&PostParams::default(), &review)).await?;
+        Ok(response.status.is_some_and(|status| status.allowed))
+    }
+}

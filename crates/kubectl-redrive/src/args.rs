@@ -1,0 +1,258 @@
+//! Command-line arguments. Doc comments on commands and flags are the `--help` text.
+
+mod connection;
+mod dashboard;
+mod filters;
+mod replay;
+mod values;
+
+pub use connection::{ConnectionFlags, invalid_kubeconfig};
+pub use dashboard::{DashboardOptions, host_name};
+pub use filters::{Filters, OffsetRange, by_partition};
+pub use replay::{Overrides, StepFlags, TargetFlags};
+pub use values::distinct;
+
+use clap::{Args, Parser, Subcommand, ValueEnum, value_parser};
+use std::path::PathBuf;
+use values::seconds;
+
+const AFTER_HELP: &str = "\
+Examples:
+  kubectl redrive -A
+  kubectl redrive messages payments -n shop
+  kubectl redrive replay payments -n shop --reason 'fixed in 2.4.1'
+
+Exit codes: 0 success, 1 usage or access error, 2 messages returned to the queue,
+3 replay still running, 4 waiting for a user, 5 ended without success.";
+
+/// Inspect and replay the dead-letter queues of Kafka share groups
+#[derive(Parser)]
+#[command(name = "kubectl-redrive", bin_name = "kubectl redrive", version, after_help = AFTER_HELP)]
+pub struct Cli {
+    #[command(flatten)]
+    pub connection: ConnectionFlags,
+    /// Use all namespaces (queues, log and report only)
+    #[arg(short = 'A', long, global = true)]
+    pub all_namespaces: bool,
+    /// Output format: json, yaml, wide or name
+    #[arg(short, long, global = true, value_name = "FORMAT", hide_possible_values = true)]
+    pub output: Option<Output>,
+    #[command(subcommand)]
+    pub command: Option<Command>,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
+pub enum Output {
+    Json,
+    Yaml,
+    Wide,
+    Name,
+}
+
+#[derive(Subcommand)]
+pub enum Command {
+    /// List queues, most urgent first (default command)
+    #[command(aliases = ["list", "ls"])]
+    Queues,
+    /// Show a queue's open messages by cause, and its replays
+    Show(QueueArg),
+    /// List a queue's open messages, newest first
+    Messages(MessagesArgs),
+    /// Show a message's headers, payload and earlier replays
+    Message(MessageArgs),
+    /// Show what a replay would do, without sending anything
+    Preview(ReplayArgs),
+    /// Preview a replay, confirm it and watch its progress
+    Replay {
+        #[command(flatten)]
+        args: ReplayArgs,
+        #[command(flatten)]
+        script: ScriptFlags,
+    },
+    /// Start an existing preview
+    Start(StartArgs),
+    /// Replay the unsent and returned messages of a finished replay
+    Rest(RestArgs),
+    /// Mark messages as handled without sending them
+    Dismiss(DismissArgs),
+    /// Show a replay's progress or result
+    Status(StatusArgs),
+    /// Pause a replay
+    Pause(ReplayArg),
+    /// Resume a paused replay
+    Resume(ReplayArg),
+    /// Change a replay's rate limit
+    #[command(alias = "pace")]
+    Rate {
+        #[command(flatten)]
+        replay: ReplayArg,
+        /// Maximum messages per second
+        #[arg(value_parser = value_parser!(i32).range(1..=1_000_000))]
+        per_second: i32,
+    },
+    /// Cancel a replay; messages already sent are not recalled
+    Cancel(ReplayArg),
+    /// Show the history of replays and dismissals
+    Log {
+        /// Name of the ShareGroupDLQ [default: all queues]
+        #[arg(value_parser = name)]
+        queue: Option<String>,
+        /// Maximum number of replays to show, newest first
+        #[arg(long, value_name = "N", default_value_t = 20, value_parser = value_parser!(u16).range(1..))]
+        limit: u16,
+    },
+    /// Serve the web dashboard
+    Dashboard(DashboardOptions),
+    /// Check the installation and your permissions
+    Check {
+        /// Check your permissions on this queue only
+        #[arg(value_parser = name)]
+        queue: Option<String>,
+    },
+    /// Write a zip file for a bug report, without secrets or payloads
+    Report {
+        /// File to write [default: redrive-report-TIME.zip]
+        file: Option<PathBuf>,
+    },
+    /// Show whether the plugin, CRD and operator versions match
+    Version {
+        /// Show only the plugin version, without contacting the cluster
+        #[arg(long)]
+        client: bool,
+    },
+    /// Print the kubectl_complete-redrive script, to install on your PATH
+    Completion,
+}
+
+#[derive(Args)]
+pub struct QueueArg {
+    /// Name of the ShareGroupDLQ
+    #[arg(value_name = "QUEUE", value_parser = name)]
+    pub name: String,
+}
+
+#[derive(Args)]
+pub struct ReplayArg {
+    /// Name of the DLQReplay, or a queue name for its running or latest replay
+    #[arg(value_name = "REPLAY", value_parser = name)]
+    pub name: String,
+}
+
+#[derive(Args)]
+pub struct MessagesArgs {
+    #[command(flatten)]
+    pub queue: QueueArg,
+    /// List older messages, starting where the previous list ended
+    #[arg(long, value_name = "P@OFFSET")]
+    pub before: Option<String>,
+    #[command(flatten)]
+    pub filters: Filters,
+}
+
+#[derive(Args)]
+pub struct MessageArgs {
+    #[command(flatten)]
+    pub queue: QueueArg,
+    /// Partition and offset from the MESSAGE column, such as 0@4711
+    #[arg(value_name = "P@OFFSET")]
+    pub offset: OffsetRange,
+    /// Print only the raw value, for a file or a pipe
+    #[arg(long, conflicts_with = "hex")]
+    pub raw: bool,
+    /// Print the value as a hex dump
+    #[arg(long)]
+    pub hex: bool,
+}
+
+#[derive(Args)]
+pub struct ReplayArgs {
+    #[command(flatten)]
+    pub queue: QueueArg,
+    #[command(flatten)]
+    pub filters: Filters,
+    #[command(flatten)]
+    pub target: TargetFlags,
+    #[command(flatten)]
+    pub steps: StepFlags,
+    #[command(flatten)]
+    pub overrides: Overrides,
+}
+
+#[derive(Args)]
+pub struct StartArgs {
+    /// Name of the DLQReplay
+    #[arg(value_name = "PREVIEW", value_parser = name)]
+    pub name: String,
+    /// Token of the preview that you reviewed; skips the confirmation prompt
+    #[arg(long)]
+    pub token: Option<String>,
+    /// Dismiss the previewed messages instead of sending them
+    #[arg(long)]
+    pub dismiss: bool,
+    #[command(flatten)]
+    pub overrides: Overrides,
+    #[command(flatten)]
+    pub script: ScriptFlags,
+}
+
+#[derive(Args)]
+pub struct RestArgs {
+    #[command(flatten)]
+    pub replay: ReplayArg,
+    #[command(flatten)]
+    pub steps: StepFlags,
+    #[command(flatten)]
+    pub overrides: Overrides,
+    #[command(flatten)]
+    pub script: ScriptFlags,
+}
+
+#[derive(Args)]
+pub struct DismissArgs {
+    #[command(flatten)]
+    pub queue: QueueArg,
+    /// Reason to record in the log
+    #[arg(long, value_name = "TEXT")]
+    pub reason: Option<String>,
+    #[command(flatten)]
+    pub filters: Filters,
+    #[command(flatten)]
+    pub script: ScriptFlags,
+}
+
+#[derive(Args)]
+pub struct StatusArgs {
+    #[command(flatten)]
+    pub replay: ReplayArg,
+    /// Watch until the replay finishes or waits for a user
+    #[arg(short, long)]
+    pub watch: bool,
+    /// Stop watching after this time, such as 10m
+    #[arg(long, value_name = "TIME", value_parser = seconds, requires = "watch")]
+    pub timeout: Option<i32>,
+}
+
+#[derive(Args, Clone, Copy)]
+#[command(next_help_heading = "Scripting")]
+pub struct ScriptFlags {
+    /// Skip the confirmation prompt
+    #[arg(short, long)]
+    pub yes: bool,
+    /// Exit as soon as the replay has started
+    #[arg(long, conflicts_with = "timeout")]
+    pub no_wait: bool,
+    /// Stop watching after this time, such as 10m; the replay keeps running
+    #[arg(long, value_name = "TIME", value_parser = seconds)]
+    pub timeout: Option<i32>,
+}
+
+/// Parses an object name. Also accepts the `KIND/NAME` form that `-o name` prints.
+fn name(text: &str) -> Result<String, String> {
+    let is_kind = |kind: &str| ["sharegroupdlq", "sgdlq", "dlqreplay"].iter().any(|prefix| kind.starts_with(prefix));
+    match text.split_once('/') {
+        Some((kind, rest)) if is_kind(kind) => name(rest),
+        Some((namespace, rest)) => Err(format!("write it as {rest} -n {namespace}")),
+        None if text.is_empty() => Err("the name is empty".into()),
+        None => Ok(text.into()),
+    }
+}

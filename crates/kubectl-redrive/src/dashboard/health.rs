@@ -1,0 +1,93 @@
+//! Classifies whether a queue needs attention, and why. No I/O.
+
+use super::view::{self, Tone};
+use crate::api::{QueueView, status};
+use crate::format::summary;
+use crate::format::text;
+use jiff::{SignedDuration, Timestamp};
+use redrive_api::DLQReplay;
+
+const RECENT: SignedDuration = SignedDuration::from_hours(1);
+const EXPIRY_WARNING: SignedDuration = SignedDuration::from_hours(24);
+
+/// Ordered from most to least urgent.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Health {
+    Unhealthy,
+    ReplayHeld,
+    Expiring,
+    ReplayFailed,
+    Failing,
+    Replaying,
+    Open,
+    Empty,
+}
+
+impl Health {
+    /// `replay` is the queue's running replay, or else its latest one.
+    pub fn assess(queue: &QueueView, replay: Option<&DLQReplay>, now: Timestamp) -> Self {
+        let is_running = replay.is_some_and(status::is_running);
+        let is_stuck = replay.is_some_and(|replay| Tone::for_reason(status::reason(replay)) == Tone::Attention);
+        let is_open = queue.open_count() != Some(0);
+        let is_fresh = queue.newest_time().is_some_and(|time| now.duration_since(time) < RECENT);
+        let rules = [
+            (queue.problem().is_some(), Self::Unhealthy),
+            (is_running && is_stuck, Self::ReplayHeld),
+            (is_running, Self::Replaying),
+            (time_left(queue, now).is_some_and(|left| left < EXPIRY_WARNING), Self::Expiring),
+            (is_open && is_stuck, Self::ReplayFailed),
+            (is_open && is_fresh, Self::Failing),
+            (is_open, Self::Open),
+        ];
+        rules.into_iter().find(|(applies, _)| *applies).map_or(Self::Empty, |(_, health)| health)
+    }
+
+    /// Returns the section of the queue list that the queue belongs in.
+    pub fn heading(self) -> (Tone, &'static str) {
+        match self {
+            Self::Replaying => (Tone::Running, "Being replayed"),
+            Self::Open => (Tone::Plain, "Open, nothing new"),
+            Self::Empty => (Tone::Plain, "Quiet"),
+            _ => (Tone::Attention, "Needs attention"),
+        }
+    }
+
+    /// Returns a headline and its explanation.
+    pub fn describe(self, queue: &QueueView, replay: Option<&DLQReplay>, now: Timestamp) -> (String, String) {
+        let brief = replay.map(|replay| format!("{}.", view::capitalize(&summary::brief(replay)))).unwrap_or_default();
+        let sentence = |message: Option<&str>| view::sentence(message.unwrap_or_default());
+        match self {
+            Self::Unhealthy => (format!("{}.", problem_title(queue)), sentence(queue.problem())),
+            Self::ReplayHeld => ("A replay is paused or waiting.".into(), brief),
+            Self::Expiring => {
+                let when = expiry(queue, now);
+                (format!("Kafka may delete the oldest {when}."), "Replay or dismiss them first.".into())
+            }
+            Self::ReplayFailed => ("The last replay failed.".into(), brief),
+            Self::Failing => ("New failures.".into(), last_failure(queue)),
+            Self::Replaying => (String::new(), brief),
+            Self::Open | Self::Empty => (String::new(), sentence(queue.warning())),
+        }
+    }
+}
+
+fn time_left(queue: &QueueView, now: Timestamp) -> Option<SignedDuration> {
+    Some(queue.expiry_time()?.duration_since(now))
+}
+
+pub fn problem_title(queue: &QueueView) -> &'static str {
+    if queue.not_ready_message().is_some() { "Not ready" } else { "Ready, with a warning" }
+}
+
+/// Formats when Kafka may delete the oldest open message, such as `in 9 h`. Empty if it never expires.
+pub fn expiry(queue: &QueueView, now: Timestamp) -> String {
+    match time_left(queue, now) {
+        Some(left) if left.is_positive() => format!("in {}", text::duration(left)),
+        Some(_) => "now".into(),
+        None => String::new(),
+    }
+}
+
+pub fn last_failure(queue: &QueueView) -> String {
+    queue.newest_time().map(|time| format!("The last one failed {}.", view::ago(time))).unwrap_or_default()
+}

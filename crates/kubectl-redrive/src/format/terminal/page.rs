@@ -1,0 +1,123 @@
+//! A command's output, before it is wrapped to the terminal width. No I/O.
+
+use super::Table;
+use crate::format::text::sanitize;
+use unicode_width::UnicodeWidthStr;
+
+/// The values are ANSI color codes. Color never carries information that the text lacks.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Tone {
+    Plain = 0,
+    Bad = 31,
+    Good = 32,
+    Warning = 33,
+}
+
+enum Block {
+    Text(Tone, String),
+    Verbatim(String),
+    Table(Table),
+}
+
+#[derive(Default)]
+pub struct Page(Vec<Block>);
+
+impl Page {
+    pub fn new() -> Self {
+        Self::default()
+    }
+
+    pub fn text(&mut self, text: impl Into<String>) -> &mut Self {
+        self.colored(Tone::Plain, text)
+    }
+
+    pub fn colored(&mut self, tone: Tone, text: impl Into<String>) -> &mut Self {
+        self.push(Block::Text(tone, text.into()))
+    }
+
+    /// Adds lines that are never wrapped.
+    pub fn verbatim(&mut self, text: impl Into<String>) -> &mut Self {
+        self.push(Block::Verbatim(text.into()))
+    }
+
+    pub fn table(&mut self, table: Table) -> &mut Self {
+        self.push(Block::Table(table))
+    }
+
+    pub fn blank_line(&mut self) -> &mut Self {
+        self.verbatim("\n")
+    }
+
+    fn push(&mut self, block: Block) -> &mut Self {
+        self.0.push(block);
+        self
+    }
+
+    pub(super) fn lines(&self, width: usize) -> Vec<(Tone, String)> {
+        let lines = |block: &Block| {
+            let (tone, lines) = match block {
+                Block::Text(tone, text) => {
+                    (*tone, text.lines().flat_map(|line| wrap(&sanitize(line), width)).collect())
+                }
+                Block::Verbatim(text) => (Tone::Plain, text.lines().map(sanitize).collect()),
+                Block::Table(table) => (Tone::Plain, table.lines(width)),
+            };
+            lines.into_iter().map(move |line| (tone, line))
+        };
+        self.0.iter().flat_map(lines).collect()
+    }
+}
+
+fn wrap(text: &str, width: usize) -> Vec<String> {
+    let mut lines = Vec::new();
+    let mut line = String::new();
+    let mut rest = text;
+    while !rest.is_empty() {
+        let (piece, after) = rest.split_at(unbreakable_length(rest));
+        if line.width() + piece.trim_end().width() > width && !line.trim().is_empty() {
+            lines.push(line.trim_end().into());
+            line = "  ".into();
+        }
+        line += piece;
+        rest = after;
+        // A command ends its line, so that the user does not copy trailing words or punctuation with it.
+        if piece.trim().contains(' ') && !rest.is_empty() {
+            lines.push(line.trim_end_matches([' ', '.', ',', ';']).into());
+            line = "  ".into();
+        }
+    }
+    lines.push(line);
+    lines
+}
+
+/// Returns the length of the first word with its space, or of a whole command. Commands are never wrapped, because
+/// pasting half of one could do something different.
+fn unbreakable_length(text: &str) -> usize {
+    let mut words = text.split_inclusive(' ');
+    let first = words.next().unwrap_or_default();
+    let mut length = first.len();
+    if ["kubectl ", ".sh ", "helm "].iter().any(|program| first.ends_with(program)) {
+        for word in words {
+            let is_quoted = ['\'', '"'].iter().any(|quote| text[..length].matches(*quote).count() % 2 == 1);
+            let so_far = text[..length].trim_end();
+            let has_ended = so_far.ends_with(['.', ';', ',', ')']) && !so_far.ends_with(" ...");
+            if !is_quoted && (word.starts_with('(') || has_ended) {
+                break;
+            }
+            length += word.len();
+        }
+    }
+    length
+}
+
+#[cfg(test)]
+mod tests {
+    use super::wrap;
+
+    #[test]
+    fn wrap_keeps_commands_whole() {
+        let command = r#"kubectl patch ... -p "spec: {a: 1, b: 2}" -n shop"#;
+        let lines = wrap(&format!("It is paused. Go on: {command}. Or wait."), 14);
+        assert_eq!(lines, ["It is paused.", "  Go on:", &format!("  {command}"), "  Or wait."]);
+    }
+}

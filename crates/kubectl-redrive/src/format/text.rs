@@ -1,0 +1,120 @@
+//! Formats durations, numbers and untrusted text.
+
+use jiff::{SignedDuration, Timestamp};
+use redrive_api::Cause;
+
+/// Formats an age for a table column, as kubectl does: `12m`.
+pub fn age(time: Timestamp, now: Timestamp) -> String {
+    let (count, unit) = largest_unit(now.duration_since(time));
+    format!("{count}{}", &unit[..1])
+}
+
+/// Formats an age for a sentence: `12 min ago`.
+pub fn ago(time: Timestamp, now: Timestamp) -> String {
+    format!("{} ago", duration(now.duration_since(time)))
+}
+
+/// Formats a duration with a single unit: `12 min`.
+pub fn duration(time: SignedDuration) -> String {
+    let (count, unit) = largest_unit(time);
+    format!("{count} {unit}")
+}
+
+fn largest_unit(time: SignedDuration) -> (i64, &'static str) {
+    match time.as_secs().max(0) {
+        seconds @ ..120 => (seconds, "s"),
+        seconds @ 120..7200 => (seconds / 60, "min"),
+        seconds @ 7200..172_800 => (seconds / 3600, "h"),
+        seconds => (seconds / 86_400, "days"),
+    }
+}
+
+/// Formats a number with thousands separators: `1,204`.
+pub fn number(count: i64) -> String {
+    match count / 1000 {
+        0 => count.to_string(),
+        thousands => format!("{},{:03}", number(thousands), (count % 1000).abs()),
+    }
+}
+
+/// Formats a count with its noun: `1 message`, `1,204 messages`.
+pub fn plural(count: i64, noun: &str) -> String {
+    format!("{} {noun}{}", number(count), if count == 1 { "" } else { "s" })
+}
+
+/// Returns the cause as `--cause` spells it.
+pub fn cause(cause: Cause) -> &'static str {
+    match cause {
+        Cause::Rejected => "rejected",
+        Cause::DeliveryLimit => "delivery-limit",
+        Cause::Other => "other",
+    }
+}
+
+/// Capitalizes an operator message, unless it starts with a field or object name.
+pub fn sentence(message: &str) -> String {
+    let is_word = message.split([' ', ':', ',']).next().is_some_and(|word| word.chars().all(char::is_lowercase));
+    match message.split_at_checked(1) {
+        Some((first, rest)) if is_word => first.to_uppercase() + rest,
+        _ => message.into(),
+    }
+}
+
+/// Puts untrusted text on one line and replaces characters that could control a terminal.
+pub fn sanitize(text: &str) -> String {
+    text.replace(['\n', '\r', '\t'], " ").replace(is_unsafe_char, "·")
+}
+
+/// Matches control characters and Unicode bidirectional formatting characters.
+pub fn is_unsafe_char(c: char) -> bool {
+    c.is_control()
+        || matches!(c, '\u{61c}' | '\u{200e}' | '\u{200f}' | '\u{2028}'..='\u{202e}' | '\u{2066}'..='\u{2069}')
+}
+
+/// Quotes a word for a POSIX shell if necessary.
+pub fn shell_quote(word: &str) -> String {
+    let is_plain = |c: char| c.is_ascii_alphanumeric() || "-_./:@=,+".contains(c);
+    if !word.is_empty() && word.chars().all(is_plain) {
+        word.into()
+    } else {
+        format!("'{}'", word.replace('\'', r"'\''"))
+    }
+}
+
+/// Returns the candidate most similar to a mistyped name, if any is close enough.
+pub fn closest_match(name: &str, candidates: impl Iterator<Item = String>) -> Option<String> {
+    let similar = candidates
+        .map(|candidate| (strsim::jaro_winkler(name, &candidate), candidate))
+        .filter(|(similarity, _)| *similarity > 0.8);
+    similar.max_by(|(a, _), (b, _)| a.total_cmp(b)).map(|(_, candidate)| candidate)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn duration_uses_one_unit() {
+        for (seconds, expected) in [(-5, "0 s"), (119, "119 s"), (120, "2 min"), (7200, "2 h"), (172_800, "2 days")] {
+            assert_eq!(duration(SignedDuration::from_secs(seconds)), expected);
+        }
+    }
+
+    #[test]
+    fn number_separates_thousands() {
+        assert_eq!([0, 999, 1004, 12_000_030].map(number), ["0", "999", "1,004", "12,000,030"]);
+    }
+
+    #[test]
+    fn sanitize_replaces_control_characters() {
+        assert_eq!(
+            sanitize("fixed\x1b[2J in\n2.4 \u{202e}gpj\u{9b} Müller 你好"),
+            "fixed·[2J in 2.4 ·gpj· Müller 你好"
+        );
+    }
+
+    #[test]
+    fn shell_quote_escapes_special_characters() {
+        assert_eq!(["shop", "it's", "", "$(id)"].map(shell_quote), ["shop", r"'it'\''s'", "''", "'$(id)'"]);
+    }
+}
