@@ -125,7 +125,8 @@ lint: test-build helm
 	cargo fmt --check
 	cargo clippy --workspace --all-targets -- -D warnings
 	shellcheck --external-sources --source-path=SCRIPTDIR $(scripts)
-	$(tools)/node_modules/.bin/tsc --project crates/kubectl-redrive/assets
+	$(tools)/node_modules/.bin/tsc --allowJs --checkJs --strict --noEmit --target es2022 --lib es2022,dom,dom.iterable \
+	  crates/kubectl-redrive/assets/live.js
 	@generated=$$(mktemp -d); trap 'rm -rf "$$generated"' EXIT; \
 	$(target)/debug/redrive crds --write "$$generated"; \
 	for crds in crds charts/redrive/files/crds; do \
