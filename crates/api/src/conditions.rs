@@ -1,16 +1,16 @@
-//! Conditions as the Kubernetes API conventions want them: one per type, and a time that moves only when the status changes.
+//! Conditions that follow the Kubernetes API conventions: one per type, with a transition time that changes only with the status.
 
 use super::{Condition, Time, clip};
 use std::fmt;
 
-// Of ShareGroupDLQ.
+// ShareGroupDLQ only.
 pub const SUPPORTED: &str = "Supported";
 pub const TOPIC_READY: &str = "TopicReady";
 pub const GROUP_CONFIGURED: &str = "GroupConfigured";
 pub const READY: &str = "Ready";
 pub const DEGRADED: &str = "Degraded";
 
-// Of DLQReplay.
+// DLQReplay only.
 pub const PREVIEWED: &str = "Previewed";
 pub const SUCCEEDED: &str = "Succeeded";
 pub const COMPLETE: &str = "Complete";
@@ -18,16 +18,16 @@ pub const FAILED: &str = "Failed";
 pub const FINISHED: &str = "Finished";
 pub const INTERRUPTED: &str = "Interrupted";
 
-// Of both.
+// Both kinds.
 pub const SUSPENDED: &str = "Suspended";
 pub const RECONCILING: &str = "Reconciling";
 pub const STALLED: &str = "Stalled";
 
-/// Longest message of a condition, in characters. A status holds ten of them and has to stay below 64 KiB.
+/// Maximum characters in a condition message. A status holds ten conditions and must stay below 64 KiB.
 pub const LONGEST_MESSAGE: usize = 2048;
 
 /// The three values of a condition's status.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, strum::Display, strum::IntoStaticStr)]
 pub enum ConditionStatus {
     True,
     False,
@@ -36,11 +36,7 @@ pub enum ConditionStatus {
 
 impl ConditionStatus {
     pub fn as_str(self) -> &'static str {
-        match self {
-            Self::True => "True",
-            Self::False => "False",
-            Self::Unknown => "Unknown",
-        }
+        self.into()
     }
 }
 
@@ -50,14 +46,8 @@ impl From<bool> for ConditionStatus {
     }
 }
 
-impl fmt::Display for ConditionStatus {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(self.as_str())
-    }
-}
-
-/// Sets the condition of that type, in place. `lastTransitionTime` becomes `now` only if the status changes or the
-/// condition is new. A message longer than [`LONGEST_MESSAGE`] is cut.
+/// Sets the condition of the given type in place. `lastTransitionTime` becomes `now` only if the status changes or the
+/// condition is new. A long message is truncated.
 pub fn set(
     conditions: &mut Vec<Condition>,
     type_: &str,
@@ -67,8 +57,8 @@ pub fn set(
     generation: Option<i64>,
     now: &Time,
 ) {
-    let known = conditions.iter_mut().find(|condition| condition.type_ == type_);
-    let unchanged = known.as_ref().filter(|condition| condition.status == status.as_str());
+    let existing = conditions.iter_mut().find(|condition| condition.type_ == type_);
+    let unchanged = existing.as_ref().filter(|condition| condition.status == status.as_str());
     let condition = Condition {
         last_transition_time: unchanged.map_or(now, |condition| &condition.last_transition_time).clone(),
         message: clip(message, LONGEST_MESSAGE),
@@ -77,23 +67,23 @@ pub fn set(
         status: status.as_str().to_owned(),
         type_: type_.to_owned(),
     };
-    match known {
-        Some(place) => *place = condition,
+    match existing {
+        Some(existing) => *existing = condition,
         None => conditions.push(condition),
     }
 }
 
-/// Takes the condition of that type away.
+/// Removes the condition of the given type.
 pub fn remove(conditions: &mut Vec<Condition>, type_: &str) {
     conditions.retain(|condition| condition.type_ != type_);
 }
 
-/// The condition of that type.
+/// Returns the condition of the given type.
 pub fn find<'a>(conditions: &'a [Condition], type_: &str) -> Option<&'a Condition> {
     conditions.iter().find(|condition| condition.type_ == type_)
 }
 
-/// Whether the condition of that type is there and True.
+/// Whether the condition of the given type exists and is True.
 pub fn is_true(conditions: &[Condition], type_: &str) -> bool {
     find(conditions, type_).is_some_and(|condition| condition.status == "True")
 }
@@ -108,7 +98,7 @@ mod tests {
     }
 
     #[test]
-    fn the_time_moves_only_with_the_status() {
+    fn transition_time_changes_only_with_status() {
         let mut conditions = Vec::new();
         let rows = [
             (1, False, "TopicMissing", 1),
@@ -127,7 +117,7 @@ mod tests {
     }
 
     #[test]
-    fn conditions_keep_their_order_and_are_found_by_type() {
+    fn conditions_keep_their_order() {
         let mut conditions = Vec::new();
         for type_ in [READY, STALLED, READY] {
             set(&mut conditions, type_, True, "Exists", "", None, &at(1));
@@ -139,7 +129,7 @@ mod tests {
     }
 
     #[test]
-    fn a_message_too_long_for_a_status_is_cut() {
+    fn long_message_is_truncated() {
         let mut conditions = Vec::new();
         set(&mut conditions, READY, True, "Exists", &"x".repeat(100_000), None, &at(1));
         assert_eq!(conditions[0].message.chars().count(), LONGEST_MESSAGE);

@@ -1,4 +1,4 @@
-//! The CustomResourceDefinitions, as Kubernetes takes them and as files.
+//! Generates the CustomResourceDefinitions and their YAML files.
 
 use super::{DLQQuery, DLQReplay, ShareGroupDLQ};
 use k8s_openapi::apiextensions_apiserver::pkg::apis::apiextensions::v1::{CustomResourceDefinition, JSONSchemaProps};
@@ -13,9 +13,8 @@ pub enum PrintCrdError {
     WriteYaml(#[from] serde_saphyr::ser::Error),
 }
 
-/// With a CustomResourceDefinition go all its objects. So Argo CD, Helm and Flux are told, each in its own words, to leave it
-/// when it is no longer among what they install.
-const KEEP: [(&str, &str); 3] = [
+/// Deleting a CustomResourceDefinition deletes all its objects, so these annotations stop Argo CD, Helm and Flux from pruning it.
+const NO_PRUNE_ANNOTATIONS: [(&str, &str); 3] = [
     ("argocd.argoproj.io/sync-options", "Prune=false"),
     ("helm.sh/resource-policy", "keep"),
     ("kustomize.toolkit.fluxcd.io/prune", "disabled"),
@@ -23,21 +22,20 @@ const KEEP: [(&str, &str); 3] = [
 
 /// All CustomResourceDefinitions.
 pub fn crds() -> Vec<CustomResourceDefinition> {
-    [ShareGroupDLQ::crd(), DLQReplay::crd(), DLQQuery::crd()].map(forbid_null).map(keep).into()
+    [ShareGroupDLQ::crd(), DLQReplay::crd(), DLQQuery::crd()].map(forbid_null).map(prevent_pruning).into()
 }
 
-fn keep(mut crd: CustomResourceDefinition) -> CustomResourceDefinition {
-    crd.metadata.annotations = Some(KEEP.map(|(name, value)| (name.to_owned(), value.to_owned())).into());
+fn prevent_pruning(mut crd: CustomResourceDefinition) -> CustomResourceDefinition {
+    crd.metadata.annotations = Some(NO_PRUNE_ANNOTATIONS.map(|(name, value)| (name.to_owned(), value.to_owned())).into());
     crd
 }
 
-/// kube makes the status nullable, and a `null` would stand in the way of its default. It does the same to optional fields that take
-/// a number or a text.
+/// kube marks the status and optional int-or-string fields as nullable. A `null` status would prevent its default from applying.
 fn forbid_null(mut crd: CustomResourceDefinition) -> CustomResourceDefinition {
     let schemas =
         crd.spec.versions.iter_mut().filter_map(|version| version.schema.as_mut()?.open_api_v3_schema.as_mut());
     for (name, part) in schemas.flat_map(|schema| schema.properties.iter_mut().flatten()) {
-        forbid_null_texts(part);
+        forbid_null_int_or_string(part);
         if name == "status" {
             part.nullable = None;
         }
@@ -51,34 +49,34 @@ pub fn crds_yaml() -> Result<String, PrintCrdError> {
     Ok(files.into_iter().map(|(_, yaml)| format!("---\n{yaml}")).collect())
 }
 
-/// The files in `crds/`: name and content of each.
+/// Returns the name and content of each file in `crds/`.
 pub fn crd_files() -> Result<Vec<(String, String)>, PrintCrdError> {
     crds().iter().map(|crd| Ok((format!("{}.yaml", crd.spec.names.plural), yaml(crd)?))).collect()
 }
 
-fn forbid_null_texts(field: &mut JSONSchemaProps) {
+fn forbid_null_int_or_string(field: &mut JSONSchemaProps) {
     if field.x_kubernetes_int_or_string == Some(true) {
         field.nullable = None;
     }
-    field.properties.iter_mut().flatten().for_each(|(_, inner)| forbid_null_texts(inner));
+    field.properties.iter_mut().flatten().for_each(|(_, inner)| forbid_null_int_or_string(inner));
 }
 
 fn yaml(crd: &CustomResourceDefinition) -> Result<String, PrintCrdError> {
     let mut json = serde_json::to_value(crd)?;
-    whole_numbers(&mut json);
+    floats_to_integers(&mut json);
     Ok(serde_saphyr::to_string(&json)?)
 }
 
-/// Bounds are floats in the type of a CustomResourceDefinition; written as such, `minimum: 1.0` would be told to users.
-fn whole_numbers(json: &mut Value) {
+/// The CustomResourceDefinition type stores bounds as floats, which users would otherwise see as `minimum: 1.0`.
+fn floats_to_integers(json: &mut Value) {
     match json {
         Value::Number(number) => {
             if let Some(float) = number.as_f64().filter(|float| number.is_f64() && float.fract() == 0.0) {
                 *number = (float as i64).into();
             }
         }
-        Value::Array(values) => values.iter_mut().for_each(whole_numbers),
-        Value::Object(members) => members.values_mut().for_each(whole_numbers),
+        Value::Array(values) => values.iter_mut().for_each(floats_to_integers),
+        Value::Object(members) => members.values_mut().for_each(floats_to_integers),
         _ => {}
     }
 }
@@ -89,19 +87,19 @@ mod tests {
     use serde_json::{Value, json};
     use std::{fs, path::Path};
 
-    /// `crds/` is what users and the chart install, so it must not lag behind the types.
+    /// Users and the chart install `crds/`, so it must match the types.
     #[test]
-    fn the_files_in_crds_are_those_of_the_types() {
+    fn committed_crds_are_up_to_date() {
         let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../crds");
         for (name, yaml) in crd_files().expect("all resources can be written as YAML") {
             let committed = fs::read_to_string(folder.join(&name)).expect("crds/ has a file for each resource");
-            assert!(committed == yaml, "crds/{name} differs from crates/api; write it anew: redrive crds --write crds");
+            assert!(committed == yaml, "crds/{name} differs from crates/api; regenerate it: redrive crds --write crds");
         }
     }
 
-    /// What a field lacks of the rules for every type: bounds, a merge strategy, a description, no `null`.
-    fn lacks(path: &str, field: &Value) -> Vec<String> {
-        let wanted: &[&str] = match field["type"].as_str() {
+    /// Lists how a field breaks the conventions: it must have bounds, a merge strategy and a description, and not be nullable.
+    fn violations(path: &str, field: &Value) -> Vec<String> {
+        let required: &[&str] = match field["type"].as_str() {
             Some("integer") => &["minimum", "maximum", "format"],
             Some("array") => &["minItems", "maxItems", "x-kubernetes-list-type"],
             Some("string") if field["enum"].is_array() || field["format"] == "date-time" => &[],
@@ -112,10 +110,10 @@ mod tests {
             other => return vec![format!("{path}: type {other:?}")],
         };
         let missing =
-            wanted.iter().filter(|keyword| field.get(keyword).is_none()).map(|keyword| format!("{path}: no {keyword}"));
+            required.iter().filter(|keyword| field.get(keyword).is_none()).map(|keyword| format!("{path}: no {keyword}"));
         // Server-side apply turns an emptied map of configs into null.
         let is_configs = field["x-kubernetes-preserve-unknown-fields"] == true;
-        let null = field.get("nullable").filter(|_| !is_configs).map(|_| format!("{path}: nullable"));
+        let null = (field.get("nullable").is_some() && !is_configs).then(|| format!("{path}: nullable"));
         let parts = [("[]", &field["items"]), ("{}", &field["additionalProperties"])];
         let parts = parts.into_iter().filter(|(_, part)| part.is_object());
         let properties = field["properties"].as_object().into_iter().flatten();
@@ -124,16 +122,16 @@ mod tests {
         missing
             .chain(null)
             .chain(undescribed.map(|(name, _)| format!("{path}.{name}: no description")))
-            .chain(parts.flat_map(|(name, part)| lacks(&format!("{path}{name}"), part)))
-            .chain(properties.clone().flat_map(|(name, property)| lacks(&format!("{path}.{name}"), property)))
+            .chain(parts.flat_map(|(name, part)| violations(&format!("{path}{name}"), part)))
+            .chain(properties.clone().flat_map(|(name, property)| violations(&format!("{path}.{name}"), property)))
             .collect()
     }
 
     #[test]
-    fn every_field_keeps_the_rules_for_every_type() {
+    fn every_field_follows_schema_conventions() {
         for crd in crds() {
             let schema = json!(crd)["spec"]["versions"][0]["schema"]["openAPIV3Schema"].take();
-            assert_eq!(lacks(&crd.spec.names.kind, &schema), Vec::<String>::new());
+            assert_eq!(violations(&crd.spec.names.kind, &schema), Vec::<String>::new());
         }
     }
 }

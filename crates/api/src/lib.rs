@@ -1,4 +1,4 @@
-//! The resources as a user writes them: types, schema with CEL rules, conditions. No I/O, no client.
+//! Redrive's custom resources: types, schemas with CEL rules, and conditions. This crate does no I/O.
 
 pub mod conditions;
 mod crds;
@@ -16,28 +16,28 @@ pub use k8s_openapi::apimachinery::pkg::apis::meta::v1::{Condition, Time};
 pub use reference::reference;
 pub use share_group_dlq::*;
 
-/// On a ShareGroupDLQ: the id of the Kafka cluster to accept in place of the one seen before.
+/// Annotation on a ShareGroupDLQ: the ID of a Kafka cluster to accept in place of the recorded one.
 pub const ACCEPT_CLUSTER: &str = "redrive.dev/accept-cluster";
 
-/// On a ShareGroupDLQ: the topic id of the ledger to accept in place of the one seen before, `none-after-` and that one's id where
-/// there is none any more.
+/// Annotation on a ShareGroupDLQ: the topic ID of a ledger to accept in place of the recorded one. If the ledger no longer
+/// exists, the value is `none-after-` followed by the recorded ID.
 pub const ACCEPT_LEDGER: &str = "redrive.dev/accept-ledger";
 
-/// On a ShareGroupDLQ that is being deleted, `true`: leave topic and group configs, do not wait for Kafka.
+/// Annotation on a ShareGroupDLQ. If `true`, deletion leaves the topic and group configs alone and does not wait for Kafka.
 pub const ORPHAN: &str = "redrive.dev/orphan";
 
-/// Of each `kubectl patch` and `annotate` that a status recommends. What a manager whose name begins with `kubectl` has written
-/// Flux takes for a slip, and undoes.
+/// Added to every `kubectl patch` and `kubectl annotate` command that a status suggests. Flux treats changes by a field
+/// manager whose name starts with `kubectl` as drift and reverts them.
 pub const AS_CLI: &str = "--field-manager=redrive-cli";
 
-/// On a DLQReplay: who asked for the replay, as recorded by the API server.
+/// Annotation on a DLQReplay: the user who requested the replay, as recorded by the API server.
 pub const REPLAY_REQUESTED_BY: &str = "redrive.dev/replay-requested-by";
 
-/// Longest text of a message taken over from elsewhere (a broker's answer, a dead letter's cause) into a status list, in characters.
+/// Maximum characters of external text (a broker error, a dead letter's cause) that a status list quotes.
 pub const CLIPPED_MESSAGE: usize = 256;
 
-/// Cuts `text` to at most `max` characters, the last of them an ellipsis where something was cut off.
-/// A value longer than its schema allows would make the API server refuse the whole status.
+/// Truncates `text` to `max` characters, ending it with an ellipsis if anything was removed.
+/// The API server rejects the whole status if one value is longer than its schema allows.
 pub fn clip(text: &str, max: usize) -> String {
     if text.chars().count() <= max {
         return text.to_owned();
@@ -50,7 +50,7 @@ mod tests {
     use super::clip;
 
     #[test]
-    fn a_long_text_is_cut_at_a_character_and_says_so() {
+    fn clip_truncates_at_character_boundary() {
         for (text, max, expected) in [("", 3, ""), ("abc", 3, "abc"), ("abcd", 3, "ab…"), ("äöüß", 3, "äö…")]
         {
             assert_eq!(clip(text, max), expected, "{text} to {max}");

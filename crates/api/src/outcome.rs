@@ -1,12 +1,12 @@
-//! The summary of a DLQReplay: the reason of `Succeeded`, and the conditions that follow from it.
+//! The outcome of a DLQReplay: the reason of `Succeeded`, and the conditions derived from it.
 
 use super::{Condition, Time, conditions, conditions::ConditionStatus};
-use std::{fmt, str::FromStr};
+use std::str::FromStr;
 
-/// Reasons of the condition `Succeeded` of a DLQReplay.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+/// The reason of a DLQReplay's `Succeeded` condition.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, strum::Display)]
 pub enum Reason {
-    // At work.
+    // In progress.
     Previewing,
     WaitingForDLQ,
     WaitingForReplay,
@@ -16,18 +16,18 @@ pub enum Reason {
     DLQNotReady,
     KafkaUnreachable,
     Recovering,
-    // At rest until somebody changes the spec.
+    // Idle until a user changes the spec.
     AwaitingReplay,
     Suspended,
-    // Ended well.
+    // Succeeded.
     AllSettled,
     SentWithoutCheck,
     NothingSelected,
     Dismissed,
     AlreadyReplayed,
-    // Ended as asked.
+    // Stopped by a user.
     Cancelled,
-    // Ended badly.
+    // Failed.
     MessagesReturned,
     NoneSettled,
     Unsettled,
@@ -43,7 +43,7 @@ pub enum Reason {
     Failed,
 }
 
-/// What a reason means: the five rows of the table in which all the conditions are columns.
+/// The category of a reason, which determines the status of the derived conditions.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Stage {
     Working,
@@ -121,29 +121,23 @@ impl Reason {
         }
     }
 
-    /// Whether nothing more will be sent. What was sent may still be watched.
+    /// Whether the replay has finished sending. Sent messages may still be watched.
     pub fn is_final(self) -> bool {
         !matches!(self.stage(), Stage::Working | Stage::Resting)
     }
 }
 
-impl fmt::Display for Reason {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        fmt::Debug::fmt(self, f)
-    }
-}
-
-/// A reason this version does not know, as a newer one may have written it.
+/// A reason that this version does not know. A newer operator may have written it.
 #[derive(Debug, thiserror::Error, PartialEq, Eq)]
-#[error("{0:?} is no reason of Succeeded known to this version")]
+#[error("this version does not know the Succeeded reason {0:?}")]
 pub struct UnknownReason(String);
 
 impl FromStr for Reason {
     type Err = UnknownReason;
 
     fn from_str(text: &str) -> Result<Self, UnknownReason> {
-        let known = Self::ALL.into_iter().find(|reason| reason.to_string() == text);
-        known.ok_or_else(|| UnknownReason(text.to_owned()))
+        let reason = Self::ALL.into_iter().find(|reason| reason.to_string() == text);
+        reason.ok_or_else(|| UnknownReason(text.to_owned()))
     }
 }
 
@@ -155,7 +149,7 @@ pub struct Derived {
     pub reason: String,
 }
 
-/// `Succeeded` and every condition that follows from its reason.
+/// Returns `Succeeded` and every condition derived from its reason.
 pub fn conditions_for(reason: Reason) -> [Derived; 8] {
     let stage = reason.stage();
     let succeeded = match stage {
@@ -180,27 +174,28 @@ pub fn conditions_for(reason: Reason) -> [Derived; 8] {
     ]
 }
 
-/// Writes them all. The message goes with `Succeeded` and with whatever is True: eight times the same would bury it.
+/// Sets `Succeeded` and its derived conditions. To avoid repeating the message eight times, only `Succeeded` and the True
+/// conditions carry it.
 pub fn set(conditions: &mut Vec<Condition>, reason: Reason, message: &str, generation: Option<i64>, now: &Time) {
     for derived in conditions_for(reason) {
-        let tells = derived.type_ == conditions::SUCCEEDED || derived.status == ConditionStatus::True;
-        let message = if tells { message } else { "" };
+        let has_message = derived.type_ == conditions::SUCCEEDED || derived.status == ConditionStatus::True;
+        let message = if has_message { message } else { "" };
         conditions::set(conditions, derived.type_, derived.status, derived.reason, message, generation, now);
     }
 }
 
-/// The reason of `Succeeded` as it stands, if there is one that this version knows.
+/// Returns the reason of `Succeeded`, if it is set and this version knows it.
 pub fn reason_of(conditions: &[Condition]) -> Option<Reason> {
     conditions::find(conditions, conditions::SUCCEEDED).and_then(|condition| condition.reason.parse().ok())
 }
 
-/// Whether the summary has a reason that only a newer version knows.
+/// Whether `Succeeded` has a reason that only a newer version knows.
 pub fn is_newer(conditions: &[Condition]) -> bool {
     let succeeded = conditions::find(conditions, conditions::SUCCEEDED);
     succeeded.is_some_and(|condition| condition.reason.parse::<Reason>().is_err())
 }
 
-/// Whether nothing more will be sent, also where only a newer version knows why.
+/// Whether the replay has finished sending, even if only a newer version knows the reason.
 pub fn is_over(conditions: &[Condition]) -> bool {
     conditions::is_true(conditions, conditions::FINISHED)
 }
@@ -211,7 +206,7 @@ mod tests {
     use ConditionStatus::{False, True, Unknown};
     use jiff::Timestamp;
 
-    /// The table of the API's documentation: reasons, then Succeeded, Complete, Failed, Finished, Reconciling, Stalled.
+    /// The documented table: reasons, then the status of Succeeded, Complete, Failed, Finished, Reconciling and Stalled.
     const TABLE: [(&[Reason], [ConditionStatus; 6]); 5] = [
         (
             &[
@@ -263,7 +258,7 @@ mod tests {
     ];
 
     #[test]
-    fn every_reason_gives_the_conditions_of_its_row() {
+    fn derived_conditions_match_documented_table() {
         let mut seen = Vec::new();
         for (reasons, statuses) in TABLE {
             for &reason in reasons {
@@ -291,7 +286,7 @@ mod tests {
     }
 
     #[test]
-    fn an_interruption_names_its_cause() {
+    fn interrupted_condition_has_reason_owner_lost() {
         let mut conditions = Vec::new();
         set(&mut conditions, Interrupted, "", None, &Time(Timestamp::UNIX_EPOCH));
         let interrupted = conditions::find(&conditions, conditions::INTERRUPTED).expect("it is set");
@@ -299,7 +294,7 @@ mod tests {
     }
 
     #[test]
-    fn a_reason_of_a_newer_version_is_unknown_not_guessed() {
+    fn reason_from_newer_version_is_unknown() {
         assert_eq!("Teleported".parse::<Reason>(), Err(UnknownReason("Teleported".into())));
         let mut conditions = Vec::new();
         assert!(!is_newer(&conditions), "a new object");

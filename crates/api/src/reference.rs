@@ -1,23 +1,27 @@
-//! The API reference, as Markdown made from the schemas.
+//! Generates the Markdown API reference from the schemas.
 
 use super::crds;
 use serde_json::{Value, json};
 
-/// The content of `docs/reference/api.md`.
+/// Returns the content of `docs/reference/api.md`.
 pub fn reference() -> String {
-    let head =
-        "# API reference\n\nAll kinds are of `redrive.dev/v1alpha1`. `make crds` writes this page from the types.\n";
-    crds().iter().fold(head.to_owned(), |page, crd| page + &kind(&json!(crd.spec)))
+    let mut page = String::from(
+        "# API reference\n\nAll kinds belong to `redrive.dev/v1alpha1`. `make crds` generates this page from the Rust types.\n",
+    );
+    for crd in crds() {
+        page += &kind_section(&json!(crd.spec));
+    }
+    page
 }
 
-fn kind(crd: &Value) -> String {
+fn kind_section(crd: &Value) -> String {
     let schema = &crd["versions"][0]["schema"]["openAPIV3Schema"];
     let table =
         |part| format!("\n| field | type | meaning |\n|---|---|---|\n{}", rows(part, &schema["properties"][part]));
     format!(
         "\n## {}\n\n{}\n{}{}",
-        text(&crd["names"]["kind"]),
-        text(&schema["description"]),
+        escape(&crd["names"]["kind"]),
+        escape(&schema["description"]),
         table("spec"),
         table("status")
     )
@@ -27,26 +31,32 @@ fn rows(path: &str, schema: &Value) -> String {
     if let Some(items) = schema.get("items") {
         return rows(&format!("{path}[]"), items);
     }
-    let fields = schema["properties"].as_object().into_iter().flatten();
-    let usable = fields.filter(|(_, field)| field["x-kubernetes-validations"][0]["rule"] != "false");
-    let row = |(name, field): (&String, &Value)| {
+    let mut table = String::new();
+    for (name, field) in schema["properties"].as_object().into_iter().flatten() {
+        let is_forbidden = field["x-kubernetes-validations"][0]["rule"] == "false";
+        if is_forbidden {
+            continue;
+        }
         let is_required = schema["required"].as_array().is_some_and(|names| names.contains(&json!(name)));
-        let (path, required) = (format!("{path}.{name}"), if is_required { ", required" } else { "" });
-        format!("| `{path}` | {}{required} | {} |\n", type_of(field), text(&field["description"])) + &rows(&path, field)
-    };
-    usable.map(row).collect()
+        let required = if is_required { ", required" } else { "" };
+        let path = format!("{path}.{name}");
+        table += &format!("| `{path}` | {}{required} | {} |\n", type_name(field), escape(&field["description"]));
+        table += &rows(&path, field);
+    }
+    table
 }
 
-fn type_of(field: &Value) -> String {
+fn type_name(field: &Value) -> String {
     match (field["enum"].as_array(), field["type"].as_str()) {
-        (Some(values), _) => values.iter().map(|value| format!("`{}`", text(value))).collect::<Vec<_>>().join(", "),
-        (_, Some("array")) => format!("list of {}", type_of(&field["items"])),
+        (Some(values), _) => values.iter().map(|value| format!("`{}`", escape(value))).collect::<Vec<_>>().join(", "),
+        (_, Some("array")) => format!("list of {}", type_name(&field["items"])),
         _ if field["format"] == "date-time" => "time".into(),
         (_, name) => name.unwrap_or("string").into(),
     }
 }
 
-fn text(value: &Value) -> String {
+/// Formats a JSON string for a Markdown table cell.
+fn escape(value: &Value) -> String {
     let line = value.as_str().unwrap_or_default().replace('\n', " ");
-    ['\\', '|', '*', '<'].iter().fold(line, |line, sign| line.replace(*sign, &format!("\\{sign}")))
+    ['\\', '|', '*', '<'].iter().fold(line, |line, special| line.replace(*special, &format!("\\{special}")))
 }

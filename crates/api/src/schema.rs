@@ -1,6 +1,6 @@
-//! Schemas of values that several fields share, and the shape Kubernetes wants for optional fields.
+//! Schemas shared by several fields, and transforms that adapt generated schemas to Kubernetes.
 //!
-//! The types here are never made: a field names one with `schemars(with = ...)` to get its bounds, pattern and rules.
+//! These types are never instantiated. A field refers to one with `schemars(with = ...)` to get its bounds, pattern and rules.
 
 use schemars::{JsonSchema, Schema, SchemaGenerator, json_schema, transform::transform_subschemas};
 use serde_json::{Map, Value};
@@ -36,11 +36,11 @@ schemas! {
         "type": "object",
         "required": ["type", "status", "reason", "message", "lastTransitionTime"],
         "properties": {
-            "type": {"type": "string", "maxLength": 316, "description": "What the condition is about, in CamelCase."},
+            "type": {"type": "string", "maxLength": 316, "description": "Type of the condition, in CamelCase."},
             "status": {"type": "string", "enum": ["True", "False", "Unknown"], "description": "True, False or Unknown."},
-            "reason": {"type": "string", "minLength": 1, "maxLength": 1024, "description": "Why, in one CamelCase word for programs."},
-            "message": {"type": "string", "maxLength": 32768, "description": "Why, in a sentence for people, with the way out."},
-            "observedGeneration": {"type": "integer", "format": "int64", "minimum": 0, "description": "metadata.generation of the spec the condition speaks about."},
+            "reason": {"type": "string", "minLength": 1, "maxLength": 1024, "description": "Machine-readable reason for the status, in CamelCase."},
+            "message": {"type": "string", "maxLength": 32768, "description": "Human-readable explanation, with a remedy if one is needed."},
+            "observedGeneration": {"type": "integer", "format": "int64", "minimum": 0, "description": "The metadata.generation that this condition describes."},
             "lastTransitionTime": {"type": "string", "format": "date-time", "description": "When the status last changed."},
         },
     };
@@ -54,53 +54,52 @@ schemas! {
     /// A key of a Secret's data.
     SecretKey = {"type": "string", "minLength": 1, "maxLength": 253, "pattern": "^[-._a-zA-Z0-9]+$"};
 
-    /// A topic a client may write to: legal for Kafka, and not one of Kafka's own.
+    /// The name of a topic that clients may write to: valid in Kafka, and not an internal topic.
     TopicName = {
         "type": "string", "minLength": 1, "maxLength": 249,
         "x-kubernetes-validations": [
             {"rule": "self.matches('^[a-zA-Z0-9._-]*$') && !(self in ['.', '..'])",
              "message": "not a legal Kafka topic name: use letters, digits, '.', '_' and '-'"},
-            {"rule": "!self.startsWith('__')", "message": "names that start with __ belong to Kafka itself"},
+            {"rule": "!self.startsWith('__')", "message": "names that start with __ are reserved for Kafka's internal topics"},
         ],
     };
 
-    /// The id of a group. Kafka allows any text; the bound is that of a topic name, which is made from it.
+    /// A group ID. Kafka allows any string, but the default topic name is derived from it, so it has the same length limit.
     GroupId = {"type": "string", "minLength": 1, "maxLength": 249};
 
-    /// Inclusive ranges of offsets. A pattern, not a rule: 1000 texts of 64 KiB are too much for the cost budget of CEL. The API
-    /// server prints the pattern as its error, so that begins with a sentence, which is matched zero times.
+    /// Inclusive offset ranges. A CEL rule over 1000 strings of 64 KiB would exceed the cost budget, so this uses a pattern.
+    /// The API server prints the pattern in its error, so the pattern starts with a hint that is matched zero times.
     Ranges = {
         "x-kubernetes-int-or-string": true, "minLength": 1, "maxLength": 65536, "minimum": 0,
         "pattern": r"^(write offsets like 0-99,120){0}(\s*[0-9]{1,19}\s*(-\s*[0-9]{1,19}\s*)?(,\s*|$))+$",
     };
 
-    /// A point in time that a user types. No rule is asked about a wrong format, so the pattern shows the form.
+    /// A timestamp entered by a user. CEL rules do not run on a malformed value, so the pattern carries the hint.
     TypedTime = {
         "type": "string", "format": "date-time",
         "pattern": r"^(write a time with its zone like 2026-12-24T19:00:00Z){0}[-0-9]{10}[Tt][:0-9]{8}([.,][0-9]{1,9})?([Zz]|[-+][:0-9]{5})$",
     };
 
-    /// Text that may look like a number. A number is let in only to be refused with a sentence.
+    /// A string that may look like a number. The schema accepts numbers only so that the rule can reject them with a hint.
     Text = {
         "x-kubernetes-int-or-string": true, "maxLength": 1024,
         "x-kubernetes-validations": [
-            // Not ==, which Kubernetes 1.30 prices by the largest possible text.
-            {"rule": "type(self) in [string]", "message": "put it in quotes: without them YAML reads a number, and 007 becomes 7"},
+            // The rule avoids ==, whose cost Kubernetes 1.30 estimates from the longest possible string.
+            {"rule": "type(self) in [string]", "message": "must be a string; put it in quotes, or YAML reads it as a number and 007 becomes 7"},
         ],
     };
 
-    /// The token of a preview: its version and a hash.
+    /// A preview token: a format version and a hash.
     PreviewToken = {
         "type": "string", "minLength": 1, "maxLength": 80,
         "x-kubernetes-validations": [
             {"rule": "self.matches('^pv1-[0-9a-f]{16,64}$')",
-             "message": "not a preview token: quote status.preview.token of a DLQReplay, pv1- followed by 16 to 64 hexadecimal digits"},
+             "message": "not a preview token: copy status.preview.token of a DLQReplay, which is pv1- followed by 16 to 64 hexadecimal digits"},
         ],
     };
 }
 
-/// Gives a schema the shape Kubernetes wants: no `null`, every number bounded, and descriptions without the line breaks
-/// of the source.
+/// Adapts a schema to Kubernetes: removes `null`, bounds every number, and unwraps the lines of descriptions.
 pub fn for_kubernetes(schema: &mut Schema) {
     transform_subschemas(&mut for_kubernetes, schema);
     let Some(keywords) = schema.as_object_mut() else { return };
@@ -110,22 +109,22 @@ pub fn for_kubernetes(schema: &mut Schema) {
     describe(keywords);
 }
 
-/// `kubectl patch` drops a field it does not know, with a mere warning. A start that lost its token so would send another set than
-/// the one quoted: these spellings are known, to be refused.
+/// Declares common misspellings of `previewToken` in order to reject them. `kubectl patch` drops an unknown field with only a
+/// warning, and a replay that lost its token that way could send messages that the user never previewed.
 pub fn refuse_mistyped_token(schema: &mut Schema) {
-    // kube also transforms a schema of each single field that has a rule.
+    // kube also runs this transform on the schema of each field that has a rule.
     let fields = schema.get_mut("properties").and_then(Value::as_object_mut);
     let Some(fields) = fields.filter(|fields| fields.contains_key("previewToken")) else { return };
     for name in ["previewtoken", "PreviewToken", "Previewtoken", "preview_token", "preview-token", "token"] {
-        let refused = serde_json::json!({
-            "type": "string", "maxLength": 80, "description": "Refused: write previewToken.",
-            "x-kubernetes-validations": [{"rule": "false", "message": "write previewToken; nothing is sent"}],
+        let forbidden = serde_json::json!({
+            "type": "string", "maxLength": 80, "description": "Not allowed. Use previewToken.",
+            "x-kubernetes-validations": [{"rule": "false", "message": "misspelled field, so nothing is sent; write previewToken"}],
         });
-        fields.insert(name.into(), refused);
+        fields.insert(name.into(), forbidden);
     }
 }
 
-/// `kubectl explain` shows no defaults, and shows the description of a list's items after that of the list.
+/// Tidies descriptions for `kubectl explain`, which omits defaults and appends the item description to that of a list.
 fn describe(keywords: &mut Map<String, Value>) {
     if let Some(Value::Object(items)) = keywords.get_mut("items") {
         items.remove("description");
@@ -142,20 +141,20 @@ fn describe(keywords: &mut Map<String, Value>) {
     }
 }
 
-/// The same for a status. The operator writes each part of it as a whole, so the API server need not keep account of who owns which
-/// field in it: that would be a third of what a write costs it.
+/// Applies [`for_kubernetes`] to a status and marks its objects as atomic. The operator always writes each object whole, and
+/// tracking ownership per field would account for a third of the API server's cost per write.
 pub fn for_status(schema: &mut Schema) {
     for_kubernetes(schema);
     let parts = schema.get_mut("properties").and_then(Value::as_object_mut);
     for part in parts.into_iter().flat_map(Map::values_mut) {
-        let whole = if part["type"] == "array" { &mut part["items"] } else { part };
-        if whole["type"] == "object" {
-            whole["x-kubernetes-map-type"] = "atomic".into();
+        let object = if part["type"] == "array" { &mut part["items"] } else { part };
+        if object["type"] == "object" {
+            object["x-kubernetes-map-type"] = "atomic".into();
         }
     }
 }
 
-/// In Kubernetes an optional field is absent; a `null` sent for it is dropped.
+/// Removes `null` from a schema. Kubernetes omits unset optional fields and drops a `null` that is sent for one.
 fn forbid_null(keywords: &mut Map<String, Value>) {
     if let Some(Value::Array(values)) = keywords.get_mut("enum") {
         values.retain(|value| !value.is_null());
@@ -179,7 +178,7 @@ fn forbid_null(keywords: &mut Map<String, Value>) {
     }
 }
 
-/// A counter is bounded by what its format holds; 2^53 - 1 is the largest whole number every JSON reader keeps exactly.
+/// Gives every integer a maximum. For int64 it is 2^53 - 1, the largest integer that every JSON parser represents exactly.
 fn bound_number(keywords: &mut Map<String, Value>) {
     let maximum = match keywords.get("format").and_then(Value::as_str) {
         Some("int32") => i64::from(i32::MAX),
@@ -189,7 +188,7 @@ fn bound_number(keywords: &mut Map<String, Value>) {
     keywords.entry("maximum").or_insert(maximum.into());
 }
 
-/// `kubectl explain` wraps lines itself; an empty line still parts paragraphs.
+/// Unwraps lines, because `kubectl explain` wraps them itself. Blank lines still separate paragraphs.
 fn join_lines(keywords: &mut Map<String, Value>) {
     if let Some(Value::String(description)) = keywords.get_mut("description") {
         let paragraphs: Vec<String> = description.split("\n\n").map(|paragraph| paragraph.replace('\n', " ")).collect();

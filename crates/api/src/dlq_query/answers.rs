@@ -1,4 +1,4 @@
-//! What `status.answer` holds, for each kind of question.
+//! The content of `status.answer` for each kind of query.
 
 use super::Content;
 use crate::{Cause, PartitionRanges, Time};
@@ -9,18 +9,19 @@ use std::{cmp::Reverse, collections::BTreeMap, fmt};
 #[serde(rename_all = "camelCase")]
 pub struct MessagesAnswer {
     pub messages: Vec<Message>,
-    /// Messages that may match, but whose original is gone: what was searched for could not be checked.
+    /// Messages that could not be searched because their original record is gone. They may or may not match.
     pub unsearchable: u64,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub uncertain: Option<Uncertain>,
 }
 
-/// The queue's messages whose replay was cut off, whatever the question. They count as open, but only `includeReplayed` selects them.
+/// All messages in the queue whose replay transaction was aborted, regardless of the selection. They count as open, but only
+/// `includeReplayed` selects them.
 #[derive(Serialize, Deserialize, Clone, Debug, PartialEq)]
 #[serde(rename_all = "camelCase")]
 pub struct Uncertain {
     pub count: u64,
-    /// Cut where they are many scattered ones.
+    /// Truncated if there are too many ranges.
     pub offsets: Vec<PartitionRanges>,
     pub offsets_complete: bool,
 }
@@ -28,26 +29,26 @@ pub struct Uncertain {
 #[derive(Serialize, Deserialize, Clone, Debug, PartialEq)]
 #[serde(rename_all = "camelCase")]
 pub struct Message {
-    /// Where the dead letter is.
+    /// The partition of the dead letter.
     pub partition: i32,
     pub offset: i64,
     pub dead_lettered_at: Time,
-    /// Where the message was when it failed.
+    /// The location of the record that failed.
     pub source: Place,
     pub cause: Cause,
-    /// The cause in the broker's words.
+    /// The broker's error message.
     pub error: String,
     pub deliveries: Option<i32>,
-    /// How often it was replayed, and came back, before this dead letter.
+    /// How many times the message was replayed and returned before this dead letter.
     pub returns: u32,
     pub state: MessageState,
     pub origin: Origin,
-    /// None where it is null, or gone.
+    /// `None` if the key is null or no longer available.
     pub key: Option<Content>,
     pub value: Option<Content>,
 }
 
-/// Where a record is. Shown as `orders-1@51920`.
+/// The location of a record, displayed as `orders-1@51920`.
 #[derive(Serialize, Deserialize, Clone, Debug, PartialEq, Eq)]
 pub struct Place {
     pub topic: String,
@@ -64,22 +65,22 @@ impl fmt::Display for Place {
 #[derive(Serialize, Deserialize, Clone, Copy, Debug, PartialEq, Eq)]
 pub enum MessageState {
     Open,
-    /// Sent back to the topic it came from.
+    /// The message was replayed to its source topic.
     Replayed,
     Dismissed,
-    /// Its replay was cut off while sending it.
+    /// The transaction that was replaying the message was aborted.
     Uncertain,
 }
 
-/// Where key and value were read.
+/// Where the key and value were read from.
 #[derive(Serialize, Deserialize, Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Origin {
-    /// In the source topic, with headers.
+    /// The original record in the source topic, including its headers.
     Source,
-    /// In the dead letter, which has none of the message's headers.
+    /// The payload embedded in the dead letter, which lacks the original headers.
     Copy,
     Gone,
-    /// There is no copy, and the source topic may not be read.
+    /// There is no embedded payload, and the Kafka user is not authorized to read the source topic.
     Forbidden,
 }
 
@@ -87,10 +88,10 @@ pub enum Origin {
 #[serde(rename_all = "camelCase")]
 pub struct MessageAnswer {
     pub message: Message,
-    /// The time of the original record.
+    /// The timestamp of the original record.
     pub produced_at: Option<Time>,
     pub headers: Vec<MessageHeader>,
-    /// What was done with it, the oldest first.
+    /// The replays and dismissals of the message, oldest first.
     pub attempts: Vec<Attempt>,
 }
 
@@ -109,17 +110,17 @@ pub struct Attempt {
     pub by: Option<String>,
     pub reason: Option<String>,
     pub at: Time,
-    /// None where it was dismissed.
+    /// `None` for a dismissal.
     pub target: Option<Place>,
-    /// True for the attempts that led to this dead letter. The end of later ones is not looked up.
+    /// True for the attempts that led to this dead letter. The outcome of later attempts is not looked up.
     pub came_back: bool,
-    /// Its transaction was aborted: only readers with `read_uncommitted` can have got the record at `target`.
+    /// The transaction was aborted, so only `read_uncommitted` consumers can have received the record at `target`.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub cut_off: bool,
 }
 
 impl MessageAnswer {
-    /// Key, header values and value, in the order in which a large message is cut into parts.
+    /// Returns the key, header values and value, in the order in which a large message is split across pages.
     pub fn contents(&mut self) -> impl Iterator<Item = &mut Content> {
         let headers = self.headers.iter_mut().flat_map(|header| &mut header.value);
         self.message.key.iter_mut().chain(headers).chain(&mut self.message.value)
@@ -129,11 +130,11 @@ impl MessageAnswer {
 #[derive(Serialize, Deserialize, Clone, Debug, Default, PartialEq)]
 #[serde(rename_all = "camelCase")]
 pub struct GroupsAnswer {
-    /// All that match.
+    /// The total number of matching messages.
     pub messages: u64,
-    /// The largest first.
+    /// Largest first.
     pub groups: Vec<Group>,
-    /// The oldest first; empty ones are left out.
+    /// Oldest first, without empty buckets.
     pub buckets: Vec<Bucket>,
     /// As in [`MessagesAnswer`].
     pub unsearchable: u64,
@@ -141,24 +142,24 @@ pub struct GroupsAnswer {
     pub uncertain: Option<Uncertain>,
 }
 
-/// Messages that failed alike.
+/// Messages with the same error and source topic.
 #[derive(Serialize, Deserialize, Clone, Debug, PartialEq)]
 #[serde(rename_all = "camelCase")]
 pub struct Group {
     pub cause: Cause,
-    /// The cause in the broker's words.
+    /// The broker's error message.
     pub error: String,
     pub source_topic: String,
     pub count: u64,
-    /// How many of them came back from a replay.
+    /// How many of the messages returned from a replay.
     pub returned: u64,
-    /// The most deliveries that one of them had.
+    /// The highest delivery count among the messages.
     pub deliveries: Option<i32>,
     pub first: Time,
     pub last: Time,
 }
 
-/// Messages dead-lettered within `bucketSeconds` from a time.
+/// The number of messages dead-lettered in the `bucketSeconds` that start at `from`.
 #[derive(Serialize, Deserialize, Clone, Debug, PartialEq)]
 pub struct Bucket {
     pub from: Time,
@@ -166,41 +167,41 @@ pub struct Bucket {
 }
 
 impl GroupsAnswer {
-    pub fn add_group(&mut self, more: Group) {
-        self.messages += more.count;
-        let is_alike = |known: &&mut Group| (&known.error, &known.source_topic) == (&more.error, &more.source_topic);
-        match self.groups.iter_mut().find(is_alike) {
-            Some(known) => known.add(&more),
-            None => self.groups.push(more),
+    pub fn add_group(&mut self, other: Group) {
+        self.messages += other.count;
+        let is_same_group = |existing: &&mut Group| (&existing.error, &existing.source_topic) == (&other.error, &other.source_topic);
+        match self.groups.iter_mut().find(is_same_group) {
+            Some(existing) => existing.add(&other),
+            None => self.groups.push(other),
         }
         self.groups.sort_by_key(|group| Reverse(group.count));
     }
 
-    pub fn add_bucket(&mut self, more: Bucket) {
-        match self.buckets.binary_search_by_key(&more.from.0, |known| known.from.0) {
-            Ok(at) => self.buckets[at].count += more.count,
-            Err(at) => self.buckets.insert(at, more),
+    pub fn add_bucket(&mut self, other: Bucket) {
+        match self.buckets.binary_search_by_key(&other.from.0, |existing| existing.from.0) {
+            Ok(index) => self.buckets[index].count += other.count,
+            Err(index) => self.buckets.insert(index, other),
         }
     }
 }
 
 impl Group {
-    fn add(&mut self, more: &Self) {
-        self.count += more.count;
-        self.returned += more.returned;
-        self.deliveries = self.deliveries.max(more.deliveries);
-        self.first.0 = self.first.0.min(more.first.0);
-        self.last.0 = self.last.0.max(more.last.0);
+    fn add(&mut self, other: &Self) {
+        self.count += other.count;
+        self.returned += other.returned;
+        self.deliveries = self.deliveries.max(other.deliveries);
+        self.first.0 = self.first.0.min(other.first.0);
+        self.last.0 = self.last.0.max(other.last.0);
     }
 }
 
 #[derive(Serialize, Deserialize, Clone, Debug, Default, PartialEq)]
 pub struct ActivityAnswer {
-    /// The newest first.
+    /// Newest first.
     pub replays: Vec<Activity>,
 }
 
-/// One replay or dismissal, as the ledger has it.
+/// One replay or dismissal, as recorded in the ledger.
 #[derive(Serialize, Deserialize, Clone, Debug, PartialEq)]
 #[serde(rename_all = "camelCase")]
 pub struct Activity {
@@ -216,10 +217,10 @@ pub struct Activity {
     pub selected: u64,
     pub sent: u64,
     pub dismissed: u64,
-    /// The selected dead letters, cut where they are many scattered ones.
+    /// The selected dead letters, truncated if there are too many ranges.
     pub offsets: Vec<PartitionRanges>,
     pub offsets_complete: bool,
-    /// None while it runs.
+    /// `None` while the replay is running.
     pub end: Option<ActivityEnd>,
 }
 
@@ -229,20 +230,21 @@ pub struct ActivityEnd {
     /// Reason and message of the DLQReplay's condition `Succeeded`.
     pub reason: String,
     pub message: String,
-    /// By the names in its `status.progress`: `settled`, `returned` and so on.
+    /// Counts keyed by the field names of `status.progress`, such as `settled` and `returned`.
     pub counts: BTreeMap<String, u64>,
 }
 
 #[derive(Serialize, Deserialize, Clone, Debug, Default, PartialEq)]
 pub struct SentAnswer {
     pub sent: Vec<SentMessages>,
-    /// Selected dead letters that were certainly not sent or dismissed: those that remain, and those that were skipped.
+    /// Selected dead letters that were definitely not sent or dismissed, because they remain or were skipped.
     pub unsent: Vec<PartitionRanges>,
-    /// Those that are on their way, or were cut off on it.
+    /// Dead letters whose transaction is in flight or was aborted.
     pub uncertain: Vec<PartitionRanges>,
 }
 
-/// Dead letters of one partition that went to one partition. The nth of `ranges` is at the nth of `targetRanges`.
+/// Dead letters from one partition that were sent to one target partition. The nth offset in `ranges` was sent to the nth
+/// offset in `targetRanges`.
 #[derive(Serialize, Deserialize, Clone, Debug, PartialEq)]
 #[serde(rename_all = "camelCase")]
 pub struct SentMessages {

@@ -1,30 +1,30 @@
-//! Bytes of a user's message in an answer.
+//! Payload bytes in a query answer.
 
 use base64::{Engine, prelude::BASE64_STANDARD};
 use serde::{Deserialize, Serialize};
 use std::fmt;
 
-/// A key, a value or a header's value, or a piece of it. In JSON: `size`, and `text` where it is UTF-8, else `base64`.
+/// All or part of a key, value or header value. It serializes as `size` plus `text` if it is UTF-8, or `base64` otherwise.
 #[derive(Serialize, Deserialize, Clone, Default, PartialEq, Eq)]
 #[serde(into = "Written", try_from = "Written")]
 pub struct Content {
     pub bytes: Vec<u8>,
-    /// Bytes of the whole.
+    /// The size in bytes before truncation.
     pub size: usize,
 }
 
 impl Content {
-    /// The first `most` bytes, or a few less where a character would be cut in two.
-    pub fn excerpt(whole: &[u8], most: usize) -> Self {
-        let piece = &whole[..most.min(whole.len())];
-        let end = match str::from_utf8(piece) {
-            Err(error) if error.error_len().is_none() && piece.len() < whole.len() => error.valid_up_to(),
-            _ => piece.len(),
+    /// Takes the first `max_bytes` bytes, or slightly fewer to avoid splitting a character.
+    pub fn excerpt(bytes: &[u8], max_bytes: usize) -> Self {
+        let prefix = &bytes[..max_bytes.min(bytes.len())];
+        let end = match str::from_utf8(prefix) {
+            Err(error) if error.error_len().is_none() && prefix.len() < bytes.len() => error.valid_up_to(),
+            _ => prefix.len(),
         };
-        Self { bytes: piece[..end].to_vec(), size: whole.len() }
+        Self { bytes: prefix[..end].to_vec(), size: bytes.len() }
     }
 
-    /// None where it is not UTF-8. It may hold control characters.
+    /// Returns the content if it is UTF-8. It may contain control characters.
     pub fn text(&self) -> Option<&str> {
         str::from_utf8(&self.bytes).ok()
     }
@@ -34,7 +34,7 @@ impl Content {
     }
 }
 
-/// Without the bytes, so that they can't slip into a log.
+/// Omits the bytes so that payloads cannot leak into logs.
 impl fmt::Debug for Content {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "{} of {} bytes", self.bytes.len(), self.size)
@@ -42,7 +42,7 @@ impl fmt::Debug for Content {
 }
 
 #[derive(Serialize, Deserialize)]
-struct Written {
+struct ContentJson {
     size: usize,
     #[serde(skip_serializing_if = "Option::is_none")]
     text: Option<String>,
@@ -50,7 +50,7 @@ struct Written {
     base64: Option<String>,
 }
 
-impl From<Content> for Written {
+impl From<Content> for ContentJson {
     fn from(Content { bytes, size }: Content) -> Self {
         match String::from_utf8(bytes) {
             Ok(text) => Self { size, text: Some(text), base64: None },
@@ -59,10 +59,10 @@ impl From<Content> for Written {
     }
 }
 
-impl TryFrom<Written> for Content {
+impl TryFrom<ContentJson> for Content {
     type Error = base64::DecodeError;
 
-    fn try_from(Written { size, text, base64 }: Written) -> Result<Self, Self::Error> {
+    fn try_from(ContentJson { size, text, base64 }: ContentJson) -> Result<Self, Self::Error> {
         let bytes = match base64 {
             Some(base64) => BASE64_STANDARD.decode(base64)?,
             None => text.unwrap_or_default().into_bytes(),
@@ -76,7 +76,7 @@ mod tests {
     use super::Content;
 
     #[test]
-    fn an_excerpt_of_text_stays_text_and_other_bytes_stay_whole() {
+    fn excerpt_ends_on_character_boundary_only_for_text() {
         assert_eq!(Content::excerpt("aä".as_bytes(), 2).text(), Some("a"));
         assert_eq!(Content::excerpt(b"a\xc3", 2).bytes, b"a\xc3");
         assert_eq!(Content::excerpt(b"\xff\xc3\xa4", 2).bytes, b"\xff\xc3");

@@ -1,15 +1,15 @@
-//! DLQQuery: one question about dead letters, and one page of its answer. A client needs only [`Asking`].
+//! DLQQuery: a read-only query about dead letters, and one page of its answer.
 
 mod answers;
-mod asking;
 mod content;
+mod pager;
 mod questions;
 mod seal;
 mod status;
 
 pub use answers::*;
-pub use asking::{AskError, Asking, Question};
 pub use content::Content;
+pub use pager::{AskError, Asking, Question};
 pub use questions::*;
 pub use seal::{AnswerKey, Recipient, SealError};
 pub use status::*;
@@ -18,7 +18,7 @@ use crate::{DlqRef, schema};
 use kube::{CustomResource, KubeSchema};
 use serde::{Deserialize, Serialize};
 
-/// The question: exactly one of messages, message, groups, activity and sent. It cannot change.
+/// The query. Set exactly one of messages, message, groups, activity and sent. Immutable.
 #[derive(CustomResource, KubeSchema, Serialize, Deserialize, Clone, Debug, PartialEq)]
 #[kube(
     group = "redrive.dev",
@@ -26,7 +26,7 @@ use serde::{Deserialize, Serialize};
     kind = "DLQQuery",
     plural = "dlqqueries",
     namespaced,
-    doc = "One question about dead letters. The operator answers it once, and deletes it a minute later.",
+    doc = "A read-only query about dead letters. The operator answers it once and deletes it a minute later.",
     status = "DLQQueryStatus",
     derive = "PartialEq",
     printcolumn = r#"{"name": "Queue", "type": "string", "jsonPath": ".spec.dlqRef.name"}"#,
@@ -37,43 +37,43 @@ use serde::{Deserialize, Serialize};
 #[serde(rename_all = "camelCase")]
 #[schemars(transform = schema::for_kubernetes)]
 #[x_kube(validation = Rule::new("self == oldSelf")
-    .message("a question cannot change; make a new DLQQuery")
+    .message("spec cannot change; create a new DLQQuery")
     .reason(Reason::FieldValueForbidden))]
 #[x_kube(validation = Rule::new("[has(self.messages), has(self.message), has(self.groups), has(self.activity), has(self.sent)].exists_one(asked, asked)")
     .message("set exactly one of messages, message, groups, activity and sent"))]
 #[x_kube(validation = Rule::new("has(self.answerTo) || !(has(self.messages) || has(self.message))")
-    .message("payloads are only answered sealed: set answerTo, or let kubectl redrive messages do it")
+    .message("answers that contain payloads must be encrypted; set answerTo, or use kubectl redrive messages")
     .field_path(".answerTo")
     .reason(Reason::FieldValueRequired))]
 pub struct DLQQuerySpec {
-    /// The ShareGroupDLQ in this namespace that is asked about.
+    /// The ShareGroupDLQ in this namespace to query.
     pub dlq_ref: DlqRef,
 
-    /// A list of messages, each with the beginning of its key and value.
+    /// List messages, each with the start of its key and value.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub messages: Option<MessagesQuestion>,
 
-    /// One whole message, with its earlier attempts.
+    /// Get one complete message and its replay history.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub message: Option<MessageQuestion>,
 
-    /// Counts by cause, the broker's words, source topic and time.
+    /// Count messages by cause, broker error, source topic and time.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub groups: Option<GroupsQuestion>,
 
-    /// Who replayed or dismissed what, when, why, and how it ended.
+    /// List replays and dismissals: who requested each one, when and why, and how it ended.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub activity: Option<ActivityQuestion>,
 
-    /// Every message that one replay sent, and where to.
+    /// List every message that one replay sent, and where it went.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub sent: Option<SentQuestion>,
 
-    /// A one-time X25519 public key, 32 bytes in base64. The answer is sealed to it. Absent: the answer is plain JSON,
-    /// which only groups, activity and sent allow.
+    /// A one-time X25519 public key (32 bytes in base64) to encrypt the answer to. Required for messages and message. If
+    /// omitted, the answer is plain JSON.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schemars(length(max = 256))]
     #[x_kube(validation = Rule::new("self.matches('^[A-Za-z0-9+/]{43}=$')")
-        .message("not an X25519 public key: give its 32 raw bytes in base64, 44 characters"))]
+        .message("not an X25519 public key: encode its 32 raw bytes in base64, which gives 44 characters"))]
     pub answer_to: Option<String>,
 }

@@ -1,47 +1,47 @@
-//! The five things that can be asked.
+//! The five kinds of query.
 
 use crate::{Selection, schema};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-/// Rows of `messages` and `activity` where no limit is given.
+/// Number of rows that `messages` and `activity` return by default.
 pub const DEFAULT_LIMIT: i32 = 50;
-/// Rows of one page of `messages` and `activity` at most.
+/// Maximum number of rows in one page of `messages` or `activity`.
 pub const LARGEST_LIMIT: i32 = 1000;
 
 #[derive(JsonSchema, Serialize, Deserialize, Clone, Debug, Default, PartialEq)]
 #[serde(rename_all = "camelCase")]
 pub struct MessagesQuestion {
-    /// Which messages, as in a DLQReplay but without its limit. Absent: all that are not replayed or dismissed yet.
+    /// Filters as in a DLQReplay, except for limit. If omitted, selects all messages not yet replayed or dismissed.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schemars(extend("x-kubernetes-validations" = [{"rule": "!has(self.limit)", "message": "use messages.limit instead of selection.limit"}]))]
     pub selection: Option<Selection>,
 
-    /// Text in the value, the key or a header, in any letter case. Short for selection.payloadContains.
+    /// Text to find in the value, the key or a header, ignoring case. Shorthand for selection.payloadContains.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schemars(length(min = 1, max = 256))]
     pub contains: Option<String>,
 
-    /// Only messages that came back from the DLQReplay of this name or uid.
+    /// List only messages that returned from the DLQReplay with this name or UID.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schemars(with = "Option<schema::ResourceName>")]
     pub returned_from: Option<String>,
 
-    /// Which come first, by the time they were dead-lettered.
+    /// Sort order, by the time the messages were dead-lettered.
     #[serde(default)]
     pub order: Order,
 
-    /// This many at most. Absent: 50.
+    /// Maximum number of messages. Defaults to 50.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schemars(range(min = 1, max = LARGEST_LIMIT))]
     pub limit: Option<i32>,
 
-    /// Bytes of each value at most. Absent: 200.
+    /// Maximum number of bytes to return of each value. Defaults to 200.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schemars(range(min = 0, max = 65536))]
     pub max_value_bytes: Option<i32>,
 
-    /// Where to go on: status.cursor of the page before.
+    /// The status.cursor of the previous page.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schemars(length(min = 1, max = 65536))]
     pub cursor: Option<String>,
@@ -65,7 +65,7 @@ pub struct MessageQuestion {
     #[schemars(range(min = 0))]
     pub offset: i64,
 
-    /// Where to go on in a large message: status.cursor of the part before.
+    /// The status.cursor of the previous page, for a message that spans several pages.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schemars(length(min = 1, max = 256))]
     pub cursor: Option<String>,
@@ -74,17 +74,17 @@ pub struct MessageQuestion {
 #[derive(JsonSchema, Serialize, Deserialize, Clone, Debug, Default, PartialEq)]
 #[serde(rename_all = "camelCase")]
 pub struct GroupsQuestion {
-    /// Which messages, as in a DLQReplay but without its limit. Absent: all that are not replayed or dismissed yet.
+    /// Filters as in a DLQReplay, except for limit. If omitted, selects all messages not yet replayed or dismissed.
     #[serde(skip_serializing_if = "Option::is_none")]
-    #[schemars(extend("x-kubernetes-validations" = [{"rule": "!has(self.limit)", "message": "groups counts all that match: leave selection.limit out"}]))]
+    #[schemars(extend("x-kubernetes-validations" = [{"rule": "!has(self.limit)", "message": "groups counts all matching messages; remove selection.limit"}]))]
     pub selection: Option<Selection>,
 
-    /// Length of the stretches of time that are counted. Absent: 3600.
+    /// Width of each time bucket in seconds. Defaults to 3600.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schemars(range(min = 60, max = 86400))]
     pub bucket_seconds: Option<i32>,
 
-    /// Where to go on: status.cursor of the page before. The counts of all pages add up.
+    /// The status.cursor of the previous page. Add up the counts of all pages to get the totals.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schemars(length(min = 1, max = 65536))]
     pub cursor: Option<String>,
@@ -93,12 +93,12 @@ pub struct GroupsQuestion {
 #[derive(JsonSchema, Serialize, Deserialize, Clone, Debug, Default, PartialEq)]
 #[serde(rename_all = "camelCase")]
 pub struct ActivityQuestion {
-    /// This many replays at most, the newest first. Absent: 50.
+    /// Maximum number of replays, newest first. Defaults to 50.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schemars(range(min = 1, max = LARGEST_LIMIT))]
     pub limit: Option<i32>,
 
-    /// Where to go on: status.cursor of the page before.
+    /// The status.cursor of the previous page.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schemars(length(min = 1, max = 256))]
     pub cursor: Option<String>,
@@ -107,11 +107,11 @@ pub struct ActivityQuestion {
 #[derive(JsonSchema, Serialize, Deserialize, Clone, Debug, Default, PartialEq)]
 #[serde(rename_all = "camelCase")]
 pub struct SentQuestion {
-    /// Name or uid of the DLQReplay, which may be deleted by now. A name means the last replay of that name.
+    /// Name or UID of the DLQReplay, which may already be deleted. A name refers to the latest replay with that name.
     #[schemars(with = "schema::ResourceName")]
     pub replay: String,
 
-    /// Where to go on: status.cursor of the page before.
+    /// The status.cursor of the previous page.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schemars(length(min = 1, max = 256))]
     pub cursor: Option<String>,

@@ -1,4 +1,4 @@
-//! Sealing an answer so that only its asker can read it: gzip, then HPKE (RFC 9180) in base mode, then base64.
+//! Encrypts an answer so that only the requester can read it: gzip, then HPKE (RFC 9180) in base mode, then base64.
 
 use base64::{Engine, prelude::BASE64_STANDARD};
 use flate2::{Compression, read::GzDecoder, write::GzEncoder};
@@ -8,20 +8,20 @@ use std::io::{Read, Write};
 
 const INFO: &[u8] = b"redrive.dev/v1alpha1 DLQQuery";
 const KEY_BYTES: usize = 32;
-/// No page is nearly as large; a few bytes of gzip could stand for any size.
-const LARGEST_OPENED: u64 = 16 << 20;
+/// Guards against decompression bombs. Real pages are far smaller.
+const MAX_DECOMPRESSED_BYTES: u64 = 16 << 20;
 
 #[derive(Debug, thiserror::Error)]
 pub enum SealError {
-    #[error("it is not base64: {0}")]
+    #[error("invalid base64: {0}")]
     Decode(#[from] base64::DecodeError),
-    #[error("the key does not fit: {0}")]
+    #[error("wrong or invalid key: {0}")]
     UseKey(hpke::HpkeError),
-    #[error("it is not gzip: {0}")]
+    #[error("invalid gzip: {0}")]
     Compress(#[from] std::io::Error),
 }
 
-/// The private half of `spec.answerTo`. It never leaves the asker's memory.
+/// The private key that matches `spec.answerTo`. It never leaves the requester's memory.
 pub struct AnswerKey(<X25519 as Kem>::PrivateKey);
 
 impl AnswerKey {
@@ -29,7 +29,7 @@ impl AnswerKey {
         Self(X25519::gen_keypair().0)
     }
 
-    /// For `spec.answerTo`.
+    /// Returns the value for `spec.answerTo`.
     pub fn public(&self) -> String {
         BASE64_STANDARD.encode(X25519::sk_to_pk(&self.0).to_bytes())
     }
@@ -38,15 +38,15 @@ impl AnswerKey {
         let bytes = BASE64_STANDARD.decode(answer)?;
         let (sender, sealed) = bytes.split_at(KEY_BYTES.min(bytes.len()));
         let sender = <X25519 as Kem>::EncappedKey::from_bytes(sender).map_err(SealError::UseKey)?;
-        let packed = hpke::single_shot_open::<Aead, Kdf, X25519>(&OpModeR::Base, &self.0, &sender, INFO, sealed, &[])
+        let compressed = hpke::single_shot_open::<Aead, Kdf, X25519>(&OpModeR::Base, &self.0, &sender, INFO, sealed, &[])
             .map_err(SealError::UseKey)?;
         let mut json = Vec::new();
-        GzDecoder::new(packed.as_slice()).take(LARGEST_OPENED).read_to_end(&mut json)?;
+        GzDecoder::new(compressed.as_slice()).take(MAX_DECOMPRESSED_BYTES).read_to_end(&mut json)?;
         Ok(json)
     }
 }
 
-/// Whom an answer is sealed to.
+/// The public key that an answer is encrypted to.
 pub struct Recipient(<X25519 as Kem>::PublicKey);
 
 impl Recipient {
@@ -55,10 +55,10 @@ impl Recipient {
     }
 
     pub fn seal(&self, json: &[u8]) -> Result<String, SealError> {
-        let mut packer = GzEncoder::new(Vec::new(), Compression::default());
-        packer.write_all(json)?;
+        let mut encoder = GzEncoder::new(Vec::new(), Compression::default());
+        encoder.write_all(json)?;
         let (sender, sealed) =
-            hpke::single_shot_seal::<Aead, Kdf, X25519>(&OpModeS::Base, &self.0, INFO, &packer.finish()?, &[])
+            hpke::single_shot_seal::<Aead, Kdf, X25519>(&OpModeS::Base, &self.0, INFO, &encoder.finish()?, &[])
                 .map_err(SealError::UseKey)?;
         Ok(BASE64_STANDARD.encode([sender.to_bytes().as_slice(), &sealed].concat()))
     }
@@ -69,7 +69,7 @@ mod tests {
     use super::{AnswerKey, Recipient};
 
     #[test]
-    fn only_the_asker_opens_an_answer_and_only_a_whole_one() {
+    fn opening_needs_matching_key_and_complete_answer() {
         let key = AnswerKey::generate();
         let sealed = Recipient::new(&key.public()).unwrap().seal(b"{}").unwrap();
         assert_eq!(key.open(&sealed).unwrap(), b"{}");

@@ -1,12 +1,11 @@
-//! Where a question stands, and its answer.
+//! The status of a DLQQuery, which carries its answer.
 
 use super::DLQQuery;
 use crate::{Condition, conditions, schema};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
-use std::fmt;
 
-/// Bytes of `status.answer` at most.
+/// Maximum size of `status.answer` in bytes.
 pub const LARGEST_ANSWER: usize = 250 * 1024;
 
 /// The answer, or why there is none.
@@ -14,13 +13,13 @@ pub const LARGEST_ANSWER: usize = 250 * 1024;
 #[serde(rename_all = "camelCase")]
 #[schemars(transform = schema::for_status, extend("default" = {"observedGeneration": -1}))]
 pub struct DLQQueryStatus {
-    /// metadata.generation of the spec this status speaks about; -1 until the operator has seen the object.
+    /// The metadata.generation that this status describes, or -1 before the first reconcile.
     #[serde(default)]
     #[schemars(range(min = -1))]
     pub observed_generation: i64,
 
-    /// Succeeded: True when answered, False when it cannot be, Unknown while it waits. Finished: True at either end.
-    /// Reconciling and Stalled say the same for tools.
+    /// Succeeded is True once the query is answered, False if it failed, and Unknown while it waits. Finished is True after
+    /// success or failure. Reconciling and Stalled report the same state for tools that follow kstatus.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(
         with = "Vec<schema::StatusCondition>",
@@ -29,34 +28,34 @@ pub struct DLQQueryStatus {
     )]
     pub conditions: Vec<Condition>,
 
-    /// With spec.answerTo: JSON, compressed with gzip, sealed with HPKE, in base64. Without: plain JSON.
+    /// The answer as JSON. If spec.answerTo is set, it is compressed with gzip, encrypted with HPKE and encoded in base64.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schemars(length(max = LARGEST_ANSWER))]
     pub answer: Option<String>,
 
-    /// There is more: ask the same question again with this cursor. Absent on the last page.
+    /// Repeat the query with this cursor to get the next page. Omitted on the last page.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schemars(length(max = 65536))]
     pub cursor: Option<String>,
 
-    /// Records that were looked at for this page.
+    /// Number of records scanned for this page.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schemars(range(min = 0))]
     pub scanned: Option<i64>,
 
-    /// Records that are not looked at yet.
+    /// Number of records not scanned yet.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schemars(range(min = 0))]
     pub remaining: Option<i64>,
 }
 
-/// Reasons of the condition `Succeeded`.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+/// The reason of a DLQQuery's `Succeeded` condition.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, strum::Display)]
 pub enum QueryReason {
     Answered,
-    /// Other questions have their turn first.
+    /// The query is queued behind others.
     Waiting,
-    /// The answers of the last minute have used up what etcd is given.
+    /// The answers of the last minute have used up the etcd write budget.
     Throttled,
     InvalidQuery,
     DLQNotFound,
@@ -68,19 +67,13 @@ pub enum QueryReason {
     Expired,
 }
 
-impl fmt::Display for QueryReason {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        fmt::Debug::fmt(self, f)
-    }
-}
-
 impl DLQQuery {
-    /// The condition `Succeeded`. Its message says why a question waits, or has failed.
+    /// Returns the `Succeeded` condition, whose message says why the query is waiting or has failed.
     pub fn state(&self) -> Option<&Condition> {
         self.status.as_ref()?.conditions.iter().find(|condition| condition.type_ == conditions::SUCCEEDED)
     }
 
-    /// Whether it is answered, or never will be.
+    /// Whether the query has been answered or has failed.
     pub fn is_over(&self) -> bool {
         self.state().is_some_and(|state| state.status != "Unknown")
     }

@@ -1,4 +1,4 @@
-//! DLQReplay: one preview of what a replay would do, and at most one replay of what it showed.
+//! DLQReplay: previews a replay of dead letters, then runs it at most once.
 
 mod preview;
 mod problem;
@@ -15,16 +15,16 @@ use kube::{CustomResource, KubeSchema};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-/// One preview, and at most one replay of what it showed.
+/// Which dead letters to replay or dismiss, and how.
 ///
-/// What is not marked "can change" below is fixed at creation: the preview speaks about exactly this object.
+/// Fields are immutable unless their description says otherwise, so that the preview always describes this spec.
 #[derive(CustomResource, KubeSchema, Serialize, Deserialize, Clone, Debug, PartialEq)]
 #[kube(
     group = "redrive.dev",
     version = "v1alpha1",
     kind = "DLQReplay",
     namespaced,
-    doc = "One preview of a replay of dead letters, and at most one replay of what it showed.",
+    doc = "Previews a replay of dead letters, then runs it at most once.",
     status = "DLQReplayStatus",
     derive = "PartialEq",
     shortname = "replay",
@@ -46,15 +46,15 @@ use serde::{Deserialize, Serialize};
 #[serde(rename_all = "camelCase")]
 #[schemars(transform = schema::for_kubernetes, transform = schema::refuse_mistyped_token)]
 #[x_kube(validation = Rule::new("oldSelf.action == 'Preview' || (has(self.reason) == has(oldSelf.reason) && (!has(self.reason) || self.reason == oldSelf.reason))")
-    .message("reason cannot change once action is Replay or Dismiss: the ledger has it")
+    .message("reason cannot change once action is Replay or Dismiss, because the ledger records it")
     .field_path(".reason")
     .reason(Reason::FieldValueForbidden))]
 #[x_kube(validation = Rule::new("has(self.selection) == has(oldSelf.selection) && (!has(self.selection) || self.selection == oldSelf.selection)")
-    .message("selection cannot change, the preview is about it; make a new DLQReplay")
+    .message("selection cannot change, because the preview is based on it; create a new DLQReplay")
     .field_path(".selection")
     .reason(Reason::FieldValueForbidden))]
 #[x_kube(validation = Rule::new("has(self.target) == has(oldSelf.target) && (!has(self.target) || self.target == oldSelf.target)")
-    .message("target cannot change, the preview is about it; make a new DLQReplay")
+    .message("target cannot change, because the preview is based on it; create a new DLQReplay")
     .field_path(".target")
     .reason(Reason::FieldValueForbidden))]
 #[x_kube(validation = Rule::new("oldSelf.action == 'Preview' || self.action == oldSelf.action")
@@ -62,62 +62,64 @@ use serde::{Deserialize, Serialize};
     .field_path(".action")
     .reason(Reason::FieldValueForbidden))]
 #[x_kube(validation = Rule::new("!oldSelf.cancel || self.action == oldSelf.action")
-    .message("cancelled: action cannot change any more; make a new DLQReplay for the rest")
+    .message("action cannot change after cancel; create a new DLQReplay for the remaining messages")
     .field_path(".action")
     .reason(Reason::FieldValueForbidden))]
 #[x_kube(validation = Rule::new("self.action != 'Preview' || !has(self.previewToken)")
-    .message("previewToken goes with action: Replay or action: Dismiss")
+    .message("previewToken requires action: Replay or action: Dismiss")
     .field_path(".previewToken")
     .reason(Reason::FieldValueForbidden))]
 #[x_kube(validation = Rule::new("oldSelf.action == 'Preview' || (has(self.previewToken) == has(oldSelf.previewToken) && (!has(self.previewToken) || self.previewToken == oldSelf.previewToken))")
-    .message("previewToken cannot change once action is Replay or Dismiss; make a new DLQReplay")
+    .message("previewToken cannot change once action is Replay or Dismiss; create a new DLQReplay")
     .field_path(".previewToken")
     .reason(Reason::FieldValueForbidden))]
 #[x_kube(validation = Rule::new("oldSelf.action == 'Preview' || (has(self.allowOtherReaders) == has(oldSelf.allowOtherReaders) && (!has(self.allowOtherReaders) || self.allowOtherReaders == oldSelf.allowOtherReaders))")
-    .message("allowOtherReaders cannot change once action is Replay or Dismiss; make a new DLQReplay")
+    .message("allowOtherReaders cannot change once action is Replay or Dismiss; create a new DLQReplay")
     .field_path(".allowOtherReaders")
     .reason(Reason::FieldValueForbidden))]
 #[x_kube(validation = Rule::new("oldSelf.action == 'Preview' || self.onUnsendable == oldSelf.onUnsendable")
-    .message("onUnsendable cannot change once action is Replay or Dismiss; make a new DLQReplay")
+    .message("onUnsendable cannot change once action is Replay or Dismiss; create a new DLQReplay")
     .field_path(".onUnsendable")
     .reason(Reason::FieldValueForbidden))]
 #[x_kube(validation = Rule::new("oldSelf.action == 'Preview' || (has(self.trustSources) == has(oldSelf.trustSources) && (!has(self.trustSources) || self.trustSources == oldSelf.trustSources))")
-    .message("trustSources cannot change once action is Replay or Dismiss; make a new DLQReplay")
+    .message("trustSources cannot change once action is Replay or Dismiss; create a new DLQReplay")
     .field_path(".trustSources")
     .reason(Reason::FieldValueForbidden))]
 pub struct DLQReplaySpec {
     /// The ShareGroupDLQ in this namespace whose dead letters are replayed.
     #[x_kube(validation = Rule::new("self == oldSelf")
-        .message("dlqRef cannot change; make a new DLQReplay")
+        .message("dlqRef cannot change; create a new DLQReplay")
         .reason(Reason::FieldValueForbidden))]
     pub dlq_ref: DlqRef,
 
-    /// Preview: look, change nothing. Replay: send. Dismiss: mark as handled, send nothing. Can change from Preview to one
-    /// of the others, never back.
+    /// Preview reports what a replay would do and changes nothing. Replay sends the messages. Dismiss marks them as handled
+    /// without sending them. Can change once, from Preview to Replay or Dismiss.
     #[serde(default)]
     pub action: Action,
 
-    /// Run or dismiss exactly what the preview with this token showed (status.preview.token of a DLQReplay in this
-    /// namespace). Set together with action: Replay or Dismiss, fixed from then on.
+    /// Replay or dismiss exactly the messages of an earlier preview. Copy the value from status.preview.token of a DLQReplay in
+    /// this namespace. Set it together with action: Replay or Dismiss; it is immutable after that.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schemars(with = "Option<schema::PreviewToken>")]
     pub preview_token: Option<String>,
 
-    /// Why, in your words; kept in the ledger. Can change until action is Replay or Dismiss, and together with it.
+    /// Why you are replaying or dismissing the messages, recorded in the ledger. Can change while action is Preview,
+    /// including in the update that changes action.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schemars(length(min = 1, max = 1024))]
     pub reason: Option<String>,
 
-    /// Which messages; every part must match. Absent: every message of the group not replayed to this target or dismissed yet.
+    /// Filters that a message must all match. If omitted, selects every message of the group that has not been replayed to
+    /// this target or dismissed.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub selection: Option<Selection>,
 
-    /// Where to. Absent: each message goes to the topic it came from.
+    /// Where to send the messages. If omitted, each message goes back to its source topic.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub target: Option<Target>,
 
-    /// Groups that did not fail and may receive the messages too; any other reader of a target blocks. cache-* stands for
-    /// all that begin with cache-; a real star at the end is written \*. Can change until action is Replay or Dismiss.
+    /// Other groups that are allowed to receive the replayed messages. Any other group that reads a target topic blocks the
+    /// replay. A trailing * matches a prefix, as in cache-*; write \* for a literal one. Can change while action is Preview.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(
         with = "Vec<schema::GroupId>",
@@ -126,74 +128,76 @@ pub struct DLQReplaySpec {
     )]
     pub allow_other_readers: Vec<String>,
 
-    /// Source topics that you know were not deleted and made anew, though their records' times suggest it (SourceRecreated). Can
-    /// change until action is Replay or Dismiss.
+    /// Source topics that you know were not recreated, although their record timestamps suggest it (the SourceRecreated
+    /// problem). Can change while action is Preview.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(with = "Vec<schema::TopicName>", length(min = 1, max = 256), extend("x-kubernetes-list-type" = "set"))]
     pub trust_sources: Vec<String>,
 
-    /// Canary: a few first, then twice as many, stop when one comes back. AllAtOnce: one step.
+    /// Canary sends a few messages first, doubles the size of each step, and stops if a message is dead-lettered again.
+    /// AllAtOnce sends everything in one step.
     #[serde(default)]
     #[x_kube(validation = Rule::new("self == oldSelf")
-        .message("strategy cannot change; make a new DLQReplay")
+        .message("strategy cannot change; create a new DLQReplay")
         .reason(Reason::FieldValueForbidden))]
     pub strategy: Strategy,
 
-    /// Sizes and time-out of the steps.
+    /// Step sizes and timeouts.
     #[serde(default)]
     #[x_kube(validation = Rule::new("self == oldSelf")
-        .message("canary cannot change; make a new DLQReplay")
+        .message("canary cannot change; create a new DLQReplay")
         .reason(Reason::FieldValueForbidden))]
     pub canary: Canary,
 
-    /// Messages sent per second at most; 1000000 is no limit. Can change at any time.
-    #[serde(default = "default_pace")]
+    /// Rate limit in messages per second; 1000000 means unlimited. Can change at any time.
+    #[serde(default = "default_rate")]
     #[schemars(range(min = 1, max = 1000000))]
     pub messages_per_second: i32,
 
-    /// What to do if a message cannot be sent. Fail: do not start, or stop there. Skip: leave it in the queue and send the
-    /// others. Can change until action is Replay or Dismiss.
+    /// What to do if a message cannot be sent. Fail blocks the replay, or stops it at that message. Skip leaves the message in
+    /// the queue and sends the others. Can change while action is Preview.
     #[serde(default)]
     pub on_unsendable: OnUnsendable,
 
-    /// What to do when the operator process that runs the replay dies. Stop: report Interrupted. Resume: the next one carries on.
+    /// What to do if the operator process dies during the replay. Stop ends the replay with reason Interrupted. Resume lets
+    /// the next operator process continue it.
     #[serde(default)]
     #[x_kube(validation = Rule::new("self == oldSelf")
-        .message("onInterruption cannot change; make a new DLQReplay")
+        .message("onInterruption cannot change; create a new DLQReplay")
         .reason(Reason::FieldValueForbidden))]
     pub on_interruption: OnInterruption,
 
-    /// Pause: nothing more is sent; what was sent is still watched. Can change at any time.
+    /// Pause sending. Messages already sent are still tracked. Can change at any time.
     #[serde(default)]
     pub suspend: bool,
 
-    /// Stop for good. Can be set at any time; true is final.
+    /// Stop the replay permanently. Can be set at any time and cannot be undone.
     #[serde(default)]
     #[x_kube(validation = Rule::new("self || !oldSelf")
-        .message("cancel is final; make a new DLQReplay for the rest")
+        .message("cancel cannot be undone; create a new DLQReplay for the remaining messages")
         .reason(Reason::FieldValueForbidden))]
     pub cancel: bool,
 
-    /// Seconds after which a finished DLQReplay is deleted; an unused preview counts from its takenAt. Absent: kept. Can
-    /// change at any time.
+    /// Delete this DLQReplay this many seconds after it finishes or, for an unused preview, after status.preview.takenAt. If
+    /// omitted, it is kept. Can change at any time.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schemars(range(min = 0, max = 2147483647))]
     pub ttl_seconds_after_finished: Option<i32>,
 }
 
-fn default_pace() -> i32 {
+fn default_rate() -> i32 {
     100
 }
 
 impl DLQReplay {
-    /// Whether an operator process has taken the replay on, and it has not ended.
+    /// Whether an operator process has started the replay and it has not finished.
     pub fn is_under_way(&self) -> bool {
         self.status.as_ref().is_some_and(|status| status.owner.is_some() && !outcome::is_over(&status.conditions))
     }
 }
 
 impl DLQReplaySpec {
-    /// A preview of everything not replayed or dismissed yet, with the defaults of the schema.
+    /// Returns a spec that previews every open dead letter, using the schema's defaults.
     pub fn preview_of(dlq: impl Into<String>) -> Self {
         Self {
             dlq_ref: DlqRef { name: dlq.into() },
@@ -206,7 +210,7 @@ impl DLQReplaySpec {
             trust_sources: Vec::new(),
             strategy: Strategy::default(),
             canary: Canary::default(),
-            messages_per_second: default_pace(),
+            messages_per_second: default_rate(),
             on_unsendable: OnUnsendable::default(),
             on_interruption: OnInterruption::default(),
             suspend: false,
@@ -233,42 +237,43 @@ pub enum Action {
     Dismiss,
 }
 
-/// Where the messages go.
+/// Where to send the messages.
 #[derive(KubeSchema, Serialize, Deserialize, Clone, Debug, Default, PartialEq)]
 #[serde(rename_all = "camelCase")]
 pub struct Target {
-    /// The topic. Absent: each message goes to the topic it came from.
+    /// Topic to send to. If omitted, each message goes back to its source topic.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schemars(with = "Option<schema::TopicName>")]
     pub topic: Option<String>,
 
-    /// Source: the partition number the message had, by key where the target has no such partition. Key: always by the key.
+    /// Source keeps each message's partition number, and partitions by key if the target has no such partition. Key always
+    /// partitions by key.
     #[serde(default)]
     pub partitioning: Partitioning,
 
-    /// How a key leads to a partition. Murmur2: as Java and KafkaJS. Crc32: as librdkafka (C, .NET, Python, node-rdkafka). Fnv1a: as
-    /// Sarama (Go). Absent: Murmur2.
+    /// Hash function for partitioning by key. Murmur2 matches Java and KafkaJS, Crc32 matches librdkafka (C, .NET, Python,
+    /// node-rdkafka), and Fnv1a matches Sarama (Go). Defaults to Murmur2.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub key_hash: Option<KeyHash>,
 
-    /// The time of a replayed record: Now, or that of the Original. Retention counts from it, so an old record may be deleted
-    /// before it is read. Absent: Now.
+    /// Timestamp of each replayed record: Now or Original. Retention is based on this timestamp, so with Original an old
+    /// record may be deleted before it is read. Defaults to Now.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub timestamp: Option<RecordTime>,
 
-    /// Drop or Keep the headers __dlq.errors.*. Absent: Drop to the source, Keep to another topic.
+    /// Whether to Drop or Keep the __dlq.errors.* headers. Defaults to Keep if topic is set, and to Drop otherwise.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub error_headers: Option<ErrorHeaders>,
 
-    /// The group whose progress settles a message. Absent or empty: the group of the ShareGroupDLQ for the source, the only
-    /// live share group of the topic otherwise, or the only live consumer group where there is no share group.
+    /// The group whose progress shows that a replayed message has settled. If omitted or empty, a source topic uses the group
+    /// of the ShareGroupDLQ. Another topic uses its only active share group or, if it has none, its only active consumer group.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schemars(length(max = 249))]
     pub group_id: Option<String>,
 }
 
 impl Target {
-    /// Whether the `__dlq.errors.*` headers are sent along: as said, or by default only to another topic than the source.
+    /// Whether replayed records include the `__dlq.errors.*` headers. By default they do only if `topic` is set.
     pub fn keeps_error_headers(&self) -> bool {
         self.error_headers.map_or(self.topic.is_some(), |headers| headers == ErrorHeaders::Keep)
     }
@@ -277,7 +282,7 @@ impl Target {
         self.timestamp == Some(RecordTime::Original)
     }
 
-    /// The group asked for by name, if any.
+    /// Returns `group_id` unless it is absent or empty.
     pub fn settling_group(&self) -> Option<&str> {
         self.group_id.as_deref().filter(|id| !id.is_empty())
     }
@@ -316,26 +321,26 @@ pub enum Strategy {
     AllAtOnce,
 }
 
-/// Sizes and time-out of the steps.
+/// Step sizes and timeouts.
 #[derive(KubeSchema, Serialize, Deserialize, Clone, Debug, PartialEq)]
 #[serde(rename_all = "camelCase")]
 pub struct Canary {
-    /// Messages in the first step; no more than maxStepSize.
+    /// Number of messages in the first step, capped at maxStepSize.
     #[serde(default = "default_initial_step_size")]
     #[schemars(range(min = 1, max = 1000000))]
     pub initial_step_size: i32,
 
-    /// Messages in a step at most; steps double up to it.
+    /// Maximum number of messages in a step. The step size doubles until it reaches this limit.
     #[serde(default = "default_max_step_size")]
     #[schemars(range(min = 1, max = 1000000))]
     pub max_step_size: i32,
 
-    /// Seconds a step has to settle, counted from the last acknowledged send.
+    /// Seconds to wait for a step to settle, counted from its last acknowledged send.
     #[serde(default = "default_step_timeout")]
     #[schemars(range(min = 1, max = 86400))]
     pub step_timeout_seconds: i32,
 
-    /// Seconds a step waits for a consumer while the group has none, on top of stepTimeoutSeconds. Absent: five times
+    /// Seconds to wait in addition to stepTimeoutSeconds while the group has no consumers. Defaults to five times
     /// stepTimeoutSeconds.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schemars(range(min = 0, max = 86400))]

@@ -1,38 +1,37 @@
-//! What a preview finds that would go wrong, and which of it keeps a replay from starting.
+//! The problems that a preview can report, and which of them block a replay.
 
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
-use std::fmt;
 
-/// Something that would go wrong, or that one should know.
+/// A blocking problem or a warning.
 #[derive(JsonSchema, Serialize, Deserialize, Clone, Debug, PartialEq, Eq)]
 #[serde(rename_all = "camelCase")]
 pub struct Problem {
-    /// What kind of problem.
+    /// Type of the problem.
     #[serde(rename = "type")]
     pub type_: ProblemType,
 
-    /// Whether it keeps a replay from starting.
+    /// Whether the problem prevents the replay from starting.
     pub blocking: bool,
 
-    /// Messages it is about.
+    /// Number of affected messages.
     #[schemars(range(min = 0))]
     pub messages: i64,
 
-    /// What is wrong, and the way out.
+    /// The cause and how to fix it.
     #[schemars(length(max = 4096))]
     pub message: String,
 }
 
 impl Problem {
-    /// A problem that blocks, or warns, as its type does. Those about single messages only warn where they are left out.
+    /// Creates a problem that blocks if its type does. A preview downgrades it to a warning if the affected messages are skipped.
     pub fn new(type_: ProblemType, messages: i64, message: impl Into<String>) -> Self {
         Self { type_, blocking: type_.blocks(), messages, message: message.into() }
     }
 }
 
-/// What kind of problem a preview found.
-#[derive(JsonSchema, Serialize, Deserialize, Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
+/// The type of a preview problem.
+#[derive(JsonSchema, Serialize, Deserialize, Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, strum::Display)]
 pub enum ProblemType {
     TargetMissing,
     NotAuthorized,
@@ -98,7 +97,7 @@ impl ProblemType {
         Self::ExclusionUnused,
     ];
 
-    /// Whether it keeps a replay from starting; the others warn.
+    /// Whether this type prevents a replay from starting. The other types are warnings.
     pub fn blocks(self) -> bool {
         match self {
             Self::TargetMissing
@@ -131,12 +130,6 @@ impl ProblemType {
             | Self::ConsumerMayStall
             | Self::ExclusionUnused => false,
         }
-    }
-}
-
-impl fmt::Display for ProblemType {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        fmt::Debug::fmt(self, f)
     }
 }
 

@@ -1,13 +1,12 @@
-//! Which dead letters a replay is about.
+//! The filters that select dead letters.
 
 use super::{super::Time, schema};
 use kube::KubeSchema;
 use schemars::JsonSchema;
 use serde::{Deserialize, Deserializer, Serialize};
 use serde_json::Value;
-use std::fmt;
 
-/// Which messages; every part must match. Within a list one match is enough, but for headers, which must all be there.
+/// Filters that a message must all match. A list matches if any entry does, except for headers, where every entry must match.
 #[derive(JsonSchema, Serialize, Deserialize, Clone, Debug, Default, PartialEq)]
 #[serde(rename_all = "camelCase")]
 pub struct Selection {
@@ -19,7 +18,7 @@ pub struct Selection {
     )]
     pub offsets: Vec<PartitionRanges>,
 
-    /// Offsets in the dead-letter topic to leave out.
+    /// Offsets in the dead-letter topic to exclude.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(
         length(min = 1, max = 1000),
@@ -32,28 +31,28 @@ pub struct Selection {
     #[schemars(length(min = 1, max = 8), extend("x-kubernetes-list-type" = "set"))]
     pub causes: Vec<Cause>,
 
-    /// Text in the message: its payload, its key or the value of a header. In any letter case, also within JSON escapes and common
-    /// encodings.
+    /// Text to find in the value, the key or a header value. The search ignores case, and also looks inside JSON escapes and
+    /// common encodings.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(with = "schema::Text", extend("minLength" = 1, "maxLength" = 256))]
     pub payload_contains: Option<String>,
 
-    /// Text in the broker's error, the header __dlq.errors.message, in any letter case.
+    /// Text to find in the broker's error message (the __dlq.errors.message header), ignoring case.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schemars(length(min = 1, max = 256))]
     pub error_contains: Option<String>,
 
-    /// As errorContains, but letter case counts. It does not look in the payload: payloadContains does.
+    /// Like errorContains, but case-sensitive. To search the payload, use payloadContains.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schemars(length(min = 1, max = 256))]
     pub message_contains: Option<String>,
 
-    /// Deliveries the message had at least.
+    /// Minimum delivery count.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schemars(range(min = 1, max = 32767))]
     pub min_deliveries: Option<i32>,
 
-    /// Leave out messages that were replayed, and came back, this often or more.
+    /// Exclude messages that were already replayed and dead-lettered again at least this many times.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schemars(range(min = 1, max = 32767))]
     pub max_attempts: Option<i32>,
@@ -80,7 +79,7 @@ pub struct Selection {
     #[serde(skip_serializing_if = "Option::is_none")]
     pub dead_lettered: Option<Period>,
 
-    /// Keys of the messages, written as keyEncoding says. Example: ["cust-3", "4711"].
+    /// Record keys, in the encoding given by keyEncoding. Example: ["cust-3", "4711"].
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(
         with = "Vec<schema::Text>",
@@ -89,11 +88,11 @@ pub struct Selection {
     )]
     pub keys: Vec<String>,
 
-    /// How keys are written: Text (UTF-8), Hex (00000000000003e8) or Base64. Absent: Text.
+    /// Encoding of keys: Text (UTF-8), Hex (00000000000003e8) or Base64. Defaults to Text.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub key_encoding: Option<KeyEncoding>,
 
-    /// Headers the original records must have, all of them. Example: [{name: tenant, value: acme}].
+    /// Headers that the original record must all have. Example: [{name: tenant, value: acme}].
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(
         length(min = 1, max = 64),
@@ -101,11 +100,11 @@ pub struct Selection {
     )]
     pub headers: Vec<HeaderMatch>,
 
-    /// Also select messages that were replayed to this target or dismissed before. Consumers then get them a second time.
+    /// Also select messages that were already replayed to this target or dismissed. Consumers then receive them a second time.
     #[serde(default)]
     pub include_replayed: bool,
 
-    /// This many at most, the oldest dead letters first.
+    /// Maximum number of messages to select, starting with the oldest dead letter.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schemars(range(min = 1, max = 1000000000))]
     pub limit: Option<i32>,
@@ -119,14 +118,14 @@ pub struct PartitionRanges {
     #[schemars(range(min = 0, max = 1000000))]
     pub partition: i32,
 
-    /// Offsets, single or as inclusive ranges, separated by commas: 0-99,120.
+    /// Comma-separated offsets and inclusive ranges. Example: 0-99,120.
     #[schemars(with = "schema::Ranges")]
     #[serde(deserialize_with = "text_or_number")]
     pub ranges: String,
 }
 
-fn text_or_number<'de, D: Deserializer<'de>>(from: D) -> Result<String, D::Error> {
-    Value::deserialize(from).map(|value| value.as_str().map_or_else(|| value.to_string(), str::to_owned))
+fn text_or_number<'de, D: Deserializer<'de>>(deserializer: D) -> Result<String, D::Error> {
+    Value::deserialize(deserializer).map(|value| value.as_str().map_or_else(|| value.to_string(), str::to_owned))
 }
 
 #[derive(JsonSchema, Serialize, Deserialize, Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -138,23 +137,17 @@ pub enum KeyEncoding {
 }
 
 /// Why a message was dead-lettered.
-#[derive(JsonSchema, Serialize, Deserialize, Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
+#[derive(JsonSchema, Serialize, Deserialize, Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, strum::Display)]
 pub enum Cause {
     /// The consumer rejected it.
     Rejected,
-    /// It was delivered as often as the group allows.
+    /// It reached the group's delivery count limit.
     DeliveryLimit,
-    /// What the broker says is neither.
+    /// The broker reported another cause.
     Other,
 }
 
-impl fmt::Display for Cause {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        fmt::Debug::fmt(self, f)
-    }
-}
-
-/// A stretch of time.
+/// A time range.
 #[derive(KubeSchema, Serialize, Deserialize, Clone, Debug, Default, PartialEq)]
 #[serde(rename_all = "camelCase")]
 #[schemars(extend("minProperties" = 1))]
@@ -162,14 +155,14 @@ impl fmt::Display for Cause {
     .message("until must be after from")
     .field_path(".until"))]
 #[x_kube(validation = Rule::new("[has(self.from) ? self.from : timestamp(0), has(self.until) ? self.until : timestamp(0)].all(time, time < timestamp('9999-01-01T00:00:00Z'))")
-    .message("from and until must be before the year 9999; leave until out to have no end"))]
+    .message("from and until must be before the year 9999; omit until for an open-ended range"))]
 pub struct Period {
-    /// From this time on, with its zone. Example: 2026-12-24T19:00:00Z. Absent: the beginning.
+    /// Start of the range, inclusive, with a time zone. Example: 2026-12-24T19:00:00Z. If omitted, there is no lower bound.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schemars(with = "Option<schema::TypedTime>")]
     pub from: Option<Time>,
 
-    /// Before this time, with its zone. Example: 2026-12-24T21:00:00+01:00. Absent: no end.
+    /// End of the range, exclusive, with a time zone. Example: 2026-12-24T21:00:00+01:00. If omitted, there is no upper bound.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schemars(with = "Option<schema::TypedTime>")]
     pub until: Option<Time>,
@@ -179,11 +172,11 @@ pub struct Period {
 #[derive(JsonSchema, Serialize, Deserialize, Clone, Debug, PartialEq, Eq)]
 #[serde(rename_all = "camelCase")]
 pub struct HeaderMatch {
-    /// Key of the header.
+    /// Name of the header.
     #[schemars(length(min = 1, max = 249))]
     pub name: String,
 
-    /// Its value, as UTF-8 text.
+    /// Value of the header, as UTF-8 text.
     #[schemars(with = "schema::Text")]
     pub value: String,
 }

@@ -1,26 +1,27 @@
-//! What a DLQReplay has done, as its status tells it.
+//! The status of a DLQReplay.
 
 use super::{super::Condition, super::Time, Cause, PartitionRanges, Preview, schema};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-/// Finished steps kept in status.
+/// Maximum length of `status.steps`.
 pub const KEPT_STEPS: usize = 20;
 
-/// Returned messages kept in status.
+/// Maximum length of `status.returned`.
 pub const KEPT_RETURNED: usize = 50;
 
-/// What is so, as Redrive last saw it.
+/// The preview, progress and result of the replay.
 #[derive(JsonSchema, Serialize, Deserialize, Clone, Debug, Default, PartialEq)]
 #[serde(rename_all = "camelCase")]
 #[schemars(transform = schema::for_status, extend("default" = {"observedGeneration": -1}))]
 pub struct DLQReplayStatus {
-    /// metadata.generation of the spec this status speaks about; -1 before the first look.
+    /// The metadata.generation that this status describes, or -1 before the first reconcile.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schemars(range(min = -1))]
     pub observed_generation: Option<i64>,
 
-    /// Previewed; Succeeded, the summary; Complete, Failed, Finished, Reconciling, Stalled, Suspended, Interrupted, which follow from it.
+    /// Previewed reports whether the preview is ready. Succeeded summarizes the replay; Complete, Failed, Finished, Reconciling,
+    /// Stalled, Suspended and Interrupted are derived from it.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(
         with = "Vec<schema::StatusCondition>",
@@ -29,17 +30,17 @@ pub struct DLQReplayStatus {
     )]
     pub conditions: Vec<Condition>,
 
-    /// When the replay began.
+    /// When the replay started.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schemars(with = "Option<schema::DateTime>")]
     pub start_time: Option<Time>,
 
-    /// When it ended, well or not.
+    /// When the replay finished, successfully or not.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schemars(with = "Option<schema::DateTime>")]
     pub completion_time: Option<Time>,
 
-    /// The operator process that runs it.
+    /// The operator process that runs the replay.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub owner: Option<Owner>,
 
@@ -47,11 +48,11 @@ pub struct DLQReplayStatus {
     #[serde(skip_serializing_if = "Option::is_none")]
     pub preview: Option<Preview>,
 
-    /// Messages by what became of them.
+    /// Message counts by state.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub progress: Option<Progress>,
 
-    /// The step in hand.
+    /// The current step.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub step: Option<Step>,
 
@@ -60,7 +61,7 @@ pub struct DLQReplayStatus {
     #[schemars(length(min = 1, max = 20), extend("x-kubernetes-list-type" = "atomic"))]
     pub steps: Vec<Step>,
 
-    /// Dead-letter offsets sent so far, complete unless sentTruncated is true.
+    /// Offsets of the dead letters sent so far. The list is complete unless sentTruncated is true.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(
         length(min = 1, max = 1000),
@@ -68,11 +69,12 @@ pub struct DLQReplayStatus {
     )]
     pub sent: Vec<PartitionRanges>,
 
-    /// The list in sent is cut; the ledger has all of it. Absent: not known yet.
+    /// Whether the sent list is truncated. The ledger always has the full list. Omitted while this is unknown.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub sent_truncated: Option<bool>,
 
-    /// Dead-letter offsets of an aborted slice: readers with read_uncommitted may have seen them. Not sent again unless includeReplayed.
+    /// Offsets of dead letters whose transaction was aborted. Consumers with read_uncommitted may have received them, so they
+    /// are sent again only with selection.includeReplayed.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(
         length(min = 1, max = 1000),
@@ -80,7 +82,7 @@ pub struct DLQReplayStatus {
     )]
     pub uncertain: Vec<PartitionRanges>,
 
-    /// Dead-letter offsets whose sending the broker has not confirmed or denied yet. Never selected again before it has.
+    /// Offsets of dead letters whose transaction outcome is not known yet. No replay selects them until it is.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(
         length(min = 1, max = 1000),
@@ -88,12 +90,12 @@ pub struct DLQReplayStatus {
     )]
     pub in_doubt: Vec<PartitionRanges>,
 
-    /// Messages that were sent and dead-lettered again, the first 50.
+    /// The first 50 messages that were sent and then dead-lettered again.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(length(min = 1, max = 50), extend("x-kubernetes-list-type" = "atomic"))]
     pub returned: Vec<Returned>,
 
-    /// From the end on: dead-letter offsets of the messages in progress.unsettled. A very long list is cut.
+    /// Dead-letter offsets of the messages in progress.unsettled. Set once the replay has finished. A long list is truncated.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(
         length(min = 1, max = 1000),
@@ -101,7 +103,7 @@ pub struct DLQReplayStatus {
     )]
     pub unsettled: Vec<PartitionRanges>,
 
-    /// From the end on: dead-letter offsets of the messages in progress.expired. A very long list is cut.
+    /// Dead-letter offsets of the messages in progress.expired. Set once the replay has finished. A long list is truncated.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(
         length(min = 1, max = 1000),
@@ -109,28 +111,28 @@ pub struct DLQReplayStatus {
     )]
     pub expired: Vec<PartitionRanges>,
 
-    /// The watch on messages that could still settle or come back when the replay ended. Absent: there is nothing to tell.
+    /// Tracking of messages that could still settle or return when the replay finished. Omitted if there is nothing to report.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub watch: Option<Watch>,
 }
 
-/// The watch on what was sent, after the end of a replay.
+/// Tracking of sent messages after a replay has finished.
 #[derive(JsonSchema, Serialize, Deserialize, Clone, Debug, Default, PartialEq, Eq)]
 #[serde(rename_all = "camelCase")]
 pub struct Watch {
-    /// Messages can still settle or come back, and the status follows them. False: it will not change any more.
+    /// True while messages can still settle or return and the status is kept up to date. False once the status is final.
     pub active: bool,
 
-    /// Why the replay stopped, as it was told then.
+    /// The message that the replay reported when it stopped.
     #[schemars(length(max = 2048))]
     pub stopped_because: String,
 
-    /// Why the group's offsets can't tell whether the unsettled messages were done.
+    /// Why the group's offsets do not show whether the unsettled messages were processed.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schemars(length(max = 1024))]
     pub doubt: Option<String>,
 
-    /// The group's start offset passed messages while it had no member: they may have been skipped.
+    /// The group's start offset moved past messages while the group had no members, so they may have been skipped.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub group_was_empty: bool,
 }
@@ -139,62 +141,63 @@ pub struct Watch {
 #[derive(JsonSchema, Serialize, Deserialize, Clone, Debug, PartialEq)]
 #[serde(rename_all = "camelCase")]
 pub struct Owner {
-    /// Its identity, as in the lease.
+    /// Identity of the process, as it appears in the leader election Lease.
     #[schemars(length(min = 1, max = 253))]
     pub identity: String,
 
-    /// Since when it runs this replay.
+    /// When the process took ownership of this replay.
     #[schemars(with = "schema::DateTime")]
     pub since: Time,
 }
 
-/// Messages by what became of them.
+/// Message counts by state.
 #[derive(JsonSchema, Serialize, Deserialize, Clone, Debug, Default, PartialEq, Eq)]
 #[serde(rename_all = "camelCase")]
 pub struct Progress {
-    /// In the frozen selection.
+    /// Messages selected by the preview.
     #[schemars(range(min = 0))]
     pub selected: i64,
 
-    /// Sent and confirmed.
+    /// Messages sent in a committed transaction.
     #[schemars(range(min = 0))]
     pub sent: i64,
 
-    /// In an aborted slice, maybe seen by readers with read_uncommitted.
+    /// Messages in an aborted transaction. Consumers with read_uncommitted may have received them.
     #[schemars(range(min = 0))]
     pub uncertain: i64,
 
-    /// Sent, and the group has done with them.
+    /// Sent messages that the group has finished processing.
     #[schemars(range(min = 0))]
     pub settled: i64,
 
-    /// Sent, and not seen to settle, come back or expire. Told from the end on.
+    /// Sent messages that have not been seen to settle, return or expire. Set once the replay has finished.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schemars(range(min = 0))]
     pub unsettled: Option<i64>,
 
-    /// Sent, and deleted by retention before the group had done with them.
+    /// Sent messages that retention deleted before the group processed them.
     #[schemars(range(min = 0))]
     pub expired: i64,
 
-    /// Sent, and dead-lettered again.
+    /// Sent messages that were dead-lettered again.
     #[schemars(range(min = 0))]
     pub returned: i64,
 
-    /// Left out: what compaction removed, older dead letters of a selected message, and with onUnsendable: Skip what cannot be sent.
+    /// Messages skipped because compaction removed them, because a newer dead letter of the same message is selected, or
+    /// because they cannot be sent and onUnsendable is Skip.
     #[schemars(range(min = 0))]
     pub skipped: i64,
 
-    /// Sent, and not confirmed or denied by the broker yet.
+    /// Messages in a transaction whose outcome is not known yet.
     #[schemars(range(min = 0))]
     pub in_doubt: i64,
 
-    /// Marked as handled, by action: Dismiss.
+    /// Messages marked as handled by action: Dismiss.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schemars(range(min = 0))]
     pub dismissed: Option<i64>,
 
-    /// Not dealt with: neither sent nor left out.
+    /// Selected messages that have not been sent, dismissed or skipped.
     #[schemars(range(min = 0))]
     pub remaining: i64,
 }
@@ -203,7 +206,7 @@ pub struct Progress {
 #[derive(JsonSchema, Serialize, Deserialize, Clone, Debug, PartialEq)]
 #[serde(rename_all = "camelCase")]
 pub struct Step {
-    /// Counted from 1.
+    /// Number of the step, starting at 1.
     #[schemars(range(min = 1))]
     pub number: i32,
 
@@ -211,29 +214,29 @@ pub struct Step {
     #[schemars(range(min = 0))]
     pub size: i64,
 
-    /// Of these, sent and confirmed.
+    /// Messages of the step that were sent in a committed transaction.
     #[schemars(range(min = 0))]
     pub sent: i64,
 
-    /// Of these, done by the group.
+    /// Messages of the step that the group has finished processing.
     #[schemars(range(min = 0))]
     pub settled: i64,
 
-    /// Of these, dead-lettered again.
+    /// Messages of the step that were dead-lettered again.
     #[schemars(range(min = 0))]
     pub returned: i64,
 
-    /// When the step began.
+    /// When the step started.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schemars(with = "Option<schema::DateTime>")]
     pub started_at: Option<Time>,
 
-    /// When the step times out; known once all of it is sent.
+    /// When the step times out. Set once all its messages are sent.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schemars(with = "Option<schema::DateTime>")]
     pub deadline: Option<Time>,
 
-    /// How the step ended; absent while it runs.
+    /// How the step ended. Omitted while it is running.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub verdict: Option<StepVerdict>,
 }
@@ -241,23 +244,23 @@ pub struct Step {
 /// How a step ended.
 #[derive(JsonSchema, Serialize, Deserialize, Clone, Copy, Debug, PartialEq, Eq)]
 pub enum StepVerdict {
-    /// The group has done with all of it.
+    /// The group processed all of its messages.
     Settled,
-    /// The group has done with a part of it by the time-out.
+    /// The group processed some of its messages before the timeout.
     PartlySettled,
-    /// A message came back.
+    /// A message was dead-lettered again.
     Returned,
-    /// The group has done with nothing of it by the time-out.
+    /// The group processed none of its messages before the timeout.
     NoneSettled,
     /// The replay was cancelled.
     Cancelled,
-    /// The operator process that ran it was lost; what is told of the step is what could be seen afterwards.
+    /// The operator process died during the step. Its counts were reconstructed afterward.
     Interrupted,
-    /// Retention deleted messages of it before the group had done with them.
+    /// Retention deleted some of its messages before the group processed them.
     Expired,
-    /// All of it is sent, and no group was to be asked what became of it.
+    /// All its messages were sent, and there was no group to check.
     Unchecked,
-    /// The replay ended on the way, for the reason that the conditions tell.
+    /// The replay ended during the step, for the reason given in the conditions.
     Stopped,
 }
 
@@ -281,18 +284,18 @@ pub struct Returned {
     #[schemars(range(min = 0))]
     pub dead_letter_offset: i64,
 
-    /// Whether the new dead letter is in this ShareGroupDLQ. False: it is another group's, or in another topic.
+    /// Whether the new dead letter is in this ShareGroupDLQ. False if it belongs to another group or topic.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub in_same_queue: Option<bool>,
 
     /// Why it was dead-lettered again.
     pub cause: Cause,
 
-    /// The same in the broker's words.
+    /// The broker's error message.
     #[schemars(length(max = 1024))]
     pub message: String,
 
-    /// Deliveries it had this time.
+    /// Delivery count of the replayed record.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schemars(range(min = 0))]
     pub deliveries: Option<i32>,

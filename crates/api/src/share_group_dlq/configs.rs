@@ -1,48 +1,48 @@
-//! Kafka configs as people write them in YAML: text, numbers and booleans.
+//! Kafka configs as users write them in YAML: strings, numbers and booleans.
 //!
-//! A schema has no type for all three, and rules do not see what has no type. So the API server refuses only the names that
-//! Redrive sets itself, and the operator tells of other mistakes.
+//! No schema type covers all three, and CEL rules cannot see untyped values. The API server therefore rejects only the
+//! configs that Redrive sets itself, and the operator reports other mistakes.
 
 use schemars::{Schema, SchemaGenerator, json_schema};
 use serde::{Deserialize, Deserializer};
 use serde_json::{Map, Value, json};
 use std::collections::BTreeMap;
 
-pub fn of_topic(_: &mut SchemaGenerator) -> Schema {
-    all_but(
+pub fn topic_schema(_: &mut SchemaGenerator) -> Schema {
+    schema_without(
         &["errors.deadletterqueue.group.enable"],
-        "errors.deadletterqueue.group.enable is set by Redrive; leave it out",
+        "Redrive sets errors.deadletterqueue.group.enable itself; remove it",
     )
 }
 
-pub fn of_group(_: &mut SchemaGenerator) -> Schema {
+pub fn group_schema(_: &mut SchemaGenerator) -> Schema {
     let reserved = ["errors.deadletterqueue.topic.name", "errors.deadletterqueue.copy.record.enable"];
-    all_but(&reserved, "errors.deadletterqueue.* is set from topic and copyRecords; leave it out")
+    schema_without(&reserved, "Redrive sets errors.deadletterqueue.* from topic and copyRecords; remove it")
 }
 
-fn all_but(reserved: &[&str], message: &str) -> Schema {
-    let refused = json!({
-        "type": "string", "maxLength": 1024, "description": "Not allowed here: Redrive sets it.",
+fn schema_without(reserved: &[&str], message: &str) -> Schema {
+    let forbidden = json!({
+        "type": "string", "maxLength": 1024, "description": "Not allowed, because Redrive sets this config itself.",
         "x-kubernetes-validations": [{"rule": "false", "message": message}],
     });
-    let properties: Map<_, _> = reserved.iter().map(|name| ((*name).to_owned(), refused.clone())).collect();
-    // Server-side apply makes a null of a map whose last entry is taken out.
+    let properties: Map<_, _> = reserved.iter().map(|name| ((*name).to_owned(), forbidden.clone())).collect();
+    // Server-side apply turns a map into null when its last entry is removed.
     json_schema!({
         "type": "object", "nullable": true, "maxProperties": 64,
         "x-kubernetes-preserve-unknown-fields": true, "properties": properties,
     })
 }
 
-/// As the text that Kafka takes. A name without a value counts as absent.
-pub fn read<'de, D: Deserializer<'de>>(from: D) -> Result<BTreeMap<String, String>, D::Error> {
-    let all = Option::<BTreeMap<String, Option<Value>>>::deserialize(from)?.unwrap_or_default();
-    Ok(all.into_iter().filter_map(|(name, value)| Some((name, text(value?)))).collect())
+/// Deserializes the values into the strings that Kafka expects. A config with a null value is treated as absent.
+pub fn read<'de, D: Deserializer<'de>>(deserializer: D) -> Result<BTreeMap<String, String>, D::Error> {
+    let configs = Option::<BTreeMap<String, Option<Value>>>::deserialize(deserializer)?.unwrap_or_default();
+    Ok(configs.into_iter().filter_map(|(name, value)| Some((name, to_config_value(value?)))).collect())
 }
 
-fn text(value: Value) -> String {
+fn to_config_value(value: Value) -> String {
     match value {
         Value::String(text) => text,
-        Value::Array(items) => items.into_iter().map(text).collect::<Vec<_>>().join(","),
+        Value::Array(items) => items.into_iter().map(to_config_value).collect::<Vec<_>>().join(","),
         other => other.to_string(),
     }
 }

@@ -1,42 +1,44 @@
-//! How a ShareGroupDLQ says where its Kafka cluster is and what proves who we are.
+//! The Kafka address and credentials of a ShareGroupDLQ.
 
 use super::schema;
 use kube::KubeSchema;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-/// How to reach Kafka: exactly one of bootstrapServers, strimziCluster and bindingSecret.
+/// How to connect to Kafka. Set exactly one of bootstrapServers, strimziCluster and bindingSecret.
 #[derive(KubeSchema, Serialize, Deserialize, Clone, Debug, Default, PartialEq)]
 #[serde(rename_all = "camelCase")]
 #[x_kube(validation = Rule::new("[has(self.bootstrapServers), has(self.strimziCluster), has(self.bindingSecret)].exists_one(given, given)")
     .message("kafka needs exactly one of bootstrapServers, strimziCluster and bindingSecret"))]
 #[x_kube(validation = Rule::new("!has(self.bindingSecret) || (!has(self.tls) && !has(self.sasl))")
-    .message("with bindingSecret, tls and sasl come from that Secret; leave them out")
+    .message("bindingSecret supplies the TLS and SASL settings; remove tls and sasl")
     .reason(Reason::FieldValueForbidden))]
 pub struct Kafka {
-    /// Brokers to ask first, separated by commas, spaces or line breaks. Example: kafka-0:9092, kafka-1:9092. A prefix such as
-    /// SASL_SSL:// is ignored: tls and sasl say what is spoken.
+    /// Bootstrap brokers, separated by commas, spaces or line breaks. Example: kafka-0:9092, kafka-1:9092. A prefix such as
+    /// SASL_SSL:// is ignored, because tls and sasl determine the protocol.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schemars(length(min = 1, max = 4096))]
     #[x_kube(validation = Rule::new(r"self.matches('^[,\\s\\pZ]*(([a-zA-Z0-9_-]+://)?([a-zA-Z0-9._-]+|\\[[0-9a-fA-F:.]+\\]):[0-9]+([,\\s\\pZ]+|$))+$') && !self.matches('https?://')")
-        .message("bootstrapServers is host:port, or several of them separated by commas, as kafka-0:9092, kafka-1:9092"))]
+        .message("bootstrapServers must be a comma-separated list of host:port, such as kafka-0:9092, kafka-1:9092"))]
     #[x_kube(validation = Rule::new(r"!self.matches(':(0+|[0-9]{6,}|[7-9][0-9]{4}|6[6-9][0-9]{3}|65[6-9][0-9]{2}|655[4-9][0-9]|6553[6-9])([,\\s\\pZ]|$)')")
-        .message("a port in bootstrapServers is a number from 1 to 65535"))]
+        .message("each port in bootstrapServers must be a number from 1 to 65535"))]
     pub bootstrap_servers: Option<String>,
 
-    /// A Strimzi Kafka resource. Its listener's certificates are trusted where tls names no CA.
+    /// A Strimzi Kafka resource to connect to. Redrive trusts the listener's certificates unless tls specifies a CA.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub strimzi_cluster: Option<StrimziCluster>,
 
-    /// A Secret of type servicebinding.io/kafka in this namespace, as Strimzi's KafkaAccess writes it. It brings its own TLS and SASL.
+    /// A Secret of type servicebinding.io/kafka in this namespace, such as one written by Strimzi's KafkaAccess. It includes
+    /// the TLS and SASL settings.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub binding_secret: Option<BindingSecret>,
 
-    /// Absent: plaintext, or with strimziCluster what the listener wants. Empty ({}): TLS with the system's roots.
+    /// TLS settings. Set to {} to use TLS with the system's root CAs. If omitted, the connection is plaintext or, with
+    /// strimziCluster, follows the listener's setting.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub tls: Option<Tls>,
 
-    /// Absent: no user name, or the one of the client certificate.
+    /// SASL authentication. If omitted, the connection is anonymous or authenticated by the client certificate.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub sasl: Option<Sasl>,
 }
@@ -49,19 +51,19 @@ pub struct StrimziCluster {
     #[schemars(with = "schema::ResourceName")]
     pub name: String,
 
-    /// Its namespace. Absent: this one. A Kafka in another one has to name this namespace in its annotation
-    /// redrive.dev/allowed-namespaces. Secrets and KafkaTopics are always those of this namespace.
+    /// Namespace of the Kafka resource. Defaults to this namespace. A Kafka in another namespace must list this one in its
+    /// redrive.dev/allowed-namespaces annotation. Secrets and KafkaTopics are always in this namespace.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schemars(length(min = 1, max = 63), regex(pattern = "^[a-z0-9]([-a-z0-9]*[a-z0-9])?$"))]
     pub namespace: Option<String>,
 
-    /// Name of one of its listeners. Absent: its only internal listener.
+    /// Name of the listener to use. Can be omitted if the Kafka has exactly one internal listener.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schemars(length(min = 1, max = 63), regex(pattern = "^[a-z0-9]+$"))]
     pub listener: Option<String>,
 }
 
-/// A Secret that holds a whole connection (servicebinding.io/kafka).
+/// A Secret that holds all connection settings (servicebinding.io/kafka).
 #[derive(JsonSchema, Serialize, Deserialize, Clone, Debug, PartialEq)]
 #[serde(rename_all = "camelCase")]
 pub struct BindingSecret {
@@ -70,15 +72,15 @@ pub struct BindingSecret {
     pub name: String,
 }
 
-/// TLS towards the brokers.
+/// TLS settings for broker connections.
 #[derive(JsonSchema, Serialize, Deserialize, Clone, Debug, Default, PartialEq)]
 #[serde(rename_all = "camelCase")]
 pub struct Tls {
-    /// Certificates to trust. Absent: the system's roots.
+    /// CA certificates to trust. Defaults to the system's root CAs.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub ca_secret: Option<CaSecret>,
 
-    /// The certificate to show to the brokers. Absent: none.
+    /// Client certificate for mutual TLS. If omitted, none is presented.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub client_secret: Option<ClientSecret>,
 }
@@ -91,7 +93,7 @@ pub struct CaSecret {
     #[schemars(with = "schema::ResourceName")]
     pub name: String,
 
-    /// The key to trust. Absent: every key that ends in .crt, or else in .pem or .cer.
+    /// Secret key that holds the certificates. Defaults to all keys ending in .crt or, if there are none, in .pem or .cer.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schemars(with = "Option<schema::SecretKey>")]
     pub key: Option<String>,
@@ -105,55 +107,55 @@ pub struct ClientSecret {
     #[schemars(with = "schema::ResourceName")]
     pub name: String,
 
-    /// The key of the certificate. In a Secret of type kubernetes.io/tls, tls.crt is found by itself.
+    /// Secret key that holds the certificate. In a Secret of type kubernetes.io/tls, tls.crt is found automatically.
     #[serde(default = "user_crt")]
     #[schemars(with = "schema::SecretKey")]
     pub cert_key: String,
 
-    /// The key of the private key. In a Secret of type kubernetes.io/tls, tls.key is found by itself.
+    /// Secret key that holds the private key. In a Secret of type kubernetes.io/tls, tls.key is found automatically.
     #[serde(default = "user_key")]
     #[schemars(with = "schema::SecretKey")]
     pub key_key: String,
 }
 
-/// SASL towards the brokers.
+/// SASL settings for broker connections.
 #[derive(KubeSchema, Serialize, Deserialize, Clone, Debug, PartialEq)]
 #[serde(rename_all = "camelCase")]
 #[x_kube(validation = Rule::new("(self.mechanism == 'OAUTHBEARER') == has(self.oauth)")
-    .message("sasl.oauth goes with mechanism OAUTHBEARER: it says where tokens come from; with another mechanism leave it out"))]
+    .message("sasl.oauth is required with mechanism OAUTHBEARER and not allowed with any other mechanism"))]
 pub struct Sasl {
     /// SCRAM-SHA-512, SCRAM-SHA-256, PLAIN or OAUTHBEARER.
     pub mechanism: SaslMechanism,
 
-    /// Where user name and password are; for OAUTHBEARER the client's id and secret.
+    /// Secret with the username and password or, for OAUTHBEARER, the client ID and client secret.
     pub secret: SaslSecret,
 
-    /// Where tokens come from, by client credentials. With OAUTHBEARER only.
+    /// How to obtain tokens with the OAuth client credentials grant. Only for OAUTHBEARER.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub oauth: Option<Oauth>,
 }
 
-/// An authorization server that gives tokens by client credentials (RFC 6749, section 4.4).
+/// An authorization server that supports the client credentials grant (RFC 6749, section 4.4).
 #[derive(KubeSchema, Serialize, Deserialize, Clone, Debug, PartialEq)]
 #[serde(rename_all = "camelCase")]
 pub struct Oauth {
-    /// Address of the server's token endpoint: https, or http where the network is trusted.
+    /// URL of the token endpoint. Use https unless the network is trusted.
     #[schemars(length(min = 1, max = 2048))]
     #[x_kube(validation = Rule::new(r"self.matches('^https?://[^/@?#\\s]+(/[^#\\s]*)?$')")
-        .message("tokenEndpoint is an http or https address without user name, as https://sso.example/realms/kafka/protocol/openid-connect/token"))]
+        .message("tokenEndpoint must be an http or https URL without a username, such as https://sso.example/realms/kafka/protocol/openid-connect/token"))]
     pub token_endpoint: String,
 
-    /// What the token is to be good for. Absent: what the server gives by itself.
+    /// Scope to request. Defaults to the server's default scope.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schemars(length(min = 1, max = 1024))]
     pub scope: Option<String>,
 
-    /// Whom the token is to be for, where the server wants to be told.
+    /// Audience to request, if the server requires one.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schemars(length(min = 1, max = 1024))]
     pub audience: Option<String>,
 
-    /// Certificates to trust at an https tokenEndpoint. Absent: the system's roots.
+    /// CA certificates to trust for an https tokenEndpoint. Defaults to the system's root CAs.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub ca_secret: Option<CaSecret>,
 }
@@ -170,7 +172,7 @@ pub enum SaslMechanism {
     OauthBearer,
 }
 
-/// A Secret with a user name and a password.
+/// A Secret with a username and a password.
 #[derive(JsonSchema, Serialize, Deserialize, Clone, Debug, PartialEq)]
 #[serde(rename_all = "camelCase")]
 pub struct SaslSecret {
@@ -178,12 +180,12 @@ pub struct SaslSecret {
     #[schemars(with = "schema::ResourceName")]
     pub name: String,
 
-    /// The key of the user name.
+    /// Secret key that holds the username.
     #[serde(default = "username")]
     #[schemars(with = "schema::SecretKey")]
     pub username_key: String,
 
-    /// The key of the password.
+    /// Secret key that holds the password.
     #[serde(default = "password")]
     #[schemars(with = "schema::SecretKey")]
     pub password_key: String,

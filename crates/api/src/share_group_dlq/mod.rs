@@ -1,4 +1,4 @@
-//! ShareGroupDLQ: the dead-letter topic of one share group, and the group's settings that send dead letters there (KIP-1191).
+//! ShareGroupDLQ: a share group's dead-letter topic and the group configs that send dead letters to it (KIP-1191).
 
 mod configs;
 mod kafka;
@@ -15,14 +15,14 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 
-/// The dead-letter topic of one share group, and the group settings that send dead letters there.
+/// The desired dead-letter topic and group configs.
 #[derive(CustomResource, KubeSchema, Serialize, Deserialize, Clone, Debug, PartialEq)]
 #[kube(
     group = "redrive.dev",
     version = "v1alpha1",
     kind = "ShareGroupDLQ",
     namespaced,
-    doc = "The dead-letter topic of one share group, and the group settings that send dead letters there.",
+    doc = "Manages a share group's dead-letter topic and the group configs that send dead letters to it.",
     status = "ShareGroupDLQStatus",
     derive = "PartialEq",
     shortname = "sgdlq",
@@ -44,55 +44,56 @@ use std::collections::BTreeMap;
 #[serde(rename_all = "camelCase")]
 #[schemars(transform = schema::for_kubernetes)]
 #[x_kube(validation = Rule::new("self.topic.provisioner != 'KafkaTopic' || has(self.kafka.strimziCluster)")
-    .message("topic.provisioner KafkaTopic needs kafka.strimziCluster, to know whose topic operator makes the topic; name the cluster there, or use Admin")
+    .message("topic.provisioner KafkaTopic requires kafka.strimziCluster, whose Topic Operator creates the topic; set kafka.strimziCluster, or use Admin")
     .field_path(".topic.provisioner"))]
 pub struct ShareGroupDLQSpec {
-    /// How to reach Kafka.
+    /// How to connect to Kafka.
     pub kafka: Kafka,
 
-    /// The share group whose dead letters are kept: the group.id of its consumers, letter for letter. Cannot change.
+    /// ID of the share group. It must exactly match the group.id of the consumers. Immutable.
     #[schemars(with = "schema::GroupId")]
     #[x_kube(validation = Rule::new("self == oldSelf")
-        .message("groupId cannot change; make a new ShareGroupDLQ")
+        .message("groupId cannot change; create a new ShareGroupDLQ")
         .reason(Reason::FieldValueForbidden))]
     #[x_kube(validation = Rule::new(r"!self.matches(r'^ | $|[\p{C}\x{2018}-\x{201F}]|[^\P{Z} ]')")
-        .message("groupId has a space at its start or end, an invisible character or a curly quote; type the consumers' group.id anew"))]
+        .message("groupId contains a leading or trailing space, an invisible character or a curly quote; retype the consumers' group.id"))]
     pub group_id: String,
 
     /// The dead-letter topic.
     #[serde(default)]
     #[x_kube(validation = Rule::new("!has(oldSelf.name) || (has(self.name) && self.name == oldSelf.name)")
-        .message("topic.name cannot change; make a new ShareGroupDLQ")
+        .message("topic.name cannot change; create a new ShareGroupDLQ")
         .field_path(".name")
         .reason(Reason::FieldValueForbidden))]
     pub topic: TopicSpec,
 
-    /// Keep a copy of key and value in each dead letter, so that a message can be read and replayed after its source topic has
-    /// deleted it. A message above max.message.bytes of the dead-letter topic gets no copy. A topic that Redrive makes has room for
-    /// the largest; for another topic the condition Degraded warns.
+    /// Embed the original key and value in each dead letter, so that a message can be read and replayed after its source
+    /// topic has deleted it. A message larger than max.message.bytes of the dead-letter topic is not embedded. Redrive sizes
+    /// the topics it creates for the largest source message; for other topics, the Degraded condition warns if the limit is
+    /// too low.
     #[serde(default)]
     pub copy_records: bool,
 
-    /// Further configs of the share group, at most 64. Example: {share.delivery.count.limit: 3}. A config that you take out goes
-    /// back to its default. The condition GroupConfigured tells what Kafka refuses.
+    /// Additional share group configs, at most 64. Example: {share.delivery.count.limit: 3}. Removing an entry resets that
+    /// config to its default. The GroupConfigured condition reports configs that Kafka rejects.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty", deserialize_with = "configs::read")]
-    #[schemars(schema_with = "configs::of_group")]
+    #[schemars(schema_with = "configs::group_schema")]
     pub group_config: BTreeMap<String, String>,
 
-    /// What becomes of topic and group configs when this object is deleted. Retain: left as they are. Delete: the group
-    /// configs are reset and the topic is deleted with all dead letters in it, if Redrive created or adopted it and nobody else
-    /// uses it; with topic.provisioner KafkaTopic the KafkaTopic, if Redrive made it. While Kafka can't be reached the object then
-    /// stays (Ready: DeletionBlocked), until the annotation redrive.dev/orphan: "true" leaves both as they are.
+    /// What happens in Kafka when this object is deleted. Retain keeps the topic and the group configs. Delete resets the
+    /// group configs and deletes the topic with all its dead letters, provided that Redrive created or adopted it and nothing
+    /// else uses it. With topic.provisioner KafkaTopic, Delete deletes the KafkaTopic if Redrive created it. Delete waits while
+    /// Kafka is unreachable (Ready reason DeletionBlocked); set the annotation redrive.dev/orphan: "true" to skip the cleanup.
     #[serde(default)]
     pub deletion_policy: DeletionPolicy,
 
-    /// Observe and report, change nothing in Kafka.
+    /// Keep reporting status, but change nothing in Kafka.
     #[serde(default)]
     pub suspend: bool,
 }
 
 impl ShareGroupDLQ {
-    /// Empty while nothing was told yet.
+    /// Returns the conditions, which are empty before the first reconcile.
     pub fn conditions(&self) -> &[Condition] {
         self.status.as_ref().map(|status| status.conditions.as_slice()).unwrap_or_default()
     }
@@ -102,7 +103,7 @@ impl ShareGroupDLQ {
         self.status.as_ref()?.retained_by.as_deref()
     }
 
-    /// The same object with another status.
+    /// Clones the object with a different status.
     pub fn with_status(&self, status: ShareGroupDLQStatus) -> Self {
         Self { metadata: self.metadata.clone(), spec: self.spec.clone(), status: Some(status) }
     }
@@ -112,41 +113,41 @@ impl ShareGroupDLQ {
 #[derive(KubeSchema, Serialize, Deserialize, Clone, Debug, Default, PartialEq)]
 #[serde(rename_all = "camelCase")]
 pub struct TopicSpec {
-    /// Name of the topic; it has to begin with the brokers' prefix for dead-letter topics. Absent: that prefix followed by
-    /// groupId, as in dlq.orders. Cannot change; where it was absent it can be set to the name in use.
+    /// Name of the topic. It must start with the brokers' prefix for dead-letter topics. Defaults to that prefix followed by
+    /// groupId, such as dlq.orders. Immutable, except that an omitted name can later be set to the name in use.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schemars(with = "Option<schema::TopicName>")]
     pub name: Option<String>,
 
-    /// Whether to create the topic. FollowBroker: only while the brokers' own errors.deadletterqueue.auto.create.topics.enable
-    /// is true. Always: whatever the brokers say. Never: wait for somebody else to make it.
+    /// When to create a missing topic. FollowBroker creates it only if the broker config
+    /// errors.deadletterqueue.auto.create.topics.enable is true. Always ignores that config. Never waits for you to create it.
     #[serde(default)]
     pub create: CreatePolicy,
 
-    /// Whether an existing topic may be changed to serve as the dead-letter topic. Once it is changed, deletionPolicy Delete
-    /// deletes it too.
+    /// Allow Redrive to modify an existing topic so that it can serve as the dead-letter topic. Once Redrive has modified it,
+    /// deletionPolicy Delete also deletes it.
     #[serde(default)]
     pub adopt: bool,
 
-    /// What makes and changes the topic. Admin: Redrive, by Kafka's own API. KafkaTopic: Strimzi's Topic Operator, from a
-    /// KafkaTopic in this namespace that Redrive writes; it needs kafka.strimziCluster.
+    /// How the topic is created and updated. Admin uses Kafka's Admin API. KafkaTopic writes a KafkaTopic resource in this
+    /// namespace for Strimzi's Topic Operator, and requires kafka.strimziCluster.
     #[serde(default)]
     pub provisioner: Provisioner,
 
-    /// Number of partitions, which may only grow. Absent: the brokers' default.
+    /// Number of partitions. It can be increased but not decreased. Defaults to the brokers' setting.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schemars(range(min = 1, max = 100000))]
     pub partitions: Option<i32>,
 
-    /// Number of replicas; checked, never changed. Absent: the brokers' default.
+    /// Replication factor. On an existing topic it is checked but never changed. Defaults to the brokers' setting.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schemars(range(min = 1, max = 32767))]
     pub replication_factor: Option<i32>,
 
-    /// Further configs of the topic, at most 64. Example: {retention.ms: 1209600000}. A config that you take out goes back to
-    /// its default. A cleanup.policy with compact is refused: such a topic takes no dead letters.
+    /// Additional topic configs, at most 64. Example: {retention.ms: 1209600000}. Removing an entry resets that config to its
+    /// default. cleanup.policy must not include compact, because a compacted topic rejects dead letters.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty", deserialize_with = "configs::read")]
-    #[schemars(schema_with = "configs::of_topic")]
+    #[schemars(schema_with = "configs::topic_schema")]
     pub config: BTreeMap<String, String>,
 }
 

@@ -1,20 +1,18 @@
-//! The reasons a ShareGroupDLQ's conditions give.
+//! The condition reasons of a ShareGroupDLQ.
 
-use std::fmt;
-
-/// Reasons of the conditions of a ShareGroupDLQ: a word that users, alerts and tests rely on.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+/// A condition reason of a ShareGroupDLQ. Users and alerts rely on these names.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, strum::Display)]
 pub enum DlqReason {
     // Supported
     Supported,
     ShareVersionTooLow,
     KafkaUnreachable,
     KafkaAuthFailed,
-    /// Kafka answers, but not as it should.
+    /// Kafka responded with an error or an unexpected result.
     KafkaRefused,
     SecretMissing,
     SecretInvalid,
-    /// The Kubernetes API server does not tell what a Secret or a Strimzi `Kafka` says, and it was never read before.
+    /// The API server did not return a Secret or Strimzi `Kafka`, and no cached version exists.
     ApiServerUnavailable,
     ClusterChanged,
     // TopicReady
@@ -22,7 +20,7 @@ pub enum DlqReason {
     Exists,
     /// The topic is being created.
     Creating,
-    /// The topic is being changed.
+    /// The topic is being updated.
     Changing,
     PrefixMismatch,
     InvalidTopicName,
@@ -34,11 +32,11 @@ pub enum DlqReason {
     PartitionDecreaseNotSupported,
     ReplicationFactorDiffers,
     CompactedTopic,
-    /// No dead letter fits into the topic.
+    /// The topic's `max.message.bytes` is too small for any dead letter.
     MessageSizeTooSmall,
     SameAsSource,
     TopicOperatorSilent,
-    /// The topic operator says that the KafkaTopic is not ready.
+    /// Strimzi's Topic Operator reports that the KafkaTopic is not ready.
     TopicOperatorRefused,
     // GroupConfigured
     Enforced,
@@ -56,17 +54,17 @@ pub enum DlqReason {
     // Degraded
     MessageSizeBelowSource,
     RetentionBelowSource,
-    /// Of TopicReady too, where partitions take no dead letters for it.
+    /// Also a reason of TopicReady, when under-replicated partitions reject dead letters.
     UnderReplicated,
-    /// The brokers' own users lack Write on the topic.
+    /// The brokers' own principals lack Write on the topic.
     BrokersNotAuthorized,
-    /// Some of those who may be the brokers' users do.
+    /// Some of the principals that the brokers may be using lack Write on the topic.
     BrokerRightsUnclear,
-    /// Kafka lists no such group, and another may be meant.
+    /// Kafka does not list the group, and `groupId` may be a mistake for another group.
     GroupNotSeen,
-    /// Kafka can't make a topic of its own that share groups or transactions need.
+    /// Kafka cannot create an internal topic that share groups or transactions need.
     InternalTopicMissing,
-    /// Kafka would not make the ledger, or the one that is there is unfit.
+    /// The ledger topic cannot be created, or the existing one is misconfigured.
     LedgerUnavailable,
     CredentialsInClearText,
     PrefixDiffersBetweenBrokers,
@@ -83,13 +81,13 @@ pub enum DlqReason {
 }
 
 impl DlqReason {
-    /// Warnings that Ready gives as its reason while it is True, so that `kubectl get` shows them: topic and group are as
-    /// declared, and yet the queue may not do its job.
+    /// Warnings that become the reason of Ready while it is True, so that `kubectl get` shows them. The topic and group
+    /// match the spec, but the queue may still not work.
     pub const GRAVE: [Self; 4] =
         [Self::BrokersNotAuthorized, Self::InternalTopicMissing, Self::GroupNotSeen, Self::LedgerUnavailable];
 
-    /// The reasons for which a broker drops dead letters, or may do so: a message that fails while one of them holds is lost.
-    /// With `UnderReplicated` that depends on the partition, and on how long it lasts: a replay looks at that itself.
+    /// Reasons that mean a broker drops or may drop dead letters, so a message that fails is lost. `UnderReplicated` is not
+    /// listed because its effect depends on the partition and the duration; a replay checks that itself.
     pub const LOSING: [Self; 12] = [
         Self::ShareVersionTooLow,
         Self::PrefixMismatch,
@@ -104,10 +102,4 @@ impl DlqReason {
         Self::TopicOperatorSilent,
         Self::TopicOperatorRefused,
     ];
-}
-
-impl fmt::Display for DlqReason {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        fmt::Debug::fmt(self, f)
-    }
 }

@@ -1,20 +1,20 @@
-//! What Redrive last saw of a dead-letter topic, its group and its cluster.
+//! The status of a ShareGroupDLQ.
 
 use super::{super::Condition, super::Time, schema};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-/// The state of topic, group and cluster when Redrive last looked.
+/// The last observed state of the topic, the group and the cluster.
 #[derive(JsonSchema, Serialize, Deserialize, Clone, Debug, Default, PartialEq)]
 #[serde(rename_all = "camelCase")]
 #[schemars(transform = schema::for_status, extend("default" = {"observedGeneration": -1}))]
 pub struct ShareGroupDLQStatus {
-    /// metadata.generation of the spec this status speaks about; -1 before the first look.
+    /// The metadata.generation that this status describes, or -1 before the first reconcile.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schemars(range(min = -1))]
     pub observed_generation: Option<i64>,
 
-    /// Supported, TopicReady, GroupConfigured, Ready, Suspended, Degraded, Reconciling, Stalled.
+    /// The condition types are Supported, TopicReady, GroupConfigured, Ready, Suspended, Degraded, Reconciling and Stalled.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(
         with = "Vec<schema::StatusCondition>",
@@ -35,8 +35,8 @@ pub struct ShareGroupDLQStatus {
     #[serde(skip_serializing_if = "Option::is_none")]
     pub backlog: Option<Backlog>,
 
-    /// The topics the group reads, or was seen to read before. A dead letter names its source by name only, and a topic made anew counts its offsets from 0
-    /// again: by this a replay knows which topic was meant.
+    /// The topics that the group reads or has read. A dead letter identifies its source topic only by name, and a recreated
+    /// topic restarts at offset 0, so a replay uses these topic IDs to detect recreation.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(
         length(min = 1, max = 100),
@@ -44,7 +44,7 @@ pub struct ShareGroupDLQStatus {
     )]
     pub sources: Vec<SourceStatus>,
 
-    /// Names of the configs that the group has from spec.groupConfig. Those that leave the spec go back to their defaults.
+    /// Names of the group configs set from spec.groupConfig. Redrive resets each one when it is removed from the spec.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(
         length(min = 1, max = 256),
@@ -53,58 +53,59 @@ pub struct ShareGroupDLQStatus {
     )]
     pub group_configs: Vec<String>,
 
-    /// An older ShareGroupDLQ with deletionPolicy Retain that has or had the same group and topic. Its Retain outlives it:
-    /// deleting this object removes nothing in Kafka.
+    /// An older ShareGroupDLQ with deletionPolicy Retain that manages or managed the same group and topic. Its policy still
+    /// applies after it is deleted, so deleting this object removes nothing from Kafka.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schemars(length(max = 317))]
     pub retained_by: Option<String>,
 }
 
-/// The Kafka cluster and its settings for dead letters.
+/// The Kafka cluster and its dead-letter settings.
 #[derive(JsonSchema, Serialize, Deserialize, Clone, Debug, Default, PartialEq)]
 #[serde(rename_all = "camelCase")]
 pub struct BrokerStatus {
-    /// Id of the Kafka cluster.
+    /// ID of the Kafka cluster.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schemars(length(max = 249))]
     pub cluster_id: Option<String>,
 
-    /// Finalized level of the feature share.version; dead-letter topics need 2.
+    /// Finalized level of the share.version feature. Dead-letter topics require level 2.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schemars(range(min = 0, max = 32767))]
     pub share_version: Option<i32>,
 
-    /// What names of dead-letter topics begin with (errors.deadletterqueue.topic.name.prefix, or the operator's own where that is empty).
+    /// Required prefix of dead-letter topic names: the broker config errors.deadletterqueue.topic.name.prefix, or the
+    /// operator's prefix if that is empty.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schemars(length(max = 249))]
     pub topic_name_prefix: Option<String>,
 
-    /// The brokers' errors.deadletterqueue.auto.create.topics.enable.
+    /// The broker config errors.deadletterqueue.auto.create.topics.enable.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub auto_create_topics: Option<bool>,
 
-    /// Topic id of the ledger when it was first seen, as kafka-topics.sh prints it, until another one is accepted with the
-    /// annotation redrive.dev/accept-ledger.
+    /// Topic ID of the ledger, as kafka-topics.sh prints it. It is recorded when the ledger is first seen, and changes only
+    /// when you accept another ledger with the annotation redrive.dev/accept-ledger.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schemars(length(max = 64))]
     pub ledger_topic_id: Option<String>,
 
-    /// Other share groups of the cluster that have no dead-letter topic: the messages that fail there are dropped. The first 20
-    /// by name, of those that the operator may describe.
+    /// Other share groups in the cluster that have no dead-letter topic and therefore drop failed messages. Lists the first
+    /// 20 by name, among the groups that the operator is authorized to describe.
     #[serde(default, rename = "groupsWithoutDLQ", skip_serializing_if = "Vec::is_empty")]
     #[schemars(length(min = 1, max = 20), inner(length(min = 1, max = 249)), extend("x-kubernetes-list-type" = "atomic"))]
     pub groups_without_dlq: Vec<String>,
 }
 
-/// The dead-letter topic as it is.
+/// The observed state of the dead-letter topic.
 #[derive(JsonSchema, Serialize, Deserialize, Clone, Debug, Default, PartialEq)]
 #[serde(rename_all = "camelCase")]
 pub struct TopicStatus {
-    /// Name in use.
+    /// Name of the topic in use.
     #[schemars(length(min = 1, max = 249))]
     pub name: String,
 
-    /// Kafka's id of the topic, as kafka-topics.sh prints it: a topic made anew under the same name has another one.
+    /// Topic ID, as kafka-topics.sh prints it. It changes when the topic is recreated.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schemars(length(max = 64))]
     pub id: Option<String>,
@@ -114,16 +115,16 @@ pub struct TopicStatus {
     #[schemars(range(min = 0))]
     pub partitions: Option<i32>,
 
-    /// Number of replicas.
+    /// Replication factor.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schemars(range(min = 0))]
     pub replication_factor: Option<i32>,
 
-    /// Created: Redrive made the topic. Adopted: others made it, and Redrive changed it. Existing: Redrive left it as it is.
+    /// Created: Redrive created the topic. Adopted: Redrive modified an existing topic. Existing: Redrive uses it unmodified.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub origin: Option<TopicOrigin>,
 
-    /// Configs of the topic that were set for spec.topic.config: what leaves it goes back to its default.
+    /// Names of the topic configs set from spec.topic.config. Redrive resets each one when it is removed from the spec.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(
         length(min = 1, max = 128),
@@ -133,34 +134,34 @@ pub struct TopicStatus {
     pub configs: Vec<String>,
 }
 
-/// Who made the topic. It holds for one topic id.
+/// Who created the topic. The origin applies to one topic ID.
 #[derive(JsonSchema, Serialize, Deserialize, Clone, Copy, Debug, PartialEq, Eq)]
 pub enum TopicOrigin {
-    /// Redrive did.
+    /// Redrive created the topic.
     Created,
-    /// Somebody else; Redrive changed it, as topic.adopt allows.
+    /// The topic already existed, and Redrive modified it as topic.adopt allows.
     Adopted,
-    /// Somebody else, and Redrive left it as it is.
+    /// The topic already existed, and Redrive has not modified it.
     Existing,
 }
 
-/// A topic the group reads.
+/// A topic that the group reads.
 #[derive(JsonSchema, Serialize, Deserialize, Clone, Debug, PartialEq)]
 #[serde(rename_all = "camelCase")]
 pub struct SourceStatus {
-    /// Its name.
+    /// Name of the topic.
     #[schemars(length(min = 1, max = 249))]
     pub topic: String,
 
-    /// Kafka's id of the topic, as kafka-topics.sh prints it.
+    /// Topic ID, as kafka-topics.sh prints it.
     #[schemars(length(min = 1, max = 64))]
     pub id: String,
 
-    /// When it was first seen with that id.
+    /// When the topic was first seen with this ID.
     #[schemars(with = "schema::DateTime")]
     pub since: Time,
 
-    /// When a topic of another id was last seen under the name.
+    /// If the topic was recreated, when it was last seen with a previous ID.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schemars(with = "Option<schema::DateTime>")]
     pub other_until: Option<Time>,
@@ -170,61 +171,61 @@ pub struct SourceStatus {
 #[derive(JsonSchema, Serialize, Deserialize, Clone, Debug, Default, PartialEq)]
 #[serde(rename_all = "camelCase")]
 pub struct Backlog {
-    /// Dead letters in the topic, whether replayed or not, duplicates and those of other groups included. Replaying takes none
-    /// away: retention does.
+    /// Total dead letters in the topic, including replayed ones, duplicates and those of other groups. Only retention removes
+    /// dead letters; a replay does not.
     #[schemars(range(min = 0))]
     pub messages: i64,
 
-    /// The open ones: neither sent back to their source nor dismissed. Uncertain ones count, and so does a duplicate
-    /// that no replay has passed over yet. Absent while the ledger can't be read.
+    /// Open dead letters: those neither replayed to their source topic nor dismissed. Includes uncertain ones, and duplicates
+    /// that no replay has skipped yet. Omitted while the ledger cannot be read.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schemars(range(min = 0))]
     pub not_replayed: Option<i64>,
 
-    /// When the oldest open one was dead-lettered. Absent: none is open, or it is not known.
+    /// Timestamp of the oldest open dead letter. Omitted if none is open or the time is unknown.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schemars(with = "Option<schema::DateTime>")]
     pub oldest_open_time: Option<Time>,
 
-    /// From when Kafka may delete the oldest open one, by retention.ms of the topic. With retention.bytes it may go sooner.
-    /// Absent: none is open, or the topic keeps them for ever.
+    /// When retention.ms allows Kafka to delete the oldest open dead letter. retention.bytes may delete it sooner. Omitted if
+    /// none is open or retention is unlimited.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schemars(with = "Option<schema::DateTime>")]
     pub expiry_time: Option<Time>,
 
-    /// Dead letters that came in the last hour, open or not.
+    /// Dead letters that arrived in the last hour, open or not.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schemars(range(min = 0))]
     pub last_hour: Option<i64>,
 
-    /// When the oldest was dead-lettered, open or not.
+    /// Timestamp of the oldest dead letter, open or not.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schemars(with = "Option<schema::DateTime>")]
     pub oldest_time: Option<Time>,
 
-    /// When the newest was dead-lettered.
+    /// Timestamp of the newest dead letter.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schemars(with = "Option<schema::DateTime>")]
     pub newest_time: Option<Time>,
 
-    /// The open ones over the last day: an entry for each hour in which their number was seen to change, the oldest first.
+    /// Number of open dead letters over the last day, oldest first, with one entry for each hour in which it changed.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(length(min = 1, max = 25), extend("x-kubernetes-list-type" = "atomic"))]
     pub trend: Vec<TrendPoint>,
 }
 
-/// How many dead letters were open.
+/// The number of open dead letters during one hour.
 #[derive(JsonSchema, Serialize, Deserialize, Clone, Debug, PartialEq)]
 pub struct TrendPoint {
-    /// When the hour began.
+    /// Start of the hour.
     #[schemars(with = "schema::DateTime")]
     pub hour: Time,
 
-    /// As last seen in that hour.
+    /// Last count observed in that hour.
     #[schemars(range(min = 0))]
     pub open: i64,
 
-    /// The most that were seen in that hour.
+    /// Highest count observed in that hour.
     #[schemars(range(min = 0))]
     pub peak: i64,
 }
