@@ -26,7 +26,8 @@ pub fn crds() -> Vec<CustomResourceDefinition> {
 }
 
 fn prevent_pruning(mut crd: CustomResourceDefinition) -> CustomResourceDefinition {
-    crd.metadata.annotations = Some(NO_PRUNE_ANNOTATIONS.map(|(name, value)| (name.to_owned(), value.to_owned())).into());
+    crd.metadata.annotations =
+        Some(NO_PRUNE_ANNOTATIONS.map(|(name, value)| (name.to_owned(), value.to_owned())).into());
     crd
 }
 
@@ -109,8 +110,10 @@ mod tests {
             None if field["x-kubernetes-int-or-string"] == true => &["maxLength"],
             other => return vec![format!("{path}: type {other:?}")],
         };
-        let missing =
-            required.iter().filter(|keyword| field.get(keyword).is_none()).map(|keyword| format!("{path}: no {keyword}"));
+        let missing = required
+            .iter()
+            .filter(|keyword| field.get(keyword).is_none())
+            .map(|keyword| format!("{path}: no {keyword}"));
         // Server-side apply turns an emptied map of configs into null.
         let is_configs = field["x-kubernetes-preserve-unknown-fields"] == true;
         let null = (field.get("nullable").is_some() && !is_configs).then(|| format!("{path}: nullable"));

@@ -1,4 +1,4 @@
-//! What the status of a DLQReplay says, where it stands by that, and how it is written.
+//! Builds, interprets and writes the status of a DLQReplay.
 
 pub mod advice;
 pub mod next;

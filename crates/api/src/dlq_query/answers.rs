@@ -169,7 +169,8 @@ pub struct Bucket {
 impl GroupsAnswer {
     pub fn add_group(&mut self, other: Group) {
         self.messages += other.count;
-        let is_same_group = |existing: &&mut Group| (&existing.error, &existing.source_topic) == (&other.error, &other.source_topic);
+        let is_same_group =
+            |existing: &&mut Group| (&existing.error, &existing.source_topic) == (&other.error, &other.source_topic);
         match self.groups.iter_mut().find(is_same_group) {
             Some(existing) => existing.add(&other),
             None => self.groups.push(other),

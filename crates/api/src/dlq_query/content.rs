@@ -6,7 +6,7 @@ use std::fmt;
 
 /// All or part of a key, value or header value. It serializes as `size` plus `text` if it is UTF-8, or `base64` otherwise.
 #[derive(Serialize, Deserialize, Clone, Default, PartialEq, Eq)]
-#[serde(into = "Written", try_from = "Written")]
+#[serde(into = "ContentJson", try_from = "ContentJson")]
 pub struct Content {
     pub bytes: Vec<u8>,
     /// The size in bytes before truncation.

@@ -38,8 +38,9 @@ impl AnswerKey {
         let bytes = BASE64_STANDARD.decode(answer)?;
         let (sender, sealed) = bytes.split_at(KEY_BYTES.min(bytes.len()));
         let sender = <X25519 as Kem>::EncappedKey::from_bytes(sender).map_err(SealError::UseKey)?;
-        let compressed = hpke::single_shot_open::<Aead, Kdf, X25519>(&OpModeR::Base, &self.0, &sender, INFO, sealed, &[])
-            .map_err(SealError::UseKey)?;
+        let compressed =
+            hpke::single_shot_open::<Aead, Kdf, X25519>(&OpModeR::Base, &self.0, &sender, INFO, sealed, &[])
+                .map_err(SealError::UseKey)?;
         let mut json = Vec::new();
         GzDecoder::new(compressed.as_slice()).take(MAX_DECOMPRESSED_BYTES).read_to_end(&mut json)?;
         Ok(json)

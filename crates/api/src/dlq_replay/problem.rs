@@ -31,7 +31,9 @@ impl Problem {
 }
 
 /// The type of a preview problem.
-#[derive(JsonSchema, Serialize, Deserialize, Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, strum::Display)]
+#[derive(
+    JsonSchema, Serialize, Deserialize, Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, strum::Display,
+)]
 pub enum ProblemType {
     TargetMissing,
     NotAuthorized,

@@ -137,7 +137,9 @@ pub enum KeyEncoding {
 }
 
 /// Why a message was dead-lettered.
-#[derive(JsonSchema, Serialize, Deserialize, Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, strum::Display)]
+#[derive(
+    JsonSchema, Serialize, Deserialize, Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, strum::Display,
+)]
 pub enum Cause {
     /// The consumer rejected it.
     Rejected,

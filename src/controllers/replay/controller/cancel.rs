@@ -1,5 +1,5 @@
-//! A cancel, or a deletion, of a DLQReplay that no task runs: answered in time also where Kafka is silent or the
-//! ShareGroupDLQ in trouble. Of one that runs the run itself hears.
+//! Handles the cancellation or deletion of a DLQReplay that has no running task, even if Kafka is unreachable or the
+//! ShareGroupDLQ is not ready. A running task handles its own cancellation.
 
 use super::{Controller, Guarded, ReconcileError, SOON};
 use crate::api::DLQReplay;
@@ -17,20 +17,19 @@ use std::sync::Arc;
 use std::time::Duration;
 use tokio::time::{Instant, timeout_at};
 
-/// From when a cancel is seen: time for the ledger to be asked what was sent.
-const PATIENCE: Duration = Duration::from_secs(3);
-const LOOK: Duration = Duration::from_millis(200);
+/// How long a cancel waits for the ledger to show what was sent, counted from when the cancel is first seen.
+const CANCEL_TIMEOUT: Duration = Duration::from_secs(3);
+const POLL_INTERVAL: Duration = Duration::from_millis(200);
 
-const UNHEARD: &str = "cancelled, and nothing more is sent. What the operator before had sent last can't be found out yet: status.sent is as it was told then, and told anew once that is known. Nothing of it is sent again before";
+const CANCELLED_UNCONFIRMED: &str = "cancelled; nothing more will be sent. It is not known yet what the previous operator process sent last, so status.sent may be incomplete. Redrive updates it once that is known, and resends none of those messages until then";
 
-/// When each cancel was seen first, by uid.
+/// When each cancel was first seen, by UID.
 #[derive(Default)]
 pub struct Cancels(Mutex<HashMap<String, Instant>>);
 
 impl Cancels {
-    fn seen(&self, object: &DLQReplay) -> Instant {
-        let mut seen = self.0.lock();
-        *seen.entry(object.uid().unwrap_or_default()).or_insert_with(Instant::now)
+    fn first_seen(&self, object: &DLQReplay) -> Instant {
+        *self.0.lock().entry(object.uid().unwrap_or_default()).or_insert_with(Instant::now)
     }
 
     pub fn forget(&self, object: &DLQReplay) {
@@ -39,7 +38,7 @@ impl Cancels {
 }
 
 impl Controller {
-    /// Does the work, but no longer than a user who cancels can wait.
+    /// Runs `work`, but abandons it on a cancel. If the replay is already cancelled, `work` gets [`CANCEL_TIMEOUT`] to finish.
     pub(super) async fn unless_cancelled(
         &self,
         object: &DLQReplay,
@@ -47,53 +46,57 @@ impl Controller {
     ) -> Result<Action, ReconcileError> {
         if !object.spec.cancel {
             return tokio::select! {
-                done = work => done,
-                // Looked at anew, it is known as cancelled from the beginning.
+                result = work => result,
+                // The next reconcile sees the cancel from the start.
                 () = self.until_cancelled(object) => Ok(Action::requeue(Duration::ZERO)),
             };
         }
-        let deadline = self.cancels.seen(object) + PATIENCE;
+        let deadline = self.cancels.first_seen(object) + CANCEL_TIMEOUT;
         match timeout_at(deadline, work).await {
-            // Not taken up yet: tried again as long as there is time.
+            // No task has taken the replay over yet, so retry until the deadline.
             Ok(Ok(_)) if !self.runs.is_running(object) && Instant::now() < deadline => Ok(Action::requeue(SOON)),
-            Ok(done) if done.is_err() || self.runs.is_running(object) => done,
-            // Of one that has ended in the meantime the API server does not take this.
+            Ok(result) if result.is_err() || self.runs.is_running(object) => result,
+            // If the replay has finished in the meantime, this write fails with a conflict.
             _ => {
                 let mut object = object.clone();
-                // For the next owner, which finds out.
-                object.status.iter_mut().for_each(|status| status.sent_truncated = None);
-                self.finish(&object, Reason::Cancelled, UNHEARD).await
+                // The unset field makes the next owner resolve the last transaction.
+                if let Some(status) = &mut object.status {
+                    status.sent_truncated = None;
+                }
+                self.finish(&object, Reason::Cancelled, CANCELLED_UNCONFIRMED).await
             }
         }
     }
 
     async fn until_cancelled(&self, object: &DLQReplay) {
-        let (uid, name) = (object.uid().unwrap_or_default(), start::name_of(object));
-        let is_cancelled = |now: Arc<Guarded>| now.0.as_ref().is_ok_and(|now| now.spec.cancel);
-        let mut limits = tokio::time::interval(LOOK);
+        let uid = object.uid().unwrap_or_default();
+        let name = start::name_of(object);
+        let is_cancelled = |guarded: Arc<Guarded>| guarded.0.as_ref().is_ok_and(|guarded| guarded.spec.cancel);
+        let mut interval = tokio::time::interval(POLL_INTERVAL);
         while !self.find(&uid, &name).is_none_or(is_cancelled) {
-            limits.tick().await;
+            interval.tick().await;
         }
     }
 
-    /// Running replays hear what users want whatever else is waited for. Deleting one is a cancel: neither the watch nor the
-    /// status need tell of it, as of one that is paused nothing is written.
+    /// Forwards spec changes to running replays independently of reconciles, which may be blocked. A deletion counts as a
+    /// cancel. It is detected here because it need not trigger a reconcile, and a paused replay writes no status that could fail.
     pub(super) async fn follow_users(&self) -> Infallible {
-        let mut limits = tokio::time::interval(LOOK);
+        let mut interval = tokio::time::interval(POLL_INTERVAL);
         loop {
-            limits.tick().await;
+            interval.tick().await;
             self.runs.apply_spec(|uid, name| self.find(uid, name));
-            let is_watched = |now: Arc<Guarded>| now.0.as_ref().is_ok_and(watch::is_active);
+            let is_watched = |guarded: Arc<Guarded>| guarded.0.as_ref().is_ok_and(watch::is_active);
             self.watches.retain(|uid, name| self.find(uid, name).is_some_and(is_watched));
         }
     }
 
-    /// The object, unless it is deleted. `name`: with its namespace.
+    /// Looks up `namespace/name` in the cache. Returns `None` if the object is deleted, being deleted or recreated.
     fn find(&self, uid: &str, name: &str) -> Option<Arc<Guarded>> {
         let (namespace, name) = name.split_once('/')?;
         let reference = ObjectRef::<Guarded>::new(name).within(namespace);
-        let is_there =
-            |now: &Arc<Guarded>| now.uid().as_deref() == Some(uid) && now.meta().deletion_timestamp.is_none();
-        self.stores.iter().filter_map(|store| store.get(&reference)).find(is_there)
+        let is_live = |guarded: &Arc<Guarded>| {
+            guarded.uid().as_deref() == Some(uid) && guarded.meta().deletion_timestamp.is_none()
+        };
+        self.stores.iter().filter_map(|store| store.get(&reference)).find(is_live)
     }
 }

@@ -1,17 +1,17 @@
-//! Why a look at a DLQReplay failed.
+//! The errors of a DLQReplay reconcile.
 
 use crate::controllers::replay::status::writer;
 use thiserror::Error;
 
 #[derive(Debug, Error)]
 pub enum ReconcileError {
-    #[error("the API server refused or did not answer: {0}")]
+    #[error("a request to the API server failed: {0}")]
     AskApiServer(#[source] Box<kube::Error>),
-    #[error("the API server refuses the status: {0}")]
+    #[error("the API server rejected the status: {0}")]
     WriteStatus(String),
-    #[error("the lease was lost on the way")]
+    #[error("the leader lease was lost")]
     KeepLease,
-    #[error("the reconcile broke down")]
+    #[error("the reconcile task panicked or was aborted")]
     FinishReconcile,
 }
 
@@ -24,17 +24,18 @@ impl From<kube::Error> for ReconcileError {
 impl ReconcileError {
     pub fn of_status(error: kube::Error) -> Self {
         match error {
-            kube::Error::Api(answer) if writer::is_refusal(answer.code) => Self::WriteStatus(answer.message),
+            kube::Error::Api(response) if writer::is_refusal(response.code) => Self::WriteStatus(response.message),
             error => error.into(),
         }
     }
 
-    /// Whether the object was written to, or deleted, in the meantime: then it is looked at anew.
+    /// Whether the object was modified or deleted during the reconcile, which should then be repeated.
     pub fn is_outdated(&self) -> bool {
         let Self::AskApiServer(error) = self else { return false };
-        matches!(&**error, kube::Error::Api(answer) if answer.is_conflict() || answer.is_not_found())
+        matches!(&**error, kube::Error::Api(response) if response.is_conflict() || response.is_not_found())
     }
 
+    /// Returns the metric label value for this error. Dashboards and alerts depend on these strings.
     pub fn kind(&self) -> &'static str {
         match self {
             Self::AskApiServer(_) => "AskApiServer",
@@ -51,15 +52,15 @@ mod tests {
     use kube::core::Status;
 
     #[test]
-    fn what_is_refused_is_told_apart_from_what_was_overtaken() {
+    fn rejection_is_distinguished_from_conflict() {
         let table = [
             (403, "Forbidden", "StatusRefused", false),
             (422, "Invalid", "StatusRefused", false),
             (409, "Conflict", "AskApiServer", true),
         ];
         for (code, reason, kind, is_outdated) in table {
-            let answer = Status::failure("why", reason).with_code(code);
-            let error = ReconcileError::of_status(kube::Error::Api(answer.boxed()));
+            let response = Status::failure("why", reason).with_code(code);
+            let error = ReconcileError::of_status(kube::Error::Api(response.boxed()));
             assert_eq!((error.kind(), error.is_outdated()), (kind, is_outdated), "{code}");
         }
     }

@@ -1,5 +1,4 @@
-//! How many previews and starts are worked on at the same time: so many for each Kafka cluster, as one that does not answer is to
-//! hold up no other.
+//! Limits concurrent previews and starts per Kafka cluster, so that an unresponsive cluster does not delay the others.
 
 use crate::api::ShareGroupDLQ;
 use parking_lot::Mutex;
@@ -7,23 +6,25 @@ use std::collections::HashMap;
 use std::sync::Arc;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 
-const AT_ONCE: usize = 16;
+const MAX_CONCURRENT_PER_CLUSTER: usize = 16;
 
-/// By the id of the cluster.
+/// One semaphore per cluster ID.
 #[derive(Default)]
 pub struct ClusterLimits(Mutex<HashMap<String, Arc<Semaphore>>>);
 
 impl ClusterLimits {
-    /// Waits for its turn at the cluster of the ShareGroupDLQ. The turn ends when what is returned is dropped.
+    /// Waits for a permit for the ShareGroupDLQ's cluster.
     pub async fn at(&self, dlq: &ShareGroupDLQ) -> Option<OwnedSemaphorePermit> {
         let broker = dlq.status.as_ref().and_then(|status| status.broker.as_ref());
         let cluster = broker.and_then(|broker| broker.cluster_id.clone()).unwrap_or_default();
-        let turns = {
-            let mut known = self.0.lock();
-            known.entry(cluster).or_insert_with(|| Arc::new(Semaphore::new(AT_ONCE))).clone()
-        };
-        // An error would mean that it was closed, which nobody does.
-        turns.acquire_owned().await.ok()
+        let semaphore = self
+            .0
+            .lock()
+            .entry(cluster)
+            .or_insert_with(|| Arc::new(Semaphore::new(MAX_CONCURRENT_PER_CLUSTER)))
+            .clone();
+        // Acquiring fails only if the semaphore is closed, which never happens.
+        semaphore.acquire_owned().await.ok()
     }
 }
 
@@ -42,13 +43,13 @@ mod tests {
     }
 
     #[test]
-    fn one_cluster_holds_up_no_other() {
+    fn busy_cluster_does_not_block_others() {
         let limits = ClusterLimits::default();
-        let at = |cluster| limits.at(&dlq(cluster)).now_or_never();
-        let mut turns: Vec<_> = (0..AT_ONCE).map(|_| at("dead").expect("a turn")).collect();
-        assert!(at("dead").is_none(), "it waits");
-        assert!(at("alive").is_some());
-        turns.pop();
-        assert!(at("dead").is_some());
+        let acquire = |cluster| limits.at(&dlq(cluster)).now_or_never();
+        let mut permits: Vec<_> = (0..MAX_CONCURRENT_PER_CLUSTER).map(|_| acquire("dead").expect("a permit")).collect();
+        assert!(acquire("dead").is_none(), "the cluster is at its limit");
+        assert!(acquire("alive").is_some());
+        permits.pop();
+        assert!(acquire("dead").is_some());
     }
 }

@@ -1,4 +1,4 @@
-//! The replays under way in this process: one at a time for each dead-letter topic and each group.
+//! Tracks the replays running in this process, and allows only one at a time per dead-letter topic and per group.
 
 use crate::api::{DLQReplay, Kafka};
 use crate::controllers::context::Context;
@@ -9,65 +9,67 @@ use crate::engine::{self, DlqState, Job, Requests, Snapshot};
 use crate::queue::location::Way;
 use futures::FutureExt;
 use kube::ResourceExt;
-use parking_lot::{Mutex, MutexGuard};
+use parking_lot::Mutex;
 use std::collections::HashMap;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicI64, Ordering};
 use tokio::sync::watch;
 use tokio::task::JoinSet;
 
-/// What only one replay at a time may have.
+/// A resource that only one replay can use at a time.
 #[derive(Clone, PartialEq, Eq, Hash)]
-enum Exclusive {
-    DeadLetterTopic(String, String),
-    Group(String, String),
+enum Claim {
+    DeadLetterTopic { cluster: String, topic: String },
+    Group { cluster: String, group: String },
 }
 
-struct Claimed {
+struct Entry {
+    /// The replay's `namespace/name`.
     name: String,
-    claims: [Exclusive; 2],
-    /// None while it is still being decided whether it may begin.
-    running: Option<Running>,
+    claims: [Claim; 2],
+    /// `None` while the controller is still deciding whether the replay can start.
+    running: Option<RunHandle>,
 }
 
-struct Running {
+/// The controller's channel to a running replay.
+struct RunHandle {
     requests: watch::Sender<Requests>,
     generation: Arc<AtomicI64>,
-    way: Way,
+    kafka: Way,
 }
 
-impl Running {
-    fn request(&self, change: impl FnOnce(Requests) -> Requests) {
-        self.requests.send_if_modified(|now| {
-            let requests = change(*now);
-            std::mem::replace(now, requests) != requests
+impl RunHandle {
+    fn update_requests(&self, change: impl FnOnce(Requests) -> Requests) {
+        self.requests.send_if_modified(|current| {
+            let requests = change(*current);
+            std::mem::replace(current, requests) != requests
         });
     }
 
-    /// Passes on what the user wants.
     fn apply_spec(&self, object: &DLQReplay) {
         self.generation.store(object.metadata.generation.unwrap_or_default(), Ordering::Relaxed);
-        // Once it is cancelled, or the operator stops, that stays so.
-        self.request(|now| Requests {
-            cancel: now.cancel || object.spec.cancel,
-            release: now.release,
-            ..requests::of(&object.spec, now.dlq)
+        // A spec change cannot undo a cancel or a handover.
+        self.update_requests(|current| Requests {
+            cancel: current.cancel || object.spec.cancel,
+            release: current.release,
+            ..requests::of(&object.spec, current.dlq)
         });
     }
 }
 
-type Held = Arc<Mutex<HashMap<String, Claimed>>>;
+/// The replays that hold a slot, by UID.
+type Entries = Arc<Mutex<HashMap<String, Entry>>>;
 
-/// The right to run; given back when dropped.
+/// Exclusive use of a dead-letter topic and a group, released on drop.
 pub struct Slot {
     uid: String,
-    held: Held,
+    entries: Entries,
 }
 
 impl Slot {
     fn cancel(&self) {
-        let held = lock(&self.held);
-        if let Some(running) = held.get(&self.uid).and_then(|one| one.running.as_ref()) {
+        let entries = self.entries.lock();
+        if let Some(running) = entries.get(&self.uid).and_then(|entry| entry.running.as_ref()) {
             running.requests.send_modify(|requests| requests.cancel = true);
         }
     }
@@ -75,101 +77,105 @@ impl Slot {
 
 impl Drop for Slot {
     fn drop(&mut self) {
-        lock(&self.held).remove(&self.uid);
+        self.entries.lock().remove(&self.uid);
     }
-}
-
-fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
-    mutex.lock()
 }
 
 #[derive(Default)]
 pub struct Runs {
-    held: Held,
-    /// Ended with the controller: a process that may not act any more must not go on sending.
+    entries: Entries,
+    /// Dropping the controller aborts these tasks, because a process that lost the lease must stop sending.
     tasks: Mutex<JoinSet<()>>,
-    /// Whether the operator ends: then nothing is begun any more, and what is handed over is not taken up again.
+    /// Set during shutdown, so that no replay starts and none is resumed after its handover.
     stopping: AtomicBool,
 }
 
 impl Runs {
-    /// Passes on how the ShareGroupDLQ stands. False if the replay is not running here.
+    /// Passes the state of the ShareGroupDLQ to the replay. Returns false if the replay is not running in this process.
     pub fn tell_dlq(&self, object: &DLQReplay, dlq: DlqState) -> bool {
-        let held = lock(&self.held);
-        let running = object.uid().and_then(|uid| held.get(&uid)).and_then(|one| one.running.as_ref());
-        running.inspect(|running| running.request(|now| Requests { dlq, ..now })).is_some()
+        let entries = self.entries.lock();
+        let entry = object.uid().and_then(|uid| entries.get(&uid));
+        let Some(running) = entry.and_then(|entry| entry.running.as_ref()) else { return false };
+        running.update_requests(|current| Requests { dlq, ..current });
+        true
     }
 
-    /// Where the ShareGroupDLQ names another way to the same cluster, a running replay takes that from now on.
+    /// Switches a running replay to new connection settings, provided that they lead to the same cluster.
     pub fn redirect(&self, object: &DLQReplay, cluster: &str, kafka: &Kafka) {
-        let held = lock(&self.held);
-        let Some(under) = object.uid().and_then(|uid| held.get(&uid)) else { return };
-        let is_there = under.claims.iter().any(|place| matches!(place, Exclusive::Group(of, _) if of == cluster));
-        if let Some(running) = under.running.as_ref().filter(|_| is_there) {
-            running.way.turn(kafka);
+        let entries = self.entries.lock();
+        let Some(entry) = object.uid().and_then(|uid| entries.get(&uid)) else { return };
+        let is_same_cluster = entry
+            .claims
+            .iter()
+            .any(|claim| matches!(claim, Claim::Group { cluster: claimed, .. } if claimed == cluster));
+        if is_same_cluster && let Some(running) = &entry.running {
+            running.kafka.turn(kafka);
         }
     }
 
-    /// Passes on what users want. `find`: the object of that uid and name as it is now; None cancels its replay.
+    /// Passes the latest spec to each running replay. `find` looks an object up by UID and name; `None` cancels the replay.
     pub fn apply_spec(&self, find: impl Fn(&str, &str) -> Option<Arc<Guarded>>) {
-        for (uid, under) in lock(&self.held).iter() {
-            let Some(running) = &under.running else { continue };
-            match find(uid, &under.name).as_ref().map(|now| &now.0) {
+        for (uid, entry) in self.entries.lock().iter() {
+            let Some(running) = &entry.running else { continue };
+            match find(uid, &entry.name).as_ref().map(|guarded| &guarded.0) {
                 Some(Ok(object)) => running.apply_spec(object),
-                // What can't be read asks for nothing new.
+                // If the object no longer deserializes, the last valid spec stays in effect.
                 Some(Err(_)) => {}
-                None => running.request(|now| Requests { cancel: true, ..now }),
+                None => running.update_requests(|current| Requests { cancel: true, ..current }),
             }
         }
     }
 
     pub fn is_running(&self, object: &DLQReplay) -> bool {
-        object.uid().is_some_and(|uid| lock(&self.held).get(&uid).is_some_and(|one| one.running.is_some()))
+        object.uid().is_some_and(|uid| self.entries.lock().get(&uid).is_some_and(|entry| entry.running.is_some()))
     }
 
-    /// The replay that sends, or marks, dead letters of that topic now.
+    /// Returns the name of the replay that is sending or dismissing the topic's dead letters.
     pub fn under_way(&self, cluster: &str, topic: &str) -> Option<String> {
-        let place = Exclusive::DeadLetterTopic(cluster.into(), topic.into());
-        let held = lock(&self.held);
-        held.values().find(|one| one.running.is_some() && one.claims.contains(&place)).map(|one| one.name.clone())
+        let claim = Claim::DeadLetterTopic { cluster: cluster.into(), topic: topic.into() };
+        let entries = self.entries.lock();
+        let entry = entries.values().find(|entry| entry.running.is_some() && entry.claims.contains(&claim))?;
+        Some(entry.name.clone())
     }
 
-    /// Takes the slot, or names the replay that has it.
+    /// Claims the topic and the group, or returns the name of the replay that holds either.
     pub fn claim(&self, object: &DLQReplay, cluster: &str, topic: &str, group: &str) -> Result<Slot, String> {
         let uid = object.uid().unwrap_or_default();
         let name = format!("{}/{}", object.namespace().unwrap_or_default(), object.name_any());
-        let claims =
-            [Exclusive::DeadLetterTopic(cluster.into(), topic.into()), Exclusive::Group(cluster.into(), group.into())];
-        let mut held = lock(&self.held);
-        if let Some(other) = held.values().find(|other| other.claims.iter().any(|place| claims.contains(place))) {
-            return Err(other.name.clone());
+        let claims = [
+            Claim::DeadLetterTopic { cluster: cluster.into(), topic: topic.into() },
+            Claim::Group { cluster: cluster.into(), group: group.into() },
+        ];
+        let mut entries = self.entries.lock();
+        if let Some(holder) = entries.values().find(|entry| entry.claims.iter().any(|claim| claims.contains(claim))) {
+            return Err(holder.name.clone());
         }
-        held.insert(uid.clone(), Claimed { name, claims, running: None });
-        Ok(Slot { uid, held: self.held.clone() })
+        entries.insert(uid.clone(), Entry { name, claims, running: None });
+        Ok(Slot { uid, entries: self.entries.clone() })
     }
 
-    /// Runs the job in a task of its own.
+    /// Spawns a task that runs the job.
     pub fn start(&self, context: Arc<Context>, object: DLQReplay, slot: Slot, job: Job, requests: Requests) {
-        let (requests, heard) = watch::channel(requests);
-        let (told, snapshots) = watch::channel(None);
+        let (requests_tx, requests_rx) = watch::channel(requests);
+        let (snapshots_tx, snapshots_rx) = watch::channel(None);
         let generation = Arc::new(AtomicI64::new(object.metadata.generation.unwrap_or_default()));
-        let way = job.place.source.way.clone();
-        self.note(&slot, Running { requests, generation: generation.clone(), way });
+        let kafka = job.place.source.way.clone();
+        self.register(&slot, RunHandle { requests: requests_tx, generation: generation.clone(), kafka });
         let writer = StatusWriter { context, object, generation };
-        let mut tasks = lock(&self.tasks);
-        // Each has its memory until then.
+        let mut tasks = self.tasks.lock();
+        // A finished task keeps its memory until it is joined.
         while tasks.try_join_next().is_some() {}
-        tasks.spawn(carry_out(slot, writer, job, heard, told, snapshots));
+        tasks.spawn(run_and_report(slot, writer, job, requests_rx, snapshots_tx, snapshots_rx));
     }
 
-    /// Whoever asks all to hand over either finds this one, or has asked before.
-    fn note(&self, slot: &Slot, running: Running) {
-        let mut held = lock(&self.held);
+    /// Checks `stopping` under the lock, so that a concurrent [`Self::release`] cannot miss this replay.
+    fn register(&self, slot: &Slot, running: RunHandle) {
+        let mut entries = self.entries.lock();
         if self.is_stopping() {
             running.requests.send_modify(|requests| requests.release = true);
         }
-        if let Some(under) = held.get_mut(&slot.uid) {
-            under.running = Some(running);
+        if let Some(entry) = entries.get_mut(&slot.uid) {
+            entry.running = Some(running);
         }
     }
 
@@ -177,50 +183,54 @@ impl Runs {
         self.stopping.load(Ordering::SeqCst)
     }
 
-    /// Asks all replays to hand over.
+    /// Requests that all replays hand over to the next leader.
     pub fn release(&self) {
-        let held = lock(&self.held);
+        let entries = self.entries.lock();
         self.stopping.store(true, Ordering::SeqCst);
-        for under in held.values() {
-            if let Some(running) = &under.running {
+        for entry in entries.values() {
+            if let Some(running) = &entry.running {
                 running.requests.send_modify(|requests| requests.release = true);
             }
         }
     }
 
-    /// Returns when all replays have ended or handed over.
+    /// Waits until all replays have finished or handed over.
     pub async fn ended(&self) {
-        let mut tasks = std::mem::take(&mut *lock(&self.tasks));
+        let mut tasks = std::mem::take(&mut *self.tasks.lock());
         while tasks.join_next().await.is_some() {}
     }
 }
 
-async fn carry_out(
+async fn run_and_report(
     slot: Slot,
     writer: StatusWriter,
     job: Job,
     requests: watch::Receiver<Requests>,
-    told: watch::Sender<Option<Snapshot>>,
-    snapshots: watch::Receiver<Option<Snapshot>>,
+    snapshots_tx: watch::Sender<Option<Snapshot>>,
+    snapshots_rx: watch::Receiver<Option<Snapshot>>,
 ) {
     let name = format!("{}/{}", job.start.namespace, job.start.name);
-    let (context, object, last) = (writer.context.clone(), writer.object.clone(), snapshots.clone());
-    // Large futures in each other would take more stack than a thread has in a build that is not optimised.
-    let run = engine::run(job, requests, told).boxed();
-    let tell = async {
-        let followed = writer.follow(snapshots).await;
-        // Nobody could stop a replay whose object is gone.
-        if followed == Followed::UntilGone {
+    let context = writer.context.clone();
+    let object = writer.object.clone();
+    let last_snapshot = snapshots_rx.clone();
+    // Without boxing, the nested futures overflow the thread's stack in a debug build.
+    let run = engine::run(job, requests, snapshots_tx).boxed();
+    let report = async {
+        let writer_exit = writer.follow(snapshots_rx).await;
+        // A user could no longer stop a replay whose object is deleted.
+        if writer_exit == Followed::ObjectDeleted {
             slot.cancel();
         }
-        followed
+        writer_exit
     };
-    let (stop, followed) = tokio::join!(run, tell);
-    // There is no status that could say how it ended.
-    if let Some(end) = last.borrow().as_ref().filter(|_| followed == Followed::UntilGone) {
-        tell_turn(&context, &object, end.reason, &end.message);
+    let (stop, writer_exit) = tokio::join!(run, report);
+    // Without a status, an Event is the only way to report the outcome.
+    if writer_exit == Followed::ObjectDeleted
+        && let Some(snapshot) = last_snapshot.borrow().as_ref()
+    {
+        tell_turn(&context, &object, snapshot.reason, &snapshot.message);
     }
-    tracing::info!(replay = name, ?stop, "the replay's task ends");
+    tracing::info!(replay = name, ?stop, "replay task finished");
     drop(slot);
 }
 
@@ -236,60 +246,60 @@ mod tests {
         object
     }
 
-    /// The object as it was changed since.
-    fn now(change: fn(&mut DLQReplaySpec)) -> Option<Arc<Guarded>> {
+    /// Returns the object with a modified spec.
+    fn updated(change: fn(&mut DLQReplaySpec)) -> Option<Arc<Guarded>> {
         let mut object = object("a");
         change(&mut object.spec);
         Some(Arc::new(DeserializeGuard(Ok(object))))
     }
 
-    fn running() -> (Running, watch::Receiver<Requests>) {
-        let (requests, heard) = watch::channel(Requests::default());
-        (Running { requests, generation: Arc::default(), way: Way::default() }, heard)
+    fn running() -> (RunHandle, watch::Receiver<Requests>) {
+        let (requests, received) = watch::channel(Requests::default());
+        (RunHandle { requests, generation: Arc::default(), kafka: Way::default() }, received)
     }
 
     #[test]
-    fn a_replay_that_starts_as_the_operator_stops_hands_over() {
+    fn replay_started_during_shutdown_hands_over() {
         for release_first in [true, false] {
             let runs = Runs::default();
             let slot = runs.claim(&object("a"), "c", "dlq", "g").expect("a free slot");
-            let (running, heard) = running();
+            let (running, received) = running();
             if release_first {
                 runs.release();
             }
             assert_eq!(runs.under_way("c", "dlq"), None, "not before it runs");
-            runs.note(&slot, running);
+            runs.register(&slot, running);
             assert_eq!(runs.under_way("c", "dlq"), Some("/a".into()));
             if !release_first {
                 runs.release();
             }
-            assert!(heard.borrow().release, "asked first: {release_first}");
-            runs.apply_spec(|_, _| now(|spec| spec.suspend = true));
-            assert!(heard.borrow().release && heard.borrow().suspend, "further requests don't undo it");
+            assert!(received.borrow().release, "released first: {release_first}");
+            runs.apply_spec(|_, _| updated(|spec| spec.suspend = true));
+            assert!(received.borrow().release && received.borrow().suspend, "further requests don't undo it");
         }
     }
 
     #[test]
-    fn what_a_user_wants_is_passed_on_beside_how_the_share_group_dlq_stood_last() {
+    fn spec_change_keeps_dlq_state_and_cancel() {
         let runs = Runs::default();
         let slot = runs.claim(&object("a"), "c", "dlq", "g").expect("a free slot");
         assert!(!runs.tell_dlq(&object("a"), DlqState::Losing), "it does not run yet");
-        let (running, heard) = running();
-        runs.note(&slot, running);
+        let (running, received) = running();
+        runs.register(&slot, running);
         assert!(runs.tell_dlq(&object("a"), DlqState::Losing));
-        runs.apply_spec(|_, _| now(|spec| spec.messages_per_second = 7));
+        runs.apply_spec(|_, _| updated(|spec| spec.messages_per_second = 7));
         let requests = Requests { per_second: 7, dlq: DlqState::Losing, ..Requests::default() };
-        assert_eq!(*heard.borrow(), requests);
+        assert_eq!(*received.borrow(), requests);
         runs.apply_spec(|uid, name| {
             assert_eq!((uid, name), ("uid of a", "/a"));
             None
         });
-        runs.apply_spec(|_, _| now(|_| {}));
-        assert!(heard.borrow().cancel, "a cancel is final");
+        runs.apply_spec(|_, _| updated(|_| {}));
+        assert!(received.borrow().cancel, "a cancel is final");
     }
 
     #[test]
-    fn a_topic_or_group_is_one_replays_at_a_time() {
+    fn topic_and_group_claims_are_exclusive() {
         let runs = Runs::default();
         let slot = runs.claim(&object("a"), "c", "dlq", "g").expect("a free slot");
         for (topic, group) in [("dlq", "other"), ("other", "g")] {

@@ -1,4 +1,4 @@
-//! Looks again and again at a replay that has ended while some of its messages could still settle or come back.
+//! Polls a finished replay while some of its messages can still settle or return.
 
 use super::cleanup::time_left;
 use super::{Controller, ReconcileError};
@@ -13,68 +13,64 @@ use crate::engine::settle::sampler::WatchError;
 use futures::FutureExt;
 use kube::ResourceExt;
 use kube::runtime::controller::Action;
-use parking_lot::{Mutex, MutexGuard};
+use parking_lot::Mutex;
 use std::collections::HashMap;
 use std::time::Duration;
 use tokio::time::Instant;
 
-/// Between two looks, in the first minutes after the end and later.
-const OFTEN: Duration = Duration::from_secs(1);
-const SELDOM: Duration = Duration::from_secs(5);
-const FIRST_MINUTES: i64 = 10 * 60_000;
-/// A look at many partitions is dear to the brokers: the pause after it is so many times as long, up to a limit.
-const REST: u32 = 4;
-const LONGEST_REST: Duration = Duration::from_secs(15);
+/// The poll interval during the first minutes after the replay finished, and after that.
+const EARLY_POLL_INTERVAL: Duration = Duration::from_secs(1);
+const LATE_POLL_INTERVAL: Duration = Duration::from_secs(5);
+const EARLY_PERIOD_MILLIS: i64 = 10 * 60_000;
+/// Polling many partitions is expensive for the brokers, so the interval is at least this multiple of the poll's duration.
+const POLL_INTERVAL_FACTOR: u32 = 4;
+const MAX_POLL_INTERVAL: Duration = Duration::from_secs(15);
 
 #[derive(Debug, thiserror::Error)]
-enum LookError {
+enum PollError {
     #[error("the ShareGroupDLQ is missing or has no connection to Kafka")]
-    Connect,
-    #[error("no group was asked what becomes of them")]
-    FindGroup,
+    NoConnection,
+    #[error("the replay has no group whose progress could be checked")]
+    NoSettlingGroup,
     #[error("{0}")]
-    FindPreview(String),
-    #[error("the ledger has no entry of this DLQReplay any more")]
-    FindEntry,
+    PreviewNotFound(String),
+    #[error("the ledger no longer has an entry for this DLQReplay")]
+    LedgerEntryMissing,
     #[error(transparent)]
     Start(#[from] StartError),
     #[error(transparent)]
     Watch(#[from] WatchError),
 }
 
-impl LookError {
-    fn is_for_good(&self) -> bool {
+impl PollError {
+    fn is_terminal(&self) -> bool {
         matches!(
             self,
-            Self::FindEntry
-                | Self::FindGroup
+            Self::LedgerEntryMissing
+                | Self::NoSettlingGroup
                 | Self::Watch(WatchError::LoseTopic { .. } | WatchError::MissDeadLetters { .. })
         )
     }
 }
 
-/// What is kept from one look to the next, by uid. After a restart it is made anew from status and ledger.
+/// The state kept between polls, by UID. After a restart it is rebuilt from the status and the ledger.
 #[derive(Default)]
-pub struct Watches(Mutex<HashMap<String, Kept>>);
+pub struct Watches(Mutex<HashMap<String, WatchState>>);
 
-struct Kept {
+struct WatchState {
     name: String,
-    next_look: Instant,
+    next_poll: Instant,
     watcher: Option<AfterEnd>,
 }
 
 impl Watches {
-    /// `is_watched`: whether the object of that uid and name is still watched.
+    /// Drops the state of every object for which `is_watched(uid, name)` is false.
     pub fn retain(&self, is_watched: impl Fn(&str, &str) -> bool) {
-        self.lock().retain(|uid, kept| is_watched(uid, &kept.name));
+        self.0.lock().retain(|uid, state| is_watched(uid, &state.name));
     }
 
-    fn time_to_look(&self, uid: &str) -> Option<Duration> {
-        self.lock().get(uid)?.next_look.checked_duration_since(Instant::now())
-    }
-
-    fn lock(&self) -> MutexGuard<'_, HashMap<String, Kept>> {
-        self.0.lock()
+    fn time_until_poll(&self, uid: &str) -> Option<Duration> {
+        self.0.lock().get(uid)?.next_poll.checked_duration_since(Instant::now())
     }
 }
 
@@ -84,33 +80,35 @@ impl Controller {
         object: &DLQReplay,
         dlq: Option<&ShareGroupDLQ>,
     ) -> Result<Action, ReconcileError> {
-        let (uid, began) = (object.uid().unwrap_or_default(), Instant::now());
-        // Each status that is written brings the object here again.
-        if let Some(early) = self.watches.time_to_look(&uid) {
-            return Ok(Action::requeue(early));
+        let uid = object.uid().unwrap_or_default();
+        let started = Instant::now();
+        // Every status write triggers another reconcile, which must not poll early.
+        if let Some(delay) = self.watches.time_until_poll(&uid) {
+            return Ok(Action::requeue(delay));
         }
-        let mut watcher = self.watches.lock().remove(&uid).and_then(|kept| kept.watcher);
+        let mut watcher = self.watches.0.lock().remove(&uid).and_then(|state| state.watcher);
         let mut status = object.status.clone().unwrap_or_default();
-        let looked = self.look_after_end(object, dlq, &mut watcher, &mut status).boxed().await;
-        let pause = pause(&status, began.elapsed());
-        let kept = Kept { name: start::name_of(object), next_look: Instant::now() + pause, watcher };
-        self.watches.lock().insert(uid, kept);
-        let (reason, happened) = looked.unwrap_or_else(|error| match error.is_for_good() {
-            true => watch::give_up(&mut status, &error.to_string()),
-            false => watch::held_up(&status, &error.to_string()),
-        });
-        self.tell_watched(object, status, reason, &happened).await?;
-        Ok(Action::requeue(time_left(object).map_or(pause, |left| left.min(pause))))
+        let result = self.poll_watch(object, dlq, &mut watcher, &mut status).boxed().await;
+        let interval = poll_interval(&status, started.elapsed());
+        let state = WatchState { name: start::name_of(object), next_poll: Instant::now() + interval, watcher };
+        self.watches.0.lock().insert(uid, state);
+        let (reason, message) = match result {
+            Ok(outcome) => outcome,
+            Err(error) if error.is_terminal() => watch::give_up(&mut status, &error.to_string()),
+            Err(error) => watch::held_up(&status, &error.to_string()),
+        };
+        self.write_watch_status(object, status, reason, &message).await?;
+        Ok(Action::requeue(time_left(object).map_or(interval, |left| left.min(interval))))
     }
 
-    async fn look_after_end(
+    async fn poll_watch(
         &self,
         object: &DLQReplay,
         dlq: Option<&ShareGroupDLQ>,
         watcher: &mut Option<AfterEnd>,
         status: &mut DLQReplayStatus,
-    ) -> Result<(Reason, String), LookError> {
-        let dlq = dlq.ok_or(LookError::Connect)?;
+    ) -> Result<(Reason, String), PollError> {
+        let dlq = dlq.ok_or(PollError::NoConnection)?;
         let watcher = match watcher {
             Some(watcher) => watcher,
             None => watcher.insert(self.begin_watch(object, dlq, status).boxed().await?),
@@ -127,28 +125,31 @@ impl Controller {
         object: &DLQReplay,
         dlq: &ShareGroupDLQ,
         status: &DLQReplayStatus,
-    ) -> Result<AfterEnd, LookError> {
-        let _turn = self.limits.at(dlq).await;
-        let queue = self.queue_without_topic(dlq).ok_or(LookError::Connect)?;
-        let quoted = quote::quoted(&self.stores, object, true).map_err(LookError::FindPreview)?;
-        let job = start::unfinished(&self.context, &queue, object, &quoted).await?.ok_or(LookError::FindEntry)?;
-        job.settler.as_ref().ok_or(LookError::FindGroup)?;
+    ) -> Result<AfterEnd, PollError> {
+        let _permit = self.limits.at(dlq).await;
+        let queue = self.queue_without_topic(dlq).ok_or(PollError::NoConnection)?;
+        let quoted = quote::quoted(&self.stores, object, true).map_err(PollError::PreviewNotFound)?;
+        let job =
+            start::unfinished(&self.context, &queue, object, &quoted).await?.ok_or(PollError::LedgerEntryMissing)?;
+        if job.settler.is_none() {
+            return Err(PollError::NoSettlingGroup);
+        }
         let history = job.place.history().await.map_err(StartError::from)?;
-        let replay = history.replays.get(&job.start.uid).ok_or(LookError::FindEntry)?;
+        let replay = history.replays.get(&job.start.uid).ok_or(PollError::LedgerEntryMissing)?;
         Ok(AfterEnd::begin(job, replay, watch::checkpoint(status)).await?)
     }
 
-    async fn tell_watched(
+    async fn write_watch_status(
         &self,
         object: &DLQReplay,
         status: DLQReplayStatus,
         reason: Reason,
-        happened: &str,
+        message: &str,
     ) -> Result<(), ReconcileError> {
-        let message = advice::add_to(happened, reason, &status, object);
+        let message = advice::add_to(message, reason, &status, object);
         let written = self.write(object, status, reason, &message).await?;
-        if let (Some(before), Some(now)) = (&object.status, &written.status) {
-            writer::count(&self.context, before, now);
+        if let (Some(before), Some(after)) = (&object.status, &written.status) {
+            writer::count(&self.context, before, after);
         }
         if !watch::is_active(&written) {
             self.context.events.normal(&kube::Resource::object_ref(object, &()), "WatchEnded", "Replay", &message);
@@ -157,7 +158,8 @@ impl Controller {
     }
 }
 
-fn pause(status: &DLQReplayStatus, look: Duration) -> Duration {
-    let is_recent = crate::runtime::now() - watch::ended(status) < FIRST_MINUTES;
-    (look * REST).clamp(if is_recent { OFTEN } else { SELDOM }, LONGEST_REST)
+fn poll_interval(status: &DLQReplayStatus, poll_duration: Duration) -> Duration {
+    let is_recent = crate::runtime::now() - watch::ended(status) < EARLY_PERIOD_MILLIS;
+    let min_interval = if is_recent { EARLY_POLL_INTERVAL } else { LATE_POLL_INTERVAL };
+    (poll_duration * POLL_INTERVAL_FACTOR).clamp(min_interval, MAX_POLL_INTERVAL)
 }

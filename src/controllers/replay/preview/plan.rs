@@ -1,12 +1,16 @@
-//! The preview: from what is so to what a replay would do and what would go wrong. Pure: all its rules are here.
+//! Plans a preview: turns observed state into what a replay would do and what would go wrong. It does no I/O.
 
-mod bounded;
+mod describe;
+mod input;
 pub mod problems;
 mod summary;
 mod targets;
 #[cfg(test)]
 mod tests;
-mod words;
+mod truncate;
+
+pub use input::{Asked, key_hash, target};
+pub use problems::unwritable;
 
 use super::observe::Observed;
 use super::token::{self, Previewed};
@@ -15,119 +19,80 @@ use crate::engine::canary::Policy;
 use crate::kafka::admin::Configs;
 use crate::kafka::offset_set::PartitionSets;
 use crate::kafka::offset_set::by_partition::count;
-use crate::kafka::partitioner::KeyHash;
 use crate::kafka::{Span, TopicId};
-use crate::ledger::Ledger;
 use crate::runtime::signed;
 use crate::scan::result::{Sample, Survey};
 use crate::scan::select;
-use jiff::Timestamp;
 use serde_json::json;
 use std::collections::BTreeMap;
 
-/// Kafka's default for each partition of a share group.
-const RECORD_LOCKS: i64 = 2000;
+/// Kafka's default for `share.partition.max.record.locks`.
+const DEFAULT_RECORD_LOCKS: i64 = 2000;
 
-/// What the plan is made for.
-pub struct Asked<'a> {
-    pub spec: &'a api::DLQReplaySpec,
-    /// The share group whose dead letters these are.
-    pub group: &'a str,
-    pub now: Timestamp,
-    /// The preview that is looked at again.
-    pub earlier: Option<&'a Preview>,
-    /// Whether what is seen now takes its place, rather than that it is about to be run.
-    pub renews: bool,
-    /// The replay that is under way on the same topic.
-    pub under_way: Option<&'a str>,
-}
-
-impl Asked<'_> {
-    /// Whether the token may name the ledger: not if the preview that is looked at again was taken before there was one.
-    fn knows_ledger(&self) -> bool {
-        self.earlier.is_none_or(|preview| preview.ledger_as_of.is_some())
-    }
-
-    /// Whether the topic was missing at that preview: creating it is what the preview asked for, and no change of what it
-    /// showed. A preview that takes its place shows the topic.
-    fn knew_missing(&self, topic: &str) -> bool {
-        let earlier = self.earlier.filter(|_| !self.renews);
-        let targets = earlier.map(|preview| preview.targets.as_slice()).unwrap_or_default();
-        targets.iter().any(|target| target.topic == topic && !target.exists)
-    }
-}
-
-/// A preview, and what a replay of it needs beyond.
+/// A preview, and the additional data needed to run it.
 pub struct Planned {
     pub preview: Preview,
-    /// The group whose progress settles a message, if one is known.
+    /// The group whose progress shows that a message has settled, if there is one.
     pub settling_group: Option<String>,
     pub policy: Policy,
-    /// Dead letters of messages that can't be sent and are left out.
+    /// Dead letters that the replay skips because their messages cannot be sent.
     pub skipped: PartitionSets,
 }
 
 #[derive(Debug, thiserror::Error)]
-#[error("the preview's token can't be made: {0}")]
+#[error("failed to compute the preview token: {0}")]
 pub struct MakeTokenError(#[from] serde_json::Error);
 
-pub fn plan(asked: &Asked<'_>, observed: &Observed) -> Result<Planned, MakeTokenError> {
-    let settling_group = targets::settling_group(asked, observed);
+pub fn plan(request: &Asked<'_>, observed: &Observed) -> Result<Planned, MakeTokenError> {
+    let settling_group = targets::settling_group(request, observed);
     let settling = settling_group.as_ref().and_then(|group| observed.groups.get(group));
-    let mut policy = policy(asked.spec, settling.map(|group| &group.configs));
-    let targets = targets::targets(asked, observed, settling_group.as_deref());
+    let mut policy = policy(request.spec, settling.map(|group| &group.configs));
+    let targets = targets::targets(request, observed, settling_group.as_deref());
     if settling_group.is_none() && !targets::has_share_group(&targets) {
         policy.most_in_partition = None;
     }
-    let problems::Found { problems, skipped, sendable } = problems::find(&problems::Case {
-        asked,
+    let problems::Evaluation { problems, skipped, sendable } = problems::find(&problems::RuleInput {
+        request,
         observed,
         targets: &targets,
         policy,
         settling_group: settling_group.as_deref(),
     });
-    let problems = bounded::problems(problems);
-    let selection = words::selection(asked.spec, &observed.survey, &targets);
+    let problems = truncate::problems(problems);
+    let selection = describe::selection(request.spec, &observed.survey, &targets);
+    let includes_ledger = observed.ledger.is_some() && request.token_includes_ledger();
     let preview = Preview {
-        token: token(asked, observed)?,
-        taken_at: Time(asked.now),
-        evaluation_time: Time(asked.now),
+        token: token(request, observed)?,
+        taken_at: Time(request.now),
+        evaluation_time: Time(request.now),
         quotes: None,
-        ledger_as_of: observed.ledger.as_ref().filter(|_| asked.knows_ledger()).map(|_| Time(asked.now)),
+        ledger_as_of: includes_ledger.then_some(Time(request.now)),
         bounds: observed.bounds.iter().map(bounds).collect(),
-        summary: summary::summary(&observed.survey, &problems, &selection, &skipped, sendable, asked.under_way),
+        summary: summary::summary(&observed.survey, &problems, &selection, &skipped, sendable, request.under_way),
         selection: Some(selection),
-        destination: words::destination(&targets),
+        destination: describe::destination(&targets),
         messages: signed(observed.survey.messages),
         entries: signed(observed.survey.entries),
         breakdown: breakdown(&observed.survey),
         already_replayed: already_replayed(&observed.survey),
         payload: Some(payload(&observed.survey)),
-        sample: observed.survey.samples.iter().map(|one| sample(asked, one)).collect(),
+        sample: observed.survey.samples.iter().map(|sample| sample_message(request, sample)).collect(),
         problems,
-        targets: bounded::targets(targets),
+        targets: truncate::targets(targets),
     };
     Ok(Planned { preview, settling_group, policy, skipped })
 }
 
-/// What to do where the ledger may not be written to.
-pub fn unwritable(ledger: &Ledger) -> String {
-    format!(
-        "no right to write to the ledger topic {}, which has to tell of everything that is sent or dismissed; grant Write on it to the ShareGroupDLQ's Kafka user",
-        ledger.topic
-    )
+/// Returns the blocking problems whose type was not already blocking in an earlier preview.
+pub fn new_blocking<'a>(before: &[Problem], after: &'a [Problem]) -> Vec<&'a Problem> {
+    let was_blocking = |problem: &Problem| before.iter().any(|old| old.blocking && old.type_ == problem.type_);
+    after.iter().filter(|problem| problem.blocking && !was_blocking(problem)).collect()
 }
 
-/// The problems that are blocking and were not among those of an earlier preview.
-pub fn new_blocking<'a>(before: &[Problem], now: &'a [Problem]) -> Vec<&'a Problem> {
-    let known = |problem: &Problem| before.iter().any(|old| old.blocking && old.type_ == problem.type_);
-    now.iter().filter(|problem| problem.blocking && !known(problem)).collect()
-}
-
-/// The rules of the canary, from the spec and the settling group's configs.
+/// Builds the canary policy from the spec and the settling group's configs.
 pub fn policy(spec: &api::DLQReplaySpec, configs: Option<&Configs>) -> Policy {
     let number = |name, default| configs.and_then(|configs| configs.number(name)).unwrap_or(default);
-    // Defaults of Kafka 4.4, for a group whose configs can't be had.
+    // The fallbacks are the defaults of Kafka 4.4, for a group whose configs cannot be read.
     let redelivery = number("share.delivery.count.limit", 5) * number("share.record.lock.duration.ms", 30_000);
     let size = |size: i32| u64::from(size.unsigned_abs());
     Policy {
@@ -136,49 +101,42 @@ pub fn policy(spec: &api::DLQReplaySpec, configs: Option<&Configs>) -> Policy {
         step_timeout: i64::from(spec.canary.step_timeout_seconds) * 1000,
         redelivery_time: redelivery,
         all_at_once: spec.strategy == api::Strategy::AllAtOnce,
-        most_in_partition: Some(most_in_partition(number("share.partition.max.record.locks", RECORD_LOCKS))),
+        most_in_partition: Some(max_batch_per_partition(number(
+            "share.partition.max.record.locks",
+            DEFAULT_RECORD_LOCKS,
+        ))),
     }
 }
 
-/// In Kafka 4.4, aborted records hold the record locks of a share group with read_committed until a later record is acknowledged.
-/// Once they hold all, none is fetched any more. So two aborted transactions in a row have to leave some. Other groups, of which
-/// nothing is known, are taken to have the default.
-fn most_in_partition(record_locks: i64) -> usize {
-    (record_locks.clamp(3, RECORD_LOCKS) * 9 / 20) as usize
+/// Limits the records that one transaction sends to a partition. In Kafka 4.4, aborted records hold the record locks of a
+/// `read_committed` share group until a later record is acknowledged, and the group stops fetching once they hold every lock.
+/// Two consecutive aborted transactions must therefore leave some locks free. Other groups are assumed to use the default.
+fn max_batch_per_partition(record_locks: i64) -> usize {
+    (record_locks.clamp(3, DEFAULT_RECORD_LOCKS) * 9 / 20) as usize
 }
 
-fn token(asked: &Asked<'_>, observed: &Observed) -> Result<String, serde_json::Error> {
+fn token(request: &Asked<'_>, observed: &Observed) -> Result<String, serde_json::Error> {
     let id = |name: &String| {
-        let found = observed.topics.get(name).filter(|_| !asked.knew_missing(name));
-        found.and_then(|facts| facts.found()).map(|topic| topic.id)
+        if request.was_missing(name) {
+            return None;
+        }
+        Some(observed.topics.get(name)?.found()?.id)
     };
-    let names = observed.survey.letters.keys().map(|partition| &partition.topic).chain(target(asked.spec));
+    let names = observed.survey.letters.keys().map(|partition| &partition.topic).chain(target(request.spec));
     let source_topics: BTreeMap<String, Option<TopicId>> = names.map(|name| (name.clone(), id(name))).collect();
-    let includes_replayed = asked.spec.selection.as_ref().is_some_and(|selection| selection.include_replayed);
+    let includes_replayed = request.spec.selection.as_ref().is_some_and(|selection| selection.include_replayed);
+    let ledger = if request.token_includes_ledger() { observed.ledger.as_ref().map(|ledger| ledger.id) } else { None };
     token::token(&Previewed {
         cluster_id: &observed.cluster_id,
-        group: asked.group,
-        ledger: observed.ledger.as_ref().filter(|_| asked.knows_ledger()).map(|ledger| ledger.id),
+        group: request.group,
+        ledger,
         dead_letter_topic: observed.dead_letter_topic.id,
         source_topics: &source_topics,
-        selection: &json!(asked.spec.selection),
-        target: &json!(asked.spec.target),
+        selection: &json!(request.spec.selection),
+        target: &json!(request.spec.target),
         bounds: &observed.bounds,
         offsets: &observed.survey.selected,
         replayed: includes_replayed.then_some(&observed.survey.replayed_by),
-    })
-}
-
-/// Another target than the sources, if one was asked for.
-pub fn target(spec: &api::DLQReplaySpec) -> Option<&String> {
-    spec.target.as_ref().and_then(|target| target.topic.as_ref())
-}
-
-pub fn key_hash(spec: &api::DLQReplaySpec) -> Option<KeyHash> {
-    Some(match spec.target.as_ref()?.key_hash? {
-        api::KeyHash::Murmur2 => KeyHash::Murmur2,
-        api::KeyHash::Crc32 => KeyHash::Crc32,
-        api::KeyHash::Fnv1a => KeyHash::Fnv1a,
     })
 }
 
@@ -217,18 +175,18 @@ fn payload(survey: &Survey) -> api::Payload {
     }
 }
 
-fn sample(asked: &Asked<'_>, one: &Sample) -> api::SampleMessage {
-    let letter = &one.letter;
+fn sample_message(request: &Asked<'_>, sample: &Sample) -> api::SampleMessage {
+    let dead_letter = &sample.letter;
     api::SampleMessage {
-        partition: letter.partition,
-        offset: letter.offset,
-        source: Some(letter.source.to_string()),
-        target: target(asked.spec).unwrap_or(&letter.source.topic).clone(),
-        cause: select::cause(letter.cause),
-        message: api::clip(&one.message, api::CLIPPED_MESSAGE),
-        deliveries: letter.deliveries,
-        attempt: i32::try_from(letter.attempt).unwrap_or(i32::MAX),
-        dead_lettered_at: time(letter.timestamp),
-        replayed_at: one.earlier.as_ref().map(|earlier| time(earlier.at)),
+        partition: dead_letter.partition,
+        offset: dead_letter.offset,
+        source: Some(dead_letter.source.to_string()),
+        target: target(request.spec).unwrap_or(&dead_letter.source.topic).clone(),
+        cause: select::cause(dead_letter.cause),
+        message: api::clip(&sample.message, api::CLIPPED_MESSAGE),
+        deliveries: dead_letter.deliveries,
+        attempt: i32::try_from(dead_letter.attempt).unwrap_or(i32::MAX),
+        dead_lettered_at: time(dead_letter.timestamp),
+        replayed_at: sample.earlier.as_ref().map(|earlier| time(earlier.at)),
     }
 }

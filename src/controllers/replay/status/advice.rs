@@ -1,117 +1,133 @@
-//! What a user is told to do about a replay that is paused or has ended. Pure.
+//! Pure functions that advise the user on a paused or finished replay.
 //!
-//! Whoever does exactly that must neither send a message twice nor give one up. So `includeReplayed` is named only with the
-//! offsets that it is for, and never for messages that a consumer may still take.
+//! Following the advice must never duplicate or lose a message. It therefore suggests `includeReplayed` only together with
+//! specific offsets, and never for messages that a consumer may still receive.
 
 use crate::api::outcome::Reason;
 use crate::api::{AS_CLI, Action, DLQReplay, DLQReplayStatus, Progress, Watch, clip, conditions};
 use crate::runtime::plural::agreeing;
 use kube::ResourceExt;
 
-const STALLED: &str = "See that the group's consumers run. Restart one that runs and takes nothing; share.isolation.level: read_committed in groupConfig keeps it from stalling again. A group that has this may be stuck at aborted records: see docs/reference/replay-states.md";
-const GROUP_WAS_EMPTY: &str = "GroupWasEmpty: the group's start offset passed some messages while it had no member, so they may have been skipped: see whether somebody altered its offsets";
+const STALLED: &str = "Check that the group's consumers are running. If one is running but receives nothing, restart it, and set share.isolation.level: read_committed in groupConfig so that it does not stall again. A group that already has this setting may be stuck on aborted records: see docs/reference/replay-states.md";
+const GROUP_WAS_EMPTY: &str = "GroupWasEmpty: the group's start offset moved past some messages while it had no members, so they may have been skipped; check whether its offsets were reset";
 
-/// The message of the summary: what happened, then what to do. If it is too long, the advice stays whole.
-pub fn add_to(happened: &str, reason: Reason, status: &DLQReplayStatus, object: &DLQReplay) -> String {
+/// Appends advice to the message of `Succeeded`. If the result is too long, `message` is truncated and the advice is not.
+pub fn add_to(message: &str, reason: Reason, status: &DLQReplayStatus, object: &DLQReplay) -> String {
     let sentences = match reason {
         Reason::Suspended => vec![resume(object)],
-        _ if reason.is_final() && object.spec.action == Action::Replay => after_end(reason, status, object),
+        _ if reason.is_final() && object.spec.action == Action::Replay => after_finish(reason, status, object),
         _ => Vec::new(),
     };
     let advice: String = sentences.iter().flat_map(|sentence| [". ", sentence]).collect();
-    clip(happened, conditions::LONGEST_MESSAGE.saturating_sub(advice.chars().count())) + &advice
+    clip(message, conditions::LONGEST_MESSAGE.saturating_sub(advice.chars().count())) + &advice
 }
 
 pub fn resume(object: &DLQReplay) -> String {
-    let name = named(object);
+    let name = kubectl_args(object);
     format!(
-        "Go on: kubectl redrive resume {name}, or kubectl patch dlqreplay {name} {AS_CLI} --type merge -p \"spec: {{suspend: false}}\""
+        "To resume: kubectl redrive resume {name}, or kubectl patch dlqreplay {name} {AS_CLI} --type merge -p \"spec: {{suspend: false}}\""
     )
 }
 
-fn after_end(reason: Reason, status: &DLQReplayStatus, object: &DLQReplay) -> Vec<String> {
-    let (progress, watch) = (status.progress.clone().unwrap_or_default(), status.watch.clone().unwrap_or_default());
-    let sentences = [
-        watch.group_was_empty.then(|| GROUP_WAS_EMPTY.into()),
-        unsettled(&progress, &watch),
-        (reason == Reason::NoneSettled && watch.active).then(|| STALLED.into()),
-        (progress.returned > 0 && reason != Reason::MessagesReturned).then(|| returned(&progress)),
-        (progress.expired > 0).then(|| format!("Raise the target's retention. {}", send_again("expired"))),
-        (progress.uncertain > 0).then(|| uncertain(&watch)),
-        rest(reason, &progress, object),
-    ];
-    sentences.into_iter().flatten().collect()
+fn after_finish(reason: Reason, status: &DLQReplayStatus, object: &DLQReplay) -> Vec<String> {
+    let progress = status.progress.clone().unwrap_or_default();
+    let watch = status.watch.clone().unwrap_or_default();
+    let mut sentences = Vec::new();
+    if watch.group_was_empty {
+        sentences.push(GROUP_WAS_EMPTY.into());
+    }
+    sentences.extend(unsettled(&progress, &watch));
+    if reason == Reason::NoneSettled && watch.active {
+        sentences.push(STALLED.into());
+    }
+    if progress.returned > 0 && reason != Reason::MessagesReturned {
+        sentences.push(returned(&progress));
+    }
+    if progress.expired > 0 {
+        sentences.push(format!("Increase the target topic's retention. {}", resend_unprocessed("expired")));
+    }
+    if progress.uncertain > 0 {
+        sentences.push(uncertain(&watch));
+    }
+    sentences.extend(replay_remaining(reason, &progress, object));
+    sentences
 }
 
 fn unsettled(progress: &Progress, watch: &Watch) -> Option<String> {
     let count = progress.unsettled.filter(|count| *count > 0)?;
-    let told = match (watch.active, &watch.doubt) {
+    let advice = match (watch.active, &watch.doubt) {
         (true, None) => format!(
-            "{count} sent <message is|messages are> still with the consumers (status.unsettled). Do not send <it|them> again: <it is|they are> watched, and this status follows"
+            "{count} sent <message has|messages have> not settled yet (status.unsettled). Do not send <it|them> again: Redrive keeps watching <it|them> and updates this status"
         ),
         (true, Some(_)) => format!(
-            "Of {count} sent message<|s> it can't be told whether <it is|they are> done (status.watch says why). Do not send <it|them> again yet: the group may still take <it|them>"
+            "It is unknown whether {count} sent <message was|messages were> processed (status.watch says why). Do not send <it|them> again yet: the group may still receive <it|them>"
         ),
         (false, _) => format!(
-            "Of {count} sent message<|s> it can't be told whether <it was|they were> done (status.watch says why). {}",
-            send_again("unsettled")
+            "It is unknown whether {count} sent <message was|messages were> processed (status.watch says why). {}",
+            resend_unprocessed("unsettled")
         ),
     };
-    Some(agreeing(count.unsigned_abs(), &told))
+    Some(agreeing(count.unsigned_abs(), &advice))
 }
 
 fn returned(progress: &Progress) -> String {
-    let letters = agreeing(progress.returned.unsigned_abs(), "<a dead letter|dead letters>");
-    format!("{} came back as {letters} (status.returned)", progress.returned)
-}
-
-fn uncertain(watch: &Watch) -> String {
-    let then = if watch.active { "Wait until the group has passed them".into() } else { send_again("uncertain") };
-    format!("Readers with read_uncommitted may get the uncertain messages, others never do. {then}")
-}
-
-fn send_again(list: &str) -> String {
-    format!(
-        "Once the group has caught up, check in your application which of status.{list} were not done, and replay only those: selection.offsets with selection.includeReplayed"
+    let count = progress.returned;
+    agreeing(
+        count.unsigned_abs(),
+        &format!("{count} <message was|messages were> dead-lettered again (status.returned)"),
     )
 }
 
-fn rest(reason: Reason, progress: &Progress, object: &DLQReplay) -> Option<String> {
-    // What fails on another topic may be a dead letter of another group, which no replay of this queue takes.
-    let is_elsewhere = object.spec.target.as_ref().is_some_and(|target| target.topic.is_some());
-    let back = if is_elsewhere { 0 } else { progress.returned };
-    let lead = match reason {
-        // Their messages have a way out of their own.
-        Reason::LedgerLost | Reason::TargetChanged | Reason::Failed | Reason::Blocked => return None,
-        _ if progress.sent + progress.uncertain == 0 && reason != Reason::Interrupted => return None,
-        Reason::DLQGone => "With the ShareGroupDLQ in place again, replay the rest",
-        _ if back > 0 => "Mend the consumer, then replay what came back and the rest",
-        _ if progress.returned > 0 => "Mend the consumer, then replay what was not sent",
-        Reason::NoneSettled | Reason::Unsettled => "Once the cause is gone, replay what was not sent",
-        _ => "To replay what was not sent",
-    };
-    (progress.remaining + back > 0).then(|| {
-        let name = named(object);
-        let has_limit = object.spec.selection.as_ref().is_some_and(|selection| selection.limit.is_some());
-        let limit =
-            if has_limit { format!(". Lower its limit to {}", progress.remaining + back) } else { String::new() };
-        format!("{lead}: kubectl redrive rest {name}, or {}{limit}", by_hand(object))
-    })
+fn uncertain(watch: &Watch) -> String {
+    let remedy =
+        if watch.active { "Wait until the group has moved past them".into() } else { resend_unprocessed("uncertain") };
+    format!("Only consumers with read_uncommitted may receive the uncertain messages. {remedy}")
 }
 
-/// A copy of a DLQReplay that includes what was replayed would include what this one has sent.
-fn by_hand(object: &DLQReplay) -> &'static str {
-    let is_quoted =
-        object.status.as_ref().and_then(|status| status.preview.as_ref()).is_some_and(|of| of.quotes.is_some());
-    match is_quoted || object.spec.selection.as_ref().is_some_and(|selection| selection.include_replayed) {
-        true => {
-            "make a new DLQReplay with the preview's selection and target, and status.sent and status.uncertain in selection.excludeOffsets"
-        }
-        false => "make a new DLQReplay with the same selection and target, which leaves out what was sent",
+fn resend_unprocessed(status_field: &str) -> String {
+    format!(
+        "Once the group has caught up, check in your application which messages in status.{status_field} were not processed, and replay only those, using selection.offsets with selection.includeReplayed"
+    )
+}
+
+fn replay_remaining(reason: Reason, progress: &Progress, object: &DLQReplay) -> Option<String> {
+    // A message that fails on another topic may become another group's dead letter, which this queue cannot replay.
+    let has_target_topic = object.spec.target.as_ref().is_some_and(|target| target.topic.is_some());
+    let returned_here = if has_target_topic { 0 } else { progress.returned };
+    let intro = match reason {
+        // The messages for these reasons already include a remedy.
+        Reason::LedgerLost | Reason::TargetChanged | Reason::Failed | Reason::Blocked => return None,
+        _ if progress.sent + progress.uncertain == 0 && reason != Reason::Interrupted => return None,
+        Reason::DLQGone => "Recreate the ShareGroupDLQ, then replay the remaining messages",
+        _ if returned_here > 0 => "Fix the consumer, then replay the returned and remaining messages",
+        _ if progress.returned > 0 => "Fix the consumer, then replay the remaining messages",
+        Reason::NoneSettled | Reason::Unsettled => "Fix the cause, then replay the remaining messages",
+        _ => "To replay the remaining messages",
+    };
+    let replayable = progress.remaining + returned_here;
+    if replayable <= 0 {
+        return None;
+    }
+    let mut advice = format!("{intro}: kubectl redrive rest {}, or {}", kubectl_args(object), without_plugin(object));
+    if object.spec.selection.as_ref().is_some_and(|selection| selection.limit.is_some()) {
+        advice += &format!(". Lower its limit to {replayable}");
+    }
+    Some(advice)
+}
+
+/// Explains how to replay the remainder with a manifest. If the selection may have `includeReplayed`, reusing it unchanged
+/// would resend what this replay sent.
+fn without_plugin(object: &DLQReplay) -> &'static str {
+    let preview = object.status.as_ref().and_then(|status| status.preview.as_ref());
+    let uses_other_preview = preview.is_some_and(|preview| preview.quotes.is_some());
+    if uses_other_preview || object.spec.selection.as_ref().is_some_and(|selection| selection.include_replayed) {
+        "create a new DLQReplay with the preview's selection and target, and list status.sent and status.uncertain in selection.excludeOffsets"
+    } else {
+        "create a new DLQReplay with the same selection and target, which skips the messages already sent"
     }
 }
 
-fn named(object: &DLQReplay) -> String {
+fn kubectl_args(object: &DLQReplay) -> String {
     format!("{} -n {}", object.name_any(), object.namespace().unwrap_or_default())
 }
 
@@ -120,25 +136,26 @@ mod tests {
     use super::*;
     use serde_json::json;
 
-    fn told(happened: &str, progress: Progress, active: bool, include_replayed: bool) -> String {
+    fn advise(message: &str, progress: Progress, active: bool, include_replayed: bool) -> String {
         let spec =
             json!({"dlqRef": {"name": "q"}, "action": "Replay", "selection": {"includeReplayed": include_replayed}});
         let object = DLQReplay::new("try", serde_json::from_value(spec).expect("a spec"));
-        let (progress, watch) = (Some(Progress { sent: 25, ..progress }), Some(Watch { active, ..Watch::default() }));
-        add_to(happened, Reason::Unsettled, &DLQReplayStatus { progress, watch, ..DLQReplayStatus::default() }, &object)
+        let progress = Some(Progress { sent: 25, ..progress });
+        let watch = Some(Watch { active, ..Watch::default() });
+        add_to(message, Reason::Unsettled, &DLQReplayStatus { progress, watch, ..DLQReplayStatus::default() }, &object)
     }
 
     #[test]
-    fn sending_again_is_advised_only_by_offsets_and_once_the_group_has_passed_them() {
+    fn resending_is_advised_only_by_offset_after_watch_ends() {
         let open = Progress { unsettled: Some(15), uncertain: 2, ..Progress::default() };
-        let watched = told("stopped", open.clone(), true, false);
+        let watched = advise("stopped", open.clone(), true, false);
         assert!(!watched.contains("includeReplayed") && !watched.contains("new DLQReplay"), "{watched}");
-        assert!(told("stopped", open, false, false).contains("selection.offsets with selection.includeReplayed"));
+        assert!(advise("stopped", open, false, false).contains("selection.offsets with selection.includeReplayed"));
     }
 
     #[test]
-    fn the_rest_of_a_replay_of_replayed_messages_excludes_what_it_sent_however_long_the_message() {
-        let message = told(&"ä".repeat(4096), Progress { remaining: 5, ..Progress::default() }, false, true);
+    fn exclusion_advice_survives_truncation() {
+        let message = advise(&"ä".repeat(4096), Progress { remaining: 5, ..Progress::default() }, false, true);
         assert!(message.ends_with("in selection.excludeOffsets"), "{message}");
         assert_eq!(message.chars().count(), conditions::LONGEST_MESSAGE);
     }

@@ -1,8 +1,8 @@
-//! Where a DLQReplay stands, and what a user is told to do next. Pure.
+//! Pure functions that derive a DLQReplay's state from its status, and the next step for the user.
 
 use crate::api::outcome::{self, Reason};
 use crate::api::{
-    AS_CLI, Action as Ask, DLQReplay, DLQReplayStatus, DlqReason, Preview, ProblemType, ShareGroupDLQ, clip, conditions,
+    AS_CLI, Action, DLQReplay, DLQReplayStatus, DlqReason, Preview, ProblemType, ShareGroupDLQ, clip, conditions,
 };
 use kube::ResourceExt;
 
@@ -10,19 +10,19 @@ pub fn reason_of(object: &DLQReplay) -> Option<Reason> {
     object.status.as_ref().and_then(|status| outcome::reason_of(&status.conditions))
 }
 
-/// Whether the status is in a newer format: then it is left to an operator that knows it.
+/// Whether a newer operator wrote the status. This operator leaves such an object alone.
 pub fn is_newer(object: &DLQReplay) -> bool {
     object.status.as_ref().is_some_and(|status| outcome::is_newer(&status.conditions))
 }
 
-/// Whether it was told as cancelled before Kafka had answered what became of its last messages.
+/// Whether the replay was reported as cancelled before the outcome of its last transaction was known.
 pub fn is_in_doubt(object: &DLQReplay) -> bool {
     let has_doubt = |status: &DLQReplayStatus| !status.in_doubt.is_empty() || status.sent_truncated.is_none();
     let is_cancelled = was_begun(object) && reason_of(object) == Some(Reason::Cancelled);
     is_cancelled && object.status.as_ref().is_some_and(has_doubt)
 }
 
-/// Whether an operator process has taken the replay on. Whether it sent anything is in the ledger alone.
+/// Whether an operator process has claimed the replay. Only the ledger shows whether it sent anything.
 pub fn was_begun(object: &DLQReplay) -> bool {
     object.status.as_ref().is_some_and(|status| status.owner.is_some())
 }
@@ -30,80 +30,85 @@ pub fn was_begun(object: &DLQReplay) -> bool {
 pub fn readiness(dlq: &ShareGroupDLQ) -> String {
     match conditions::find(dlq.conditions(), conditions::READY) {
         Some(ready) => format!("{}: {}", ready.reason, ready.message),
-        None => "it was not looked at yet".into(),
+        None => "it has not been reconciled yet".into(),
     }
 }
 
-/// Why a replay that has not begun is not to begin yet.
+/// Returns the reason and message if a replay that has not started must wait.
 pub fn find_wait(object: &DLQReplay, dlq: &ShareGroupDLQ) -> Option<(Reason, String)> {
     if object.spec.suspend {
         let message = format!("suspended before anything was sent. {}", super::advice::resume(object));
         return Some((Reason::Suspended, message));
     }
     if dlq.metadata.deletion_timestamp.is_some() {
-        let message = format!("ShareGroupDLQ {} is being deleted: nothing new begins", dlq.name_any());
+        let message = format!("ShareGroupDLQ {} is being deleted, so no new replay can start", dlq.name_any());
         return Some((Reason::WaitingForDLQ, message));
     }
     if conditions::is_true(dlq.conditions(), conditions::READY) {
         return None;
     }
-    // Whoever lost the group to an older ShareGroupDLQ is not to dismiss its dead letters either.
+    // Dismissing does not need a Ready ShareGroupDLQ, unless an older one owns the group and therefore its dead letters.
     let ready = conditions::find(dlq.conditions(), conditions::READY);
-    let is_rival = ready.is_some_and(|ready| ready.reason == DlqReason::ResourceConflict.to_string());
-    let message = || format!("ShareGroupDLQ {} is not Ready: {}", dlq.name_any(), readiness(dlq));
-    (object.spec.action != Ask::Dismiss || is_rival).then(|| (Reason::WaitingForDLQ, message()))
+    let has_conflict = ready.is_some_and(|ready| ready.reason == DlqReason::ResourceConflict.to_string());
+    if object.spec.action == Action::Dismiss && !has_conflict {
+        return None;
+    }
+    Some((Reason::WaitingForDLQ, format!("ShareGroupDLQ {} is not Ready: {}", dlq.name_any(), readiness(dlq))))
 }
 
-/// Whether the status speaks about an older spec.
+/// Whether the spec has changed since the status was written.
 pub fn is_spec_new(object: &DLQReplay) -> bool {
     let observed = object.status.as_ref().and_then(|status| status.observed_generation);
     object.metadata.generation.is_some() && observed != object.metadata.generation
 }
 
-/// Whether the preview was taken of this very spec.
+/// Whether the preview is for the current generation of the spec.
 pub fn is_previewed(object: &DLQReplay) -> bool {
     let conditions = object.status.as_ref().map(|status| status.conditions.as_slice()).unwrap_or_default();
     let previewed = conditions::find(conditions, conditions::PREVIEWED);
-    previewed.is_some_and(|told| told.status == "True" && told.observed_generation == object.metadata.generation)
+    previewed.is_some_and(|condition| {
+        condition.status == "True" && condition.observed_generation == object.metadata.generation
+    })
 }
 
-/// What comes after a preview.
+/// Returns the reason and message that follow a preview.
 pub fn next(object: &DLQReplay, preview: &Preview) -> (Reason, String) {
     let is_blocked = preview.problems.iter().any(|problem| problem.blocking);
     match (preview.messages, object.spec.action) {
-        // What there is may not be looked at. Once it may, it is another selection.
+        // A missing ACL may be hiding matches. Granting it changes the selection, so this replay cannot continue.
         (0, _) if is_blocked => (Reason::Blocked, preview.summary.clone()),
         (0, _) => (Reason::NothingSelected, preview.summary.clone()),
-        (_, Ask::Preview) => (Reason::AwaitingReplay, how_to_start(object, preview)),
+        (_, Action::Preview) => (Reason::AwaitingReplay, how_to_start(object, preview)),
         _ => (Reason::Previewing, preview.summary.clone()),
     }
 }
 
 pub fn how_to_start(object: &DLQReplay, preview: &Preview) -> String {
-    let (namespace, name, token) = (object.namespace().unwrap_or_default(), object.name_any(), &preview.token);
-    // YAML needs no inner quotes, which the shells of Windows would take away.
+    let namespace = object.namespace().unwrap_or_default();
+    let name = object.name_any();
+    let token = &preview.token;
+    // The patch is YAML because JSON needs inner quotes, which Windows shells strip.
     let patch = format!("spec: {{action: Replay, previewToken: {token}}}");
     let command = format!("kubectl -n {namespace} patch dlqreplay {name} {AS_CLI} --type merge -p \"{patch}\"");
-    let short = format!("With the plugin: `kubectl redrive start {name} -n {namespace} --token {token}`");
+    let plugin_command = format!("kubectl redrive start {name} -n {namespace} --token {token}");
+    let start = format!("To replay exactly these messages, run `{plugin_command}` or, without the plugin: {command}");
     let blocking = preview.problems.iter().filter(|problem| problem.blocking);
     let types: Vec<String> = blocking.map(|problem| problem.type_.to_string()).collect();
     if types.is_empty() {
-        return with_summary(preview, &format!("{short}. Replay exactly this: {command}"));
+        return with_summary(preview, &start);
     }
-    let blocked = format!("As it stands a replay would be blocked ({})", types.join(", "));
-    let way = match types.contains(&ProblemType::TargetIsDeadLetterTopic.to_string()) {
-        true => "Make a new DLQReplay with another target".to_owned(),
-        false => {
-            format!("Mend that first; another target or selection takes a new DLQReplay. {short}. Without: {command}")
-        }
+    let remedy = if types.contains(&ProblemType::TargetIsDeadLetterTopic.to_string()) {
+        "Create a new DLQReplay with another target".to_owned()
+    } else {
+        format!("Fix that first; changing the target or selection requires a new DLQReplay. {start}")
     };
-    with_summary(preview, &format!("{blocked}. {way}"))
+    with_summary(preview, &format!("A replay would be blocked ({}). {remedy}", types.join(", ")))
 }
 
-/// The command at the end is to be whole, and the summary may be longer than a condition's message.
-fn with_summary(preview: &Preview, way: &str) -> String {
-    let room = conditions::LONGEST_MESSAGE.saturating_sub(way.chars().count() + 2);
-    format!("{}. {way}", clip(&preview.summary, room))
+/// Prepends the summary, truncating it if necessary so that the command at the end fits in a condition message.
+fn with_summary(preview: &Preview, instructions: &str) -> String {
+    let room = conditions::LONGEST_MESSAGE.saturating_sub(instructions.chars().count() + 2);
+    format!("{}. {instructions}", clip(&preview.summary, room))
 }
 
 #[cfg(test)]
@@ -121,48 +126,56 @@ mod tests {
     }
 
     #[test]
-    fn before_the_command_stands_what_is_to_be_mended_first() {
+    fn blocking_problems_precede_start_command() {
         let object = DLQReplay::new("first", DLQReplaySpec::preview_of("orders"));
         let start = ": kubectl -n  patch dlqreplay first --field-manager=redrive-cli --type merge -p";
-        let (lost, warning) = (ProblemType::PayloadUnavailable, ProblemType::HeadersLost);
-        let mended = "(PayloadUnavailable). Mend that first";
-        let rows = [(warning, "5 messages. With the plugin: `kubectl redrive start first"), (lost, mended)];
+        let blocked = "(PayloadUnavailable). Fix that first";
+        let rows = [
+            (
+                ProblemType::HeadersLost,
+                "5 messages. To replay exactly these messages, run `kubectl redrive start first",
+            ),
+            (ProblemType::PayloadUnavailable, blocked),
+        ];
         for (type_, before) in rows {
-            let (reason, told) = next(&object, &preview(vec![Problem::new(type_, 2, "gone")]));
-            assert!(reason == Reason::AwaitingReplay && told.contains(before) && told.contains(start), "{told}");
+            let (reason, message) = next(&object, &preview(vec![Problem::new(type_, 2, "gone")]));
+            assert!(
+                reason == Reason::AwaitingReplay && message.contains(before) && message.contains(start),
+                "{message}"
+            );
         }
-        // Its target is fixed: no command mends that.
-        let told =
+        // The target is immutable, so no command can fix this problem.
+        let message =
             how_to_start(&object, &preview(vec![Problem::new(ProblemType::TargetIsDeadLetterTopic, 5, "round")]));
-        assert!(told.ends_with("Make a new DLQReplay with another target"), "{told}");
+        assert!(message.ends_with("Create a new DLQReplay with another target"), "{message}");
     }
 
     #[test]
-    fn nothing_selected_for_want_of_a_right_is_no_good_end() {
+    fn empty_selection_due_to_missing_acl_is_blocked() {
         let object = DLQReplay::new("first", DLQReplaySpec::preview_of("orders"));
-        let hidden = Problem::new(ProblemType::NotAuthorized, 4, "no right");
+        let hidden = Problem::new(ProblemType::NotAuthorized, 4, "not authorized");
         for (problems, expected) in [(vec![], Reason::NothingSelected), (vec![hidden], Reason::Blocked)] {
             assert_eq!(next(&object, &Preview { messages: 0, ..preview(problems) }).0, expected);
         }
     }
 
     #[test]
-    fn the_command_is_whole_however_long_the_summary() {
+    fn start_command_survives_truncation() {
         let object = DLQReplay::new("first", DLQReplaySpec::preview_of("orders"));
         for problems in [vec![], vec![Problem::new(ProblemType::TargetMissing, 2, "gone")]] {
-            let told = how_to_start(&object, &Preview { summary: "ä".repeat(4096), ..preview(problems) });
-            assert_eq!(told.chars().count(), conditions::LONGEST_MESSAGE);
-            assert!(told.contains("…. ") && told.ends_with("previewToken: pv1-0000000000000000}\""), "{told}");
+            let message = how_to_start(&object, &Preview { summary: "ä".repeat(4096), ..preview(problems) });
+            assert_eq!(message.chars().count(), conditions::LONGEST_MESSAGE);
+            assert!(message.contains("…. ") && message.ends_with("previewToken: pv1-0000000000000000}\""), "{message}");
         }
     }
 
     #[test]
-    fn a_preview_is_of_the_spec_that_it_was_taken_of() {
-        let is_of = |previewed: bool, generation| {
+    fn previewed_requires_current_generation() {
+        let check = |previewed: bool, generation| {
             let mut object = DLQReplay::new("first", DLQReplaySpec::preview_of("orders"));
             object.metadata.generation = Some(2);
             let status = object.status.get_or_insert_default();
-            // Whatever else was told of the spec since.
+            // Only the generation of the Previewed condition counts, not this one.
             status.observed_generation = Some(2);
             let now = crate::api::Time(Default::default());
             let previewed = previewed.into();
@@ -177,6 +190,6 @@ mod tests {
             );
             is_previewed(&object)
         };
-        assert_eq!([is_of(true, 2), is_of(true, 1), is_of(false, 2)], [true, false, false]);
+        assert_eq!([check(true, 2), check(true, 1), check(false, 2)], [true, false, false]);
     }
 }

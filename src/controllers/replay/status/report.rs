@@ -1,4 +1,4 @@
-//! What a DLQReplay's status says, from what its run tells. Pure.
+//! Pure functions that build a DLQReplay's status from a snapshot of its run.
 
 use crate::api::outcome::{self, Reason};
 use crate::api::{self, DLQReplayStatus, PartitionRanges, Progress, StepVerdict, Time, conditions};
@@ -14,16 +14,16 @@ use jiff::Timestamp;
 use std::collections::BTreeMap;
 use std::fmt::Display;
 
-/// A status is at most this large, in bytes of JSON: it is to stay below 64 KiB, whatever the replay's size.
-const LARGEST: usize = 60 * 1024;
-/// Each list of the status is cut at this many bytes, and sooner where the rest of it is large already.
-const LONGEST_LIST: usize = 12 * 1024;
-/// What a partition takes in a list beside its ranges.
-const FRAME: usize = 40;
-/// A list of offsets names at most this many partitions.
-const PARTITIONS: usize = 1000;
+/// The size budget of a status as JSON. It keeps the status below 64 KiB however large the replay is.
+const MAX_STATUS_BYTES: usize = 60 * 1024;
+/// The size budget of each list. Lists get less if the rest of the status is already large.
+const MAX_LIST_BYTES: usize = 12 * 1024;
+/// The size of a list entry without its ranges.
+const PARTITION_OVERHEAD_BYTES: usize = 40;
+/// The schema's limit on entries in a list of offsets.
+const MAX_PARTITIONS: usize = 1000;
 
-/// Sets the summary and all that follows from it; the end is noted once.
+/// Sets `Succeeded` and its derived conditions, and `completionTime` the first time the reason is final.
 pub fn tell(status: &mut DLQReplayStatus, reason: Reason, message: &str, generation: Option<i64>, now: Timestamp) {
     let now = whole_second(now);
     status.observed_generation = generation;
@@ -33,7 +33,7 @@ pub fn tell(status: &mut DLQReplayStatus, reason: Reason, message: &str, generat
     }
 }
 
-/// Whether there is a preview, and if not why.
+/// Sets the `Previewed` condition.
 pub fn tell_previewed(
     status: &mut DLQReplayStatus,
     previewed: bool,
@@ -45,13 +45,14 @@ pub fn tell_previewed(
     conditions::set(&mut status.conditions, conditions::PREVIEWED, previewed.into(), reason, message, generation, &now);
 }
 
-/// The preview that is there. Where none is taken any more it goes for every later spec, too: `kubectl wait` asks for that.
+/// Marks the existing preview, if any, as current for `generation`. `kubectl wait` ignores conditions with a stale
+/// `observedGeneration`, so this is needed for spec changes that do not trigger a new preview.
 pub fn tell_preview(status: &mut DLQReplayStatus, generation: Option<i64>) {
     let Some(summary) = status.preview.as_ref().map(|preview| preview.summary.clone()) else { return };
     tell_previewed(status, true, "Previewed", &summary, generation);
 }
 
-/// Ends the step in hand of a replay that nobody goes on with.
+/// Marks the current step as stopped, for a replay that no process will continue.
 pub fn stop_step(status: &mut DLQReplayStatus) {
     let Some(step) = status.step.as_mut().filter(|step| step.verdict.is_none()) else { return };
     step.verdict = Some(StepVerdict::Stopped);
@@ -60,7 +61,7 @@ pub fn stop_step(status: &mut DLQReplayStatus) {
     status.steps.drain(..surplus);
 }
 
-/// The status with what the run tells.
+/// Applies a snapshot of the run to the status.
 pub fn with_snapshot(
     mut status: DLQReplayStatus,
     snapshot: &Snapshot,
@@ -71,77 +72,81 @@ pub fn with_snapshot(
     tell(&mut status, *reason, message, generation, now);
     tell_preview(&mut status, generation);
     status.start_time.get_or_insert(Time(whole_second(now)));
-    let known = status.progress.take().unwrap_or_default();
-    status.progress = Some(progress(account, figures.as_ref(), &known));
+    let previous = status.progress.take().unwrap_or_default();
+    status.progress = Some(progress(account, figures.as_ref(), &previous));
     if let Some(figures) = figures {
         status.step = figures.step.as_ref().map(step);
         status.steps = steps(std::mem::take(&mut status.steps), figures);
     }
     list(&mut status, account, &Outstanding::default());
     if snapshot.is_unconfirmed {
-        // So whoever leads asks the ledger, should this be the run's last word.
+        // If this is the run's last status, the unset field makes the next leader consult the ledger.
         status.sent_truncated = None;
     }
     status
 }
 
-/// The lists share what is left beside everything else.
+/// Fills the offset lists and `returned`, dividing the remaining size budget among them.
 pub fn list(status: &mut DLQReplayStatus, account: &Account, outstanding: &Outstanding) {
     status.returned.clear();
-    [&mut status.sent, &mut status.uncertain, &mut status.in_doubt].into_iter().for_each(Vec::clear);
-    status.unsettled = ranges(&outstanding.unsettled, LONGEST_LIST / 2).0;
-    status.expired = ranges(&outstanding.expired, LONGEST_LIST / 4).0;
-    let each = (LARGEST.saturating_sub(size(status)) / 4).min(LONGEST_LIST);
-    let (sent, whole) = ranges(&account.sent, each);
+    status.sent.clear();
+    status.uncertain.clear();
+    status.in_doubt.clear();
+    status.unsettled = ranges(&outstanding.unsettled, MAX_LIST_BYTES / 2).0;
+    status.expired = ranges(&outstanding.expired, MAX_LIST_BYTES / 4).0;
+    let list_bytes = (MAX_STATUS_BYTES.saturating_sub(json_size(status)) / 4).min(MAX_LIST_BYTES);
+    let (sent, is_complete) = ranges(&account.sent, list_bytes);
     status.sent = sent;
-    status.sent_truncated = Some(!whole);
-    status.uncertain = ranges(&account.uncertain, each).0;
-    status.in_doubt = ranges(&account.in_doubt, each).0;
-    let mut left = each;
-    let fits = |one: &api::Returned| {
-        let size = size(one);
-        let fits = size <= left;
-        left = left.saturating_sub(size);
-        fits
-    };
-    status.returned = account.told.iter().take(api::KEPT_RETURNED).map(returned).take_while(fits).collect();
+    status.sent_truncated = Some(!is_complete);
+    status.uncertain = ranges(&account.uncertain, list_bytes).0;
+    status.in_doubt = ranges(&account.in_doubt, list_bytes).0;
+    let mut bytes_left = list_bytes;
+    for entry in account.told.iter().take(api::KEPT_RETURNED).map(returned) {
+        let size = json_size(&entry);
+        if size > bytes_left {
+            break;
+        }
+        bytes_left -= size;
+        status.returned.push(entry);
+    }
 }
 
-/// Bytes of JSON.
-fn size(of: &impl serde::Serialize) -> usize {
-    serde_json::to_vec(of).map_or(0, |json| json.len())
+fn json_size(value: &impl serde::Serialize) -> usize {
+    serde_json::to_vec(value).map_or(0, |json| json.len())
 }
 
-/// Times are whole seconds on the wire: others would make a status that was read back differ from itself.
+/// Kubernetes stores timestamps in whole seconds. With a finer one, a status would not compare equal after a round trip.
 pub fn whole_second(time: Timestamp) -> Timestamp {
     Timestamp::from_second(time.as_second()).unwrap_or(time)
 }
 
-/// What is not known now stays as it was told last.
-pub fn progress(account: &Account, figures: Option<&Figures>, known: &Progress) -> Progress {
-    let at_end = |name: &str| account.at_end.get(name).copied();
-    let figure = |of: fn(&Figures) -> u64, name| figures.map(of).or_else(|| at_end(name)).map(signed);
+/// Builds the progress counts. A count that is not available now keeps its `previous` value.
+pub fn progress(account: &Account, figures: Option<&Figures>, previous: &Progress) -> Progress {
+    let final_count = |name: &str| account.at_end.get(name).copied();
+    let settled = figures.map(|counts| counts.settled).or_else(|| final_count("settled"));
+    let expired = figures.map(|counts| counts.expired).or_else(|| final_count("expired"));
+    let dismissed = signed(count(&account.dismissed));
     Progress {
         selected: signed(count(&account.selected)),
         sent: signed(count(&account.sent)),
         uncertain: signed(count(&account.uncertain)),
-        settled: figure(|figures| figures.settled, "settled").unwrap_or(known.settled),
+        settled: settled.map_or(previous.settled, signed),
         unsettled: None,
-        expired: figure(|figures| figures.expired, "expired").unwrap_or(known.expired),
-        returned: signed(account.returned().max(at_end("returned").unwrap_or(0))).max(known.returned),
+        expired: expired.map_or(previous.expired, signed),
+        returned: signed(account.returned().max(final_count("returned").unwrap_or(0))).max(previous.returned),
         skipped: signed(count(&account.skipped)),
-        dismissed: Some(signed(count(&account.dismissed))).filter(|count| *count > 0),
+        dismissed: (dismissed > 0).then_some(dismissed),
         in_doubt: signed(count(&account.in_doubt)),
         remaining: signed(count(&account.remaining())),
     }
 }
 
-/// The last steps. Of those that had ended before, what was told then is known best.
-fn steps(known: Vec<api::Step>, figures: &Figures) -> Vec<api::Step> {
+/// Returns the latest steps. For a step that had already ended, the entry in `previous` is the more accurate one and wins.
+fn steps(previous: Vec<api::Step>, figures: &Figures) -> Vec<api::Step> {
     let last = figures.step.as_ref().map_or(i32::MAX, |last| step(last).number);
-    let own = figures.steps.iter().map(step);
-    let known = known.into_iter().filter(|step| step.number < last && step.verdict.is_some());
-    let by_number: BTreeMap<i32, api::Step> = own.chain(known).map(|step| (step.number, step)).collect();
+    let current = figures.steps.iter().map(step);
+    let previous = previous.into_iter().filter(|step| step.number < last && step.verdict.is_some());
+    let by_number: BTreeMap<i32, api::Step> = current.chain(previous).map(|step| (step.number, step)).collect();
     let surplus = by_number.len().saturating_sub(api::KEPT_STEPS);
     by_number.into_values().skip(surplus).collect()
 }
@@ -160,32 +165,34 @@ fn step(step: &Step) -> api::Step {
     }
 }
 
-fn returned(one: &Returned) -> api::Returned {
+fn returned(returned: &Returned) -> api::Returned {
     api::Returned {
-        partition: one.letter.0,
-        offset: one.letter.1,
-        dead_letter_partition: one.now.partition,
-        dead_letter_offset: one.now.offset,
-        in_same_queue: Some(one.is_in_same_queue),
-        cause: select::cause(one.now.cause),
-        message: api::clip(&one.now.message, api::CLIPPED_MESSAGE),
-        deliveries: one.now.deliveries,
+        partition: returned.letter.0,
+        offset: returned.letter.1,
+        dead_letter_partition: returned.now.partition,
+        dead_letter_offset: returned.now.offset,
+        in_same_queue: Some(returned.is_in_same_queue),
+        cause: select::cause(returned.now.cause),
+        message: api::clip(&returned.now.message, api::CLIPPED_MESSAGE),
+        deliveries: returned.now.deliveries,
     }
 }
 
-/// The offsets as text, and whether all of them are in it.
-fn ranges(sets: &PartitionSets, most: usize) -> (Vec<PartitionRanges>, bool) {
-    let (mut left, mut whole, mut list) = (most, true, Vec::new());
+/// Formats the offsets within `max_bytes`, and returns whether all of them fit.
+fn ranges(sets: &PartitionSets, max_bytes: usize) -> (Vec<PartitionRanges>, bool) {
+    let mut bytes_left = max_bytes;
+    let mut is_complete = true;
+    let mut list = Vec::new();
     for (partition, set) in sets.iter().filter(|(_, set)| !set.is_empty()) {
-        let (ranges, complete) = set.ranges_within(left.saturating_sub(FRAME));
-        whole &= complete && list.len() < PARTITIONS;
-        if ranges.is_empty() || list.len() == PARTITIONS {
+        let (ranges, set_fits) = set.ranges_within(bytes_left.saturating_sub(PARTITION_OVERHEAD_BYTES));
+        is_complete &= set_fits && list.len() < MAX_PARTITIONS;
+        if ranges.is_empty() || list.len() == MAX_PARTITIONS {
             continue;
         }
-        left = left.saturating_sub(ranges.len() + FRAME);
+        bytes_left = bytes_left.saturating_sub(ranges.len() + PARTITION_OVERHEAD_BYTES);
         list.push(PartitionRanges { partition: *partition, ranges });
     }
-    (list, whole)
+    (list, is_complete)
 }
 
 #[cfg(test)]
@@ -212,13 +219,13 @@ mod tests {
     }
 
     #[test]
-    fn a_cancel_that_the_ledger_lacks_does_not_claim_to_list_all_that_was_sent() {
+    fn unconfirmed_cancel_leaves_sent_truncated_unset() {
         let early = Snapshot { reason: Reason::Cancelled, is_unconfirmed: true, ..snapshot(Account::default()) };
         assert_eq!(with_snapshot(status(Account::default()), &early, None, Timestamp::now()).sent_truncated, None);
     }
 
     #[test]
-    fn the_sent_list_is_whole_while_it_is_short() {
+    fn short_sent_list_is_complete() {
         let mut account = Account::new(PartitionSets::from([(0, (0..40).collect())]), PartitionSets::new());
         account.sent = PartitionSets::from([(0, (0..10).chain([12]).collect())]);
         let status = status(account);
@@ -229,7 +236,7 @@ mod tests {
     }
 
     #[test]
-    fn a_long_list_is_cut_and_says_so_and_the_status_stays_small() {
+    fn long_lists_are_truncated() {
         let scattered =
             || PartitionSets::from_iter((0..50).map(|partition| (partition, (0..20_000).step_by(2).collect())));
         let mut account = Account::new(scattered(), PartitionSets::new());
@@ -241,7 +248,7 @@ mod tests {
         assert!(size < 48 * 1024, "{size} bytes");
     }
 
-    fn letter(offset: i64, message: &str) -> DeadLetter {
+    fn dead_letter_at(offset: i64, message: &str) -> DeadLetter {
         DeadLetter {
             partition: 0,
             offset,
@@ -256,14 +263,14 @@ mod tests {
     }
 
     #[test]
-    fn after_ten_thousand_steps_with_failures_the_status_is_small() {
+    fn status_stays_small_after_many_steps() {
         let message = "\u{e4}\"".repeat(2000);
         let scattered = || PartitionSets::from_iter((0..9).map(|p| (p, (0..200_000).step_by(2).collect())));
         let mut account = Account::new(scattered(), PartitionSets::new());
         (account.sent, account.uncertain, account.in_doubt) = (scattered(), scattered(), scattered());
-        let returned = |i| Returned { letter: (0, i), now: letter(i, &message), is_in_same_queue: true };
+        let returned = |i| Returned { letter: (0, i), now: dead_letter_at(i, &message), is_in_same_queue: true };
         account.add_returned((0..9_000).map(returned).collect());
-        let one = Step {
+        let last_step = Step {
             number: 10_000,
             size: 1_000,
             sent: 1_000,
@@ -275,8 +282,8 @@ mod tests {
             end: Some(StepVerdict::PartlySettled),
             group_was_empty: false,
         };
-        let steps: Vec<_> = (9_981..=10_000).map(|number| Step { number, ..one.clone() }).collect();
-        let figures = Figures { step: Some(one), steps, ..Figures::default() };
+        let steps: Vec<_> = (9_981..=10_000).map(|number| Step { number, ..last_step.clone() }).collect();
+        let figures = Figures { step: Some(last_step), steps, ..Figures::default() };
         let snapshot = Snapshot { message: "m".repeat(4096), figures: Some(figures), ..snapshot(account) };
         let preview = serde_json::json!({
             "token": "pv1-", "takenAt": "2026-01-01T00:00:00Z", "evaluationTime": "2026-01-01T00:00:00Z",
@@ -293,23 +300,23 @@ mod tests {
     }
 
     #[test]
-    fn what_was_shown_goes_for_the_spec_of_a_replay_that_runs() {
+    fn running_replay_keeps_previewed_current() {
         let time = "2026-01-01T00:00:00Z";
         let preview = serde_json::json!({
             "token": "pv1-", "takenAt": time, "evaluationTime": time, "summary": "5 messages", "messages": 5, "entries": 5,
         });
         let mut status: DLQReplayStatus =
             serde_json::from_value(serde_json::json!({"preview": preview})).expect("a status");
-        tell_previewed(&mut status, false, Reason::KafkaUnreachable, "it is tried again", Some(2));
+        tell_previewed(&mut status, false, Reason::KafkaUnreachable, "retrying", Some(2));
         let account = Account::new(PartitionSets::new(), PartitionSets::new());
         let status = with_snapshot(status, &snapshot(account), Some(3), Timestamp::UNIX_EPOCH);
-        let told = conditions::find(&status.conditions, conditions::PREVIEWED).expect("Previewed");
-        assert_eq!((told.status.as_str(), told.message.as_str()), ("True", "5 messages"));
-        assert_eq!(told.observed_generation, Some(3));
+        let previewed = conditions::find(&status.conditions, conditions::PREVIEWED).expect("Previewed");
+        assert_eq!((previewed.status.as_str(), previewed.message.as_str()), ("True", "5 messages"));
+        assert_eq!(previewed.observed_generation, Some(3));
     }
 
     #[test]
-    fn figures_add_up_to_what_was_selected() {
+    fn counts_add_up_to_selected() {
         let sets = |from: i64, until: i64| PartitionSets::from([(0, (from..until).collect())]);
         let mut account = Account::new(sets(0, 40), sets(0, 1));
         (account.sent, account.uncertain, account.in_doubt) = (sets(1, 10), sets(10, 12), sets(12, 15));
@@ -321,7 +328,7 @@ mod tests {
     }
 
     #[test]
-    fn an_end_that_only_the_ledger_has_is_told_with_its_figures() {
+    fn final_counts_fall_back_to_ledger() {
         let mut account = Account::new(PartitionSets::from([(0, (0..9).collect())]), PartitionSets::new());
         account.at_end = [("settled", 4), ("expired", 3), ("returned", 2)].map(|(name, n)| (name.to_owned(), n)).into();
         let snapshot = Snapshot { figures: None, ..snapshot(account) };
@@ -331,7 +338,7 @@ mod tests {
     }
 
     #[test]
-    fn steps_of_an_earlier_owner_stay_told() {
+    fn steps_of_previous_owner_are_kept() {
         let number = |steps: &[api::Step]| steps.iter().map(|step| step.number).collect::<Vec<_>>();
         let ended = |number| Step {
             number,
@@ -345,18 +352,18 @@ mod tests {
             end: Some(StepVerdict::Settled),
             group_was_empty: false,
         };
-        let known: Vec<_> = (1..=3).map(|number| step(&ended(number))).collect();
+        let previous: Vec<_> = (1..=3).map(|number| step(&ended(number))).collect();
         let figures = Figures { step: Some(ended(3)), steps: vec![ended(3)], ..Figures::default() };
-        assert_eq!(number(&steps(known.clone(), &figures)), [1, 2, 3]);
+        assert_eq!(number(&steps(previous.clone(), &figures)), [1, 2, 3]);
         let open = Figures { step: Some(Step { end: None, ..ended(4) }), ..Figures::default() };
-        assert_eq!(number(&steps(known, &open)), [1, 2, 3]);
+        assert_eq!(number(&steps(previous, &open)), [1, 2, 3]);
         let many: Vec<_> = (1..=25).map(ended).collect();
         let all = Figures { step: Some(ended(25)), steps: many, ..Figures::default() };
         assert_eq!(number(&steps(vec![], &all)), (6..=25).collect::<Vec<_>>());
     }
 
     #[test]
-    fn the_step_in_hand_of_a_lost_replay_is_ended_once() {
+    fn stop_step_is_idempotent() {
         let open = serde_json::json!({"number": 21, "size": 9, "sent": 4, "settled": 1, "returned": 0});
         let open: api::Step = serde_json::from_value(open).expect("a step");
         let ended = |number| api::Step { number, verdict: Some(StepVerdict::Settled), ..open.clone() };
@@ -370,7 +377,7 @@ mod tests {
     }
 
     #[test]
-    fn the_end_is_noted_once() {
+    fn completion_time_is_set_once() {
         let mut status = DLQReplayStatus::default();
         let at = |second| Timestamp::from_second(second).unwrap_or_default();
         tell(&mut status, Reason::Settling, "", Some(1), at(1));

@@ -1,4 +1,5 @@
-//! The watch after the end, as the status has it: for the user, and for the next operator process to go on from. Pure.
+//! Pure functions for `status.watch`, which tracks sent messages after a replay has finished. It informs the user, and it is
+//! the checkpoint from which the next operator process resumes watching.
 
 use super::report;
 use crate::api::outcome::{self, Reason};
@@ -9,74 +10,80 @@ use crate::kafka::offset_set::by_partition::count;
 use crate::kafka::offset_set::{OffsetSet, PartitionSets};
 use crate::runtime::{Millis, signed};
 
-const LONGEST_DOUBT: usize = 1024;
+const MAX_DOUBT_CHARS: usize = 1024;
 
 pub fn is_active(object: &DLQReplay) -> bool {
     object.status.as_ref().and_then(|status| status.watch.as_ref()).is_some_and(|watch| watch.active)
 }
 
-/// At the end of a run, once the status has its figures.
-pub fn begin(status: &mut DLQReplayStatus, end: &Snapshot) {
+/// Starts the watch at the end of a run. The status must already have its final counts.
+pub fn begin(status: &mut DLQReplayStatus, last_snapshot: &Snapshot) {
     status.watch = None;
-    if !end.is_checked {
+    if !last_snapshot.is_checked {
         return;
     }
-    let Some(outstanding) = &end.outstanding else { return begin_unseen(status, end.reason, &end.message) };
-    let is_open = count(&outstanding.unsettled) + count(&end.account.uncertain) > 0;
-    if is_open || outstanding.group_was_empty {
-        status.watch = Some(new(is_open, end.reason, &end.message));
+    let Some(outstanding) = &last_snapshot.outstanding else {
+        return begin_unseen(status, last_snapshot.reason, &last_snapshot.message);
+    };
+    let has_pending = count(&outstanding.unsettled) + count(&last_snapshot.account.uncertain) > 0;
+    if has_pending || outstanding.group_was_empty {
+        status.watch = Some(new_watch(has_pending, last_snapshot.reason, &last_snapshot.message));
     }
-    note(status, outstanding);
-    report::list(status, &end.account, outstanding);
+    set_outstanding(status, outstanding);
+    report::list(status, &last_snapshot.account, outstanding);
 }
 
-/// The same where nobody has seen which messages are open.
+/// Starts the watch from the counts alone, when it is unknown which messages are still pending.
 pub fn begin_unseen(status: &mut DLQReplayStatus, reason: Reason, message: &str) {
     let progress = status.progress.as_ref();
-    if progress.is_some_and(|of| of.sent + of.uncertain > of.settled + of.returned) {
-        status.watch = Some(new(true, reason, message));
+    if progress.is_some_and(|progress| progress.sent + progress.uncertain > progress.settled + progress.returned) {
+        status.watch = Some(new_watch(true, reason, message));
     }
 }
 
-fn new(is_open: bool, reason: Reason, message: &str) -> Watch {
-    // Only the ledger has where the messages went.
-    let active = is_open && reason != Reason::LedgerLost;
+fn new_watch(has_pending: bool, reason: Reason, message: &str) -> Watch {
+    // Watching needs the target offsets of the sent messages, which only the ledger has.
+    let active = has_pending && reason != Reason::LedgerLost;
     Watch { active, stopped_because: clip(message, conditions::LONGEST_MESSAGE), ..Watch::default() }
 }
 
+/// Applies the result of a poll to the status.
 pub fn follow(status: &mut DLQReplayStatus, finding: &Finding<'_>) {
     let mut progress = report::progress(finding.account, None, &status.progress.take().unwrap_or_default());
-    (progress.settled, progress.expired) = (signed(finding.settled), signed(count(&finding.outstanding.expired)));
+    progress.settled = signed(finding.settled);
+    progress.expired = signed(count(&finding.outstanding.expired));
     status.progress = Some(progress);
     status.watch.get_or_insert_default().active = finding.can_change;
-    note(status, &finding.outstanding);
+    set_outstanding(status, &finding.outstanding);
     report::list(status, finding.account, &finding.outstanding);
 }
 
-fn note(status: &mut DLQReplayStatus, outstanding: &Outstanding) {
+fn set_outstanding(status: &mut DLQReplayStatus, outstanding: &Outstanding) {
     status.progress.get_or_insert_default().unsettled = Some(signed(count(&outstanding.unsettled)));
     if let Some(watch) = &mut status.watch {
-        watch.doubt = outstanding.doubt.as_ref().map(|doubt| clip(doubt, LONGEST_DOUBT));
+        watch.doubt = outstanding.doubt.as_ref().map(|doubt| clip(doubt, MAX_DOUBT_CHARS));
         watch.group_was_empty = outstanding.group_was_empty;
     }
 }
 
-/// The reason as it stands, and why the replay stopped.
+/// Returns the current reason and the message with which the replay stopped.
 pub fn stopped(status: &DLQReplayStatus) -> (Reason, String) {
     let because = status.watch.as_ref().map(|watch| watch.stopped_because.clone());
     (outcome::reason_of(&status.conditions).unwrap_or(Reason::Failed), because.unwrap_or_default())
 }
 
-/// No later look can find out more.
-pub fn give_up(status: &mut DLQReplayStatus, why: &str) -> (Reason, String) {
+/// Ends the watch after a terminal error.
+pub fn give_up(status: &mut DLQReplayStatus, cause: &str) -> (Reason, String) {
     let watch = status.watch.get_or_insert_default();
-    (watch.active, watch.doubt) = (false, Some(clip(why, LONGEST_DOUBT)));
+    watch.active = false;
+    watch.doubt = Some(clip(cause, MAX_DOUBT_CHARS));
     stopped(status)
 }
 
-pub fn held_up(status: &DLQReplayStatus, why: &str) -> (Reason, String) {
+/// Returns the reason and message to report after a transient error.
+pub fn held_up(status: &DLQReplayStatus, cause: &str) -> (Reason, String) {
     let (reason, because) = stopped(status);
-    (reason, format!("{because}. The figures may be out of date: {why}"))
+    (reason, format!("{because}. The counts may be out of date: {cause}"))
 }
 
 pub fn ended(status: &DLQReplayStatus) -> Millis {
@@ -84,20 +91,21 @@ pub fn ended(status: &DLQReplayStatus) -> Millis {
 }
 
 pub fn checkpoint(status: &DLQReplayStatus) -> Checkpoint {
-    let (progress, watch) = (status.progress.clone().unwrap_or_default(), status.watch.clone().unwrap_or_default());
-    let (unsettled, expired) = (sets(&status.unsettled), sets(&status.expired));
-    let listed = (Some(signed(count(&unsettled))), signed(count(&expired)));
+    let progress = status.progress.clone().unwrap_or_default();
+    let watch = status.watch.clone().unwrap_or_default();
+    let unsettled = parse_offsets(&status.unsettled);
+    let expired = parse_offsets(&status.expired);
     Checkpoint {
-        is_whole: listed == (progress.unsettled, progress.expired),
+        is_whole: progress.unsettled == Some(signed(count(&unsettled))) && progress.expired == signed(count(&expired)),
         outstanding: Outstanding { unsettled, expired, doubt: watch.doubt, group_was_empty: watch.group_was_empty },
         settled: progress.settled.unsigned_abs(),
         ended: ended(status),
     }
 }
 
-/// What can't be read is left out, so that the list counts as cut.
-fn sets(list: &[PartitionRanges]) -> PartitionSets {
-    list.iter().filter_map(|one| Some((one.partition, OffsetSet::parse(&one.ranges).ok()?))).collect()
+/// Drops entries that do not parse, which makes the list count as truncated.
+fn parse_offsets(list: &[PartitionRanges]) -> PartitionSets {
+    list.iter().filter_map(|entry| Some((entry.partition, OffsetSet::parse(&entry.ranges).ok()?))).collect()
 }
 
 #[cfg(test)]
@@ -106,7 +114,7 @@ mod tests {
     use crate::api::Progress;
 
     #[test]
-    fn what_a_cut_or_missing_list_leaves_out_is_not_taken_for_settled() {
+    fn truncated_list_gives_incomplete_checkpoint() {
         let is_whole = |unsettled| {
             let progress = Some(Progress { unsettled, ..Progress::default() });
             let unsettled = vec![PartitionRanges { partition: 0, ranges: "0-9".into() }];

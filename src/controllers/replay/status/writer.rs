@@ -1,4 +1,4 @@
-//! Writes statuses of DLQReplays: at once where the reason turns, else at most once a second.
+//! Writes DLQReplay statuses: immediately when the reason changes, otherwise at most once per second.
 
 use super::{advice, report, watch};
 use crate::api::outcome::{self, Reason};
@@ -14,19 +14,19 @@ use std::time::Duration;
 use tokio::sync::watch::Receiver;
 use tokio::time::Instant;
 
-/// Between two writes that only tell new figures.
-const PAUSE: Duration = Duration::from_secs(1);
-/// After a write that failed.
-const RETRY: Duration = Duration::from_millis(500);
-/// After writes that were refused again and again.
-const LONGEST_RETRY: Duration = Duration::from_secs(30);
+/// The minimum interval between writes that only update counts.
+const MIN_WRITE_INTERVAL: Duration = Duration::from_secs(1);
+/// The delay after a failed write.
+const RETRY_DELAY: Duration = Duration::from_millis(500);
+/// The cap on the backoff after repeated rejections.
+const MAX_RETRY_DELAY: Duration = Duration::from_secs(30);
 
-/// Whether the API server means no, rather than not now.
+/// Whether the HTTP status code is a rejection of the request rather than a transient error.
 pub fn is_refusal(code: u16) -> bool {
     matches!(code, 400 | 403 | 413 | 422)
 }
 
-/// Writes the status, if it says anything new. The object as written, or None. `version`: as for [`apply_status`].
+/// Writes the status if it has changed, and returns the updated object. See [`apply_status`] for `version`.
 pub async fn write(
     context: &Context,
     object: &DLQReplay,
@@ -39,52 +39,56 @@ pub async fn write(
     apply_status(&context.client, object, version, status).await.map(Some)
 }
 
-/// The one who writes down what a run tells.
+/// Writes the snapshots of one run to its object's status.
 pub struct StatusWriter {
     pub context: Arc<Context>,
-    /// The object as it was when the run began.
+    /// The object as of the last status write, or the start of the run.
     pub object: DLQReplay,
-    /// The generation whose requests the run has heard.
+    /// The generation of the spec that was last passed to the run.
     pub generation: Arc<AtomicI64>,
 }
 
-/// How the telling of a run ended.
+/// Why the status writer stopped.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Followed {
-    /// The run is over, or this process may not act any more.
-    ToTheEnd,
-    /// The object was deleted under the run.
-    UntilGone,
+    /// The run ended, or this process lost the lease.
+    Finished,
+    /// The object was deleted during the run.
+    ObjectDeleted,
 }
 
 impl StatusWriter {
-    /// Writes until the run is over and its last word is written, or this process may not act any more.
+    /// Writes snapshots until the last one is written, the object is deleted or this process loses the lease.
     pub async fn follow(mut self, mut snapshots: Receiver<Option<Snapshot>>) -> Followed {
         let mut next_write = Instant::now();
         loop {
-            let over = snapshots.changed().await.is_err();
+            let run_ended = snapshots.changed().await.is_err();
             let Some(snapshot) = snapshots.borrow_and_update().clone() else {
-                if over { return Followed::ToTheEnd } else { continue }
+                if run_ended { return Followed::Finished } else { continue }
             };
-            let turned = self.reason() != Some(snapshot.reason);
-            if !turned && !over && tokio::time::timeout_at(next_write, self.overtaken(&mut snapshots)).await.is_ok() {
+            let has_new_reason = self.reason() != Some(snapshot.reason);
+            if !has_new_reason
+                && !run_ended
+                && tokio::time::timeout_at(next_write, self.reason_changed(&mut snapshots)).await.is_ok()
+            {
                 continue;
             }
-            if !self.write_down(&snapshot).await {
-                let acts = self.context.leadership.is_held();
-                return if acts { Followed::UntilGone } else { Followed::ToTheEnd };
+            if !self.write_with_retry(&snapshot).await {
+                let is_leader = self.context.leadership.is_held();
+                return if is_leader { Followed::ObjectDeleted } else { Followed::Finished };
             }
-            next_write = Instant::now() + PAUSE;
-            if over {
-                return Followed::ToTheEnd;
+            next_write = Instant::now() + MIN_WRITE_INTERVAL;
+            if run_ended {
+                return Followed::Finished;
             }
         }
     }
 
-    /// Returns when the run has turned to something else: then the figures at hand need not be written any more.
-    async fn overtaken(&self, snapshots: &mut Receiver<Option<Snapshot>>) {
-        let turned = |snapshot: &Option<Snapshot>| snapshot.as_ref().map(|one| one.reason) != self.reason();
-        if snapshots.wait_for(turned).await.is_err() {
+    /// Returns when the reason changes or the run ends, which makes the pending snapshot obsolete.
+    async fn reason_changed(&self, snapshots: &mut Receiver<Option<Snapshot>>) {
+        let has_new_reason =
+            |snapshot: &Option<Snapshot>| snapshot.as_ref().map(|snapshot| snapshot.reason) != self.reason();
+        if snapshots.wait_for(has_new_reason).await.is_err() {
             return;
         }
         snapshots.mark_changed();
@@ -94,53 +98,56 @@ impl StatusWriter {
         self.object.status.as_ref().and_then(|status| outcome::reason_of(&status.conditions))
     }
 
-    /// Whether it may go on. A conflict or an API server that does not answer is tried again: what was sent is in the
-    /// ledger, and the status only tells of it. Where the API server refuses the status, its summary alone is tried.
-    async fn write_down(&mut self, snapshot: &Snapshot) -> bool {
-        let (mut refusal, mut pause) = (None, RETRY);
+    /// Returns false if the writer should stop. Conflicts and transient errors are retried, which is safe because the ledger,
+    /// not the status, is the record of what was sent. If the API server rejects the status, only the conditions are updated.
+    async fn write_with_retry(&mut self, snapshot: &Snapshot) -> bool {
+        let mut rejection = None;
+        let mut delay = RETRY_DELAY;
         while self.context.leadership.is_held() {
             let before = self.object.status.clone().unwrap_or_default();
-            let status = self.status(&before, snapshot, refusal.as_deref());
+            let status = self.status(&before, snapshot, rejection.as_deref());
             match write(&self.context, &self.object, None, &status).await {
                 Ok(written) => {
-                    self.tell(&before, &status, snapshot);
+                    self.record_change(&before, &status, snapshot);
                     if let Some(written) = written {
                         self.object = written;
                     }
                     return true;
                 }
-                // Gone, or made anew: nobody is left to tell.
-                Err(kube::Error::Api(answer)) if answer.is_not_found() => return false,
-                Err(kube::Error::Api(answer)) if answer.is_conflict() && !self.is_same().await => return false,
-                Err(kube::Error::Api(answer)) if is_refusal(answer.code) => {
+                // The object was deleted or recreated.
+                Err(kube::Error::Api(response)) if response.is_not_found() => return false,
+                Err(kube::Error::Api(response)) if response.is_conflict() && !self.object_still_exists().await => {
+                    return false;
+                }
+                Err(kube::Error::Api(response)) if is_refusal(response.code) => {
                     self.context.metrics.failed(crate::controllers::replay::CONTROLLER, "StatusRefused");
-                    tell_refused(&self.context, &self.object, &answer.message);
-                    // By turns: what is refused now may be taken later.
-                    if refusal.take().is_none() {
-                        refusal = Some(answer.message.clone());
+                    tell_refused(&self.context, &self.object, &response.message);
+                    // Alternate between the reduced and the full status, because the full one may be accepted later.
+                    if rejection.take().is_none() {
+                        rejection = Some(response.message.clone());
                         continue;
                     }
-                    pause = (pause * 2).min(LONGEST_RETRY);
-                    // The operator's rights are gone, as with the namespace: then nobody could stop the replay either.
-                    if pause == LONGEST_RETRY && answer.message.contains("cannot patch") {
-                        tracing::error!(replay = %self.object.name_any(), "no right to tell of the replay: it is cancelled");
+                    delay = (delay * 2).min(MAX_RETRY_DELAY);
+                    // The operator lost its permissions, for example with the namespace. Nobody could stop the replay now.
+                    if delay == MAX_RETRY_DELAY && response.message.contains("cannot patch") {
+                        tracing::error!(replay = %self.object.name_any(), "cancelling the replay: no permission to write its status");
                         return false;
                     }
                 }
                 Err(error) => {
                     self.context.metrics.failed(crate::controllers::replay::CONTROLLER, "WriteStatus");
-                    tracing::warn!(%error, replay = %self.object.name_any(), "the status could not be written, trying again");
+                    tracing::warn!(%error, replay = %self.object.name_any(), "failed to write the status, retrying");
                 }
             }
-            tokio::time::sleep(pause).await;
+            tokio::time::sleep(delay).await;
         }
         false
     }
 
-    /// All there is to tell; after a refusal only the summary, beside the figures that were taken last.
-    fn status(&self, before: &DLQReplayStatus, snapshot: &Snapshot, refusal: Option<&str>) -> DLQReplayStatus {
+    /// Builds the full status or, after a rejection, new conditions on top of the last accepted status.
+    fn status(&self, before: &DLQReplayStatus, snapshot: &Snapshot, rejection: Option<&str>) -> DLQReplayStatus {
         let (generation, now) = (Some(self.generation.load(Ordering::Relaxed)), Timestamp::now());
-        let Some(refusal) = refusal else {
+        let Some(rejection) = rejection else {
             let mut status = report::with_snapshot(before.clone(), snapshot, generation, now);
             if snapshot.reason.is_final() {
                 watch::begin(&mut status, snapshot);
@@ -151,70 +158,78 @@ impl StatusWriter {
         };
         let mut status = before.clone();
         if snapshot.account.in_doubt.is_empty() && !snapshot.is_unconfirmed {
-            // Nobody is to find out what is known.
+            // The outcome is known, so the next leader must not try to resolve it.
             status.in_doubt.clear();
             status.sent_truncated.get_or_insert(true);
         }
-        let message =
-            format!("{} (the figures are not up to date, as the API server refuses them: {refusal})", snapshot.message);
+        let message = format!(
+            "{} (the counts are out of date, because the API server rejects the full status: {rejection})",
+            snapshot.message
+        );
         report::tell(&mut status, snapshot.reason, &message, generation, now);
         status
     }
 
-    /// Whether the object of that name is still this one.
-    async fn is_same(&self) -> bool {
+    /// Whether the name still refers to this object. Assumes so if the API server does not say.
+    async fn object_still_exists(&self) -> bool {
         let api = self.context.namespaced::<DLQReplay>(&self.object.namespace().unwrap_or_default());
         match api.get_metadata(&self.object.name_any()).await {
-            Ok(now) => now.metadata.uid == self.object.metadata.uid,
-            Err(kube::Error::Api(answer)) => !answer.is_not_found(),
+            Ok(current) => current.metadata.uid == self.object.metadata.uid,
+            Err(kube::Error::Api(response)) => !response.is_not_found(),
             Err(_) => true,
         }
     }
 
-    /// Events for the main turns, and the figures.
-    fn tell(&self, before: &DLQReplayStatus, now: &DLQReplayStatus, snapshot: &Snapshot) {
-        count(&self.context, before, now);
+    /// Updates the metrics, and emits an Event if the reason changed.
+    fn record_change(&self, before: &DLQReplayStatus, after: &DLQReplayStatus, snapshot: &Snapshot) {
+        count(&self.context, before, after);
         if is_turn(outcome::reason_of(&before.conditions), snapshot.reason) {
-            let message = advice::add_to(&snapshot.message, snapshot.reason, now, &self.object);
+            let message = advice::add_to(&snapshot.message, snapshot.reason, after, &self.object);
             tell_turn(&self.context, &self.object, snapshot.reason, &message);
         }
     }
 }
 
-/// Adds to the metrics what a status tells beyond the one before.
-pub fn count(context: &Context, before: &DLQReplayStatus, now: &DLQReplayStatus) {
-    let (was, is) = (before.progress.clone().unwrap_or_default(), now.progress.clone().unwrap_or_default());
-    let grown = |was: i64, is: i64| u64::try_from(is - was).unwrap_or(0);
-    context.metrics.sent(grown(was.sent, is.sent));
-    context.metrics.settled(grown(was.settled, is.settled));
-    context.metrics.returned(grown(was.returned, is.returned));
+/// Adds the progress between two statuses to the metrics.
+pub fn count(context: &Context, before: &DLQReplayStatus, after: &DLQReplayStatus) {
+    let before = before.progress.clone().unwrap_or_default();
+    let after = after.progress.clone().unwrap_or_default();
+    let increase = |before: i64, after: i64| u64::try_from(after - before).unwrap_or(0);
+    context.metrics.sent(increase(before.sent, after.sent));
+    context.metrics.settled(increase(before.settled, after.settled));
+    context.metrics.returned(increase(before.returned, after.returned));
 }
 
-/// By Event and log: in the status it can't be told.
-pub fn tell_refused(context: &Context, object: &impl Resource<DynamicType = ()>, why: &str) {
-    tracing::error!(replay = %object.name_any(), why, "the API server refuses the status");
+/// Reports a rejected status in an Event and the log, since the status itself cannot show it.
+pub fn tell_refused(context: &Context, object: &impl Resource<DynamicType = ()>, cause: &str) {
+    tracing::error!(replay = %object.name_any(), cause, "the API server rejected the status");
     let note = format!(
-        "the API server refuses the status, so it is missing or out of date: {why}. A replay that is under way goes on, and the ledger has what it sent. See that the CRDs are of the operator's version, and what admission policies there are"
+        "the API server rejected the status, so it is missing or out of date: {cause}. A running replay continues, and the ledger records what it sends. Check that the CRDs match the operator's version and that no admission policy blocks the update"
     );
     context.events.warning(&object.object_ref(&()), "StatusRefused", "WriteStatus", note);
 }
 
-/// Whether that is news. A large replay has one step after the other.
-pub fn is_turn(was: Option<Reason>, is: Reason) -> bool {
-    was != Some(is) && (was, is) != (Some(Reason::Settling), Reason::Sending)
+/// Whether a change of reason is worth reporting. Starting the next step is not, because a large replay has many steps.
+pub fn is_turn(previous: Option<Reason>, current: Reason) -> bool {
+    previous != Some(current) && (previous, current) != (Some(Reason::Settling), Reason::Sending)
 }
 
-/// An Event for a turn that a user wants to hear of: the start, pauses and trouble, and the end.
+/// Emits an Event for the transitions that matter to users: the start, pauses, errors and the end.
 pub fn tell_turn(context: &Context, object: &DLQReplay, reason: Reason, message: &str) {
     use crate::api::outcome::Stage;
-    let of = object.object_ref(&());
-    let (word, action) = (reason.to_string(), "Replay");
+    let reference = object.object_ref(&());
+    let event_reason = reason.to_string();
+    let action = "Replay";
     match (reason, reason.stage()) {
         (Reason::Settling | Reason::Previewing | Reason::Recovering, _) => {}
-        // Their messages have times and figures.
-        (Reason::KafkaUnreachable | Reason::DLQNotReady, _) => context.events.trouble(&of, &word, action, message),
-        (Reason::WaitingForDLQ, _) | (_, Stage::Failed) => context.events.warning(&of, &word, action, message),
-        _ => context.events.normal(&of, &word, action, message),
+        // These messages contain times and counts, so they differ on every retry.
+        (Reason::KafkaUnreachable | Reason::DLQNotReady, _) => {
+            context.events.trouble(&reference, &event_reason, action, message)
+        }
+        (Reason::WaitingForDLQ, _) | (_, Stage::Failed) => {
+            context.events.warning(&reference, &event_reason, action, message)
+        }
+        _ => context.events.normal(&reference, &event_reason, action, message),
     }
 }
 
@@ -223,7 +238,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_step_after_the_other_is_no_news() {
+    fn next_step_is_not_a_transition() {
         let table = [
             (None, Reason::Sending, true),
             (Some(Reason::Suspended), Reason::Sending, true),
@@ -232,8 +247,8 @@ mod tests {
             (Some(Reason::Sending), Reason::Sending, false),
             (Some(Reason::Settling), Reason::AllSettled, true),
         ];
-        for (was, is, expected) in table {
-            assert_eq!(is_turn(was, is), expected, "{was:?} to {is}");
+        for (previous, current, expected) in table {
+            assert_eq!(is_turn(previous, current), expected, "{previous:?} to {current}");
         }
     }
 }

@@ -1,4 +1,4 @@
-//! The preview in one line, which leads with what would go wrong.
+//! The one-line summary of a preview, which starts with its problems.
 
 use crate::api::{Problem, clip};
 use crate::kafka::offset_set::PartitionSets;
@@ -6,64 +6,68 @@ use crate::kafka::offset_set::by_partition::count;
 use crate::runtime::plural::{agreeing, counted};
 use crate::scan::result::Survey;
 
-/// As long as the status allows.
-const LONGEST: usize = 4096;
+/// The schema's limit for `status.preview.summary`.
+const MAX_SUMMARY_CHARS: usize = 4096;
 
-/// `sendable`: how many could be sent if the others were left out. `under_way`: the replay that is sending from the same topic
-/// now.
+/// Builds the summary. `sendable` is the number of messages that `onUnsendable: Skip` would send, and `running_replay` is the
+/// replay that is currently sending from the same topic.
 pub fn summary(
     survey: &Survey,
     problems: &[Problem],
     selection: &str,
     skipped: &PartitionSets,
     sendable: Option<u64>,
-    under_way: Option<&str>,
+    running_replay: Option<&str>,
 ) -> String {
-    let wrong = problems.iter().map(|problem| problem.message.as_str()).collect::<Vec<_>>().join("; ");
-    let all = counted(survey.messages, "message");
-    let what = match (survey.messages, count(skipped)) {
+    let mut parts = Vec::new();
+    let problem_text = problems.iter().map(|problem| problem.message.as_str()).collect::<Vec<_>>().join("; ");
+    if !problem_text.is_empty() {
+        // Leave room for the selection, however many problems there are.
+        parts.push(clip(&problem_text, MAX_SUMMARY_CHARS * 2 / 3));
+    }
+    let total = counted(survey.messages, "message");
+    parts.push(match (survey.messages, count(skipped)) {
         (0, _) if problems.is_empty() && survey.uncertain_before == 0 => "no dead letter matches: nothing to do".into(),
         (0, _) => "no other dead letter matches".into(),
-        (_, 0) => format!("{all}: {selection}"),
+        (_, 0) => format!("{total}: {selection}"),
         (messages, skipped) => {
             let are = agreeing(skipped, "<is|are>");
-            format!("{} of {all}: {selection}; the other {skipped} {are} skipped", messages - skipped)
+            format!("{} of {total}: {selection}; the other {skipped} {are} skipped", messages - skipped)
         }
-    };
-    // However many problems there are, what is selected is told.
-    let wrong = (!wrong.is_empty()).then(|| clip(&wrong, LONGEST * 2 / 3));
-    let matched = survey.messages + survey.left_out_before();
-    let misses = survey.misses.explain().filter(|_| matched == 0);
-    let way_out = sendable.map(|count| format!("spec.onUnsendable: Skip would send the {count} that can be"));
-    let parts = wrong.into_iter().chain([what]).chain(misses).chain(way_out).chain(left_out(survey, under_way));
-    clip(&parts.collect::<Vec<_>>().join("; "), LONGEST)
+    });
+    if survey.messages + survey.left_out_before() == 0 {
+        parts.extend(survey.misses.explain());
+    }
+    if let Some(count) = sendable {
+        parts.push(format!("set spec.onUnsendable: Skip to replay the {count} that can be sent"));
+    }
+    parts.extend(exclusions(survey, running_replay));
+    clip(&parts.join("; "), MAX_SUMMARY_CHARS)
 }
 
-fn left_out(survey: &Survey, under_way: Option<&str>) -> Vec<String> {
-    let in_doubt = match under_way {
-        Some(replay) => format!("dead letter<|s> left out, as {replay} is under way and about to send <it|them>"),
-        None => "dead letter<|s> left out, as an operator that ended had begun to send <it|them> and it is not known yet what became of <it|them>: a DLQReplay with action Replay or Dismiss finds that out first".into(),
+/// Describes the records that were scanned but not selected, for reasons other than the user's filters.
+fn exclusions(survey: &Survey, running_replay: Option<&str>) -> Vec<String> {
+    let in_doubt = match running_replay {
+        Some(replay) => format!("dead letter<|s> that the running replay {replay} is about to send"),
+        None => "dead letter<|s> that an operator process was sending when it stopped, with an unknown outcome: the next DLQReplay with action Replay or Dismiss resolves <it|them> first".into(),
     };
-    let left_out = [
-        (
-            survey.replayed_before,
-            "dead letter<|s> of <a message that was|messages that were> replayed before, left out",
-        ),
+    let exclusions = [
+        (survey.replayed_before, "dead letter<|s> whose <message was|messages were> already replayed"),
         (
             survey.uncertain_before,
-            "dead letter<|s> left out as uncertain: a replay was cut off, and readers with read_committed did not get <it|them>. To send or dismiss <it|them>, name <its offset|their offsets> with selection.includeReplayed",
+            "uncertain dead letter<|s>: a replay was interrupted, and consumers with read_committed did not receive <it|them>. To send or dismiss <it|them>, select <its offset|their offsets> with selection.includeReplayed",
         ),
-        (survey.dismissed_before, "dead letter<|s> that <was|were> dismissed, left out"),
+        (survey.dismissed_before, "dead letter<|s> that <was|were> dismissed"),
         (survey.in_doubt, in_doubt.as_str()),
-        (survey.unmatched, "dead letter<|s> left out, as <its|their> record is gone and can't be searched"),
-        (survey.phantoms, "dead letter<|s> of <one of the |>offsets that hold no record, left out"),
-        (survey.of_other_groups, "dead letter<|s> of <another group|other groups>, left out"),
-        (survey.unreadable, "record<|s> that <is|are> no dead letter<|s>, left out"),
+        (survey.unmatched, "dead letter<|s> whose original <record is|records are> gone and cannot be searched"),
+        (survey.phantoms, "dead letter<|s> for <an offset that holds|offsets that hold> no record"),
+        (survey.of_other_groups, "dead letter<|s> of <another group|other groups>"),
+        (survey.unreadable, "record<|s> that <is not a dead letter|are not dead letters>"),
     ];
-    left_out
+    exclusions
         .into_iter()
         .filter(|(count, _)| *count > 0)
-        .map(|(count, what)| format!("{count} {}", agreeing(count, what)))
+        .map(|(count, description)| format!("skipped {count} {}", agreeing(count, description)))
         .collect()
 }
 
@@ -72,13 +76,13 @@ mod tests {
     use super::*;
 
     #[test]
-    fn what_a_replay_is_about_to_send_is_not_blamed_on_an_operator_that_ended() {
+    fn in_doubt_messages_are_attributed_to_running_replay() {
         let mut survey = Survey::default();
         survey.in_doubt = 7;
-        let told = |under_way| summary(&survey, &[], "", &PartitionSets::new(), None, under_way);
+        let text = |running_replay| summary(&survey, &[], "", &PartitionSets::new(), None, running_replay);
         assert!(
-            told(Some("shop/a")).ends_with("7 dead letters left out, as shop/a is under way and about to send them")
+            text(Some("shop/a")).ends_with("skipped 7 dead letters that the running replay shop/a is about to send")
         );
-        assert!(told(None).contains("7 dead letters left out, as an operator that ended had begun"));
+        assert!(text(None).contains("skipped 7 dead letters that an operator process was sending when it stopped"));
     }
 }

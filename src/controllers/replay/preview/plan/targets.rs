@@ -1,6 +1,6 @@
-//! Where the messages would go, and who would read them there.
+//! Determines the target topics and the groups that would receive the messages.
 
-use super::{Asked, target};
+use super::input::{Asked, target};
 use crate::api::{GroupType, PreviewTarget, TargetGroup};
 use crate::controllers::replay::preview::observe::{GroupFacts, Observed};
 use crate::kafka::TopicPartition;
@@ -10,66 +10,69 @@ use crate::runtime::signed;
 use crate::scan::topics::TopicFacts;
 use std::collections::BTreeMap;
 
-/// The group whose progress settles a message: the one asked for, else that of the ShareGroupDLQ for the sources, named or not, else
-/// the only live share group of the other topic, or where it has none the only live consumer group.
-pub fn settling_group(asked: &Asked<'_>, observed: &Observed) -> Option<String> {
-    let named = asked.spec.target.as_ref().and_then(|target| target.settling_group());
-    match (named, target(asked.spec)) {
-        (Some(named), _) => Some(named.into()),
-        (None, None) => Some(asked.group.into()),
+/// Chooses the group whose progress shows that a message has settled. `spec.target.groupId` takes precedence. Otherwise a
+/// source topic uses the ShareGroupDLQ's group, even if it is named as the target. Another topic uses its only active share
+/// group or, if it has none, its only active consumer group.
+pub fn settling_group(request: &Asked<'_>, observed: &Observed) -> Option<String> {
+    let explicit = request.spec.target.as_ref().and_then(|target| target.settling_group());
+    match (explicit, target(request.spec)) {
+        (Some(explicit), _) => Some(explicit.into()),
+        (None, None) => Some(request.group.into()),
         (None, Some(topic)) if observed.survey.letters.keys().any(|source| source.topic == *topic) => {
-            Some(asked.group.into())
+            Some(request.group.into())
         }
         (None, Some(topic)) => {
-            let ordinary = [GroupKind::Consumer, GroupKind::Classic];
-            match live(observed, topic, &[GroupKind::Share]).as_slice() {
-                [] => only(&live(observed, topic, &ordinary)),
-                share => only(share),
+            let consumer_kinds = [GroupKind::Consumer, GroupKind::Classic];
+            match active_readers(observed, topic, &[GroupKind::Share]).as_slice() {
+                [] => sole_group(&active_readers(observed, topic, &consumer_kinds)),
+                share => sole_group(share),
             }
         }
     }
 }
 
-fn live<'s>(observed: &'s Observed, topic: &str, kinds: &[GroupKind]) -> Vec<&'s Reader> {
-    let live = |reader: &&Reader| kinds.contains(&reader.kind) && reader.members > 0 && reader.topics.contains(topic);
-    observed.readers.iter().filter(live).collect()
+fn active_readers<'s>(observed: &'s Observed, topic: &str, kinds: &[GroupKind]) -> Vec<&'s Reader> {
+    let is_active =
+        |reader: &&Reader| kinds.contains(&reader.kind) && reader.members > 0 && reader.topics.contains(topic);
+    observed.readers.iter().filter(is_active).collect()
 }
 
-fn only(readers: &[&Reader]) -> Option<String> {
+fn sole_group(readers: &[&Reader]) -> Option<String> {
     match readers {
-        [one] => Some(one.group.clone()),
+        [reader] => Some(reader.group.clone()),
         _ => None,
     }
 }
 
-pub fn targets(asked: &Asked<'_>, observed: &Observed, settling_group: Option<&str>) -> Vec<PreviewTarget> {
+pub fn targets(request: &Asked<'_>, observed: &Observed, settling_group: Option<&str>) -> Vec<PreviewTarget> {
     let mut messages: BTreeMap<&str, u64> = BTreeMap::new();
-    for (source, letters) in &observed.survey.letters {
-        *messages.entry(target(asked.spec).unwrap_or(&source.topic)).or_default() += count(letters);
+    for (source, dead_letters) in &observed.survey.letters {
+        *messages.entry(target(request.spec).unwrap_or(&source.topic)).or_default() += count(dead_letters);
     }
-    messages.into_iter().map(|(topic, count)| one(observed, settling_group, topic, count)).collect()
+    messages.into_iter().map(|(topic, count)| preview_target(observed, settling_group, topic, count)).collect()
 }
 
 pub fn has_share_group(targets: &[PreviewTarget]) -> bool {
     targets.iter().flat_map(|target| &target.groups).any(|group| group.type_ == GroupType::Share)
 }
 
-fn one(observed: &Observed, settling_group: Option<&str>, topic: &str, messages: u64) -> PreviewTarget {
-    let found = observed.topics.get(topic).and_then(TopicFacts::found);
+fn preview_target(observed: &Observed, settling_group: Option<&str>, topic: &str, messages: u64) -> PreviewTarget {
+    let metadata = observed.topics.get(topic).and_then(TopicFacts::found);
     let readers = observed.readers.iter().filter(|reader| reader.topics.contains(topic));
     PreviewTarget {
         topic: topic.into(),
-        exists: found.is_some(),
-        authorized: found.is_some_and(|topic| topic.operations.write),
+        exists: metadata.is_some(),
+        authorized: metadata.is_some_and(|topic| topic.operations.write),
         messages: signed(messages),
         live_consumers: settling_group.map_or(0, |group| live_consumers(observed, group, topic)),
         groups: readers
-            .map(|reader| group(reader, will_receive(reader, observed.groups.get(&reader.group), topic)))
+            .map(|reader| target_group(reader, will_receive(reader, observed.groups.get(&reader.group), topic)))
             .collect(),
     }
 }
 
-/// Of a share group the members that have partitions of the topic; of other groups all, as one knows no better.
+/// Counts the share group members that are assigned a partition of the topic. For other groups the assignment is unknown, so
+/// all members count.
 fn live_consumers(observed: &Observed, group: &str, topic: &str) -> i32 {
     let facts = observed.groups.get(group);
     let live = match facts.and_then(|facts| facts.share.as_ref()) {
@@ -85,18 +88,18 @@ fn live_consumers(observed: &Observed, group: &str, topic: &str) -> i32 {
     i32::try_from(live).unwrap_or(i32::MAX)
 }
 
-/// Whoever is empty now and comes back receives them too, as its offsets are kept. One that has none there, or only its name
-/// for it, begins at what is sent after its return.
+/// An empty group with offsets on the topic receives the messages when its consumers return. Without offsets, it starts at the
+/// latest offset and misses them, unless its reset policy reaches back.
 fn will_receive(reader: &Reader, facts: Option<&GroupFacts>, topic: &str) -> bool {
-    // Of the others it is not known where they are.
+    // The position of other kinds of group is unknown, so assume that they receive the messages.
     let Some(facts) = facts.filter(|facts| facts.commits() || facts.kind == Some(GroupKind::Share)) else {
         return true;
     };
-    let has_place = facts.offsets.iter().any(|(partition, offset)| partition.topic == topic && offset.is_some());
-    reader.members > 0 || has_place || facts.reaches_back(jiff::SignedDuration::ZERO)
+    let has_offset = facts.offsets.iter().any(|(partition, offset)| partition.topic == topic && offset.is_some());
+    reader.members > 0 || has_offset || facts.reaches_back(jiff::SignedDuration::ZERO)
 }
 
-fn group(reader: &Reader, will_receive: bool) -> TargetGroup {
+fn target_group(reader: &Reader, will_receive: bool) -> TargetGroup {
     let type_ = match reader.kind {
         GroupKind::Share => GroupType::Share,
         GroupKind::Consumer => GroupType::Consumer,
@@ -113,7 +116,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_group_without_members_and_without_a_place_there_does_not_receive_the_messages() {
+    fn empty_group_without_offsets_receives_nothing() {
         let reader = |members| {
             let topics = ["orders".to_string()].into();
             Reader { group: "g".into(), kind: GroupKind::Share, members, topics }

@@ -5,46 +5,49 @@ use crate::kafka::admin::TopicLookup;
 use crate::kafka::config;
 use crate::kafka::share_groups::{GroupKind, Reader};
 use crate::scan::topics::TopicFacts;
+use jiff::Timestamp;
 use serde_json::Value;
 
-/// The plan for a DLQReplay with that in its spec.
-fn planned(more: &Value, observed: &Observed) -> Planned {
+/// Plans a preview for a minimal spec with the given fields added.
+fn planned(overrides: &Value, observed: &Observed) -> Planned {
     let mut spec = json!({"dlqRef": {"name": "orders"}});
-    more.as_object().into_iter().flatten().for_each(|(name, value)| spec[name] = value.clone());
+    overrides.as_object().into_iter().flatten().for_each(|(name, value)| spec[name] = value.clone());
     let spec: api::DLQReplaySpec = serde_json::from_value(spec).expect("a spec");
-    let (group, now) = ("orders", Timestamp::UNIX_EPOCH);
-    let asked = Asked { spec: &spec, group, now, earlier: None, renews: false, under_way: None };
-    plan(&asked, observed).expect("a plan")
+    let group = "orders";
+    let now = Timestamp::UNIX_EPOCH;
+    let request = Asked { spec: &spec, group, now, earlier: None, renews: false, under_way: None };
+    plan(&request, observed).expect("a plan")
 }
 
-fn problem(planned: &Planned, of: ProblemType) -> Option<&Problem> {
-    planned.preview.problems.iter().find(|problem| problem.type_ == of)
+fn problem(planned: &Planned, type_: ProblemType) -> Option<&Problem> {
+    planned.preview.problems.iter().find(|problem| problem.type_ == type_)
 }
 
-fn sets(letters: std::ops::Range<i64>) -> PartitionSets {
-    PartitionSets::from([(0, letters.collect())])
+fn sets(offsets: std::ops::Range<i64>) -> PartitionSets {
+    PartitionSets::from([(0, offsets.collect())])
 }
 
 #[test]
-fn keys_that_may_not_be_looked_at_block_also_where_nothing_else_matches() {
+fn unreadable_keys_block_even_without_matches() {
     let rows = [(0, "Fail", true), (0, "Skip", true), (3, "Fail", true), (3, "Skip", false)];
     for (others, unsendable, blocks) in rows {
         let mut observed = samples::observed(&[("orders", 0..others)]);
         observed.topics.insert("closed".into(), samples::closed(samples::facts("closed", 0..100, &[])));
         observed.survey.closed.insert("closed".into(), 4);
         let planned = planned(&json!({"onUnsendable": unsendable}), &observed);
-        let told = problem(&planned, ProblemType::NotAuthorized).expect("a missing right");
-        assert_eq!((told.blocking, told.messages), (blocks, 4), "{others} others, {unsendable}");
-        assert!(told.message.contains("grant Read on topic closed"), "{}", told.message);
+        let reported = problem(&planned, ProblemType::NotAuthorized).expect("a missing ACL");
+        assert_eq!((reported.blocking, reported.messages), (blocks, 4), "{others} others, {unsendable}");
+        assert!(reported.message.contains("grant Read on topic closed"), "{}", reported.message);
         assert!(planned.skipped.is_empty() && !planned.preview.summary.contains("nothing to do"));
     }
 }
 
 #[test]
-fn what_can_not_be_sent_is_left_out_of_a_replay_and_not_of_a_dismissal() {
+fn unsendable_messages_are_skipped_by_replay_but_not_dismissal() {
     let mut observed = samples::observed(&[("orders", 0..5)]);
-    // For two reasons, which do not add up.
-    (observed.survey.too_large, observed.survey.keyless) = (sets(0..3), sets(0..3));
+    // The same messages are unsendable for two reasons, and must be counted once.
+    observed.survey.too_large = sets(0..3);
+    observed.survey.keyless = sets(0..3);
     let rows = [
         ("Replay", "Skip", sets(0..3), false),
         ("Dismiss", "Skip", PartitionSets::new(), false),
@@ -53,7 +56,7 @@ fn what_can_not_be_sent_is_left_out_of_a_replay_and_not_of_a_dismissal() {
     for (action, unsendable, skipped, is_offered) in rows {
         let planned = planned(&json!({"action": action, "onUnsendable": unsendable}), &observed);
         assert_eq!(planned.skipped, skipped, "{action}");
-        let offer = "spec.onUnsendable: Skip would send the 2 that can be";
+        let offer = "set spec.onUnsendable: Skip to replay the 2 that can be sent";
         assert_eq!(planned.preview.summary.contains(offer), is_offered, "{}", planned.preview.summary);
     }
     observed.survey.too_large = sets(0..5);
@@ -64,20 +67,23 @@ fn what_can_not_be_sent_is_left_out_of_a_replay_and_not_of_a_dismissal() {
 }
 
 #[test]
-fn other_readers_are_told_with_the_messages_of_the_topics_that_they_read() {
+fn other_readers_counts_only_topics_they_read() {
     let mut observed = samples::observed(&[("orders", 0..5), ("payments", 5..7)]);
-    let (group, kind, topics) = ("analytics".into(), GroupKind::Consumer, ["payments".to_owned()].into());
+    let group = "analytics".into();
+    let kind = GroupKind::Consumer;
+    let topics = ["payments".to_owned()].into();
     observed.readers.push(Reader { group, kind, members: 1, topics });
     let planned = planned(&json!({}), &observed);
     assert_eq!(problem(&planned, ProblemType::OtherReaders).map(|problem| problem.messages), Some(2));
 }
 
 #[test]
-fn messages_of_a_topic_that_the_group_has_no_offsets_for_go_to_another_once_the_user_names_it() {
+fn unknown_source_is_allowed_with_explicit_source_and_target() {
     let mut observed = samples::observed(&[("orders", 0..5)]);
     observed.groups.values_mut().for_each(|group| group.offsets.clear());
     observed.topics.insert("scratch".into(), samples::facts("scratch", 0..100, &[]));
-    let (target, selection) = (json!({"topic": "scratch"}), json!({"sourceTopics": ["orders"]}));
+    let target = json!({"topic": "scratch"});
+    let selection = json!({"sourceTopics": ["orders"]});
     let rows = [
         (json!({"target": target}), true),
         (json!({"selection": selection}), true),
@@ -90,7 +96,7 @@ fn messages_of_a_topic_that_the_group_has_no_offsets_for_go_to_another_once_the_
 }
 
 #[test]
-fn a_missing_right_to_another_groups_dead_letter_topic_is_told_as_that() {
+fn missing_acl_on_other_dead_letter_topic_is_not_authorized() {
     let facts = || samples::facts("dlq.testers", 0..100, &[(config::CONSENT, "true")]);
     let hidden = TopicFacts { lookup: TopicLookup::NotAuthorized, configs: None, extents: BTreeMap::new() };
     let rows = [
@@ -109,24 +115,25 @@ fn a_missing_right_to_another_groups_dead_letter_topic_is_told_as_that() {
         observed.failure_topics.insert("dlq.testers".into(), topic);
         let target = json!({"topic": "scratch", "groupId": "testers"});
         let planned = planned(&json!({"strategy": strategy, "target": target}), &observed);
-        let told = problem(&planned, ProblemType::NotAuthorized).map(|problem| problem.message.as_str());
-        assert_eq!(told.is_some(), expected.is_some(), "{strategy}: {told:?}");
-        assert!(told.unwrap_or_default().contains(expected.unwrap_or_default()), "{strategy}: {told:?}");
+        let reported = problem(&planned, ProblemType::NotAuthorized).map(|problem| problem.message.as_str());
+        assert_eq!(reported.is_some(), expected.is_some(), "{strategy}: {reported:?}");
+        assert!(reported.unwrap_or_default().contains(expected.unwrap_or_default()), "{strategy}: {reported:?}");
         assert!(problem(&planned, ProblemType::DeadLettersWouldBeLost).is_none(), "{strategy}");
     }
 }
 
 #[test]
-fn a_transaction_leaves_record_locks_to_any_share_group_of_the_target() {
-    let most = |spec: &Value, observed: &Observed| planned(spec, observed).policy.most_in_partition;
-    let (mut observed, elsewhere) = (samples::observed(&[("orders", 0..3)]), json!({"target": {"topic": "scratch"}}));
-    assert_eq!((most(&json!({}), &observed), most(&elsewhere, &observed)), (Some(900), None));
+fn batch_limit_applies_if_any_share_group_reads_target() {
+    let batch_limit = |spec: &Value, observed: &Observed| planned(spec, observed).policy.most_in_partition;
+    let mut observed = samples::observed(&[("orders", 0..3)]);
+    let elsewhere = json!({"target": {"topic": "scratch"}});
+    assert_eq!((batch_limit(&json!({}), &observed), batch_limit(&elsewhere, &observed)), (Some(900), None));
     observed.readers.push(Reader {
         group: "idle".into(),
         kind: GroupKind::Share,
         members: 0,
         topics: ["scratch".into()].into(),
     });
-    assert_eq!(most(&elsewhere, &observed), Some(900));
-    assert_eq!([100, 4000].map(most_in_partition), [45, 900]);
+    assert_eq!(batch_limit(&elsewhere, &observed), Some(900));
+    assert_eq!([100, 4000].map(max_batch_per_partition), [45, 900]);
 }

@@ -1,7 +1,8 @@
-//! Problems about single messages: each names the dead letters it is about, so that they can be left out.
+//! Problems with specific messages. Each lists the affected dead letters so that a replay can skip them.
 
-use super::{Case, Finding, problem, target};
+use super::rule::{MessageProblem, RuleInput, problem};
 use crate::api::{PreviewTarget, ProblemType};
+use crate::controllers::replay::preview::plan::input::target;
 use crate::kafka::TopicPartition;
 use crate::kafka::offset_set::PartitionSets;
 use crate::kafka::offset_set::by_partition::{self, count};
@@ -13,197 +14,211 @@ use crate::scan::select::misses::time;
 use crate::scan::topics::TopicFacts;
 use std::collections::BTreeSet;
 
-pub(super) fn target_missing(case: &Case<'_>) -> Vec<Finding> {
-    let missing = case.targets.iter().filter(|target| !target.exists && !is_hidden(case, &target.topic));
-    let make = |target: &PreviewTarget| {
+pub(super) fn target_missing(input: &RuleInput<'_>) -> Vec<MessageProblem> {
+    let missing = input.targets.iter().filter(|target| !target.exists && !is_hidden(input, &target.topic));
+    let to_problem = |target: &PreviewTarget| {
         let message = format!(
             "target topic {} does not exist ({}); create it, or choose another with spec.target.topic",
             target.topic,
             counted(target.messages.unsigned_abs(), "message")
         );
-        of_target(case, ProblemType::TargetMissing, target, message)
+        for_target(input, ProblemType::TargetMissing, target, message)
     };
-    missing.map(make).collect()
+    missing.map(to_problem).collect()
 }
 
-pub(super) fn not_authorized(case: &Case<'_>) -> Vec<Finding> {
+pub(super) fn not_authorized(input: &RuleInput<'_>) -> Vec<MessageProblem> {
     let write = |target: &PreviewTarget| {
-        let (action, rights) = missing_rights(case, target)?;
+        let (action, acls) = missing_target_acls(input, target)?;
         let message = format!(
-            "no right to {action} {} ({}); grant {rights} on topic {} to the ShareGroupDLQ's Kafka user",
+            "not authorized to {action} {} ({}); grant {acls} on topic {} to the ShareGroupDLQ's Kafka user",
             target.topic,
             counted(target.messages.unsigned_abs(), "message"),
             target.topic
         );
-        Some(of_target(case, ProblemType::NotAuthorized, target, message))
+        Some(for_target(input, ProblemType::NotAuthorized, target, message))
     };
     let read = |topic: &String| {
-        let letters = letters_from(case, |source| source.topic == *topic);
-        let (count, rights) = (count(&letters), rights_to_read(case, topic));
+        let dead_letters = dead_letters_from(input, |source| source.topic == *topic);
+        let count = count(&dead_letters);
+        let acls = missing_read_acls(input, topic);
         let message = format!(
-            "no right to read the original record<|s> of {count} message<|s>; grant {rights} on topic {topic} to the ShareGroupDLQ's Kafka user"
+            "not authorized to read the original record<|s> of {count} message<|s>; grant {acls} on topic {topic} to the ShareGroupDLQ's Kafka user"
         );
-        Finding { problem: problem(ProblemType::NotAuthorized, count, agreeing(count, &message)), letters }
+        MessageProblem { problem: problem(ProblemType::NotAuthorized, count, agreeing(count, &message)), dead_letters }
     };
-    let sources: BTreeSet<&String> = case.observed.survey.letters.keys().map(|source| &source.topic).collect();
-    let closed = sources.into_iter().filter(|topic| is_closed(case, topic));
-    case.targets.iter().filter_map(write).chain(closed.map(read)).collect()
+    let sources: BTreeSet<&String> = input.observed.survey.letters.keys().map(|source| &source.topic).collect();
+    let unreadable = sources.into_iter().filter(|topic| is_closed(input, topic));
+    input.targets.iter().filter_map(write).chain(unreadable.map(read)).collect()
 }
 
-/// The selection asks for keys or headers of records that may not be read. None of these is selected, so that there is none to
-/// be left out, and it is not known how many would be.
-pub(super) fn content_hidden(case: &Case<'_>) -> Vec<Finding> {
+/// The selection filters on keys or headers of records that the Kafka user cannot read. It is unknown which of them match, so
+/// none is selected and there are no dead letters to skip.
+pub(super) fn content_hidden(input: &RuleInput<'_>) -> Vec<MessageProblem> {
     let hidden = |(topic, count): (&String, &u64)| {
-        let rights = rights_to_read(case, topic);
+        let acls = missing_read_acls(input, topic);
         let message = format!(
-            "no right to look at the keys or headers that the selection asks for, of the record<|s> of {count} dead letter<|s>; grant {rights} on topic {topic} to the ShareGroupDLQ's Kafka user, then make a new DLQReplay"
+            "not authorized to read the original record<|s> of {count} dead letter<|s>, which the selection needs in order to match keys or headers; grant {acls} on topic {topic} to the ShareGroupDLQ's Kafka user, then create a new DLQReplay"
         );
-        Finding {
+        MessageProblem {
             problem: problem(ProblemType::NotAuthorized, *count, agreeing(*count, &message)),
-            letters: PartitionSets::new(),
+            dead_letters: PartitionSets::new(),
         }
     };
-    case.observed.survey.closed.iter().map(hidden).collect()
+    input.observed.survey.closed.iter().map(hidden).collect()
 }
 
-fn rights_to_read(case: &Case<'_>, topic: &str) -> &'static str {
-    if is_hidden(case, topic) { "Describe and Read" } else { "Read" }
+fn missing_read_acls(input: &RuleInput<'_>, topic: &str) -> &'static str {
+    if is_hidden(input, topic) { "Describe and Read" } else { "Read" }
 }
 
-/// What can't be done with a target, and what it takes.
-fn missing_rights(case: &Case<'_>, target: &PreviewTarget) -> Option<(&'static str, &'static str)> {
-    let facts = case.observed.topics.get(&target.topic)?;
+/// Returns the operation that is denied on the target, and the ACLs that would allow it.
+fn missing_target_acls(input: &RuleInput<'_>, target: &PreviewTarget) -> Option<(&'static str, &'static str)> {
+    let facts = input.observed.topics.get(&target.topic)?;
     match facts.found() {
-        None => facts.is_hidden().then_some(("look at", "Describe, DescribeConfigs and Write")),
+        None => facts.is_hidden().then_some(("describe", "Describe, DescribeConfigs and Write")),
         Some(_) if !target.authorized => Some(("write to", "Write")),
-        // Of the sources that is told by itself.
-        Some(_) if super::target(case.asked.spec).is_some() && !facts.is_readable() => {
-            Some(("find what was sent, after an interruption, on", "Read"))
+        // A missing Read ACL on a source topic is reported separately.
+        Some(_) if self::target(input.request.spec).is_some() && !facts.is_readable() => {
+            Some(("check, after an interruption, what was sent to", "Read"))
         }
-        // Whether it takes the messages can't be told.
-        Some(_) => facts.configs.is_none().then_some(("read the settings of", "DescribeConfigs")),
+        // Without the configs, it is unknown whether the topic would accept the messages.
+        Some(_) => facts.configs.is_none().then_some(("read the configs of", "DescribeConfigs")),
     }
 }
 
-fn is_hidden(case: &Case<'_>, topic: &str) -> bool {
-    case.observed.topics.get(topic).is_some_and(TopicFacts::is_hidden)
+fn is_hidden(input: &RuleInput<'_>, topic: &str) -> bool {
+    input.observed.topics.get(topic).is_some_and(TopicFacts::is_hidden)
 }
 
-fn is_closed(case: &Case<'_>, topic: &str) -> bool {
-    case.observed.topics.get(topic).is_some_and(TopicFacts::is_closed)
+fn is_closed(input: &RuleInput<'_>, topic: &str) -> bool {
+    input.observed.topics.get(topic).is_some_and(TopicFacts::is_closed)
 }
 
-pub(super) fn payload_unavailable(case: &Case<'_>) -> Vec<Finding> {
-    let closed = letters_from(case, |source| is_closed(case, &source.topic));
-    let gone = without(&case.observed.survey.unavailable, [&closed, &case.observed.survey.superseded]);
-    of_letters(ProblemType::PayloadUnavailable, &gone, |count, exclude| {
+pub(super) fn payload_unavailable(input: &RuleInput<'_>) -> Vec<MessageProblem> {
+    let unreadable = dead_letters_from(input, |source| is_closed(input, &source.topic));
+    let gone = without(&input.observed.survey.unavailable, [&unreadable, &input.observed.survey.superseded]);
+    for_dead_letters(ProblemType::PayloadUnavailable, &gone, |count, exclude| {
         format!(
-            "{count} <message is|messages are> gone from <its|their> source topic and <its dead letter holds|their dead letters hold> no copy; leave <it|them> out with {exclude}, and set copyRecords: true for the future"
+            "{count} <message is|messages are> no longer in <its|their> source topic, and <its dead letter has|their dead letters have> no embedded payload; exclude <it|them> with {exclude}, and set copyRecords: true for future dead letters"
         )
     })
 }
 
-pub(super) fn too_large(case: &Case<'_>) -> Vec<Finding> {
-    of_letters(ProblemType::TooLarge, &case.observed.survey.too_large, |count, exclude| {
+pub(super) fn too_large(input: &RuleInput<'_>) -> Vec<MessageProblem> {
+    for_dead_letters(ProblemType::TooLarge, &input.observed.survey.too_large, |count, exclude| {
         format!(
-            "{count} <message is|messages are> larger, with the headers of a replay, than <its|their> target's max.message.bytes allows, and compressing does not help; raise that, or leave <it|them> in the queue with {exclude}"
+            "{count} <message exceeds|messages exceed> max.message.bytes of <its|their> target once the replay headers are added, even when compressed; increase that limit, or leave <it|them> in the queue with {exclude}"
         )
     })
 }
 
-pub(super) fn huge_context(case: &Case<'_>) -> Vec<Finding> {
-    of_letters(ProblemType::TooLarge, &case.observed.survey.huge_context, |count, exclude| {
+pub(super) fn huge_context(input: &RuleInput<'_>) -> Vec<MessageProblem> {
+    for_dead_letters(ProblemType::TooLarge, &input.observed.survey.huge_context, |count, exclude| {
         format!(
-            "{count} <dead letter has|dead letters have> more than {MOST_CONTEXT} bytes of __dlq.errors.* headers, and may be forged; leave <it|them> out with {exclude}, or send without those headers with target.errorHeaders: Drop"
+            "{count} <dead letter has|dead letters have> more than {MOST_CONTEXT} bytes of __dlq.errors.* headers and may be forged; exclude <it|them> with {exclude}, or drop those headers with target.errorHeaders: Drop"
         )
     })
 }
 
-pub(super) fn key_required(case: &Case<'_>) -> Vec<Finding> {
-    of_letters(ProblemType::KeyRequired, &case.observed.survey.keyless, |count, exclude| {
+pub(super) fn key_required(input: &RuleInput<'_>) -> Vec<MessageProblem> {
+    for_dead_letters(ProblemType::KeyRequired, &input.observed.survey.keyless, |count, exclude| {
         format!(
-            "{count} <message has|messages have> no key, and <its|their> target is compacted and takes none without; choose another target, or leave <it|them> out with {exclude}"
+            "{count} <message has|messages have> no key, but <its|their> target is compacted and requires one; choose another target, or exclude <it|them> with {exclude}"
         )
     })
 }
 
-pub(super) fn source_recreated(case: &Case<'_>) -> Vec<Finding> {
-    let survey = &case.observed.survey;
+pub(super) fn source_recreated(input: &RuleInput<'_>) -> Vec<MessageProblem> {
+    let survey = &input.observed.survey;
     let certain = without(&survey.replaced, survey.suspects.values().map(|suspects| &suspects.letters));
-    let certain = of_letters(ProblemType::SourceRecreated, &certain, |count, exclude| {
+    let certain = for_dead_letters(ProblemType::SourceRecreated, &certain, |count, exclude| {
         format!(
-            "{count} dead <letter names|letters name> a place in <its|their> source topic where another record is now, or none yet: the topic was made anew since, and <it holds|they hold> no copy; leave <it|them> in the queue with {exclude}"
+            "{count} dead <letter points|letters point> to a source offset that now holds a different record or none: the topic was recreated, and <it has|they have> no embedded payload; leave <it|them> in the queue with {exclude}"
         )
     });
     certain.into_iter().chain(survey.suspects.iter().flat_map(maybe_recreated)).collect()
 }
 
-fn maybe_recreated((topic, suspects): (&String, &Suspects)) -> Vec<Finding> {
-    of_letters(ProblemType::SourceRecreated, &suspects.letters, |count, exclude| {
+fn maybe_recreated((topic, suspects): (&String, &Suspects)) -> Vec<MessageProblem> {
+    for_dead_letters(ProblemType::SourceRecreated, &suspects.letters, |count, exclude| {
         format!(
-            "topic {topic} may have been made anew. This is a guess: {count} <record is|records are> newer than <its|their> dead letter<|s> (a record of {}, its dead letter of {}), which also happens when a producer's clock or event time is ahead. If it is the same topic, set spec.trustSources: [{topic}]. If not, <this is another record|these are other records>: leave <it|them> in the queue with {exclude}",
+            "topic {topic} may have been recreated: {count} <record is|records are> newer than <its|their> dead letter<|s> (for example, a record from {} with a dead letter from {}). This also happens when a producer's clock or event time is ahead. If the topic was not recreated, set spec.trustSources: [{topic}]. If it was, <this is an unrelated record|these are unrelated records>: leave <it|them> in the queue with {exclude}",
             time(suspects.record_time),
             time(suspects.letter_time)
         )
     })
 }
 
-fn without<'a>(letters: &PartitionSets, others: impl IntoIterator<Item = &'a PartitionSets>) -> PartitionSets {
-    let mut left = letters.clone();
-    others.into_iter().flatten().for_each(|(partition, other)| left.entry(*partition).or_default().subtract(other));
-    left
+fn without<'a>(offsets: &PartitionSets, others: impl IntoIterator<Item = &'a PartitionSets>) -> PartitionSets {
+    let mut remaining = offsets.clone();
+    for (partition, other) in others.into_iter().flatten() {
+        remaining.entry(*partition).or_default().subtract(other);
+    }
+    remaining
 }
 
-pub(super) fn unknown_source(case: &Case<'_>) -> Vec<Finding> {
-    let observed = case.observed;
-    // A source that is missing is told as a missing target already.
-    let is_told = |topic: &str| {
-        target(case.asked.spec).is_none() && observed.topics.get(topic).is_none_or(|t| t.found().is_none())
+pub(super) fn unknown_source(input: &RuleInput<'_>) -> Vec<MessageProblem> {
+    let observed = input.observed;
+    // A missing source topic is already reported as a missing target.
+    let is_reported_missing = |topic: &str| {
+        target(input.request.spec).is_none() && observed.topics.get(topic).is_none_or(|facts| facts.found().is_none())
     };
-    let read = |source: &TopicPartition| {
-        observed.groups.get(case.asked.group).is_some_and(|group| group.offsets.contains_key(source))
+    let has_offsets = |source: &TopicPartition| {
+        observed.groups.get(input.request.group).is_some_and(|group| group.offsets.contains_key(source))
     };
-    let is_unknown =
-        |source: &TopicPartition| !read(source) && !is_told(&source.topic) && !is_vouched_for(case, &source.topic);
-    let letters = letters_from(case, is_unknown);
-    let named: Vec<String> =
+    let is_unknown = |source: &TopicPartition| {
+        !has_offsets(source) && !is_reported_missing(&source.topic) && !is_confirmed_by_user(input, &source.topic)
+    };
+    let dead_letters = dead_letters_from(input, is_unknown);
+    let partitions: Vec<String> =
         observed.survey.letters.keys().filter(|source| is_unknown(source)).take(10).map(ToString::to_string).collect();
-    of_letters(ProblemType::UnknownSource, &letters, |count, exclude| {
+    for_dead_letters(ProblemType::UnknownSource, &dead_letters, |count, exclude| {
         format!(
-            "{count} dead <letter names|letters name> {}, which group {} has no offsets for: the group may not have read the topic since that was made anew (start its consumers), the Kafka user may lack Describe on it (grant that), or <it is|they are> forged, as anybody could who may write to the dead-letter topic (leave <it|them> out with {exclude}). To another topic <it is|they are> sent once spec.selection.sourceTopics names these",
-            named.join(", "),
-            case.asked.group
+            "{count} dead <letter points|letters point> to {}, where group {} has no offsets. The group may not have read the topic since it was recreated (start its consumers), the Kafka user may lack Describe on it (grant that), or <the dead letter|the dead letters> may be forged by a client with write access to the dead-letter topic (exclude <it|them> with {exclude}). To send <it|them> to another topic, list the source topics in spec.selection.sourceTopics",
+            partitions.join(", "),
+            input.request.group
         )
     })
 }
 
-/// A group's offsets go with the topic, with its partitions, or by themselves: then the user alone can say that dead letters are
-/// from there.
-fn is_vouched_for(case: &Case<'_>, topic: &str) -> bool {
-    let named = case.asked.spec.selection.as_ref().is_some_and(|one| one.source_topics.iter().any(|it| it == topic));
-    named && target(case.asked.spec).is_some()
+/// A group's offsets disappear when the topic or its partitions do, or when they expire. After that, only the user can confirm
+/// that the dead letters came from that topic.
+fn is_confirmed_by_user(input: &RuleInput<'_>, topic: &str) -> bool {
+    let spec = input.request.spec;
+    let is_listed =
+        spec.selection.as_ref().is_some_and(|selection| selection.source_topics.iter().any(|name| name == topic));
+    is_listed && target(spec).is_some()
 }
 
-fn of_target(case: &Case<'_>, type_: ProblemType, target: &PreviewTarget, message: String) -> Finding {
-    let letters = match super::target(case.asked.spec) {
-        Some(_) => case.observed.survey.selected.clone(),
-        None => letters_from(case, |source| source.topic == target.topic),
+fn for_target(input: &RuleInput<'_>, type_: ProblemType, target: &PreviewTarget, message: String) -> MessageProblem {
+    let dead_letters = match self::target(input.request.spec) {
+        Some(_) => input.observed.survey.selected.clone(),
+        None => dead_letters_from(input, |source| source.topic == target.topic),
     };
-    Finding { problem: problem(type_, count(&letters), message), letters }
+    MessageProblem { problem: problem(type_, count(&dead_letters), message), dead_letters }
 }
 
-fn letters_from(case: &Case<'_>, from: impl Fn(&TopicPartition) -> bool) -> PartitionSets {
-    let mut letters = PartitionSets::new();
-    let of = case.observed.survey.letters.iter().filter(|(source, _)| from(source));
-    of.for_each(|(_, more)| by_partition::add(&mut letters, more));
-    letters
+fn dead_letters_from(input: &RuleInput<'_>, matches: impl Fn(&TopicPartition) -> bool) -> PartitionSets {
+    let mut dead_letters = PartitionSets::new();
+    for (source, offsets) in &input.observed.survey.letters {
+        if matches(source) {
+            by_partition::add(&mut dead_letters, offsets);
+        }
+    }
+    dead_letters
 }
 
-fn of_letters(type_: ProblemType, letters: &PartitionSets, tell: impl FnOnce(u64, &str) -> String) -> Vec<Finding> {
-    let count = count(letters);
+/// Builds one problem unless `dead_letters` is empty. `message` receives their count and the spec text that excludes them.
+fn for_dead_letters(
+    type_: ProblemType,
+    dead_letters: &PartitionSets,
+    message: impl FnOnce(u64, &str) -> String,
+) -> Vec<MessageProblem> {
+    let count = count(dead_letters);
     if count == 0 {
         return Vec::new();
     }
-    let problem = problem(type_, count, agreeing(count, &tell(count, &exclusion(letters))));
-    vec![Finding { problem, letters: letters.clone() }]
+    let problem = problem(type_, count, agreeing(count, &message(count, &exclusion(dead_letters))));
+    vec![MessageProblem { problem, dead_letters: dead_letters.clone() }]
 }

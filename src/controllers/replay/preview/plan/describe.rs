@@ -1,0 +1,106 @@
+//! Describes the selection and target in words. The API server silently drops a field that a template left empty, so this
+//! text is how a user confirms what was understood.
+
+use crate::api::{Action, DLQReplaySpec, PreviewTarget, Selection, clip};
+use crate::scan::result::Survey;
+use std::fmt::Display;
+
+/// The limit for each half of the description.
+const MAX_CHARS: usize = 500;
+
+/// Returns text such as "every dead letter of the group, back to orders". The dashboard splits it at ", back to ".
+pub fn selection(spec: &DLQReplaySpec, survey: &Survey, targets: &[PreviewTarget]) -> String {
+    let mut filters = describe_filters(&spec.selection.clone().unwrap_or_default());
+    if survey.left_out_before() > 0 {
+        filters = filters.replacen("every ", "every remaining ", 1);
+    }
+    let target =
+        if spec.action == Action::Dismiss { "to be dismissed".into() } else { describe_target(survey, targets) };
+    format!("{}, {}", clip(&filters, MAX_CHARS), clip(&target, MAX_CHARS))
+}
+
+pub fn destination(targets: &[PreviewTarget]) -> Option<String> {
+    let (first, rest) = targets.split_first()?;
+    Some(if rest.is_empty() { first.topic.clone() } else { format!("{} and {} more", first.topic, rest.len()) })
+}
+
+/// Omits keys, header values and payload search text, because the description appears in Events.
+fn describe_filters(selection: &Selection) -> String {
+    let if_any = |count: usize, phrase: &str| (count > 0).then(|| phrase.to_owned());
+    let period = selection.dead_lettered.clone().unwrap_or_default();
+    let parts = [
+        if_any(selection.offsets.len(), "at the given offsets"),
+        if_any(selection.exclude_offsets.len(), "outside the excluded offsets"),
+        any_of("with cause", &selection.causes),
+        any_of("from topic", &selection.source_topics),
+        any_of("from partition", &selection.source_partitions),
+        period.from.map(|time| format!("since {}", time.0)),
+        period.until.map(|time| format!("before {}", time.0)),
+        selection.min_deliveries.map(|count| format!("with {count} or more deliveries")),
+        selection.max_attempts.map(|count| format!("with fewer than {count} earlier replays")),
+        selection.message_contains.as_ref().map(|text| format!("with {text:?} in the broker's error")),
+        selection.error_contains.as_ref().map(|text| format!("with {text:?} in the broker's error")),
+        if_any(selection.keys.len(), "with the given keys"),
+        if_any(selection.headers.len(), "with the given headers"),
+        selection.payload_contains.as_ref().map(|_| "that contain the given text".into()),
+    ];
+    let parts = parts.into_iter().flatten().collect::<Vec<_>>().join(" and ");
+    let mut text =
+        if parts.is_empty() { "every dead letter of the group".into() } else { format!("dead letters {parts}") };
+    if selection.include_replayed {
+        text += ", including those already replayed or dismissed";
+    }
+    if let Some(limit) = selection.limit {
+        text += &format!(", limited to the oldest {limit}");
+    }
+    text
+}
+
+fn any_of(phrase: &str, values: &[impl Display]) -> Option<String> {
+    let values: Vec<_> = values.iter().map(ToString::to_string).collect();
+    (!values.is_empty()).then(|| format!("{phrase} {}", values.join(" or ")))
+}
+
+/// For a target other than the source topic, also lists the groups that read it, because the messages are new to them.
+fn describe_target(survey: &Survey, targets: &[PreviewTarget]) -> String {
+    match targets {
+        [target] if survey.letters.keys().any(|source| source.topic != target.topic) => {
+            let readers = target.groups.iter().filter(|group| group.will_receive).map(|group| group.group_id.as_str());
+            let readers = readers.collect::<Vec<_>>().join(", ");
+            if readers.is_empty() {
+                format!("to {}", target.topic)
+            } else {
+                format!("to {}, which is read by {readers}", target.topic)
+            }
+        }
+        _ => destination(targets).map_or("of which there are none".into(), |topics| format!("back to {topics}")),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::kafka::TopicPartition;
+    use serde_json::json;
+
+    #[test]
+    fn readers_are_listed_only_for_another_topic() {
+        let mut survey = Survey::default();
+        survey.letters.insert(TopicPartition::new("orders", 0), [].into());
+        let to = |topic: &str| {
+            let group = json!({"groupId": "billing", "type": "Share", "members": 1, "willReceive": true});
+            let target = json!({
+                "topic": topic, "exists": true, "authorized": true, "messages": 3, "liveConsumers": 1, "groups": [group],
+            });
+            describe_target(&survey, &[serde_json::from_value(target).expect("a target")])
+        };
+        assert_eq!([to("payments"), to("orders")], ["to payments, which is read by billing", "back to orders"]);
+    }
+
+    #[test]
+    fn description_omits_keys() {
+        let selection = json!({"causes": ["Rejected"], "keys": ["secret"], "limit": 5});
+        let expected = "dead letters with cause Rejected and with the given keys, limited to the oldest 5";
+        assert_eq!(describe_filters(&serde_json::from_value(selection).expect("a selection")), expected);
+    }
+}
