@@ -24,7 +24,10 @@ pub const RECONCILING: &str = "Reconciling";
 pub const STALLED: &str = "Stalled";
 
 /// Maximum characters in a condition message. A status holds ten conditions and must stay below 64 KiB.
-pub const LONGEST_MESSAGE: usize = 2048;
+pub const MAX_MESSAGE_CHARS: usize = 2048;
+
+#[deprecated(note = "renamed to `MAX_MESSAGE_CHARS`")]
+pub const LONGEST_MESSAGE: usize = MAX_MESSAGE_CHARS;
 
 /// The three values of a condition's status.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, strum::Display, strum::IntoStaticStr)]
@@ -61,7 +64,7 @@ pub fn set(
     let unchanged = existing.as_ref().filter(|condition| condition.status == status.as_str());
     let condition = Condition {
         last_transition_time: unchanged.map_or(now, |condition| &condition.last_transition_time).clone(),
-        message: clip(message, LONGEST_MESSAGE),
+        message: clip(message, MAX_MESSAGE_CHARS),
         observed_generation: generation,
         reason: reason.to_string(),
         status: status.as_str().to_owned(),
@@ -132,6 +135,6 @@ mod tests {
     fn long_message_is_truncated() {
         let mut conditions = Vec::new();
         set(&mut conditions, READY, True, "Exists", &"x".repeat(100_000), None, &at(1));
-        assert_eq!(conditions[0].message.chars().count(), LONGEST_MESSAGE);
+        assert_eq!(conditions[0].message.chars().count(), MAX_MESSAGE_CHARS);
     }
 }

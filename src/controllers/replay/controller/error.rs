@@ -6,7 +6,7 @@ use thiserror::Error;
 #[derive(Debug, Error)]
 pub enum ReconcileError {
     #[error("a request to the API server failed: {0}")]
-    AskApiServer(#[source] Box<kube::Error>),
+    ApiRequestFailed(#[source] Box<kube::Error>),
     #[error("the API server rejected the status: {0}")]
     WriteStatus(String),
     #[error("the leader lease was lost")]
@@ -17,28 +17,28 @@ pub enum ReconcileError {
 
 impl From<kube::Error> for ReconcileError {
     fn from(error: kube::Error) -> Self {
-        Self::AskApiServer(Box::new(error))
+        Self::ApiRequestFailed(Box::new(error))
     }
 }
 
 impl ReconcileError {
     pub fn of_status(error: kube::Error) -> Self {
         match error {
-            kube::Error::Api(response) if writer::is_refusal(response.code) => Self::WriteStatus(response.message),
+            kube::Error::Api(response) if writer::is_rejection(response.code) => Self::WriteStatus(response.message),
             error => error.into(),
         }
     }
 
     /// Whether the object was modified or deleted during the reconcile, which should then be repeated.
     pub fn is_outdated(&self) -> bool {
-        let Self::AskApiServer(error) = self else { return false };
+        let Self::ApiRequestFailed(error) = self else { return false };
         matches!(&**error, kube::Error::Api(response) if response.is_conflict() || response.is_not_found())
     }
 
     /// Returns the metric label value for this error. Dashboards and alerts depend on these strings.
     pub fn kind(&self) -> &'static str {
         match self {
-            Self::AskApiServer(_) => "AskApiServer",
+            Self::ApiRequestFailed(_) => "AskApiServer",
             Self::WriteStatus(_) => "StatusRefused",
             Self::KeepLease => "KeepLease",
             Self::FinishReconcile => "FinishReconcile",

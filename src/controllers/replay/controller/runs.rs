@@ -3,7 +3,7 @@
 use crate::api::{DLQReplay, Kafka};
 use crate::controllers::context::Context;
 use crate::controllers::replay::Guarded;
-use crate::controllers::replay::status::writer::{Followed, StatusWriter, tell_turn};
+use crate::controllers::replay::status::writer::{StatusWriter, WriterExit, tell_turn};
 use crate::engine::requests;
 use crate::engine::{self, DlqState, Job, Requests, Snapshot};
 use crate::queue::location::Way;
@@ -216,7 +216,7 @@ async fn run_and_report(
     // Without boxing, the nested futures overflow the thread's stack in a debug build.
     let run = engine::run(job, requests, snapshots_tx).boxed();
     let report = async {
-        let writer_exit = writer.follow(snapshots_rx).await;
+        let writer_exit = writer.run(snapshots_rx).await;
         // A user could no longer stop a replay whose object is deleted.
         if writer_exit == Followed::ObjectDeleted {
             slot.cancel();

@@ -95,7 +95,7 @@ impl Controller {
         let (reason, message) = match result {
             Ok(outcome) => outcome,
             Err(error) if error.is_terminal() => watch::give_up(&mut status, &error.to_string()),
-            Err(error) => watch::held_up(&status, &error.to_string()),
+            Err(error) => watch::stale_outcome(&status, &error.to_string()),
         };
         self.write_watch_status(object, status, reason, &message).await?;
         Ok(Action::requeue(time_left(object).map_or(interval, |left| left.min(interval))))
@@ -114,9 +114,9 @@ impl Controller {
             None => watcher.insert(self.begin_watch(object, dlq, status).boxed().await?),
         };
         watcher.reconnect(requests::way(dlq));
-        let stopped = watch::stopped(status);
+        let stopped = watch::stop_outcome(status);
         let finding = watcher.look(stopped.0, requests::state(Some(dlq))).await?;
-        watch::follow(status, &finding);
+        watch::apply_poll(status, &finding);
         Ok(finding.revised.unwrap_or(stopped))
     }
 
@@ -146,10 +146,10 @@ impl Controller {
         reason: Reason,
         message: &str,
     ) -> Result<(), ReconcileError> {
-        let message = advice::add_to(message, reason, &status, object);
+        let message = advice::append_to(message, reason, &status, object);
         let written = self.write(object, status, reason, &message).await?;
         if let (Some(before), Some(after)) = (&object.status, &written.status) {
-            writer::count(&self.context, before, after);
+            writer::record_progress(&self.context, before, after);
         }
         if !watch::is_active(&written) {
             self.context.events.normal(&kube::Resource::object_ref(object, &()), "WatchEnded", "Replay", &message);
@@ -159,7 +159,7 @@ impl Controller {
 }
 
 fn poll_interval(status: &DLQReplayStatus, poll_duration: Duration) -> Duration {
-    let is_recent = crate::runtime::now() - watch::ended(status) < EARLY_PERIOD_MILLIS;
+    let is_recent = crate::runtime::now() - watch::completion_millis(status) < EARLY_PERIOD_MILLIS;
     let min_interval = if is_recent { EARLY_POLL_INTERVAL } else { LATE_POLL_INTERVAL };
     (poll_duration * POLL_INTERVAL_FACTOR).clamp(min_interval, MAX_POLL_INTERVAL)
 }

@@ -12,14 +12,14 @@ const STALLED: &str = "Check that the group's consumers are running. If one is r
 const GROUP_WAS_EMPTY: &str = "GroupWasEmpty: the group's start offset moved past some messages while it had no members, so they may have been skipped; check whether its offsets were reset";
 
 /// Appends advice to the message of `Succeeded`. If the result is too long, `message` is truncated and the advice is not.
-pub fn add_to(message: &str, reason: Reason, status: &DLQReplayStatus, object: &DLQReplay) -> String {
+pub fn append_to(message: &str, reason: Reason, status: &DLQReplayStatus, object: &DLQReplay) -> String {
     let sentences = match reason {
         Reason::Suspended => vec![resume(object)],
         _ if reason.is_final() && object.spec.action == Action::Replay => after_finish(reason, status, object),
         _ => Vec::new(),
     };
     let advice: String = sentences.iter().flat_map(|sentence| [". ", sentence]).collect();
-    clip(message, conditions::LONGEST_MESSAGE.saturating_sub(advice.chars().count())) + &advice
+    clip(message, conditions::MAX_MESSAGE_CHARS.saturating_sub(advice.chars().count())) + &advice
 }
 
 pub fn resume(object: &DLQReplay) -> String {
@@ -142,7 +142,12 @@ mod tests {
         let object = DLQReplay::new("try", serde_json::from_value(spec).expect("a spec"));
         let progress = Some(Progress { sent: 25, ..progress });
         let watch = Some(Watch { active, ..Watch::default() });
-        add_to(message, Reason::Unsettled, &DLQReplayStatus { progress, watch, ..DLQReplayStatus::default() }, &object)
+        append_to(
+            message,
+            Reason::Unsettled,
+            &DLQReplayStatus { progress, watch, ..DLQReplayStatus::default() },
+            &object,
+        )
     }
 
     #[test]
@@ -157,6 +162,6 @@ mod tests {
     fn exclusion_advice_survives_truncation() {
         let message = advise(&"ä".repeat(4096), Progress { remaining: 5, ..Progress::default() }, false, true);
         assert!(message.ends_with("in selection.excludeOffsets"), "{message}");
-        assert_eq!(message.chars().count(), conditions::LONGEST_MESSAGE);
+        assert_eq!(message.chars().count(), conditions::MAX_MESSAGE_CHARS);
     }
 }

@@ -107,7 +107,7 @@ pub fn how_to_start(object: &DLQReplay, preview: &Preview) -> String {
 
 /// Prepends the summary, truncating it if necessary so that the command at the end fits in a condition message.
 fn with_summary(preview: &Preview, instructions: &str) -> String {
-    let room = conditions::LONGEST_MESSAGE.saturating_sub(instructions.chars().count() + 2);
+    let room = conditions::MAX_MESSAGE_CHARS.saturating_sub(instructions.chars().count() + 2);
     format!("{}. {instructions}", clip(&preview.summary, room))
 }
 
@@ -164,7 +164,7 @@ mod tests {
         let object = DLQReplay::new("first", DLQReplaySpec::preview_of("orders"));
         for problems in [vec![], vec![Problem::new(ProblemType::TargetMissing, 2, "gone")]] {
             let message = how_to_start(&object, &Preview { summary: "ä".repeat(4096), ..preview(problems) });
-            assert_eq!(message.chars().count(), conditions::LONGEST_MESSAGE);
+            assert_eq!(message.chars().count(), conditions::MAX_MESSAGE_CHARS);
             assert!(message.contains("…. ") && message.ends_with("previewToken: pv1-0000000000000000}\""), "{message}");
         }
     }

@@ -78,7 +78,7 @@ pub fn with_snapshot(
         status.step = figures.step.as_ref().map(step);
         status.steps = steps(std::mem::take(&mut status.steps), figures);
     }
-    list(&mut status, account, &Outstanding::default());
+    fill_lists(&mut status, account, &Outstanding::default());
     if snapshot.is_unconfirmed {
         // If this is the run's last status, the unset field makes the next leader consult the ledger.
         status.sent_truncated = None;
@@ -87,7 +87,7 @@ pub fn with_snapshot(
 }
 
 /// Fills the offset lists and `returned`, dividing the remaining size budget among them.
-pub fn list(status: &mut DLQReplayStatus, account: &Account, outstanding: &Outstanding) {
+pub fn fill_lists(status: &mut DLQReplayStatus, account: &Account, outstanding: &Outstanding) {
     status.returned.clear();
     status.sent.clear();
     status.uncertain.clear();

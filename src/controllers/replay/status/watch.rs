@@ -30,7 +30,7 @@ pub fn begin(status: &mut DLQReplayStatus, last_snapshot: &Snapshot) {
         status.watch = Some(new_watch(has_pending, last_snapshot.reason, &last_snapshot.message));
     }
     set_outstanding(status, outstanding);
-    report::list(status, &last_snapshot.account, outstanding);
+    report::fill_lists(status, &last_snapshot.account, outstanding);
 }
 
 /// Starts the watch from the counts alone, when it is unknown which messages are still pending.
@@ -44,18 +44,18 @@ pub fn begin_unseen(status: &mut DLQReplayStatus, reason: Reason, message: &str)
 fn new_watch(has_pending: bool, reason: Reason, message: &str) -> Watch {
     // Watching needs the target offsets of the sent messages, which only the ledger has.
     let active = has_pending && reason != Reason::LedgerLost;
-    Watch { active, stopped_because: clip(message, conditions::LONGEST_MESSAGE), ..Watch::default() }
+    Watch { active, stopped_because: clip(message, conditions::MAX_MESSAGE_CHARS), ..Watch::default() }
 }
 
 /// Applies the result of a poll to the status.
-pub fn follow(status: &mut DLQReplayStatus, finding: &Finding<'_>) {
+pub fn apply_poll(status: &mut DLQReplayStatus, finding: &Finding<'_>) {
     let mut progress = report::progress(finding.account, None, &status.progress.take().unwrap_or_default());
     progress.settled = signed(finding.settled);
     progress.expired = signed(count(&finding.outstanding.expired));
     status.progress = Some(progress);
     status.watch.get_or_insert_default().active = finding.can_change;
     set_outstanding(status, &finding.outstanding);
-    report::list(status, finding.account, &finding.outstanding);
+    report::fill_lists(status, finding.account, &finding.outstanding);
 }
 
 fn set_outstanding(status: &mut DLQReplayStatus, outstanding: &Outstanding) {
@@ -67,7 +67,7 @@ fn set_outstanding(status: &mut DLQReplayStatus, outstanding: &Outstanding) {
 }
 
 /// Returns the current reason and the message with which the replay stopped.
-pub fn stopped(status: &DLQReplayStatus) -> (Reason, String) {
+pub fn stop_outcome(status: &DLQReplayStatus) -> (Reason, String) {
     let because = status.watch.as_ref().map(|watch| watch.stopped_because.clone());
     (outcome::reason_of(&status.conditions).unwrap_or(Reason::Failed), because.unwrap_or_default())
 }
@@ -77,16 +77,16 @@ pub fn give_up(status: &mut DLQReplayStatus, cause: &str) -> (Reason, String) {
     let watch = status.watch.get_or_insert_default();
     watch.active = false;
     watch.doubt = Some(clip(cause, MAX_DOUBT_CHARS));
-    stopped(status)
+    stop_outcome(status)
 }
 
 /// Returns the reason and message to report after a transient error.
-pub fn held_up(status: &DLQReplayStatus, cause: &str) -> (Reason, String) {
-    let (reason, because) = stopped(status);
+pub fn stale_outcome(status: &DLQReplayStatus, cause: &str) -> (Reason, String) {
+    let (reason, because) = stop_outcome(status);
     (reason, format!("{because}. The counts may be out of date: {cause}"))
 }
 
-pub fn ended(status: &DLQReplayStatus) -> Millis {
+pub fn completion_millis(status: &DLQReplayStatus) -> Millis {
     status.completion_time.as_ref().map_or(0, |time| time.0.as_millisecond())
 }
 
@@ -99,7 +99,7 @@ pub fn checkpoint(status: &DLQReplayStatus) -> Checkpoint {
         is_whole: progress.unsettled == Some(signed(count(&unsettled))) && progress.expired == signed(count(&expired)),
         outstanding: Outstanding { unsettled, expired, doubt: watch.doubt, group_was_empty: watch.group_was_empty },
         settled: progress.settled.unsigned_abs(),
-        ended: ended(status),
+        ended: completion_millis(status),
     }
 }
 

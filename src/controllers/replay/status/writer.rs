@@ -22,7 +22,7 @@ const RETRY_DELAY: Duration = Duration::from_millis(500);
 const MAX_RETRY_DELAY: Duration = Duration::from_secs(30);
 
 /// Whether the HTTP status code is a rejection of the request rather than a transient error.
-pub fn is_refusal(code: u16) -> bool {
+pub fn is_rejection(code: u16) -> bool {
     matches!(code, 400 | 403 | 413 | 422)
 }
 
@@ -50,7 +50,7 @@ pub struct StatusWriter {
 
 /// Why the status writer stopped.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Followed {
+pub enum WriterExit {
     /// The run ended, or this process lost the lease.
     Finished,
     /// The object was deleted during the run.
@@ -59,7 +59,7 @@ pub enum Followed {
 
 impl StatusWriter {
     /// Writes snapshots until the last one is written, the object is deleted or this process loses the lease.
-    pub async fn follow(mut self, mut snapshots: Receiver<Option<Snapshot>>) -> Followed {
+    pub async fn run(mut self, mut snapshots: Receiver<Option<Snapshot>>) -> WriterExit {
         let mut next_write = Instant::now();
         loop {
             let run_ended = snapshots.changed().await.is_err();
@@ -119,7 +119,7 @@ impl StatusWriter {
                 Err(kube::Error::Api(response)) if response.is_conflict() && !self.object_still_exists().await => {
                     return false;
                 }
-                Err(kube::Error::Api(response)) if is_refusal(response.code) => {
+                Err(kube::Error::Api(response)) if is_rejection(response.code) => {
                     self.context.metrics.failed(crate::controllers::replay::CONTROLLER, "StatusRefused");
                     tell_refused(&self.context, &self.object, &response.message);
                     // Alternate between the reduced and the full status, because the full one may be accepted later.
@@ -152,7 +152,7 @@ impl StatusWriter {
             if snapshot.reason.is_final() {
                 watch::begin(&mut status, snapshot);
             }
-            let message = advice::add_to(&snapshot.message, snapshot.reason, &status, &self.object);
+            let message = advice::append_to(&snapshot.message, snapshot.reason, &status, &self.object);
             report::tell(&mut status, snapshot.reason, &message, generation, now);
             return status;
         };
@@ -182,16 +182,16 @@ impl StatusWriter {
 
     /// Updates the metrics, and emits an Event if the reason changed.
     fn record_change(&self, before: &DLQReplayStatus, after: &DLQReplayStatus, snapshot: &Snapshot) {
-        count(&self.context, before, after);
+        record_progress(&self.context, before, after);
         if is_turn(outcome::reason_of(&before.conditions), snapshot.reason) {
-            let message = advice::add_to(&snapshot.message, snapshot.reason, after, &self.object);
+            let message = advice::append_to(&snapshot.message, snapshot.reason, after, &self.object);
             tell_turn(&self.context, &self.object, snapshot.reason, &message);
         }
     }
 }
 
 /// Adds the progress between two statuses to the metrics.
-pub fn count(context: &Context, before: &DLQReplayStatus, after: &DLQReplayStatus) {
+pub fn record_progress(context: &Context, before: &DLQReplayStatus, after: &DLQReplayStatus) {
     let before = before.progress.clone().unwrap_or_default();
     let after = after.progress.clone().unwrap_or_default();
     let increase = |before: i64, after: i64| u64::try_from(after - before).unwrap_or(0);
