@@ -132,7 +132,7 @@ impl Question for MessageQuestion {
     }
 
     fn join(merged: &mut MessageAnswer, mut part: MessageAnswer) {
-        merged.contents().zip(part.contents()).for_each(|(whole, next)| whole.bytes.append(&mut next.bytes));
+        merged.contents().zip(part.contents()).for_each(|(content, next)| content.bytes.append(&mut next.bytes));
     }
 }
 

@@ -97,7 +97,7 @@ mod tests {
     use serde_json::{Value, json};
 
     fn object(action: &str, status: Value) -> DLQReplay {
-        let metadata = json!({"name": "look", "uid": "u", "resourceVersion": "7"});
+        let metadata = json!({"name": "preview", "uid": "u", "resourceVersion": "7"});
         let spec = json!({"dlqRef": {"name": "orders"}, "action": action, "ttlSecondsAfterFinished": 60});
         serde_json::from_value(json!({"metadata": metadata, "spec": spec, "status": status})).expect("a DLQReplay")
     }

@@ -218,14 +218,14 @@ async fn run_and_report(
     let report = async {
         let writer_exit = writer.run(snapshots_rx).await;
         // A user could no longer stop a replay whose object is deleted.
-        if writer_exit == Followed::ObjectDeleted {
+        if writer_exit == WriterExit::ObjectDeleted {
             slot.cancel();
         }
         writer_exit
     };
     let (stop, writer_exit) = tokio::join!(run, report);
     // Without a status, an Event is the only way to report the outcome.
-    if writer_exit == Followed::ObjectDeleted
+    if writer_exit == WriterExit::ObjectDeleted
         && let Some(snapshot) = last_snapshot.borrow().as_ref()
     {
         tell_turn(&context, &object, snapshot.reason, &snapshot.message);

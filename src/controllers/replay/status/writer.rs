@@ -64,7 +64,7 @@ impl StatusWriter {
         loop {
             let run_ended = snapshots.changed().await.is_err();
             let Some(snapshot) = snapshots.borrow_and_update().clone() else {
-                if run_ended { return Followed::Finished } else { continue }
+                if run_ended { return WriterExit::Finished } else { continue }
             };
             let has_new_reason = self.reason() != Some(snapshot.reason);
             if !has_new_reason
@@ -75,11 +75,11 @@ impl StatusWriter {
             }
             if !self.write_with_retry(&snapshot).await {
                 let is_leader = self.context.leadership.is_held();
-                return if is_leader { Followed::ObjectDeleted } else { Followed::Finished };
+                return if is_leader { WriterExit::ObjectDeleted } else { WriterExit::Finished };
             }
             next_write = Instant::now() + MIN_WRITE_INTERVAL;
             if run_ended {
-                return Followed::Finished;
+                return WriterExit::Finished;
             }
         }
     }
@@ -128,7 +128,7 @@ impl StatusWriter {
                         continue;
                     }
                     delay = (delay * 2).min(MAX_RETRY_DELAY);
-                    // The operator lost its permissions, for example with the namespace. Nobody could stop the replay now.
+                    // The operator lost its permissions, as when the namespace is deleted, so it could not see a cancel.
                     if delay == MAX_RETRY_DELAY && response.message.contains("cannot patch") {
                         tracing::error!(replay = %self.object.name_any(), "cancelling the replay: no permission to write its status");
                         return false;
@@ -146,7 +146,8 @@ impl StatusWriter {
 
     /// Builds the full status or, after a rejection, new conditions on top of the last accepted status.
     fn status(&self, before: &DLQReplayStatus, snapshot: &Snapshot, rejection: Option<&str>) -> DLQReplayStatus {
-        let (generation, now) = (Some(self.generation.load(Ordering::Relaxed)), Timestamp::now());
+        let generation = Some(self.generation.load(Ordering::Relaxed));
+        let now = Timestamp::now();
         let Some(rejection) = rejection else {
             let mut status = report::with_snapshot(before.clone(), snapshot, generation, now);
             if snapshot.reason.is_final() {
