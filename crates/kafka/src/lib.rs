@@ -3,6 +3,7 @@
 pub mod admin;
 pub mod config;
 pub mod connection;
+mod error_kind;
 pub mod oauth;
 pub mod offset_set;
 pub mod partitioner;
@@ -11,6 +12,8 @@ pub mod record;
 pub mod sender;
 pub mod settings;
 pub mod share_groups;
+
+pub use error_kind::ErrorKind;
 
 use base64::Engine;
 use base64::prelude::BASE64_URL_SAFE_NO_PAD;

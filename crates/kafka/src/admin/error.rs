@@ -2,9 +2,9 @@
 
 use thiserror::Error;
 
-use crate::TopicId;
 use crate::connection::{ConnectionError, Refusal};
 use crate::oauth::TokenError;
+use crate::{ErrorKind, TopicId};
 
 const THROTTLING_QUOTA_EXCEEDED: i16 = 89;
 
@@ -42,6 +42,17 @@ impl AdminError {
             Self::NotAuthorized { action, right: right.into(), refusal }
         } else {
             Self::Refused { action, refusal }
+        }
+    }
+
+    /// `Transient` covers [`Self::is_unreachable`] and retriable broker errors that outlasted the request's own retries.
+    pub fn kind(&self) -> ErrorKind {
+        if self.refusal().is_some_and(Refusal::is_not_authorized) {
+            ErrorKind::Denied
+        } else if self.is_unreachable() || self.refusal().is_some_and(Refusal::is_passing) {
+            ErrorKind::Transient
+        } else {
+            ErrorKind::Terminal
         }
     }
 

@@ -1,8 +1,8 @@
 //! What can stand in the way of reading records.
 
 use super::batch_error::BatchError;
-use crate::Coordinates;
 use crate::admin::{AdminError, Refusal};
+use crate::{Coordinates, ErrorKind};
 use std::time::Duration;
 
 /// Why records could not be read.
@@ -29,6 +29,17 @@ pub enum ReadError {
 }
 
 impl ReadError {
+    /// `Transient` is [`Self::is_unreachable`], except that the two overlap on authorization errors, which are `Denied`.
+    pub fn kind(&self) -> ErrorKind {
+        match self {
+            Self::Authorize { .. } => ErrorKind::Denied,
+            Self::AskOffsets { source, .. } if source.kind() == ErrorKind::Denied => ErrorKind::Denied,
+            Self::ReadPartition { refusal, .. } if refusal.is_not_authorized() => ErrorKind::Denied,
+            _ if self.is_unreachable() => ErrorKind::Transient,
+            _ => ErrorKind::Terminal,
+        }
+    }
+
     /// Whether the brokers did not answer, or have no leader for the partition, rather than refused.
     pub fn is_unreachable(&self) -> bool {
         matches!(self, Self::AwaitRecords { .. } | Self::AskOffsets { .. } | Self::ReadPartition { .. })

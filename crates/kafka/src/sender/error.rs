@@ -1,8 +1,8 @@
 //! Why records could not be sent, and what is to be made of it.
 
-use crate::TopicPartition;
 use crate::admin::Refusal;
 use crate::connection::ConnectionError;
+use crate::{ErrorKind, TopicPartition};
 use std::fmt;
 
 /// Why a transaction did not come to its end. Only the next owner can tell whether anything of it was committed.
@@ -61,6 +61,18 @@ pub enum Refused {
 }
 
 impl SendError {
+    /// Only a rejected record or target is `Terminal`. After a `Transient` error, fencing included, a new sender may succeed.
+    pub fn kind(&self) -> ErrorKind {
+        if self.lacks_id().is_some() {
+            return ErrorKind::Denied;
+        }
+        match self.refusal() {
+            Some(Refused::Permission) => ErrorKind::Denied,
+            Some(Refused::Record | Refused::Topic | Refused::Other) => ErrorKind::Terminal,
+            None => ErrorKind::Transient,
+        }
+    }
+
     /// What a target has against what was to be sent there, where it will not take it however often it is tried.
     pub fn refusal(&self) -> Option<Refused> {
         match self {
