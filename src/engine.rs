@@ -11,8 +11,6 @@ mod counts;
 mod dismiss;
 mod error;
 mod job;
-#[cfg(test)]
-mod model_tests;
 mod outcome;
 pub mod ownership;
 mod progress;

@@ -1,5 +1,5 @@
-//! The account of one replay: what was sent, what is uncertain, what came back. Everything in it is from the ledger or
-//! from a dead-letter topic, so that a new owner comes to the same account.
+//! Tracks which messages of one replay are sent, uncertain or returned. Everything here comes from the ledger or a
+//! dead-letter topic, so a new owner reaches the same result.
 
 use super::canary::Already;
 use super::settle::returns::{Returned, SentIndex};
@@ -9,24 +9,26 @@ use crate::kafka::offset_set::{OffsetSet, PartitionSets};
 use crate::ledger::{Move, ReplayHistory};
 use std::collections::{BTreeMap, BTreeSet};
 
-/// This many returned messages are told one by one.
-const TOLD: usize = 50;
+/// The maximum number of returned messages that are listed individually.
+const MAX_LISTED_RETURNS: usize = 50;
 
+/// The state of every selected message, as offsets in the dead-letter topic.
 #[derive(Clone, Debug, Default)]
 pub struct Account {
-    /// The frozen set, as offsets of the dead-letter topic.
+    /// The selection, frozen when the replay started.
     pub selected: PartitionSets,
     pub sent: PartitionSets,
     pub uncertain: PartitionSets,
-    /// Begun, and the broker has not told yet what became of it.
+    /// In flight: the broker has not reported the outcome yet.
     pub in_doubt: PartitionSets,
-    /// Not sent and not going to be: they can't be.
+    /// Unsendable messages, which this replay will never send.
     pub skipped: PartitionSets,
     /// Marked as handled.
     pub dismissed: PartitionSets,
-    /// How many were settled and so on, where the ledger has the end already.
+    /// The final counts, if the ledger already has the end of the replay.
     pub at_end: BTreeMap<String, u64>,
     returned: BTreeSet<(i32, i64)>,
+    /// The first returned messages, for the status.
     pub told: Vec<Returned>,
 }
 
@@ -35,40 +37,40 @@ impl Account {
         Self { selected, skipped, ..Self::default() }
     }
 
-    /// Takes over what the ledger says and gives the moves that were not known before.
+    /// Updates the account from the ledger and returns the committed moves that it did not have yet.
     pub fn learn<'h>(&mut self, history: &'h ReplayHistory, index: &mut SentIndex) -> Vec<&'h Move> {
         self.in_doubt.clear();
-        let is_in = |sets: &PartitionSets, one: &Move| {
-            one.letters.iter().all(|letter| by_partition::contains(sets, one.letter_partition, letter))
+        let contains = |sets: &PartitionSets, moved: &Move| {
+            moved.letters.iter().all(|letter| by_partition::contains(sets, moved.letter_partition, letter))
         };
         let moves = history.outcomes.iter().flat_map(|outcome| &outcome.moves);
-        let new: Vec<_> = moves.filter(|one| !is_in(&self.sent, one)).collect();
-        for one in &new {
-            self.add_sent(one);
-            index.add(one);
+        let new_moves: Vec<_> = moves.filter(|moved| !contains(&self.sent, moved)).collect();
+        for moved in &new_moves {
+            self.add_sent(moved);
+            index.add(moved);
         }
-        // A message whose outcome is uncertain is never settled, but it can come back.
-        let before = std::mem::replace(&mut self.uncertain, history.uncertain_letters());
+        // An uncertain message never settles, but it can return.
+        let previously_uncertain = std::mem::replace(&mut self.uncertain, history.uncertain_letters());
         let uncertain = history.uncertain.iter().flat_map(|uncertain| &uncertain.moves);
-        uncertain.filter(|one| !is_in(&before, one)).for_each(|one| index.add(one));
+        uncertain.filter(|moved| !contains(&previously_uncertain, moved)).for_each(|moved| index.add(moved));
         by_partition::add(&mut self.skipped, &history.skipped());
         self.dismissed = history.dismissed();
-        new
+        new_moves
     }
 
-    pub fn add_sent(&mut self, one: &Move) {
-        self.sent.entry(one.letter_partition).or_default().union_with(&one.letters);
+    pub fn add_sent(&mut self, moved: &Move) {
+        self.sent.entry(moved.letter_partition).or_default().union_with(&moved.letters);
     }
 
     pub fn add_skipped(&mut self, skipped: &PartitionSets) {
         by_partition::add(&mut self.skipped, skipped);
     }
 
-    /// Counts each message once, however many dead letters it has become.
+    /// Counts each message once, even if it returns more than once.
     pub fn add_returned(&mut self, returned: Vec<Returned>) {
-        for one in returned {
-            if self.returned.insert(one.letter) && self.told.len() < TOLD {
-                self.told.push(one);
+        for message in returned {
+            if self.returned.insert(message.letter) && self.told.len() < MAX_LISTED_RETURNS {
+                self.told.push(message);
             }
         }
     }
@@ -77,30 +79,30 @@ impl Account {
         self.returned.len() as u64
     }
 
-    /// Of what was sent, all but what came back.
+    /// The sent messages that have not returned.
     pub fn not_returned(&self) -> PartitionSets {
         let mut letters = self.sent.clone();
         by_partition::subtract(&mut letters, &by_partition::of(self.returned.iter().copied()));
         letters
     }
 
-    /// What is still to be dealt with.
+    /// The messages that still have to be sent or dismissed.
     pub fn remaining(&self) -> PartitionSets {
-        let mut left = self.selected.clone();
-        let done = [&self.sent, &self.uncertain, &self.in_doubt, &self.skipped, &self.dismissed];
-        done.into_iter().for_each(|done| by_partition::subtract(&mut left, done));
-        left
+        let mut remaining = self.selected.clone();
+        let handled = [&self.sent, &self.uncertain, &self.in_doubt, &self.skipped, &self.dismissed];
+        handled.into_iter().for_each(|handled| by_partition::subtract(&mut remaining, handled));
+        remaining
     }
 
-    /// Where an earlier owner left off. `skipped` are those that were known at the start not to be sendable.
-    pub fn already(&self, history: &ReplayHistory, skipped: u64) -> Already {
+    /// The progress of earlier owners. `skipped_at_start` counts the messages already known to be unsendable at the start.
+    pub fn already(&self, history: &ReplayHistory, skipped_at_start: u64) -> Already {
         let in_step = history.intent.as_ref().map_or(0, |intent| {
-            let of_step = history.outcomes.iter().filter(|outcome| outcome.step == intent.step);
-            of_step.flat_map(|outcome| &outcome.moves).map(|one| one.letters.len()).sum()
+            let outcomes = history.outcomes.iter().filter(|outcome| outcome.step == intent.step);
+            outcomes.flat_map(|outcome| &outcome.moves).map(|moved| moved.letters.len()).sum()
         });
         Already {
             sent: count(&self.sent),
-            left_out: count(&self.uncertain) + count(&self.skipped).saturating_sub(skipped),
+            left_out: count(&self.uncertain) + count(&self.skipped).saturating_sub(skipped_at_start),
             returned: self.returned(),
             last_step: history.intent.as_ref().map(|intent| (intent.step, intent.size)),
             sent_in_last_step: in_step,
@@ -108,7 +110,13 @@ impl Account {
     }
 }
 
-/// The partitions of the targets that moves went to, each with the offsets there.
+/// The target partition and target offsets of each move.
 pub fn targets<'m>(moves: impl IntoIterator<Item = &'m Move>) -> impl Iterator<Item = (TopicPartition, &'m OffsetSet)> {
-    moves.into_iter().map(|one| (one.target.clone(), &one.target_offsets))
+    moves.into_iter().map(|moved| (moved.target.clone(), &moved.target_offsets))
+}
+
+/// The first unused batch number. An outcome that reused a number would replace the earlier one in the ledger, and that
+/// batch's messages would be sent again.
+pub fn next_slice(history: &ReplayHistory) -> u32 {
+    history.outcomes.iter().map(|outcome| outcome.slice + 1).max().unwrap_or(0)
 }

@@ -1,62 +1,68 @@
-//! The canary: when the next step comes, and when to stop. Pure: no client, no clock.
+//! The canary state machine, which decides when to start the next step and when to stop. It has no I/O and no clock.
 //!
-//! Ten messages, watch them settle, stop if any comes back or none settles, else twice as many, up to a cap.
-//! All at once is the same machine with a single step of everything.
-//! `next` is given what is so and answers with the one thing to do now; the caller does it, tells the outcome by one
-//! of the `record_*` calls, and asks again.
+//! By default it sends ten messages and waits for them to settle. It stops if any returns or none settles, and otherwise
+//! doubles the step size up to a cap. `AllAtOnce` is the same machine with a single step that contains everything.
+//!
+//! The caller passes an observation to `next`, performs the returned action, reports the result through a `record_*` method,
+//! and repeats.
+
+pub mod consumer_wait;
+pub mod step_size;
+#[cfg(test)]
+mod tests;
 
 use self::step_size::Previous;
 use super::settle::offsets::{Cause, Standing};
 use crate::api::StepVerdict;
 use crate::runtime::Millis;
 
-/// What the replay's spec fixes for its whole run.
+/// The canary settings, which are fixed for the whole replay.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Policy {
     pub initial_step: u64,
     pub max_step: u64,
-    /// How long a step may take to settle, from its last acknowledged send, in milliseconds.
+    /// How long a step may take to settle after its last acknowledged send.
     pub step_timeout: Millis,
-    /// Delivery limit x lock duration, in milliseconds: a consumer that crashes on a message needs this long before
-    /// the message can come back, so a partly settled step is trusted no earlier.
+    /// The delivery limit times the lock duration. A message that crashes its consumer takes this long to return, so a partly
+    /// settled step is not trusted any earlier.
     pub redelivery_time: Millis,
-    /// One step of everything instead of growing ones.
+    /// Whether to send everything in one step instead of in growing steps.
     pub all_at_once: bool,
-    /// Records of one transaction in one partition. None: no share group reads the target, so there is no limit.
+    /// The maximum number of records per partition in one transaction. `None` if no share group reads the target.
     pub most_in_partition: Option<usize>,
 }
 
-/// What the user asks for at this moment.
+/// The user's current controls.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Request {
     pub suspend: bool,
     pub cancel: bool,
 }
 
-/// What is so at this moment.
+/// The result of polling Kafka.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Observation {
-    /// Messages of this replay that have come back as dead letters, all steps together.
+    /// How many messages have returned as dead letters, across all steps.
     pub returned: u64,
-    /// How the messages of the open step stand.
+    /// The settlement state of the current step.
     pub standing: Standing,
-    /// How the messages of all earlier steps stand: some of a partly settled step may settle later, or never.
+    /// The settlement state of all earlier steps. The rest of a partly settled step may settle later, or never.
     pub earlier: Standing,
-    /// Whether the dead-letter topic and the group's settings are as they must be: while they are not, a failure could
-    /// get lost, so nothing more is sent and nothing is judged.
+    /// Whether the dead-letter topic and the group are configured correctly. While they are not, a failed message could be
+    /// lost, so nothing is sent or judged.
     pub dlq_ready: bool,
-    /// The time since the last look does not count against the step's deadline: Kafka was away, or a consumer is waited for.
+    /// Whether the time since the last poll is added to the step's deadline, because Kafka or a consumer was unavailable.
     pub blind: bool,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Phase {
-    /// No step is open; the next may begin.
+    /// No step is running, so the next one may start.
     Between,
-    /// The step's intent is recorded and its messages are being sent.
+    /// The step's messages are being sent.
     Sending,
-    /// All of the step is sent. `last_observation` is when it was looked at last: time in which nothing could be judged is
-    /// added to the deadline.
+    /// The step is fully sent. `last_observation` is the time of the last poll, which is used to extend the deadline by any
+    /// time in which nothing could be judged.
     Settling {
         deadline: Millis,
         last_observation: Millis,
@@ -68,7 +74,7 @@ pub enum Phase {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Verdict {
     AllSettled,
-    /// All is sent, and there is no group that could be asked what became of it.
+    /// Everything was sent, and there is no group whose progress could be checked.
     SentWithoutCheck,
     Returned,
     NoneSettled,
@@ -82,33 +88,42 @@ pub struct Step {
     pub number: u32,
     pub size: u64,
     pub sent: u64,
-    /// Uncertain, or not sendable.
+    /// The messages that are uncertain or unsendable.
     pub left_out: u64,
     pub settled: u64,
     pub returned: u64,
     pub started_at: Millis,
     pub deadline: Option<Millis>,
     pub end: Option<StepVerdict>,
-    /// It settled while the group had no member, which proves less: the next step is no larger.
+    /// The step settled while the group had no members. That is weaker evidence, so the next step is no larger.
     pub group_was_empty: bool,
 }
 
 impl Step {
     pub fn begin(number: u32, size: u64, now: Millis) -> Self {
-        let (sent, left_out, settled, returned) = (0, 0, 0, 0);
-        let (deadline, end, group_was_empty) = (None, None, false);
-        Self { number, size, sent, left_out, settled, returned, started_at: now, deadline, end, group_was_empty }
+        Self {
+            number,
+            size,
+            sent: 0,
+            left_out: 0,
+            settled: 0,
+            returned: 0,
+            started_at: now,
+            deadline: None,
+            end: None,
+            group_was_empty: false,
+        }
     }
 
-    fn rest(&self) -> u64 {
+    fn unsent_count(&self) -> u64 {
         self.size.saturating_sub(self.sent + self.left_out)
     }
 }
 
-/// The one thing to do now.
+/// What the caller must do next.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Action {
-    /// Record the intent of a step of this many messages.
+    /// Start a step of `size` messages.
     BeginStep {
         number: u32,
         size: u64,
@@ -117,11 +132,11 @@ pub enum Action {
     Send {
         at_most: u64,
     },
-    /// Look again before long.
+    /// Poll again shortly.
     Watch,
-    /// Suspended by the user: send nothing, go on watching what was sent.
+    /// The user suspended the replay. Send nothing, but keep watching the sent messages.
     Pause,
-    /// The dead-letter topic or the group's settings are not as they must be: send nothing, judge nothing.
+    /// The dead-letter topic or the group is misconfigured. Send nothing and judge nothing.
     Hold,
     Finish(Verdict),
 }
@@ -129,17 +144,17 @@ pub enum Action {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Canary {
     policy: Policy,
-    /// Messages of the frozen selection that are to be sent.
+    /// How many messages of the frozen selection are to be sent.
     selected: u64,
-    /// Whether there is a group whose progress can be looked at.
+    /// Whether there is a group whose progress can be checked.
     checked: bool,
     phase: Phase,
     step: Option<Step>,
     sent: u64,
     left_out: u64,
-    /// Messages that had come back when the open step began.
+    /// How many messages had returned before this owner took over.
     returned_before: u64,
-    /// Number and size of a step that an earlier owner has begun and sent nothing of.
+    /// The number and size of a step that an earlier owner started without sending anything.
     unsent: Option<(u32, u64)>,
 }
 
@@ -149,20 +164,21 @@ impl Canary {
         Self { policy, selected, checked, phase, step: None, sent: 0, left_out: 0, returned_before: 0, unsent: None }
     }
 
-    /// A canary that goes on where another owner left it. What its last step has not sent is left to the steps to come, so
-    /// that no step is larger than the rules allow; all at once has only one step, which goes on.
-    pub fn resume(policy: Policy, selected: u64, checked: bool, already: Already, now: Millis) -> Self {
+    /// Continues where another owner stopped. The unsent messages of its last step go to later steps, so that no step exceeds
+    /// its allowed size. `AllAtOnce` has only one step, which continues.
+    pub fn resume(policy: Policy, selected: u64, checked: bool, prior: Already, now: Millis) -> Self {
         let mut canary = Self::new(policy, selected, checked);
-        canary.sent = already.sent;
-        canary.left_out = already.left_out;
-        canary.returned_before = already.returned;
-        let Some((number, size)) = already.last_step.filter(|(number, _)| selected > 0 && *number > 0) else {
+        canary.sent = prior.sent;
+        canary.left_out = prior.left_out;
+        canary.returned_before = prior.returned;
+        let Some((number, size)) = prior.last_step else { return canary };
+        if selected == 0 || number == 0 {
             return canary;
-        };
-        let sent = already.sent_in_last_step;
+        }
+        let sent = prior.sent_in_last_step;
         if policy.all_at_once {
-            let left_out = already.left_out;
-            canary.step = Some(Step { sent: already.sent, left_out, ..Step::begin(number, selected, now) });
+            let left_out = prior.left_out;
+            canary.step = Some(Step { sent: prior.sent, left_out, ..Step::begin(number, selected, now) });
             canary.phase = Phase::Sending;
             canary.record_slice(0, 0, now);
         } else if sent > 0 {
@@ -175,7 +191,7 @@ impl Canary {
         canary
     }
 
-    /// What is to be told where no step is open: an earlier owner's last.
+    /// Adopts an earlier owner's last finished step, to be reported while no step is running.
     pub fn recall(&mut self, ended: &Step) {
         self.step.get_or_insert_with(|| ended.clone());
     }
@@ -196,12 +212,12 @@ impl Canary {
         self.selected.saturating_sub(self.sent + self.left_out)
     }
 
-    /// The rules, in the order in which they apply.
+    /// Decides the next action. The checks are in order of precedence.
     pub fn next(&mut self, observation: &Observation, request: Request, now: Millis) -> Action {
         if let Phase::Over(verdict) = &self.phase {
             return Action::Finish(verdict.clone());
         }
-        self.note(observation);
+        self.update_step(observation);
         if observation.returned > 0 {
             return self.finish(Verdict::Returned, Some(StepVerdict::Returned));
         }
@@ -221,28 +237,28 @@ impl Canary {
         }
     }
 
-    /// The intent of the step is recorded: from now on its messages may be sent.
+    /// Starts the step that `Action::BeginStep` asked for.
     pub fn record_begun(&mut self, number: u32, size: u64, now: Millis) {
         self.step = Some(Step::begin(number, size, now));
         self.phase = Phase::Sending;
         self.unsent = None;
     }
 
-    /// A slice is committed. `left_out` are not sent: they can't be, or they have become uncertain.
+    /// Counts a committed batch. `left_out` counts its messages that were unsendable or became uncertain.
     pub fn record_slice(&mut self, sent: u64, left_out: u64, now: Millis) {
         self.sent += sent;
         self.left_out += left_out;
         let Some(step) = self.step.as_mut().filter(|step| step.end.is_none()) else { return };
         step.sent += sent;
         step.left_out += left_out;
-        if step.rest() == 0 {
+        if step.unsent_count() == 0 {
             let deadline = now + self.policy.step_timeout;
             step.deadline = Some(deadline);
             self.phase = Phase::Settling { deadline, last_observation: now };
         }
     }
 
-    /// The replay is not gone on with: its open step ends so, with so many settled.
+    /// Ends the current step with the given verdict and settled count, because the replay stops early.
     pub fn cut_off(&mut self, settled: u64, end: StepVerdict) {
         if let Some(step) = self.step.as_mut().filter(|step| step.end.is_none()) {
             step.settled = settled.min(step.sent);
@@ -251,9 +267,9 @@ impl Canary {
         self.end_step(end);
     }
 
-    fn note(&mut self, observation: &Observation) {
+    fn update_step(&mut self, observation: &Observation) {
         let returned = observation.returned.saturating_sub(self.returned_before);
-        if let Some(step) = self.step.as_mut().filter(|s| s.end.is_none()) {
+        if let Some(step) = self.step.as_mut().filter(|step| step.end.is_none()) {
             step.settled = observation.standing.settled.min(step.sent);
             step.returned = returned;
             step.group_was_empty |= observation.standing.group_was_empty;
@@ -274,7 +290,7 @@ impl Canary {
         if !observation.dlq_ready {
             return Action::Hold;
         }
-        let number = self.step.as_ref().map_or(1, |s| s.number + 1);
+        let number = self.step.as_ref().map_or(1, |step| step.number + 1);
         let (number, size) = self.unsent.unwrap_or_else(|| (number, self.next_size()));
         Action::BeginStep { number, size: size.min(self.remaining()).max(1) }
     }
@@ -295,7 +311,7 @@ impl Canary {
         if !observation.dlq_ready {
             return Action::Hold;
         }
-        Action::Send { at_most: self.step.as_ref().map_or(0, Step::rest) }
+        Action::Send { at_most: self.step.as_ref().map_or(0, Step::unsent_count) }
     }
 
     fn settling(
@@ -314,13 +330,13 @@ impl Canary {
             return self.close_step(StepVerdict::Settled, observation, request);
         }
         if !observation.dlq_ready || observation.blind {
-            // The time in which a failure could have got lost, or nothing was seen, does not count.
+            // Time in which a failure could have been lost, or nothing was observed, does not count against the deadline.
             let action = if observation.dlq_ready { watch } else { Action::Hold };
-            return self.wait_on(deadline + (now - last_observation).max(0), now, action);
+            return self.keep_waiting(deadline + (now - last_observation).max(0), now, action);
         }
-        // It takes two looks to see that all is done: what is done in time is not to be missed by the first after it.
+        // Confirming settlement takes two polls, so the first poll after the deadline must not time the step out.
         if last_observation < deadline {
-            return self.wait_on(deadline, now, watch);
+            return self.keep_waiting(deadline, now, watch);
         }
         self.timed_out(observation, request, deadline, now)
     }
@@ -328,16 +344,17 @@ impl Canary {
     fn timed_out(&mut self, observation: &Observation, request: Request, deadline: Millis, now: Millis) -> Action {
         let standing = &observation.standing;
         if standing.settled == 0 {
-            return match (&standing.cause, standing.surely_none) {
-                (_, true) => self.finish(Verdict::NoneSettled, Some(StepVerdict::NoneSettled)),
-                (cause, false) => self.finish(Verdict::Unsettled(cause.clone()), Some(StepVerdict::NoneSettled)),
-            };
+            let verdict =
+                if standing.surely_none { Verdict::NoneSettled } else { Verdict::Unsettled(standing.cause.clone()) };
+            return self.finish(verdict, Some(StepVerdict::NoneSettled));
         }
-        let trusted = deadline - self.policy.step_timeout + self.policy.redelivery_time;
-        if now < trusted {
+        let trusted_at = deadline - self.policy.step_timeout + self.policy.redelivery_time;
+        if now < trusted_at {
             let action = if request.suspend { Action::Pause } else { Action::Watch };
             self.phase = Phase::Settling { deadline, last_observation: now };
-            self.step.iter_mut().for_each(|step| step.deadline = Some(trusted));
+            if let Some(step) = &mut self.step {
+                step.deadline = Some(trusted_at);
+            }
             return action;
         }
         if self.remaining() == 0 {
@@ -346,7 +363,7 @@ impl Canary {
         self.close_step(StepVerdict::PartlySettled, observation, request)
     }
 
-    fn wait_on(&mut self, deadline: Millis, now: Millis, action: Action) -> Action {
+    fn keep_waiting(&mut self, deadline: Millis, now: Millis, action: Action) -> Action {
         self.phase = Phase::Settling { deadline, last_observation: now };
         if let Some(step) = &mut self.step {
             step.deadline = Some(deadline);
@@ -361,7 +378,7 @@ impl Canary {
     }
 
     fn end_step(&mut self, end: StepVerdict) {
-        if let Some(step) = self.step.as_mut().filter(|s| s.end.is_none()) {
+        if let Some(step) = self.step.as_mut().filter(|step| step.end.is_none()) {
             step.end = Some(end);
         }
     }
@@ -375,19 +392,14 @@ impl Canary {
     }
 }
 
-/// What an earlier owner of the same replay has done, as the ledger tells it.
+/// The progress of earlier owners of the replay, according to the ledger.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Already {
     pub sent: u64,
-    /// Uncertain, or found not to be sendable on the way.
+    /// The messages that are uncertain or turned out to be unsendable during the replay.
     pub left_out: u64,
     pub returned: u64,
-    /// Number and size of the last step with an intent.
+    /// The number and size of the last step that has an intent.
     pub last_step: Option<(u32, u64)>,
     pub sent_in_last_step: u64,
 }
-
-pub mod consumer_wait;
-pub mod step_size;
-#[cfg(test)]
-mod tests;

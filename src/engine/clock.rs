@@ -1,25 +1,25 @@
-//! Time for pace and deadlines: a clock that is put right on the way is no time that has passed.
+//! The clock for rate limits and deadlines. Adjustments of the system clock do not count as elapsed time.
 
 use crate::runtime::Millis;
 use crate::runtime::boot_time;
 use crate::runtime::now;
 use std::time::Duration;
 
-/// Begins with the time of day, and goes on by the time since boot.
+/// Starts at the wall-clock time and advances with the time since boot.
 #[derive(Clone, Copy, Debug)]
 pub struct Clock {
-    began: Millis,
-    booted: Duration,
+    started_at: Millis,
+    boot_time_at_start: Duration,
 }
 
 impl Clock {
     pub fn start() -> Self {
-        Self { began: now(), booted: boot_time() }
+        Self { started_at: now(), boot_time_at_start: boot_time() }
     }
 
     /// Milliseconds since the epoch.
     pub fn now(&self) -> Millis {
-        let passed = boot_time().saturating_sub(self.booted).as_millis();
-        self.began.saturating_add(Millis::try_from(passed).unwrap_or(Millis::MAX))
+        let elapsed = boot_time().saturating_sub(self.boot_time_at_start).as_millis();
+        self.started_at.saturating_add(Millis::try_from(elapsed).unwrap_or(Millis::MAX))
     }
 }

@@ -1,9 +1,9 @@
-//! How the messages of a run stand, in figures.
+//! The message counts that a run reports.
 
 use super::canary::Step;
 use crate::kafka::offset_set::PartitionSets;
 
-/// Figures for the status.
+/// The settlement counts and steps shown in the status.
 #[derive(Clone, Debug, Default)]
 pub struct Figures {
     pub settled: u64,
@@ -12,12 +12,12 @@ pub struct Figures {
     pub steps: Vec<Step>,
 }
 
-/// What was sent and has neither settled nor come back, by dead letters.
+/// The sent messages that have neither settled nor returned, identified by their dead-letter offsets.
 #[derive(Clone, Debug, Default)]
 pub struct Outstanding {
     pub unsettled: PartitionSets,
     pub expired: PartitionSets,
-    /// Why the group's offsets can't tell whether the unsettled ones were done.
+    /// Why the group's offsets cannot prove that the unsettled messages were processed.
     pub doubt: Option<String>,
     pub group_was_empty: bool,
 }

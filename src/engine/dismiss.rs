@@ -1,5 +1,5 @@
-//! Marking the frozen set as handled: nothing is sent, only the ledger hears of it. Each entry is whole in itself, so
-//! whoever comes after a crash goes on with what is left.
+//! Dismisses the frozen selection: the messages are marked as handled in the ledger, and nothing is sent. Each ledger entry
+//! is self-contained, so after a crash the next owner continues with the remaining messages.
 
 use super::send::dead_letters::{Letters, PendingLetter};
 use super::send::moves::Ids;
@@ -13,24 +13,25 @@ use crate::runtime::now;
 use crate::runtime::plural::agreeing;
 use std::collections::BTreeMap;
 
-/// Letters in one entry.
-const AT_ONCE: usize = 20_000;
+/// The maximum number of dead letters in one ledger entry.
+const MAX_PER_ENTRY: usize = 20_000;
 
-/// A dismissal under way.
+/// A running dismissal.
 pub(super) struct Dismissing {
     pub letters: Letters,
-    /// Of the next entry.
+    /// The number of the next ledger entry.
     pub number: u32,
 }
 
 impl Run {
-    /// Marks the next letters, unless the user wants something else.
+    /// Dismisses the next dead letters, unless the replay is cancelled or suspended.
     pub(super) async fn dismiss_some(&mut self) -> Result<(), RunError> {
         let requests = *self.requests.borrow_and_update();
-        let (done, selected) = (count(&self.account.dismissed), count(&self.account.selected));
+        let done = count(&self.account.dismissed);
+        let selected = count(&self.account.selected);
         if requests.cancel {
             let message = format!(
-                "cancelled: {done} of {selected} marked as handled; the others are untouched. What is marked stays so"
+                "cancelled: {done} of {selected} marked as handled; the others are untouched. Dismissed messages stay dismissed"
             );
             self.end_with(Reason::Cancelled, message);
             return Ok(());
@@ -44,24 +45,25 @@ impl Run {
         self.publish(Reason::Dismissing, format!("{done} of {selected} marked as handled; nothing is sent"));
         let Some(dismissing) = &mut self.dismissing else { return Ok(()) };
         let busy = self.progress.busy("reading the dead letters");
-        while dismissing.letters.read_towards(AT_ONCE).await? {
+        while dismissing.letters.read_towards(MAX_PER_ENTRY).await? {
             self.progress.heard();
         }
-        let due = dismissing.letters.peek(0, AT_ONCE).await?;
+        let pending = dismissing.letters.peek(0, MAX_PER_ENTRY).await?;
         drop(busy);
         if self.requests.has_changed().unwrap_or(true) {
             return Ok(());
         }
-        if due.is_empty() {
+        if pending.is_empty() {
             let message = format!(
-                "{done} <message is|messages are> marked as handled: nothing is sent, and no later preview selects <it|them> unless selection.includeReplayed asks for it"
+                "{done} <message is|messages are> marked as handled: nothing is sent, and later previews skip <it|them> unless selection.includeReplayed is set"
             );
             self.end_with(Reason::Dismissed, agreeing(done, &message));
             return Ok(());
         }
         let number = dismissing.number;
-        let entry = entry(&self.job.start.uid, number, &due, self.job.route.topic_ids());
-        let (marked, letters) = (entry.all_letters(), due.len());
+        let entry = entry(&self.job.start.uid, number, &pending, self.job.route.topic_ids());
+        let marked = entry.all_letters();
+        let letters = pending.len();
         self.record(vec![Entry::Dismissed(entry)]).await?;
         by_partition::add(&mut self.account.dismissed, &marked);
         if let Some(dismissing) = &mut self.dismissing {
@@ -72,26 +74,27 @@ impl Run {
     }
 }
 
-fn entry(uid: &str, number: u32, due: &[PendingLetter], ids: Ids<'_>) -> Dismissed {
-    let (mut by_way, mut gone) = (BTreeMap::new(), PartitionSets::new());
-    for PendingLetter { partition, offset, found } in due {
+fn entry(uid: &str, number: u32, pending: &[PendingLetter], ids: Ids<'_>) -> Dismissed {
+    let mut by_source = BTreeMap::new();
+    let mut gone = PartitionSets::new();
+    for PendingLetter { partition, offset, found } in pending {
         let Ok(found) = found else {
             gone.entry(*partition).or_default().insert(*offset);
             continue;
         };
         let source = found.letter.source.topic_partition();
         let source_id = ids.of_source(&source.topic, *partition, *offset);
-        let one = by_way.entry((*partition, source.clone(), source_id)).or_insert_with(|| Dismissal {
+        let dismissal = by_source.entry((*partition, source.clone(), source_id)).or_insert_with(|| Dismissal {
             letter_partition: *partition,
             letters: OffsetSet::default(),
             source,
             source_id,
             source_offsets: OffsetSet::default(),
         });
-        one.letters.insert(*offset);
-        one.source_offsets.insert(found.letter.source.offset);
+        dismissal.letters.insert(*offset);
+        dismissal.source_offsets.insert(found.letter.source.offset);
     }
-    Dismissed { uid: uid.into(), number, letters: by_way.into_values().collect(), gone, at: now() }
+    Dismissed { uid: uid.into(), number, letters: by_source.into_values().collect(), gone, at: now() }
 }
 
 #[cfg(test)]
@@ -104,7 +107,7 @@ mod tests {
     use crate::scan::selected::Letter;
     use std::sync::Arc;
 
-    fn due(offset: i64, source: Option<(i32, i64)>) -> PendingLetter {
+    fn pending(offset: i64, source: Option<(i32, i64)>) -> PendingLetter {
         let found = source.map(|(partition, at)| {
             let letter = Letter {
                 partition: 0,
@@ -123,14 +126,14 @@ mod tests {
     }
 
     #[test]
-    fn letters_are_marked_with_their_sources_by_partition_and_topic_id() {
+    fn entry_groups_dead_letters_by_source() {
         let topics = BTreeMap::from([("orders".to_string(), TopicId::from_u128(4))]);
-        let all = [due(0, Some((1, 30))), due(1, Some((2, 7))), due(2, Some((1, 9))), due(3, None)];
+        let all = [pending(0, Some((1, 30))), pending(1, Some((2, 7))), pending(2, Some((1, 9))), pending(3, None)];
         let entry = entry("u", 5, &all, Ids { topics: &topics, replaced: &PartitionSets::new() });
         assert_eq!((entry.number, entry.letters.len()), (5, 2));
         let first = &entry.letters[0];
         assert_eq!((&first.source, first.source_id), (&TopicPartition::new("orders", 1), TopicId::from_u128(4)));
         assert_eq!((first.letters.to_ranges(), first.source_offsets.to_ranges()), ("0,2".into(), "9,30".into()));
-        assert_eq!(entry.all_letters()[&0].to_ranges(), "0-3", "what is gone needs no handling any more");
+        assert_eq!(entry.all_letters()[&0].to_ranges(), "0-3", "a deleted dead letter counts as dismissed");
     }
 }

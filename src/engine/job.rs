@@ -1,4 +1,4 @@
-//! What a replay is to do, fixed when it begins.
+//! The inputs of one replay, fixed when it starts.
 
 use super::accounting::Account;
 use super::canary::Policy;
@@ -19,32 +19,32 @@ pub struct Job {
     pub place: Place,
     pub leadership: Leadership,
     pub corrections: Corrections,
-    /// The id of the Kafka cluster.
+    /// The Kafka cluster ID.
     pub cluster: String,
     /// The dead-letter topic's name.
     pub dead_letter_topic: String,
-    /// The share group whose dead letters these are.
+    /// The share group that produced the dead letters.
     pub group: String,
-    /// The group whose progress settles a message; None: nobody is asked.
+    /// The group whose progress settles a message. With `None`, messages are sent without a check.
     pub settler: Option<Settler>,
     pub route: Route,
     pub policy: Policy,
     pub consumer_wait: ConsumerWait,
     pub start: Start,
-    /// What earlier owners have sent, as far as the ledger had it.
+    /// What earlier owners sent, according to the ledger.
     pub known: (Account, SentIndex),
-    /// Whether the ledger knows it: an earlier owner has begun it.
+    /// Whether an earlier owner already recorded the start of this replay in the ledger.
     pub begun: bool,
-    /// Whether the user was told so by an earlier owner, which did not live to see what became of the last messages.
+    /// Whether an earlier owner reported the replay as cancelled and stopped before it learned the outcome of its last batch.
     pub is_cancelled: bool,
-    /// Whether another owner may carry on after an interruption.
+    /// Whether a new owner may resume the replay after an interruption.
     pub resume: bool,
-    /// Whether the user has named the preview's token, and with it this very set of messages.
+    /// Whether the spec has a preview token, which pins the exact set of messages.
     pub quotes_token: bool,
-    /// Whether messages that can't be sent are left out rather than stop it.
+    /// Whether unsendable messages are skipped instead of failing the replay.
     pub skip: bool,
     pub include_replayed: bool,
-    /// What the ledger knew of earlier replays when the selection was looked at.
+    /// The messages that earlier replays had sent when the selection was scanned.
     pub index: Replayed,
 }
 
@@ -53,33 +53,38 @@ impl Job {
         Routing { route: &self.route, limits, most_in_partition: self.policy.most_in_partition }
     }
 
-    /// The group and the dead-letter topic that the messages are from.
+    /// The group and the dead-letter topic that the messages come from.
     pub(super) fn queue(&self) -> (&str, TopicId) {
         (&self.group, self.place.dead_letter_topic)
     }
 
-    /// Every topic that must stay what it is, with its id.
+    /// The expected ID of every topic that must not be recreated during the replay.
     pub(super) fn topics(&self) -> BTreeMap<String, TopicId> {
         let mut topics = self.route.ids.clone();
         topics.insert(self.dead_letter_topic.clone(), self.place.dead_letter_topic);
         topics
     }
 
-    /// Whether a message that fails has to come back as a dead letter. Of another share group than the one that failed
-    /// AllAtOnce does not ask for any.
+    /// Whether the replay relies on failed messages returning as dead letters. `AllAtOnce` does not require that of a share
+    /// group other than the one that produced the dead letters.
     pub(super) fn counts_on_dead_letters(&self) -> bool {
-        let of_own = |settler: &Settler| settler.group == self.group || !self.policy.all_at_once;
-        self.settler.as_ref().is_some_and(|settler| settler.is_share() && of_own(settler))
+        let Some(settler) = &self.settler else { return false };
+        settler.is_share() && (settler.group == self.group || !self.policy.all_at_once)
     }
 
-    /// Why failures may have got lost while nobody looked, if this process has seen to that since.
+    /// Describes a misconfiguration that this process has corrected after `since`. Until the correction, the brokers may have
+    /// dropped dead letters unnoticed.
     pub(super) fn find_corrected(&self, since: Millis) -> Option<String> {
-        let group = self.settler.as_ref().filter(|_| self.counts_on_dead_letters()).map(|settler| &settler.group);
-        let mut of = group.into_iter().chain([&self.dead_letter_topic]);
-        of.find_map(|of| self.corrections.since(&self.cluster, of, since))
+        if self.counts_on_dead_letters()
+            && let Some(settler) = &self.settler
+            && let Some(correction) = self.corrections.since(&self.cluster, &settler.group, since)
+        {
+            return Some(correction);
+        }
+        self.corrections.since(&self.cluster, &self.dead_letter_topic, since)
     }
 
-    /// The topics that messages go to.
+    /// The topics that messages are sent to.
     pub(super) fn targets(&self) -> BTreeSet<String> {
         match &self.route.target {
             Some(target) => BTreeSet::from([target.clone()]),

@@ -1,4 +1,5 @@
-//! How a run tells what is so, also while it waits for Kafka: silence is told within seconds, a pause and a cancel at once.
+//! Publishes the status of a run, even while the run is blocked on Kafka. An unresponsive cluster is reported within seconds,
+//! and a suspend or cancel is acknowledged promptly.
 
 use super::accounting::Account;
 use super::{Requests, Snapshot};
@@ -16,240 +17,275 @@ use std::time::Duration;
 use tokio::sync::watch::{Receiver, Sender};
 use tokio::time::Instant;
 
-/// A user who cancels is answered within this time, whatever Kafka does.
-const PATIENCE: Duration = Duration::from_secs(2);
-/// Kafka may take this long for one thing before it is told as silent.
-const SILENT_AFTER: Duration = Duration::from_secs(3);
-/// And this long for each of two in a row, so that one thing after the other that comes just in time is no way to say nothing.
-const SLOW_AFTER: Duration = Duration::from_secs(2);
-/// While it answers other questions, it is only slow for this long: a cluster's first transaction makes a topic of 50 partitions.
-const SLOW_UNTIL: Duration = Duration::from_secs(8);
-/// A pause is heard by the run itself within this time, if it does not wait for Kafka.
-const HEARD_WITHIN: Duration = Duration::from_millis(600);
-const LOOK: Duration = Duration::from_millis(200);
-/// How long the look for the cause may take.
-const EXPLAIN_WITHIN: Duration = Duration::from_secs(2);
+/// A cancel is acknowledged within this time, even if Kafka does not respond.
+const CANCEL_TIMEOUT: Duration = Duration::from_secs(2);
+/// An operation that gets no response for this long is reported as stalled.
+const STALL_TIMEOUT: Duration = Duration::from_secs(3);
+/// The stall timeout after a slow operation. It is shorter so that a series of barely timely responses is reported too.
+const REPEATED_STALL_TIMEOUT: Duration = Duration::from_secs(2);
+/// While Kafka responds to other requests, a stall counts as slow rather than unreachable for this long. A cluster's first
+/// transaction creates a topic with 50 partitions.
+const UNREACHABLE_AFTER: Duration = Duration::from_secs(8);
+/// The run notices a suspend by itself within this time, unless it is blocked on Kafka.
+const SUSPEND_TIMEOUT: Duration = Duration::from_millis(600);
+const STALL_CHECK_INTERVAL: Duration = Duration::from_millis(200);
+/// The timeout of the request that diagnoses a stall.
+const DIAGNOSIS_TIMEOUT: Duration = Duration::from_secs(2);
+/// The timeout of the request that checks for Write ACLs.
+const ACL_CHECK_TIMEOUT: Duration = Duration::from_millis(600);
 
-/// What a cancel is answered with while Kafka is silent.
-fn cancelled(account: &Account) -> String {
-    match count(&account.in_doubt) {
-        0 => "cancelled: nothing more is sent. Kafka has not answered since, so that status.settled is as it was seen last",
-        _ => {
-            "cancelled; Kafka has not answered yet what became of the messages in status.inDoubt. They are not sent again before it has"
-        }
-    }
-    .into()
+/// The message that acknowledges a cancel while Kafka is not responding.
+fn unconfirmed_cancel_message(account: &Account) -> String {
+    let message = if count(&account.in_doubt) == 0 {
+        "cancelled: nothing more is sent. Kafka has not responded since, so status.settled may be out of date"
+    } else {
+        "cancelled; Kafka has not yet reported the outcome of the messages in status.inDoubt. They are not sent again until it does"
+    };
+    message.into()
 }
 
 pub struct Progress {
     snapshots: Sender<Option<Snapshot>>,
-    /// Whether the user was told `Cancelled` before Kafka answered: then that is the end, whatever is found out later.
-    cancel_told: AtomicBool,
-    /// What the run waits for.
-    waiting: Mutex<Option<Waiting>>,
-    /// Whether the last thing it waited for took long.
+    /// Whether `Cancelled` was reported before Kafka responded. If so, it is the final reason, whatever is learned later.
+    cancel_reported: AtomicBool,
+    /// The operation that the run is blocked on.
+    operation: Mutex<Option<Operation>>,
+    /// Whether the previous operation was slow.
     was_slow: AtomicBool,
-    /// Whether it is told what is wrong with Kafka: that it says nothing either is no news then.
-    is_explained: AtomicBool,
+    /// Whether a Kafka error is being reported, which makes a stall report redundant.
+    error_reported: AtomicBool,
 }
 
 #[derive(Clone, Debug)]
-struct Waiting {
-    what: String,
+struct Operation {
+    description: String,
     since: Instant,
-    /// When Kafka has answered some of it.
-    heard: Instant,
-    /// The same for the user.
-    time: Timestamp,
-    /// After which Kafka counts as silent.
-    patience: Duration,
+    /// When Kafka last responded during the operation.
+    last_response: Instant,
+    /// `last_response` as wall-clock time, for messages.
+    last_response_time: Timestamp,
+    stall_timeout: Duration,
 }
 
-/// Ends the waiting when dropped.
+/// Marks the operation as finished when dropped.
 pub struct Busy(Arc<Progress>);
 
 impl Drop for Busy {
     fn drop(&mut self) {
-        let waited = self.0.lock().take().is_some_and(|waiting| waiting.heard.elapsed() >= SLOW_AFTER);
-        self.0.was_slow.store(waited, Ordering::Relaxed);
+        let operation = self.0.lock().take();
+        let was_slow = operation.is_some_and(|operation| operation.last_response.elapsed() >= REPEATED_STALL_TIMEOUT);
+        self.0.was_slow.store(was_slow, Ordering::Relaxed);
     }
 }
 
 impl Progress {
-    /// `cancel_told`: by an earlier owner.
-    pub fn new(snapshots: Sender<Option<Snapshot>>, cancel_told: bool) -> Arc<Self> {
+    /// `cancel_reported` is true if an earlier owner already reported the replay as cancelled.
+    pub fn new(snapshots: Sender<Option<Snapshot>>, cancel_reported: bool) -> Arc<Self> {
         Arc::new(Self {
             snapshots,
-            cancel_told: AtomicBool::new(cancel_told),
-            waiting: Mutex::default(),
+            cancel_reported: AtomicBool::new(cancel_reported),
+            operation: Mutex::default(),
             was_slow: AtomicBool::new(false),
-            is_explained: AtomicBool::new(false),
+            error_reported: AtomicBool::new(false),
         })
     }
 
     pub fn has_told_cancel(&self) -> bool {
-        self.cancel_told.load(Ordering::Relaxed)
+        self.cancel_reported.load(Ordering::Relaxed)
     }
 
-    /// From now on, and until what is given is dropped, the run waits for Kafka. `what` follows "while".
-    pub fn busy(self: &Arc<Self>, what: impl Into<String>) -> Busy {
-        let patience = if self.was_slow.load(Ordering::Relaxed) { SLOW_AFTER } else { SILENT_AFTER };
-        let (since, time) = (Instant::now(), Timestamp::now());
-        *self.lock() = Some(Waiting { what: what.into(), since, heard: since, time, patience });
+    /// Marks the run as blocked on Kafka until the guard is dropped. In messages, `description` follows the word "while".
+    pub fn busy(self: &Arc<Self>, description: impl Into<String>) -> Busy {
+        let stall_timeout = if self.was_slow.load(Ordering::Relaxed) { REPEATED_STALL_TIMEOUT } else { STALL_TIMEOUT };
+        let since = Instant::now();
+        *self.lock() = Some(Operation {
+            description: description.into(),
+            since,
+            last_response: since,
+            last_response_time: Timestamp::now(),
+            stall_timeout,
+        });
         Busy(self.clone())
     }
 
-    /// Kafka has answered a part of what takes its time.
+    /// Restarts the stall timer, because Kafka has responded to part of a long operation.
     pub fn heard(&self) {
-        if let Some(waiting) = self.lock().as_mut() {
-            (waiting.heard, waiting.time) = (Instant::now(), Timestamp::now());
+        if let Some(operation) = self.lock().as_mut() {
+            operation.last_response = Instant::now();
+            operation.last_response_time = Timestamp::now();
         }
     }
 
     pub fn publish(&self, mut snapshot: Snapshot) {
         if self.has_told_cancel() && !snapshot.reason.is_final() {
-            (snapshot.reason, snapshot.message) = (Reason::Cancelled, cancelled(&snapshot.account));
+            snapshot.reason = Reason::Cancelled;
+            snapshot.message = unconfirmed_cancel_message(&snapshot.account);
             snapshot.is_unconfirmed = true;
         }
-        self.is_explained.store(false, Ordering::Relaxed);
+        self.error_reported.store(false, Ordering::Relaxed);
         self.snapshots.send_replace(Some(snapshot));
     }
 
-    /// What is wrong with Kafka was published. It is tried again and again, and told once.
+    /// Notes that a Kafka error was published, so that stalls during the retries do not replace it.
     pub fn has_explained(&self) {
-        self.is_explained.store(true, Ordering::Relaxed);
+        self.error_reported.store(true, Ordering::Relaxed);
     }
 
-    fn lock(&self) -> MutexGuard<'_, Option<Waiting>> {
-        self.waiting.lock()
+    fn lock(&self) -> MutexGuard<'_, Option<Operation>> {
+        self.operation.lock()
     }
 
-    /// Says something else of what is so; the figures stay. An end stays too.
-    fn say(&self, reason: Reason, message: String) {
-        let same = |told: &Snapshot| told.reason.is_final() || (told.reason, &told.message) == (reason, &message);
-        self.snapshots.send_if_modified(|told| match told.as_mut().filter(|told| !same(told)) {
-            Some(told) => {
-                (told.reason, told.message, told.is_unconfirmed) = (reason, message.clone(), reason.is_final());
-                true
+    /// Replaces the published reason and message but keeps the counts. A final status is never replaced.
+    fn override_status(&self, reason: Reason, message: String) {
+        self.snapshots.send_if_modified(|snapshot| {
+            let Some(snapshot) = snapshot else { return false };
+            if snapshot.reason.is_final() || (snapshot.reason == reason && snapshot.message == message) {
+                return false;
             }
-            None => false,
+            snapshot.reason = reason;
+            snapshot.message = message;
+            snapshot.is_unconfirmed = reason.is_final();
+            true
         });
     }
 
-    fn told(&self) -> Option<Reason> {
-        self.snapshots.borrow().as_ref().map(|told| told.reason)
+    fn reported_reason(&self) -> Option<Reason> {
+        self.snapshots.borrow().as_ref().map(|snapshot| snapshot.reason)
     }
 
-    /// Whether the run has waited so long, for whatever it is.
-    fn waits(&self, at_least: Duration) -> bool {
-        self.lock().as_ref().is_some_and(|waiting| waiting.since.elapsed() >= at_least)
+    fn is_blocked_for(&self, at_least: Duration) -> bool {
+        self.lock().as_ref().is_some_and(|operation| operation.since.elapsed() >= at_least)
     }
 
-    /// What Kafka takes too long for, where that is not told yet.
-    fn unanswered(&self) -> Option<Waiting> {
-        if self.is_explained.load(Ordering::Relaxed) {
+    /// The current operation, if it has stalled and no Kafka error is being reported.
+    fn unreported_stall(&self) -> Option<Operation> {
+        if self.error_reported.load(Ordering::Relaxed) {
             return None;
         }
-        self.lock().clone().filter(|waiting| waiting.heard.elapsed() >= waiting.patience)
+        self.lock().clone().filter(|operation| operation.last_response.elapsed() >= operation.stall_timeout)
     }
 }
 
-/// Beside the run, which may be waiting for Kafka: a user who cancels is answered all the same.
+/// Runs alongside the replay and acknowledges a cancel even if the replay is blocked on Kafka.
 pub async fn answer_cancel(mut requests: Receiver<Requests>, progress: &Progress) -> Infallible {
     if requests.wait_for(|requests| requests.cancel).await.is_ok() {
-        tokio::time::sleep(PATIENCE).await;
-        progress.cancel_told.store(true, Ordering::Relaxed);
-        let message = progress.snapshots.borrow().as_ref().map(|told| cancelled(&told.account));
-        message.into_iter().for_each(|message| progress.say(Reason::Cancelled, message));
+        tokio::time::sleep(CANCEL_TIMEOUT).await;
+        progress.cancel_reported.store(true, Ordering::Relaxed);
+        let message =
+            progress.snapshots.borrow().as_ref().map(|snapshot| unconfirmed_cancel_message(&snapshot.account));
+        if let Some(message) = message {
+            progress.override_status(Reason::Cancelled, message);
+        }
     }
     std::future::pending().await
 }
 
-/// Beside the run: tells when Kafka is silent, and a pause also then.
+/// Runs alongside the replay. While the replay is blocked on Kafka, this reports the stall and acknowledges a suspend.
 pub async fn tell_silence(
     requests: Receiver<Requests>,
     progress: &Progress,
     mut place: Place,
     topics: &BTreeSet<String>,
 ) -> Infallible {
-    let mut ticks = tokio::time::interval(LOOK);
+    let mut ticks = tokio::time::interval(STALL_CHECK_INTERVAL);
     loop {
         ticks.tick().await;
         let suspend = requests.borrow().suspend;
-        if let Some(waiting) = progress.unanswered() {
+        if let Some(operation) = progress.unreported_stall() {
             place.renew();
-            let cause = if place.throttled().is_some() { None } else { explain(&place.admin, topics).await };
-            // It may have answered in the meantime.
-            if progress.unanswered().is_some() {
+            let cause = if place.throttled().is_some() { None } else { diagnose(&place.admin, topics).await };
+            // Kafka may have responded during the diagnosis.
+            if progress.unreported_stall().is_some() {
                 let suspend = requests.borrow().suspend;
-                let (reason, message) = match place.throttled() {
-                    Some(why) => {
-                        progress.heard();
-                        held_up(&waiting, suspend, progress.told(), why)
-                    }
-                    None if cause.is_none()
-                        && waiting.heard.elapsed() < SLOW_UNTIL
-                        && progress.told() != Some(Reason::KafkaUnreachable) =>
-                    {
-                        held_up(&waiting, suspend, progress.told(), "Kafka is slow")
-                    }
-                    None => silence(&waiting, suspend, cause),
+                let (reason, message) = if let Some(quota) = place.throttled() {
+                    progress.heard();
+                    delayed_status(&operation, suspend, progress.reported_reason(), quota)
+                } else if cause.is_none()
+                    && operation.last_response.elapsed() < UNREACHABLE_AFTER
+                    && progress.reported_reason() != Some(Reason::KafkaUnreachable)
+                {
+                    delayed_status(&operation, suspend, progress.reported_reason(), "Kafka is slow")
+                } else {
+                    unreachable_status(&operation, suspend, cause)
                 };
-                progress.say(reason, message);
+                progress.override_status(reason, message);
             }
-        } else if suspend && progress.told() != Some(Reason::Suspended) && progress.waits(HEARD_WITHIN) {
-            progress.say(Reason::Suspended, SUSPENDED.into());
+        } else if suspend
+            && progress.reported_reason() != Some(Reason::Suspended)
+            && progress.is_blocked_for(SUSPEND_TIMEOUT)
+        {
+            progress.override_status(Reason::Suspended, SUSPENDED.into());
         }
     }
 }
 
-/// A broker that is slow, or holds back its answers for a quota, is not unreachable.
-fn held_up(waiting: &Waiting, suspend: bool, told: Option<Reason>, why: &str) -> (Reason, String) {
-    let at_work = told.filter(|told| !matches!(told, Reason::KafkaUnreachable | Reason::Suspended));
-    match suspend {
-        true => (Reason::Suspended, format!("{SUSPENDED}; {why}")),
-        false => (at_work.unwrap_or(Reason::Sending), format!("{}: {why}", waiting.what)),
+/// The status while a broker is slow or is delaying responses to enforce a quota. Neither makes it unreachable.
+fn delayed_status(operation: &Operation, suspend: bool, reported: Option<Reason>, cause: &str) -> (Reason, String) {
+    if suspend {
+        return (Reason::Suspended, format!("{SUSPENDED}; {cause}"));
     }
+    let reason = match reported {
+        None | Some(Reason::KafkaUnreachable | Reason::Suspended) => Reason::Sending,
+        Some(reason) => reason,
+    };
+    (reason, format!("{}: {cause}", operation.description))
 }
 
-fn silence(waiting: &Waiting, suspend: bool, cause: Option<String>) -> (Reason, String) {
-    let since = Timestamp::from_second(waiting.time.as_second()).unwrap_or(waiting.time);
+fn unreachable_status(operation: &Operation, suspend: bool, cause: Option<String>) -> (Reason, String) {
+    let time = operation.last_response_time;
+    let since = Timestamp::from_second(time.as_second()).unwrap_or(time);
     let cause = cause.map(|cause| format!(": {cause}")).unwrap_or_default();
-    let silent = format!("Kafka has not answered since {since} while {}{cause}", waiting.what);
-    match suspend {
-        true => (Reason::Suspended, format!("{SUSPENDED}. {silent}")),
-        false => (
-            Reason::KafkaUnreachable,
-            format!("{silent}. Nothing more is sent before it does; it is tried again by itself"),
-        ),
+    let stall = format!("Kafka has not responded since {since} while {}{cause}", operation.description);
+    if suspend {
+        return (Reason::Suspended, format!("{SUSPENDED}. {stall}"));
+    }
+    (
+        Reason::KafkaUnreachable,
+        format!("{stall}. Nothing more is sent until it responds; the replay retries automatically"),
+    )
+}
+
+pub const SUSPENDED: &str = "suspended: nothing is sent; messages already sent are still watched";
+
+impl Place {
+    /// Names the Kafka quota that is throttling the replay, if any. Only the request quota throttles every kind of request.
+    pub fn throttled(&self) -> Option<&'static str> {
+        let throttles = &self.settings.heard.throttles;
+        if throttles.asking.is_recent() || self.admin.is_throttled() {
+            Some("throttled by a Kafka request quota (request_percentage)")
+        } else if throttles.writing.is_recent() {
+            Some("throttled by a Kafka produce quota (producer_byte_rate)")
+        } else if throttles.reading.is_recent() {
+            Some("throttled by a Kafka fetch quota (consumer_byte_rate)")
+        } else {
+            None
+        }
     }
 }
 
-pub const SUSPENDED: &str = "suspended: nothing is sent, what was sent is watched";
-
-/// Those of the topics that may not be written to, where Kafka answers: what a transaction fails with does not say so.
+/// Lists the topics that lack a Write ACL, if Kafka responds. The error of a failed transaction does not reveal them.
 pub async fn find_unwritable(admin: &Admin, topics: BTreeSet<String>) -> Option<String> {
-    let found = admin.with_timeout(HEARD_WITHIN).topics(&topics).await.ok()?;
+    let lookups = admin.with_timeout(ACL_CHECK_TIMEOUT).topics(&topics).await.ok()?;
     let unwritable =
-        found.into_iter().filter(|(_, lookup)| lookup.found().is_some_and(|topic| !topic.operations.write));
+        lookups.into_iter().filter(|(_, lookup)| lookup.found().is_some_and(|topic| !topic.operations.write));
     let names: Vec<String> = unwritable.map(|(name, _)| name).collect();
     (!names.is_empty()).then(|| names.join(", "))
 }
 
-/// Which partitions have no leader, or why nothing can be asked.
-async fn explain(admin: &Admin, topics: &BTreeSet<String>) -> Option<String> {
-    let found = match admin.with_timeout(EXPLAIN_WITHIN).topics(topics).await {
-        Ok(found) => found,
+/// Looks for the cause of a stall: a failing metadata request, or partitions without a leader.
+async fn diagnose(admin: &Admin, topics: &BTreeSet<String>) -> Option<String> {
+    let lookups = match admin.with_timeout(DIAGNOSIS_TIMEOUT).topics(topics).await {
+        Ok(lookups) => lookups,
         Err(error) => return Some(error.to_string()),
     };
-    let found = found.into_values().filter_map(|lookup| match lookup {
+    let existing = lookups.into_values().filter_map(|lookup| match lookup {
         TopicLookup::Found(topic) => Some(topic),
         _ => None,
     });
-    let leaderless: Vec<String> = found
+    let leaderless: Vec<String> = existing
         .flat_map(|topic| {
-            let without = topic.partitions.into_iter().filter(|partition| partition.leader.is_none());
-            without.map(move |partition| format!("{}-{}", topic.name, partition.id))
+            let partitions = topic.partitions.into_iter().filter(|partition| partition.leader.is_none());
+            partitions.map(move |partition| format!("{}-{}", topic.name, partition.id))
         })
         .take(10)
         .collect();

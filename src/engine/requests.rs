@@ -1,27 +1,27 @@
-//! What a user and the ShareGroupDLQ ask of a running replay, from their objects. Pure.
+//! Derives the live controls of a running replay from its DLQReplay and ShareGroupDLQ. No I/O.
 
 use crate::api::{DLQReplaySpec, DlqReason, Kafka, ShareGroupDLQ, conditions};
 
-/// How the ShareGroupDLQ stands, as far as a replay of it cares.
+/// The state of the ShareGroupDLQ, as far as it affects a replay.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum DlqState {
     #[default]
     Ready,
-    /// Not known at the moment; nothing suggests that failures get lost.
+    /// The ShareGroupDLQ is not ready, but nothing suggests that dead letters are being lost.
     Unknown,
-    /// A failure would get lost now.
+    /// A message that fails now would not become a dead letter.
     Losing,
     Gone,
 }
 
-/// What the user and the cluster ask for at this moment.
+/// The inputs that can change while a replay runs.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Requests {
     pub suspend: bool,
     pub cancel: bool,
     pub per_second: u64,
     pub dlq: DlqState,
-    /// The operator stops: finish the slice, hand over.
+    /// The operator is shutting down, so the replay finishes its batch and hands over.
     pub release: bool,
 }
 
@@ -35,25 +35,25 @@ pub fn of(spec: &DLQReplaySpec, dlq: DlqState) -> Requests {
     }
 }
 
-/// The id of the Kafka cluster, and the way to it that the ShareGroupDLQ was seen to lead there.
+/// The Kafka cluster ID and the `spec.kafka` that was verified to reach it. `None` until the current spec has been verified.
 pub fn way(dlq: &ShareGroupDLQ) -> Option<(&str, &Kafka)> {
     let supported = conditions::find(dlq.conditions(), conditions::SUPPORTED)?;
-    let is_seen = supported.status == "True" && supported.observed_generation == dlq.metadata.generation;
+    let is_verified = supported.status == "True" && supported.observed_generation == dlq.metadata.generation;
     let cluster = dlq.status.as_ref()?.broker.as_ref()?.cluster_id.as_deref()?;
-    is_seen.then_some((cluster, &dlq.spec.kafka))
+    is_verified.then_some((cluster, &dlq.spec.kafka))
 }
 
-/// How the ShareGroupDLQ stands. None: there is none any more.
+/// Classifies the ShareGroupDLQ. `None` means that it was deleted.
 pub fn state(dlq: Option<&ShareGroupDLQ>) -> DlqState {
     let Some(dlq) = dlq else { return DlqState::Gone };
     let conditions = dlq.conditions();
-    let losing = |type_: &&str| {
-        let found = conditions::find(conditions, type_).filter(|condition| condition.status == "False");
-        found.is_some_and(|condition| DlqReason::LOSING.iter().any(|reason| reason.to_string() == condition.reason))
+    let is_losing = |type_: &&str| {
+        let failed = conditions::find(conditions, type_).filter(|condition| condition.status == "False");
+        failed.is_some_and(|condition| DlqReason::LOSING.iter().any(|reason| reason.to_string() == condition.reason))
     };
     if conditions::is_true(conditions, conditions::READY) {
         DlqState::Ready
-    } else if [conditions::SUPPORTED, conditions::TOPIC_READY].iter().any(losing) {
+    } else if [conditions::SUPPORTED, conditions::TOPIC_READY].iter().any(is_losing) {
         DlqState::Losing
     } else {
         DlqState::Unknown
@@ -85,7 +85,7 @@ mod tests {
     }
 
     #[test]
-    fn only_what_loses_dead_letters_spoils_a_running_step() {
+    fn only_dropped_dead_letters_count_as_losing() {
         let rows = [
             ("True", "Exists", DlqState::Ready),
             ("False", "TopicMissing", DlqState::Losing),

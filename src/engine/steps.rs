@@ -1,11 +1,11 @@
-//! The steps of a running replay: what is kept of them, and the look at how their messages stand.
+//! The state of a replay that is sending: its canary steps, the messages it watches, and the next batch.
 
 mod resume;
 mod turn;
 
-pub(super) use self::resume::{find_dropped, next_slice, tails_of};
+pub(super) use self::resume::{find_dropped, tails_of};
 
-use super::accounting::{Account, targets};
+use super::accounting::{Account, next_slice, targets};
 use super::canary::consumer_wait::ConsumerWait;
 use super::canary::{Canary, Observation, Phase, Step};
 use super::clock::Clock;
@@ -28,83 +28,94 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 use tokio::time::Instant;
 
-/// How often what was sent is looked at.
+/// How often the progress of sent messages is polled.
 pub(super) const LOOK: Duration = Duration::from_millis(250);
-/// As long for each partition that is looked at, if that is more: each costs the group's coordinator one read of its state, of
-/// which it does some thousand in a second.
-const LOOK_AT_PARTITION: Duration = Duration::from_millis(10);
-/// A look that took longer than this says nothing of the time before: it does not count against the step's deadline.
-const SLOW: Duration = Duration::from_secs(5);
-/// Steps told in the status.
+/// The poll interval grows by this much per watched partition. Each partition costs the group coordinator one state read,
+/// and it handles only a few thousand per second.
+const POLL_INTERVAL_PER_PARTITION: Duration = Duration::from_millis(10);
+/// A poll that takes longer than this observed nothing in the meantime, so it does not count against the step's deadline.
+const SLOW_POLL: Duration = Duration::from_secs(5);
+/// The maximum number of finished steps listed in the status.
 const STEPS: usize = 20;
 
-/// What the ledger has of how the messages stand.
+/// How much of the settlement state has been written to the ledger.
 #[derive(Debug, Default)]
 pub(super) struct Recorded {
-    /// Of the slices below this number, that they are settled.
-    settled: u32,
-    disturbed: bool,
+    /// The ledger lists the batches below this number as settled.
+    pub settled: u32,
+    /// The ledger says that the group's offsets were invalidated.
+    pub disturbed: bool,
 }
 
-/// A replay whose selection is frozen.
+/// A replay whose selection is frozen and whose messages are being sent.
 pub(super) struct ActiveSteps {
     pub canary: Canary,
-    /// The canary's, and the pace's.
+    /// Times the canary's deadlines and the rate limit.
     pub clock: Clock,
-    /// Messages of the open step.
+    /// The unsettled messages of the current step.
     pub watched: Watched,
-    /// Messages of earlier steps that are not settled yet.
-    earlier: Watched,
-    standing: Standing,
-    earlier_standing: Standing,
-    /// The last look.
+    /// The unsettled messages of earlier steps.
+    pub earlier: Watched,
+    pub standing: Standing,
+    pub earlier_standing: Standing,
+    /// The offsets from the previous poll.
     pub before: Sample,
     pub tails: Tails,
     pub builder: SliceBuilder,
-    /// Below these offsets of the targets there is nothing that is still to be sent.
+    /// For each target partition, a lower bound on the offset of any message that is still to be sent.
     pub ends: BTreeMap<TopicPartition, i64>,
-    /// Messages whose intent is recorded and which are not dealt with yet.
+    /// How many messages are covered by the recorded intent and not yet sent or skipped.
     pub intended: u64,
+    /// The ledger number of the next batch.
     pub slices: u32,
-    /// What the next owner need not look at again.
+    /// The settled batches, which the next owner does not have to check again.
     pub settled: Option<Settled>,
-    /// What of that the ledger has.
     pub told: Recorded,
-    /// So many messages are to be sent one by one: a broker has refused one of them.
+    /// How many messages to send one per batch, to find the one that a broker rejected.
     pub careful: u64,
-    /// One of these was refused, and nothing more is to be sent: what the targets take now may tell which.
+    /// A broker rejected one of these messages, so sending must stop. The targets' current limits may identify which one.
     pub suspects: Vec<Unsendable>,
     pub pacer: Pacer,
     steps: Vec<Step>,
-    dropping: DropCheck,
-    consumer_wait: ConsumerWait,
-    /// Kafka could not be looked at for some time, which does not count against the step's deadline.
-    blind: bool,
-    /// The last look took long.
-    was_slow: bool,
-    /// The last look, and when it was.
-    seen: Option<(Observation, Instant)>,
+    pub dropping: DropCheck,
+    pub consumer_wait: ConsumerWait,
+    /// Kafka could not be polled for a while, and that time does not count against the step's deadline.
+    pub blind: bool,
+    /// The previous poll was slow.
+    pub was_slow: bool,
+    /// The result and time of the previous poll.
+    pub seen: Option<(Observation, Instant)>,
 }
 
 impl ActiveSteps {
     pub async fn begin(job: &Job) -> Result<Self, RunError> {
-        let base = sample(job, &BTreeSet::new()).await?;
+        let baseline = sample(job, &BTreeSet::new()).await?;
         let tails = match &job.settler {
             Some(settler) => {
-                let own = (settler.group == job.group).then(|| job.dead_letter_topic.clone());
-                let named = Some(base.group.dead_letter_topic.clone()).filter(|topic| !topic.is_empty());
-                let topics = own.into_iter().chain(named).collect();
+                let mut topics = BTreeSet::new();
+                if settler.group == job.group {
+                    topics.insert(job.dead_letter_topic.clone());
+                }
+                if !baseline.group.dead_letter_topic.is_empty() {
+                    topics.insert(baseline.group.dead_letter_topic.clone());
+                }
                 Tails::start(&job.place.admin, &settler.group, &topics).await?
             }
             None => Tails::from(&job.group, Vec::new()),
         };
-        let wanted = Account::new(job.start.selected.clone(), job.start.skipped.clone()).remaining();
-        let canary = Canary::new(job.policy, count(&wanted), job.settler.is_some());
-        Self::with(job, canary, base, tails, wanted)
+        let remaining = Account::new(job.start.selected.clone(), job.start.skipped.clone()).remaining();
+        let canary = Canary::new(job.policy, count(&remaining), job.settler.is_some());
+        Self::with(job, canary, baseline, tails, remaining)
     }
 
-    fn with(job: &Job, canary: Canary, before: Sample, tails: Tails, wanted: PartitionSets) -> Result<Self, RunError> {
-        let builder = SliceBuilder::new(&job.place.settings, Letters::of(job, wanted));
+    fn with(
+        job: &Job,
+        canary: Canary,
+        before: Sample,
+        tails: Tails,
+        remaining: PartitionSets,
+    ) -> Result<Self, RunError> {
+        let builder = SliceBuilder::new(&job.place.settings, Letters::of(job, remaining));
         Ok(Self {
             canary,
             clock: Clock::start(),
@@ -132,23 +143,25 @@ impl ActiveSteps {
         })
     }
 
-    /// Takes up the thread after the producer failed, where nobody else was the owner meanwhile: `sent` is what turned out
-    /// to be committed all the same, and `left_out` how many messages became uncertain or were skipped.
+    /// Continues after a producer failure during which no other process owned the topic. `sent` holds the moves that committed
+    /// despite the failure, and `left_out` counts the messages that became uncertain or were skipped.
     pub fn rejoin(&mut self, job: &Job, account: &Account, history: &ReplayHistory, sent: &[&Move], left_out: u64) {
-        targets(sent.iter().copied()).for_each(|(partition, offsets)| self.watched.add(partition, offsets));
-        let count = sent.iter().map(|one| one.letters.len()).sum();
+        for (partition, offsets) in targets(sent.iter().copied()) {
+            self.watched.add(partition, offsets);
+        }
+        let count = sent.iter().map(|moved| moved.letters.len()).sum();
         self.canary.record_slice(count, left_out, self.clock.now());
-        (self.intended, self.told) = (0, Recorded::default());
+        self.intended = 0;
+        self.told = Recorded::default();
         self.pacer.send_fewer();
         self.slices = next_slice(history).max(self.slices + 1);
         self.builder.restart(&job.place.settings, Letters::of(job, account.remaining()));
         self.seen = None;
     }
 
-    /// How long to wait for the next look.
     pub fn pause(&self) -> Duration {
         let partitions = self.watched.partitions().chain(self.earlier.partitions()).count();
-        LOOK.max(LOOK_AT_PARTITION * u32::try_from(partitions).unwrap_or(u32::MAX))
+        LOOK.max(POLL_INTERVAL_PER_PARTITION * u32::try_from(partitions).unwrap_or(u32::MAX))
     }
 
     pub fn look_anew(&mut self) {
@@ -159,7 +172,7 @@ impl ActiveSteps {
         self.blind = true;
     }
 
-    /// The replay ends here without an answer for its open step, if there is one.
+    /// Closes the current step, if any, because the replay ends before the canary has a verdict for it.
     pub fn end_open_step(&mut self, end: StepVerdict) {
         self.canary.cut_off(self.standing.settled, end);
         self.file_ended_step();
@@ -170,18 +183,21 @@ impl ActiveSteps {
     }
 
     pub fn figures(&self) -> Figures {
-        let (now, earlier) = (&self.standing, &self.earlier_standing);
-        let (settled, expired) = (self.settled(), now.expired + earlier.expired);
+        let settled = self.settled();
+        let expired = self.standing.expired + self.earlier_standing.expired;
         Figures { settled, expired, step: self.canary.step().cloned(), steps: self.steps.clone() }
     }
 
-    /// None where the ledger has told of messages that these steps have not seen.
+    /// Returns `None` if the ledger lists sent messages that these steps never watched.
     pub fn outstanding(&self, account: &Account, index: &SentIndex) -> Option<Outstanding> {
         let mut all = self.earlier.clone();
         all.absorb(self.watched.clone());
         let causes = [&self.standing.cause, &self.earlier_standing.cause];
         let doubt = all.disturbance().or(causes.into_iter().find(|cause| cause.is_doubt()));
-        (self.canary.sent() == count(&account.sent)).then(|| Outstanding {
+        if self.canary.sent() != count(&account.sent) {
+            return None;
+        }
+        Some(Outstanding {
             unsettled: index.letters_at(all.open()),
             expired: index.letters_at(all.expired()),
             doubt: doubt.map(Cause::to_string),
@@ -189,20 +205,18 @@ impl ActiveSteps {
         })
     }
 
-    /// The last look while it is fresh enough for sending on, else a new one.
-    async fn see(&mut self, look: StepContext<'_>) -> Result<Observation, RunError> {
-        let sending = matches!(self.canary.phase(), Phase::Sending);
-        let fresh = self.seen.as_ref().filter(|(_, at)| sending && at.elapsed() < self.pause());
-        let observation = match fresh {
-            Some((observation, _)) => {
-                Observation { dlq_ready: self.is_dlq_ready(look.requests), blind: false, ..observation.clone() }
-            }
-            None => self.look(look).await?,
-        };
-        Ok(observation)
+    /// Polls Kafka, unless the step is still sending and the previous observation is recent enough to reuse.
+    pub async fn see(&mut self, context: StepContext<'_>) -> Result<Observation, RunError> {
+        if matches!(self.canary.phase(), Phase::Sending)
+            && let Some((cached, polled_at)) = &self.seen
+            && polled_at.elapsed() < self.pause()
+        {
+            return Ok(Observation { dlq_ready: self.is_dlq_ready(context.requests), blind: false, ..cached.clone() });
+        }
+        self.look(context).await
     }
 
-    /// Where nothing is open: what retention has taken of the dead letters since the last look is not missed.
+    /// While no message is unsettled, dead letters that retention deleted since the last poll cannot be missed returns.
     pub async fn skip_what_is_gone(&mut self, job: &Job) -> Result<(), RunError> {
         if self.watched.is_empty() && self.earlier.is_empty() {
             self.tails.go_on_at_what_is_left(&job.place.admin).await?;
@@ -210,11 +224,11 @@ impl ActiveSteps {
         Ok(())
     }
 
-    /// Everything that is so now. First the offsets, then the dead-letter topics: a record leaves the lag only once its
-    /// dead letter is written.
-    pub async fn look(&mut self, look: StepContext<'_>) -> Result<Observation, RunError> {
-        let StepContext { job, account, index, requests } = look;
-        let began = Instant::now();
+    /// Reads the group's offsets first and the dead-letter topics second. A failed record leaves the lag only after its dead
+    /// letter is written, so in this order a failure is never mistaken for a settled message.
+    pub async fn look(&mut self, context: StepContext<'_>) -> Result<Observation, RunError> {
+        let StepContext { job, account, index, requests } = context;
+        let started = Instant::now();
         let partitions: BTreeSet<_> = self.watched.partitions().chain(self.earlier.partitions()).cloned().collect();
         if let Some(cause) = self.dropping.look(job, requests.dlq, &self.before).await? {
             self.watched.disturb(cause.clone());
@@ -226,8 +240,8 @@ impl ActiveSteps {
             check_sample(job, &sample)?;
             self.tails.follow(&job.place.admin, &sample.group.dead_letter_topic).await?;
             let returned = self.tails.read(&job.place.admin, &job.place.settings, index, job.queue()).await?;
-            // The group is done with these as well, but they are not what is meant by settled.
-            for source in returned.iter().map(|one| &one.now.source) {
+            // The group's offsets pass returned messages too, but those must not count as settled.
+            for source in returned.iter().map(|message| &message.now.source) {
                 self.watched.forget(source);
                 self.earlier.forget(source);
             }
@@ -238,21 +252,21 @@ impl ActiveSteps {
             self.note_settled(account);
         }
         self.consumer_wait.note(self.lacks_consumer(), self.clock.now());
-        let is_slow = began.elapsed() > SLOW;
-        // Two in a row: they take no less here, and the deadline has to come some time.
-        let was_away = !std::mem::replace(&mut self.was_slow, is_slow) && is_slow;
+        let is_slow = started.elapsed() > SLOW_POLL;
+        // Only the first slow poll extends the deadline; otherwise a slow cluster would never time out.
+        let extends_deadline = !std::mem::replace(&mut self.was_slow, is_slow) && is_slow;
         let observation = Observation {
             returned: account.returned(),
             standing: self.standing.clone(),
             earlier: self.earlier_standing.clone(),
             dlq_ready: self.is_dlq_ready(requests),
-            blind: std::mem::take(&mut self.blind) || was_away || self.consumer_wait.is_waiting(),
+            blind: std::mem::take(&mut self.blind) || extends_deadline || self.consumer_wait.is_waiting(),
         };
         self.seen = Some((observation.clone(), Instant::now()));
         Ok(observation)
     }
 
-    /// Whether all of the step is sent, and only a consumer is missing for it to settle.
+    /// Whether the step is fully sent and only needs a consumer in order to settle.
     fn lacks_consumer(&self) -> bool {
         let is_sent = matches!(self.canary.phase(), Phase::Settling { .. });
         is_sent && self.before.group.empty && !self.standing.cause.is_doubt()
@@ -262,22 +276,27 @@ impl ActiveSteps {
         requests.dlq == DlqState::Ready && self.dropping.loss().is_none()
     }
 
+    /// Why the group's offsets no longer prove anything, and the latest step that this affects.
     fn disturbance(&self) -> Option<Disturbed> {
         let step = self.canary.step()?;
-        let before = if step.end.is_some() { step.number } else { step.number.saturating_sub(1) };
-        let of = |watched: &Watched, step| Some(Disturbed { step, cause: watched.disturbance()?.to_string() });
-        of(&self.watched, step.number).or_else(|| of(&self.earlier, before))
+        if let Some(cause) = self.watched.disturbance() {
+            return Some(Disturbed { step: step.number, cause: cause.to_string() });
+        }
+        let cause = self.earlier.disturbance()?;
+        let last_finished = if step.end.is_some() { step.number } else { step.number.saturating_sub(1) };
+        Some(Disturbed { step: last_finished, cause: cause.to_string() })
     }
 
-    /// What is settled, and that, to be recorded now.
+    /// Returns the settlement state for the next intent and marks it as recorded.
     pub fn for_next_owner(&mut self) -> (Option<Settled>, Option<Disturbed>) {
-        let (settled, disturbed) = (self.settled.clone(), self.disturbance());
-        let slices = settled.as_ref().map_or(0, |settled| settled.slices);
-        self.told = Recorded { settled: slices, disturbed: disturbed.is_some() };
+        let settled = self.settled.clone();
+        let disturbed = self.disturbance();
+        let batches = settled.as_ref().map_or(0, |settled| settled.slices);
+        self.told = Recorded { settled: batches, disturbed: disturbed.is_some() };
         (settled, disturbed)
     }
 
-    /// Nothing that was sent is open, and nothing has come back.
+    /// Advances the settled checkpoint if every sent message has settled and none has returned or expired.
     fn note_settled(&mut self, account: &Account) {
         let is_settled = self.watched.is_empty() && self.earlier.is_empty();
         if is_settled && self.slices > 0 && account.returned() == 0 && !self.has_expired() {
@@ -289,7 +308,7 @@ impl ActiveSteps {
         self.standing.expired + self.earlier_standing.expired > 0
     }
 
-    /// Moves a step that has just ended to the list, and its messages to those of earlier steps.
+    /// If the step has just ended, adds it to the finished steps and its messages to those of earlier steps.
     pub fn file_ended_step(&mut self) {
         let Some(step) = self.canary.step().filter(|step| step.end.is_some()) else { return };
         if self.steps.last().is_some_and(|last| last.number >= step.number) {
@@ -301,7 +320,8 @@ impl ActiveSteps {
         let surplus = self.steps.len().saturating_sub(STEPS);
         self.steps.drain(..surplus);
         self.earlier.absorb(std::mem::take(&mut self.watched));
-        let (ended, earlier) = (std::mem::take(&mut self.standing), &mut self.earlier_standing);
+        let ended = std::mem::take(&mut self.standing);
+        let earlier = &mut self.earlier_standing;
         earlier.settled += ended.settled;
         earlier.expired += ended.expired;
         earlier.pending += ended.pending;
@@ -312,7 +332,7 @@ impl ActiveSteps {
     }
 }
 
-/// What a look needs of the run.
+/// The parts of the run that a poll needs.
 pub(super) struct StepContext<'a> {
     pub job: &'a Job,
     pub account: &'a mut Account,
@@ -324,12 +344,12 @@ pub(super) async fn sample(job: &Job, partitions: &BTreeSet<TopicPartition>) -> 
     sampler::sample(&job.place.admin, job.settler.as_ref(), partitions).await
 }
 
-/// A topic made anew inside a transaction commits without an error and loses the data.
+/// Fails if a target was recreated. A transaction commits without an error in that case, but its records are lost.
 pub(super) fn check_sample(job: &Job, sample: &Sample) -> Result<(), WatchError> {
-    let other =
-        sample.partitions.iter().find(|(partition, seen)| job.route.ids.get(&partition.topic) != Some(&seen.topic_id));
-    match other {
-        Some((partition, _)) => Err(WatchError::LoseTopic { topic: partition.topic.clone() }),
-        None => Ok(()),
+    for (partition, sampled) in &sample.partitions {
+        if job.route.ids.get(&partition.topic) != Some(&sampled.topic_id) {
+            return Err(WatchError::LoseTopic { topic: partition.topic.clone() });
+        }
     }
+    Ok(())
 }

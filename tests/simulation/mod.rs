@@ -6,6 +6,7 @@ mod conformance;
 mod dice;
 mod faults;
 mod kafka;
+mod ledger_model;
 mod network;
 mod operators;
 mod queues;

@@ -1,34 +1,35 @@
-//! How long a step waits for a group that has no member. Pure.
+//! Limits how long a step waits for a group that has no members. No I/O.
 //!
-//! The step is sent first: consumers that are scaled to zero come only once there is lag.
+//! The step is sent before the wait, because consumers that are scaled to zero start only once there is lag.
 
 use crate::api::Canary;
 use crate::runtime::Millis;
 
-/// By default it waits for this many step time-outs.
-const TIMEOUTS: Millis = 5;
+/// The default wait, as a multiple of the step timeout.
+const DEFAULT_STEP_TIMEOUTS: Millis = 5;
 
 #[derive(Clone, Copy, Debug)]
 pub struct ConsumerWait {
-    patience: Millis,
-    /// Set when the open step first misses a consumer, so that one that comes and goes can't hold it for ever.
-    until: Option<Millis>,
+    timeout: Millis,
+    /// Set when the step first lacks a consumer, so that a flapping consumer cannot delay the step forever.
+    deadline: Option<Millis>,
     is_waiting: bool,
 }
 
 impl ConsumerWait {
     pub fn of(canary: &Canary) -> Self {
-        let by_default = TIMEOUTS * Millis::from(canary.step_timeout_seconds);
-        let patience = canary.consumer_wait_seconds.map_or(by_default, Millis::from) * 1000;
-        Self { patience, until: None, is_waiting: false }
+        let default_seconds = DEFAULT_STEP_TIMEOUTS * Millis::from(canary.step_timeout_seconds);
+        let timeout = canary.consumer_wait_seconds.map_or(default_seconds, Millis::from) * 1000;
+        Self { timeout, deadline: None, is_waiting: false }
     }
 
     pub fn note(&mut self, lacks_consumer: bool, now: Millis) {
-        self.is_waiting = lacks_consumer && now < *self.until.get_or_insert(now + self.patience);
+        self.is_waiting = lacks_consumer && now < *self.deadline.get_or_insert(now + self.timeout);
     }
 
     pub fn end_step(&mut self) {
-        (self.until, self.is_waiting) = (None, false);
+        self.deadline = None;
+        self.is_waiting = false;
     }
 
     pub fn is_waiting(&self) -> bool {
@@ -36,7 +37,7 @@ impl ConsumerWait {
     }
 
     pub fn seconds(&self) -> i64 {
-        self.patience / 1000
+        self.timeout / 1000
     }
 }
 
@@ -45,7 +46,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn each_step_waits_once_however_often_consumers_come_and_go() {
+    fn flapping_consumer_does_not_extend_the_wait() {
         let mut wait = ConsumerWait::of(&Canary::default());
         for (lacks, now, waits) in [(true, 0, true), (false, 9, false), (true, 299_999, true), (true, 300_000, false)] {
             wait.note(lacks, now);

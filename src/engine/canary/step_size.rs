@@ -1,21 +1,21 @@
-//! How large a step of a canary is. Pure. The defaults of `spec.canary` are in `crates/api`.
+//! Computes the size of the next canary step. The defaults of `spec.canary` are in `crates/api`.
 
-/// A step is this many times as large as the one before.
-const GROWTH: u64 = 2;
+/// Each step is this many times as large as the previous one.
+const GROWTH_FACTOR: u64 = 2;
 
-/// The step before the one that is to begin.
+/// The step that precedes the one being sized.
 pub struct Previous {
     pub size: u64,
     pub sent: u64,
     pub group_was_empty: bool,
 }
 
-pub fn next(previous: Option<Previous>, initial: u64, largest: u64) -> u64 {
-    let wanted = match previous {
+pub fn next(previous: Option<Previous>, initial: u64, max: u64) -> u64 {
+    let size = match previous {
         None => initial,
-        // Such a step has shown nothing of the consumers.
+        // Such a step proved nothing about the consumers.
         Some(step) if step.group_was_empty || step.sent == 0 => step.size,
-        Some(step) => step.size.saturating_mul(GROWTH),
+        Some(step) => step.size.saturating_mul(GROWTH_FACTOR),
     };
-    wanted.min(largest)
+    size.min(max)
 }

@@ -1,10 +1,11 @@
-//! Owning a dead-letter topic: the one producer that may send its messages, and the ledger that says what was sent.
+//! Ownership of a dead-letter topic: the only producer that may replay its messages and write its ledger entries.
 //!
-//! Safety rests on Kafka's fencing alone. A new owner first cuts the old one off (`InitProducerId`), only then reads
-//! the ledger, and then finds out what became of everything that was begun and has no outcome. Nothing is ever aborted
-//! or sent again by an owner that met an error: it drops its producer and becomes a new owner.
+//! Safety relies only on Kafka's producer fencing. A new owner fences the previous one (`InitProducerId`), then reads the
+//! ledger, then resolves every intent that has no outcome. After an error, an owner never aborts or resends: it drops its
+//! producer and acquires ownership again.
 
 use super::recovery::{self, RecoverError};
+use super::registry::Ownerships;
 use crate::kafka::sender::{Acknowledged, Outgoing, Refused, SendError, Sender};
 use crate::ledger::{Claim, Entry, History, Ledger, LedgerError};
 use crate::queue::location::Place;
@@ -17,16 +18,16 @@ pub enum OwnError {
     #[error("the lease was lost")]
     LoseLease,
     #[error(
-        "another installation of the operator, {other}, works on this dead-letter topic with the same ledger; only one may: remove one of the two, or give each a Kafka cluster of its own"
+        "another installation of the operator, {other}, uses this dead-letter topic with the same ledger. Remove one of the two, or give each its own Kafka cluster"
     )]
     MeetOther { other: String },
     #[error(
-        "by the ledger {operator} has taken over with term {term} of the lease, and here it is term {held}: where no other operator leads, the lease is older than it was, as after a restore of the API server's data. Then delete it: the operators make it anew"
+        "the ledger shows that {operator} took over with lease term {term}, but this operator holds term {held}. If no other operator is the leader, the lease was rolled back, for example by a restore of the API server's data. In that case delete the lease; the operators recreate it"
     )]
     MeetNewer { operator: String, term: u64, held: u64 },
-    #[error("the ledger does not show yet what was just written to it")]
+    #[error("the ledger does not yet show the claim that was just written to it")]
     ReadClaim,
-    #[error("topic {topic} was deleted or made anew while messages were on their way to it")]
+    #[error("topic {topic} was deleted or recreated while messages to it were in flight")]
     LoseTarget { topic: String },
     #[error(transparent)]
     Send(#[from] SendError),
@@ -44,66 +45,66 @@ pub struct Owner {
 }
 
 impl Owner {
-    /// Fences every earlier owner, reads what they did, claims the topic and clears up what they left open.
+    /// Fences every earlier owner, reads the ledger, claims the topic and resolves the messages that were in flight.
     ///
-    /// Gives, beside the history, the claim that stood before this one. `largest_batch` is what all targets take, in bytes.
+    /// Also returns the ledger history and the previous claim. `max_record_batch_bytes` is the size that all targets accept.
     pub async fn take(
         place: &Place,
         leadership: &Leadership,
-        largest_batch: usize,
+        max_record_batch_bytes: usize,
     ) -> Result<(Owner, Arc<History>, Option<Claim>), OwnError> {
-        held(leadership)?;
+        require_lease(leadership)?;
         let id = format!("redrive.{}.{}", place.ledger.topic, place.dead_letter_topic);
-        let sender = Sender::own_for(&place.settings, &id, largest_batch).await?;
-        let (predecessor, open) = {
+        let sender = Sender::own_for(&place.settings, &id, max_record_batch_bytes).await?;
+        let (predecessor, unresolved) = {
             let history = place.history().await?;
             (history.claim.clone(), recovery::find_open(&history))
         };
         check_claim(predecessor.as_ref(), leadership)?;
-        // Before the claim: should the answer to its commit get lost, the next try finds it in place of the other one.
-        let ownerships = &place.source.context.ownerships;
-        ownerships.begin(place.dead_letter_topic, predecessor.as_ref(), leadership.identity());
+        // This must precede the claim. If the commit's response is lost, a retry finds its own claim instead of the previous one.
+        ownerships(place).begin(place.dead_letter_topic, predecessor.as_ref(), leadership.identity());
         let mut owner = Owner { place: place.clone(), leadership: leadership.clone(), sender };
         let mut entries = vec![owner.claim()];
-        if !open.is_empty() {
-            entries.extend(recovery::resolve(&owner.place, open).await?);
+        if !unresolved.is_empty() {
+            entries.extend(recovery::resolve(&owner.place, unresolved).await?);
         }
         owner = owner.record(entries).await?;
-        // Read again rather than merged: what is reported is what the ledger says.
+        // The ledger is read again instead of merging the new entries, so that only what it really holds is reported.
         let history = place.history().await?;
-        // Without the new claim it is what a broker has that was cut off from the others, and may lack more.
+        // A history without the new claim came from an isolated broker and may be missing other entries too.
         if history.claim == predecessor {
             return Err(OwnError::ReadClaim);
         }
         Ok((owner, history, predecessor))
     }
 
-    /// Whether the ledger has nobody of a higher term, without cutting anybody off.
+    /// Fails if the ledger has a claim with a higher lease term. Unlike `take`, this fences no producer.
     pub async fn check_rank(place: &Place, leadership: &Leadership) -> Result<(), OwnError> {
         let history = place.history().await?;
         check_claim(history.claim.as_ref(), leadership)
     }
 
-    /// Commits entries of the ledger, and nothing else, in one transaction.
+    /// Commits a transaction that contains only ledger entries.
     pub async fn record(self, entries: Vec<Entry>) -> Result<Owner, OwnError> {
         let (owner, _) = self.send(Vec::new(), move |_| entries).await?;
         Ok(owner)
     }
 
-    /// Sends records and, in the same transaction, the entries that tell of them.
+    /// Commits records and the ledger entries that describe them in one transaction.
     pub async fn send(
         self,
         records: Vec<Outgoing>,
         entries: impl FnOnce(&[Acknowledged]) -> Vec<Entry> + Send + 'static,
     ) -> Result<(Owner, Vec<Acknowledged>), OwnError> {
-        held(&self.leadership)?;
+        require_lease(&self.leadership)?;
         let Owner { place, leadership, sender } = self;
-        let (ledger, topic) = (place.ledger.clone(), place.dead_letter_topic);
-        let closing = move |acknowledged: &[Acknowledged]| {
+        let ledger = place.ledger.clone();
+        let topic = place.dead_letter_topic;
+        let ledger_records = move |acknowledged: &[Acknowledged]| {
             entries(acknowledged).iter().map(|entry| entry.outgoing(&ledger, topic)).collect()
         };
-        let sent = sender.transact(records, closing).await;
-        let (sender, acknowledged, _) = sent.map_err(|error| name_lost_topic(&place.ledger, error))?;
+        let sent = sender.transact(records, ledger_records).await;
+        let (sender, acknowledged, _) = sent.map_err(|error| classify_send_error(&place.ledger, error))?;
         Ok((Owner { place, leadership, sender }, acknowledged))
     }
 
@@ -117,8 +118,8 @@ impl Owner {
     }
 }
 
-/// A ledger that is gone is another matter than a target that is.
-fn name_lost_topic(ledger: &Ledger, error: SendError) -> OwnError {
+/// Distinguishes a deleted ledger topic from a deleted target topic.
+fn classify_send_error(ledger: &Ledger, error: SendError) -> OwnError {
     match &error {
         SendError::Refuse { target, .. } if target.topic == ledger.topic && error.refusal() == Some(Refused::Topic) => {
             LedgerError::KeepTopic { topic: ledger.topic.clone() }.into()
@@ -130,12 +131,12 @@ fn name_lost_topic(ledger: &Ledger, error: SendError) -> OwnError {
     }
 }
 
-fn held(leadership: &Leadership) -> Result<(), OwnError> {
+fn require_lease(leadership: &Leadership) -> Result<(), OwnError> {
     if leadership.is_held() { Ok(()) } else { Err(OwnError::LoseLease) }
 }
 
-/// Terms of one installation can be compared. Of two installations the one that came last goes on until it meets the
-/// other's claim again: `fenced twice by another installation` is decided by who counts it, the run.
+/// Lease terms are comparable only within one installation. Between two installations, the later one continues until the run
+/// has found the other's claim twice (see `takeover`).
 fn check_claim(claim: Option<&Claim>, leadership: &Leadership) -> Result<(), OwnError> {
     match claim {
         Some(claim) if claim.installation == leadership.installation() && claim.term > leadership.term() => {
@@ -143,4 +144,8 @@ fn check_claim(claim: Option<&Claim>, leadership: &Leadership) -> Result<(), Own
         }
         _ => Ok(()),
     }
+}
+
+pub(super) fn ownerships(place: &Place) -> &Ownerships {
+    &place.source.context.ownerships
 }

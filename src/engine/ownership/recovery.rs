@@ -1,8 +1,8 @@
-//! What became of messages that an owner had begun to send when it was cut off.
+//! Resolves the messages that were in flight when an owner was fenced.
 //!
-//! Its open transaction was aborted by the fencing. Readers with read_uncommitted may have seen what was appended, so
-//! the target's log is scanned for our headers: what is found is `uncertain`, what is not was never sent. Where the
-//! log can no longer tell, everything that was begun is uncertain.
+//! Fencing aborts the open transaction, but read_uncommitted consumers may have seen its records. Recovery therefore scans
+//! the target's log for Redrive's headers: a message that is found is uncertain, and one that is not was never sent. If the
+//! log is no longer complete, every message of the intent that has no outcome is uncertain.
 
 use crate::engine::send::moves::{Ids, Moves, Sent};
 use crate::kafka::admin::{AdminError, OffsetSpec, Topic, TopicLookup};
@@ -11,7 +11,7 @@ use crate::kafka::offset_set::{PartitionSets, by_partition};
 use crate::kafka::reader::{Order, ReadError, Reader};
 use crate::kafka::record::Record;
 use crate::kafka::{Coordinates, Isolation, Span, TopicId, TopicPartition};
-use crate::ledger::{Entry, History, Intent, IntentTarget, ReplayHistory, Uncertain};
+use crate::ledger::{Entry, History, Intent, IntentTarget, Uncertain};
 use crate::queue::location::Place;
 use crate::runtime::now;
 use crate::scan::prepare::{ATTEMPT, DEAD_LETTER, REPLAY, REPLAYED_FROM};
@@ -19,94 +19,103 @@ use std::collections::{BTreeMap, BTreeSet};
 
 #[derive(Debug, thiserror::Error)]
 pub enum RecoverError {
-    #[error("what the last owner sent can't be found out yet: {0}")]
+    #[error("cannot yet determine what the previous owner sent: {0}")]
     AskKafka(#[from] AdminError),
-    #[error("what the last owner sent can't be found out yet: {0}")]
+    #[error("cannot yet determine what the previous owner sent: {0}")]
     ScanTarget(#[from] ReadError),
-    #[error("what the last owner sent can't be found out yet: {partition} has no readable end")]
+    #[error("cannot yet determine what the previous owner sent: the offsets of {partition} cannot be read")]
     FindEnd { partition: TopicPartition },
-    #[error("what the last owner sent can't be found out yet: grant Describe on topic {topic}")]
+    #[error("cannot yet determine what the previous owner sent: grant Describe on topic {topic}")]
     SeeTopic { topic: String },
 }
 
-/// Messages of one replay that were begun and have no outcome.
+/// The messages of one replay that have an intent but no outcome.
 pub struct Open {
     uid: String,
     intent: Intent,
     letters: PartitionSets,
-    /// Those of them whose source topic was made anew before they were begun.
+    /// The dead letters whose source topic was recreated before the replay started.
     replaced: PartitionSets,
-    /// How often the replay was cut off before.
-    before: u32,
+    /// How many `Uncertain` entries the replay already has, which numbers the next one.
+    earlier_entries: u32,
 }
 
-/// Everything in the ledger that was begun and has no outcome, of all replays of the dead-letter topic. What was begun before the
-/// last claim its owner has found out: years later the log would tell nothing any more.
+/// Finds the unresolved intents of all replays of the dead-letter topic. Intents older than the last claim are skipped: that
+/// claim's owner resolved them, and the target's log may no longer cover them.
 pub fn find_open(history: &History) -> Vec<Open> {
-    let open = |(uid, replay): (&String, &ReplayHistory)| {
+    let mut unresolved = Vec::new();
+    for (uid, replay) in history.replays.iter().filter(|(_, replay)| history.is_open(replay)) {
+        let Some(intent) = &replay.intent else { continue };
         let letters = replay.open_letters();
-        let intent = replay.intent.clone().filter(|_| letters.values().any(|set| !set.is_empty()))?;
-        let replaced = replay.start.as_ref().map(|start| start.replaced.clone()).unwrap_or_default();
-        let before = replay.uncertain.len() as u32;
-        Some(Open { uid: uid.clone(), intent, letters, replaced, before })
-    };
-    history.replays.iter().filter(|(_, replay)| history.is_open(replay)).filter_map(open).collect()
+        if letters.values().all(|offsets| offsets.is_empty()) {
+            continue;
+        }
+        unresolved.push(Open {
+            uid: uid.clone(),
+            intent: intent.clone(),
+            letters,
+            replaced: replay.start.as_ref().map(|start| start.replaced.clone()).unwrap_or_default(),
+            earlier_entries: replay.uncertain.len() as u32,
+        });
+    }
+    unresolved
 }
 
-/// The entries that close what is open. To be called after the fencing: only then is the end of the log the end of what
-/// the old owner can have written.
-pub async fn resolve(place: &Place, open: Vec<Open>) -> Result<Vec<Entry>, RecoverError> {
+/// Returns the ledger entries that resolve the intents. This must run after fencing, because only then can the previous owner
+/// append nothing past the current end of the log.
+pub async fn resolve(place: &Place, unresolved: Vec<Open>) -> Result<Vec<Entry>, RecoverError> {
     let mut entries = Vec::new();
-    for one in open {
-        if let Some(uncertain) = resolve_one(place, one).await? {
+    for intent in unresolved {
+        if let Some(uncertain) = resolve_one(place, intent).await? {
             entries.push(Entry::Uncertain(uncertain));
         }
     }
     Ok(entries)
 }
 
-async fn resolve_one(place: &Place, open: Open) -> Result<Option<Uncertain>, RecoverError> {
-    let names: BTreeSet<String> = open.intent.targets.iter().map(|target| target.topic.clone()).collect();
+async fn resolve_one(place: &Place, unresolved: Open) -> Result<Option<Uncertain>, RecoverError> {
+    let names: BTreeSet<String> = unresolved.intent.targets.iter().map(|target| target.topic.clone()).collect();
     let topics = place.admin.topics(&names).await?;
     let compacted = find_compacted(place, &names).await?;
-    let mut found = Found::new(&open);
+    let mut search = TargetSearch::new(&unresolved);
     for name in &names {
-        let targets = open.intent.targets.iter().filter(|target| &target.topic == name);
+        let targets = unresolved.intent.targets.iter().filter(|target| &target.topic == name);
         let spans = match topics.get(name) {
             Some(TopicLookup::Found(topic)) if !compacted.contains(name) => spans(place, topic, targets).await?,
             Some(TopicLookup::NotAuthorized) => return Err(RecoverError::SeeTopic { topic: name.clone() }),
             _ => None,
         };
         match spans {
-            Some(spans) => scan(place, name, spans, &mut found).await?,
-            None => found.log_is_gone = true,
+            Some(spans) => scan(place, name, spans, &mut search).await?,
+            None => search.log_is_incomplete = true,
         }
     }
-    let sources = found.traces.iter().map(|trace| trace.source.topic.clone());
+    let sources = search.records.iter().map(|record| record.source.topic.clone());
     let ids = place.admin.topic_ids(&sources.chain(names).collect()).await?;
-    // Kafka answers by name: a target that was made anew during the scan looks as if nothing was sent.
-    found.log_is_gone |= open.intent.targets.iter().any(|target| ids.get(&target.topic) != Some(&target.id));
-    Ok(found.into_uncertain(open, &ids))
+    // Requests address topics by name, so a target that was recreated during the scan would look as if nothing was sent.
+    search.log_is_incomplete |=
+        unresolved.intent.targets.iter().any(|target| ids.get(&target.topic) != Some(&target.id));
+    Ok(search.into_uncertain(unresolved, &ids))
 }
 
-/// A compacted log may have lost the records by now.
+/// The topics that are or may be compacted, and so may no longer hold the records.
 async fn find_compacted(place: &Place, names: &BTreeSet<String>) -> Result<BTreeSet<String>, RecoverError> {
     let configs = place.admin.topic_configs(names).await?;
-    let compacted = |configs: &crate::kafka::admin::Configs| {
-        configs.value(config::CLEANUP).is_none_or(|policy| policy.contains("compact"))
+    let may_be_compacted = |name: &&String| match configs.get(*name) {
+        Some(Ok(configs)) => configs.value(config::CLEANUP).is_none_or(|policy| policy.contains("compact")),
+        _ => true,
     };
-    let told = |name: &&String| !matches!(configs.get(*name), Some(Ok(configs)) if !compacted(configs));
-    Ok(names.iter().filter(told).cloned().collect())
+    Ok(names.iter().filter(may_be_compacted).cloned().collect())
 }
 
-/// The part of a target's log that may hold what was begun; none where it is not all there any more.
+/// The offset ranges of a target that may hold the intent's records, or `None` if any part of them has been deleted.
 async fn spans(
     place: &Place,
     topic: &Topic,
     targets: impl Iterator<Item = &IntentTarget>,
 ) -> Result<Option<Vec<Span>>, RecoverError> {
     let targets: Vec<_> = targets.collect();
-    let partitions = targets.iter().map(|t| TopicPartition::new(&t.topic, t.partition)).collect();
+    let partitions = targets.iter().map(|target| TopicPartition::new(&target.topic, target.partition)).collect();
     let starts = place.admin.offsets(&partitions, OffsetSpec::Earliest, Isolation::ReadUncommitted).await?;
     let ends = place.admin.offsets(&partitions, OffsetSpec::Latest, Isolation::ReadUncommitted).await?;
     let mut spans = Vec::new();
@@ -123,18 +132,18 @@ async fn spans(
     Ok(Some(spans))
 }
 
-async fn scan(place: &Place, topic: &str, spans: Vec<Span>, found: &mut Found) -> Result<(), RecoverError> {
+async fn scan(place: &Place, topic: &str, spans: Vec<Span>, search: &mut TargetSearch) -> Result<(), RecoverError> {
     let mut reader = Reader::open(&place.settings, topic, spans, Isolation::ReadUncommitted, Order::ByPartition);
     while let Some(batch) = reader.next_batch().await {
         for record in batch? {
-            found.look_at(topic, &record);
+            search.inspect(topic, &record);
         }
     }
     Ok(())
 }
 
-/// A record of ours on a target.
-struct Trace {
+/// A record of the interrupted replay that was found on a target.
+struct AbortedRecord {
     letter: Coordinates,
     source: Coordinates,
     attempt: u32,
@@ -142,31 +151,31 @@ struct Trace {
     offset: i64,
 }
 
-struct Found {
+struct TargetSearch {
     uid_suffix: String,
     wanted: PartitionSets,
-    traces: Vec<Trace>,
-    log_is_gone: bool,
+    records: Vec<AbortedRecord>,
+    log_is_incomplete: bool,
 }
 
-impl Found {
-    fn new(open: &Open) -> Self {
-        let uid_suffix = format!("/{}", open.uid);
-        Self { uid_suffix, wanted: open.letters.clone(), traces: Vec::new(), log_is_gone: false }
+impl TargetSearch {
+    fn new(unresolved: &Open) -> Self {
+        let uid_suffix = format!("/{}", unresolved.uid);
+        Self { uid_suffix, wanted: unresolved.letters.clone(), records: Vec::new(), log_is_incomplete: false }
     }
 
-    /// Only an outcome that is missing is of interest: slices of the step that were committed are in the ledger.
-    fn look_at(&mut self, topic: &str, record: &Record) {
+    /// Collects the record if it has no outcome. The step's committed batches are already in the ledger.
+    fn inspect(&mut self, topic: &str, record: &Record) {
         let text = |key| record.header(key).and_then(|value| std::str::from_utf8(value).ok());
-        let ours = text(REPLAY).is_some_and(|replay| replay.ends_with(&self.uid_suffix));
+        let is_from_replay = text(REPLAY).is_some_and(|replay| replay.ends_with(&self.uid_suffix));
         let letter = text(DEAD_LETTER).and_then(Coordinates::parse);
         let source = text(REPLAYED_FROM).and_then(Coordinates::parse);
-        let (true, Some(letter), Some(source)) = (ours, letter, source) else { return };
+        let (true, Some(letter), Some(source)) = (is_from_replay, letter, source) else { return };
         if !by_partition::contains(&self.wanted, letter.partition, letter.offset) {
             return;
         }
         let attempt = text(ATTEMPT).and_then(|attempt| attempt.parse().ok()).unwrap_or(1);
-        self.traces.push(Trace {
+        self.records.push(AbortedRecord {
             letter,
             source,
             attempt,
@@ -175,28 +184,28 @@ impl Found {
         });
     }
 
-    fn into_uncertain(self, open: Open, source_ids: &BTreeMap<String, TopicId>) -> Option<Uncertain> {
+    fn into_uncertain(self, unresolved: Open, source_ids: &BTreeMap<String, TopicId>) -> Option<Uncertain> {
         let mut ids = source_ids.clone();
-        ids.extend(open.intent.targets.iter().map(|target| (target.topic.clone(), target.id)));
-        let mut moves = Moves::new(Ids { topics: &ids, replaced: &open.replaced });
-        for trace in &self.traces {
+        ids.extend(unresolved.intent.targets.iter().map(|target| (target.topic.clone(), target.id)));
+        let mut moves = Moves::new(Ids { topics: &ids, replaced: &unresolved.replaced });
+        for record in &self.records {
             moves.add(Sent {
-                letter_partition: trace.letter.partition,
-                letter_offset: trace.letter.offset,
-                source: &trace.source,
-                to: &trace.at,
-                offset: trace.offset,
-                attempt: trace.attempt,
+                letter_partition: record.letter.partition,
+                letter_offset: record.letter.offset,
+                source: &record.source,
+                to: &record.at,
+                offset: record.offset,
+                attempt: record.attempt,
             });
         }
         let moves = moves.finish();
-        let mut unlocated = if self.log_is_gone { open.letters } else { PartitionSets::new() };
-        let located = self.traces.iter().map(|trace| (trace.letter.partition, trace.letter.offset));
+        let mut unlocated = if self.log_is_incomplete { unresolved.letters } else { PartitionSets::new() };
+        let located = self.records.iter().map(|record| (record.letter.partition, record.letter.offset));
         by_partition::subtract(&mut unlocated, &by_partition::of(located));
         if moves.is_empty() && unlocated.is_empty() {
             return None;
         }
-        let (uid, step) = (open.uid, open.intent.step);
-        Some(Uncertain { uid, step, number: open.before, moves, unlocated, at: now() })
+        let step = unresolved.intent.step;
+        Some(Uncertain { uid: unresolved.uid, step, number: unresolved.earlier_entries, moves, unlocated, at: now() })
     }
 }

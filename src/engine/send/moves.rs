@@ -1,40 +1,39 @@
-//! Puts single sends together into the ledger's `Move`s: one for each way from a partition of the dead-letter topic to
-//! one of a target.
+//! Groups sent messages into the ledger's `Move`s: one for each combination of dead-letter, source and target partition.
 
 use crate::kafka::offset_set::{OffsetSet, PartitionSets, by_partition};
 use crate::kafka::{Coordinates, TopicId, TopicPartition};
 use crate::ledger::Move;
 use std::collections::BTreeMap;
 
-/// One message sent (or found) on a target.
+/// One message that was sent to a target, or found there during recovery.
 pub struct Sent<'a> {
     pub letter_partition: i32,
     pub letter_offset: i64,
     pub source: &'a Coordinates,
     pub to: &'a TopicPartition,
-    /// On the target.
+    /// The offset on the target.
     pub offset: i64,
     pub attempt: u32,
 }
 
-/// Within a way records are sent in ascending order of their dead letters, so that letters and target offsets pair up
-/// by rank.
+/// Builds `Move`s. Within a move, records are sent in ascending order of their dead-letter offsets, so the nth dead-letter
+/// offset pairs with the nth target offset.
 pub struct Moves<'a> {
     ids: Ids<'a>,
-    /// A way's topics, by number: names are long to compare for each message.
+    /// Interned topic names. Keys hold an index into this list, because comparing names for every message is slow.
     topics: Vec<&'a str>,
-    moves: BTreeMap<Way, Move>,
+    moves: BTreeMap<MoveKey, Move>,
 }
 
-/// The partitions of the dead-letter topic, of the source and of the target, and the attempt.
-type Way = (i32, (usize, i32, TopicId), (usize, i32), u32);
+/// The dead-letter partition, the source partition, the target partition and the attempt.
+type MoveKey = (i32, (usize, i32, TopicId), (usize, i32), u32);
 
-/// Which topics were meant by their names.
+/// Resolves topic names to the topic IDs that the replay was started with.
 #[derive(Clone, Copy)]
 pub struct Ids<'a> {
-    /// Of the source and target topics. One that is gone has none, and the nil id stands for it.
+    /// The IDs of the source and target topics. A deleted topic has no entry and resolves to the nil ID.
     pub topics: &'a BTreeMap<String, TopicId>,
-    /// Dead letters of messages whose source topic was made anew since.
+    /// The dead letters whose source topic has been recreated since they were written.
     pub replaced: &'a PartitionSets,
 }
 
@@ -43,10 +42,10 @@ impl Ids<'_> {
         self.topics.get(topic).copied().unwrap_or_default()
     }
 
-    /// The source topic of a dead letter. One that was made anew since is nobody's today: the nil id stands for it too.
+    /// The ID of a dead letter's source topic, or the nil ID if that topic has been recreated since.
     pub fn of_source(&self, topic: &str, letter_partition: i32, letter_offset: i64) -> TopicId {
-        let is_replaced = by_partition::contains(self.replaced, letter_partition, letter_offset);
-        if is_replaced { TopicId::nil() } else { self.of(topic) }
+        let is_recreated = by_partition::contains(self.replaced, letter_partition, letter_offset);
+        if is_recreated { TopicId::nil() } else { self.of(topic) }
     }
 }
 
@@ -58,9 +57,9 @@ impl<'a> Moves<'a> {
     pub fn add(&mut self, sent: Sent<'a>) {
         let Sent { letter_partition, letter_offset, source, to, offset, attempt } = sent;
         let source_id = self.ids.of_source(&source.topic, letter_partition, letter_offset);
-        let from = (self.number(&source.topic), source.partition, source_id);
-        let way = (letter_partition, from, (self.number(&to.topic), to.partition), attempt);
-        let one = self.moves.entry(way).or_insert_with(|| Move {
+        let from = (self.intern(&source.topic), source.partition, source_id);
+        let key = (letter_partition, from, (self.intern(&to.topic), to.partition), attempt);
+        let moved = self.moves.entry(key).or_insert_with(|| Move {
             letter_partition,
             letters: OffsetSet::default(),
             source: source.topic_partition(),
@@ -71,13 +70,13 @@ impl<'a> Moves<'a> {
             target_offsets: OffsetSet::default(),
             attempt,
         });
-        one.letters.insert(letter_offset);
-        one.source_offsets.insert(source.offset);
-        one.target_offsets.insert(offset);
+        moved.letters.insert(letter_offset);
+        moved.source_offsets.insert(source.offset);
+        moved.target_offsets.insert(offset);
     }
 
-    fn number(&mut self, topic: &'a str) -> usize {
-        self.topics.iter().position(|known| *known == topic).unwrap_or_else(|| {
+    fn intern(&mut self, topic: &'a str) -> usize {
+        self.topics.iter().position(|interned| *interned == topic).unwrap_or_else(|| {
             self.topics.push(topic);
             self.topics.len() - 1
         })

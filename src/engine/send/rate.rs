@@ -1,70 +1,76 @@
-//! The pace: how many messages one transaction may carry, and when the next may begin. Pure.
+//! The rate limit: how many messages a batch may carry, and when the next batch may start. No I/O.
 //!
-//! The pace is waited for between transactions, never inside one: an open transaction holds up read_committed readers.
+//! The replay waits between transactions, never inside one, because an open transaction blocks read_committed consumers.
 
 use crate::runtime::Millis;
 
-/// A slice lasts at most this long at the pace asked for, in milliseconds.
-const SLICE: u64 = 500;
-/// A slice holds at most this many messages, so that the outcome of a crash stays small.
-const MOST: u64 = 10_000;
-/// From here on `messagesPerSecond` is no limit.
+/// A batch carries at most this many milliseconds' worth of messages at the requested rate.
+const BATCH_MILLIS: u64 = 500;
+/// The maximum number of messages in a batch, which bounds how many a crash can leave uncertain.
+const MAX_BATCH_SIZE: u64 = 10_000;
+/// A `messagesPerSecond` of this value or more means no limit.
 const UNLIMITED: u64 = 1_000_000;
 
 #[derive(Clone, Copy, Debug, Default)]
 pub struct Pacer {
-    last_began: Millis,
+    last_started: Millis,
     last_sent: u64,
-    /// Messages of the slice that is on its way.
-    trying: u64,
-    /// How many one may have, after one that did not get through.
-    most: Option<u64>,
+    /// The size of the most recently started batch.
+    in_flight: u64,
+    /// A temporary cap on the batch size, set after a batch failed or was truncated.
+    size_limit: Option<u64>,
 }
 
 impl Pacer {
-    /// Messages the next slice may carry at this pace.
+    /// The number of messages that the next batch may carry.
     pub fn size(&self, per_second: u64) -> u64 {
-        Self::slice(per_second).min(self.most.unwrap_or(MOST))
+        Self::size_at_rate(per_second).min(self.size_limit.unwrap_or(MAX_BATCH_SIZE))
     }
 
-    fn slice(per_second: u64) -> u64 {
-        if per_second >= UNLIMITED { MOST } else { (per_second * SLICE / 1000).clamp(1, MOST) }
+    fn size_at_rate(per_second: u64) -> u64 {
+        if per_second >= UNLIMITED {
+            MAX_BATCH_SIZE
+        } else {
+            (per_second * BATCH_MILLIS / 1000).clamp(1, MAX_BATCH_SIZE)
+        }
     }
 
     pub fn begin(&mut self, size: u64) {
-        self.trying = size;
+        self.in_flight = size;
     }
 
-    /// The last one did not get through, perhaps as the target is slow: then all of it is uncertain, and so would be the next.
+    /// Halves the batch size after a failure. If the target is too slow, every full-size batch would fail and become uncertain.
     pub fn send_fewer(&mut self) {
-        if self.trying > 0 {
-            self.most = Some((self.trying / 2).max(1));
+        if self.in_flight > 0 {
+            self.size_limit = Some((self.in_flight / 2).max(1));
         }
     }
 
-    /// The last one was cut short after so many: no more are read for the next.
+    /// Caps the batch size after a batch was truncated to `sent` messages, so that the next one does not read too many.
     pub fn fit(&mut self, sent: u64) {
-        self.most = Some(sent.max(1));
+        self.size_limit = Some(sent.max(1));
     }
 
-    /// When the next slice may begin. A new pace counts from the last slice on, not from the next.
+    /// When the next batch may start. A changed rate applies to the current wait too.
     pub fn next_at(&self, per_second: u64) -> Millis {
         if per_second >= UNLIMITED || self.last_sent == 0 {
-            return self.last_began;
+            return self.last_started;
         }
-        // A large slice sent at a higher pace is not to be waited for at this one.
-        let sent = self.last_sent.min(Self::slice(per_second));
-        self.last_began + (sent * 1000).div_ceil(per_second.max(1)) as Millis
+        // After the rate is lowered, a large batch sent at the old rate must not cause a long wait.
+        let sent = self.last_sent.min(Self::size_at_rate(per_second));
+        self.last_started + (sent * 1000).div_ceil(per_second.max(1)) as Millis
     }
 
-    pub fn record(&mut self, sent: u64, began: Millis) {
-        (self.last_sent, self.last_began) = (sent, began);
-        self.most = self.most.map(|most| 2 * most).filter(|most| *most < MOST);
+    pub fn record(&mut self, sent: u64, started: Millis) {
+        self.last_sent = sent;
+        self.last_started = started;
+        self.size_limit =
+            self.size_limit.map(|size_limit| 2 * size_limit).filter(|size_limit| *size_limit < MAX_BATCH_SIZE);
     }
 }
 
-/// Kafka's console share consumer fetches 500 records at a time, and stalls when that leaves a transaction's marker alone. So a
-/// slice is none that gives each of up to ten partitions just that many.
+/// Kafka's console share consumer fetches 500 records at a time and stalls when only a transaction marker is left. This
+/// avoids batch sizes that would put exactly 500 records on each of up to ten partitions.
 pub fn off_full_fetches(size: u64) -> u64 {
     if size.is_multiple_of(500) && (500..=5000).contains(&size) { size - 100 } else { size }
 }
@@ -74,34 +80,34 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_slice_lasts_half_a_second_at_its_pace() {
+    fn batch_holds_half_a_second_of_messages() {
         let table = [(1, 1), (2, 1), (100, 50), (20_000, 10_000), (999_999, 10_000), (1_000_000, 10_000)];
-        for (pace, size) in table {
-            assert_eq!(Pacer::slice(pace), size, "at {pace}/s");
+        for (rate, size) in table {
+            assert_eq!(Pacer::size_at_rate(rate), size, "at {rate}/s");
         }
     }
 
     #[test]
-    fn after_one_that_did_not_get_through_slices_are_smaller_until_some_do() {
+    fn batches_shrink_after_failure_and_grow_after_success() {
         let mut pacer = Pacer::default();
         pacer.send_fewer();
-        assert_eq!(pacer.size(100), 50, "none was tried");
+        assert_eq!(pacer.size(100), 50, "no batch has been attempted");
         let mut sizes = vec![];
-        for gets_through in [false, false, true, true, true] {
+        for succeeds in [false, false, true, true, true] {
             let size = pacer.size(100);
             sizes.push(size);
             pacer.begin(size);
-            if gets_through { pacer.record(size, 0) } else { pacer.send_fewer() }
+            if succeeds { pacer.record(size, 0) } else { pacer.send_fewer() }
         }
         assert_eq!(sizes, [50, 25, 12, 24, 48]);
     }
 
     #[test]
-    fn slices_keep_the_pace_and_a_new_one_acts_at_once() {
+    fn rate_change_applies_immediately() {
         let mut pacer = Pacer::default();
         pacer.record(50, 1_000);
         assert_eq!(pacer.next_at(100), 1_500);
-        assert_eq!(pacer.next_at(10), 1_500, "not five seconds for what was sent faster");
+        assert_eq!(pacer.next_at(10), 1_500, "a batch sent at the old rate does not cause a five-second wait");
         assert_eq!(pacer.next_at(1_000_000), 1_000);
     }
 }

@@ -1,6 +1,6 @@
-//! Whether the brokers drop the settling group's dead letters: then a message that failed looks done.
+//! Detects when the brokers drop the settling group's dead letters, which makes a failed message look processed.
 //!
-//! The rule is in `kafka::loss`. Here is when a replay asks it.
+//! The rules are in `queue::loss`. This module decides when a replay evaluates them.
 
 use super::offsets::{Cause, Sample};
 use super::sampler::WatchError;
@@ -11,57 +11,65 @@ use futures::FutureExt;
 use std::time::Duration;
 use tokio::time::Instant;
 
-/// For so long, and some seconds more, brokers try again to write a dead letter to a partition without a leader.
-const RETRIED: Duration = Duration::from_secs(20);
-/// Asking every broker is dear: while the group does not move, the answers serve for so long.
-const KEPT: Duration = Duration::from_secs(2);
-const TOLD_BY_DLQ: &str = "the ShareGroupDLQ tells that dead letters are lost";
+/// Brokers retry writing a dead letter to a leaderless partition for a few seconds longer than this.
+const BROKER_RETRY_WINDOW: Duration = Duration::from_secs(20);
+/// Querying every broker is expensive, so the responses are cached this long while the group makes no progress.
+const CACHE_TTL: Duration = Duration::from_secs(2);
+const REPORTED_BY_DLQ: &str = "the ShareGroupDLQ reports that dead letters are being lost";
 
 pub struct DropCheck {
-    /// As of the last look.
+    /// The result of the last check.
     loss: Option<Loss>,
-    /// When the last look began that found all in order.
-    in_order: Instant,
-    asked: Option<Asked>,
+    /// The start time of the last check that found no loss.
+    last_healthy: Instant,
+    cached: Option<CachedBrokers>,
 }
 
-struct Asked {
+struct CachedBrokers {
     brokers: Brokers,
-    at: Instant,
-    /// How far the group was before that.
-    after: Sample,
+    fetched_at: Instant,
+    /// The group's offsets just before the brokers were queried.
+    sample: Sample,
 }
 
 impl DropCheck {
     pub fn begin() -> Self {
-        Self { loss: None, in_order: Instant::now(), asked: None }
+        Self { loss: None, last_healthy: Instant::now(), cached: None }
     }
 
     pub fn loss(&self) -> Option<&Loss> {
         self.loss.as_ref()
     }
 
-    /// Gives a cause if a failure may be lost by now. To be called after a sample is taken, and before it settles anything.
+    /// Returns a cause if a failed message may have been lost. Call this after taking a sample and before settling anything by it.
     pub async fn look(&mut self, job: &Job, dlq: DlqState, sample: &Sample) -> Result<Option<Cause>, WatchError> {
-        let began = Instant::now();
-        let Some(settler) = job.settler.as_ref().filter(|_| job.counts_on_dead_letters()) else { return Ok(None) };
+        let started = Instant::now();
+        let Some(settler) = &job.settler else { return Ok(None) };
+        if !job.counts_on_dead_letters() {
+            return Ok(None);
+        }
         self.loss = self.find_loss(job, &settler.group, sample).boxed().await?;
         if self.loss.is_none() {
-            self.in_order = began;
+            self.last_healthy = started;
         }
-        let lost = self.loss.as_ref().filter(|loss| !loss.is_retried() || began - self.in_order > RETRIED);
-        // It looks at other moments, and may have seen what was over by this one.
-        let is_told = settler.group == job.group && dlq == DlqState::Losing;
-        let why = lost.map(|loss| loss.why.as_str()).or(is_told.then_some(TOLD_BY_DLQ));
+        let lost =
+            self.loss.as_ref().filter(|loss| !loss.is_retried() || started - self.last_healthy > BROKER_RETRY_WINDOW);
+        // The ShareGroupDLQ's controller checks at other times and may have seen a loss that this check missed.
+        let is_reported = settler.group == job.group && dlq == DlqState::Losing;
+        let why = lost.map(|loss| loss.why.as_str()).or(is_reported.then_some(REPORTED_BY_DLQ));
         Ok(why.map(|why| Cause::Dropped { why: why.into() }))
     }
 
     async fn find_loss(&mut self, job: &Job, group: &str, sample: &Sample) -> Result<Option<Loss>, WatchError> {
         let admin = &job.place.admin;
-        let asked = match self.asked.take().filter(|asked| asked.after == *sample && asked.at.elapsed() < KEPT) {
-            Some(asked) => asked,
-            None => Asked { brokers: broker_facts(admin).await?, at: Instant::now(), after: sample.clone() },
+        let cached = match self.cached.take() {
+            Some(cached) if cached.sample == *sample && cached.fetched_at.elapsed() < CACHE_TTL => cached,
+            _ => CachedBrokers {
+                brokers: broker_facts(admin).await?,
+                fetched_at: Instant::now(),
+                sample: sample.clone(),
+            },
         };
-        Ok(losses_under(admin, &self.asked.insert(asked).brokers, group).await?.into_iter().next())
+        Ok(losses_under(admin, &self.cached.insert(cached).brokers, group).await?.into_iter().next())
     }
 }

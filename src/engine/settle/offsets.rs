@@ -1,19 +1,19 @@
-//! Settled, or not: what the share group's offsets say of the messages that were sent. Pure.
+//! Judges from a group's offsets whether the sent messages have settled. No I/O.
 //!
-//! The rules and why each is there:
-//! - The start offset is one state write behind, so `lag = 0` counts as well as `start > last offset`; the two numbers
-//!   are read without one lock, so lag 0 needs two equal samples.
-//! - Records below the log start were deleted, perhaps unread: expired, not settled.
-//! - Any other change (another topic under the name, another isolation level, dead-letter topic or feature level)
-//!   makes the answer undecided: messages may have been skipped or failures lost.
-//! - Something held earlier in the partition keeps start offset and lag where they are: that is "blocked at", not
-//!   "failed".
-//! - A start offset that was there and is gone may begin again beyond ours: nothing that is open then is ever settled.
-//! - Offsets can be altered while a group is empty. A start offset that moves then settles, with a warning.
-//! - A start offset can be altered to beyond the end of the log, or the log be cut below it: what is appended before it is
-//!   never read, so it is not settled.
-//! - An ordinary consumer group tells its committed offset alone: it takes the place of the start offset, and there is no
-//!   lag that would count what was done out of order.
+//! The rules, with their reasons:
+//! - A share group's start offset trails by one state write, so `lag = 0` counts as well as `start > last offset`. The two
+//!   numbers are not read atomically, so lag 0 needs two equal samples.
+//! - Records below the log start offset were deleted, possibly unread. They are expired, not settled.
+//! - A recreated topic, or a changed isolation level, dead-letter topic or feature level, invalidates the offsets, because
+//!   messages may have been skipped or failures lost.
+//! - An unacknowledged record earlier in the partition holds back the start offset and the lag. The messages are then
+//!   blocked, not failed.
+//! - A start offset that disappears may be reinitialized past the sent messages, so those unsettled at the time never settle.
+//! - Offsets can be altered while a group is empty. A start offset that moves then settles messages, but with a warning.
+//! - A start offset can be set past the end of the log, or the log can be truncated below it. Records appended below the
+//!   start offset are never read, so they do not settle.
+//! - A consumer group has only a committed offset, which takes the place of the start offset. It has no lag that would count
+//!   records processed out of order.
 
 mod cause;
 
@@ -23,9 +23,9 @@ use crate::kafka::offset_set::by_partition::count;
 use crate::kafka::{Coordinates, TopicId, TopicPartition};
 use std::collections::BTreeMap;
 
-const GONE: &str = "group's start offset (gone)";
+const START_OFFSET_DELETED: &str = "group's start offset (deleted)";
 
-/// One look at the settling group and the partitions that were sent to.
+/// One snapshot of the settling group and the target partitions.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Sample {
     pub group: GroupSample,
@@ -34,9 +34,9 @@ pub struct Sample {
 
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct GroupSample {
-    /// An ordinary consumer group: `start` is what it has committed, and there is no lag.
+    /// Whether this is a consumer group. If so, `start` is its committed offset and there is no lag.
     pub commits: bool,
-    /// It has no member. False where that is not known.
+    /// Whether the group has no members. False if that is unknown.
     pub empty: bool,
     pub epoch: i32,
     pub isolation: String,
@@ -49,61 +49,62 @@ pub struct PartitionSample {
     pub topic_id: TopicId,
     pub log_start: i64,
     pub high_watermark: i64,
-    /// The last stable offset: below the high watermark while a transaction is open.
+    /// The last stable offset, which is below the high watermark while a transaction is open.
     pub stable: i64,
     pub start: Option<i64>,
     pub lag: Option<i64>,
 }
 
-/// How a set of sent messages stands.
+/// The settlement state of a set of sent messages.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Standing {
     pub settled: u64,
     pub pending: u64,
-    /// Deleted from the target before they were known to be settled.
+    /// The messages deleted from the target before they were known to have settled.
     pub expired: u64,
-    /// Nothing of it is done, beyond doubt: neither in order nor out of order.
+    /// The group has certainly processed none of the messages, either in order or out of order.
     pub surely_none: bool,
-    /// The group's start offset passed some of it while the group had no member: its offsets may have been altered.
+    /// The start offset passed some messages while the group had no members, so its offsets may have been altered.
     pub group_was_empty: bool,
-    /// Why the pending ones are.
+    /// Why the pending messages have not settled.
     pub cause: Cause,
 }
 
-/// Offsets that were sent, by partition of the target.
+/// The offsets of sent messages, by target partition.
 pub type Offsets = BTreeMap<TopicPartition, OffsetSet>;
 
-/// Messages that are watched until each is settled or expired. What was once known to be settled stays so: later
-/// retention of the target cannot undo it.
+/// Messages that are watched until each has settled or expired. A settled message stays settled, even if the target's
+/// retention deletes it later.
 #[derive(Clone, Debug, Default)]
 pub struct Watched {
-    /// What was so before the first send to each partition.
+    /// The state of each partition before the first send to it.
     base: Sample,
     open: Offsets,
     settled: u64,
     expired: Offsets,
-    /// What happened while messages were open. For good: a failure in that time may have got lost.
+    /// An event that invalidated the offsets while messages were unsettled. It is permanent, because a failure may have been lost.
     disturbed: Option<Cause>,
     group_was_empty: bool,
 }
 
 impl Watched {
-    /// Messages that are judged from `base` on.
+    /// Watches `open`, with `base` as the baseline.
     pub fn of(open: Offsets, base: Sample) -> Self {
         Self { base, open, ..Self::default() }
     }
 
-    /// Takes in what is so before the next messages are sent: by that they are judged, unless some are open that were sent before.
+    /// Sets the baseline for the messages about to be sent. While earlier messages are unsettled, their baseline is kept.
     pub fn begin(&mut self, before: Sample) {
         if self.is_empty() {
             self.base.group = before.group;
             self.base.partitions.extend(before.partitions);
         } else {
-            before.partitions.into_iter().for_each(|(at, seen)| _ = self.base.partitions.entry(at).or_insert(seen));
+            for (partition, sampled) in before.partitions {
+                self.base.partitions.entry(partition).or_insert(sampled);
+            }
         }
     }
 
-    /// Whether it knows what was so before the first send to it.
     pub fn knows(&self, partition: &TopicPartition) -> bool {
         self.base.partitions.contains_key(partition)
     }
@@ -112,7 +113,7 @@ impl Watched {
         self.open.entry(partition).or_default().union_with(offsets);
     }
 
-    /// A message that came back is not watched any more.
+    /// Stops watching a message that returned.
     pub fn forget(&mut self, at: &Coordinates) {
         if let Some(open) = self.open.get_mut(&at.topic_partition()) {
             open.remove(at.offset);
@@ -132,7 +133,7 @@ impl Watched {
         self.group_was_empty |= other.group_was_empty;
     }
 
-    /// Notes that failures may have got lost: nothing that is open now can be known to be settled any more.
+    /// Notes that failures may have been lost, so the messages that are unsettled now can never be confirmed as settled.
     pub fn disturb(&mut self, cause: Cause) {
         if !self.is_empty() {
             self.disturbed.get_or_insert(cause);
@@ -143,16 +144,20 @@ impl Watched {
         self.disturbed.as_ref()
     }
 
-    /// Counts messages that were known to be settled before.
+    /// Counts messages that an earlier owner recorded as settled.
     pub fn add_settled(&mut self, count: u64) {
         self.settled += count;
     }
 
-    /// As far as it was judged.
+    /// The counts as of the last call to `judge`.
     pub fn standing(&self) -> Standing {
-        let pending = self.open.values().map(OffsetSet::len).sum();
-        let (settled, expired, group_was_empty) = (self.settled, count(&self.expired), self.group_was_empty);
-        Standing { settled, expired, pending, group_was_empty, ..Standing::default() }
+        Standing {
+            settled: self.settled,
+            expired: count(&self.expired),
+            pending: self.open.values().map(OffsetSet::len).sum(),
+            group_was_empty: self.group_was_empty,
+            ..Standing::default()
+        }
     }
 
     pub fn is_empty(&self) -> bool {
@@ -171,90 +176,95 @@ impl Watched {
         self.open.keys()
     }
 
-    /// Judges what is still open by the last two samples.
+    /// Judges the unsettled messages against the two most recent samples.
     pub fn judge(&mut self, before: &Sample, now: &Sample) -> Standing {
-        let first_look = self.settled == 0 && count(&self.expired) == 0;
-        let mut standing = Standing { surely_none: first_look, ..Standing::default() };
-        let changed = self.base.group.find_change(&before.group, &now.group);
-        let gone = || self.has_lost_start(before, now).then_some(GONE);
-        if let Some(what) = changed.or_else(gone) {
+        let nothing_resolved = self.settled == 0 && count(&self.expired) == 0;
+        let mut standing = Standing { surely_none: nothing_resolved, ..Standing::default() };
+        if let Some(what) = self.base.group.find_change(&before.group, &now.group) {
             self.disturb(Cause::Changed { what });
+        } else if self.start_was_deleted(before, now) {
+            self.disturb(Cause::Changed { what: START_OFFSET_DELETED });
         }
-        let disturbed = self.disturbed.clone();
+        let invalidation = self.disturbed.clone();
         for (partition, open) in self.open.iter_mut().filter(|(_, open)| !open.is_empty()) {
-            let seen = [&self.base, before, now].map(|sample| sample.partitions.get(partition));
-            let someone = !before.group.empty && !now.group.empty;
-            self.group_was_empty |= !someone && passes(seen[1].or(seen[0]), seen[2], open);
-            let judged = match (&disturbed, seen) {
-                (None, [Some(base), Some(before), Some(seen)]) => {
-                    judge_partition(partition, [base, before, seen], open, &now.group)
+            let samples = [&self.base, before, now].map(|sample| sample.partitions.get(partition));
+            let had_members = !before.group.empty && !now.group.empty;
+            self.group_was_empty |= !had_members && start_passes(samples[1].or(samples[0]), samples[2], open);
+            let judgment = match (&invalidation, samples) {
+                (None, [Some(base), Some(before), Some(current)]) => {
+                    judge_partition(partition, [base, before, current], open, &now.group)
                 }
-                (Some(cause), _) => Judged::undecided(cause.clone()),
-                (None, _) => Judged::undecided(Cause::Waiting),
+                (Some(cause), _) => Judgment::undecided(cause.clone()),
+                (None, _) => Judgment::undecided(Cause::Waiting),
             };
-            self.settled += judged.settled.len();
-            self.expired.entry(partition.clone()).or_default().union_with(&judged.expired);
-            open.subtract(&judged.settled);
-            open.subtract(&judged.expired);
+            self.settled += judgment.settled.len();
+            self.expired.entry(partition.clone()).or_default().union_with(&judgment.expired);
+            open.subtract(&judgment.settled);
+            open.subtract(&judgment.expired);
             standing.pending += open.len();
-            standing.surely_none &= judged.surely_none;
-            if (standing.cause == Cause::Waiting || judged.cause.is_doubt()) && !open.is_empty() {
-                standing.cause = judged.cause;
+            standing.surely_none &= judgment.surely_none;
+            if (standing.cause == Cause::Waiting || judgment.cause.is_doubt()) && !open.is_empty() {
+                standing.cause = judgment.cause;
             }
         }
         let group_was_empty = self.group_was_empty;
         Standing { settled: self.settled, expired: count(&self.expired), group_was_empty, ..standing }
     }
 
-    /// Somebody has deleted the group's offsets, which can be done only while it has no member.
-    fn has_lost_start(&self, before: &Sample, now: &Sample) -> bool {
+    /// Whether the group's offsets were deleted, which is possible only while the group has no members.
+    fn start_was_deleted(&self, before: &Sample, now: &Sample) -> bool {
         let had_members = !before.group.empty && !now.group.empty && before.group.epoch == now.group.epoch;
         if had_members {
             return false;
         }
-        let seen = |sample: &Sample, at| sample.partitions.get(at).map(|seen| seen.start.is_some());
+        let has_start =
+            |sample: &Sample, partition| sample.partitions.get(partition).map(|sampled| sampled.start.is_some());
         let mut open = self.open.iter().filter(|(_, open)| !open.is_empty());
-        open.any(|(at, _)| {
-            seen(now, at) == Some(false) && [&self.base, before].iter().any(|was| seen(was, at) == Some(true))
+        open.any(|(partition, _)| {
+            has_start(now, partition) == Some(false)
+                && [&self.base, before].iter().any(|earlier| has_start(earlier, partition) == Some(true))
         })
     }
 }
 
-/// Whether the start offset moves over some of ours from one sample to the next.
-fn passes(before: Option<&PartitionSample>, now: Option<&PartitionSample>, open: &OffsetSet) -> bool {
+/// Whether the start offset moved past any of the `open` offsets between the two samples.
+fn start_passes(before: Option<&PartitionSample>, now: Option<&PartitionSample>, open: &OffsetSet) -> bool {
     let (Some(before), Some(now)) = (before, now) else { return false };
     let Some(start) = now.start else { return false };
     !open.within(before.start.unwrap_or(0), start).is_empty()
 }
 
-struct Judged {
+struct Judgment {
     settled: OffsetSet,
     expired: OffsetSet,
     surely_none: bool,
     cause: Cause,
 }
 
-impl Judged {
+impl Judgment {
     fn undecided(cause: Cause) -> Self {
         Self { settled: OffsetSet::default(), expired: OffsetSet::default(), surely_none: false, cause }
     }
 }
 
 impl GroupSample {
-    /// What of the group and cluster is not as it was, or was not at the look before, if anything that matters.
+    /// Names a relevant group or cluster setting that differs from this baseline in either sample.
     fn find_change(&self, before: &Self, now: &Self) -> Option<&'static str> {
-        let differs = |is_other: fn(&Self, &Self) -> bool| is_other(self, before) || is_other(self, now);
+        let differs = |differ: fn(&Self, &Self) -> bool| differ(self, before) || differ(self, now);
         let changes = [
-            (differs(|was, is| was.isolation != is.isolation), "group's share.isolation.level"),
-            (differs(|was, is| was.dead_letter_topic != is.dead_letter_topic), "group's dead-letter topic"),
-            (differs(|was, is| was.share_version != is.share_version), "cluster's share.version"),
-            // A group's epoch only grows; once an older one may be told, by a coordinator that has just begun.
-            (self.epoch > before.epoch.max(now.epoch), "group (made anew)"),
+            (differs(|baseline, sample| baseline.isolation != sample.isolation), "group's share.isolation.level"),
+            (
+                differs(|baseline, sample| baseline.dead_letter_topic != sample.dead_letter_topic),
+                "group's dead-letter topic",
+            ),
+            (differs(|baseline, sample| baseline.share_version != sample.share_version), "cluster's share.version"),
+            // A group's epoch only grows, but a coordinator that has just started may report an older one once.
+            (self.epoch > before.epoch.max(now.epoch), "group (recreated)"),
         ];
-        changes.into_iter().find_map(|(is_so, what)| is_so.then_some(what))
+        changes.into_iter().find_map(|(has_changed, what)| has_changed.then_some(what))
     }
 
-    /// Whether an open transaction holds it back. What an ordinary consumer group asks for is not known.
+    /// Whether an open transaction blocks the group. A consumer group's isolation level is unknown, so it is assumed to.
     fn awaits_transactions(&self) -> bool {
         self.commits || self.isolation == "read_committed"
     }
@@ -265,60 +275,65 @@ fn judge_partition(
     [base, before, now]: [&PartitionSample; 3],
     open: &OffsetSet,
     group: &GroupSample,
-) -> Judged {
+) -> Judgment {
     if base.topic_id != now.topic_id {
-        return Judged::undecided(Cause::Changed { what: "topic (made anew under its name)" });
+        return Judgment::undecided(Cause::Changed { what: "topic (recreated)" });
     }
-    let cause = why_pending(partition, now, open, group);
+    let cause = pending_cause(partition, now, open, group);
     let (Some(start_before), Some(start)) = (before.start, now.start) else {
         return match (base.start, now.start) {
-            (Some(_), None) => Judged::undecided(Cause::Changed { what: GONE }),
-            (_, start) => Judged { surely_none: start.is_none(), ..Judged::undecided(cause) },
+            (Some(_), None) => Judgment::undecided(Cause::Changed { what: START_OFFSET_DELETED }),
+            (_, start) => Judgment { surely_none: start.is_none(), ..Judgment::undecided(cause) },
         };
     };
     if start < start_before || base.start.is_some_and(|first| start < first) {
-        return Judged::undecided(Cause::Changed { what: "group's start offset (moved back)" });
+        return Judgment::undecided(Cause::Changed { what: "group's start offset (moved back)" });
     }
     if let Some(offset) = beyond_end(base, start_before, now, open) {
-        return Judged::undecided(Cause::BeyondEnd { partition: partition.clone(), offset });
+        return Judgment::undecided(Cause::BeyondEnd { partition: partition.clone(), offset });
     }
-    // The broker moves the start offset along with the log start, so only what the earlier sample saw below the start
-    // offset and still in the log was surely done rather than deleted.
+    // The broker advances the start offset along with the log start offset. A record was therefore processed, rather than
+    // deleted, only if the earlier sample saw it below the start offset and still in the log.
     let in_order = open.within(before.log_start, start_before);
-    let settled = if all_done(before, now, open) { open.clone() } else { in_order };
+    let settled = if all_processed(before, now, open) { open.clone() } else { in_order };
     let mut expired = open.within(0, now.log_start);
     expired.subtract(&settled);
-    let is_held = group.isolation == "read_committed" && matches!(cause, Cause::OpenTransaction { .. });
-    let surely_none = settled.is_empty() && !is_held && nothing_done(base, now, start, open, group.commits);
-    Judged { settled, expired, surely_none, cause }
+    let is_blocked = group.isolation == "read_committed" && matches!(cause, Cause::OpenTransaction { .. });
+    let surely_none = settled.is_empty() && !is_blocked && nothing_processed(base, now, start, open, group.commits);
+    Judgment { settled, expired, surely_none, cause }
 }
 
-/// The start offset if it says nothing of ours, as it is, or was before they were sent, beyond the end of the log. The end
-/// is taken from the later look: a consumer may be faster than one look is whole.
+/// Returns the start offset if it is past the end of the log, or was before the messages were sent. The end comes from the
+/// later sample, because a consumer can advance while a single sample is being taken.
 fn beyond_end(base: &PartitionSample, before: i64, now: &PartitionSample, open: &OffsetSet) -> Option<i64> {
     let first = open.first()?;
     let skipped = |start: &i64| base.high_watermark <= first && first < *start;
     base.start.filter(skipped).or(Some(before).filter(|start| *start > now.high_watermark))
 }
 
-/// Lag 0 twice in a row with nothing moved between, past our last offset, and nothing of ours deleted.
-fn all_done(before: &PartitionSample, now: &PartitionSample, open: &OffsetSet) -> bool {
+/// Whether two identical samples show lag 0, the log extends past the last sent offset, and no sent record was deleted.
+fn all_processed(before: &PartitionSample, now: &PartitionSample, open: &OffsetSet) -> bool {
     let (Some(first), Some(last)) = (open.first(), open.last()) else { return true };
     before == now && now.lag == Some(0) && now.high_watermark > last && now.log_start <= first
 }
 
-/// The start offset has not reached ours, and nothing beyond it is done out of order: neither at all nor, as the start
-/// offset is one write behind, since before our first send. High watermark less lag counts what is done. A consumer group
-/// that has committed nothing has done nothing that would outlast it.
-fn nothing_done(base: &PartitionSample, now: &PartitionSample, start: i64, open: &OffsetSet, commits: bool) -> bool {
-    let done = |sample: &PartitionSample| Some(sample.high_watermark - sample.lag?);
+/// Whether the start offset has not reached the sent messages and no later record was processed out of order. The high
+/// watermark minus the lag counts the processed records. It must equal the start offset or, because the start offset trails
+/// by one write, be unchanged since the first send. For a consumer group, only committed work counts.
+fn nothing_processed(
+    base: &PartitionSample,
+    now: &PartitionSample,
+    start: i64,
+    open: &OffsetSet,
+    is_consumer_group: bool,
+) -> bool {
+    let processed = |sample: &PartitionSample| Some(sample.high_watermark - sample.lag?);
     let not_reached = open.first().is_some_and(|first| start <= first);
-    let none_out_of_order = || done(now).is_some_and(|count| count == start || done(base) == Some(count));
-    not_reached && (commits || none_out_of_order())
+    let none_out_of_order = || processed(now).is_some_and(|count| count == start || processed(base) == Some(count));
+    not_reached && (is_consumer_group || none_out_of_order())
 }
 
-/// Why the group has not got further.
-fn why_pending(partition: &TopicPartition, now: &PartitionSample, open: &OffsetSet, group: &GroupSample) -> Cause {
+fn pending_cause(partition: &TopicPartition, now: &PartitionSample, open: &OffsetSet, group: &GroupSample) -> Cause {
     let partition = partition.clone();
     let (Some(start), Some(first)) = (now.start, open.first()) else { return Cause::Waiting };
     if now.log_start > start {

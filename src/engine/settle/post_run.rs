@@ -1,6 +1,6 @@
-//! After the end of a replay: what was sent is watched until it can neither settle nor come back.
+//! Keeps watching the sent messages after a replay has ended, until they can no longer settle or return.
 //!
-//! This only reads. It owns no producer, so the next replay of the same dead letters can run beside it.
+//! The watch only reads and has no producer, so the next replay of the same dead-letter topic can run alongside it.
 
 use super::loss_detection::DropCheck;
 use super::offsets::{Cause, Offsets, Sample, Watched};
@@ -19,27 +19,27 @@ use crate::kafka::offset_set::by_partition::{self, count};
 use crate::ledger::{ReplayHistory, Replayed};
 use crate::runtime::Millis;
 
-/// Among the counts of the ledger's end: messages of which the group's offsets could tell nothing.
+/// The key, in the counts of the ledger's `End` entry, for messages whose settlement the group's offsets could not prove.
 pub const DOUBTED: &str = "doubted";
-const FORGOTTEN: &str = "retention has deleted sent messages, and it is not known which of them had settled";
+const SETTLEMENT_UNKNOWN: &str = "retention has deleted sent messages, and it is unknown which of them had settled";
 
-/// Where the watch goes on, as the status has it.
+/// The state from which the watch continues, taken from the replay's status.
 pub struct Checkpoint {
     pub outstanding: Outstanding,
-    /// False where the lists are cut or missing: then all that was sent is judged anew.
+    /// False if the status lists are truncated or missing, in which case every sent message is judged again.
     pub is_whole: bool,
     pub settled: u64,
     pub ended: Millis,
 }
 
-/// What one look has found.
+/// The result of one poll.
 pub struct Finding<'a> {
     pub account: &'a Account,
     pub outstanding: Outstanding,
     pub settled: u64,
-    /// Another reason and message, where what became of the messages changes the end.
+    /// The new reason and message, if late settlements or returns change the replay's outcome.
     pub revised: Option<(Reason, String)>,
-    /// Whether a later look can find anything else.
+    /// Whether a later poll could give a different result.
     pub can_change: bool,
 }
 
@@ -48,7 +48,7 @@ pub struct AfterEnd {
     account: Account,
     index: SentIndex,
     watched: Watched,
-    /// These are never settled, but can come back.
+    /// The target offsets of uncertain messages, which never settle but can return.
     uncertain: Offsets,
     tails: Tails,
     dropping: DropCheck,
@@ -59,35 +59,40 @@ pub struct AfterEnd {
 impl AfterEnd {
     pub async fn begin(mut job: Job, history: &ReplayHistory, mut from: Checkpoint) -> Result<Self, WatchError> {
         let (account, index) = std::mem::take(&mut job.known);
-        // Only sending needs it, and a watch may last for days.
+        // Only sending needs this index, and a watch may last for days.
         job.index = Replayed::default();
-        let known = &mut from.outstanding;
+        let outstanding = &mut from.outstanding;
         if !from.is_whole {
-            (known.unsettled, known.expired, from.ended) = (account.sent.clone(), PartitionSets::new(), job.start.at);
-            known.doubt = known.doubt.take().or_else(|| recorded_doubt(history));
+            outstanding.unsettled = account.sent.clone();
+            outstanding.expired = PartitionSets::new();
+            from.ended = job.start.at;
+            outstanding.doubt = outstanding.doubt.take().or_else(|| recorded_doubt(history));
         }
-        let (open, uncertain) = (index.offsets_of(&known.unsettled), index.offsets_of(&account.uncertain));
+        let open = index.offsets_of(&outstanding.unsettled);
+        let uncertain = index.offsets_of(&account.uncertain);
         let before = sample(&job, [&open, &uncertain]).await?;
         if !from.is_whole && from.settled > 0 && is_partly_deleted(&open, &before) {
-            known.doubt.get_or_insert_with(|| FORGOTTEN.into());
+            outstanding.doubt.get_or_insert_with(|| SETTLEMENT_UNKNOWN.into());
         }
         let mut watched = Watched::of(open, before.clone());
-        if let Some(doubt) = known.doubt.take() {
+        if let Some(doubt) = outstanding.doubt.take() {
             watched.disturb(Cause::Recorded(doubt));
         }
-        let (tails, dropping) = (tails_of(&job, history), DropCheck::begin());
+        let tails = tails_of(&job, history);
+        let dropping = DropCheck::begin();
         Ok(Self { job, account, index, watched, uncertain, tails, dropping, before, from })
     }
 
-    /// Takes up the way to the cluster that the ShareGroupDLQ names now, and its credentials.
-    pub fn reconnect(&mut self, way: Option<(&str, &Kafka)>) {
-        if let Some((_, kafka)) = way.filter(|(cluster, _)| *cluster == self.job.cluster) {
+    /// Switches to the ShareGroupDLQ's current connection settings and credentials, provided they reach the same cluster.
+    pub fn reconnect(&mut self, connection: Option<(&str, &Kafka)>) {
+        if let Some((_, kafka)) = connection.filter(|(cluster, _)| *cluster == self.job.cluster) {
             self.job.place.source.way.turn(kafka);
         }
         self.job.place.renew();
     }
 
-    /// First the offsets, then the dead-letter topics: a record leaves the lag only once its dead letter is written.
+    /// Reads the group's offsets first and the dead-letter topics second, because a failed record leaves the lag only after its
+    /// dead letter is written.
     pub async fn look(&mut self, reason: Reason, dlq: DlqState) -> Result<Finding<'_>, WatchError> {
         let dropped = self.dropping.look(&self.job, dlq, &self.before).await?;
         if let Some(cause) = dropped.or_else(|| find_dropped(&self.job, &self.tails, &self.before, self.from.ended)) {
@@ -97,7 +102,8 @@ impl AfterEnd {
         self.read_returns(&now).await?;
         let outstanding = self.judge(&now);
         let can_settle = outstanding.doubt.is_none() && !self.watched.is_empty();
-        let can_return = [self.watched.open(), &self.uncertain].iter().any(|of| is_ahead(of, &self.before, &now));
+        let can_return =
+            [self.watched.open(), &self.uncertain].iter().any(|offsets| has_pending(offsets, &self.before, &now));
         self.before = now;
         Ok(Finding {
             account: &self.account,
@@ -112,7 +118,7 @@ impl AfterEnd {
         let place = &self.job.place;
         self.tails.follow(&place.admin, &now.group.dead_letter_topic).await?;
         let returned = self.tails.read(&place.admin, &place.settings, &self.index, self.job.queue()).await?;
-        returned.iter().for_each(|one| self.watched.forget(&one.now.source));
+        returned.iter().for_each(|message| self.watched.forget(&message.now.source));
         self.account.add_returned(returned);
         Ok(())
     }
@@ -137,11 +143,12 @@ impl AfterEnd {
     }
 }
 
-async fn sample(job: &Job, of: [&Offsets; 2]) -> Result<Sample, WatchError> {
-    let open = of.into_iter().flatten().filter(|(_, offsets)| !offsets.is_empty());
+async fn sample(job: &Job, offsets: [&Offsets; 2]) -> Result<Sample, WatchError> {
+    let open = offsets.into_iter().flatten().filter(|(_, offsets)| !offsets.is_empty());
     let mut sample = steps::sample(job, &open.map(|(partition, _)| partition.clone()).collect()).await?;
     check_sample(job, &sample)?;
-    // All that can settle is committed by now, and is read at either level. Changing it is the cure for a stalled consumer.
+    // The isolation level no longer matters, because everything that can settle is committed. Users may change it to unblock
+    // a stalled consumer.
     sample.group.isolation.clear();
     Ok(sample)
 }
@@ -152,12 +159,12 @@ fn recorded_doubt(history: &ReplayHistory) -> Option<String> {
     disturbed.map(|disturbed| &disturbed.cause).or(end.map(|end| &end.message)).cloned()
 }
 
-/// Whether the group has yet to pass some of these offsets, whatever that proves.
-fn is_ahead(offsets: &Offsets, before: &Sample, now: &Sample) -> bool {
+/// Whether the group has yet to pass some of these offsets, regardless of whether passing them would prove settlement.
+fn has_pending(offsets: &Offsets, before: &Sample, now: &Sample) -> bool {
     Watched::of(offsets.clone(), before.clone()).judge(before, now).pending > 0
 }
 
 fn is_partly_deleted(offsets: &Offsets, now: &Sample) -> bool {
     let first = |partition| offsets.get(partition)?.first();
-    now.partitions.iter().any(|(partition, seen)| first(partition).is_some_and(|first| first < seen.log_start))
+    now.partitions.iter().any(|(partition, sampled)| first(partition).is_some_and(|first| first < sampled.log_start))
 }

@@ -1,5 +1,5 @@
-//! Messages that come back: every dead-letter topic of the settling group is read on from where it ended before the
-//! first send, for the coordinates of what was sent.
+//! Detects replayed messages that return as dead letters. Each dead-letter topic of the settling group is read from its end
+//! offset before the first send, and searched for the coordinates of the sent messages.
 
 use super::offsets::Offsets;
 use super::sampler::WatchError;
@@ -13,7 +13,7 @@ use crate::ledger::{Move, TailStart};
 use crate::scan::format;
 use std::collections::{BTreeMap, BTreeSet};
 
-/// Which dead letter a target offset was sent for, for everything one replay has sent.
+/// Maps between target offsets and dead letters for everything that one replay has sent.
 #[derive(Debug, Default)]
 pub struct SentIndex {
     moves: BTreeMap<TopicPartition, SentTo>,
@@ -21,36 +21,39 @@ pub struct SentIndex {
 
 #[derive(Debug, Default)]
 struct SentTo {
-    /// Most dead letters are of somebody else's messages: those are told by one look.
+    /// The union of all target offsets. Most dead letters are unrelated to the replay, and one lookup here rules them out.
     all: OffsetSet,
     moves: Vec<Move>,
 }
 
 impl SentIndex {
-    /// What goes on where an earlier one ends is joined with it, so that memory does not grow with the number of slices.
-    pub fn add(&mut self, one: &Move) {
-        let to = self.moves.entry(one.target.clone()).or_default();
-        to.all.union_with(&one.target_offsets);
-        if !to.moves.iter_mut().any(|known| known.extend(one)) {
-            to.moves.push(one.clone());
+    /// Merges a move that continues an earlier one, so that memory does not grow with the number of batches.
+    pub fn add(&mut self, moved: &Move) {
+        let to = self.moves.entry(moved.target.clone()).or_default();
+        to.all.union_with(&moved.target_offsets);
+        if !to.moves.iter_mut().any(|existing| existing.extend(moved)) {
+            to.moves.push(moved.clone());
         }
     }
 
     /// The dead letters that were sent to these offsets.
     pub fn letters_at(&self, offsets: &Offsets) -> PartitionSets {
-        let asked = self.all_moves().filter_map(|one| Some((one, offsets.get(&one.target)?)));
-        let touched = asked.filter(|(one, offsets)| !offsets.is_disjoint(&one.target_offsets));
-        by_partition::of(touched.flat_map(|(one, offsets)| {
-            pairs(one).filter(|(_, offset)| offsets.contains(*offset)).map(|(letter, _)| (one.letter_partition, letter))
+        let requested = self.all_moves().filter_map(|moved| Some((moved, offsets.get(&moved.target)?)));
+        let overlapping = requested.filter(|(moved, offsets)| !offsets.is_disjoint(&moved.target_offsets));
+        by_partition::of(overlapping.flat_map(|(moved, offsets)| {
+            pairs(moved)
+                .filter(|(_, offset)| offsets.contains(*offset))
+                .map(|(letter, _)| (moved.letter_partition, letter))
         }))
     }
 
     /// The offsets that these dead letters were sent to.
     pub fn offsets_of(&self, letters: &PartitionSets) -> Offsets {
         let mut offsets = Offsets::new();
-        for one in self.all_moves() {
-            let asked = pairs(one).filter(|(letter, _)| by_partition::contains(letters, one.letter_partition, *letter));
-            offsets.entry(one.target.clone()).or_default().union_with(&asked.map(|(_, offset)| offset).collect());
+        for moved in self.all_moves() {
+            let requested =
+                pairs(moved).filter(|(letter, _)| by_partition::contains(letters, moved.letter_partition, *letter));
+            offsets.entry(moved.target.clone()).or_default().union_with(&requested.map(|(_, offset)| offset).collect());
         }
         offsets.retain(|_, offsets| !offsets.is_empty());
         offsets
@@ -60,105 +63,106 @@ impl SentIndex {
         self.moves.values().flat_map(|to| &to.moves)
     }
 
-    /// The dead letter that was sent to exactly these coordinates: its partition and offset. Never a range: markers of
-    /// transactions lie between, and the phantoms they give must not match.
+    /// The partition and offset of the dead letter that was sent to exactly these coordinates. Ranges cannot be used, because
+    /// transaction markers lie between the records, and the phantom dead letters that they cause must not match.
     pub fn letter_sent_to(&self, target: &Coordinates) -> Option<(i32, i64)> {
         let to = self.moves.get(&target.topic_partition()).filter(|to| to.all.contains(target.offset))?;
-        to.moves.iter().find_map(|one| {
-            let rank = one.target_offsets.rank_of(target.offset)?;
-            Some((one.letter_partition, one.letters.nth(rank)?))
+        to.moves.iter().find_map(|moved| {
+            let rank = moved.target_offsets.rank_of(target.offset)?;
+            Some((moved.letter_partition, moved.letters.nth(rank)?))
         })
     }
 }
 
-/// Each dead letter with the offset that it was sent to.
-fn pairs(one: &Move) -> impl Iterator<Item = (i64, i64)> {
-    one.letters.iter().zip(one.target_offsets.iter())
+/// Pairs each dead-letter offset with its target offset.
+fn pairs(moved: &Move) -> impl Iterator<Item = (i64, i64)> {
+    moved.letters.iter().zip(moved.target_offsets.iter())
 }
 
-/// A message of ours that is a dead letter again.
+/// A replayed message that became a dead letter again.
 #[derive(Clone, Debug)]
 pub struct Returned {
-    /// The dead letter it was sent for.
+    /// The partition and offset of the dead letter that was replayed.
     pub letter: (i32, i64),
-    /// The dead letter it is now.
+    /// The new dead letter.
     pub now: DeadLetter,
-    /// Whether both are of one group and in one topic.
+    /// Whether both dead letters belong to the same group and topic.
     pub is_in_same_queue: bool,
 }
 
-/// All dead-letter topics of one group that have been in force since the first send.
+/// Reads every dead-letter topic that one group has used since the first send.
 #[derive(Debug)]
 pub struct Tails {
     group: String,
-    tails: Vec<Tail>,
+    cursors: Vec<TopicCursor>,
 }
 
 impl Tails {
-    /// From the present ends of the topics on. A topic that does not exist takes no dead letters.
+    /// Starts at the current end offsets. A topic that does not exist receives no dead letters and is skipped.
     pub async fn start(admin: &Admin, group: &str, topics: &BTreeSet<String>) -> Result<Self, WatchError> {
-        let mut tails = Self::from(group, Vec::new());
+        let mut cursors = Self::from(group, Vec::new());
         for topic in topics {
-            tails.tails.extend(Tail::at_end(admin, topic).await?);
+            cursors.cursors.extend(TopicCursor::at_end(admin, topic).await?);
         }
-        Ok(tails)
+        Ok(cursors)
     }
 
-    /// From the places an earlier owner of the same replay began at.
+    /// Starts at the offsets where an earlier owner of the replay started.
     pub fn from(group: &str, starts: Vec<TailStart>) -> Self {
-        let tail = |start: TailStart| Tail { positions: start.ends.clone(), start };
-        Self { group: group.into(), tails: starts.into_iter().map(tail).collect() }
+        let cursor = |start: TailStart| TopicCursor { positions: start.ends.clone(), start };
+        Self { group: group.into(), cursors: starts.into_iter().map(cursor).collect() }
     }
 
-    /// Reads this topic as well, from its beginning, if it is not read already: it may have come into force at any time
-    /// since the last look. Whether it was added.
+    /// Starts watching `topic` unless it is already watched, and returns whether it was added. The topic is read from its
+    /// beginning, because the group may have switched to it at any time since the last poll.
     pub async fn follow(&mut self, admin: &Admin, topic: &str) -> Result<bool, WatchError> {
-        if topic.is_empty() || self.tails.iter().any(|tail| tail.start.topic == topic) {
+        if topic.is_empty() || self.cursors.iter().any(|cursor| cursor.start.topic == topic) {
             return Ok(false);
         }
-        let Some(mut tail) = Tail::at_end(admin, topic).await? else { return Ok(false) };
-        tail.start.ends = tail.log_starts(admin).await?;
-        tail.positions = tail.start.ends.clone();
-        self.tails.push(tail);
+        let Some(mut cursor) = TopicCursor::at_end(admin, topic).await? else { return Ok(false) };
+        cursor.start.ends = cursor.log_starts(admin).await?;
+        cursor.positions = cursor.start.ends.clone();
+        self.cursors.push(cursor);
         Ok(true)
     }
 
-    /// Leaves out what an earlier owner has read.
+    /// Skips what an earlier owner has already read.
     pub fn go_on_at(&mut self, read: &[TailStart]) {
-        for tail in &mut self.tails {
-            let same = |read: &&TailStart| (&read.topic, read.id) == (&tail.start.topic, tail.start.id);
+        for cursor in &mut self.cursors {
+            let same = |read: &&TailStart| (&read.topic, read.id) == (&cursor.start.topic, cursor.start.id);
             if let Some(read) = read.iter().find(same) {
-                tail.positions = read.ends.clone();
+                cursor.positions = read.ends.clone();
             }
         }
     }
 
-    /// Where nothing is open that could have come back: what retention has taken meanwhile is not missed.
+    /// Skips dead letters that retention has deleted. This is safe only while no sent message could have returned.
     pub async fn go_on_at_what_is_left(&mut self, admin: &Admin) -> Result<(), WatchError> {
-        for tail in &mut self.tails {
-            let topic = &tail.start.topic;
-            let partitions = tail.positions.keys().map(|partition| TopicPartition::new(topic, *partition)).collect();
+        for cursor in &mut self.cursors {
+            let topic = &cursor.start.topic;
+            let partitions = cursor.positions.keys().map(|partition| TopicPartition::new(topic, *partition)).collect();
             let starts = admin.offsets(&partitions, OffsetSpec::Earliest, Isolation::ReadUncommitted).await?;
-            // One that can't be read is told of when it is read.
-            for (at, start) in starts.into_iter().filter_map(|(at, start)| Some((at, start.ok()?))) {
-                tail.positions.entry(at.partition).and_modify(|position| *position = start.max(*position));
+            // A partition whose offset cannot be fetched is reported by the next `read`.
+            for (partition, start) in starts.into_iter().filter_map(|(partition, start)| Some((partition, start.ok()?)))
+            {
+                cursor.positions.entry(partition.partition).and_modify(|position| *position = start.max(*position));
             }
         }
         Ok(())
     }
 
-    /// How far each topic is read, for the ledger.
+    /// The current read positions, for the ledger.
     pub fn read_until(&self) -> Vec<TailStart> {
-        self.tails.iter().map(|tail| TailStart { ends: tail.positions.clone(), ..tail.start.clone() }).collect()
+        self.cursors.iter().map(|cursor| TailStart { ends: cursor.positions.clone(), ..cursor.start.clone() }).collect()
     }
 
-    /// Where each topic is read from, for the ledger.
+    /// The initial read positions, for the ledger.
     pub fn starts(&self) -> Vec<TailStart> {
-        self.tails.iter().map(|tail| tail.start.clone()).collect()
+        self.cursors.iter().map(|cursor| cursor.start.clone()).collect()
     }
 
-    /// Reads to the ends the topics have now and gives what came back of what was sent. `queue`: the group and the dead-letter topic
-    /// that it was sent from.
+    /// Reads up to the current end offsets and returns the sent messages that became dead letters again. `queue` is the group
+    /// and dead-letter topic that they were replayed from.
     pub async fn read(
         &mut self,
         admin: &Admin,
@@ -167,39 +171,44 @@ impl Tails {
         queue: (&str, TopicId),
     ) -> Result<Vec<Returned>, WatchError> {
         let mut returned = Vec::new();
-        // If one topic fails, what was found in the others has to be found again.
-        let mut tails = self.tails.clone();
-        for tail in &mut tails {
-            let is_in_same_queue = (self.group.as_str(), tail.start.id) == queue;
-            tail.read(admin, settings, |now| {
-                let letter = sent.letter_sent_to(&now.source).filter(|_| now.group == self.group);
-                returned.extend(letter.map(|letter| Returned { letter, now, is_in_same_queue }));
-            })
-            .await?;
-            // Kafka answers by name: a topic that was made anew meanwhile looks as if nothing had come back.
-            tail.same_topic(admin).await?;
+        // Positions advance on a copy. If one topic fails, the returns found in the others must be found again.
+        let mut cursors = self.cursors.clone();
+        for cursor in &mut cursors {
+            let is_in_same_queue = (self.group.as_str(), cursor.start.id) == queue;
+            cursor
+                .read(admin, settings, |dead_letter| {
+                    if dead_letter.group == self.group
+                        && let Some(letter) = sent.letter_sent_to(&dead_letter.source)
+                    {
+                        returned.push(Returned { letter, now: dead_letter, is_in_same_queue });
+                    }
+                })
+                .await?;
+            // Requests address topics by name, so a topic recreated during the read would look as if nothing had returned.
+            cursor.check_topic_id(admin).await?;
         }
-        self.tails = tails;
+        self.cursors = cursors;
         Ok(returned)
     }
 }
 
 #[derive(Clone, Debug)]
-struct Tail {
+struct TopicCursor {
     start: TailStart,
     positions: BTreeMap<i32, i64>,
 }
 
-impl Tail {
+impl TopicCursor {
     async fn at_end(admin: &Admin, topic: &str) -> Result<Option<Self>, WatchError> {
         let start = TailStart { topic: topic.into(), ..TailStart::default() };
-        let mut tail = Self { start, positions: BTreeMap::new() };
-        let Some(found) = look_up(admin, topic).await? else { return Ok(None) };
-        tail.start.id = found.id;
-        let partitions = found.partitions.iter().map(|p| TopicPartition::new(topic, p.id)).collect();
-        tail.start.ends = offsets(admin, &partitions, OffsetSpec::Latest).await?;
-        tail.positions = tail.start.ends.clone();
-        Ok(Some(tail))
+        let mut cursor = Self { start, positions: BTreeMap::new() };
+        let Some(described) = describe_topic(admin, topic).await? else { return Ok(None) };
+        cursor.start.id = described.id;
+        let partitions =
+            described.partitions.iter().map(|partition| TopicPartition::new(topic, partition.id)).collect();
+        cursor.start.ends = offsets(admin, &partitions, OffsetSpec::Latest).await?;
+        cursor.positions = cursor.start.ends.clone();
+        Ok(Some(cursor))
     }
 
     async fn log_starts(&self, admin: &Admin) -> Result<BTreeMap<i32, i64>, WatchError> {
@@ -207,33 +216,34 @@ impl Tail {
         offsets(admin, &partitions.collect(), OffsetSpec::Earliest).await
     }
 
-    /// A partition that was added since is read from its beginning.
+    /// A partition that was added since the last read is read from its beginning.
     async fn read(
         &mut self,
         admin: &Admin,
         settings: &Settings,
-        mut take: impl FnMut(DeadLetter),
+        mut visit: impl FnMut(DeadLetter),
     ) -> Result<(), WatchError> {
         let topic = &self.start.topic;
-        let found = self.same_topic(admin).await?;
-        let partitions = found.partitions.iter().map(|p| TopicPartition::new(topic, p.id)).collect();
+        let described = self.check_topic_id(admin).await?;
+        let partitions =
+            described.partitions.iter().map(|partition| TopicPartition::new(topic, partition.id)).collect();
         let spans = self.unread(admin, &partitions).await?;
         if spans.is_empty() {
             return Ok(());
         }
-        let (isolation, order) = (Isolation::ReadUncommitted, Order::ByPartition);
-        let mut reader = Reader::open(settings, topic, spans.clone(), isolation, order);
+        let mut reader = Reader::open(settings, topic, spans.clone(), Isolation::ReadUncommitted, Order::ByPartition);
         while let Some(batch) = reader.next_batch().await {
-            // A record that is no dead letter is nobody's return.
-            batch?.into_iter().filter_map(|record| format::read(&record).ok()).for_each(&mut take);
+            // A record that is not a dead letter cannot be a return.
+            batch?.into_iter().filter_map(|record| format::read(&record).ok()).for_each(&mut visit);
         }
         self.positions.extend(spans.iter().map(|span| (span.partition, span.until)));
         Ok(())
     }
 
-    async fn same_topic(&self, admin: &Admin) -> Result<Topic, WatchError> {
-        let found = look_up(admin, &self.start.topic).await?.filter(|found| found.id == self.start.id);
-        found.ok_or_else(|| WatchError::LoseTopic { topic: self.start.topic.clone() })
+    async fn check_topic_id(&self, admin: &Admin) -> Result<Topic, WatchError> {
+        let described =
+            describe_topic(admin, &self.start.topic).await?.filter(|described| described.id == self.start.id);
+        described.ok_or_else(|| WatchError::LoseTopic { topic: self.start.topic.clone() })
     }
 
     async fn unread(&self, admin: &Admin, partitions: &BTreeSet<TopicPartition>) -> Result<Vec<Span>, WatchError> {
@@ -259,9 +269,9 @@ impl Tail {
     }
 }
 
-async fn look_up(admin: &Admin, topic: &str) -> Result<Option<Topic>, WatchError> {
+async fn describe_topic(admin: &Admin, topic: &str) -> Result<Option<Topic>, WatchError> {
     match admin.topics(&BTreeSet::from([topic.to_owned()])).await?.remove(topic) {
-        Some(TopicLookup::Found(found)) => Ok(Some(found)),
+        Some(TopicLookup::Found(described)) => Ok(Some(described)),
         Some(TopicLookup::NotAuthorized) => Err(WatchError::SeeTopic { topic: topic.into() }),
         _ => Ok(None),
     }
@@ -272,12 +282,12 @@ async fn offsets(
     partitions: &BTreeSet<TopicPartition>,
     spec: OffsetSpec,
 ) -> Result<BTreeMap<i32, i64>, WatchError> {
-    let answer = admin.offsets(partitions, spec, Isolation::ReadUncommitted).await?;
+    let response = admin.offsets(partitions, spec, Isolation::ReadUncommitted).await?;
     let read = |(partition, offset): (TopicPartition, Result<i64, _>)| match offset {
         Ok(offset) => Ok((partition.partition, offset)),
         Err(refusal) => Err(WatchError::ReadOffsets { partition, refusal }),
     };
-    answer.into_iter().map(read).collect()
+    response.into_iter().map(read).collect()
 }
 
 #[cfg(test)]
@@ -286,9 +296,9 @@ mod tests {
     use crate::kafka::TopicId;
 
     #[test]
-    fn only_exact_coordinates_lead_back_to_a_letter() {
+    fn only_exact_coordinates_match_a_dead_letter() {
         let set = |text: &str| OffsetSet::parse(text).expect("ranges");
-        let one = |letters: &str, targets: &str| Move {
+        let moved = |letters: &str, targets: &str| Move {
             letter_partition: 2,
             letters: set(letters),
             source: TopicPartition::new("orders", 0),
@@ -300,16 +310,16 @@ mod tests {
             attempt: 1,
         };
         let mut index = SentIndex::default();
-        index.add(&one("7,9", "100,101"));
-        index.add(&one("8", "103"));
-        index.add(&one("11-12", "105,107"));
+        index.add(&moved("7,9", "100,101"));
+        index.add(&moved("8", "103"));
+        index.add(&moved("11-12", "105,107"));
         let find = |offset| index.letter_sent_to(&Coordinates::new("orders", 0, offset));
         assert_eq!([100, 101, 102, 103].map(find), [Some((2, 7)), Some((2, 9)), None, Some((2, 8))]);
         assert_eq!([105, 106, 107].map(find), [Some((2, 11)), None, Some((2, 12))]);
         let letters = PartitionSets::from([(2, set("8-9,12"))]);
         let offsets = Offsets::from([(TopicPartition::new("orders", 0), set("101,103,107"))]);
         assert_eq!((index.offsets_of(&letters), index.letters_at(&offsets)), (offsets, letters));
-        assert_eq!(index.moves[&TopicPartition::new("orders", 0)].moves.len(), 2, "what follows is joined");
+        assert_eq!(index.moves[&TopicPartition::new("orders", 0)].moves.len(), 2, "consecutive moves are merged");
         assert_eq!(index.letter_sent_to(&Coordinates::new("orders", 1, 100)), None);
     }
 }

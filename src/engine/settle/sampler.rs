@@ -1,4 +1,4 @@
-//! Watching what was sent: how far the group that settles it is.
+//! Samples the offsets of the settling group and the target partitions from Kafka.
 
 use super::offsets::{GroupSample, PartitionSample, Sample};
 use crate::kafka::admin::{Admin, AdminError, OffsetSpec, Refusal, TopicLookup};
@@ -12,16 +12,16 @@ use std::collections::{BTreeMap, BTreeSet};
 pub enum WatchError {
     #[error(transparent)]
     AskKafka(#[from] AdminError),
-    #[error("the offsets of {partition} can't be read: {refusal}")]
+    #[error("cannot read the offsets of {partition}: {refusal}")]
     ReadOffsets { partition: TopicPartition, refusal: Refusal },
-    #[error("topic {topic} can't be looked at: grant Describe on it")]
+    #[error("not authorized to describe topic {topic}: grant Describe on it")]
     SeeTopic { topic: String },
-    #[error("topic {topic} was deleted or made anew since the replay was previewed")]
+    #[error("topic {topic} was deleted or recreated since the replay was previewed")]
     LoseTopic { topic: String },
-    #[error("the dead-letter topic can't be read: {0}")]
+    #[error("cannot read the dead-letter topic: {0}")]
     ReadDeadLetters(#[from] ReadError),
     #[error(
-        "dead letters of {partition} from offset {from} on were deleted before they were looked at (the log now starts at {log_start}), so a message that came back may have been missed"
+        "dead letters of {partition} from offset {from} were deleted before they were read (the log now starts at {log_start}), so a returned message may have been missed"
     )]
     MissDeadLetters { partition: TopicPartition, from: i64, log_start: i64 },
 }
@@ -34,7 +34,7 @@ pub struct Settler {
 }
 
 impl Settler {
-    /// A group that is not there yet is taken for a share group: until it is, nothing settles either way.
+    /// Looks up the group's type. A group that does not exist yet counts as a share group; nothing settles until it exists.
     pub async fn find(admin: &Admin, group: &str) -> Result<Self, AdminError> {
         let described = admin.share_groups(&BTreeSet::from([group.to_string()])).await?;
         let kind = match described.into_values().flatten().next() {
@@ -51,8 +51,8 @@ impl Settler {
         self.kind == GroupKind::Share
     }
 
-    /// What of the group itself bears on its offsets.
-    async fn look(&self, admin: &Admin) -> Result<GroupSample, AdminError> {
+    /// Samples the group's membership and the settings that affect the meaning of its offsets.
+    async fn sample_group(&self, admin: &Admin) -> Result<GroupSample, AdminError> {
         if !self.is_share() {
             let empty = admin.group_size(&self.group, self.kind).await? == Some(0);
             return Ok(GroupSample { commits: true, empty, ..GroupSample::default() });
@@ -77,26 +77,26 @@ impl Settler {
         })
     }
 
-    async fn offsets(&self, admin: &Admin, of: &BTreeSet<TopicPartition>) -> Result<ShareOffsets, AdminError> {
+    async fn offsets(&self, admin: &Admin, partitions: &BTreeSet<TopicPartition>) -> Result<ShareOffsets, AdminError> {
         if self.is_share() {
-            return admin.share_group_offsets(&self.group, Some(of)).await;
+            return admin.share_group_offsets(&self.group, Some(partitions)).await;
         }
         let committed = admin.consumer_group_offsets(&self.group).await?;
-        let of = committed.into_iter().filter(|(partition, _)| of.contains(partition));
-        Ok(of.map(|(partition, offset)| (partition, ShareOffset { start: Some(offset), lag: None })).collect())
+        let requested = committed.into_iter().filter(|(partition, _)| partitions.contains(partition));
+        Ok(requested.map(|(partition, offset)| (partition, ShareOffset { start: Some(offset), lag: None })).collect())
     }
 }
 
-/// Looks at the settling group, if there is one, and the given partitions of the targets.
+/// Samples the settling group, if there is one, and the given target partitions.
 pub async fn sample(
     admin: &Admin,
     settler: Option<&Settler>,
     partitions: &BTreeSet<TopicPartition>,
 ) -> Result<Sample, WatchError> {
-    let names: BTreeSet<String> = partitions.iter().map(|p| p.topic.clone()).collect();
+    let names: BTreeSet<String> = partitions.iter().map(|partition| partition.topic.clone()).collect();
     let group = async {
         match settler {
-            Some(settler) => tokio::try_join!(settler.look(admin), settler.offsets(admin, partitions)),
+            Some(settler) => tokio::try_join!(settler.sample_group(admin), settler.offsets(admin, partitions)),
             None => Ok(Default::default()),
         }
     };
@@ -107,7 +107,7 @@ pub async fn sample(
         admin.offsets(partitions, OffsetSpec::Latest, Isolation::ReadUncommitted),
         admin.offsets(partitions, OffsetSpec::Latest, Isolation::ReadCommitted),
     )?;
-    let mut seen = BTreeMap::new();
+    let mut samples = BTreeMap::new();
     for partition in partitions {
         let topic = match topics.get(&partition.topic) {
             Some(TopicLookup::Found(topic)) => topic,
@@ -117,7 +117,7 @@ pub async fn sample(
             _ => return Err(WatchError::LoseTopic { topic: partition.topic.clone() }),
         };
         let share = offsets.get(partition);
-        let one = PartitionSample {
+        let sampled = PartitionSample {
             topic_id: topic.id,
             log_start: offset(&starts, partition)?,
             high_watermark: offset(&ends, partition)?,
@@ -125,27 +125,27 @@ pub async fn sample(
             start: share.and_then(|share| share.start),
             lag: share.and_then(|share| share.lag),
         };
-        seen.insert(partition.clone(), one);
+        samples.insert(partition.clone(), sampled);
     }
-    Ok(Sample { group, partitions: seen })
+    Ok(Sample { group, partitions: samples })
 }
 
 type Offsets = BTreeMap<TopicPartition, Result<i64, Refusal>>;
 
-fn offset(of: &Offsets, partition: &TopicPartition) -> Result<i64, WatchError> {
-    match of.get(partition) {
+fn offset(offsets: &Offsets, partition: &TopicPartition) -> Result<i64, WatchError> {
+    match offsets.get(partition) {
         Some(Ok(offset)) => Ok(*offset),
         Some(Err(refusal)) => Err(WatchError::ReadOffsets { partition: partition.clone(), refusal: refusal.clone() }),
         None => Err(WatchError::LoseTopic { topic: partition.topic.clone() }),
     }
 }
 
-/// Fails if a topic is not the one it was: under another id it is another topic.
+/// Fails if a topic was deleted or recreated, which changes its ID.
 pub async fn check_topics(admin: &Admin, expected: &BTreeMap<String, TopicId>) -> Result<(), WatchError> {
-    let found = admin.topics(&expected.keys().cloned().collect()).await?;
-    for (topic, lookup) in found {
+    let lookups = admin.topics(&expected.keys().cloned().collect()).await?;
+    for (topic, lookup) in lookups {
         match lookup {
-            TopicLookup::Found(now) if expected.get(&topic) == Some(&now.id) => {}
+            TopicLookup::Found(current) if expected.get(&topic) == Some(&current.id) => {}
             TopicLookup::NotAuthorized => return Err(WatchError::SeeTopic { topic }),
             _ => return Err(WatchError::LoseTopic { topic }),
         }
@@ -153,7 +153,7 @@ pub async fn check_topics(admin: &Admin, expected: &BTreeMap<String, TopicId>) -
     Ok(())
 }
 
-/// Where the logs end now.
+/// The current end offsets of the partitions.
 pub async fn ends(
     admin: &Admin,
     partitions: &BTreeSet<TopicPartition>,

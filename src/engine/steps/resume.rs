@@ -1,8 +1,8 @@
-//! Going on with a replay that another owner has begun: what it left, as the ledger and the group's offsets tell it.
+//! Rebuilds the steps of a replay that another owner started, from the ledger and the group's offsets.
 
 use super::{ActiveSteps, Cause, STEPS, sample};
 use crate::api::StepVerdict;
-use crate::engine::accounting::{Account, targets};
+use crate::engine::accounting::{Account, next_slice, targets};
 use crate::engine::canary::{Canary, Step};
 use crate::engine::clock::Clock;
 use crate::engine::settle::offsets::{Sample, Watched};
@@ -14,44 +14,48 @@ use crate::runtime::Millis;
 use std::collections::BTreeMap;
 
 impl ActiveSteps {
-    /// Goes on where another owner left off.
     pub async fn resume(job: &Job, account: &Account, history: &ReplayHistory) -> Result<Self, RunError> {
-        let tails = tails_of(job, history);
+        let returns = tails_of(job, history);
         let clock = Clock::start();
-        let seen = sample(job, &history.sent_moves().map(|(one, ..)| one.target.clone()).collect()).await?;
-        let (mut watched, mut earlier) = sent_before(history, &seen);
+        let current = sample(job, &history.sent_moves().map(|(moved, ..)| moved.target.clone()).collect()).await?;
+        let (mut watched, mut earlier) = sent_before(history, &current);
         let skipped = count(&job.start.skipped);
         let selected = count(&account.selected) - skipped;
-        let already = account.already(history, skipped);
-        let mut canary = Canary::resume(job.policy, selected, job.settler.is_some(), already, clock.now());
+        let prior = account.already(history, skipped);
+        let mut canary = Canary::resume(job.policy, selected, job.settler.is_some(), prior, clock.now());
         recall_disturbance(history, &mut watched, &mut earlier);
-        // After the look at what is so: a setting that was put back before it is noted by now.
-        if let Some(cause) = find_dropped(job, &tails, &seen, job.start.at) {
+        // This must follow the sample, so that any correction made before the sample has been registered.
+        if let Some(cause) = find_dropped(job, &returns, &current, job.start.at) {
             watched.disturb(cause.clone());
             earlier.disturb(cause);
         }
-        let steps = earlier_steps(history, &seen);
-        steps.last().inspect(|last| canary.recall(last));
-        let mut active = Self::with(job, canary, seen, tails, account.remaining())?;
+        let steps = earlier_steps(history, &current);
+        if let Some(last) = steps.last() {
+            canary.recall(last);
+        }
+        let mut active = Self::with(job, canary, current, returns, account.remaining())?;
         active.slices = next_slice(history);
         active.settled = settled_before(history).cloned();
-        (active.standing, active.earlier_standing) = (watched.standing(), earlier.standing());
-        (active.watched, active.earlier) = (watched, earlier);
-        (active.steps, active.clock) = (steps, clock);
+        active.standing = watched.standing();
+        active.earlier_standing = earlier.standing();
+        active.watched = watched;
+        active.earlier = earlier;
+        active.steps = steps;
+        active.clock = clock;
         Ok(active)
     }
 }
 
-/// The dead-letter topics, from where a message of the replay may have come back.
+/// Restores the return watcher at the earliest offsets where a message of the replay may have returned.
 pub fn tails_of(job: &Job, history: &ReplayHistory) -> Tails {
-    let tails = history.start.as_ref().map(|start| tail_starts(job, start)).unwrap_or_default();
+    let starts = history.start.as_ref().map(|start| tail_starts(job, start)).unwrap_or_default();
     let group = job.settler.as_ref().map_or(&job.group, |settler| &settler.group);
-    let mut tails = Tails::from(group, tails);
-    tails.go_on_at(settled_before(history).map(|settled| settled.tails.as_slice()).unwrap_or_default());
-    tails
+    let mut returns = Tails::from(group, starts);
+    returns.go_on_at(settled_before(history).map(|settled| settled.tails.as_slice()).unwrap_or_default());
+    returns
 }
 
-/// What an earlier owner has seen holds for the messages that were open then.
+/// An invalidation that an earlier owner recorded still applies to the messages that were unsettled then.
 fn recall_disturbance(history: &ReplayHistory, last: &mut Watched, earlier: &mut Watched) {
     let Some(intent) = &history.intent else { return };
     let Some(Disturbed { step, cause }) = &intent.disturbed else { return };
@@ -61,68 +65,70 @@ fn recall_disturbance(history: &ReplayHistory, last: &mut Watched, earlier: &mut
     }
 }
 
-/// Why failures may have got lost while no owner looked.
-pub fn find_dropped(job: &Job, tails: &Tails, now: &Sample, since: Millis) -> Option<Cause> {
-    let topic = &now.group.dead_letter_topic;
-    let read = tails.starts();
-    // None is read yet where the brokers create the topic with its first dead letter.
-    let is_known = read.iter().any(|tail| &tail.topic == topic) || (read.is_empty() && !topic.is_empty());
-    let is_other = job.counts_on_dead_letters() && !is_known;
-    let unset = (is_other && topic.is_empty()).then(|| "the group had no dead-letter topic".to_owned());
-    let dropped = job.find_corrected(since).or(unset).map(|why| Cause::Dropped { why });
-    dropped.or_else(|| is_other.then_some(Cause::Changed { what: "group's dead-letter topic" }))
+/// Explains why failed messages may have been lost while no owner was watching.
+pub fn find_dropped(job: &Job, returns: &Tails, sample: &Sample, since: Millis) -> Option<Cause> {
+    if let Some(why) = job.find_corrected(since) {
+        return Some(Cause::Dropped { why });
+    }
+    let topic = &sample.group.dead_letter_topic;
+    let watched = returns.starts();
+    // If the brokers create the topic with its first dead letter, no topic is being watched yet.
+    let is_expected = watched.iter().any(|start| &start.topic == topic) || (watched.is_empty() && !topic.is_empty());
+    if is_expected || !job.counts_on_dead_letters() {
+        return None;
+    }
+    if topic.is_empty() {
+        return Some(Cause::Dropped { why: "the group had no dead-letter topic".to_owned() });
+    }
+    Some(Cause::Changed { what: "group's dead-letter topic" })
 }
 
 fn settled_before(history: &ReplayHistory) -> Option<&Settled> {
     history.intent.as_ref().and_then(|intent| intent.settled.as_ref())
 }
 
-/// What was sent, as the ledger tells it: in the last step, and before that.
-fn sent_before(history: &ReplayHistory, seen: &Sample) -> (Watched, Watched) {
+/// The messages that the ledger lists as sent: those of the last step, and those of earlier steps.
+fn sent_before(history: &ReplayHistory, current: &Sample) -> (Watched, Watched) {
     let last = history.intent.as_ref().map(|intent| intent.step);
-    let mut base = seen.clone();
-    // Some may have been done by now: it can't tell any more that none was.
-    base.partitions.values_mut().for_each(|one| one.lag = None);
-    let (mut of_last, mut earlier) = (Watched::default(), Watched::default());
+    let mut base = current.clone();
+    // The group may have processed some messages already, so this lag cannot serve as proof that it processed none.
+    base.partitions.values_mut().for_each(|partition| partition.lag = None);
+    let mut last_step = Watched::default();
+    let mut earlier = Watched::default();
     earlier.begin(base.clone());
-    of_last.begin(base);
+    last_step.begin(base);
     for outcome in &history.outcomes {
-        let watched = if Some(outcome.step) == last { &mut of_last } else { &mut earlier };
+        let watched = if Some(outcome.step) == last { &mut last_step } else { &mut earlier };
         watch_sent(watched, outcome, settled_before(history));
     }
-    (of_last, earlier)
+    (last_step, earlier)
 }
 
-/// What was settled once stays so: retention may have taken it since, and then its offsets tell nothing any more.
+/// A settled batch stays settled. Retention may have deleted its records since, and its offsets would then look expired.
 fn watch_sent(watched: &mut Watched, outcome: &Outcome, settled: Option<&Settled>) {
     if settled.is_some_and(|settled| outcome.slice < settled.slices) {
-        watched.add_settled(outcome.moves.iter().map(|one| one.letters.len()).sum());
+        watched.add_settled(outcome.moves.iter().map(|moved| moved.letters.len()).sum());
     } else {
         targets(&outcome.moves).for_each(|(partition, offsets)| watched.add(partition, offsets));
     }
 }
 
-/// An outcome of a number that is taken would replace the other one, and its messages be sent again.
-pub(in crate::engine) fn next_slice(history: &ReplayHistory) -> u32 {
-    history.outcomes.iter().map(|outcome| outcome.slice + 1).max().unwrap_or(0)
-}
-
-/// The steps before the last one, as the ledger and the group's offsets tell them: another owner had them.
-fn earlier_steps(history: &ReplayHistory, seen: &Sample) -> Vec<Step> {
+/// Reconstructs the steps before the last one from the ledger and the group's offsets.
+fn earlier_steps(history: &ReplayHistory, current: &Sample) -> Vec<Step> {
     let last = history.intent.as_ref().map(|intent| intent.step);
     let mut steps: BTreeMap<u32, (Step, Watched)> = BTreeMap::new();
     for outcome in history.outcomes.iter().filter(|outcome| Some(outcome.step) != last) {
         let begin = || (Step::begin(outcome.step, 0, outcome.at), Watched::default());
         let (step, watched) = steps.entry(outcome.step).or_insert_with(begin);
-        step.sent += outcome.moves.iter().map(|one| one.letters.len()).sum::<u64>();
+        step.sent += outcome.moves.iter().map(|moved| moved.letters.len()).sum::<u64>();
         step.left_out += count(&outcome.skipped);
         step.size = step.sent + step.left_out;
         watch_sent(watched, outcome, settled_before(history));
     }
     let ended = |(step, mut watched): (Step, Watched)| {
-        watched.begin(seen.clone());
-        let settled = watched.judge(seen, seen).settled.min(step.sent);
-        // Only such a step is followed by another.
+        watched.begin(current.clone());
+        let settled = watched.judge(current, current).settled.min(step.sent);
+        // A step is followed by another only if it settled at least partly.
         let end = if settled == step.sent { StepVerdict::Settled } else { StepVerdict::PartlySettled };
         Step { settled, end: Some(end), ..step }
     };
@@ -130,10 +136,11 @@ fn earlier_steps(history: &ReplayHistory, seen: &Sample) -> Vec<Step> {
     steps.into_values().skip(surplus).map(ended).collect()
 }
 
-/// Where what comes back is looked for, also by entries that only knew one topic.
+/// The offsets from which to watch for returns. Older ledger entries have only `dead_letter_ends`, for a single topic.
 fn tail_starts(job: &Job, start: &Start) -> Vec<TailStart> {
     if start.tails.is_empty() && !start.dead_letter_ends.is_empty() {
-        let (topic, id) = (job.dead_letter_topic.clone(), job.place.dead_letter_topic);
+        let topic = job.dead_letter_topic.clone();
+        let id = job.place.dead_letter_topic;
         return vec![TailStart { topic, id, ends: start.dead_letter_ends.clone() }];
     }
     start.tails.clone()
@@ -148,28 +155,29 @@ mod tests {
     use crate::ledger::{Intent, Move};
 
     fn outcome(step: u32, slice: u32, from: i64) -> Outcome {
-        let (at, set) = (TopicPartition::new("orders", 0), OffsetSet::from_iter(from..from + 10));
-        let one = Move {
+        let partition = TopicPartition::new("orders", 0);
+        let set = OffsetSet::from_iter(from..from + 10);
+        let moved = Move {
             letter_partition: 0,
             letters: set.clone(),
-            source: at.clone(),
+            source: partition.clone(),
             source_id: TopicId::nil(),
             source_offsets: set.clone(),
-            target: at,
+            target: partition,
             target_id: TopicId::nil(),
             target_offsets: set,
             attempt: 1,
         };
-        Outcome { step, slice, moves: vec![one], ..Outcome::default() }
+        Outcome { step, slice, moves: vec![moved], ..Outcome::default() }
     }
 
-    /// Retention has taken everything below 130 by the time another owner looks.
-    fn judged(settled_slices: u32) -> (Standing, Standing) {
-        let settled = Some(Settled { slices: settled_slices, tails: vec![] });
+    /// Judges three batches after retention has deleted everything below offset 130.
+    fn judged(settled_batches: u32) -> (Standing, Standing) {
+        let settled = Some(Settled { slices: settled_batches, tails: vec![] });
         let mut history = ReplayHistory::default();
         history.intent = Some(Intent { step: 2, settled, ..Intent::default() });
         history.outcomes = vec![outcome(1, 0, 100), outcome(2, 1, 110), outcome(2, 2, 120)];
-        let at = PartitionSample {
+        let partition = PartitionSample {
             topic_id: TopicId::nil(),
             log_start: 130,
             high_watermark: 130,
@@ -177,30 +185,34 @@ mod tests {
             start: Some(130),
             lag: Some(0),
         };
-        let partitions = BTreeMap::from([(TopicPartition::new("orders", 0), at)]);
+        let partitions = BTreeMap::from([(TopicPartition::new("orders", 0), partition)]);
         let now = Sample { partitions, ..Sample::default() };
         let (mut last, mut earlier) = sent_before(&history, &now);
         (last.judge(&now, &now), earlier.judge(&now, &now))
     }
 
     #[test]
-    fn what_an_earlier_owner_saw_disturbed_stays_so_and_disturbs_no_later_step() {
-        for (step, of_last) in [(2, true), (1, false)] {
+    fn recorded_invalidation_spares_later_steps() {
+        for (step, last_is_invalidated) in [(2, true), (1, false)] {
             let disturbed = Some(Disturbed { step, cause: "dropped".into() });
             let mut history = ReplayHistory::default();
             history.intent = Some(Intent { step: 2, disturbed, ..Intent::default() });
             history.outcomes = vec![outcome(1, 0, 100), outcome(2, 1, 110)];
             let (mut last, mut earlier) = sent_before(&history, &Sample::default());
             recall_disturbance(&history, &mut last, &mut earlier);
-            assert_eq!((last.disturbance().is_some(), earlier.disturbance().is_some()), (of_last, true), "{step}");
+            assert_eq!(
+                (last.disturbance().is_some(), earlier.disturbance().is_some()),
+                (last_is_invalidated, true),
+                "{step}"
+            );
         }
     }
 
     #[test]
-    fn what_the_ledger_has_as_settled_is_not_expired_for_the_next_owner() {
+    fn recorded_settlement_survives_retention() {
         let counts =
             |(last, earlier): (Standing, Standing)| [(last.settled, last.expired), (earlier.settled, earlier.expired)];
-        assert_eq!(counts(judged(0)), [(0, 20), (0, 10)], "nothing is known");
+        assert_eq!(counts(judged(0)), [(0, 20), (0, 10)], "no batch is recorded as settled");
         assert_eq!(counts(judged(2)), [(10, 10), (10, 0)]);
         assert_eq!(counts(judged(3)), [(20, 0), (10, 0)]);
     }

@@ -1,4 +1,4 @@
-//! One turn of a running replay: look, ask the canary what to do, do it, and tell.
+//! One iteration of a sending replay: poll Kafka, let the canary decide, report the status, and act.
 
 use super::{ActiveSteps, StepContext};
 use crate::api::outcome::Reason;
@@ -10,29 +10,29 @@ use crate::ledger::{Entry, Intent};
 use crate::runtime::now;
 use futures::FutureExt;
 
-const SETTLING: &str = "all of the step is sent; waiting for the group to settle it";
-const HELD: &str = "so a failure could get lost: no further step before that is mended";
+const SETTLING: &str = "the step is fully sent; waiting for the group to settle it";
+const HELD: &str = "so a failed message could be lost. Sending continues once that is fixed";
 const GROUP_WAS_EMPTY: &str =
-    ". GroupWasEmpty: the group's start offset moved while it had no member, so steps do not grow for now";
+    ". GroupWasEmpty: the group's start offset moved while it had no members, so the step size does not grow for now";
 
 impl Run {
-    /// Looks, decides, acts.
     pub async fn turn(&mut self) -> Result<(), RunError> {
         let requests = *self.requests.borrow_and_update();
-        // The ShareGroupDLQ may be another one of the name, made for another group while no operator ran.
+        // While no operator was running, the ShareGroupDLQ may have been recreated for a different group.
         if requests.dlq == DlqState::Gone || self.job.start.group != self.job.group {
             self.end_with(Reason::DLQGone, outcome::without_dlq(&self.account));
             return Ok(());
         }
         let Some(active) = &mut self.active else { return Ok(()) };
-        let busy = self.progress.busy("looking at how far the group is");
-        let (job, account, index) = (&self.job, &mut self.account, &self.index);
-        let seen = active.see(StepContext { job, account, index, requests }).boxed().await;
+        let busy = self.progress.busy("checking the group's progress");
+        let context = StepContext { job: &self.job, account: &mut self.account, index: &self.index, requests };
+        let polled = active.see(context).boxed().await;
         drop(busy);
-        let Some(observation) = self.unless_cancelled(seen, requests.cancel)? else { return Ok(()) };
+        let Some(observation) = self.unless_cancelled(polled, requests.cancel)? else { return Ok(()) };
         let Some(active) = &mut self.active else { return Ok(()) };
         let request = Request { suspend: requests.suspend, cancel: requests.cancel };
-        let (action, pause) = (active.canary.next(&observation, request, active.clock.now()), active.pause());
+        let action = active.canary.next(&observation, request, active.clock.now());
+        let poll_interval = active.pause();
         active.file_ended_step();
         self.record_tails().await?;
         self.record_standing(matches!(action, Action::Pause | Action::Hold)).await?;
@@ -40,37 +40,40 @@ impl Run {
         match action {
             Action::BeginStep { number, size } => self.begin_step(number, size),
             Action::Send { at_most } => self.send(at_most, requests).await?,
-            Action::Watch | Action::Pause | Action::Hold => self.rest(pause).await,
+            Action::Watch | Action::Pause | Action::Hold => self.rest(poll_interval).await,
             Action::Finish(verdict) => self.finish(&verdict),
         }
         Ok(())
     }
 
-    /// A dead-letter topic that came into force on the way is looked at by the next owner too.
+    /// Records a dead-letter topic that the group switched to during the replay, so that the next owner watches it too.
     async fn record_tails(&mut self) -> Result<(), RunError> {
         let Some(active) = &self.active else { return Ok(()) };
-        let tails = active.tails.starts();
-        if tails.len() <= self.job.start.tails.len() {
+        let starts = active.tails.starts();
+        if starts.len() <= self.job.start.tails.len() {
             return Ok(());
         }
-        self.job.start.tails = tails;
+        self.job.start.tails = starts;
         self.record(vec![Entry::Start(self.job.start.clone())]).await
     }
 
-    /// The next owner is to know what this one has seen: what is settled, as a pause may outlast the retention of what was sent, and
-    /// what makes the group's offsets say nothing. Nothing is on its way now, and what is still to be sent gets an intent of its own.
-    async fn record_standing(&mut self, rests: bool) -> Result<(), RunError> {
+    /// Records what the next owner could not find out again: which batches settled, because a pause may outlast the target's
+    /// retention, and whether the group's offsets were invalidated. The intent lists no messages, because none is in flight
+    /// and the remaining ones get a new intent.
+    async fn record_standing(&mut self, is_paused: bool) -> Result<(), RunError> {
         let Some(active) = &mut self.active else { return Ok(()) };
-        let is_settled = active.settled.as_ref().is_some_and(|settled| rests && settled.slices > active.told.settled);
-        let is_disturbed = active.disturbance().is_some() && !active.told.disturbed;
-        // What is begun only after the rest has to be judged, and looked for, by what is so then.
-        let is_left = rests && active.intended > 0;
-        if !is_settled && !is_disturbed && !is_left {
+        let has_new_settled =
+            active.settled.as_ref().is_some_and(|settled| is_paused && settled.slices > active.told.settled);
+        let is_newly_invalidated = active.disturbance().is_some() && !active.told.disturbed;
+        // Messages sent after a pause must be judged and recovered from the offsets at that time, so they need a new intent.
+        let has_unused_intent = is_paused && active.intended > 0;
+        if !has_new_settled && !is_newly_invalidated && !has_unused_intent {
             return Ok(());
         }
         active.intended = 0;
         let (step, size) = active.canary.step().map_or((0, 0), |step| (step.number, step.size));
-        let (uid, (settled, disturbed)) = (self.job.start.uid.clone(), active.for_next_owner());
+        let uid = self.job.start.uid.clone();
+        let (settled, disturbed) = active.for_next_owner();
         let intent = Intent { uid, step, size, settled, disturbed, at: now(), ..Intent::default() };
         self.record(vec![Entry::Intent(intent)]).await
     }
@@ -83,34 +86,39 @@ impl Run {
     }
 
     pub fn tell(&self, action: &Action) {
-        let (sent, selected) = (count(&self.account.sent), count(&self.account.selected));
-        let (reason, what) = match action {
+        let sent = count(&self.account.sent);
+        let selected = count(&self.account.selected);
+        let (reason, activity) = match action {
             Action::BeginStep { .. } | Action::Send { .. } => (Reason::Sending, format!("sending{}", self.why_slow())),
             Action::Watch => (Reason::Settling, format!("{SETTLING}{}{}", self.why_slow(), self.why_unsettled())),
             Action::Pause => (Reason::Suspended, SUSPENDED.into()),
             Action::Hold => (Reason::DLQNotReady, self.why_held()),
             Action::Finish(_) => return,
         };
-        let figures = self.figures();
-        let step = figures.step.as_ref().map_or(0, |step| step.number);
-        let warning = if figures.step.is_some_and(|step| step.group_was_empty) { GROUP_WAS_EMPTY } else { "" };
-        self.publish(reason, format!("step {step}, {sent} of {selected} sent: {what}{warning}"));
+        let counts = self.figures();
+        let step = counts.step.as_ref().map_or(0, |step| step.number);
+        let warning = if counts.step.is_some_and(|step| step.group_was_empty) { GROUP_WAS_EMPTY } else { "" };
+        self.publish(reason, format!("step {step}, {sent} of {selected} sent: {activity}{warning}"));
     }
 
     fn why_slow(&self) -> String {
-        self.job.place.throttled().map(|why| format!("; {why}")).unwrap_or_default()
+        self.job.place.throttled().map(|reason| format!("; {reason}")).unwrap_or_default()
     }
 
-    /// What keeps the group from settling the step, as far as that is known.
+    /// Explains what keeps the group from settling the step, if that is known.
     fn why_unsettled(&self) -> String {
-        if let Some(wait) = self.active.as_ref().map(|active| active.consumer_wait).filter(|wait| wait.is_waiting()) {
-            let (group, seconds) = (&self.job.start.settling_group, wait.seconds());
+        let Some(active) = &self.active else { return String::new() };
+        if active.consumer_wait.is_waiting() {
+            let group = &self.job.start.settling_group;
+            let seconds = active.consumer_wait.seconds();
             return format!(
                 ". Group {group} has no consumer: waiting up to {seconds} s for one (canary.consumerWaitSeconds)"
             );
         }
-        let disturbance = self.active.as_ref().and_then(|active| active.watched.disturbance());
-        disturbance.map(|cause| format!(", or to send some back as dead letters ({cause})")).unwrap_or_default()
+        match active.watched.disturbance() {
+            Some(cause) => format!(", or for messages to return as dead letters ({cause})"),
+            None => String::new(),
+        }
     }
 
     fn why_held(&self) -> String {

@@ -1,32 +1,31 @@
-//! Why a message is not known to be settled, and how that is told.
+//! The reasons why a message is not known to have settled, and their messages.
 
 use crate::kafka::TopicPartition;
 use std::fmt;
 
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub enum Cause {
-    /// The consumers have not got that far, or none is there.
+    /// The consumers have not reached the messages yet, or there are no consumers.
     #[default]
     Waiting,
-    /// The group's start offset stays at this offset, before all that is judged: a record of somebody else, or of an
-    /// earlier step.
+    /// The group's start offset is stuck before the watched messages, at a record from another producer or an earlier step.
     BlockedAt { partition: TopicPartition, offset: i64 },
-    /// Records below the group's start offset were deleted, which leaves the lag too large for good.
+    /// Records were deleted past the group's start offset, which inflates the lag permanently.
     LagUnreliable { partition: TopicPartition },
-    /// The group's start offset is beyond the end of the log, or was when ours were sent below it: they are never read.
+    /// The group's start offset is past the end of the log, or was when the messages were sent, so they are never read.
     BeyondEnd { partition: TopicPartition, offset: i64 },
-    /// A transaction of some producer is open and holds back read_committed consumers.
+    /// An open transaction blocks read_committed consumers.
     OpenTransaction { partition: TopicPartition },
-    /// Something changed under the step that makes its offsets say nothing.
+    /// A change during the step invalidated the group's offsets.
     Changed { what: &'static str },
-    /// The brokers dropped dead letters for a time, so that a message that failed looks as if it were done.
+    /// The brokers dropped dead letters for a while, so a failed message looks like a processed one.
     Dropped { why: String },
-    /// What an earlier owner has seen, in its words.
+    /// The message that an earlier owner recorded.
     Recorded(String),
 }
 
 impl Cause {
-    /// Whether waiting does not help: the group's offsets may pass the messages without their being done.
+    /// Whether waiting cannot help, because the group's offsets may pass the messages without processing them.
     pub fn is_doubt(&self) -> bool {
         matches!(self, Self::BeyondEnd { .. } | Self::Changed { .. } | Self::Dropped { .. } | Self::Recorded(_))
     }
@@ -38,26 +37,26 @@ impl fmt::Display for Cause {
             Self::Waiting => write!(f, "the group has not finished them"),
             Self::BlockedAt { partition, offset } => write!(
                 f,
-                "BlockedAt {offset}: the group's start offset on {partition} stays at {offset}, before these messages: the record there is held, given out again and again, or not fetched yet by a consumer in a long poll"
+                "BlockedAt {offset}: the group's start offset on {partition} is stuck at {offset}, before these messages. That record is held by a consumer, is being redelivered repeatedly, or has not yet been fetched by a consumer in a long poll"
             ),
             Self::LagUnreliable { partition } => write!(
                 f,
-                "LagUnreliable: records of {partition} below the group's start offset were deleted, so its lag no longer tells what is done"
+                "LagUnreliable: records of {partition} below the group's start offset were deleted, so its lag no longer shows what was processed"
             ),
             Self::BeyondEnd { partition, offset } => write!(
                 f,
-                "BeyondEnd {offset}: the group's start offset on {partition} is {offset}, beyond the end of the log as these messages were sent, so that it skips them; while no consumer runs, set it back with kafka-share-groups --reset-offsets --to-offset OFFSET --execute. OFFSET is that of the first record that was skipped, and no earlier"
+                "BeyondEnd {offset}: the group's start offset on {partition} is {offset}, which was past the end of the log when these messages were sent, so the group skips them. Stop the consumers and reset it with kafka-share-groups --reset-offsets --to-offset OFFSET --execute. OFFSET must be the first skipped record, and no earlier"
             ),
             Self::OpenTransaction { partition } => {
-                write!(f, "OpenTransaction: an open transaction on {partition} holds the group back")
+                write!(f, "OpenTransaction: an open transaction on {partition} is blocking the group")
             }
             Self::Changed { what } => {
-                write!(f, "the {what} changed during the step, so the group's offsets do not tell what is done")
+                write!(f, "the {what} changed during the step, so the group's offsets do not show what was processed")
             }
             Self::Recorded(cause) => f.write_str(cause),
             Self::Dropped { why } => write!(
                 f,
-                "DeadLettersDropped: for a time the brokers did not take dead letters ({why}), so a message that failed then may be lost rather than done"
+                "DeadLettersDropped: the brokers dropped dead letters for a while ({why}), so a message that failed then may have been lost rather than processed"
             ),
         }
     }

@@ -6,10 +6,10 @@ fn partition() -> TopicPartition {
     TopicPartition::new("orders", 0)
 }
 
-fn at(log_start: i64, start: Option<i64>, lag: i64, high_watermark: i64) -> Sample {
-    let one =
+fn sample(log_start: i64, start: Option<i64>, lag: i64, high_watermark: i64) -> Sample {
+    let sampled =
         PartitionSample { topic_id: TOPIC, log_start, high_watermark, stable: high_watermark, start, lag: Some(lag) };
-    Sample { group: GroupSample::default(), partitions: BTreeMap::from([(partition(), one)]) }
+    Sample { group: GroupSample::default(), partitions: BTreeMap::from([(partition(), sampled)]) }
 }
 
 fn watched(base: &Sample, offsets: std::ops::RangeInclusive<i64>) -> Watched {
@@ -24,105 +24,109 @@ fn judge(base: &Sample, before: &Sample, now: &Sample) -> Standing {
 }
 
 #[test]
-fn lag_zero_seen_twice_settles_although_the_start_offset_is_one_write_behind() {
-    let base = at(0, Some(95), 5, 100);
-    let done = at(0, Some(105), 0, 111);
+fn lag_zero_twice_settles_despite_trailing_start_offset() {
+    let base = sample(0, Some(95), 5, 100);
+    let done = sample(0, Some(105), 0, 111);
     assert_eq!(judge(&base, &done, &done).settled, 10);
     assert_eq!(
         judge(&base, &base, &done).settled,
         0,
-        "one sample is not enough: its numbers are read without one lock"
+        "one sample is not enough, because its numbers are not read atomically"
     );
 }
 
 #[test]
-fn a_start_offset_beyond_settles_under_live_traffic() {
-    let base = at(0, Some(100), 0, 100);
-    let standing = judge(&base, &at(0, Some(104), 50, 154), &at(0, Some(120), 60, 180));
+fn start_offset_settles_under_live_traffic() {
+    let base = sample(0, Some(100), 0, 100);
+    let standing = judge(&base, &sample(0, Some(104), 50, 154), &sample(0, Some(120), 60, 180));
     assert_eq!((standing.settled, standing.pending), (4, 6));
-    assert_eq!(judge(&base, &at(0, Some(110), 50, 160), &at(0, Some(120), 60, 180)).pending, 0);
+    assert_eq!(judge(&base, &sample(0, Some(110), 50, 160), &sample(0, Some(120), 60, 180)).pending, 0);
 }
 
 #[test]
-fn deleted_records_are_expired_and_not_settled() {
-    let base = at(0, Some(100), 0, 100);
-    let sent = at(0, Some(100), 11, 111);
-    let cut = at(111, Some(111), 0, 111);
-    let standing = judge(&base, &sent, &cut);
+fn deleted_records_expire() {
+    let base = sample(0, Some(100), 0, 100);
+    let sent = sample(0, Some(100), 11, 111);
+    let truncated = sample(111, Some(111), 0, 111);
+    let standing = judge(&base, &sent, &truncated);
     assert_eq!((standing.settled, standing.expired, standing.pending), (0, 10, 0));
-    assert_eq!(judge(&base, &cut, &cut).settled, 0, "not either when the deletion is seen in both samples");
+    assert_eq!(judge(&base, &truncated, &truncated).settled, 0, "both samples show the deletion");
 }
 
 #[test]
-fn what_was_settled_stays_so_when_retention_comes_later() {
-    let base = at(0, Some(100), 0, 100);
-    let done = at(0, Some(110), 0, 111);
+fn settlement_survives_retention() {
+    let base = sample(0, Some(100), 0, 100);
+    let done = sample(0, Some(110), 0, 111);
     let mut watched = watched(&base, 100..=109);
     assert_eq!(watched.judge(&done, &done).settled, 10);
-    let standing = watched.judge(&at(111, Some(111), 0, 111), &at(111, Some(111), 0, 111));
+    let standing = watched.judge(&sample(111, Some(111), 0, 111), &sample(111, Some(111), 0, 111));
     assert_eq!((standing.settled, standing.expired), (10, 0));
 }
 
 #[test]
-fn nothing_settled_is_told_from_undecided() {
-    let base = at(0, Some(100), 0, 100);
-    let untouched = at(0, Some(100), 11, 111);
+fn none_processed_differs_from_undecided() {
+    let base = sample(0, Some(100), 0, 100);
+    let untouched = sample(0, Some(100), 11, 111);
     assert!(judge(&base, &untouched, &untouched).surely_none);
-    let some_out_of_order = at(0, Some(100), 8, 111);
+    let some_out_of_order = sample(0, Some(100), 8, 111);
     assert!(!judge(&base, &some_out_of_order, &some_out_of_order).surely_none);
 }
 
 #[test]
-fn a_start_offset_that_is_one_write_behind_does_not_hide_that_nothing_was_done() {
-    let base = at(0, Some(90), 0, 100);
-    let untouched = at(0, Some(90), 11, 111);
+fn none_processed_is_detected_despite_trailing_start_offset() {
+    let base = sample(0, Some(90), 0, 100);
+    let untouched = sample(0, Some(90), 11, 111);
     assert!(judge(&base, &untouched, &untouched).surely_none);
-    let one_done = at(0, Some(90), 10, 111);
+    let one_done = sample(0, Some(90), 10, 111);
     assert!(!judge(&base, &one_done, &one_done).surely_none);
 }
 
 #[test]
-fn a_record_held_earlier_is_named() {
-    let base = at(0, Some(97), 1, 100);
-    let held = at(0, Some(97), 1, 111);
+fn blocking_record_is_reported() {
+    let base = sample(0, Some(97), 1, 100);
+    let held = sample(0, Some(97), 1, 111);
     let standing = judge(&base, &held, &held);
     assert_eq!(standing.cause, Cause::BlockedAt { partition: partition(), offset: 97 });
     assert!(!standing.surely_none);
 }
 
 #[test]
-fn a_lag_inflated_by_deletion_is_named() {
-    let base = at(0, Some(2), 98, 100);
-    let cut = at(50, Some(2), 45, 111);
-    assert!(matches!(judge(&base, &cut, &cut).cause, Cause::LagUnreliable { .. }));
+fn lag_inflated_by_deletion_is_reported() {
+    let base = sample(0, Some(2), 98, 100);
+    let truncated = sample(50, Some(2), 45, 111);
+    assert!(matches!(judge(&base, &truncated, &truncated).cause, Cause::LagUnreliable { .. }));
 }
 
 #[test]
-fn what_is_appended_below_a_start_offset_beyond_the_end_is_never_settled() {
-    let far = |high_watermark| at(0, Some(500), 0, high_watermark);
-    // Also once other producers have filled the log beyond that offset.
+fn start_offset_past_the_end_settles_nothing() {
+    let far = |high_watermark| sample(0, Some(500), 0, high_watermark);
+    // With an end offset of 600, other producers have filled the log past the start offset.
     for end in [111, 600] {
         let standing = judge(&far(100), &far(end), &far(end));
         assert_eq!((standing.settled, standing.pending, standing.surely_none), (0, 10, false), "{end}");
         assert_eq!(standing.cause, Cause::BeyondEnd { partition: partition(), offset: 500 });
     }
-    let base = at(0, Some(100), 0, 100);
-    assert_eq!(judge(&base, &far(111), &far(111)).settled, 0, "set there in the middle of the step");
-    let ahead = at(0, Some(160), 0, 155);
-    assert_eq!(judge(&base, &at(0, Some(150), 4, 154), &ahead).settled, 10, "a consumer that is faster than the look");
+    let base = sample(0, Some(100), 0, 100);
+    assert_eq!(judge(&base, &far(111), &far(111)).settled, 0, "the offset was altered during the step");
+    let ahead = sample(0, Some(160), 0, 155);
+    assert_eq!(
+        judge(&base, &sample(0, Some(150), 4, 154), &ahead).settled,
+        10,
+        "the consumer advanced during the sample"
+    );
 }
 
 #[test]
-fn an_open_transaction_is_named() {
-    let of = |isolation: &str, lag, end, stable| {
-        let mut sample = at(0, Some(100), lag, end);
+fn open_transaction_is_reported() {
+    let with_isolation = |isolation: &str, lag, end, stable| {
+        let mut sample = sample(0, Some(100), lag, end);
         sample.group.isolation = isolation.into();
         sample.partitions.values_mut().for_each(|p| p.stable = stable);
         sample
     };
     let judged = |isolation| {
-        let open = of(isolation, 20, 120, 111);
-        judge(&of(isolation, 0, 100, 100), &open, &open)
+        let open = with_isolation(isolation, 20, 120, 111);
+        judge(&with_isolation(isolation, 0, 100, 100), &open, &open)
     };
     let standing = judged("read_committed");
     assert!(matches!(standing.cause, Cause::OpenTransaction { .. }) && !standing.surely_none, "{standing:?}");
@@ -131,17 +135,17 @@ fn an_open_transaction_is_named() {
 }
 
 #[test]
-fn a_start_offset_that_was_gone_may_have_begun_again_beyond_what_was_open() {
-    let base = at(0, Some(100), 0, 100);
-    let (mut gone, anew) = (at(0, None, -1, 111), at(0, Some(111), 0, 111));
+fn deleted_start_offset_invalidates() {
+    let base = sample(0, Some(100), 0, 100);
+    let (mut gone, reinitialized) = (sample(0, None, -1, 111), sample(0, Some(111), 0, 111));
     let judged = |gone: &Sample| {
         let mut watched = watched(&base, 100..=109);
         watched.judge(&base, gone);
-        watched.judge(&anew, &anew)
+        watched.judge(&reinitialized, &reinitialized)
     };
-    assert_eq!(judged(&gone).settled, 10, "of a group with members it is but an odd answer");
+    assert_eq!(judged(&gone).settled, 10, "the offsets of a group with members cannot have been deleted");
     gone.group.epoch = 1;
-    assert_eq!(judged(&gone).settled, 0, "they may have left and come back");
+    assert_eq!(judged(&gone).settled, 0, "the members may have left and rejoined");
     (gone.group.epoch, gone.group.empty) = (0, true);
     let standing = judged(&gone);
     assert_eq!((standing.settled, standing.pending, standing.surely_none), (0, 10, false));
@@ -149,24 +153,24 @@ fn a_start_offset_that_was_gone_may_have_begun_again_beyond_what_was_open() {
 }
 
 #[test]
-fn a_group_that_was_made_anew_settles_nothing_once_two_looks_say_so() {
+fn recreated_group_invalidates_after_two_samples() {
     let with = |epoch| {
-        let mut sample = at(0, Some(111), 0, 111);
+        let mut sample = sample(0, Some(111), 0, 111);
         sample.group.epoch = epoch;
         sample
     };
     let (base, older) = (with(7), with(6));
     let begun = || watched(&base, 100..=109);
-    assert_eq!(begun().judge(&base, &older).settled, 10, "a coordinator that has just begun may tell an older one");
+    assert_eq!(begun().judge(&base, &older).settled, 10, "a new coordinator may report an older epoch once");
     assert_eq!(begun().judge(&older, &older).settled, 0);
 }
 
 #[test]
-fn each_step_is_judged_by_what_was_so_as_it_began() {
-    let (mut steps, first) = (Watched::default(), at(0, Some(100), 0, 100));
+fn each_step_has_its_own_baseline() {
+    let (mut steps, first) = (Watched::default(), sample(0, Some(100), 0, 100));
     steps.begin(first);
     steps.add(partition(), &(100..=109).collect());
-    let mut done = at(0, Some(111), 0, 111);
+    let mut done = sample(0, Some(111), 0, 111);
     assert_eq!(steps.judge(&done, &done).settled, 10);
     done.group.isolation = "read_committed".into();
     steps.begin(done.clone());
@@ -176,22 +180,22 @@ fn each_step_is_judged_by_what_was_so_as_it_began() {
 }
 
 #[test]
-fn a_group_that_never_read_settles_nothing() {
-    let base = at(0, None, -1, 100);
-    let standing = judge(&base, &at(0, None, -1, 111), &at(0, None, -1, 111));
+fn group_without_offsets_settles_nothing() {
+    let base = sample(0, None, -1, 100);
+    let standing = judge(&base, &sample(0, None, -1, 111), &sample(0, None, -1, 111));
     assert_eq!((standing.settled, standing.surely_none), (0, true));
 }
 
-/// The same for an ordinary consumer group.
+/// A sample of a consumer group.
 fn committed(offset: Option<i64>, high_watermark: i64) -> Sample {
-    let mut sample = at(0, offset, 0, high_watermark);
-    sample.partitions.values_mut().for_each(|one| one.lag = None);
+    let mut sample = sample(0, offset, 0, high_watermark);
+    sample.partitions.values_mut().for_each(|sampled| sampled.lag = None);
     sample.group.commits = true;
     sample
 }
 
 #[test]
-fn a_consumer_group_settles_what_its_committed_offset_has_passed() {
+fn consumer_group_settles_by_committed_offset() {
     let base = committed(Some(100), 100);
     let half = committed(Some(105), 111);
     let standing = judge(&base, &half, &half);
@@ -201,7 +205,7 @@ fn a_consumer_group_settles_what_its_committed_offset_has_passed() {
 }
 
 #[test]
-fn a_consumer_group_that_commits_nothing_has_settled_nothing() {
+fn consumer_group_without_commits_settles_nothing() {
     for before in [Some(100), Some(90), None] {
         let base = committed(before, 100);
         let still = committed(before, 111);
@@ -214,13 +218,13 @@ fn a_consumer_group_that_commits_nothing_has_settled_nothing() {
 }
 
 #[test]
-fn a_start_offset_that_moves_while_nobody_is_there_settles_with_a_warning() {
+fn empty_group_settles_with_a_warning() {
     let with = |empty, start| {
-        let mut sample = at(0, Some(start), 0, 111);
+        let mut sample = sample(0, Some(start), 0, 111);
         (sample.group.empty, sample.group.epoch) = (empty, if empty { 2 } else { 1 });
         sample
     };
-    let base = at(0, Some(100), 0, 100);
+    let base = sample(0, Some(100), 0, 100);
     let mut altered = watched(&base, 100..=109);
     altered.judge(&with(true, 100), &with(true, 111));
     let standing = altered.judge(&with(true, 111), &with(true, 111));
@@ -228,12 +232,12 @@ fn a_start_offset_that_moves_while_nobody_is_there_settles_with_a_warning() {
     let mut done = watched(&base, 100..=109);
     done.judge(&with(false, 100), &with(false, 111));
     let standing = done.judge(&with(false, 111), &with(true, 111));
-    assert_eq!((standing.settled, standing.group_was_empty), (10, false), "done, and only then left alone");
+    assert_eq!((standing.settled, standing.group_was_empty), (10, false), "the members left after processing");
 }
 
 #[test]
-fn what_was_open_while_dead_letters_were_dropped_is_never_settled() {
-    let (base, done) = (at(0, Some(100), 0, 100), at(0, Some(110), 0, 111));
+fn dropped_dead_letters_invalidate() {
+    let (base, done) = (sample(0, Some(100), 0, 100), sample(0, Some(110), 0, 111));
     let mut watched = watched(&base, 100..=109);
     watched.disturb(Cause::Dropped { why: "dlq took none".into() });
     let standing = watched.judge(&done, &done);
@@ -242,16 +246,16 @@ fn what_was_open_while_dead_letters_were_dropped_is_never_settled() {
 }
 
 #[test]
-fn any_other_change_is_undecided() {
-    let base = at(0, Some(100), 0, 100);
-    let done = at(0, Some(110), 0, 111);
+fn topic_or_group_change_invalidates() {
+    let base = sample(0, Some(100), 0, 100);
+    let done = sample(0, Some(110), 0, 111);
     let mut other_topic = done.clone();
     other_topic.partitions.values_mut().for_each(|p| p.topic_id = TopicId::from_u128(8));
     let mut other_isolation = done.clone();
     other_isolation.group.isolation = "read_committed".into();
     let mut other_dlq = done.clone();
     other_dlq.group.dead_letter_topic = "dlq.other".into();
-    for changed in [other_topic, other_isolation, other_dlq, at(0, Some(90), 0, 111), at(0, None, 0, 111)] {
+    for changed in [other_topic, other_isolation, other_dlq, sample(0, Some(90), 0, 111), sample(0, None, 0, 111)] {
         let standing = judge(&base, &changed, &changed);
         assert_eq!((standing.settled, standing.pending, standing.surely_none), (0, 10, false));
         assert!(matches!(standing.cause, Cause::Changed { .. }), "{:?}", standing.cause);
