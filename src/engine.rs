@@ -1,8 +1,12 @@
-//! One replay under way: own the dead-letter topic, freeze the selection, send step by step, watch, and end.
+//! Runs one replay: acquires the dead-letter topic, freezes the selection, sends it in steps, and records the outcome.
 //!
-//! The task holds nothing that could not be found again: the process may die between any two lines, and the next owner
-//! learns from the ledger what was sent. What the user wants now comes in through `Requests`, what is so goes out as
-//! `Snapshot`s; who writes them down may be slow or cut off without holding up the replay.
+//! - `ownership` fences earlier owners and decides whether the replay starts, resumes or ends.
+//! - `steps` asks the `canary` what to do next.
+//! - `send` commits batches of messages, and `settle` judges whether the consumers processed them.
+//!
+//! The task keeps no state that cannot be rebuilt. The process may crash at any point, and the next owner learns from the
+//! ledger what was sent. Controls come in as `Requests` and status goes out as `Snapshot`s, both through watch channels, so a
+//! slow or disconnected status writer never delays the replay.
 
 pub mod accounting;
 pub mod canary;
@@ -17,13 +21,13 @@ mod progress;
 pub mod requests;
 mod send;
 pub mod settle;
+mod state;
 mod steps;
 
 use self::accounting::Account;
 use self::canary::Verdict;
 pub use self::counts::{Figures, Outstanding};
-use self::dismiss::Dismissing;
-use self::error::{Meaning, RunError};
+use self::error::{ErrorAction, RunError};
 pub use self::job::Job;
 use self::ownership::claim::{OwnError, Owner};
 use self::progress::Progress;
@@ -31,9 +35,11 @@ pub use self::requests::{DlqState, Requests};
 use self::send::route::Limits;
 pub use self::send::route::{BATCH_BYTES, Route, TargetPartitions};
 use self::settle::returns::SentIndex;
+use self::state::{Ending, Phase};
 use self::steps::ActiveSteps;
 use crate::api::StepVerdict;
 use crate::api::outcome::Reason;
+use crate::kafka::ErrorKind;
 use crate::kafka::offset_set::by_partition::{self, count};
 use crate::ledger::{End, Entry, Release};
 use crate::runtime::now;
@@ -42,40 +48,45 @@ use std::sync::Arc;
 use std::time::Duration;
 use tokio::sync::watch::{Receiver, Sender};
 
-/// How long Kafka is left alone after it failed to answer.
-const RETRY: Duration = Duration::from_secs(2);
+/// How long to wait before retrying after a Kafka error.
+const RETRY_INTERVAL: Duration = Duration::from_secs(2);
 
-/// What a replay is doing or how it ended, with its figures.
+pub const BEGINNING: &str = "preparing to send";
+pub const DISMISSING: &str = "about to mark the messages as handled; nothing is sent";
+pub const RECOVERING: &str = "determining what an earlier owner sent";
+
+/// The current or final status of a replay.
 #[derive(Clone, Debug)]
 pub struct Snapshot {
     pub reason: Reason,
     pub message: String,
     pub account: Account,
-    /// Absent where the steps are not known: another owner had them.
+    /// `None` if this run has no steps, for example because another owner ran them.
     pub figures: Option<Figures>,
-    /// Whether a group is asked what becomes of the messages.
+    /// Whether a group's offsets are checked for settlement.
     pub is_checked: bool,
-    /// At the end, where it is known.
+    /// Set once the replay has finished, if this run watched everything that was sent.
     pub outstanding: Option<Outstanding>,
-    /// A cancel that is told before the ledger has it. Another owner may have sent more than this run knows.
+    /// A cancel is being reported before the ledger has it. Another owner may have sent more than this run knows of.
     pub is_unconfirmed: bool,
 }
 
 /// Why the task ended.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Stop {
-    /// Finished, and the ledger says so.
+    /// The replay has finished.
     Ended,
-    /// Handed over to the next owner.
+    /// The replay was handed over to the next owner.
     Released,
-    /// This process may not act any more.
+    /// This process is no longer the leader.
     LostLease,
 }
 
-/// Runs a replay until it ends, is handed over or may not be gone on with.
+/// Runs a replay until it finishes, is handed over, or the lease is lost.
 pub async fn run(job: Job, requests: Receiver<Requests>, snapshots: Sender<Option<Snapshot>>) -> Stop {
     let progress = Progress::new(snapshots, job.is_cancelled);
-    let (place, targets) = (job.place.clone(), job.targets());
+    let place = job.place.clone();
+    let targets = job.targets();
     let mut run = Run::new(job, requests.clone(), progress.clone());
     tokio::select! {
         stop = run.drive() => stop,
@@ -84,120 +95,113 @@ pub async fn run(job: Job, requests: Receiver<Requests>, snapshots: Sender<Optio
     }
 }
 
-pub const BEGINNING: &str = "getting ready to send";
-pub const DISMISSING: &str = "about to mark the messages as handled; nothing is sent";
-pub const RECOVERING: &str = "finding out what an earlier owner has sent";
-
 struct Run {
     job: Job,
     requests: Receiver<Requests>,
     progress: Arc<Progress>,
     account: Account,
-    /// Where everything went that was sent.
+    /// The target offset of every sent message.
     index: SentIndex,
-    /// What the targets take, as it was when the topic was owned last.
+    /// The targets' size limits, as of the last time ownership was acquired.
     limits: Limits,
-    /// None before the topic is owned, and after anything went wrong with the producer.
+    /// `None` until ownership is acquired, and again after any producer error.
     owner: Option<Owner>,
-    /// The steps, once the selection is frozen in the ledger by this task or an earlier owner.
-    active: Option<ActiveSteps>,
-    /// In their place where the messages are marked as handled.
-    dismissing: Option<Dismissing>,
-    ending: Option<Ending>,
-    /// Whether the ledger has an owner of a higher term of the lease: one that may be at work is not to be cut off again.
-    outranked: bool,
-    /// How often another installation was found to have claimed the topic in the meantime.
-    strangers: u32,
-}
-
-/// How the replay ends, and whether the ledger has yet to be told.
-struct Ending {
-    reason: Reason,
-    message: String,
-    recorded: bool,
+    phase: Phase,
+    /// Whether the ledger had a claim with a higher lease term. That owner may be active and must not be fenced again.
+    has_stale_term: bool,
+    /// How often the claim that this run replaced came from another installation.
+    foreign_claims: u32,
 }
 
 impl Run {
     fn new(mut job: Job, requests: Receiver<Requests>, progress: Arc<Progress>) -> Self {
-        let ((account, index), limits) = (std::mem::take(&mut job.known), Limits::default());
-        let (owner, active, dismissing, ending, outranked, strangers) = (None, None, None, None, false, 0);
+        let (account, index) = std::mem::take(&mut job.known);
         Self {
             job,
             requests,
             progress,
             account,
             index,
-            limits,
-            owner,
-            active,
-            dismissing,
-            ending,
-            outranked,
-            strangers,
+            limits: Limits::default(),
+            owner: None,
+            phase: Phase::Starting,
+            has_stale_term: false,
+            foreign_claims: 0,
         }
     }
 
+    /// Calls `advance` until the task can stop, and handles its errors.
     async fn drive(&mut self) -> Stop {
-        match (self.job.begun, self.job.start.dismisses) {
-            (true, _) => self.publish(Reason::Recovering, RECOVERING.into()),
-            (false, true) => self.publish(Reason::Dismissing, DISMISSING.into()),
-            (false, false) => self.publish(Reason::Sending, BEGINNING.into()),
+        if self.job.begun {
+            self.publish(Reason::Recovering, RECOVERING.into());
+        } else if self.job.start.dismisses {
+            self.publish(Reason::Dismissing, DISMISSING.into());
+        } else {
+            self.publish(Reason::Sending, BEGINNING.into());
         }
         loop {
-            let error = match self.go_on().await {
+            let error = match self.advance().await {
                 Ok(stop) => return stop,
                 Err(error) => error,
             };
-            let begun = self.job.begun || self.active.is_some() || self.dismissing.is_some();
-            if let Some(message) = error.lacks_right().filter(|_| !begun) {
-                self.ending.get_or_insert(Ending { reason: Reason::Blocked, message, recorded: true });
+            let has_started = self.job.begun || self.phase.has_started();
+            if !has_started && let Some(message) = error.not_fenceable_message() {
+                self.phase.end(Ending { reason: Reason::Blocked, message, needs_ledger_entry: false });
                 continue;
             }
-            // With the lease in hand nobody else can have taken over: it takes somebody to look into that.
-            let is_outranked = error.meaning() == Meaning::LostLease && self.job.leadership.is_held();
-            self.outranked |= is_outranked;
-            // An end that can't be recorded is all that is left to do.
-            let is_stuck =
-                self.ending.is_some() && matches!(error.meaning(), Meaning::End(of) if of != Reason::LedgerLost);
-            match if is_outranked || is_stuck { Meaning::Wait } else { error.meaning() } {
-                Meaning::LostLease => return Stop::LostLease,
-                Meaning::End(reason) => self.end_for(reason, &error),
-                Meaning::Wait if self.requests.borrow().release => return self.release().await,
-                Meaning::Wait => self.wait_for_kafka(&error).await,
-                Meaning::Again => {}
+            let action = match error.action() {
+                // While this process holds the lease, no other can have taken over. A user has to investigate.
+                ErrorAction::LostLease if self.job.leadership.is_held() => {
+                    self.has_stale_term = true;
+                    ErrorAction::RetryLater
+                }
+                // The outcome is already decided, so the only thing left is to keep trying to record it.
+                ErrorAction::End(reason) if reason != Reason::LedgerLost && self.phase.ending().is_some() => {
+                    ErrorAction::RetryLater
+                }
+                action => action,
+            };
+            match action {
+                ErrorAction::LostLease => return Stop::LostLease,
+                ErrorAction::End(reason) => self.end_with_error(reason, &error),
+                ErrorAction::RetryLater if self.requests.borrow().release => return self.try_hand_over().await,
+                ErrorAction::RetryLater => self.wait_for_kafka(&error).await,
+                ErrorAction::RetryNow => {}
             }
         }
     }
 
-    async fn go_on(&mut self) -> Result<Stop, RunError> {
-        if self.owner.is_none() && !self.ending.as_ref().is_some_and(|ending| ending.recorded) {
+    /// Acquires ownership if necessary, then works until the replay finishes, is handed over, or hits an error.
+    async fn advance(&mut self) -> Result<Stop, RunError> {
+        let needs_producer = self.phase.ending().is_none_or(|ending| ending.needs_ledger_entry);
+        if self.owner.is_none() && needs_producer {
             self.become_owner().await?;
         }
-        while self.ending.is_none() {
-            if self.requests.borrow().release {
-                return self.hand_over().await;
-            }
-            match self.dismissing {
-                Some(_) => self.dismiss_some().await?,
-                None => self.turn().await?,
+        loop {
+            match self.phase {
+                Phase::Ending { .. } => break,
+                _ if self.requests.borrow().release => return self.hand_over().await,
+                Phase::Dismissing(_) => self.dismiss_some().await?,
+                Phase::Starting | Phase::Sending(_) => self.turn().await?,
             }
         }
         self.record_end().await?;
         Ok(Stop::Ended)
     }
 
-    /// Who cancels does not wait for what can't be looked at: the ledger has what was sent. None: the replay ends so.
-    fn unless_cancelled<T>(&mut self, seen: Result<T, RunError>, cancel: bool) -> Result<Option<T>, RunError> {
-        match seen {
-            Err(error) if cancel && error.meaning() == Meaning::Wait => {
-                tracing::info!(%error, "cancelled without a last look");
+    /// On cancel, finishes even if Kafka cannot be polled, because the ledger has what was sent. Returns `None` in that case.
+    fn unless_cancelled<T>(&mut self, polled: Result<T, RunError>, cancel: bool) -> Result<Option<T>, RunError> {
+        match polled {
+            Err(error) if cancel && error.action() == ErrorAction::RetryLater => {
+                tracing::info!(%error, "cancelled without a final poll");
                 self.finish(&Verdict::Cancelled);
                 Ok(None)
             }
-            seen => seen.map(Some),
+            polled => polled.map(Some),
         }
     }
 
+    /// Commits ledger entries. After an error the producer is gone, so ownership has to be acquired again.
     async fn record(&mut self, entries: Vec<Entry>) -> Result<(), RunError> {
         let _busy = self.progress.busy("writing to the ledger");
         let Some(owner) = self.owner.take() else { return Err(OwnError::LoseLease.into()) };
@@ -205,29 +209,32 @@ impl Run {
         Ok(())
     }
 
+    /// Writes the outcome to the ledger, then publishes it.
     async fn record_end(&mut self) -> Result<(), RunError> {
-        if let Some(ending) = self.ending.as_mut().filter(|_| self.progress.has_told_cancel()) {
+        let Some(ending) = self.phase.ending_mut() else { return Ok(()) };
+        if self.progress.has_told_cancel() {
             ending.reason = Reason::Cancelled;
         }
-        let Some(ending) = &self.ending else { return Ok(()) };
-        if !ending.recorded {
+        let reason = ending.reason;
+        let message = ending.message.clone();
+        if ending.needs_ledger_entry {
             let end = End {
                 uid: self.job.start.uid.clone(),
-                reason: ending.reason.to_string(),
-                message: ending.message.clone(),
-                counts: self.counts(),
+                reason: reason.to_string(),
+                message: message.clone(),
+                counts: self.final_counts(),
                 at: now(),
             };
             self.record(vec![Entry::End(end)]).await?;
         }
-        let Some(Ending { reason, message, .. }) = self.ending.take() else { return Ok(()) };
         self.publish(reason, message);
         Ok(())
     }
 
-    fn counts(&self) -> BTreeMap<String, u64> {
+    /// The counts of the ledger's `End` entry.
+    fn final_counts(&self) -> BTreeMap<String, u64> {
         let account = &self.account;
-        let counts = [
+        let mut counts = vec![
             ("selected", count(&account.selected)),
             ("sent", count(&account.sent)),
             ("uncertain", count(&account.uncertain)),
@@ -235,19 +242,22 @@ impl Run {
             ("dismissed", count(&account.dismissed)),
             ("returned", account.returned()),
         ];
-        // Not known where nobody watches any more.
-        let figures = self.active.as_ref().map(ActiveSteps::figures);
-        let watched = figures.map(|figures| [("settled", figures.settled), ("expired", figures.expired)]);
-        let doubted = self.outstanding().filter(|open| open.doubt.is_some());
-        let doubted = doubted.map(|open| (settle::post_run::DOUBTED, count(&open.unsettled)));
-        let all = counts.into_iter().chain(watched.into_iter().flatten()).chain(doubted);
-        all.map(|(name, count)| (name.to_string(), count)).collect()
+        // Only a run that has steps knows about settlement.
+        if let Some(steps) = self.phase.steps().map(ActiveSteps::figures) {
+            counts.extend([("settled", steps.settled), ("expired", steps.expired)]);
+        }
+        if let Some(outstanding) = self.outstanding()
+            && outstanding.doubt.is_some()
+        {
+            counts.push((settle::post_run::DOUBTED, count(&outstanding.unsettled)));
+        }
+        counts.into_iter().map(|(name, count)| (name.to_string(), count)).collect()
     }
 
-    /// With Kafka in trouble. Perhaps nothing but a look has failed: then the next owner is to know that it was handed over.
-    async fn release(&mut self) -> Stop {
+    /// Hands over after a Kafka error. If only a read failed, the release can still be recorded for the next owner.
+    async fn try_hand_over(&mut self) -> Stop {
         self.hand_over().await.unwrap_or_else(|error| {
-            tracing::warn!(%error, "the ledger does not have that this replay was handed over");
+            tracing::warn!(%error, "failed to record the handover in the ledger");
             Stop::Released
         })
     }
@@ -258,9 +268,9 @@ impl Run {
         Ok(Stop::Released)
     }
 
-    fn end_for(&mut self, reason: Reason, error: &RunError) {
+    fn end_with_error(&mut self, reason: Reason, error: &RunError) {
         if reason == Reason::LedgerLost {
-            // Nobody can find out any more, and without the ledger's entry nothing is committed.
+            // The in-flight batch can no longer be resolved, and it cannot commit without its ledger entry.
             let in_doubt = std::mem::take(&mut self.account.in_doubt);
             by_partition::add(&mut self.account.uncertain, &in_doubt);
         }
@@ -268,73 +278,75 @@ impl Run {
         self.end_with(reason, message);
     }
 
-    /// The first end that is decided on stays. Without the ledger there is nowhere to record it.
+    /// Stops the current step and ends the replay. If an outcome was already decided, that one stays.
     fn end_with(&mut self, reason: Reason, message: String) {
-        if let Some(active) = &mut self.active {
-            active.end_open_step(StepVerdict::Stopped);
+        if let Some(steps) = self.phase.steps_mut() {
+            steps.end_open_step(StepVerdict::Stopped);
         }
-        let ending = self.ending.get_or_insert(Ending { reason, message, recorded: false });
-        ending.recorded |= reason == Reason::LedgerLost;
+        if reason == Reason::LedgerLost {
+            self.phase.end_without_ledger_entry(reason, message);
+        } else {
+            self.phase.end(Ending { reason, message, needs_ledger_entry: true });
+        }
     }
 
+    /// Reports a retriable error and waits for the retry interval.
     async fn wait_for_kafka(&mut self, error: &RunError) {
-        tracing::warn!(replay = %self.job.route.provenance.replay, %error, "the replay waits for Kafka");
-        if let Some(active) = &mut self.active {
-            active.look_away();
+        tracing::warn!(replay = %self.job.route.provenance.replay, %error, "the replay is waiting for Kafka");
+        if let Some(steps) = self.phase.steps_mut() {
+            steps.look_away();
         }
-        let every = RETRY.as_secs();
         let unwritable = progress::find_unwritable(&self.job.place.admin, self.written_topics()).await;
-        let (reason, trouble) = match unwritable {
-            Some(topics) => (Reason::DLQNotReady, format!("no right to write to {topics} any more: grant it again")),
-            None if error.is_denied() || error.meaning() == Meaning::LostLease => {
-                (Reason::DLQNotReady, error.to_string())
-            }
-            None => (Reason::KafkaUnreachable, error.to_string()),
+        let (reason, cause) = if let Some(topics) = unwritable {
+            (Reason::DLQNotReady, format!("no longer authorized to write to {topics}: grant Write again"))
+        } else if error.kind() == ErrorKind::Denied || error.action() == ErrorAction::LostLease {
+            (Reason::DLQNotReady, error.to_string())
+        } else {
+            (Reason::KafkaUnreachable, error.to_string())
         };
-        let again = format!("Nothing more is sent before this works; it is tried again every {every} s");
         let suspend = self.requests.borrow_and_update().suspend;
-        match suspend {
-            true => {
-                self.publish(Reason::Suspended, format!("{}. Kafka is in trouble too: {trouble}", progress::SUSPENDED))
-            }
-            false => self.publish(reason, format!("{trouble}. {again}")),
+        if suspend {
+            self.publish(Reason::Suspended, format!("{}. There is also a Kafka error: {cause}", progress::SUSPENDED));
+        } else {
+            let seconds = RETRY_INTERVAL.as_secs();
+            self.publish(
+                reason,
+                format!("{cause}. Nothing more is sent until this is resolved; retrying every {seconds} s"),
+            );
         }
         self.progress.has_explained();
-        self.rest(RETRY).await;
-        // With other credentials everything is opened anew, the producer too.
+        self.sleep(RETRY_INTERVAL).await;
+        // If the credentials changed, the producer has to be recreated along with the other connections.
         if self.job.place.renew() {
             self.owner = None;
         }
     }
 
-    /// The ledger, and where messages go.
+    /// The ledger topic and the target topics.
     fn written_topics(&self) -> BTreeSet<String> {
         let targets = if self.job.start.dismisses { BTreeSet::new() } else { self.job.targets() };
         targets.into_iter().chain([self.job.place.ledger.topic.clone()]).collect()
     }
 
-    /// Waits, but not longer than until the user wants something else.
-    async fn rest(&mut self, at_most: Duration) {
-        // Either way the caller looks again.
-        let _ = tokio::time::timeout(at_most, self.requests.changed()).await;
+    /// Sleeps for `duration`, or until the requests change.
+    async fn sleep(&mut self, duration: Duration) {
+        // The caller reads the requests again in both cases.
+        let _ = tokio::time::timeout(duration, self.requests.changed()).await;
     }
 
     fn publish(&self, reason: Reason, message: String) {
-        let figures = self.active.as_ref().map(ActiveSteps::figures);
-        let (account, is_checked) = (self.account.clone(), self.job.settler.is_some());
-        let outstanding = if reason.is_final() { self.outstanding() } else { None };
         self.progress.publish(Snapshot {
             reason,
             message,
-            account,
-            figures,
-            is_checked,
-            outstanding,
+            account: self.account.clone(),
+            figures: self.phase.steps().map(ActiveSteps::figures),
+            is_checked: self.job.settler.is_some(),
+            outstanding: if reason.is_final() { self.outstanding() } else { None },
             is_unconfirmed: false,
         });
     }
 
     fn outstanding(&self) -> Option<Outstanding> {
-        self.active.as_ref()?.outstanding(&self.account, &self.index)
+        self.phase.steps()?.outstanding(&self.account, &self.index)
     }
 }

@@ -39,11 +39,11 @@ impl Run {
         if requests.suspend {
             let message = format!("suspended: {done} of {selected} marked as handled");
             self.publish(Reason::Suspended, message);
-            self.rest(LOOK).await;
+            self.sleep(LOOK).await;
             return Ok(());
         }
         self.publish(Reason::Dismissing, format!("{done} of {selected} marked as handled; nothing is sent"));
-        let Some(dismissing) = &mut self.dismissing else { return Ok(()) };
+        let Some(dismissing) = self.phase.dismissal_mut() else { return Ok(()) };
         let busy = self.progress.busy("reading the dead letters");
         while dismissing.letters.read_towards(MAX_PER_ENTRY).await? {
             self.progress.heard();
@@ -66,7 +66,7 @@ impl Run {
         let letters = pending.len();
         self.record(vec![Entry::Dismissed(entry)]).await?;
         by_partition::add(&mut self.account.dismissed, &marked);
-        if let Some(dismissing) = &mut self.dismissing {
+        if let Some(dismissing) = self.phase.dismissal_mut() {
             dismissing.letters.take(letters);
             dismissing.number += 1;
         }

@@ -1,4 +1,4 @@
-//! What can stop a run, and what that means for the replay.
+//! The errors of a run, their classification, and how the run reacts to each.
 
 use super::ownership::claim::OwnError;
 use super::ownership::recovery::RecoverError;
@@ -8,8 +8,8 @@ use super::send::route::FindTargetError;
 use super::send::unsendable::{self, Unsendable};
 use super::settle::sampler::WatchError;
 use crate::api::outcome::Reason;
-use crate::kafka::admin::{AdminError, Refusal};
-use crate::kafka::reader::ReadError;
+use crate::kafka::ErrorKind;
+use crate::kafka::admin::Refusal;
 use crate::kafka::sender::Refused;
 use crate::ledger::LedgerError;
 
@@ -25,50 +25,38 @@ pub enum RunError {
     Slice(#[from] SliceError),
     #[error(transparent)]
     FindTarget(#[from] FindTargetError),
-    #[error("{}", unsendable::explain(found))]
-    MeetUnsendable { found: Vec<Unsendable> },
-    /// A broker refuses a record of a slice, which is left out: the others are sent again, one by one.
-    #[error("a record was refused and is left out")]
+    #[error("{}", unsendable::explain(messages))]
+    MeetUnsendable { messages: Vec<Unsendable> },
+    /// A broker rejected one record of a batch. The run continues at once, to identify the record and skip it or fail.
+    #[error("a broker rejected a record")]
     LeaveOut,
-    #[error("the records sent to {topic} are not there: it was deleted or made anew")]
+    #[error("the records sent to {topic} are missing: the topic was deleted or recreated")]
     LoseRecords { topic: String },
-    #[error("the ledger {topic} was deleted or made anew in the middle of the replay")]
+    #[error("the ledger {topic} was deleted or recreated during the replay")]
     LoseLedger { topic: String },
 }
 
-/// What an error means for the replay.
+/// How the run reacts to an error.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Meaning {
-    /// Try again: nothing is lost, and nothing more is sent before it works.
-    Wait,
-    /// Try again at once.
-    Again,
+pub enum ErrorAction {
+    /// Retry after a delay. Nothing is lost, and nothing is sent until the retry succeeds.
+    RetryLater,
+    RetryNow,
     LostLease,
     End(Reason),
 }
 
 impl RunError {
-    /// Why nobody else could be fenced off, where Kafka does not allow it: a sentence with the way out.
-    pub fn lacks_right(&self) -> Option<String> {
+    /// The cause and remedy to report if a missing ACL on the transactional ID prevents fencing.
+    pub fn not_fenceable_message(&self) -> Option<String> {
         let Self::Own(OwnError::Send(error)) = self else { return None };
         let transactional_id = error.lacks_id()?;
         Some(format!(
-            "NotFenceable: no right to the transactional id {transactional_id}, so nothing is sent; grant Write and Describe on transactional ids with the prefix redrive. to the ShareGroupDLQ's Kafka user, then make a new DLQReplay"
+            "NotFenceable: not authorized to use the transactional id {transactional_id}, so nothing is sent; grant Write and Describe on transactional ids with the prefix redrive. to the ShareGroupDLQ's Kafka user, then create a new DLQReplay"
         ))
     }
 
-    /// Whether Kafka has answered, and a right is missing.
-    pub fn is_denied(&self) -> bool {
-        match self {
-            Self::Watch(error) => denies_watching(error),
-            Self::Own(error) => denies_owning(error),
-            Self::Slice(SliceError::FetchOriginals(error)) => denies_reading(error),
-            Self::Letters(error) | Self::Slice(SliceError::ReadLetters(error)) => denies_letters(error),
-            _ => false,
-        }
-    }
-
-    /// The topic that was deleted or made anew, if that is what went wrong.
+    /// The topic whose deletion or recreation caused the error, if any.
     pub fn lost_topic(&self) -> Option<&str> {
         match self {
             Self::Watch(WatchError::LoseTopic { topic })
@@ -79,76 +67,122 @@ impl RunError {
         }
     }
 
-    pub fn meaning(&self) -> Meaning {
-        use Meaning::{Again, End, Wait};
+    pub fn kind(&self) -> ErrorKind {
+        match self {
+            Self::Own(error) => error.kind(),
+            Self::Watch(error) => error.kind(),
+            Self::Letters(error) => error.kind(),
+            Self::Slice(error) => error.kind(),
+            Self::LeaveOut => ErrorKind::Transient,
+            Self::FindTarget(_) | Self::MeetUnsendable { .. } | Self::LoseRecords { .. } | Self::LoseLedger { .. } => {
+                ErrorKind::Terminal
+            }
+        }
+    }
+
+    /// A failed read is retried even if Kafka considers the error terminal, because waiting is always safe and a user can fix
+    /// the cause. Only the errors listed here end the replay.
+    pub fn action(&self) -> ErrorAction {
+        use ErrorAction::{End, RetryLater, RetryNow};
         match self {
             _ if self.lost_topic().is_some() => End(Reason::TargetChanged),
-            Self::Own(error) => of_owning(error),
+            Self::Own(error) => ownership_action(error),
             Self::Watch(WatchError::MissDeadLetters { .. }) => End(Reason::Unsettled),
             Self::LoseRecords { .. } => End(Reason::TargetChanged),
             Self::LoseLedger { .. } => End(Reason::LedgerLost),
             Self::FindTarget(_) | Self::MeetUnsendable { .. } => End(Reason::Failed),
-            Self::LeaveOut => Again,
-            Self::Watch(_) | Self::Letters(_) | Self::Slice(_) => Wait,
+            Self::LeaveOut => RetryNow,
+            Self::Watch(_) | Self::Letters(_) | Self::Slice(_) => RetryLater,
         }
     }
 }
 
-fn of_owning(error: &OwnError) -> Meaning {
+fn ownership_action(error: &OwnError) -> ErrorAction {
     match error {
-        OwnError::LoseLease | OwnError::MeetNewer { .. } => Meaning::LostLease,
-        OwnError::MeetOther { .. } => Meaning::End(Reason::Failed),
-        OwnError::LoseTarget { .. } => Meaning::End(Reason::TargetChanged),
-        // Sending the same again would be refused again.
+        OwnError::LoseLease | OwnError::MeetNewer { .. } => ErrorAction::LostLease,
+        OwnError::MeetOther { .. } => ErrorAction::End(Reason::Failed),
+        OwnError::LoseTarget { .. } => ErrorAction::End(Reason::TargetChanged),
         OwnError::Send(error) => match error.refusal() {
-            Some(Refused::Topic) => Meaning::End(Reason::TargetChanged),
-            Some(Refused::Record | Refused::Other) => Meaning::End(Reason::Failed),
-            // A right can be granted again.
-            Some(Refused::Permission) | None => Meaning::Wait,
+            // The broker would reject the same records again.
+            Some(Refused::Topic) => ErrorAction::End(Reason::TargetChanged),
+            Some(Refused::Record | Refused::Other) => ErrorAction::End(Reason::Failed),
+            // A missing ACL can be granted again.
+            Some(Refused::Permission) | None => ErrorAction::RetryLater,
         },
-        OwnError::Ledger(LedgerError::KeepTopic { .. }) => Meaning::End(Reason::LedgerLost),
-        OwnError::ReadClaim | OwnError::Ledger(_) | OwnError::Recover(_) => Meaning::Wait,
+        OwnError::Ledger(LedgerError::KeepTopic { .. }) => ErrorAction::End(Reason::LedgerLost),
+        OwnError::ReadClaim | OwnError::Ledger(_) | OwnError::Recover(_) => ErrorAction::RetryLater,
     }
 }
 
-fn denies_asking(error: &AdminError) -> bool {
-    error.refusal().is_some_and(Refusal::is_not_authorized)
+impl OwnError {
+    pub fn kind(&self) -> ErrorKind {
+        match self {
+            Self::Send(error) => error.kind(),
+            Self::Ledger(error) => ledger_error_kind(error),
+            Self::Recover(error) => error.kind(),
+            Self::ReadClaim => ErrorKind::Transient,
+            Self::LoseLease | Self::MeetOther { .. } | Self::MeetNewer { .. } | Self::LoseTarget { .. } => {
+                ErrorKind::Terminal
+            }
+        }
+    }
 }
 
-fn denies_reading(error: &ReadError) -> bool {
+impl RecoverError {
+    pub fn kind(&self) -> ErrorKind {
+        match self {
+            Self::AskKafka(error) => error.kind(),
+            Self::ScanTarget(error) => error.kind(),
+            Self::FindEnd { .. } => ErrorKind::Transient,
+            Self::SeeTopic { .. } => ErrorKind::Denied,
+        }
+    }
+}
+
+impl WatchError {
+    pub fn kind(&self) -> ErrorKind {
+        match self {
+            Self::AskKafka(error) => error.kind(),
+            Self::ReadDeadLetters(error) => error.kind(),
+            Self::ReadOffsets { refusal, .. } => offset_error_kind(refusal),
+            Self::SeeTopic { .. } => ErrorKind::Denied,
+            Self::LoseTopic { .. } | Self::MissDeadLetters { .. } => ErrorKind::Terminal,
+        }
+    }
+}
+
+impl LettersError {
+    pub fn kind(&self) -> ErrorKind {
+        match self {
+            Self::AskKafka(error) => error.kind(),
+            Self::ReadTopic(error) => error.kind(),
+            Self::ReadStart { refusal, .. } => offset_error_kind(refusal),
+            Self::SeeTopic { .. } => ErrorKind::Denied,
+            Self::LoseTopic { .. } => ErrorKind::Terminal,
+        }
+    }
+}
+
+impl SliceError {
+    pub fn kind(&self) -> ErrorKind {
+        match self {
+            Self::FetchOriginals(error) => error.kind(),
+            Self::ReadLetters(error) => error.kind(),
+        }
+    }
+}
+
+fn ledger_error_kind(error: &LedgerError) -> ErrorKind {
     match error {
-        ReadError::AskOffsets { source, .. } => denies_asking(source),
-        ReadError::ReadPartition { refusal, .. } => refusal.is_not_authorized(),
-        other => matches!(other, ReadError::Authorize { .. }),
+        LedgerError::ReadTopic(error) => error.kind(),
+        LedgerError::AskOffsets { refusal, .. } => offset_error_kind(refusal),
+        LedgerError::AuthorizeTopic { .. } => ErrorKind::Denied,
+        LedgerError::KeepTopic { .. } => ErrorKind::Terminal,
+        _ => ErrorKind::Transient,
     }
 }
 
-fn denies_watching(error: &WatchError) -> bool {
-    match error {
-        WatchError::AskKafka(error) => denies_asking(error),
-        WatchError::ReadDeadLetters(error) => denies_reading(error),
-        WatchError::ReadOffsets { refusal, .. } => refusal.is_not_authorized(),
-        other => matches!(other, WatchError::SeeTopic { .. }),
-    }
-}
-
-fn denies_letters(error: &LettersError) -> bool {
-    match error {
-        LettersError::AskKafka(error) => denies_asking(error),
-        LettersError::ReadTopic(error) => denies_reading(error),
-        LettersError::ReadStart { refusal, .. } => refusal.is_not_authorized(),
-        other => matches!(other, LettersError::SeeTopic { .. }),
-    }
-}
-
-fn denies_owning(error: &OwnError) -> bool {
-    use OwnError::{Ledger, Recover};
-    match error {
-        OwnError::Send(error) => error.lacks_id().is_some() || error.refusal() == Some(Refused::Permission),
-        Ledger(LedgerError::ReadTopic(error)) | Recover(RecoverError::ScanTarget(error)) => denies_reading(error),
-        Ledger(LedgerError::AskOffsets { refusal, .. }) => refusal.is_not_authorized(),
-        Ledger(LedgerError::AuthorizeTopic { .. }) | Recover(RecoverError::SeeTopic { .. }) => true,
-        Recover(RecoverError::AskKafka(error)) => denies_asking(error),
-        _ => false,
-    }
+/// Classifies a broker's error for one partition of a ListOffsets request.
+fn offset_error_kind(error: &Refusal) -> ErrorKind {
+    if error.is_not_authorized() { ErrorKind::Denied } else { ErrorKind::Transient }
 }

@@ -3,8 +3,7 @@
 use super::accounting::Account;
 use super::canary::Policy;
 use super::canary::consumer_wait::ConsumerWait;
-use super::send::batch::Routing;
-use super::send::route::{Limits, Route};
+use super::send::route::Route;
 use super::settle::returns::SentIndex;
 use super::settle::sampler::Settler;
 use crate::kafka::TopicId;
@@ -49,10 +48,6 @@ pub struct Job {
 }
 
 impl Job {
-    pub(super) fn routing<'r>(&'r self, limits: &'r Limits) -> Routing<'r> {
-        Routing { route: &self.route, limits, most_in_partition: self.policy.most_in_partition }
-    }
-
     /// The group and the dead-letter topic that the messages come from.
     pub(super) fn queue(&self) -> (&str, TopicId) {
         (&self.group, self.place.dead_letter_topic)

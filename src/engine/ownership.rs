@@ -1,6 +1,7 @@
-//! Makes one operator the only sender for a dead-letter topic: claim, takeover and recovery.
+//! Makes one operator the only sender for a dead-letter topic: claim, recovery and takeover.
 
 pub mod claim;
+mod decision;
 pub mod recovery;
 pub mod registry;
-pub mod takeover;
+mod takeover;

@@ -1,7 +1,12 @@
 //! Decides whether the consumer has settled each replayed message, or whether it returned.
+//!
+//! `poll` does so while the replay is sending and `post_run` afterward. Both apply the rules in `offsets`.
 
+pub(super) mod checkpoint;
 pub mod loss_detection;
 pub mod offsets;
+pub(super) mod poll;
 pub mod post_run;
 pub mod returns;
 pub mod sampler;
+pub(super) mod targets;

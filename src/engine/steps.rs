@@ -1,13 +1,11 @@
 //! The state of a replay that is sending: its canary steps, the messages it watches, and the next batch.
 
 mod resume;
-mod turn;
-
-pub(super) use self::resume::{find_dropped, tails_of};
+mod tick;
 
 use super::accounting::{Account, next_slice, targets};
 use super::canary::consumer_wait::ConsumerWait;
-use super::canary::{Canary, Observation, Phase, Step};
+use super::canary::{Canary, Observation, Step};
 use super::clock::Clock;
 use super::counts::{Figures, Outstanding};
 use super::send::batch::SliceBuilder;
@@ -17,8 +15,8 @@ use super::send::unsendable::Unsendable;
 use super::settle::loss_detection::DropCheck;
 use super::settle::offsets::{Cause, Sample, Standing, Watched};
 use super::settle::returns::{SentIndex, Tails};
-use super::settle::sampler::{self, WatchError};
-use super::{DlqState, Job, Requests, RunError};
+use super::settle::targets::sample;
+use super::{Job, RunError};
 use crate::api::StepVerdict;
 use crate::kafka::TopicPartition;
 use crate::kafka::offset_set::PartitionSets;
@@ -33,8 +31,6 @@ pub(super) const LOOK: Duration = Duration::from_millis(250);
 /// The poll interval grows by this much per watched partition. Each partition costs the group coordinator one state read,
 /// and it handles only a few thousand per second.
 const POLL_INTERVAL_PER_PARTITION: Duration = Duration::from_millis(10);
-/// A poll that takes longer than this observed nothing in the meantime, so it does not count against the step's deadline.
-const SLOW_POLL: Duration = Duration::from_secs(5);
 /// The maximum number of finished steps listed in the status.
 const STEPS: usize = 20;
 
@@ -205,77 +201,6 @@ impl ActiveSteps {
         })
     }
 
-    /// Polls Kafka, unless the step is still sending and the previous observation is recent enough to reuse.
-    pub async fn see(&mut self, context: StepContext<'_>) -> Result<Observation, RunError> {
-        if matches!(self.canary.phase(), Phase::Sending)
-            && let Some((cached, polled_at)) = &self.seen
-            && polled_at.elapsed() < self.pause()
-        {
-            return Ok(Observation { dlq_ready: self.is_dlq_ready(context.requests), blind: false, ..cached.clone() });
-        }
-        self.look(context).await
-    }
-
-    /// While no message is unsettled, dead letters that retention deleted since the last poll cannot be missed returns.
-    pub async fn skip_what_is_gone(&mut self, job: &Job) -> Result<(), RunError> {
-        if self.watched.is_empty() && self.earlier.is_empty() {
-            self.tails.go_on_at_what_is_left(&job.place.admin).await?;
-        }
-        Ok(())
-    }
-
-    /// Reads the group's offsets first and the dead-letter topics second. A failed record leaves the lag only after its dead
-    /// letter is written, so in this order a failure is never mistaken for a settled message.
-    pub async fn look(&mut self, context: StepContext<'_>) -> Result<Observation, RunError> {
-        let StepContext { job, account, index, requests } = context;
-        let started = Instant::now();
-        let partitions: BTreeSet<_> = self.watched.partitions().chain(self.earlier.partitions()).cloned().collect();
-        if let Some(cause) = self.dropping.look(job, requests.dlq, &self.before).await? {
-            self.watched.disturb(cause.clone());
-            self.earlier.disturb(cause);
-        }
-        sampler::check_topics(&job.place.admin, &job.topics()).await?;
-        if job.settler.is_some() && !partitions.is_empty() {
-            let sample = sample(job, &partitions).await?;
-            check_sample(job, &sample)?;
-            self.tails.follow(&job.place.admin, &sample.group.dead_letter_topic).await?;
-            let returned = self.tails.read(&job.place.admin, &job.place.settings, index, job.queue()).await?;
-            // The group's offsets pass returned messages too, but those must not count as settled.
-            for source in returned.iter().map(|message| &message.now.source) {
-                self.watched.forget(source);
-                self.earlier.forget(source);
-            }
-            account.add_returned(returned);
-            self.standing = self.watched.judge(&self.before, &sample);
-            self.earlier_standing = self.earlier.judge(&self.before, &sample);
-            self.before = sample;
-            self.note_settled(account);
-        }
-        self.consumer_wait.note(self.lacks_consumer(), self.clock.now());
-        let is_slow = started.elapsed() > SLOW_POLL;
-        // Only the first slow poll extends the deadline; otherwise a slow cluster would never time out.
-        let extends_deadline = !std::mem::replace(&mut self.was_slow, is_slow) && is_slow;
-        let observation = Observation {
-            returned: account.returned(),
-            standing: self.standing.clone(),
-            earlier: self.earlier_standing.clone(),
-            dlq_ready: self.is_dlq_ready(requests),
-            blind: std::mem::take(&mut self.blind) || extends_deadline || self.consumer_wait.is_waiting(),
-        };
-        self.seen = Some((observation.clone(), Instant::now()));
-        Ok(observation)
-    }
-
-    /// Whether the step is fully sent and only needs a consumer in order to settle.
-    fn lacks_consumer(&self) -> bool {
-        let is_sent = matches!(self.canary.phase(), Phase::Settling { .. });
-        is_sent && self.before.group.empty && !self.standing.cause.is_doubt()
-    }
-
-    fn is_dlq_ready(&self, requests: Requests) -> bool {
-        requests.dlq == DlqState::Ready && self.dropping.loss().is_none()
-    }
-
     /// Why the group's offsets no longer prove anything, and the latest step that this affects.
     fn disturbance(&self) -> Option<Disturbed> {
         let step = self.canary.step()?;
@@ -294,18 +219,6 @@ impl ActiveSteps {
         let batches = settled.as_ref().map_or(0, |settled| settled.slices);
         self.told = Recorded { settled: batches, disturbed: disturbed.is_some() };
         (settled, disturbed)
-    }
-
-    /// Advances the settled checkpoint if every sent message has settled and none has returned or expired.
-    fn note_settled(&mut self, account: &Account) {
-        let is_settled = self.watched.is_empty() && self.earlier.is_empty();
-        if is_settled && self.slices > 0 && account.returned() == 0 && !self.has_expired() {
-            self.settled = Some(Settled { slices: self.slices, tails: self.tails.read_until() });
-        }
-    }
-
-    fn has_expired(&self) -> bool {
-        self.standing.expired + self.earlier_standing.expired > 0
     }
 
     /// If the step has just ended, adds it to the finished steps and its messages to those of earlier steps.
@@ -330,26 +243,4 @@ impl ActiveSteps {
             earlier.cause = ended.cause;
         }
     }
-}
-
-/// The parts of the run that a poll needs.
-pub(super) struct StepContext<'a> {
-    pub job: &'a Job,
-    pub account: &'a mut Account,
-    pub index: &'a SentIndex,
-    pub requests: Requests,
-}
-
-pub(super) async fn sample(job: &Job, partitions: &BTreeSet<TopicPartition>) -> Result<Sample, WatchError> {
-    sampler::sample(&job.place.admin, job.settler.as_ref(), partitions).await
-}
-
-/// Fails if a target was recreated. A transaction commits without an error in that case, but its records are lost.
-pub(super) fn check_sample(job: &Job, sample: &Sample) -> Result<(), WatchError> {
-    for (partition, sampled) in &sample.partitions {
-        if job.route.ids.get(&partition.topic) != Some(&sampled.topic_id) {
-            return Err(WatchError::LoseTopic { topic: partition.topic.clone() });
-        }
-    }
-    Ok(())
 }

@@ -2,10 +2,12 @@
 //!
 //! The watch only reads and has no producer, so the next replay of the same dead-letter topic can run alongside it.
 
+use super::checkpoint::{find_dropped, tails_of};
 use super::loss_detection::DropCheck;
 use super::offsets::{Cause, Offsets, Sample, Watched};
 use super::returns::{SentIndex, Tails};
 use super::sampler::WatchError;
+use super::targets::{self, check_sample};
 use crate::api::Kafka;
 use crate::api::outcome::Reason;
 use crate::engine::accounting::Account;
@@ -13,7 +15,6 @@ use crate::engine::counts::Outstanding;
 use crate::engine::job::Job;
 use crate::engine::outcome;
 use crate::engine::requests::DlqState;
-use crate::engine::steps::{self, check_sample, find_dropped, tails_of};
 use crate::kafka::offset_set::PartitionSets;
 use crate::kafka::offset_set::by_partition::{self, count};
 use crate::ledger::{ReplayHistory, Replayed};
@@ -145,7 +146,7 @@ impl AfterEnd {
 
 async fn sample(job: &Job, offsets: [&Offsets; 2]) -> Result<Sample, WatchError> {
     let open = offsets.into_iter().flatten().filter(|(_, offsets)| !offsets.is_empty());
-    let mut sample = steps::sample(job, &open.map(|(partition, _)| partition.clone()).collect()).await?;
+    let mut sample = targets::sample(job, &open.map(|(partition, _)| partition.clone()).collect()).await?;
     check_sample(job, &sample)?;
     // The isolation level no longer matters, because everything that can settle is committed. Users may change it to unblock
     // a stalled consumer.

@@ -1,16 +1,16 @@
 //! Rebuilds the steps of a replay that another owner started, from the ledger and the group's offsets.
 
-use super::{ActiveSteps, Cause, STEPS, sample};
+use super::{ActiveSteps, STEPS};
 use crate::api::StepVerdict;
 use crate::engine::accounting::{Account, next_slice, targets};
 use crate::engine::canary::{Canary, Step};
 use crate::engine::clock::Clock;
-use crate::engine::settle::offsets::{Sample, Watched};
-use crate::engine::settle::returns::Tails;
+use crate::engine::settle::checkpoint::{find_dropped, settled_before, tails_of};
+use crate::engine::settle::offsets::{Cause, Sample, Watched};
+use crate::engine::settle::targets::sample;
 use crate::engine::{Job, RunError};
 use crate::kafka::offset_set::by_partition::count;
-use crate::ledger::{Disturbed, Outcome, ReplayHistory, Settled, Start, TailStart};
-use crate::runtime::Millis;
+use crate::ledger::{Disturbed, Outcome, ReplayHistory, Settled};
 use std::collections::BTreeMap;
 
 impl ActiveSteps {
@@ -46,15 +46,6 @@ impl ActiveSteps {
     }
 }
 
-/// Restores the return watcher at the earliest offsets where a message of the replay may have returned.
-pub fn tails_of(job: &Job, history: &ReplayHistory) -> Tails {
-    let starts = history.start.as_ref().map(|start| tail_starts(job, start)).unwrap_or_default();
-    let group = job.settler.as_ref().map_or(&job.group, |settler| &settler.group);
-    let mut returns = Tails::from(group, starts);
-    returns.go_on_at(settled_before(history).map(|settled| settled.tails.as_slice()).unwrap_or_default());
-    returns
-}
-
 /// An invalidation that an earlier owner recorded still applies to the messages that were unsettled then.
 fn recall_disturbance(history: &ReplayHistory, last: &mut Watched, earlier: &mut Watched) {
     let Some(intent) = &history.intent else { return };
@@ -63,28 +54,6 @@ fn recall_disturbance(history: &ReplayHistory, last: &mut Watched, earlier: &mut
     if *step == intent.step {
         last.disturb(Cause::Recorded(cause.clone()));
     }
-}
-
-/// Explains why failed messages may have been lost while no owner was watching.
-pub fn find_dropped(job: &Job, returns: &Tails, sample: &Sample, since: Millis) -> Option<Cause> {
-    if let Some(why) = job.find_corrected(since) {
-        return Some(Cause::Dropped { why });
-    }
-    let topic = &sample.group.dead_letter_topic;
-    let watched = returns.starts();
-    // If the brokers create the topic with its first dead letter, no topic is being watched yet.
-    let is_expected = watched.iter().any(|start| &start.topic == topic) || (watched.is_empty() && !topic.is_empty());
-    if is_expected || !job.counts_on_dead_letters() {
-        return None;
-    }
-    if topic.is_empty() {
-        return Some(Cause::Dropped { why: "the group had no dead-letter topic".to_owned() });
-    }
-    Some(Cause::Changed { what: "group's dead-letter topic" })
-}
-
-fn settled_before(history: &ReplayHistory) -> Option<&Settled> {
-    history.intent.as_ref().and_then(|intent| intent.settled.as_ref())
 }
 
 /// The messages that the ledger lists as sent: those of the last step, and those of earlier steps.
@@ -134,16 +103,6 @@ fn earlier_steps(history: &ReplayHistory, current: &Sample) -> Vec<Step> {
     };
     let surplus = steps.len().saturating_sub(STEPS);
     steps.into_values().skip(surplus).map(ended).collect()
-}
-
-/// The offsets from which to watch for returns. Older ledger entries have only `dead_letter_ends`, for a single topic.
-fn tail_starts(job: &Job, start: &Start) -> Vec<TailStart> {
-    if start.tails.is_empty() && !start.dead_letter_ends.is_empty() {
-        let topic = job.dead_letter_topic.clone();
-        let id = job.place.dead_letter_topic;
-        return vec![TailStart { topic, id, ends: start.dead_letter_ends.clone() }];
-    }
-    start.tails.clone()
 }
 
 #[cfg(test)]

@@ -1,9 +1,10 @@
 //! One iteration of a sending replay: poll Kafka, let the canary decide, report the status, and act.
 
-use super::{ActiveSteps, StepContext};
+use super::ActiveSteps;
 use crate::api::outcome::Reason;
 use crate::engine::canary::{Action, Request, Verdict};
 use crate::engine::progress::SUSPENDED;
+use crate::engine::settle::poll::StepContext;
 use crate::engine::{DlqState, Figures, Run, RunError, outcome};
 use crate::kafka::offset_set::by_partition::count;
 use crate::ledger::{Entry, Intent};
@@ -23,24 +24,24 @@ impl Run {
             self.end_with(Reason::DLQGone, outcome::without_dlq(&self.account));
             return Ok(());
         }
-        let Some(active) = &mut self.active else { return Ok(()) };
+        let Some(steps) = self.phase.steps_mut() else { return Ok(()) };
         let busy = self.progress.busy("checking the group's progress");
         let context = StepContext { job: &self.job, account: &mut self.account, index: &self.index, requests };
-        let polled = active.see(context).boxed().await;
+        let polled = steps.see(context).boxed().await;
         drop(busy);
         let Some(observation) = self.unless_cancelled(polled, requests.cancel)? else { return Ok(()) };
-        let Some(active) = &mut self.active else { return Ok(()) };
+        let Some(steps) = self.phase.steps_mut() else { return Ok(()) };
         let request = Request { suspend: requests.suspend, cancel: requests.cancel };
-        let action = active.canary.next(&observation, request, active.clock.now());
-        let poll_interval = active.pause();
-        active.file_ended_step();
+        let action = steps.canary.next(&observation, request, steps.clock.now());
+        let poll_interval = steps.pause();
+        steps.file_ended_step();
         self.record_tails().await?;
         self.record_standing(matches!(action, Action::Pause | Action::Hold)).await?;
         self.tell(&action);
         match action {
             Action::BeginStep { number, size } => self.begin_step(number, size),
             Action::Send { at_most } => self.send(at_most, requests).await?,
-            Action::Watch | Action::Pause | Action::Hold => self.rest(poll_interval).await,
+            Action::Watch | Action::Pause | Action::Hold => self.sleep(poll_interval).await,
             Action::Finish(verdict) => self.finish(&verdict),
         }
         Ok(())
@@ -48,8 +49,8 @@ impl Run {
 
     /// Records a dead-letter topic that the group switched to during the replay, so that the next owner watches it too.
     async fn record_tails(&mut self) -> Result<(), RunError> {
-        let Some(active) = &self.active else { return Ok(()) };
-        let starts = active.tails.starts();
+        let Some(steps) = self.phase.steps() else { return Ok(()) };
+        let starts = steps.tails.starts();
         if starts.len() <= self.job.start.tails.len() {
             return Ok(());
         }
@@ -61,27 +62,27 @@ impl Run {
     /// retention, and whether the group's offsets were invalidated. The intent lists no messages, because none is in flight
     /// and the remaining ones get a new intent.
     async fn record_standing(&mut self, is_paused: bool) -> Result<(), RunError> {
-        let Some(active) = &mut self.active else { return Ok(()) };
+        let Some(steps) = self.phase.steps_mut() else { return Ok(()) };
         let has_new_settled =
-            active.settled.as_ref().is_some_and(|settled| is_paused && settled.slices > active.told.settled);
-        let is_newly_invalidated = active.disturbance().is_some() && !active.told.disturbed;
+            steps.settled.as_ref().is_some_and(|settled| is_paused && settled.slices > steps.told.settled);
+        let is_newly_invalidated = steps.disturbance().is_some() && !steps.told.disturbed;
         // Messages sent after a pause must be judged and recovered from the offsets at that time, so they need a new intent.
-        let has_unused_intent = is_paused && active.intended > 0;
+        let has_unused_intent = is_paused && steps.intended > 0;
         if !has_new_settled && !is_newly_invalidated && !has_unused_intent {
             return Ok(());
         }
-        active.intended = 0;
-        let (step, size) = active.canary.step().map_or((0, 0), |step| (step.number, step.size));
+        steps.intended = 0;
+        let (step, size) = steps.canary.step().map_or((0, 0), |step| (step.number, step.size));
         let uid = self.job.start.uid.clone();
-        let (settled, disturbed) = active.for_next_owner();
+        let (settled, disturbed) = steps.for_next_owner();
         let intent = Intent { uid, step, size, settled, disturbed, at: now(), ..Intent::default() };
         self.record(vec![Entry::Intent(intent)]).await
     }
 
     fn begin_step(&mut self, number: u32, size: u64) {
-        if let Some(active) = &mut self.active {
-            active.canary.record_begun(number, size, active.clock.now());
-            active.intended = 0;
+        if let Some(steps) = self.phase.steps_mut() {
+            steps.canary.record_begun(number, size, steps.clock.now());
+            steps.intended = 0;
         }
     }
 
@@ -107,22 +108,22 @@ impl Run {
 
     /// Explains what keeps the group from settling the step, if that is known.
     fn why_unsettled(&self) -> String {
-        let Some(active) = &self.active else { return String::new() };
-        if active.consumer_wait.is_waiting() {
+        let Some(steps) = self.phase.steps() else { return String::new() };
+        if steps.consumer_wait.is_waiting() {
             let group = &self.job.start.settling_group;
-            let seconds = active.consumer_wait.seconds();
+            let seconds = steps.consumer_wait.seconds();
             return format!(
                 ". Group {group} has no consumer: waiting up to {seconds} s for one (canary.consumerWaitSeconds)"
             );
         }
-        match active.watched.disturbance() {
+        match steps.watched.disturbance() {
             Some(cause) => format!(", or for messages to return as dead letters ({cause})"),
             None => String::new(),
         }
     }
 
     fn why_held(&self) -> String {
-        match self.active.as_ref().and_then(|active| active.dropping.loss()) {
+        match self.phase.steps().and_then(|steps| steps.dropping.loss()) {
             Some(loss) => format!("{}, {HELD}. {}", loss.why, loss.way_out),
             None => format!("the ShareGroupDLQ is not Ready, {HELD}"),
         }
@@ -135,6 +136,6 @@ impl Run {
     }
 
     pub fn figures(&self) -> Figures {
-        self.active.as_ref().map(ActiveSteps::figures).unwrap_or_default()
+        self.phase.steps().map(ActiveSteps::figures).unwrap_or_default()
     }
 }

@@ -1,0 +1,158 @@
+//! Decides from the ledger what a new owner does with a replay: start it, continue it or end it. No I/O.
+
+use crate::api::outcome::Reason;
+use crate::kafka::offset_set::PartitionSets;
+use crate::kafka::offset_set::by_partition::{self, count};
+use crate::ledger::{End, History, ReplayHistory, Start};
+
+/// What the run knows in addition to the ledger.
+pub struct RunState<'a> {
+    pub start: &'a Start,
+    /// The dead letters that the replay still has to send or dismiss.
+    pub remaining: PartitionSets,
+    /// Whether the run has already decided its outcome.
+    pub is_ending: bool,
+    /// Whether the run has steps in memory.
+    pub has_steps: bool,
+    /// Whether this process has run the replay and no other process has owned the topic since.
+    pub is_same_owner: bool,
+    pub suspend: bool,
+    pub cancel: bool,
+    pub resume_on_interruption: bool,
+    pub has_preview_token: bool,
+    pub include_replayed: bool,
+}
+
+#[derive(Debug, PartialEq, Eq)]
+pub enum Decision<'h> {
+    /// The replay is new. Freeze its selection in the ledger.
+    Start,
+    /// The replay is new and must not start. It leaves no ledger entry.
+    Reject {
+        reason: Reason,
+        message: String,
+    },
+    /// The run needed a producer only to record the outcome that it had already decided.
+    KeepEnding,
+    /// The ledger already has the end of the replay.
+    AlreadyEnded(&'h End),
+    ContinueDismissal {
+        next_entry: u32,
+    },
+    /// Another replay has sent or dismissed some of the remaining messages.
+    Superseded(&'h Start),
+    /// Only the producer was lost, so the steps in memory are still valid.
+    Rejoin(&'h ReplayHistory),
+    /// The steps in memory are missing or stale and must be rebuilt from the ledger. `may_resume` is false if the replay was
+    /// interrupted and has no reason to continue.
+    Restore {
+        replay: &'h ReplayHistory,
+        may_resume: bool,
+    },
+}
+
+/// The checks are in order of precedence.
+pub fn decide<'h>(history: &'h History, run: RunState<'_>) -> Decision<'h> {
+    let Some(replay) = history.replays.get(&run.start.uid).filter(|replay| replay.start.is_some()) else {
+        return decide_new(history, &run);
+    };
+    if let Some(end) = &replay.end {
+        return Decision::AlreadyEnded(end);
+    }
+    if run.is_ending {
+        return Decision::KeepEnding;
+    }
+    if run.start.dismisses {
+        let next_entry = replay.dismissed.iter().map(|entry| entry.number + 1).max().unwrap_or(0);
+        return Decision::ContinueDismissal { next_entry };
+    }
+    if let Some(other) = find_superseding(history, replay, &run) {
+        return Decision::Superseded(other);
+    }
+    if run.is_same_owner && run.has_steps {
+        return Decision::Rejoin(replay);
+    }
+    // A process that lost its lease and regained it, with no other owner in between, has not interrupted the replay.
+    let may_resume = replay.released || run.resume_on_interruption || run.suspend || run.cancel || run.is_same_owner;
+    Decision::Restore { replay, may_resume }
+}
+
+/// Decides for a replay whose start is not in the ledger.
+fn decide_new<'h>(history: &History, run: &RunState<'_>) -> Decision<'h> {
+    if run.is_ending {
+        return Decision::KeepEnding;
+    }
+    for (other, start) in started_replays(history) {
+        let is_same_manifest = start.namespace == run.start.namespace
+            && start.name == run.start.name
+            && start.spec_digest == run.start.spec_digest;
+        // A token from a different preview shows that the user wants a new replay, rather than reapplying an old manifest.
+        if is_same_manifest && (!run.has_preview_token || start.token == run.start.token) {
+            let (reason, message) = recreated_replay_outcome(other, start);
+            return Decision::Reject { reason, message };
+        }
+        if !run.include_replayed && has_handled_any(other, run.start, &run.start.selected) {
+            let message = format!(
+                "{}/{} has replayed or dismissed some of the messages since the preview; nothing is sent. Create a new DLQReplay for the rest",
+                start.namespace, start.name
+            );
+            return Decision::Reject { reason: Reason::SelectionChanged, message };
+        }
+    }
+    if run.cancel {
+        return Decision::Reject {
+            reason: Reason::Cancelled,
+            message: "cancelled before anything was sent".to_owned(),
+        };
+    }
+    Decision::Start
+}
+
+/// The outcome of a DLQReplay that was recreated after it ran. It is `AlreadyReplayed` only if the first run left nothing to send.
+fn recreated_replay_outcome(first_run: &ReplayHistory, start: &Start) -> (Reason, String) {
+    let mut remaining = start.selected.clone();
+    for handled in [first_run.sent(), first_run.uncertain_letters(), first_run.dismissed()] {
+        by_partition::subtract(&mut remaining, &handled);
+    }
+    let handled_none = count(&remaining) == count(&start.selected);
+    by_partition::subtract(&mut remaining, &first_run.skipped());
+    let (reason, detail) = match count(&remaining) {
+        0 if handled_none => (Reason::SelectionChanged, ", and could send none of its messages".to_owned()),
+        0 => (Reason::AlreadyReplayed, String::new()),
+        left => (Reason::SelectionChanged, format!(", and left {left} of {} messages", count(&start.selected))),
+    };
+    let message = format!(
+        "a DLQReplay with this name and spec has already run{detail}; the object was recreated since, and nothing is sent. To replay the current dead letters, create one with a different name and without selection.includeReplayed"
+    );
+    (reason, message)
+}
+
+/// Finds another replay that has sent or dismissed any of the remaining messages since `replay` started.
+fn find_superseding<'h>(history: &'h History, replay: &ReplayHistory, run: &RunState<'_>) -> Option<&'h Start> {
+    for (other, start) in started_replays(history) {
+        if start.uid != run.start.uid
+            && other.has_acted_since(replay)
+            && has_handled_any(other, run.start, &run.remaining)
+        {
+            return Some(start);
+        }
+    }
+    None
+}
+
+fn started_replays(history: &History) -> impl Iterator<Item = (&ReplayHistory, &Start)> {
+    history.replays.values().filter_map(|replay| Some((replay, replay.start.as_ref()?)))
+}
+
+/// Whether `other` has dismissed any of `letters`, or sent any of them to the destination of `start`.
+fn has_handled_any(other: &ReplayHistory, start: &Start, letters: &PartitionSets) -> bool {
+    let handled = [other.taken_to(start.destination.topic.as_deref()), other.dismissed()];
+    handled.iter().any(|handled| overlaps(letters, handled))
+}
+
+fn overlaps(a: &PartitionSets, b: &PartitionSets) -> bool {
+    a.iter().any(|(partition, set)| b.get(partition).is_some_and(|other| !set.is_disjoint(other)))
+}
+
+#[cfg(test)]
+mod tests;

@@ -1,0 +1,175 @@
+//! Commits one batch and its ledger entry in a single transaction. This is the only place where messages are replayed.
+
+use super::batch::{self, Slice};
+use super::unsendable::{Unsendable, Why};
+use super::{PIPELINE_RATE, rate, routing};
+use crate::engine::accounting::targets;
+use crate::engine::canary::Action;
+use crate::engine::ownership::claim::OwnError;
+use crate::engine::settle::sampler::{self, WatchError};
+use crate::engine::steps::{ActiveSteps, Recorded};
+use crate::engine::{Requests, Run, RunError};
+use crate::kafka::TopicPartition;
+use crate::kafka::admin::TopicLookup;
+use crate::kafka::offset_set::{PartitionSets, by_partition};
+use crate::kafka::sender::{Acknowledged, Refused, SendError};
+use crate::ledger::{Entry, Intent, Move, Outcome};
+use crate::runtime::plural::counted;
+use crate::runtime::{Millis, now};
+use crate::scan::selected::Letter;
+use std::collections::BTreeSet;
+use std::sync::{Arc, OnceLock};
+
+impl Run {
+    /// Commits `batch` and its ledger entry in one transaction. `remaining` counts the step's messages after this batch, and
+    /// `intent` is the next intent for them, if one was built.
+    pub(super) async fn send_slice(
+        &mut self,
+        batch: Slice,
+        remaining: u64,
+        intent: Option<(Intent, u64)>,
+        requests: Requests,
+    ) -> Result<(), RunError> {
+        let handled = batch.len();
+        self.account.in_doubt = batch.offsets();
+        self.tell(&Action::Send { at_most: batch.letters.len() as u64 });
+        let (Some(steps), Some(owner)) = (self.phase.steps_mut(), self.owner.take()) else { return Ok(()) };
+        let started = steps.clock.now();
+        let number = steps.slices;
+        let skipped = batch.skipped();
+        steps.pacer.begin(handled as u64);
+        let Slice { letters, records, .. } = batch;
+        let uid = self.job.start.uid.clone();
+        let step = steps.canary.step().map_or(0, |step| step.number);
+        let route = self.job.route.clone();
+        let sent = letters.clone();
+        let left_out = skipped.clone();
+        let (intent, intended) = intent.unzip();
+        let committed_moves = Arc::new(OnceLock::new());
+        let shared = committed_moves.clone();
+        let entries = move |acknowledged: &[Acknowledged]| {
+            let moves = shared.get_or_init(|| batch::moves(&route, &sent, acknowledged)).clone();
+            let outcome = Outcome { uid, step, slice: number, moves, skipped: left_out, at: now() };
+            let mut entries = vec![Entry::Outcome(outcome)];
+            // The unsent part of a truncated batch still needs the previous intent, so that intent must not be replaced.
+            if acknowledged.len() == sent.len() {
+                entries.extend(intent.map(Entry::Intent));
+            }
+            entries
+        };
+        let _busy = self.progress.busy(format!("sending {}", counted(letters.len() as u64, "message")));
+        let routing = routing(&self.job, &self.limits);
+        let next_size = rate::off_full_fetches(steps.pacer.size(requests.per_second).min(remaining)) as usize;
+        let prepare = async {
+            if requests.per_second >= PIPELINE_RATE && steps.careful == 0 && next_size > 0 {
+                steps.builder.prepare(routing, handled, next_size).await?;
+            }
+            Ok(())
+        };
+        let (sent, prepared): (_, Result<(), RunError>) = tokio::join!(owner.send(records, entries), prepare);
+        let (owner, acknowledged) = match sent {
+            Ok(sent) => sent,
+            Err(error) => return Err(self.take_refusal(error, &letters)),
+        };
+        self.owner = Some(owner);
+        self.account.in_doubt.clear();
+        let moves = committed_moves.get_or_init(|| batch::moves(&self.job.route, &letters, &acknowledged));
+        let unsent = batch::unsent(&letters, &acknowledged);
+        steps.builder.done(handled, &unsent);
+        self.note_sent(moves, &skipped, handled as u64 - by_partition::count(&unsent), started);
+        match self.phase.steps_mut() {
+            Some(steps) if !unsent.is_empty() => steps.note_cut(acknowledged.len() as u64),
+            Some(steps) => steps.intended = intended.unwrap_or(steps.intended),
+            None => {}
+        }
+        self.check_commit(moves).await?;
+        prepared
+    }
+
+    fn note_sent(&mut self, moves: &[Move], skipped: &PartitionSets, handled: u64, started: Millis) {
+        for moved in moves {
+            self.account.add_sent(moved);
+            self.index.add(moved);
+        }
+        self.account.add_skipped(skipped);
+        let Some(steps) = self.phase.steps_mut() else { return };
+        let sent = moves.iter().map(|moved| moved.letters.len()).sum();
+        steps.intended -= handled.min(steps.intended);
+        steps.careful -= handled.min(steps.careful);
+        steps.slices += 1;
+        steps.pacer.record(sent, started);
+        for (partition, offsets) in targets(moves) {
+            steps.note_end(&partition, offsets.last());
+            steps.watched.add(partition, offsets);
+        }
+        steps.canary.record_slice(sent, handled - sent.min(handled), steps.clock.now());
+    }
+
+    /// Handles a failed send. A broker's rejection of a record is permanent, but may not identify the record. In that case the
+    /// messages are retried one per batch if unsendable messages may be skipped; otherwise sending stops.
+    fn take_refusal(&mut self, error: OwnError, letters: &[Arc<Letter>]) -> RunError {
+        let OwnError::Send(send_error @ SendError::Refuse { index, target, refusal }) = &error else {
+            return error.into();
+        };
+        if send_error.refusal() != Some(Refused::Record) || target.topic == self.job.place.ledger.topic {
+            return error.into();
+        }
+        let Some(letter) = letters.get(*index) else { return error.into() };
+        let target = target.clone();
+        let reason = refusal.to_string();
+        let Some(steps) = self.phase.steps_mut() else { return RunError::LeaveOut };
+        match (letters.len(), self.job.skip) {
+            (1, true) => steps.builder.refuse(letter, Why::BeRefused { target, reason }),
+            (1, false) => steps.suspects = suspects(letters, Why::BeRefused { target, reason }),
+            (size, true) => steps.careful = size as u64,
+            (size, false) => steps.suspects = suspects(letters, Why::BeRefusedAmong { target, of: size, reason }),
+        }
+        RunError::LeaveOut
+    }
+
+    /// A commit succeeds even if a topic was recreated during the transaction. This verifies that the topic IDs are unchanged
+    /// and that each target's end offset is past the acknowledged offsets.
+    async fn check_commit(&mut self, moves: &[Move]) -> Result<(), RunError> {
+        let admin = &self.job.place.admin;
+        let ledger = &self.job.place.ledger;
+        let partitions = targets(moves).map(|(partition, _)| partition).collect();
+        let ledger_names = BTreeSet::from([ledger.topic.clone()]);
+        let topics = self.job.topics();
+        let lookup = async { admin.topics(&ledger_names).await.map_err(WatchError::from) };
+        let ((), ledger_lookup) = tokio::try_join!(sampler::check_topics(admin, &topics), lookup)?;
+        // The lookups above refresh the partition leaders and must come first: an isolated former leader reports a stale end.
+        let ends = sampler::ends(admin, &partitions).await?;
+        for moved in moves {
+            let end = ends.get(&moved.target).copied().unwrap_or(0);
+            if moved.target_offsets.last().is_some_and(|last| last >= end) {
+                return Err(RunError::LoseRecords { topic: moved.target.topic.clone() });
+            }
+        }
+        match ledger_lookup.get(&ledger.topic) {
+            Some(TopicLookup::Found(topic)) if topic.id == ledger.id => Ok(()),
+            Some(TopicLookup::NotAuthorized) => Err(WatchError::SeeTopic { topic: ledger.topic.clone() }.into()),
+            _ => Err(RunError::LoseLedger { topic: ledger.topic.clone() }),
+        }
+    }
+}
+
+impl ActiveSteps {
+    /// Notes that a batch was truncated to `sent` messages, in which case the intent built for the next batch was not recorded.
+    fn note_cut(&mut self, sent: u64) {
+        self.pacer.fit(sent);
+        self.told = Recorded::default();
+    }
+
+    /// Advances a target's known end offset past the last acknowledged record.
+    fn note_end(&mut self, partition: &TopicPartition, last: Option<i64>) {
+        if let (Some(end), Some(last)) = (self.ends.get_mut(partition), last) {
+            *end = (*end).max(last + 1);
+        }
+    }
+}
+
+fn suspects(letters: &[Arc<Letter>], why: Why) -> Vec<Unsendable> {
+    let suspect =
+        |letter: &Arc<Letter>| Unsendable { partition: letter.partition, offset: letter.offset, why: why.clone() };
+    letters.iter().map(suspect).collect()
+}

@@ -1,0 +1,109 @@
+//! Polls Kafka while a replay is sending, and updates which messages have settled, returned or expired.
+
+use super::returns::SentIndex;
+use super::sampler;
+use super::targets::{check_sample, sample};
+use crate::engine::accounting::Account;
+use crate::engine::canary::{Observation, Phase};
+use crate::engine::steps::ActiveSteps;
+use crate::engine::{DlqState, Job, Requests, RunError};
+use crate::ledger::Settled;
+use std::collections::BTreeSet;
+use std::time::Duration;
+use tokio::time::Instant;
+
+/// A poll that takes longer than this observed nothing in the meantime, so it does not count against the step's deadline.
+const SLOW_POLL: Duration = Duration::from_secs(5);
+
+/// The parts of the run that a poll needs.
+pub(in crate::engine) struct StepContext<'a> {
+    pub job: &'a Job,
+    pub account: &'a mut Account,
+    pub index: &'a SentIndex,
+    pub requests: Requests,
+}
+
+impl ActiveSteps {
+    /// Polls Kafka, unless the step is still sending and the previous observation is recent enough to reuse.
+    pub async fn see(&mut self, context: StepContext<'_>) -> Result<Observation, RunError> {
+        if matches!(self.canary.phase(), Phase::Sending)
+            && let Some((cached, polled_at)) = &self.seen
+            && polled_at.elapsed() < self.pause()
+        {
+            return Ok(Observation { dlq_ready: self.is_dlq_ready(context.requests), blind: false, ..cached.clone() });
+        }
+        self.look(context).await
+    }
+
+    /// Reads the group's offsets first and the dead-letter topics second. A failed record leaves the lag only after its dead
+    /// letter is written, so in this order a failure is never mistaken for a settled message.
+    pub async fn look(&mut self, context: StepContext<'_>) -> Result<Observation, RunError> {
+        let StepContext { job, account, index, requests } = context;
+        let started = Instant::now();
+        let partitions: BTreeSet<_> = self.watched.partitions().chain(self.earlier.partitions()).cloned().collect();
+        if let Some(cause) = self.dropping.look(job, requests.dlq, &self.before).await? {
+            self.watched.disturb(cause.clone());
+            self.earlier.disturb(cause);
+        }
+        sampler::check_topics(&job.place.admin, &job.topics()).await?;
+        if job.settler.is_some() && !partitions.is_empty() {
+            let sample = sample(job, &partitions).await?;
+            check_sample(job, &sample)?;
+            self.tails.follow(&job.place.admin, &sample.group.dead_letter_topic).await?;
+            let returned = self.tails.read(&job.place.admin, &job.place.settings, index, job.queue()).await?;
+            // The group's offsets pass returned messages too, but those must not count as settled.
+            for source in returned.iter().map(|message| &message.now.source) {
+                self.watched.forget(source);
+                self.earlier.forget(source);
+            }
+            account.add_returned(returned);
+            self.standing = self.watched.judge(&self.before, &sample);
+            self.earlier_standing = self.earlier.judge(&self.before, &sample);
+            self.before = sample;
+            self.note_settled(account);
+        }
+        self.consumer_wait.note(self.lacks_consumer(), self.clock.now());
+        let is_slow = started.elapsed() > SLOW_POLL;
+        // Only the first slow poll extends the deadline; otherwise a slow cluster would never time out.
+        let extends_deadline = !std::mem::replace(&mut self.was_slow, is_slow) && is_slow;
+        let observation = Observation {
+            returned: account.returned(),
+            standing: self.standing.clone(),
+            earlier: self.earlier_standing.clone(),
+            dlq_ready: self.is_dlq_ready(requests),
+            blind: std::mem::take(&mut self.blind) || extends_deadline || self.consumer_wait.is_waiting(),
+        };
+        self.seen = Some((observation.clone(), Instant::now()));
+        Ok(observation)
+    }
+
+    /// While no message is unsettled, dead letters that retention deleted since the last poll cannot be missed returns.
+    pub async fn skip_what_is_gone(&mut self, job: &Job) -> Result<(), RunError> {
+        if self.watched.is_empty() && self.earlier.is_empty() {
+            self.tails.go_on_at_what_is_left(&job.place.admin).await?;
+        }
+        Ok(())
+    }
+
+    /// Whether the step is fully sent and only needs a consumer in order to settle.
+    fn lacks_consumer(&self) -> bool {
+        let is_sent = matches!(self.canary.phase(), Phase::Settling { .. });
+        is_sent && self.before.group.empty && !self.standing.cause.is_doubt()
+    }
+
+    fn is_dlq_ready(&self, requests: Requests) -> bool {
+        requests.dlq == DlqState::Ready && self.dropping.loss().is_none()
+    }
+
+    /// Advances the settled checkpoint if every sent message has settled and none has returned or expired.
+    fn note_settled(&mut self, account: &Account) {
+        let is_settled = self.watched.is_empty() && self.earlier.is_empty();
+        if is_settled && self.slices > 0 && account.returned() == 0 && !self.has_expired() {
+            self.settled = Some(Settled { slices: self.slices, tails: self.tails.read_until() });
+        }
+    }
+
+    fn has_expired(&self) -> bool {
+        self.standing.expired + self.earlier_standing.expired > 0
+    }
+}
