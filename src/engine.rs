@@ -30,7 +30,7 @@ pub use self::counts::{Figures, Outstanding};
 use self::error::{ErrorAction, RunError};
 pub use self::job::Job;
 use self::ownership::claim::{OwnError, Owner};
-use self::progress::Progress;
+use self::progress::StatusReporter;
 pub use self::requests::{DlqState, Requests};
 use self::send::route::Limits;
 pub use self::send::route::{BATCH_BYTES, Route, TargetPartitions};
@@ -73,7 +73,7 @@ pub struct Snapshot {
 
 /// Why the task ended.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Stop {
+pub enum StopReason {
     /// The replay has finished.
     Ended,
     /// The replay was handed over to the next owner.
@@ -83,22 +83,22 @@ pub enum Stop {
 }
 
 /// Runs a replay until it finishes, is handed over, or the lease is lost.
-pub async fn run(job: Job, requests: Receiver<Requests>, snapshots: Sender<Option<Snapshot>>) -> Stop {
-    let progress = Progress::new(snapshots, job.is_cancelled);
+pub async fn run(job: Job, requests: Receiver<Requests>, snapshots: Sender<Option<Snapshot>>) -> StopReason {
+    let progress = StatusReporter::new(snapshots, job.is_cancelled);
     let place = job.place.clone();
     let targets = job.targets();
     let mut run = Run::new(job, requests.clone(), progress.clone());
     tokio::select! {
         stop = run.drive() => stop,
-        never = progress::answer_cancel(requests.clone(), &progress) => match never {},
-        never = progress::tell_silence(requests, &progress, place, &targets) => match never {},
+        never = progress::acknowledge_cancel(requests.clone(), &progress) => match never {},
+        never = progress::report_stalls(requests, &progress, place, &targets) => match never {},
     }
 }
 
 struct Run {
     job: Job,
     requests: Receiver<Requests>,
-    progress: Arc<Progress>,
+    progress: Arc<StatusReporter>,
     account: Account,
     /// The target offset of every sent message.
     index: SentIndex,
@@ -114,7 +114,7 @@ struct Run {
 }
 
 impl Run {
-    fn new(mut job: Job, requests: Receiver<Requests>, progress: Arc<Progress>) -> Self {
+    fn new(mut job: Job, requests: Receiver<Requests>, progress: Arc<StatusReporter>) -> Self {
         let (account, index) = std::mem::take(&mut job.known);
         Self {
             job,
@@ -131,7 +131,7 @@ impl Run {
     }
 
     /// Calls `advance` until the task can stop, and handles its errors.
-    async fn drive(&mut self) -> Stop {
+    async fn drive(&mut self) -> StopReason {
         if self.job.begun {
             self.publish(Reason::Recovering, RECOVERING.into());
         } else if self.job.start.dismisses {
@@ -162,7 +162,7 @@ impl Run {
                 action => action,
             };
             match action {
-                ErrorAction::LostLease => return Stop::LostLease,
+                ErrorAction::LostLease => return StopReason::LostLease,
                 ErrorAction::End(reason) => self.end_with_error(reason, &error),
                 ErrorAction::RetryLater if self.requests.borrow().release => return self.try_hand_over().await,
                 ErrorAction::RetryLater => self.wait_for_kafka(&error).await,
@@ -172,7 +172,7 @@ impl Run {
     }
 
     /// Acquires ownership if necessary, then works until the replay finishes, is handed over, or hits an error.
-    async fn advance(&mut self) -> Result<Stop, RunError> {
+    async fn advance(&mut self) -> Result<StopReason, RunError> {
         let needs_producer = self.phase.ending().is_none_or(|ending| ending.needs_ledger_entry);
         if self.owner.is_none() && needs_producer {
             self.become_owner().await?;
@@ -181,12 +181,12 @@ impl Run {
             match self.phase {
                 Phase::Ending { .. } => break,
                 _ if self.requests.borrow().release => return self.hand_over().await,
-                Phase::Dismissing(_) => self.dismiss_some().await?,
-                Phase::Starting | Phase::Sending(_) => self.turn().await?,
+                Phase::Dismissing(_) => self.dismiss_next().await?,
+                Phase::Starting | Phase::Sending(_) => self.tick().await?,
             }
         }
         self.record_end().await?;
-        Ok(Stop::Ended)
+        Ok(StopReason::Ended)
     }
 
     /// On cancel, finishes even if Kafka cannot be polled, because the ledger has what was sent. Returns `None` in that case.
@@ -203,8 +203,8 @@ impl Run {
 
     /// Commits ledger entries. After an error the producer is gone, so ownership has to be acquired again.
     async fn record(&mut self, entries: Vec<Entry>) -> Result<(), RunError> {
-        let _busy = self.progress.busy("writing to the ledger");
-        let Some(owner) = self.owner.take() else { return Err(OwnError::LoseLease.into()) };
+        let _operation = self.progress.begin_operation("writing to the ledger");
+        let Some(owner) = self.owner.take() else { return Err(OwnError::LeaseLost.into()) };
         self.owner = Some(owner.record(entries).await?);
         Ok(())
     }
@@ -212,7 +212,7 @@ impl Run {
     /// Writes the outcome to the ledger, then publishes it.
     async fn record_end(&mut self) -> Result<(), RunError> {
         let Some(ending) = self.phase.ending_mut() else { return Ok(()) };
-        if self.progress.has_told_cancel() {
+        if self.progress.has_reported_cancel() {
             ending.reason = Reason::Cancelled;
         }
         let reason = ending.reason;
@@ -243,7 +243,7 @@ impl Run {
             ("returned", account.returned()),
         ];
         // Only a run that has steps knows about settlement.
-        if let Some(steps) = self.phase.steps().map(ActiveSteps::figures) {
+        if let Some(steps) = self.phase.steps().map(ActiveSteps::counts) {
             counts.extend([("settled", steps.settled), ("expired", steps.expired)]);
         }
         if let Some(outstanding) = self.outstanding()
@@ -255,17 +255,17 @@ impl Run {
     }
 
     /// Hands over after a Kafka error. If only a read failed, the release can still be recorded for the next owner.
-    async fn try_hand_over(&mut self) -> Stop {
+    async fn try_hand_over(&mut self) -> StopReason {
         self.hand_over().await.unwrap_or_else(|error| {
             tracing::warn!(%error, "failed to record the handover in the ledger");
-            Stop::Released
+            StopReason::Released
         })
     }
 
-    async fn hand_over(&mut self) -> Result<Stop, RunError> {
+    async fn hand_over(&mut self) -> Result<StopReason, RunError> {
         let release = Release { uid: self.job.start.uid.clone(), at: now() };
         self.record(vec![Entry::Release(release)]).await?;
-        Ok(Stop::Released)
+        Ok(StopReason::Released)
     }
 
     fn end_with_error(&mut self, reason: Reason, error: &RunError) {
@@ -274,14 +274,14 @@ impl Run {
             let in_doubt = std::mem::take(&mut self.account.in_doubt);
             by_partition::add(&mut self.account.uncertain, &in_doubt);
         }
-        let message = outcome::of_error(reason, error, &self.account, &self.job.dead_letter_topic);
+        let message = outcome::error_message(reason, error, &self.account, &self.job.dead_letter_topic);
         self.end_with(reason, message);
     }
 
     /// Stops the current step and ends the replay. If an outcome was already decided, that one stays.
     fn end_with(&mut self, reason: Reason, message: String) {
         if let Some(steps) = self.phase.steps_mut() {
-            steps.end_open_step(StepVerdict::Stopped);
+            steps.abort_step(StepVerdict::Stopped);
         }
         if reason == Reason::LedgerLost {
             self.phase.end_without_ledger_entry(reason, message);
@@ -294,7 +294,7 @@ impl Run {
     async fn wait_for_kafka(&mut self, error: &RunError) {
         tracing::warn!(replay = %self.job.route.provenance.replay, %error, "the replay is waiting for Kafka");
         if let Some(steps) = self.phase.steps_mut() {
-            steps.look_away();
+            steps.note_missed_poll();
         }
         let unwritable = progress::find_unwritable(&self.job.place.admin, self.written_topics()).await;
         let (reason, cause) = if let Some(topics) = unwritable {
@@ -306,7 +306,10 @@ impl Run {
         };
         let suspend = self.requests.borrow_and_update().suspend;
         if suspend {
-            self.publish(Reason::Suspended, format!("{}. There is also a Kafka error: {cause}", progress::SUSPENDED));
+            self.publish(
+                Reason::Suspended,
+                format!("{}. There is also a Kafka error: {cause}", progress::SUSPENDED_MESSAGE),
+            );
         } else {
             let seconds = RETRY_INTERVAL.as_secs();
             self.publish(
@@ -314,7 +317,7 @@ impl Run {
                 format!("{cause}. Nothing more is sent until this is resolved; retrying every {seconds} s"),
             );
         }
-        self.progress.has_explained();
+        self.progress.note_error_reported();
         self.sleep(RETRY_INTERVAL).await;
         // If the credentials changed, the producer has to be recreated along with the other connections.
         if self.job.place.renew() {
@@ -339,7 +342,7 @@ impl Run {
             reason,
             message,
             account: self.account.clone(),
-            figures: self.phase.steps().map(ActiveSteps::figures),
+            figures: self.phase.steps().map(ActiveSteps::counts),
             is_checked: self.job.settler.is_some(),
             outstanding: if reason.is_final() { self.outstanding() } else { None },
             is_unconfirmed: false,

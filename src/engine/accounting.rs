@@ -1,7 +1,7 @@
 //! Tracks which messages of one replay are sent, uncertain or returned. Everything here comes from the ledger or a
 //! dead-letter topic, so a new owner reaches the same result.
 
-use super::canary::Already;
+use super::canary::PriorProgress;
 use super::settle::returns::{Returned, SentIndex};
 use crate::kafka::TopicPartition;
 use crate::kafka::offset_set::by_partition::{self, count};
@@ -95,12 +95,12 @@ impl Account {
     }
 
     /// The progress of earlier owners. `skipped_at_start` counts the messages already known to be unsendable at the start.
-    pub fn already(&self, history: &ReplayHistory, skipped_at_start: u64) -> Already {
+    pub fn already(&self, history: &ReplayHistory, skipped_at_start: u64) -> PriorProgress {
         let in_step = history.intent.as_ref().map_or(0, |intent| {
             let outcomes = history.outcomes.iter().filter(|outcome| outcome.step == intent.step);
             outcomes.flat_map(|outcome| &outcome.moves).map(|moved| moved.letters.len()).sum()
         });
-        Already {
+        PriorProgress {
             sent: count(&self.sent),
             left_out: count(&self.uncertain) + count(&self.skipped).saturating_sub(skipped_at_start),
             returned: self.returned(),
@@ -111,7 +111,9 @@ impl Account {
 }
 
 /// The target partition and target offsets of each move.
-pub fn targets<'m>(moves: impl IntoIterator<Item = &'m Move>) -> impl Iterator<Item = (TopicPartition, &'m OffsetSet)> {
+pub fn target_offsets<'m>(
+    moves: impl IntoIterator<Item = &'m Move>,
+) -> impl Iterator<Item = (TopicPartition, &'m OffsetSet)> {
     moves.into_iter().map(|moved| (moved.target.clone(), &moved.target_offsets))
 }
 

@@ -11,7 +11,7 @@ pub mod step_size;
 #[cfg(test)]
 mod tests;
 
-use self::step_size::Previous;
+use self::step_size::PreviousStep;
 use super::settle::offsets::{Cause, Standing};
 use crate::api::StepVerdict;
 use crate::runtime::Millis;
@@ -58,7 +58,7 @@ pub struct Observation {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Phase {
     /// No step is running, so the next one may start.
-    Between,
+    BetweenSteps,
     /// The step's messages are being sent.
     Sending,
     /// The step is fully sent. `last_observation` is the time of the last poll, which is used to extend the deadline by any
@@ -67,7 +67,7 @@ pub enum Phase {
         deadline: Millis,
         last_observation: Millis,
     },
-    Over(Verdict),
+    Finished(Verdict),
 }
 
 /// How a replay ended.
@@ -147,7 +147,7 @@ pub struct Canary {
     /// How many messages of the frozen selection are to be sent.
     selected: u64,
     /// Whether there is a group whose progress can be checked.
-    checked: bool,
+    has_settling_group: bool,
     phase: Phase,
     step: Option<Step>,
     sent: u64,
@@ -155,18 +155,28 @@ pub struct Canary {
     /// How many messages had returned before this owner took over.
     returned_before: u64,
     /// The number and size of a step that an earlier owner started without sending anything.
-    unsent: Option<(u32, u64)>,
+    unsent_step: Option<(u32, u64)>,
 }
 
 impl Canary {
     pub fn new(policy: Policy, selected: u64, checked: bool) -> Self {
-        let phase = if selected == 0 { Phase::Over(Verdict::AllSettled) } else { Phase::Between };
-        Self { policy, selected, checked, phase, step: None, sent: 0, left_out: 0, returned_before: 0, unsent: None }
+        let phase = if selected == 0 { Phase::Finished(Verdict::AllSettled) } else { Phase::BetweenSteps };
+        Self {
+            policy,
+            selected,
+            has_settling_group: checked,
+            phase,
+            step: None,
+            sent: 0,
+            left_out: 0,
+            returned_before: 0,
+            unsent_step: None,
+        }
     }
 
     /// Continues where another owner stopped. The unsent messages of its last step go to later steps, so that no step exceeds
     /// its allowed size. `AllAtOnce` has only one step, which continues.
-    pub fn resume(policy: Policy, selected: u64, checked: bool, prior: Already, now: Millis) -> Self {
+    pub fn resume(policy: Policy, selected: u64, checked: bool, prior: PriorProgress, now: Millis) -> Self {
         let mut canary = Self::new(policy, selected, checked);
         canary.sent = prior.sent;
         canary.left_out = prior.left_out;
@@ -186,13 +196,13 @@ impl Canary {
             canary.step = Some(Step { sent, deadline: Some(deadline), ..Step::begin(number, sent, now) });
             canary.phase = Phase::Settling { deadline, last_observation: now };
         } else {
-            canary.unsent = Some((number, size));
+            canary.unsent_step = Some((number, size));
         }
         canary
     }
 
     /// Adopts an earlier owner's last finished step, to be reported while no step is running.
-    pub fn recall(&mut self, ended: &Step) {
+    pub fn restore_last_step(&mut self, ended: &Step) {
         self.step.get_or_insert_with(|| ended.clone());
     }
 
@@ -214,7 +224,7 @@ impl Canary {
 
     /// Decides the next action. The checks are in order of precedence.
     pub fn next(&mut self, observation: &Observation, request: Request, now: Millis) -> Action {
-        if let Phase::Over(verdict) = &self.phase {
+        if let Phase::Finished(verdict) = &self.phase {
             return Action::Finish(verdict.clone());
         }
         self.update_step(observation);
@@ -228,12 +238,12 @@ impl Canary {
             return self.finish(Verdict::Expired, Some(StepVerdict::Expired));
         }
         match self.phase.clone() {
-            Phase::Between => self.between(observation, request),
+            Phase::BetweenSteps => self.between_steps(observation, request),
             Phase::Sending => self.sending(observation, request),
             Phase::Settling { deadline, last_observation } => {
                 self.settling(observation, request, deadline, last_observation, now)
             }
-            Phase::Over(verdict) => Action::Finish(verdict),
+            Phase::Finished(verdict) => Action::Finish(verdict),
         }
     }
 
@@ -241,7 +251,7 @@ impl Canary {
     pub fn record_begun(&mut self, number: u32, size: u64, now: Millis) {
         self.step = Some(Step::begin(number, size, now));
         self.phase = Phase::Sending;
-        self.unsent = None;
+        self.unsent_step = None;
     }
 
     /// Counts a committed batch. `left_out` counts its messages that were unsendable or became uncertain.
@@ -259,7 +269,7 @@ impl Canary {
     }
 
     /// Ends the current step with the given verdict and settled count, because the replay stops early.
-    pub fn cut_off(&mut self, settled: u64, end: StepVerdict) {
+    pub fn abort_step(&mut self, settled: u64, end: StepVerdict) {
         if let Some(step) = self.step.as_mut().filter(|step| step.end.is_none()) {
             step.settled = settled.min(step.sent);
             step.deadline = None;
@@ -276,7 +286,7 @@ impl Canary {
         }
     }
 
-    fn between(&mut self, observation: &Observation, request: Request) -> Action {
+    fn between_steps(&mut self, observation: &Observation, request: Request) -> Action {
         if self.remaining() == 0 {
             let verdict = match observation.earlier.pending {
                 0 => Verdict::AllSettled,
@@ -291,7 +301,7 @@ impl Canary {
             return Action::Hold;
         }
         let number = self.step.as_ref().map_or(1, |step| step.number + 1);
-        let (number, size) = self.unsent.unwrap_or_else(|| (number, self.next_size()));
+        let (number, size) = self.unsent_step.unwrap_or_else(|| (number, self.next_size()));
         Action::BeginStep { number, size: size.min(self.remaining()).max(1) }
     }
 
@@ -300,7 +310,7 @@ impl Canary {
             return self.remaining();
         }
         let previous =
-            |step: &Step| Previous { size: step.size, sent: step.sent, group_was_empty: step.group_was_empty };
+            |step: &Step| PreviousStep { size: step.size, sent: step.sent, group_was_empty: step.group_was_empty };
         step_size::next(self.step.as_ref().map(previous), self.policy.initial_step, self.policy.max_step)
     }
 
@@ -322,7 +332,7 @@ impl Canary {
         last_observation: Millis,
         now: Millis,
     ) -> Action {
-        if !self.checked {
+        if !self.has_settling_group {
             return self.finish(Verdict::SentWithoutCheck, Some(StepVerdict::Unchecked));
         }
         let watch = if request.suspend { Action::Pause } else { Action::Watch };
@@ -345,7 +355,7 @@ impl Canary {
         let standing = &observation.standing;
         if standing.settled == 0 {
             let verdict =
-                if standing.surely_none { Verdict::NoneSettled } else { Verdict::Unsettled(standing.cause.clone()) };
+                if standing.none_processed { Verdict::NoneSettled } else { Verdict::Unsettled(standing.cause.clone()) };
             return self.finish(verdict, Some(StepVerdict::NoneSettled));
         }
         let trusted_at = deadline - self.policy.step_timeout + self.policy.redelivery_time;
@@ -373,8 +383,8 @@ impl Canary {
 
     fn close_step(&mut self, end: StepVerdict, observation: &Observation, request: Request) -> Action {
         self.end_step(end);
-        self.phase = Phase::Between;
-        self.between(observation, request)
+        self.phase = Phase::BetweenSteps;
+        self.between_steps(observation, request)
     }
 
     fn end_step(&mut self, end: StepVerdict) {
@@ -387,14 +397,14 @@ impl Canary {
         if let Some(end) = step_end {
             self.end_step(end);
         }
-        self.phase = Phase::Over(verdict.clone());
+        self.phase = Phase::Finished(verdict.clone());
         Action::Finish(verdict)
     }
 }
 
 /// The progress of earlier owners of the replay, according to the ledger.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub struct Already {
+pub struct PriorProgress {
     pub sent: u64,
     /// The messages that are uncertain or turned out to be unsendable during the replay.
     pub left_out: u64,

@@ -3,7 +3,7 @@
 
 use super::send::dead_letters::{Letters, PendingLetter};
 use super::send::moves::Ids;
-use super::steps::LOOK;
+use super::steps::POLL_INTERVAL;
 use super::{Run, RunError};
 use crate::api::outcome::Reason;
 use crate::kafka::offset_set::by_partition::{self, count};
@@ -17,15 +17,15 @@ use std::collections::BTreeMap;
 const MAX_PER_ENTRY: usize = 20_000;
 
 /// A running dismissal.
-pub(super) struct Dismissing {
+pub(super) struct ActiveDismissal {
     pub letters: Letters,
     /// The number of the next ledger entry.
-    pub number: u32,
+    pub next_entry: u32,
 }
 
 impl Run {
     /// Dismisses the next dead letters, unless the replay is cancelled or suspended.
-    pub(super) async fn dismiss_some(&mut self) -> Result<(), RunError> {
+    pub(super) async fn dismiss_next(&mut self) -> Result<(), RunError> {
         let requests = *self.requests.borrow_and_update();
         let done = count(&self.account.dismissed);
         let selected = count(&self.account.selected);
@@ -39,17 +39,17 @@ impl Run {
         if requests.suspend {
             let message = format!("suspended: {done} of {selected} marked as handled");
             self.publish(Reason::Suspended, message);
-            self.sleep(LOOK).await;
+            self.sleep(POLL_INTERVAL).await;
             return Ok(());
         }
         self.publish(Reason::Dismissing, format!("{done} of {selected} marked as handled; nothing is sent"));
         let Some(dismissing) = self.phase.dismissal_mut() else { return Ok(()) };
-        let busy = self.progress.busy("reading the dead letters");
+        let operation = self.progress.begin_operation("reading the dead letters");
         while dismissing.letters.read_towards(MAX_PER_ENTRY).await? {
-            self.progress.heard();
+            self.progress.note_response();
         }
         let pending = dismissing.letters.peek(0, MAX_PER_ENTRY).await?;
-        drop(busy);
+        drop(operation);
         if self.requests.has_changed().unwrap_or(true) {
             return Ok(());
         }
@@ -60,21 +60,21 @@ impl Run {
             self.end_with(Reason::Dismissed, agreeing(done, &message));
             return Ok(());
         }
-        let number = dismissing.number;
-        let entry = entry(&self.job.start.uid, number, &pending, self.job.route.topic_ids());
+        let number = dismissing.next_entry;
+        let entry = dismissal_entry(&self.job.start.uid, number, &pending, self.job.route.topic_ids());
         let marked = entry.all_letters();
         let letters = pending.len();
         self.record(vec![Entry::Dismissed(entry)]).await?;
         by_partition::add(&mut self.account.dismissed, &marked);
         if let Some(dismissing) = self.phase.dismissal_mut() {
             dismissing.letters.take(letters);
-            dismissing.number += 1;
+            dismissing.next_entry += 1;
         }
         Ok(())
     }
 }
 
-fn entry(uid: &str, number: u32, pending: &[PendingLetter], ids: Ids<'_>) -> Dismissed {
+fn dismissal_entry(uid: &str, number: u32, pending: &[PendingLetter], ids: Ids<'_>) -> Dismissed {
     let mut by_source = BTreeMap::new();
     let mut gone = PartitionSets::new();
     for PendingLetter { partition, offset, found } in pending {
@@ -83,7 +83,7 @@ fn entry(uid: &str, number: u32, pending: &[PendingLetter], ids: Ids<'_>) -> Dis
             continue;
         };
         let source = found.letter.source.topic_partition();
-        let source_id = ids.of_source(&source.topic, *partition, *offset);
+        let source_id = ids.source_id(&source.topic, *partition, *offset);
         let dismissal = by_source.entry((*partition, source.clone(), source_id)).or_insert_with(|| Dismissal {
             letter_partition: *partition,
             letters: OffsetSet::default(),
@@ -129,7 +129,7 @@ mod tests {
     fn entry_groups_dead_letters_by_source() {
         let topics = BTreeMap::from([("orders".to_string(), TopicId::from_u128(4))]);
         let all = [pending(0, Some((1, 30))), pending(1, Some((2, 7))), pending(2, Some((1, 9))), pending(3, None)];
-        let entry = entry("u", 5, &all, Ids { topics: &topics, replaced: &PartitionSets::new() });
+        let entry = dismissal_entry("u", 5, &all, Ids { topics: &topics, replaced: &PartitionSets::new() });
         assert_eq!((entry.number, entry.letters.len()), (5, 2));
         let first = &entry.letters[0];
         assert_eq!((&first.source, first.source_id), (&TopicPartition::new("orders", 1), TopicId::from_u128(4)));

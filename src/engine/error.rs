@@ -1,7 +1,7 @@
 //! The errors of a run, their classification, and how the run reacts to each.
 
 use super::ownership::claim::OwnError;
-use super::ownership::recovery::RecoverError;
+use super::ownership::recovery::RecoveryError;
 use super::send::batch::SliceError;
 use super::send::dead_letters::LettersError;
 use super::send::route::FindTargetError;
@@ -16,24 +16,24 @@ use crate::ledger::LedgerError;
 #[derive(Debug, thiserror::Error)]
 pub enum RunError {
     #[error(transparent)]
-    Own(#[from] OwnError),
+    Ownership(#[from] OwnError),
     #[error(transparent)]
     Watch(#[from] WatchError),
     #[error(transparent)]
-    Letters(#[from] LettersError),
+    DeadLetters(#[from] LettersError),
     #[error(transparent)]
-    Slice(#[from] SliceError),
+    Batch(#[from] SliceError),
     #[error(transparent)]
-    FindTarget(#[from] FindTargetError),
+    Routing(#[from] FindTargetError),
     #[error("{}", unsendable::explain(messages))]
-    MeetUnsendable { messages: Vec<Unsendable> },
+    Unsendable { messages: Vec<Unsendable> },
     /// A broker rejected one record of a batch. The run continues at once, to identify the record and skip it or fail.
     #[error("a broker rejected a record")]
-    LeaveOut,
+    RecordRejected,
     #[error("the records sent to {topic} are missing: the topic was deleted or recreated")]
-    LoseRecords { topic: String },
+    RecordsLost { topic: String },
     #[error("the ledger {topic} was deleted or recreated during the replay")]
-    LoseLedger { topic: String },
+    LedgerLost { topic: String },
 }
 
 /// How the run reacts to an error.
@@ -49,7 +49,7 @@ pub enum ErrorAction {
 impl RunError {
     /// The cause and remedy to report if a missing ACL on the transactional ID prevents fencing.
     pub fn not_fenceable_message(&self) -> Option<String> {
-        let Self::Own(OwnError::Send(error)) = self else { return None };
+        let Self::Ownership(OwnError::Send(error)) = self else { return None };
         let transactional_id = error.lacks_id()?;
         Some(format!(
             "NotFenceable: not authorized to use the transactional id {transactional_id}, so nothing is sent; grant Write and Describe on transactional ids with the prefix redrive. to the ShareGroupDLQ's Kafka user, then create a new DLQReplay"
@@ -60,21 +60,21 @@ impl RunError {
     pub fn lost_topic(&self) -> Option<&str> {
         match self {
             Self::Watch(WatchError::LoseTopic { topic })
-            | Self::Letters(LettersError::LoseTopic { topic })
-            | Self::Slice(SliceError::ReadLetters(LettersError::LoseTopic { topic }))
-            | Self::LoseRecords { topic } => Some(topic),
+            | Self::DeadLetters(LettersError::LoseTopic { topic })
+            | Self::Batch(SliceError::ReadLetters(LettersError::LoseTopic { topic }))
+            | Self::RecordsLost { topic } => Some(topic),
             _ => None,
         }
     }
 
     pub fn kind(&self) -> ErrorKind {
         match self {
-            Self::Own(error) => error.kind(),
+            Self::Ownership(error) => error.kind(),
             Self::Watch(error) => error.kind(),
-            Self::Letters(error) => error.kind(),
-            Self::Slice(error) => error.kind(),
-            Self::LeaveOut => ErrorKind::Transient,
-            Self::FindTarget(_) | Self::MeetUnsendable { .. } | Self::LoseRecords { .. } | Self::LoseLedger { .. } => {
+            Self::DeadLetters(error) => error.kind(),
+            Self::Batch(error) => error.kind(),
+            Self::RecordRejected => ErrorKind::Transient,
+            Self::Routing(_) | Self::Unsendable { .. } | Self::RecordsLost { .. } | Self::LedgerLost { .. } => {
                 ErrorKind::Terminal
             }
         }
@@ -86,22 +86,22 @@ impl RunError {
         use ErrorAction::{End, RetryLater, RetryNow};
         match self {
             _ if self.lost_topic().is_some() => End(Reason::TargetChanged),
-            Self::Own(error) => ownership_action(error),
+            Self::Ownership(error) => ownership_action(error),
             Self::Watch(WatchError::MissDeadLetters { .. }) => End(Reason::Unsettled),
-            Self::LoseRecords { .. } => End(Reason::TargetChanged),
-            Self::LoseLedger { .. } => End(Reason::LedgerLost),
-            Self::FindTarget(_) | Self::MeetUnsendable { .. } => End(Reason::Failed),
-            Self::LeaveOut => RetryNow,
-            Self::Watch(_) | Self::Letters(_) | Self::Slice(_) => RetryLater,
+            Self::RecordsLost { .. } => End(Reason::TargetChanged),
+            Self::LedgerLost { .. } => End(Reason::LedgerLost),
+            Self::Routing(_) | Self::Unsendable { .. } => End(Reason::Failed),
+            Self::RecordRejected => RetryNow,
+            Self::Watch(_) | Self::DeadLetters(_) | Self::Batch(_) => RetryLater,
         }
     }
 }
 
 fn ownership_action(error: &OwnError) -> ErrorAction {
     match error {
-        OwnError::LoseLease | OwnError::MeetNewer { .. } => ErrorAction::LostLease,
-        OwnError::MeetOther { .. } => ErrorAction::End(Reason::Failed),
-        OwnError::LoseTarget { .. } => ErrorAction::End(Reason::TargetChanged),
+        OwnError::LeaseLost | OwnError::StaleTerm { .. } => ErrorAction::LostLease,
+        OwnError::OtherInstallation { .. } => ErrorAction::End(Reason::Failed),
+        OwnError::TargetLost { .. } => ErrorAction::End(Reason::TargetChanged),
         OwnError::Send(error) => match error.refusal() {
             // The broker would reject the same records again.
             Some(Refused::Topic) => ErrorAction::End(Reason::TargetChanged),
@@ -110,7 +110,7 @@ fn ownership_action(error: &OwnError) -> ErrorAction {
             Some(Refused::Permission) | None => ErrorAction::RetryLater,
         },
         OwnError::Ledger(LedgerError::KeepTopic { .. }) => ErrorAction::End(Reason::LedgerLost),
-        OwnError::ReadClaim | OwnError::Ledger(_) | OwnError::Recover(_) => ErrorAction::RetryLater,
+        OwnError::ClaimNotVisible | OwnError::Ledger(_) | OwnError::Recovery(_) => ErrorAction::RetryLater,
     }
 }
 
@@ -119,22 +119,22 @@ impl OwnError {
         match self {
             Self::Send(error) => error.kind(),
             Self::Ledger(error) => ledger_error_kind(error),
-            Self::Recover(error) => error.kind(),
-            Self::ReadClaim => ErrorKind::Transient,
-            Self::LoseLease | Self::MeetOther { .. } | Self::MeetNewer { .. } | Self::LoseTarget { .. } => {
+            Self::Recovery(error) => error.kind(),
+            Self::ClaimNotVisible => ErrorKind::Transient,
+            Self::LeaseLost | Self::OtherInstallation { .. } | Self::StaleTerm { .. } | Self::TargetLost { .. } => {
                 ErrorKind::Terminal
             }
         }
     }
 }
 
-impl RecoverError {
+impl RecoveryError {
     pub fn kind(&self) -> ErrorKind {
         match self {
-            Self::AskKafka(error) => error.kind(),
-            Self::ScanTarget(error) => error.kind(),
-            Self::FindEnd { .. } => ErrorKind::Transient,
-            Self::SeeTopic { .. } => ErrorKind::Denied,
+            Self::Admin(error) => error.kind(),
+            Self::TargetUnreadable(error) => error.kind(),
+            Self::OffsetsUnavailable { .. } => ErrorKind::Transient,
+            Self::DescribeDenied { .. } => ErrorKind::Denied,
         }
     }
 }
@@ -142,10 +142,10 @@ impl RecoverError {
 impl WatchError {
     pub fn kind(&self) -> ErrorKind {
         match self {
-            Self::AskKafka(error) => error.kind(),
-            Self::ReadDeadLetters(error) => error.kind(),
-            Self::ReadOffsets { refusal, .. } => offset_error_kind(refusal),
-            Self::SeeTopic { .. } => ErrorKind::Denied,
+            Self::Admin(error) => error.kind(),
+            Self::DeadLettersUnreadable(error) => error.kind(),
+            Self::OffsetsUnavailable { refusal, .. } => offset_error_kind(refusal),
+            Self::DescribeDenied { .. } => ErrorKind::Denied,
             Self::LoseTopic { .. } | Self::MissDeadLetters { .. } => ErrorKind::Terminal,
         }
     }

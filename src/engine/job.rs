@@ -54,7 +54,7 @@ impl Job {
     }
 
     /// The expected ID of every topic that must not be recreated during the replay.
-    pub(super) fn topics(&self) -> BTreeMap<String, TopicId> {
+    pub(super) fn topic_ids(&self) -> BTreeMap<String, TopicId> {
         let mut topics = self.route.ids.clone();
         topics.insert(self.dead_letter_topic.clone(), self.place.dead_letter_topic);
         topics
@@ -62,15 +62,15 @@ impl Job {
 
     /// Whether the replay relies on failed messages returning as dead letters. `AllAtOnce` does not require that of a share
     /// group other than the one that produced the dead letters.
-    pub(super) fn counts_on_dead_letters(&self) -> bool {
+    pub(super) fn relies_on_dead_letters(&self) -> bool {
         let Some(settler) = &self.settler else { return false };
         settler.is_share() && (settler.group == self.group || !self.policy.all_at_once)
     }
 
     /// Describes a misconfiguration that this process has corrected after `since`. Until the correction, the brokers may have
     /// dropped dead letters unnoticed.
-    pub(super) fn find_corrected(&self, since: Millis) -> Option<String> {
-        if self.counts_on_dead_letters()
+    pub(super) fn correction_since(&self, since: Millis) -> Option<String> {
+        if self.relies_on_dead_letters()
             && let Some(settler) = &self.settler
             && let Some(correction) = self.corrections.since(&self.cluster, &settler.group, since)
         {

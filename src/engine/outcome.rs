@@ -22,12 +22,12 @@ struct Tally<'a> {
 const UNTOUCHED: &str = "untouched by this replay";
 
 impl<'a> Tally<'a> {
-    fn of(account: &'a Account) -> Self {
+    fn new(account: &'a Account) -> Self {
         Self { account, sent: count(&account.sent), selected: count(&account.selected), unsent_state: UNTOUCHED }
     }
 
     /// Describes the messages that were not sent, as clauses to append to a sentence.
-    fn rest(&self) -> String {
+    fn unsent_clauses(&self) -> String {
         let untouched = count(&self.account.remaining());
         let uncertain = count(&self.account.uncertain);
         let parts = [
@@ -50,9 +50,9 @@ impl<'a> Tally<'a> {
 
 /// `group` is the group that has to settle the messages.
 pub fn explain(verdict: &Verdict, group: &str, account: &Account, counts: &Figures) -> (Reason, String) {
-    let tally = Tally::of(account);
+    let tally = Tally::new(account);
     let Tally { sent, selected, .. } = tally;
-    let rest = tally.rest();
+    let rest = tally.unsent_clauses();
     match verdict {
         Verdict::AllSettled => all_settled(&tally),
         Verdict::SentWithoutCheck => sent_without_check(&tally),
@@ -87,7 +87,7 @@ pub fn revise(reason: Reason, group: &str, account: &Account, outstanding: &Outs
     } else if count(&outstanding.unsettled) > 0 {
         return None;
     } else if count(&account.remaining()) > 0 {
-        return Some((SettledLate, settled_late(&Tally::of(account))));
+        return Some((SettledLate, settled_late(&Tally::new(account))));
     } else {
         Verdict::AllSettled
     };
@@ -96,7 +96,7 @@ pub fn revise(reason: Reason, group: &str, account: &Account, outstanding: &Outs
 
 fn settled_late(tally: &Tally<'_>) -> String {
     let all_have = agreeing(tally.sent, &format!("<the|all> {} sent <message has|messages have>", tally.sent));
-    format!("the replay stopped at a timeout, and {all_have} settled since{}", tally.rest())
+    format!("the replay stopped at a timeout, and {all_have} settled since{}", tally.unsent_clauses())
 }
 
 /// Returns `reason`, unless a message is uncertain or every message was skipped.
@@ -104,11 +104,12 @@ fn success_unless_incomplete(reason: Reason, tally: &Tally<'_>, message: String)
     let all_skipped = tally.sent == 0 && count(&tally.account.skipped) > 0;
     let message = if tally.sent == 0 { "nothing was sent".to_owned() } else { agreeing(tally.sent, &message) };
     match count(&tally.account.uncertain) {
-        0 if all_skipped => {
-            (Reason::Failed, format!("{message}{}. For the reasons see status.preview.problems", tally.rest()))
-        }
-        0 => (reason, format!("{message}{}", tally.rest())),
-        _ => (Reason::Unsettled, format!("{message}{}", tally.rest())),
+        0 if all_skipped => (
+            Reason::Failed,
+            format!("{message}{}. For the reasons see status.preview.problems", tally.unsent_clauses()),
+        ),
+        0 => (reason, format!("{message}{}", tally.unsent_clauses())),
+        _ => (Reason::Unsettled, format!("{message}{}", tally.unsent_clauses())),
     }
 }
 
@@ -137,12 +138,15 @@ fn returned(tally: &Tally<'_>) -> String {
     let returned = account.returned();
     let sent = counted(tally.sent, "sent message");
     let dead_letters = agreeing(returned, "<a dead letter|dead letters>");
-    format!("{returned} of {sent} returned as {dead_letters}{first}: the problem is not fixed{}", tally.rest())
+    format!(
+        "{returned} of {sent} returned as {dead_letters}{first}: the problem is not fixed{}",
+        tally.unsent_clauses()
+    )
 }
 
 /// The final message of a replay that an error ended.
-pub fn of_error(reason: Reason, error: &RunError, account: &Account, dead_letter_topic: &str) -> String {
-    let mut tally = Tally::of(account);
+pub fn error_message(reason: Reason, error: &RunError, account: &Account, dead_letter_topic: &str) -> String {
+    let mut tally = Tally::new(account);
     if error.lost_topic() == Some(dead_letter_topic) {
         tally.unsent_state = "lost with the topic and will not be sent";
     }
@@ -155,36 +159,36 @@ pub fn of_error(reason: Reason, error: &RunError, account: &Account, dead_letter
         }
         _ => ". Nothing more is sent",
     };
-    format!("{error} ({} of {} sent{}){remedy}", tally.sent, tally.selected, tally.rest())
+    format!("{error} ({} of {} sent{}){remedy}", tally.sent, tally.selected, tally.unsent_clauses())
 }
 
 /// The final message of a replay whose remaining messages another replay handled while this one was stopped.
-pub fn overtaken(by: &Start, account: &Account) -> String {
-    let tally = Tally { unsent_state: "not sent by this one", ..Tally::of(account) };
+pub fn superseded_message(by: &Start, account: &Account) -> String {
+    let tally = Tally { unsent_state: "not sent by this one", ..Tally::new(account) };
     format!(
         "{}/{} has replayed or dismissed some of the remaining messages since this replay started: {} of {} sent{}",
         by.namespace,
         by.name,
         tally.sent,
         tally.selected,
-        tally.rest()
+        tally.unsent_clauses()
     )
 }
 
 /// The final message of a replay whose ShareGroupDLQ was deleted.
-pub fn without_dlq(account: &Account) -> String {
-    let tally = Tally::of(account);
+pub fn dlq_deleted_message(account: &Account) -> String {
+    let tally = Tally::new(account);
     format!(
         "the ShareGroupDLQ was deleted, so failed messages might go unnoticed: {} of {} sent{}",
         tally.sent,
         tally.selected,
-        tally.rest()
+        tally.unsent_clauses()
     )
 }
 
 /// The final message of an interrupted replay. It names the previous owner if its claim is known.
-pub fn interrupted(previous_claim: Option<&Claim>, account: &Account) -> String {
-    let tally = Tally::of(account);
+pub fn interrupted_message(previous_claim: Option<&Claim>, account: &Account) -> String {
+    let tally = Tally::new(account);
     let cause = match previous_claim {
         Some(claim) => format!(
             "the operator process {} (term {} of the lease) exited, was stopped or lost its lease during the replay",
@@ -193,7 +197,7 @@ pub fn interrupted(previous_claim: Option<&Claim>, account: &Account) -> String 
         None => "the operator process exited or lost its lease during the replay".to_string(),
     };
     let uncertain = if count(&account.uncertain) == 0 { "; none is uncertain" } else { "" };
-    format!("{cause}: {} of {} sent{}{uncertain}", tally.sent, tally.selected, tally.rest())
+    format!("{cause}: {} of {} sent{}{uncertain}", tally.sent, tally.selected, tally.unsent_clauses())
 }
 
 #[cfg(test)]
@@ -226,11 +230,11 @@ mod tests {
             assert!(message.contains("2 were skipped: dead letters 8-9 of partition 0"), "{message}");
         }
         let error = RunError::Watch(WatchError::LoseTopic { topic: "orders".into() });
-        let message = of_error(Reason::TargetChanged, &error, &account(), "dlq.orders");
+        let message = error_message(Reason::TargetChanged, &error, &account(), "dlq.orders");
         assert!(message.starts_with("topic orders was deleted or recreated"), "{message}");
         assert!(message.contains("(4 of 10 sent; the other 4 are untouched"), "{message}");
         assert!(message.contains("then create a new DLQReplay"), "{message}");
-        let message = of_error(Reason::TargetChanged, &error, &account(), "orders");
+        let message = error_message(Reason::TargetChanged, &error, &account(), "orders");
         assert!(message.contains("(4 of 10 sent; the other 4 are lost with the topic"), "{message}");
     }
 
@@ -284,7 +288,7 @@ mod tests {
     #[test]
     fn interruption_names_the_previous_owner() {
         let claim = Claim { operator: "pod-a".into(), installation: "i".into(), term: 3, at: 0 };
-        let message = interrupted(Some(&claim), &account());
+        let message = interrupted_message(Some(&claim), &account());
         assert!(message.starts_with("the operator process pod-a (term 3 of the lease) exited"), "{message}");
     }
 }

@@ -44,7 +44,7 @@ fn unconfirmed_cancel_message(account: &Account) -> String {
     message.into()
 }
 
-pub struct Progress {
+pub struct StatusReporter {
     snapshots: Sender<Option<Snapshot>>,
     /// Whether `Cancelled` was reported before Kafka responded. If so, it is the final reason, whatever is learned later.
     cancel_reported: AtomicBool,
@@ -68,9 +68,9 @@ struct Operation {
 }
 
 /// Marks the operation as finished when dropped.
-pub struct Busy(Arc<Progress>);
+pub struct OperationGuard(Arc<StatusReporter>);
 
-impl Drop for Busy {
+impl Drop for OperationGuard {
     fn drop(&mut self) {
         let operation = self.0.lock().take();
         let was_slow = operation.is_some_and(|operation| operation.last_response.elapsed() >= REPEATED_STALL_TIMEOUT);
@@ -78,7 +78,7 @@ impl Drop for Busy {
     }
 }
 
-impl Progress {
+impl StatusReporter {
     /// `cancel_reported` is true if an earlier owner already reported the replay as cancelled.
     pub fn new(snapshots: Sender<Option<Snapshot>>, cancel_reported: bool) -> Arc<Self> {
         Arc::new(Self {
@@ -90,12 +90,12 @@ impl Progress {
         })
     }
 
-    pub fn has_told_cancel(&self) -> bool {
+    pub fn has_reported_cancel(&self) -> bool {
         self.cancel_reported.load(Ordering::Relaxed)
     }
 
     /// Marks the run as blocked on Kafka until the guard is dropped. In messages, `description` follows the word "while".
-    pub fn busy(self: &Arc<Self>, description: impl Into<String>) -> Busy {
+    pub fn begin_operation(self: &Arc<Self>, description: impl Into<String>) -> OperationGuard {
         let stall_timeout = if self.was_slow.load(Ordering::Relaxed) { REPEATED_STALL_TIMEOUT } else { STALL_TIMEOUT };
         let since = Instant::now();
         *self.lock() = Some(Operation {
@@ -105,11 +105,11 @@ impl Progress {
             last_response_time: Timestamp::now(),
             stall_timeout,
         });
-        Busy(self.clone())
+        OperationGuard(self.clone())
     }
 
     /// Restarts the stall timer, because Kafka has responded to part of a long operation.
-    pub fn heard(&self) {
+    pub fn note_response(&self) {
         if let Some(operation) = self.lock().as_mut() {
             operation.last_response = Instant::now();
             operation.last_response_time = Timestamp::now();
@@ -117,7 +117,7 @@ impl Progress {
     }
 
     pub fn publish(&self, mut snapshot: Snapshot) {
-        if self.has_told_cancel() && !snapshot.reason.is_final() {
+        if self.has_reported_cancel() && !snapshot.reason.is_final() {
             snapshot.reason = Reason::Cancelled;
             snapshot.message = unconfirmed_cancel_message(&snapshot.account);
             snapshot.is_unconfirmed = true;
@@ -127,7 +127,7 @@ impl Progress {
     }
 
     /// Notes that a Kafka error was published, so that stalls during the retries do not replace it.
-    pub fn has_explained(&self) {
+    pub fn note_error_reported(&self) {
         self.error_reported.store(true, Ordering::Relaxed);
     }
 
@@ -167,7 +167,7 @@ impl Progress {
 }
 
 /// Runs alongside the replay and acknowledges a cancel even if the replay is blocked on Kafka.
-pub async fn answer_cancel(mut requests: Receiver<Requests>, progress: &Progress) -> Infallible {
+pub async fn acknowledge_cancel(mut requests: Receiver<Requests>, progress: &StatusReporter) -> Infallible {
     if requests.wait_for(|requests| requests.cancel).await.is_ok() {
         tokio::time::sleep(CANCEL_TIMEOUT).await;
         progress.cancel_reported.store(true, Ordering::Relaxed);
@@ -181,9 +181,9 @@ pub async fn answer_cancel(mut requests: Receiver<Requests>, progress: &Progress
 }
 
 /// Runs alongside the replay. While the replay is blocked on Kafka, this reports the stall and acknowledges a suspend.
-pub async fn tell_silence(
+pub async fn report_stalls(
     requests: Receiver<Requests>,
-    progress: &Progress,
+    progress: &StatusReporter,
     mut place: Place,
     topics: &BTreeSet<String>,
 ) -> Infallible {
@@ -193,12 +193,12 @@ pub async fn tell_silence(
         let suspend = requests.borrow().suspend;
         if let Some(operation) = progress.unreported_stall() {
             place.renew();
-            let cause = if place.throttled().is_some() { None } else { diagnose(&place.admin, topics).await };
+            let cause = if place.throttle_reason().is_some() { None } else { diagnose(&place.admin, topics).await };
             // Kafka may have responded during the diagnosis.
             if progress.unreported_stall().is_some() {
                 let suspend = requests.borrow().suspend;
-                let (reason, message) = if let Some(quota) = place.throttled() {
-                    progress.heard();
+                let (reason, message) = if let Some(quota) = place.throttle_reason() {
+                    progress.note_response();
                     delayed_status(&operation, suspend, progress.reported_reason(), quota)
                 } else if cause.is_none()
                     && operation.last_response.elapsed() < UNREACHABLE_AFTER
@@ -214,7 +214,7 @@ pub async fn tell_silence(
             && progress.reported_reason() != Some(Reason::Suspended)
             && progress.is_blocked_for(SUSPEND_TIMEOUT)
         {
-            progress.override_status(Reason::Suspended, SUSPENDED.into());
+            progress.override_status(Reason::Suspended, SUSPENDED_MESSAGE.into());
         }
     }
 }
@@ -222,7 +222,7 @@ pub async fn tell_silence(
 /// The status while a broker is slow or is delaying responses to enforce a quota. Neither makes it unreachable.
 fn delayed_status(operation: &Operation, suspend: bool, reported: Option<Reason>, cause: &str) -> (Reason, String) {
     if suspend {
-        return (Reason::Suspended, format!("{SUSPENDED}; {cause}"));
+        return (Reason::Suspended, format!("{SUSPENDED_MESSAGE}; {cause}"));
     }
     let reason = match reported {
         None | Some(Reason::KafkaUnreachable | Reason::Suspended) => Reason::Sending,
@@ -237,7 +237,7 @@ fn unreachable_status(operation: &Operation, suspend: bool, cause: Option<String
     let cause = cause.map(|cause| format!(": {cause}")).unwrap_or_default();
     let stall = format!("Kafka has not responded since {since} while {}{cause}", operation.description);
     if suspend {
-        return (Reason::Suspended, format!("{SUSPENDED}. {stall}"));
+        return (Reason::Suspended, format!("{SUSPENDED_MESSAGE}. {stall}"));
     }
     (
         Reason::KafkaUnreachable,
@@ -245,11 +245,11 @@ fn unreachable_status(operation: &Operation, suspend: bool, cause: Option<String
     )
 }
 
-pub const SUSPENDED: &str = "suspended: nothing is sent; messages already sent are still watched";
+pub const SUSPENDED_MESSAGE: &str = "suspended: nothing is sent; messages already sent are still watched";
 
 impl Place {
     /// Names the Kafka quota that is throttling the replay, if any. Only the request quota throttles every kind of request.
-    pub fn throttled(&self) -> Option<&'static str> {
+    pub fn throttle_reason(&self) -> Option<&'static str> {
         let throttles = &self.settings.heard.throttles;
         if throttles.asking.is_recent() || self.admin.is_throttled() {
             Some("throttled by a Kafka request quota (request_percentage)")

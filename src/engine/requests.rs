@@ -11,7 +11,7 @@ pub enum DlqState {
     Unknown,
     /// A message that fails now would not become a dead letter.
     Losing,
-    Gone,
+    Deleted,
 }
 
 /// The inputs that can change while a replay runs.
@@ -45,7 +45,7 @@ pub fn way(dlq: &ShareGroupDLQ) -> Option<(&str, &Kafka)> {
 
 /// Classifies the ShareGroupDLQ. `None` means that it was deleted.
 pub fn state(dlq: Option<&ShareGroupDLQ>) -> DlqState {
-    let Some(dlq) = dlq else { return DlqState::Gone };
+    let Some(dlq) = dlq else { return DlqState::Deleted };
     let conditions = dlq.conditions();
     let is_losing = |type_: &&str| {
         let failed = conditions::find(conditions, type_).filter(|condition| condition.status == "False");
@@ -96,6 +96,6 @@ mod tests {
         for (ready, reason, expected) in rows {
             assert_eq!(state(Some(&dlq(ready, reason))), expected, "{reason}");
         }
-        assert_eq!(state(None), DlqState::Gone);
+        assert_eq!(state(None), DlqState::Deleted);
     }
 }

@@ -17,7 +17,7 @@ use self::route::Limits;
 use self::unsendable::Unsendable;
 use super::accounting::Account;
 use super::settle::sampler;
-use super::steps::{ActiveSteps, LOOK, Recorded};
+use super::steps::{ActiveSteps, POLL_INTERVAL, RecordedState};
 use super::{Job, Requests, Run, RunError};
 use crate::kafka::offset_set::by_partition;
 use crate::ledger::Entry;
@@ -35,54 +35,54 @@ impl Run {
         let Some(steps) = self.phase.steps_mut() else { return Ok(()) };
         let throttled = self.job.place.settings.heard.throttles.writing.remaining();
         if !throttled.is_zero() && steps.intended > 0 {
-            self.sleep(throttled.min(LOOK)).await;
+            self.sleep(throttled.min(POLL_INTERVAL)).await;
             return Ok(());
         }
         if steps.intended == 0 {
-            steps.skip_what_is_gone(&self.job).await?;
-            let seconds = steps.pause().as_secs().max(INTENT_SECONDS);
-            let (intent, letters) = self.compose_intent(0, at_most.min(requests.per_second * seconds)).await?;
+            steps.skip_deleted_dead_letters(&self.job).await?;
+            let seconds = steps.poll_interval().as_secs().max(INTENT_SECONDS);
+            let (intent, letters) = self.build_intent(0, at_most.min(requests.per_second * seconds)).await?;
             self.record(vec![Entry::Intent(intent)]).await?;
             if let Some(steps) = self.phase.steps_mut() {
                 steps.intended = letters;
             }
             return Ok(());
         }
-        let wait = steps.pacer.next_at(requests.per_second) - steps.clock.now();
+        let wait = steps.rate_limiter.next_batch_at(requests.per_second) - steps.clock.now();
         if wait > 0 {
-            let wait = Duration::from_millis(wait.unsigned_abs()).min(LOOK);
+            let wait = Duration::from_millis(wait.unsigned_abs()).min(POLL_INTERVAL);
             self.sleep(wait).await;
             return Ok(());
         }
-        let max_size = if steps.careful > 0 { 1 } else { steps.pacer.size(requests.per_second) };
-        let size = rate::off_full_fetches(max_size.min(at_most).min(steps.intended)) as usize;
-        let busy = self.progress.busy("reading the original messages");
+        let max_size = if steps.send_singly > 0 { 1 } else { steps.rate_limiter.batch_size(requests.per_second) };
+        let size = rate::avoid_full_fetch_size(max_size.min(at_most).min(steps.intended)) as usize;
+        let operation = self.progress.begin_operation("reading the original messages");
         let routing = routing(&self.job, &self.limits);
         let batch = steps.builder.next(routing, size).await?;
         // Unchanged topic IDs prove that the records just read came from the previewed topics.
-        sampler::check_topics(&self.job.place.admin, &self.job.topics()).await?;
-        drop(busy);
+        sampler::check_topics(&self.job.place.admin, &self.job.topic_ids()).await?;
+        drop(operation);
         let remaining = at_most.saturating_sub(batch.len() as u64);
-        let intent = self.intend_ahead(batch.len(), remaining, requests).await?;
+        let intent = self.build_pipelined_intent(batch.len(), remaining, requests).await?;
         let Some(steps) = self.phase.steps_mut() else { return Ok(()) };
         // The reads above can be slow, and the user may already have been told that the replay is cancelled.
         if self.requests.has_changed().unwrap_or(true) {
             steps.builder.put_back(batch);
-            steps.told = Recorded::default();
+            steps.recorded = RecordedState::default();
             return Ok(());
         }
         if !self.job.skip
-            && let Some(messages) = steps.find_culprits(&batch, &self.account)
+            && let Some(messages) = steps.find_unsendable(&batch, &self.account)
         {
-            return Err(RunError::MeetUnsendable { messages });
+            return Err(RunError::Unsendable { messages });
         }
-        self.send_slice(batch, remaining, intent, requests).await
+        self.send_batch(batch, remaining, intent, requests).await
     }
 }
 
 impl ActiveSteps {
     /// The unsendable messages of `batch` or, if it has none, the unsent messages that a broker rejected earlier.
-    fn find_culprits(&mut self, batch: &Slice, account: &Account) -> Option<Vec<Unsendable>> {
+    fn find_unsendable(&mut self, batch: &Slice, account: &Account) -> Option<Vec<Unsendable>> {
         let mut unsendable = batch.unsendable.clone();
         if unsendable.is_empty() {
             let remaining = account.remaining();

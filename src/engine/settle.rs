@@ -3,7 +3,7 @@
 //! `poll` does so while the replay is sending and `post_run` afterward. Both apply the rules in `offsets`.
 
 pub(super) mod checkpoint;
-pub mod loss_detection;
+pub(super) mod loss_detection;
 pub mod offsets;
 pub(super) mod poll;
 pub mod post_run;

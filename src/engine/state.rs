@@ -8,7 +8,7 @@
 //!
 //! Ownership of the dead-letter topic is independent of the phase: a run can lose and regain its producer in any of them.
 
-use super::dismiss::Dismissing;
+use super::dismiss::ActiveDismissal;
 use super::steps::ActiveSteps;
 use crate::api::outcome::Reason;
 
@@ -18,7 +18,7 @@ pub(super) enum Phase {
     #[default]
     Starting,
     Sending(Box<ActiveSteps>),
-    Dismissing(Box<Dismissing>),
+    Dismissing(Box<ActiveDismissal>),
     /// The outcome is decided and nothing more is sent. `previous` supplies the counts for the final status.
     Ending {
         ending: Ending,
@@ -52,7 +52,7 @@ impl Phase {
         }
     }
 
-    pub fn dismissal_mut(&mut self) -> Option<&mut Dismissing> {
+    pub fn dismissal_mut(&mut self) -> Option<&mut ActiveDismissal> {
         match self {
             Self::Dismissing(dismissal) => Some(dismissal),
             _ => None,

@@ -23,7 +23,7 @@ impl ConsumerWait {
         Self { timeout, deadline: None, is_waiting: false }
     }
 
-    pub fn note(&mut self, lacks_consumer: bool, now: Millis) {
+    pub fn update(&mut self, lacks_consumer: bool, now: Millis) {
         self.is_waiting = lacks_consumer && now < *self.deadline.get_or_insert(now + self.timeout);
     }
 
@@ -49,11 +49,11 @@ mod tests {
     fn flapping_consumer_does_not_extend_the_wait() {
         let mut wait = ConsumerWait::of(&Canary::default());
         for (lacks, now, waits) in [(true, 0, true), (false, 9, false), (true, 299_999, true), (true, 300_000, false)] {
-            wait.note(lacks, now);
+            wait.update(lacks, now);
             assert_eq!(wait.is_waiting(), waits, "at {now}");
         }
         wait.end_step();
-        wait.note(true, 300_001);
+        wait.update(true, 300_001);
         assert!(wait.is_waiting());
     }
 }

@@ -4,13 +4,13 @@
 const GROWTH_FACTOR: u64 = 2;
 
 /// The step that precedes the one being sized.
-pub struct Previous {
+pub struct PreviousStep {
     pub size: u64,
     pub sent: u64,
     pub group_was_empty: bool,
 }
 
-pub fn next(previous: Option<Previous>, initial: u64, max: u64) -> u64 {
+pub fn next(previous: Option<PreviousStep>, initial: u64, max: u64) -> u64 {
     let size = match previous {
         None => initial,
         // Such a step proved nothing about the consumers.

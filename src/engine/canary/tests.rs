@@ -48,7 +48,7 @@ fn steps_double_up_to_the_cap() {
         sizes.push(size);
     }
     assert_eq!(sizes, [10, 20, 40, 40, 10]);
-    assert_eq!(canary.phase(), &Phase::Over(Verdict::AllSettled));
+    assert_eq!(canary.phase(), &Phase::Finished(Verdict::AllSettled));
 }
 
 #[test]
@@ -65,7 +65,7 @@ fn return_stops_even_while_suspended() {
 #[test]
 fn unsettled_step_stops_at_the_timeout() {
     let none = Observation {
-        standing: Standing { surely_none: true, pending: 10, ..Standing::default() },
+        standing: Standing { none_processed: true, pending: 10, ..Standing::default() },
         ..observation(0, 10)
     };
     let mut canary = after_first_step();
@@ -138,10 +138,10 @@ fn cancel_finishes_in_every_phase() {
 
 #[test]
 fn resume_continues_with_the_next_step() {
-    let prior = Already { sent: 30, last_step: Some((2, 20)), sent_in_last_step: 20, ..Already::default() };
+    let prior = PriorProgress { sent: 30, last_step: Some((2, 20)), sent_in_last_step: 20, ..PriorProgress::default() };
     let mut canary = Canary::resume(POLICY, 120, true, prior, 0);
     assert_eq!(canary.next(&observation(20, 0), no_request(), 1), Action::BeginStep { number: 3, size: 40 });
-    let started_only = Already { sent: 10, last_step: Some((2, 20)), ..Already::default() };
+    let started_only = PriorProgress { sent: 10, last_step: Some((2, 20)), ..PriorProgress::default() };
     let mut canary = Canary::resume(POLICY, 120, true, started_only, 0);
     assert_eq!(canary.step(), None, "a step that sent nothing is not reported");
     assert_eq!(canary.next(&observation(0, 0), no_request(), 1), Action::BeginStep { number: 2, size: 20 });
@@ -171,11 +171,16 @@ fn all_at_once_uses_one_step() {
 #[test]
 fn all_at_once_resumes_its_step() {
     let policy = Policy { all_at_once: true, ..POLICY };
-    let prior =
-        Already { sent: 300, left_out: 5, last_step: Some((1, 500)), sent_in_last_step: 300, ..Already::default() };
+    let prior = PriorProgress {
+        sent: 300,
+        left_out: 5,
+        last_step: Some((1, 500)),
+        sent_in_last_step: 300,
+        ..PriorProgress::default()
+    };
     let mut canary = Canary::resume(policy, 500, true, prior, 0);
     assert_eq!(canary.next(&observation(0, 300), no_request(), 1), Action::Send { at_most: 195 });
-    let all = Already { sent: 495, sent_in_last_step: 495, ..prior };
+    let all = PriorProgress { sent: 495, sent_in_last_step: 495, ..prior };
     assert_eq!(Canary::resume(policy, 500, true, all, 0).next(&observation(0, 495), no_request(), 1), Action::Watch);
 }
 
@@ -195,7 +200,7 @@ fn last_step_always_gets_a_verdict() {
     assert_eq!(canary.next(&expired, no_request(), 1), Action::Finish(Verdict::Expired));
     assert_eq!(canary.step().and_then(|step| step.end), Some(StepVerdict::Expired));
     let mut stopped = after_first_step();
-    stopped.cut_off(4, StepVerdict::Stopped);
+    stopped.abort_step(4, StepVerdict::Stopped);
     assert_eq!(stopped.step().map(|step| (step.settled, step.end)), Some((4, Some(StepVerdict::Stopped))));
 }
 
@@ -344,7 +349,7 @@ impl World {
 
     /// Rebuilds the canary from what a new owner would find in the ledger.
     fn take_over(&mut self) {
-        let prior = Already {
+        let prior = PriorProgress {
             sent: self.sent,
             left_out: self.left_out,
             returned: self.returned,
@@ -486,7 +491,7 @@ proptest! {
                 _ => break,
             }
         }
-        prop_assert_eq!(canary.phase(), &Phase::Over(Verdict::AllSettled));
+        prop_assert_eq!(canary.phase(), &Phase::Finished(Verdict::AllSettled));
         prop_assert_eq!(canary.sent(), selected);
     }
 }

@@ -4,7 +4,7 @@
 //! ledger, then resolves every intent that has no outcome. After an error, an owner never aborts or resends: it drops its
 //! producer and acquires ownership again.
 
-use super::recovery::{self, RecoverError};
+use super::recovery::{self, RecoveryError};
 use super::registry::Ownerships;
 use crate::kafka::sender::{Acknowledged, Outgoing, Refused, SendError, Sender};
 use crate::ledger::{Claim, Entry, History, Ledger, LedgerError};
@@ -16,30 +16,30 @@ use std::sync::Arc;
 #[derive(Debug, thiserror::Error)]
 pub enum OwnError {
     #[error("the lease was lost")]
-    LoseLease,
+    LeaseLost,
     #[error(
         "another installation of the operator, {other}, uses this dead-letter topic with the same ledger. Remove one of the two, or give each its own Kafka cluster"
     )]
-    MeetOther { other: String },
+    OtherInstallation { other: String },
     #[error(
         "the ledger shows that {operator} took over with lease term {term}, but this operator holds term {held}. If no other operator is the leader, the lease was rolled back, for example by a restore of the API server's data. In that case delete the lease; the operators recreate it"
     )]
-    MeetNewer { operator: String, term: u64, held: u64 },
+    StaleTerm { operator: String, term: u64, held: u64 },
     #[error("the ledger does not yet show the claim that was just written to it")]
-    ReadClaim,
+    ClaimNotVisible,
     #[error("topic {topic} was deleted or recreated while messages to it were in flight")]
-    LoseTarget { topic: String },
+    TargetLost { topic: String },
     #[error(transparent)]
     Send(#[from] SendError),
     #[error(transparent)]
     Ledger(#[from] LedgerError),
     #[error(transparent)]
-    Recover(#[from] RecoverError),
+    Recovery(#[from] RecoveryError),
 }
 
 /// The producer of one dead-letter topic while this process owns it.
 pub struct Owner {
-    place: Place,
+    location: Place,
     leadership: Leadership,
     sender: Sender,
 }
@@ -58,28 +58,28 @@ impl Owner {
         let sender = Sender::own_for(&place.settings, &id, max_record_batch_bytes).await?;
         let (predecessor, unresolved) = {
             let history = place.history().await?;
-            (history.claim.clone(), recovery::find_open(&history))
+            (history.claim.clone(), recovery::find_unresolved(&history))
         };
         check_claim(predecessor.as_ref(), leadership)?;
         // This must precede the claim. If the commit's response is lost, a retry finds its own claim instead of the previous one.
-        ownerships(place).begin(place.dead_letter_topic, predecessor.as_ref(), leadership.identity());
-        let mut owner = Owner { place: place.clone(), leadership: leadership.clone(), sender };
+        ownerships(place).note_claim(place.dead_letter_topic, predecessor.as_ref(), leadership.identity());
+        let mut owner = Owner { location: place.clone(), leadership: leadership.clone(), sender };
         let mut entries = vec![owner.claim()];
         if !unresolved.is_empty() {
-            entries.extend(recovery::resolve(&owner.place, unresolved).await?);
+            entries.extend(recovery::resolve(&owner.location, unresolved).await?);
         }
         owner = owner.record(entries).await?;
         // The ledger is read again instead of merging the new entries, so that only what it really holds is reported.
         let history = place.history().await?;
         // A history without the new claim came from an isolated broker and may be missing other entries too.
         if history.claim == predecessor {
-            return Err(OwnError::ReadClaim);
+            return Err(OwnError::ClaimNotVisible);
         }
         Ok((owner, history, predecessor))
     }
 
-    /// Fails if the ledger has a claim with a higher lease term. Unlike `take`, this fences no producer.
-    pub async fn check_rank(place: &Place, leadership: &Leadership) -> Result<(), OwnError> {
+    /// Fails if the ledger has a claim with a higher lease term. Unlike acquiring ownership, this fences no producer.
+    pub async fn check_term(place: &Place, leadership: &Leadership) -> Result<(), OwnError> {
         let history = place.history().await?;
         check_claim(history.claim.as_ref(), leadership)
     }
@@ -97,7 +97,7 @@ impl Owner {
         entries: impl FnOnce(&[Acknowledged]) -> Vec<Entry> + Send + 'static,
     ) -> Result<(Owner, Vec<Acknowledged>), OwnError> {
         require_lease(&self.leadership)?;
-        let Owner { place, leadership, sender } = self;
+        let Owner { location: place, leadership, sender } = self;
         let ledger = place.ledger.clone();
         let topic = place.dead_letter_topic;
         let ledger_records = move |acknowledged: &[Acknowledged]| {
@@ -105,7 +105,7 @@ impl Owner {
         };
         let sent = sender.transact(records, ledger_records).await;
         let (sender, acknowledged, _) = sent.map_err(|error| classify_send_error(&place.ledger, error))?;
-        Ok((Owner { place, leadership, sender }, acknowledged))
+        Ok((Owner { location: place, leadership, sender }, acknowledged))
     }
 
     fn claim(&self) -> Entry {
@@ -125,14 +125,14 @@ fn classify_send_error(ledger: &Ledger, error: SendError) -> OwnError {
             LedgerError::KeepTopic { topic: ledger.topic.clone() }.into()
         }
         SendError::Refuse { target, refusal, .. } if refusal.is_unknown() => {
-            OwnError::LoseTarget { topic: target.topic.clone() }
+            OwnError::TargetLost { topic: target.topic.clone() }
         }
         _ => error.into(),
     }
 }
 
 fn require_lease(leadership: &Leadership) -> Result<(), OwnError> {
-    if leadership.is_held() { Ok(()) } else { Err(OwnError::LoseLease) }
+    if leadership.is_held() { Ok(()) } else { Err(OwnError::LeaseLost) }
 }
 
 /// Lease terms are comparable only within one installation. Between two installations, the later one continues until the run
@@ -140,7 +140,7 @@ fn require_lease(leadership: &Leadership) -> Result<(), OwnError> {
 fn check_claim(claim: Option<&Claim>, leadership: &Leadership) -> Result<(), OwnError> {
     match claim {
         Some(claim) if claim.installation == leadership.installation() && claim.term > leadership.term() => {
-            Err(OwnError::MeetNewer { operator: claim.operator.clone(), term: claim.term, held: leadership.term() })
+            Err(OwnError::StaleTerm { operator: claim.operator.clone(), term: claim.term, held: leadership.term() })
         }
         _ => Ok(()),
     }

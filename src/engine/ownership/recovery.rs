@@ -18,31 +18,31 @@ use crate::scan::prepare::{ATTEMPT, DEAD_LETTER, REPLAY, REPLAYED_FROM};
 use std::collections::{BTreeMap, BTreeSet};
 
 #[derive(Debug, thiserror::Error)]
-pub enum RecoverError {
+pub enum RecoveryError {
     #[error("cannot yet determine what the previous owner sent: {0}")]
-    AskKafka(#[from] AdminError),
+    Admin(#[from] AdminError),
     #[error("cannot yet determine what the previous owner sent: {0}")]
-    ScanTarget(#[from] ReadError),
+    TargetUnreadable(#[from] ReadError),
     #[error("cannot yet determine what the previous owner sent: the offsets of {partition} cannot be read")]
-    FindEnd { partition: TopicPartition },
+    OffsetsUnavailable { partition: TopicPartition },
     #[error("cannot yet determine what the previous owner sent: grant Describe on topic {topic}")]
-    SeeTopic { topic: String },
+    DescribeDenied { topic: String },
 }
 
 /// The messages of one replay that have an intent but no outcome.
-pub struct Open {
+pub struct UnresolvedIntent {
     uid: String,
     intent: Intent,
     letters: PartitionSets,
     /// The dead letters whose source topic was recreated before the replay started.
-    replaced: PartitionSets,
+    source_recreated: PartitionSets,
     /// How many `Uncertain` entries the replay already has, which numbers the next one.
     earlier_entries: u32,
 }
 
 /// Finds the unresolved intents of all replays of the dead-letter topic. Intents older than the last claim are skipped: that
 /// claim's owner resolved them, and the target's log may no longer cover them.
-pub fn find_open(history: &History) -> Vec<Open> {
+pub fn find_unresolved(history: &History) -> Vec<UnresolvedIntent> {
     let mut unresolved = Vec::new();
     for (uid, replay) in history.replays.iter().filter(|(_, replay)| history.is_open(replay)) {
         let Some(intent) = &replay.intent else { continue };
@@ -50,11 +50,11 @@ pub fn find_open(history: &History) -> Vec<Open> {
         if letters.values().all(|offsets| offsets.is_empty()) {
             continue;
         }
-        unresolved.push(Open {
+        unresolved.push(UnresolvedIntent {
             uid: uid.clone(),
             intent: intent.clone(),
             letters,
-            replaced: replay.start.as_ref().map(|start| start.replaced.clone()).unwrap_or_default(),
+            source_recreated: replay.start.as_ref().map(|start| start.replaced.clone()).unwrap_or_default(),
             earlier_entries: replay.uncertain.len() as u32,
         });
     }
@@ -63,7 +63,7 @@ pub fn find_open(history: &History) -> Vec<Open> {
 
 /// Returns the ledger entries that resolve the intents. This must run after fencing, because only then can the previous owner
 /// append nothing past the current end of the log.
-pub async fn resolve(place: &Place, unresolved: Vec<Open>) -> Result<Vec<Entry>, RecoverError> {
+pub async fn resolve(place: &Place, unresolved: Vec<UnresolvedIntent>) -> Result<Vec<Entry>, RecoveryError> {
     let mut entries = Vec::new();
     for intent in unresolved {
         if let Some(uncertain) = resolve_one(place, intent).await? {
@@ -73,7 +73,7 @@ pub async fn resolve(place: &Place, unresolved: Vec<Open>) -> Result<Vec<Entry>,
     Ok(entries)
 }
 
-async fn resolve_one(place: &Place, unresolved: Open) -> Result<Option<Uncertain>, RecoverError> {
+async fn resolve_one(place: &Place, unresolved: UnresolvedIntent) -> Result<Option<Uncertain>, RecoveryError> {
     let names: BTreeSet<String> = unresolved.intent.targets.iter().map(|target| target.topic.clone()).collect();
     let topics = place.admin.topics(&names).await?;
     let compacted = find_compacted(place, &names).await?;
@@ -82,7 +82,7 @@ async fn resolve_one(place: &Place, unresolved: Open) -> Result<Option<Uncertain
         let targets = unresolved.intent.targets.iter().filter(|target| &target.topic == name);
         let spans = match topics.get(name) {
             Some(TopicLookup::Found(topic)) if !compacted.contains(name) => spans(place, topic, targets).await?,
-            Some(TopicLookup::NotAuthorized) => return Err(RecoverError::SeeTopic { topic: name.clone() }),
+            Some(TopicLookup::NotAuthorized) => return Err(RecoveryError::DescribeDenied { topic: name.clone() }),
             _ => None,
         };
         match spans {
@@ -99,7 +99,7 @@ async fn resolve_one(place: &Place, unresolved: Open) -> Result<Option<Uncertain
 }
 
 /// The topics that are or may be compacted, and so may no longer hold the records.
-async fn find_compacted(place: &Place, names: &BTreeSet<String>) -> Result<BTreeSet<String>, RecoverError> {
+async fn find_compacted(place: &Place, names: &BTreeSet<String>) -> Result<BTreeSet<String>, RecoveryError> {
     let configs = place.admin.topic_configs(names).await?;
     let may_be_compacted = |name: &&String| match configs.get(*name) {
         Some(Ok(configs)) => configs.value(config::CLEANUP).is_none_or(|policy| policy.contains("compact")),
@@ -113,7 +113,7 @@ async fn spans(
     place: &Place,
     topic: &Topic,
     targets: impl Iterator<Item = &IntentTarget>,
-) -> Result<Option<Vec<Span>>, RecoverError> {
+) -> Result<Option<Vec<Span>>, RecoveryError> {
     let targets: Vec<_> = targets.collect();
     let partitions = targets.iter().map(|target| TopicPartition::new(&target.topic, target.partition)).collect();
     let starts = place.admin.offsets(&partitions, OffsetSpec::Earliest, Isolation::ReadUncommitted).await?;
@@ -122,7 +122,7 @@ async fn spans(
     for target in targets {
         let partition = TopicPartition::new(&target.topic, target.partition);
         let (Some(Ok(start)), Some(Ok(end))) = (starts.get(&partition), ends.get(&partition)) else {
-            return Err(RecoverError::FindEnd { partition });
+            return Err(RecoveryError::OffsetsUnavailable { partition });
         };
         if target.id != topic.id || *start > target.end_offset {
             return Ok(None);
@@ -132,7 +132,7 @@ async fn spans(
     Ok(Some(spans))
 }
 
-async fn scan(place: &Place, topic: &str, spans: Vec<Span>, search: &mut TargetSearch) -> Result<(), RecoverError> {
+async fn scan(place: &Place, topic: &str, spans: Vec<Span>, search: &mut TargetSearch) -> Result<(), RecoveryError> {
     let mut reader = Reader::open(&place.settings, topic, spans, Isolation::ReadUncommitted, Order::ByPartition);
     while let Some(batch) = reader.next_batch().await {
         for record in batch? {
@@ -147,7 +147,7 @@ struct AbortedRecord {
     letter: Coordinates,
     source: Coordinates,
     attempt: u32,
-    at: TopicPartition,
+    target: TopicPartition,
     offset: i64,
 }
 
@@ -159,7 +159,7 @@ struct TargetSearch {
 }
 
 impl TargetSearch {
-    fn new(unresolved: &Open) -> Self {
+    fn new(unresolved: &UnresolvedIntent) -> Self {
         let uid_suffix = format!("/{}", unresolved.uid);
         Self { uid_suffix, wanted: unresolved.letters.clone(), records: Vec::new(), log_is_incomplete: false }
     }
@@ -179,21 +179,21 @@ impl TargetSearch {
             letter,
             source,
             attempt,
-            at: TopicPartition::new(topic, record.partition),
+            target: TopicPartition::new(topic, record.partition),
             offset: record.offset,
         });
     }
 
-    fn into_uncertain(self, unresolved: Open, source_ids: &BTreeMap<String, TopicId>) -> Option<Uncertain> {
+    fn into_uncertain(self, unresolved: UnresolvedIntent, source_ids: &BTreeMap<String, TopicId>) -> Option<Uncertain> {
         let mut ids = source_ids.clone();
         ids.extend(unresolved.intent.targets.iter().map(|target| (target.topic.clone(), target.id)));
-        let mut moves = Moves::new(Ids { topics: &ids, replaced: &unresolved.replaced });
+        let mut moves = Moves::new(Ids { topics: &ids, replaced: &unresolved.source_recreated });
         for record in &self.records {
             moves.add(Sent {
                 letter_partition: record.letter.partition,
                 letter_offset: record.letter.offset,
                 source: &record.source,
-                to: &record.at,
+                to: &record.target,
                 offset: record.offset,
                 attempt: record.attempt,
             });

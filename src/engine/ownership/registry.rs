@@ -21,24 +21,24 @@ struct Ownership {
 
 impl Ownerships {
     /// Must be called whenever the process named `identity` claims a topic, with the claim that it replaces.
-    pub fn begin(&self, topic: TopicId, previous: Option<&Claim>, identity: &str) {
+    pub fn note_claim(&self, topic: TopicId, previous: Option<&Claim>, identity: &str) {
         if let Some(claim) = previous.filter(|claim| claim.operator != identity) {
             self.lock().insert(topic, Ownership { previous_claim: Some(claim.clone()), replays: HashSet::new() });
         }
     }
 
     /// Registers that this process now runs the replay.
-    pub fn take_up(&self, topic: TopicId, uid: &str) {
+    pub fn register_replay(&self, topic: TopicId, uid: &str) {
         self.lock().entry(topic).or_default().replays.insert(uid.to_owned());
     }
 
     /// Whether this process has run the replay and no other process has owned the topic since.
-    pub fn has_in_hand(&self, topic: TopicId, uid: &str) -> bool {
+    pub fn has_run(&self, topic: TopicId, uid: &str) -> bool {
         self.lock().get(&topic).is_some_and(|ownership| ownership.replays.contains(uid))
     }
 
     /// The claim of the last other process that owned the topic.
-    pub fn before(&self, topic: TopicId) -> Option<Claim> {
+    pub fn previous_claim(&self, topic: TopicId) -> Option<Claim> {
         self.lock().get(&topic).and_then(|ownership| ownership.previous_claim.clone())
     }
 
@@ -56,13 +56,13 @@ mod tests {
         let ownerships = Ownerships::default();
         let topic = TopicId::from_u128(1);
         let claim = |operator: &str| Claim { operator: operator.into(), installation: "i".into(), term: 1, at: 0 };
-        ownerships.begin(topic, Some(&claim("a")), "b");
-        assert!(!ownerships.has_in_hand(topic, "r"), "a claim alone registers no replay");
-        ownerships.take_up(topic, "r");
-        ownerships.begin(topic, Some(&claim("b")), "b");
-        assert!(ownerships.has_in_hand(topic, "r") && !ownerships.has_in_hand(TopicId::from_u128(2), "r"));
-        assert_eq!(ownerships.before(topic).map(|claim| claim.operator).as_deref(), Some("a"));
-        ownerships.begin(topic, Some(&claim("c")), "b");
-        assert!(!ownerships.has_in_hand(topic, "r"));
+        ownerships.note_claim(topic, Some(&claim("a")), "b");
+        assert!(!ownerships.has_run(topic, "r"), "a claim alone registers no replay");
+        ownerships.register_replay(topic, "r");
+        ownerships.note_claim(topic, Some(&claim("b")), "b");
+        assert!(ownerships.has_run(topic, "r") && !ownerships.has_run(TopicId::from_u128(2), "r"));
+        assert_eq!(ownerships.previous_claim(topic).map(|claim| claim.operator).as_deref(), Some("a"));
+        ownerships.note_claim(topic, Some(&claim("c")), "b");
+        assert!(!ownerships.has_run(topic, "r"));
     }
 }

@@ -5,13 +5,13 @@ use super::decision::{Decision, RunState, decide};
 use super::registry::Ownerships;
 use crate::api::StepVerdict;
 use crate::api::outcome::Reason;
-use crate::engine::dismiss::Dismissing;
+use crate::engine::dismiss::ActiveDismissal;
 use crate::engine::send::dead_letters::Letters;
 use crate::engine::send::route::Limits;
-use crate::engine::settle::poll::StepContext;
+use crate::engine::settle::poll::PollContext;
 use crate::engine::settle::sampler;
 use crate::engine::state::Phase;
-use crate::engine::steps::{ActiveSteps, LOOK};
+use crate::engine::steps::{ActiveSteps, POLL_INTERVAL};
 use crate::engine::{Requests, Run, RunError, outcome};
 use crate::kafka::offset_set::by_partition::count;
 use crate::ledger::{Claim, Entry, History, ReplayHistory};
@@ -19,11 +19,11 @@ use crate::ledger::{Claim, Entry, History, ReplayHistory};
 impl Run {
     /// Fences earlier owners, then starts, continues or ends the replay according to the ledger.
     pub(crate) async fn become_owner(&mut self) -> Result<(), RunError> {
-        let _busy = self.progress.busy("determining what was already sent");
+        let _operation = self.progress.begin_operation("determining what was already sent");
         let place = &self.job.place;
         let leadership = &self.job.leadership;
         if self.has_stale_term {
-            Owner::check_rank(place, leadership).await?;
+            Owner::check_term(place, leadership).await?;
         }
         self.limits = Limits::ask(&place.admin, &self.job.targets()).await.map_err(sampler::WatchError::from)?;
         let (owner, history, predecessor) = Owner::take(place, leadership, self.limits.smallest()).await?;
@@ -52,7 +52,11 @@ impl Run {
         if self.is_foreign(claim) {
             self.foreign_claims += 1;
         }
-        if self.foreign_claims < 2 { Ok(()) } else { Err(OwnError::MeetOther { other: claim.installation.clone() }) }
+        if self.foreign_claims < 2 {
+            Ok(())
+        } else {
+            Err(OwnError::OtherInstallation { other: claim.installation.clone() })
+        }
     }
 
     /// `replay` is this replay's part of `history`, if its start was recorded by this run or by an earlier owner.
@@ -71,7 +75,7 @@ impl Run {
             remaining: self.account.remaining(),
             is_ending: self.phase.ending().is_some(),
             has_steps: self.phase.steps().is_some(),
-            is_same_owner: self.ownerships().has_in_hand(self.job.place.dead_letter_topic, &self.job.start.uid),
+            is_same_owner: self.ownerships().has_run(self.job.place.dead_letter_topic, &self.job.start.uid),
             suspend,
             cancel,
             resume_on_interruption: self.job.resume,
@@ -89,7 +93,7 @@ impl Run {
             }
             Decision::ContinueDismissal { next_entry } => self.start_dismissing(next_entry),
             Decision::Superseded(other) => {
-                self.end_with(Reason::SelectionChanged, outcome::overtaken(other, &self.account));
+                self.end_with(Reason::SelectionChanged, outcome::superseded_message(other, &self.account));
             }
             Decision::Rejoin(replay) => {
                 let left_out = self.left_out() - left_out_before;
@@ -104,13 +108,13 @@ impl Run {
 
     /// Records the selection in the ledger, which fixes what this replay may send.
     async fn freeze_selection(&mut self) -> Result<(), RunError> {
-        sampler::check_topics(&self.job.place.admin, &self.job.topics()).await?;
+        sampler::check_topics(&self.job.place.admin, &self.job.topic_ids()).await?;
         if self.job.start.dismisses {
             self.start_dismissing(0);
             return self.record(vec![Entry::Start(self.job.start.clone())]).await;
         }
         let steps = ActiveSteps::begin(&self.job).await?;
-        let starts = steps.tails.starts();
+        let starts = steps.returns.starts();
         let own_topic = starts.iter().find(|start| start.topic == self.job.dead_letter_topic);
         self.job.start.dead_letter_ends = own_topic.map(|start| start.ends.clone()).unwrap_or_default();
         self.job.start.tails = starts;
@@ -123,7 +127,7 @@ impl Run {
     async fn restore(&mut self, replay: &ReplayHistory, may_resume: bool, cancel: bool) -> Result<(), RunError> {
         let rebuilt = self.rebuild_steps(replay).await;
         let Some(steps) = self.unless_cancelled(rebuilt, cancel)? else { return Ok(()) };
-        let predecessor = self.ownerships().before(self.job.place.dead_letter_topic);
+        let predecessor = self.ownerships().previous_claim(self.job.place.dead_letter_topic);
         // A running replay that another installation fenced continues, until `count_foreign_claim` stops it.
         let was_fenced_by_other_installation =
             self.phase.steps().is_some() && predecessor.as_ref().is_some_and(|claim| self.is_foreign(claim));
@@ -136,35 +140,35 @@ impl Run {
     }
 
     async fn rebuild_steps(&self, replay: &ReplayHistory) -> Result<ActiveSteps, RunError> {
-        sampler::check_topics(&self.job.place.admin, &self.job.topics()).await?;
+        sampler::check_topics(&self.job.place.admin, &self.job.topic_ids()).await?;
         ActiveSteps::resume(&self.job, &self.account, replay).await
     }
 
     /// Ends the replay without sending more. Two polls find out how much of what was sent has settled.
     async fn interrupt(&mut self, mut steps: ActiveSteps, predecessor: Option<&Claim>) {
-        let message = outcome::interrupted(predecessor, &self.account);
+        let message = outcome::interrupted_message(predecessor, &self.account);
         self.end_with(Reason::Interrupted, message);
         for _ in 0..2 {
             let requests = *self.requests.borrow();
-            let context = StepContext { job: &self.job, account: &mut self.account, index: &self.index, requests };
-            if let Err(error) = steps.look(context).await {
+            let context = PollContext { job: &self.job, account: &mut self.account, index: &self.index, requests };
+            if let Err(error) = steps.poll(context).await {
                 tracing::info!(%error, "cannot determine what settled before the interruption");
                 break;
             }
-            self.sleep(LOOK).await;
+            self.sleep(POLL_INTERVAL).await;
         }
-        steps.end_open_step(StepVerdict::Interrupted);
+        steps.abort_step(StepVerdict::Interrupted);
         self.phase.set_steps(steps);
     }
 
     fn start_sending(&mut self, steps: ActiveSteps) {
-        self.ownerships().take_up(self.job.place.dead_letter_topic, &self.job.start.uid);
+        self.ownerships().register_replay(self.job.place.dead_letter_topic, &self.job.start.uid);
         self.phase.set_steps(steps);
     }
 
     fn start_dismissing(&mut self, next_entry: u32) {
         let letters = Letters::of(&self.job, self.account.remaining());
-        self.phase = Phase::Dismissing(Box::new(Dismissing { letters, number: next_entry }));
+        self.phase = Phase::Dismissing(Box::new(ActiveDismissal { letters, next_entry: next_entry }));
     }
 
     fn ownerships(&self) -> &Ownerships {

@@ -16,12 +16,12 @@ const MAX_INTENT_SIZE: u64 = 10_000;
 impl Run {
     /// Builds the intent for up to `at_most` dead letters after the first `skip`, and returns it with their count. The intent
     /// holds a lower bound on each target's end offset and must be recorded before any of its messages is sent.
-    pub(super) async fn compose_intent(&mut self, skip: usize, at_most: u64) -> Result<(Intent, u64), RunError> {
-        let _busy = self.progress.busy("reading the dead letters and the target's offsets");
+    pub(super) async fn build_intent(&mut self, skip: usize, at_most: u64) -> Result<(Intent, u64), RunError> {
+        let _operation = self.progress.begin_operation("reading the dead letters and the target's offsets");
         let Some(steps) = self.phase.steps_mut() else { return Ok((Intent::default(), 0)) };
         let count = at_most.min(MAX_INTENT_SIZE) as usize;
         while steps.builder.read_towards(skip + count).await? {
-            self.progress.heard();
+            self.progress.note_response();
         }
         let pending = steps.builder.peek(skip, count).await?;
         let readable = pending.iter().filter_map(|pending| pending.found.as_ref().ok());
@@ -31,25 +31,25 @@ impl Run {
         let partitions: BTreeSet<TopicPartition> = candidates.into_iter().map(|at| TopicPartition::clone(at)).collect();
         // When pipelining, an end offset from the previous batch is still a lower bound. Otherwise it is fetched again.
         let is_cached = |partition: &&TopicPartition| {
-            skip > 0 && steps.watched.knows(partition) && steps.ends.contains_key(*partition)
+            skip > 0 && steps.watched.has_baseline(partition) && steps.target_ends.contains_key(*partition)
         };
         let uncached: BTreeSet<_> = partitions.iter().filter(|partition| !is_cached(partition)).cloned().collect();
         if !uncached.is_empty() {
             let sample = sample(&self.job, &uncached).await?;
             check_sample(&self.job, &sample)?;
             for (partition, sampled) in &sample.partitions {
-                steps.ends.insert(partition.clone(), sampled.high_watermark);
+                steps.target_ends.insert(partition.clone(), sampled.high_watermark);
             }
-            if steps.before.group != sample.group {
+            if steps.last_sample.group != sample.group {
                 // The changed group may lose dead letters, so it must be polled again before anything is sent.
-                steps.before.group = sample.group.clone();
-                steps.look_anew();
+                steps.last_sample.group = sample.group.clone();
+                steps.force_poll();
             }
-            steps.watched.begin(sample);
+            steps.watched.set_baseline(sample);
         }
         let target = |partition: TopicPartition| IntentTarget {
             id: self.job.route.ids.get(&partition.topic).copied().unwrap_or_default(),
-            end_offset: steps.ends.get(&partition).copied().unwrap_or(0),
+            end_offset: steps.target_ends.get(&partition).copied().unwrap_or(0),
             topic: partition.topic,
             partition: partition.partition,
         };
@@ -57,13 +57,13 @@ impl Run {
         let uid = self.job.start.uid.clone();
         let letters = by_partition::of(pending.iter().map(|pending| (pending.partition, pending.offset)));
         let targets = partitions.into_iter().map(target).collect();
-        let (settled, disturbed) = steps.for_next_owner();
+        let (settled, disturbed) = steps.checkpoint();
         Ok((Intent { uid, step, size, letters, targets, settled, disturbed, at: now() }, pending.len() as u64))
     }
 
     /// If the current batch uses up the recorded intent, builds the next one to commit with it. At high rates there is no time
     /// for a separate transaction.
-    pub(super) async fn intend_ahead(
+    pub(super) async fn build_pipelined_intent(
         &mut self,
         handled: usize,
         remaining: u64,
@@ -73,6 +73,6 @@ impl Run {
         if remaining == 0 || !runs_out || requests.per_second < PIPELINE_RATE {
             return Ok(None);
         }
-        self.compose_intent(handled, remaining).await.map(Some)
+        self.build_intent(handled, remaining).await.map(Some)
     }
 }

@@ -38,14 +38,14 @@ pub struct Ids<'a> {
 }
 
 impl Ids<'_> {
-    fn of(&self, topic: &str) -> TopicId {
+    fn topic_id(&self, topic: &str) -> TopicId {
         self.topics.get(topic).copied().unwrap_or_default()
     }
 
     /// The ID of a dead letter's source topic, or the nil ID if that topic has been recreated since.
-    pub fn of_source(&self, topic: &str, letter_partition: i32, letter_offset: i64) -> TopicId {
+    pub fn source_id(&self, topic: &str, letter_partition: i32, letter_offset: i64) -> TopicId {
         let is_recreated = by_partition::contains(self.replaced, letter_partition, letter_offset);
-        if is_recreated { TopicId::nil() } else { self.of(topic) }
+        if is_recreated { TopicId::nil() } else { self.topic_id(topic) }
     }
 }
 
@@ -56,7 +56,7 @@ impl<'a> Moves<'a> {
 
     pub fn add(&mut self, sent: Sent<'a>) {
         let Sent { letter_partition, letter_offset, source, to, offset, attempt } = sent;
-        let source_id = self.ids.of_source(&source.topic, letter_partition, letter_offset);
+        let source_id = self.ids.source_id(&source.topic, letter_partition, letter_offset);
         let from = (self.intern(&source.topic), source.partition, source_id);
         let key = (letter_partition, from, (self.intern(&to.topic), to.partition), attempt);
         let moved = self.moves.entry(key).or_insert_with(|| Move {
@@ -66,7 +66,7 @@ impl<'a> Moves<'a> {
             source_id,
             source_offsets: OffsetSet::default(),
             target: to.clone(),
-            target_id: self.ids.of(&to.topic),
+            target_id: self.ids.topic_id(&to.topic),
             target_offsets: OffsetSet::default(),
             attempt,
         });

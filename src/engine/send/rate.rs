@@ -12,7 +12,7 @@ const MAX_BATCH_SIZE: u64 = 10_000;
 const UNLIMITED: u64 = 1_000_000;
 
 #[derive(Clone, Copy, Debug, Default)]
-pub struct Pacer {
+pub struct RateLimiter {
     last_started: Millis,
     last_sent: u64,
     /// The size of the most recently started batch.
@@ -21,9 +21,9 @@ pub struct Pacer {
     size_limit: Option<u64>,
 }
 
-impl Pacer {
+impl RateLimiter {
     /// The number of messages that the next batch may carry.
-    pub fn size(&self, per_second: u64) -> u64 {
+    pub fn batch_size(&self, per_second: u64) -> u64 {
         Self::size_at_rate(per_second).min(self.size_limit.unwrap_or(MAX_BATCH_SIZE))
     }
 
@@ -40,19 +40,19 @@ impl Pacer {
     }
 
     /// Halves the batch size after a failure. If the target is too slow, every full-size batch would fail and become uncertain.
-    pub fn send_fewer(&mut self) {
+    pub fn back_off(&mut self) {
         if self.in_flight > 0 {
             self.size_limit = Some((self.in_flight / 2).max(1));
         }
     }
 
     /// Caps the batch size after a batch was truncated to `sent` messages, so that the next one does not read too many.
-    pub fn fit(&mut self, sent: u64) {
+    pub fn limit_to(&mut self, sent: u64) {
         self.size_limit = Some(sent.max(1));
     }
 
     /// When the next batch may start. A changed rate applies to the current wait too.
-    pub fn next_at(&self, per_second: u64) -> Millis {
+    pub fn next_batch_at(&self, per_second: u64) -> Millis {
         if per_second >= UNLIMITED || self.last_sent == 0 {
             return self.last_started;
         }
@@ -71,7 +71,7 @@ impl Pacer {
 
 /// Kafka's console share consumer fetches 500 records at a time and stalls when only a transaction marker is left. This
 /// avoids batch sizes that would put exactly 500 records on each of up to ten partitions.
-pub fn off_full_fetches(size: u64) -> u64 {
+pub fn avoid_full_fetch_size(size: u64) -> u64 {
     if size.is_multiple_of(500) && (500..=5000).contains(&size) { size - 100 } else { size }
 }
 
@@ -83,31 +83,31 @@ mod tests {
     fn batch_holds_half_a_second_of_messages() {
         let table = [(1, 1), (2, 1), (100, 50), (20_000, 10_000), (999_999, 10_000), (1_000_000, 10_000)];
         for (rate, size) in table {
-            assert_eq!(Pacer::size_at_rate(rate), size, "at {rate}/s");
+            assert_eq!(RateLimiter::size_at_rate(rate), size, "at {rate}/s");
         }
     }
 
     #[test]
     fn batches_shrink_after_failure_and_grow_after_success() {
-        let mut pacer = Pacer::default();
-        pacer.send_fewer();
-        assert_eq!(pacer.size(100), 50, "no batch has been attempted");
+        let mut pacer = RateLimiter::default();
+        pacer.back_off();
+        assert_eq!(pacer.batch_size(100), 50, "no batch has been attempted");
         let mut sizes = vec![];
         for succeeds in [false, false, true, true, true] {
-            let size = pacer.size(100);
+            let size = pacer.batch_size(100);
             sizes.push(size);
             pacer.begin(size);
-            if succeeds { pacer.record(size, 0) } else { pacer.send_fewer() }
+            if succeeds { pacer.record(size, 0) } else { pacer.back_off() }
         }
         assert_eq!(sizes, [50, 25, 12, 24, 48]);
     }
 
     #[test]
     fn rate_change_applies_immediately() {
-        let mut pacer = Pacer::default();
+        let mut pacer = RateLimiter::default();
         pacer.record(50, 1_000);
-        assert_eq!(pacer.next_at(100), 1_500);
-        assert_eq!(pacer.next_at(10), 1_500, "a batch sent at the old rate does not cause a five-second wait");
-        assert_eq!(pacer.next_at(1_000_000), 1_000);
+        assert_eq!(pacer.next_batch_at(100), 1_500);
+        assert_eq!(pacer.next_batch_at(10), 1_500, "a batch sent at the old rate does not cause a five-second wait");
+        assert_eq!(pacer.next_batch_at(1_000_000), 1_000);
     }
 }

@@ -3,11 +3,11 @@
 use super::batch::{self, Slice};
 use super::unsendable::{Unsendable, Why};
 use super::{PIPELINE_RATE, rate, routing};
-use crate::engine::accounting::targets;
+use crate::engine::accounting::target_offsets;
 use crate::engine::canary::Action;
 use crate::engine::ownership::claim::OwnError;
 use crate::engine::settle::sampler::{self, WatchError};
-use crate::engine::steps::{ActiveSteps, Recorded};
+use crate::engine::steps::{ActiveSteps, RecordedState};
 use crate::engine::{Requests, Run, RunError};
 use crate::kafka::TopicPartition;
 use crate::kafka::admin::TopicLookup;
@@ -23,7 +23,7 @@ use std::sync::{Arc, OnceLock};
 impl Run {
     /// Commits `batch` and its ledger entry in one transaction. `remaining` counts the step's messages after this batch, and
     /// `intent` is the next intent for them, if one was built.
-    pub(super) async fn send_slice(
+    pub(super) async fn send_batch(
         &mut self,
         batch: Slice,
         remaining: u64,
@@ -32,12 +32,12 @@ impl Run {
     ) -> Result<(), RunError> {
         let handled = batch.len();
         self.account.in_doubt = batch.offsets();
-        self.tell(&Action::Send { at_most: batch.letters.len() as u64 });
+        self.publish_action(&Action::Send { at_most: batch.letters.len() as u64 });
         let (Some(steps), Some(owner)) = (self.phase.steps_mut(), self.owner.take()) else { return Ok(()) };
         let started = steps.clock.now();
-        let number = steps.slices;
+        let number = steps.next_batch;
         let skipped = batch.skipped();
-        steps.pacer.begin(handled as u64);
+        steps.rate_limiter.begin(handled as u64);
         let Slice { letters, records, .. } = batch;
         let uid = self.job.start.uid.clone();
         let step = steps.canary.step().map_or(0, |step| step.number);
@@ -57,11 +57,12 @@ impl Run {
             }
             entries
         };
-        let _busy = self.progress.busy(format!("sending {}", counted(letters.len() as u64, "message")));
+        let _operation = self.progress.begin_operation(format!("sending {}", counted(letters.len() as u64, "message")));
         let routing = routing(&self.job, &self.limits);
-        let next_size = rate::off_full_fetches(steps.pacer.size(requests.per_second).min(remaining)) as usize;
+        let next_size =
+            rate::avoid_full_fetch_size(steps.rate_limiter.batch_size(requests.per_second).min(remaining)) as usize;
         let prepare = async {
-            if requests.per_second >= PIPELINE_RATE && steps.careful == 0 && next_size > 0 {
+            if requests.per_second >= PIPELINE_RATE && steps.send_singly == 0 && next_size > 0 {
                 steps.builder.prepare(routing, handled, next_size).await?;
             }
             Ok(())
@@ -69,7 +70,7 @@ impl Run {
         let (sent, prepared): (_, Result<(), RunError>) = tokio::join!(owner.send(records, entries), prepare);
         let (owner, acknowledged) = match sent {
             Ok(sent) => sent,
-            Err(error) => return Err(self.take_refusal(error, &letters)),
+            Err(error) => return Err(self.handle_send_error(error, &letters)),
         };
         self.owner = Some(owner);
         self.account.in_doubt.clear();
@@ -78,11 +79,11 @@ impl Run {
         steps.builder.done(handled, &unsent);
         self.note_sent(moves, &skipped, handled as u64 - by_partition::count(&unsent), started);
         match self.phase.steps_mut() {
-            Some(steps) if !unsent.is_empty() => steps.note_cut(acknowledged.len() as u64),
+            Some(steps) if !unsent.is_empty() => steps.note_truncated(acknowledged.len() as u64),
             Some(steps) => steps.intended = intended.unwrap_or(steps.intended),
             None => {}
         }
-        self.check_commit(moves).await?;
+        self.verify_commit(moves).await?;
         prepared
     }
 
@@ -95,11 +96,11 @@ impl Run {
         let Some(steps) = self.phase.steps_mut() else { return };
         let sent = moves.iter().map(|moved| moved.letters.len()).sum();
         steps.intended -= handled.min(steps.intended);
-        steps.careful -= handled.min(steps.careful);
-        steps.slices += 1;
-        steps.pacer.record(sent, started);
-        for (partition, offsets) in targets(moves) {
-            steps.note_end(&partition, offsets.last());
+        steps.send_singly -= handled.min(steps.send_singly);
+        steps.next_batch += 1;
+        steps.rate_limiter.record(sent, started);
+        for (partition, offsets) in target_offsets(moves) {
+            steps.advance_end_offset(&partition, offsets.last());
             steps.watched.add(partition, offsets);
         }
         steps.canary.record_slice(sent, handled - sent.min(handled), steps.clock.now());
@@ -107,7 +108,7 @@ impl Run {
 
     /// Handles a failed send. A broker's rejection of a record is permanent, but may not identify the record. In that case the
     /// messages are retried one per batch if unsendable messages may be skipped; otherwise sending stops.
-    fn take_refusal(&mut self, error: OwnError, letters: &[Arc<Letter>]) -> RunError {
+    fn handle_send_error(&mut self, error: OwnError, letters: &[Arc<Letter>]) -> RunError {
         let OwnError::Send(send_error @ SendError::Refuse { index, target, refusal }) = &error else {
             return error.into();
         };
@@ -117,52 +118,52 @@ impl Run {
         let Some(letter) = letters.get(*index) else { return error.into() };
         let target = target.clone();
         let reason = refusal.to_string();
-        let Some(steps) = self.phase.steps_mut() else { return RunError::LeaveOut };
+        let Some(steps) = self.phase.steps_mut() else { return RunError::RecordRejected };
         match (letters.len(), self.job.skip) {
             (1, true) => steps.builder.refuse(letter, Why::BeRefused { target, reason }),
             (1, false) => steps.suspects = suspects(letters, Why::BeRefused { target, reason }),
-            (size, true) => steps.careful = size as u64,
+            (size, true) => steps.send_singly = size as u64,
             (size, false) => steps.suspects = suspects(letters, Why::BeRefusedAmong { target, of: size, reason }),
         }
-        RunError::LeaveOut
+        RunError::RecordRejected
     }
 
     /// A commit succeeds even if a topic was recreated during the transaction. This verifies that the topic IDs are unchanged
     /// and that each target's end offset is past the acknowledged offsets.
-    async fn check_commit(&mut self, moves: &[Move]) -> Result<(), RunError> {
+    async fn verify_commit(&mut self, moves: &[Move]) -> Result<(), RunError> {
         let admin = &self.job.place.admin;
         let ledger = &self.job.place.ledger;
-        let partitions = targets(moves).map(|(partition, _)| partition).collect();
+        let partitions = target_offsets(moves).map(|(partition, _)| partition).collect();
         let ledger_names = BTreeSet::from([ledger.topic.clone()]);
-        let topics = self.job.topics();
+        let topics = self.job.topic_ids();
         let lookup = async { admin.topics(&ledger_names).await.map_err(WatchError::from) };
         let ((), ledger_lookup) = tokio::try_join!(sampler::check_topics(admin, &topics), lookup)?;
         // The lookups above refresh the partition leaders and must come first: an isolated former leader reports a stale end.
-        let ends = sampler::ends(admin, &partitions).await?;
+        let ends = sampler::end_offsets(admin, &partitions).await?;
         for moved in moves {
             let end = ends.get(&moved.target).copied().unwrap_or(0);
             if moved.target_offsets.last().is_some_and(|last| last >= end) {
-                return Err(RunError::LoseRecords { topic: moved.target.topic.clone() });
+                return Err(RunError::RecordsLost { topic: moved.target.topic.clone() });
             }
         }
         match ledger_lookup.get(&ledger.topic) {
             Some(TopicLookup::Found(topic)) if topic.id == ledger.id => Ok(()),
-            Some(TopicLookup::NotAuthorized) => Err(WatchError::SeeTopic { topic: ledger.topic.clone() }.into()),
-            _ => Err(RunError::LoseLedger { topic: ledger.topic.clone() }),
+            Some(TopicLookup::NotAuthorized) => Err(WatchError::DescribeDenied { topic: ledger.topic.clone() }.into()),
+            _ => Err(RunError::LedgerLost { topic: ledger.topic.clone() }),
         }
     }
 }
 
 impl ActiveSteps {
     /// Notes that a batch was truncated to `sent` messages, in which case the intent built for the next batch was not recorded.
-    fn note_cut(&mut self, sent: u64) {
-        self.pacer.fit(sent);
-        self.told = Recorded::default();
+    fn note_truncated(&mut self, sent: u64) {
+        self.rate_limiter.limit_to(sent);
+        self.recorded = RecordedState::default();
     }
 
     /// Advances a target's known end offset past the last acknowledged record.
-    fn note_end(&mut self, partition: &TopicPartition, last: Option<i64>) {
-        if let (Some(end), Some(last)) = (self.ends.get_mut(partition), last) {
+    fn advance_end_offset(&mut self, partition: &TopicPartition, last: Option<i64>) {
+        if let (Some(end), Some(last)) = (self.target_ends.get_mut(partition), last) {
             *end = (*end).max(last + 1);
         }
     }

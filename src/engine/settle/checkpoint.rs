@@ -7,21 +7,21 @@ use crate::ledger::{ReplayHistory, Settled, Start, TailStart};
 use crate::runtime::Millis;
 
 /// The batches that an earlier owner recorded as settled.
-pub fn settled_before(history: &ReplayHistory) -> Option<&Settled> {
+pub fn recorded_settlement(history: &ReplayHistory) -> Option<&Settled> {
     history.intent.as_ref().and_then(|intent| intent.settled.as_ref())
 }
 
 /// Restores the return watcher at the earliest offsets where a message of the replay may have returned.
-pub fn tails_of(job: &Job, history: &ReplayHistory) -> Tails {
-    let starts = history.start.as_ref().map(|start| tail_starts(job, start)).unwrap_or_default();
+pub fn restore_return_watcher(job: &Job, history: &ReplayHistory) -> Tails {
+    let starts = history.start.as_ref().map(|start| watch_starts(job, start)).unwrap_or_default();
     let group = job.settler.as_ref().map_or(&job.group, |settler| &settler.group);
-    let mut returns = Tails::from(group, starts);
-    returns.go_on_at(settled_before(history).map(|settled| settled.tails.as_slice()).unwrap_or_default());
+    let mut returns = Tails::from_starts(group, starts);
+    returns.seek(recorded_settlement(history).map(|settled| settled.tails.as_slice()).unwrap_or_default());
     returns
 }
 
 /// The offsets from which to watch for returns. Older ledger entries have only `dead_letter_ends`, for a single topic.
-fn tail_starts(job: &Job, start: &Start) -> Vec<TailStart> {
+fn watch_starts(job: &Job, start: &Start) -> Vec<TailStart> {
     if start.tails.is_empty() && !start.dead_letter_ends.is_empty() {
         let topic = job.dead_letter_topic.clone();
         let id = job.place.dead_letter_topic;
@@ -31,15 +31,15 @@ fn tail_starts(job: &Job, start: &Start) -> Vec<TailStart> {
 }
 
 /// Explains why failed messages may have been lost while no owner was watching.
-pub fn find_dropped(job: &Job, returns: &Tails, sample: &Sample, since: Millis) -> Option<Cause> {
-    if let Some(why) = job.find_corrected(since) {
+pub fn find_unobserved_loss(job: &Job, returns: &Tails, sample: &Sample, since: Millis) -> Option<Cause> {
+    if let Some(why) = job.correction_since(since) {
         return Some(Cause::Dropped { why });
     }
     let topic = &sample.group.dead_letter_topic;
     let watched = returns.starts();
     // If the brokers create the topic with its first dead letter, no topic is being watched yet.
     let is_expected = watched.iter().any(|start| &start.topic == topic) || (watched.is_empty() && !topic.is_empty());
-    if is_expected || !job.counts_on_dead_letters() {
+    if is_expected || !job.relies_on_dead_letters() {
         return None;
     }
     if topic.is_empty() {

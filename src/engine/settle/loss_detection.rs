@@ -17,7 +17,7 @@ const BROKER_RETRY_WINDOW: Duration = Duration::from_secs(20);
 const CACHE_TTL: Duration = Duration::from_secs(2);
 const REPORTED_BY_DLQ: &str = "the ShareGroupDLQ reports that dead letters are being lost";
 
-pub struct DropCheck {
+pub struct LossDetector {
     /// The result of the last check.
     loss: Option<Loss>,
     /// The start time of the last check that found no loss.
@@ -32,8 +32,8 @@ struct CachedBrokers {
     sample: Sample,
 }
 
-impl DropCheck {
-    pub fn begin() -> Self {
+impl LossDetector {
+    pub fn new() -> Self {
         Self { loss: None, last_healthy: Instant::now(), cached: None }
     }
 
@@ -42,10 +42,10 @@ impl DropCheck {
     }
 
     /// Returns a cause if a failed message may have been lost. Call this after taking a sample and before settling anything by it.
-    pub async fn look(&mut self, job: &Job, dlq: DlqState, sample: &Sample) -> Result<Option<Cause>, WatchError> {
+    pub async fn check(&mut self, job: &Job, dlq: DlqState, sample: &Sample) -> Result<Option<Cause>, WatchError> {
         let started = Instant::now();
         let Some(settler) = &job.settler else { return Ok(None) };
-        if !job.counts_on_dead_letters() {
+        if !job.relies_on_dead_letters() {
             return Ok(None);
         }
         self.loss = self.find_loss(job, &settler.group, sample).boxed().await?;

@@ -35,7 +35,7 @@ pub struct Sample {
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct GroupSample {
     /// Whether this is a consumer group. If so, `start` is its committed offset and there is no lag.
-    pub commits: bool,
+    pub is_consumer_group: bool,
     /// Whether the group has no members. False if that is unknown.
     pub empty: bool,
     pub epoch: i32,
@@ -50,7 +50,7 @@ pub struct PartitionSample {
     pub log_start: i64,
     pub high_watermark: i64,
     /// The last stable offset, which is below the high watermark while a transaction is open.
-    pub stable: i64,
+    pub last_stable: i64,
     pub start: Option<i64>,
     pub lag: Option<i64>,
 }
@@ -63,7 +63,7 @@ pub struct Standing {
     /// The messages deleted from the target before they were known to have settled.
     pub expired: u64,
     /// The group has certainly processed none of the messages, either in order or out of order.
-    pub surely_none: bool,
+    pub none_processed: bool,
     /// The start offset passed some messages while the group had no members, so its offsets may have been altered.
     pub group_was_empty: bool,
     /// Why the pending messages have not settled.
@@ -76,72 +76,72 @@ pub type Offsets = BTreeMap<TopicPartition, OffsetSet>;
 /// Messages that are watched until each has settled or expired. A settled message stays settled, even if the target's
 /// retention deletes it later.
 #[derive(Clone, Debug, Default)]
-pub struct Watched {
+pub struct WatchedMessages {
     /// The state of each partition before the first send to it.
-    base: Sample,
-    open: Offsets,
+    baseline: Sample,
+    unsettled: Offsets,
     settled: u64,
     expired: Offsets,
     /// An event that invalidated the offsets while messages were unsettled. It is permanent, because a failure may have been lost.
-    disturbed: Option<Cause>,
+    invalidation: Option<Cause>,
     group_was_empty: bool,
 }
 
-impl Watched {
+impl WatchedMessages {
     /// Watches `open`, with `base` as the baseline.
-    pub fn of(open: Offsets, base: Sample) -> Self {
-        Self { base, open, ..Self::default() }
+    pub fn new(open: Offsets, base: Sample) -> Self {
+        Self { baseline: base, unsettled: open, ..Self::default() }
     }
 
     /// Sets the baseline for the messages about to be sent. While earlier messages are unsettled, their baseline is kept.
-    pub fn begin(&mut self, before: Sample) {
+    pub fn set_baseline(&mut self, before: Sample) {
         if self.is_empty() {
-            self.base.group = before.group;
-            self.base.partitions.extend(before.partitions);
+            self.baseline.group = before.group;
+            self.baseline.partitions.extend(before.partitions);
         } else {
             for (partition, sampled) in before.partitions {
-                self.base.partitions.entry(partition).or_insert(sampled);
+                self.baseline.partitions.entry(partition).or_insert(sampled);
             }
         }
     }
 
-    pub fn knows(&self, partition: &TopicPartition) -> bool {
-        self.base.partitions.contains_key(partition)
+    pub fn has_baseline(&self, partition: &TopicPartition) -> bool {
+        self.baseline.partitions.contains_key(partition)
     }
 
     pub fn add(&mut self, partition: TopicPartition, offsets: &OffsetSet) {
-        self.open.entry(partition).or_default().union_with(offsets);
+        self.unsettled.entry(partition).or_default().union_with(offsets);
     }
 
     /// Stops watching a message that returned.
     pub fn forget(&mut self, at: &Coordinates) {
-        if let Some(open) = self.open.get_mut(&at.topic_partition()) {
+        if let Some(open) = self.unsettled.get_mut(&at.topic_partition()) {
             open.remove(at.offset);
         }
     }
 
-    pub fn absorb(&mut self, other: Watched) {
-        self.begin(other.base);
-        for (partition, offsets) in &other.open {
+    pub fn merge(&mut self, other: WatchedMessages) {
+        self.set_baseline(other.baseline);
+        for (partition, offsets) in &other.unsettled {
             self.add(partition.clone(), offsets);
         }
         self.settled += other.settled;
         for (partition, offsets) in other.expired {
             self.expired.entry(partition).or_default().union_with(&offsets);
         }
-        self.disturbed = self.disturbed.take().or(other.disturbed);
+        self.invalidation = self.invalidation.take().or(other.invalidation);
         self.group_was_empty |= other.group_was_empty;
     }
 
     /// Notes that failures may have been lost, so the messages that are unsettled now can never be confirmed as settled.
-    pub fn disturb(&mut self, cause: Cause) {
+    pub fn invalidate(&mut self, cause: Cause) {
         if !self.is_empty() {
-            self.disturbed.get_or_insert(cause);
+            self.invalidation.get_or_insert(cause);
         }
     }
 
-    pub fn disturbance(&self) -> Option<&Cause> {
-        self.disturbed.as_ref()
+    pub fn invalidation(&self) -> Option<&Cause> {
+        self.invalidation.as_ref()
     }
 
     /// Counts messages that an earlier owner recorded as settled.
@@ -150,22 +150,22 @@ impl Watched {
     }
 
     /// The counts as of the last call to `judge`.
-    pub fn standing(&self) -> Standing {
+    pub fn settlement(&self) -> Standing {
         Standing {
             settled: self.settled,
             expired: count(&self.expired),
-            pending: self.open.values().map(OffsetSet::len).sum(),
+            pending: self.unsettled.values().map(OffsetSet::len).sum(),
             group_was_empty: self.group_was_empty,
             ..Standing::default()
         }
     }
 
     pub fn is_empty(&self) -> bool {
-        self.open.values().all(OffsetSet::is_empty)
+        self.unsettled.values().all(OffsetSet::is_empty)
     }
 
-    pub fn open(&self) -> &Offsets {
-        &self.open
+    pub fn unsettled(&self) -> &Offsets {
+        &self.unsettled
     }
 
     pub fn expired(&self) -> &Offsets {
@@ -173,21 +173,21 @@ impl Watched {
     }
 
     pub fn partitions(&self) -> impl Iterator<Item = &TopicPartition> {
-        self.open.keys()
+        self.unsettled.keys()
     }
 
     /// Judges the unsettled messages against the two most recent samples.
     pub fn judge(&mut self, before: &Sample, now: &Sample) -> Standing {
         let nothing_resolved = self.settled == 0 && count(&self.expired) == 0;
-        let mut standing = Standing { surely_none: nothing_resolved, ..Standing::default() };
-        if let Some(what) = self.base.group.find_change(&before.group, &now.group) {
-            self.disturb(Cause::Changed { what });
+        let mut settlement = Standing { none_processed: nothing_resolved, ..Standing::default() };
+        if let Some(what) = self.baseline.group.find_change(&before.group, &now.group) {
+            self.invalidate(Cause::Changed { what });
         } else if self.start_was_deleted(before, now) {
-            self.disturb(Cause::Changed { what: START_OFFSET_DELETED });
+            self.invalidate(Cause::Changed { what: START_OFFSET_DELETED });
         }
-        let invalidation = self.disturbed.clone();
-        for (partition, open) in self.open.iter_mut().filter(|(_, open)| !open.is_empty()) {
-            let samples = [&self.base, before, now].map(|sample| sample.partitions.get(partition));
+        let invalidation = self.invalidation.clone();
+        for (partition, open) in self.unsettled.iter_mut().filter(|(_, open)| !open.is_empty()) {
+            let samples = [&self.baseline, before, now].map(|sample| sample.partitions.get(partition));
             let had_members = !before.group.empty && !now.group.empty;
             self.group_was_empty |= !had_members && start_passes(samples[1].or(samples[0]), samples[2], open);
             let judgment = match (&invalidation, samples) {
@@ -201,14 +201,14 @@ impl Watched {
             self.expired.entry(partition.clone()).or_default().union_with(&judgment.expired);
             open.subtract(&judgment.settled);
             open.subtract(&judgment.expired);
-            standing.pending += open.len();
-            standing.surely_none &= judgment.surely_none;
-            if (standing.cause == Cause::Waiting || judgment.cause.is_doubt()) && !open.is_empty() {
-                standing.cause = judgment.cause;
+            settlement.pending += open.len();
+            settlement.none_processed &= judgment.none_processed;
+            if (settlement.cause == Cause::Waiting || judgment.cause.invalidates_offsets()) && !open.is_empty() {
+                settlement.cause = judgment.cause;
             }
         }
         let group_was_empty = self.group_was_empty;
-        Standing { settled: self.settled, expired: count(&self.expired), group_was_empty, ..standing }
+        Standing { settled: self.settled, expired: count(&self.expired), group_was_empty, ..settlement }
     }
 
     /// Whether the group's offsets were deleted, which is possible only while the group has no members.
@@ -219,10 +219,10 @@ impl Watched {
         }
         let has_start =
             |sample: &Sample, partition| sample.partitions.get(partition).map(|sampled| sampled.start.is_some());
-        let mut open = self.open.iter().filter(|(_, open)| !open.is_empty());
+        let mut open = self.unsettled.iter().filter(|(_, open)| !open.is_empty());
         open.any(|(partition, _)| {
             has_start(now, partition) == Some(false)
-                && [&self.base, before].iter().any(|earlier| has_start(earlier, partition) == Some(true))
+                && [&self.baseline, before].iter().any(|earlier| has_start(earlier, partition) == Some(true))
         })
     }
 }
@@ -237,13 +237,13 @@ fn start_passes(before: Option<&PartitionSample>, now: Option<&PartitionSample>,
 struct Judgment {
     settled: OffsetSet,
     expired: OffsetSet,
-    surely_none: bool,
+    none_processed: bool,
     cause: Cause,
 }
 
 impl Judgment {
     fn undecided(cause: Cause) -> Self {
-        Self { settled: OffsetSet::default(), expired: OffsetSet::default(), surely_none: false, cause }
+        Self { settled: OffsetSet::default(), expired: OffsetSet::default(), none_processed: false, cause }
     }
 }
 
@@ -266,7 +266,7 @@ impl GroupSample {
 
     /// Whether an open transaction blocks the group. A consumer group's isolation level is unknown, so it is assumed to.
     fn awaits_transactions(&self) -> bool {
-        self.commits || self.isolation == "read_committed"
+        self.is_consumer_group || self.isolation == "read_committed"
     }
 }
 
@@ -283,7 +283,7 @@ fn judge_partition(
     let (Some(start_before), Some(start)) = (before.start, now.start) else {
         return match (base.start, now.start) {
             (Some(_), None) => Judgment::undecided(Cause::Changed { what: START_OFFSET_DELETED }),
-            (_, start) => Judgment { surely_none: start.is_none(), ..Judgment::undecided(cause) },
+            (_, start) => Judgment { none_processed: start.is_none(), ..Judgment::undecided(cause) },
         };
     };
     if start < start_before || base.start.is_some_and(|first| start < first) {
@@ -299,8 +299,9 @@ fn judge_partition(
     let mut expired = open.within(0, now.log_start);
     expired.subtract(&settled);
     let is_blocked = group.isolation == "read_committed" && matches!(cause, Cause::OpenTransaction { .. });
-    let surely_none = settled.is_empty() && !is_blocked && nothing_processed(base, now, start, open, group.commits);
-    Judgment { settled, expired, surely_none, cause }
+    let surely_none =
+        settled.is_empty() && !is_blocked && nothing_processed(base, now, start, open, group.is_consumer_group);
+    Judgment { settled, expired, none_processed: surely_none, cause }
 }
 
 /// Returns the start offset if it is past the end of the log, or was before the messages were sent. The end comes from the
@@ -338,7 +339,7 @@ fn pending_cause(partition: &TopicPartition, now: &PartitionSample, open: &Offse
     let (Some(start), Some(first)) = (now.start, open.first()) else { return Cause::Waiting };
     if now.log_start > start {
         Cause::LagUnreliable { partition }
-    } else if now.stable < now.high_watermark && group.awaits_transactions() {
+    } else if now.last_stable < now.high_watermark && group.awaits_transactions() {
         Cause::OpenTransaction { partition }
     } else if start < first {
         Cause::BlockedAt { partition, offset: start }

@@ -16,7 +16,7 @@ use tokio::time::Instant;
 const SLOW_POLL: Duration = Duration::from_secs(5);
 
 /// The parts of the run that a poll needs.
-pub(in crate::engine) struct StepContext<'a> {
+pub(in crate::engine) struct PollContext<'a> {
     pub job: &'a Job,
     pub account: &'a mut Account,
     pub index: &'a SentIndex,
@@ -25,62 +25,62 @@ pub(in crate::engine) struct StepContext<'a> {
 
 impl ActiveSteps {
     /// Polls Kafka, unless the step is still sending and the previous observation is recent enough to reuse.
-    pub async fn see(&mut self, context: StepContext<'_>) -> Result<Observation, RunError> {
+    pub async fn observe(&mut self, context: PollContext<'_>) -> Result<Observation, RunError> {
         if matches!(self.canary.phase(), Phase::Sending)
-            && let Some((cached, polled_at)) = &self.seen
-            && polled_at.elapsed() < self.pause()
+            && let Some((cached, polled_at)) = &self.last_observation
+            && polled_at.elapsed() < self.poll_interval()
         {
             return Ok(Observation { dlq_ready: self.is_dlq_ready(context.requests), blind: false, ..cached.clone() });
         }
-        self.look(context).await
+        self.poll(context).await
     }
 
     /// Reads the group's offsets first and the dead-letter topics second. A failed record leaves the lag only after its dead
     /// letter is written, so in this order a failure is never mistaken for a settled message.
-    pub async fn look(&mut self, context: StepContext<'_>) -> Result<Observation, RunError> {
-        let StepContext { job, account, index, requests } = context;
+    pub async fn poll(&mut self, context: PollContext<'_>) -> Result<Observation, RunError> {
+        let PollContext { job, account, index, requests } = context;
         let started = Instant::now();
         let partitions: BTreeSet<_> = self.watched.partitions().chain(self.earlier.partitions()).cloned().collect();
-        if let Some(cause) = self.dropping.look(job, requests.dlq, &self.before).await? {
-            self.watched.disturb(cause.clone());
-            self.earlier.disturb(cause);
+        if let Some(cause) = self.loss_detector.check(job, requests.dlq, &self.last_sample).await? {
+            self.watched.invalidate(cause.clone());
+            self.earlier.invalidate(cause);
         }
-        sampler::check_topics(&job.place.admin, &job.topics()).await?;
+        sampler::check_topics(&job.place.admin, &job.topic_ids()).await?;
         if job.settler.is_some() && !partitions.is_empty() {
             let sample = sample(job, &partitions).await?;
             check_sample(job, &sample)?;
-            self.tails.follow(&job.place.admin, &sample.group.dead_letter_topic).await?;
-            let returned = self.tails.read(&job.place.admin, &job.place.settings, index, job.queue()).await?;
+            self.returns.follow(&job.place.admin, &sample.group.dead_letter_topic).await?;
+            let returned = self.returns.read(&job.place.admin, &job.place.settings, index, job.queue()).await?;
             // The group's offsets pass returned messages too, but those must not count as settled.
             for source in returned.iter().map(|message| &message.now.source) {
                 self.watched.forget(source);
                 self.earlier.forget(source);
             }
             account.add_returned(returned);
-            self.standing = self.watched.judge(&self.before, &sample);
-            self.earlier_standing = self.earlier.judge(&self.before, &sample);
-            self.before = sample;
+            self.settlement = self.watched.judge(&self.last_sample, &sample);
+            self.earlier_settlement = self.earlier.judge(&self.last_sample, &sample);
+            self.last_sample = sample;
             self.note_settled(account);
         }
-        self.consumer_wait.note(self.lacks_consumer(), self.clock.now());
+        self.consumer_wait.update(self.lacks_consumer(), self.clock.now());
         let is_slow = started.elapsed() > SLOW_POLL;
         // Only the first slow poll extends the deadline; otherwise a slow cluster would never time out.
         let extends_deadline = !std::mem::replace(&mut self.was_slow, is_slow) && is_slow;
         let observation = Observation {
             returned: account.returned(),
-            standing: self.standing.clone(),
-            earlier: self.earlier_standing.clone(),
+            standing: self.settlement.clone(),
+            earlier: self.earlier_settlement.clone(),
             dlq_ready: self.is_dlq_ready(requests),
-            blind: std::mem::take(&mut self.blind) || extends_deadline || self.consumer_wait.is_waiting(),
+            blind: std::mem::take(&mut self.missed_polls) || extends_deadline || self.consumer_wait.is_waiting(),
         };
-        self.seen = Some((observation.clone(), Instant::now()));
+        self.last_observation = Some((observation.clone(), Instant::now()));
         Ok(observation)
     }
 
     /// While no message is unsettled, dead letters that retention deleted since the last poll cannot be missed returns.
-    pub async fn skip_what_is_gone(&mut self, job: &Job) -> Result<(), RunError> {
+    pub async fn skip_deleted_dead_letters(&mut self, job: &Job) -> Result<(), RunError> {
         if self.watched.is_empty() && self.earlier.is_empty() {
-            self.tails.go_on_at_what_is_left(&job.place.admin).await?;
+            self.returns.skip_deleted(&job.place.admin).await?;
         }
         Ok(())
     }
@@ -88,22 +88,22 @@ impl ActiveSteps {
     /// Whether the step is fully sent and only needs a consumer in order to settle.
     fn lacks_consumer(&self) -> bool {
         let is_sent = matches!(self.canary.phase(), Phase::Settling { .. });
-        is_sent && self.before.group.empty && !self.standing.cause.is_doubt()
+        is_sent && self.last_sample.group.empty && !self.settlement.cause.invalidates_offsets()
     }
 
     fn is_dlq_ready(&self, requests: Requests) -> bool {
-        requests.dlq == DlqState::Ready && self.dropping.loss().is_none()
+        requests.dlq == DlqState::Ready && self.loss_detector.loss().is_none()
     }
 
     /// Advances the settled checkpoint if every sent message has settled and none has returned or expired.
     fn note_settled(&mut self, account: &Account) {
         let is_settled = self.watched.is_empty() && self.earlier.is_empty();
-        if is_settled && self.slices > 0 && account.returned() == 0 && !self.has_expired() {
-            self.settled = Some(Settled { slices: self.slices, tails: self.tails.read_until() });
+        if is_settled && self.next_batch > 0 && account.returned() == 0 && !self.has_expired() {
+            self.settled = Some(Settled { slices: self.next_batch, tails: self.returns.positions() });
         }
     }
 
     fn has_expired(&self) -> bool {
-        self.standing.expired + self.earlier_standing.expired > 0
+        self.settlement.expired + self.earlier_settlement.expired > 0
     }
 }

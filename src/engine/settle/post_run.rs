@@ -2,9 +2,9 @@
 //!
 //! The watch only reads and has no producer, so the next replay of the same dead-letter topic can run alongside it.
 
-use super::checkpoint::{find_dropped, tails_of};
-use super::loss_detection::DropCheck;
-use super::offsets::{Cause, Offsets, Sample, Watched};
+use super::checkpoint::{find_unobserved_loss, restore_return_watcher};
+use super::loss_detection::LossDetector;
+use super::offsets::{Cause, Offsets, Sample, WatchedMessages};
 use super::returns::{SentIndex, Tails};
 use super::sampler::WatchError;
 use super::targets::{self, check_sample};
@@ -48,40 +48,40 @@ pub struct AfterEnd {
     job: Job,
     account: Account,
     index: SentIndex,
-    watched: Watched,
+    watched: WatchedMessages,
     /// The target offsets of uncertain messages, which never settle but can return.
     uncertain: Offsets,
-    tails: Tails,
-    dropping: DropCheck,
-    before: Sample,
-    from: Checkpoint,
+    returns: Tails,
+    loss_detector: LossDetector,
+    last_sample: Sample,
+    checkpoint: Checkpoint,
 }
 
 impl AfterEnd {
-    pub async fn begin(mut job: Job, history: &ReplayHistory, mut from: Checkpoint) -> Result<Self, WatchError> {
+    pub async fn begin(mut job: Job, history: &ReplayHistory, mut checkpoint: Checkpoint) -> Result<Self, WatchError> {
         let (account, index) = std::mem::take(&mut job.known);
         // Only sending needs this index, and a watch may last for days.
         job.index = Replayed::default();
-        let outstanding = &mut from.outstanding;
-        if !from.is_whole {
+        let outstanding = &mut checkpoint.outstanding;
+        if !checkpoint.is_whole {
             outstanding.unsettled = account.sent.clone();
             outstanding.expired = PartitionSets::new();
-            from.ended = job.start.at;
+            checkpoint.ended = job.start.at;
             outstanding.doubt = outstanding.doubt.take().or_else(|| recorded_doubt(history));
         }
         let open = index.offsets_of(&outstanding.unsettled);
         let uncertain = index.offsets_of(&account.uncertain);
         let before = sample(&job, [&open, &uncertain]).await?;
-        if !from.is_whole && from.settled > 0 && is_partly_deleted(&open, &before) {
+        if !checkpoint.is_whole && checkpoint.settled > 0 && is_partly_deleted(&open, &before) {
             outstanding.doubt.get_or_insert_with(|| SETTLEMENT_UNKNOWN.into());
         }
-        let mut watched = Watched::of(open, before.clone());
+        let mut watched = WatchedMessages::new(open, before.clone());
         if let Some(doubt) = outstanding.doubt.take() {
-            watched.disturb(Cause::Recorded(doubt));
+            watched.invalidate(Cause::Recorded(doubt));
         }
-        let tails = tails_of(&job, history);
-        let dropping = DropCheck::begin();
-        Ok(Self { job, account, index, watched, uncertain, tails, dropping, before, from })
+        let returns = restore_return_watcher(&job, history);
+        let loss_detector = LossDetector::new();
+        Ok(Self { job, account, index, watched, uncertain, returns, loss_detector, last_sample: before, checkpoint })
     }
 
     /// Switches to the ShareGroupDLQ's current connection settings and credentials, provided they reach the same cluster.
@@ -95,17 +95,20 @@ impl AfterEnd {
     /// Reads the group's offsets first and the dead-letter topics second, because a failed record leaves the lag only after its
     /// dead letter is written.
     pub async fn look(&mut self, reason: Reason, dlq: DlqState) -> Result<Finding<'_>, WatchError> {
-        let dropped = self.dropping.look(&self.job, dlq, &self.before).await?;
-        if let Some(cause) = dropped.or_else(|| find_dropped(&self.job, &self.tails, &self.before, self.from.ended)) {
-            self.watched.disturb(cause);
+        let dropped = self.loss_detector.check(&self.job, dlq, &self.last_sample).await?;
+        if let Some(cause) =
+            dropped.or_else(|| find_unobserved_loss(&self.job, &self.returns, &self.last_sample, self.checkpoint.ended))
+        {
+            self.watched.invalidate(cause);
         }
-        let now = sample(&self.job, [self.watched.open(), &self.uncertain]).await?;
+        let now = sample(&self.job, [self.watched.unsettled(), &self.uncertain]).await?;
         self.read_returns(&now).await?;
         let outstanding = self.judge(&now);
         let can_settle = outstanding.doubt.is_none() && !self.watched.is_empty();
-        let can_return =
-            [self.watched.open(), &self.uncertain].iter().any(|offsets| has_pending(offsets, &self.before, &now));
-        self.before = now;
+        let can_return = [self.watched.unsettled(), &self.uncertain]
+            .iter()
+            .any(|offsets| has_pending(offsets, &self.last_sample, &now));
+        self.last_sample = now;
         Ok(Finding {
             account: &self.account,
             settled: self.settled(&outstanding),
@@ -117,22 +120,22 @@ impl AfterEnd {
 
     async fn read_returns(&mut self, now: &Sample) -> Result<(), WatchError> {
         let place = &self.job.place;
-        self.tails.follow(&place.admin, &now.group.dead_letter_topic).await?;
-        let returned = self.tails.read(&place.admin, &place.settings, &self.index, self.job.queue()).await?;
+        self.returns.follow(&place.admin, &now.group.dead_letter_topic).await?;
+        let returned = self.returns.read(&place.admin, &place.settings, &self.index, self.job.queue()).await?;
         returned.iter().for_each(|message| self.watched.forget(&message.now.source));
         self.account.add_returned(returned);
         Ok(())
     }
 
     fn judge(&mut self, now: &Sample) -> Outstanding {
-        let standing = self.watched.judge(&self.before, now);
+        let settlement = self.watched.judge(&self.last_sample, now);
         let mut expired = self.index.letters_at(self.watched.expired());
-        by_partition::add(&mut expired, &self.from.outstanding.expired);
+        by_partition::add(&mut expired, &self.checkpoint.outstanding.expired);
         Outstanding {
-            unsettled: self.index.letters_at(self.watched.open()),
+            unsettled: self.index.letters_at(self.watched.unsettled()),
             expired,
-            doubt: standing.cause.is_doubt().then(|| standing.cause.to_string()),
-            group_was_empty: standing.group_was_empty || self.from.outstanding.group_was_empty,
+            doubt: settlement.cause.invalidates_offsets().then(|| settlement.cause.to_string()),
+            group_was_empty: settlement.group_was_empty || self.checkpoint.outstanding.group_was_empty,
         }
     }
 
@@ -162,7 +165,7 @@ fn recorded_doubt(history: &ReplayHistory) -> Option<String> {
 
 /// Whether the group has yet to pass some of these offsets, regardless of whether passing them would prove settlement.
 fn has_pending(offsets: &Offsets, before: &Sample, now: &Sample) -> bool {
-    Watched::of(offsets.clone(), before.clone()).judge(before, now).pending > 0
+    WatchedMessages::new(offsets.clone(), before.clone()).judge(before, now).pending > 0
 }
 
 fn is_partly_deleted(offsets: &Offsets, now: &Sample) -> bool {

@@ -16,11 +16,11 @@ use std::collections::{BTreeMap, BTreeSet};
 /// Maps between target offsets and dead letters for everything that one replay has sent.
 #[derive(Debug, Default)]
 pub struct SentIndex {
-    moves: BTreeMap<TopicPartition, SentTo>,
+    moves: BTreeMap<TopicPartition, PartitionMoves>,
 }
 
 #[derive(Debug, Default)]
-struct SentTo {
+struct PartitionMoves {
     /// The union of all target offsets. Most dead letters are unrelated to the replay, and one lookup here rules them out.
     all: OffsetSet,
     moves: Vec<Move>,
@@ -100,7 +100,7 @@ pub struct Tails {
 impl Tails {
     /// Starts at the current end offsets. A topic that does not exist receives no dead letters and is skipped.
     pub async fn start(admin: &Admin, group: &str, topics: &BTreeSet<String>) -> Result<Self, WatchError> {
-        let mut cursors = Self::from(group, Vec::new());
+        let mut cursors = Self::from_starts(group, Vec::new());
         for topic in topics {
             cursors.cursors.extend(TopicCursor::at_end(admin, topic).await?);
         }
@@ -108,7 +108,7 @@ impl Tails {
     }
 
     /// Starts at the offsets where an earlier owner of the replay started.
-    pub fn from(group: &str, starts: Vec<TailStart>) -> Self {
+    pub fn from_starts(group: &str, starts: Vec<TailStart>) -> Self {
         let cursor = |start: TailStart| TopicCursor { positions: start.ends.clone(), start };
         Self { group: group.into(), cursors: starts.into_iter().map(cursor).collect() }
     }
@@ -127,7 +127,7 @@ impl Tails {
     }
 
     /// Skips what an earlier owner has already read.
-    pub fn go_on_at(&mut self, read: &[TailStart]) {
+    pub fn seek(&mut self, read: &[TailStart]) {
         for cursor in &mut self.cursors {
             let same = |read: &&TailStart| (&read.topic, read.id) == (&cursor.start.topic, cursor.start.id);
             if let Some(read) = read.iter().find(same) {
@@ -137,7 +137,7 @@ impl Tails {
     }
 
     /// Skips dead letters that retention has deleted. This is safe only while no sent message could have returned.
-    pub async fn go_on_at_what_is_left(&mut self, admin: &Admin) -> Result<(), WatchError> {
+    pub async fn skip_deleted(&mut self, admin: &Admin) -> Result<(), WatchError> {
         for cursor in &mut self.cursors {
             let topic = &cursor.start.topic;
             let partitions = cursor.positions.keys().map(|partition| TopicPartition::new(topic, *partition)).collect();
@@ -152,7 +152,7 @@ impl Tails {
     }
 
     /// The current read positions, for the ledger.
-    pub fn read_until(&self) -> Vec<TailStart> {
+    pub fn positions(&self) -> Vec<TailStart> {
         self.cursors.iter().map(|cursor| TailStart { ends: cursor.positions.clone(), ..cursor.start.clone() }).collect()
     }
 
@@ -272,7 +272,7 @@ impl TopicCursor {
 async fn describe_topic(admin: &Admin, topic: &str) -> Result<Option<Topic>, WatchError> {
     match admin.topics(&BTreeSet::from([topic.to_owned()])).await?.remove(topic) {
         Some(TopicLookup::Found(described)) => Ok(Some(described)),
-        Some(TopicLookup::NotAuthorized) => Err(WatchError::SeeTopic { topic: topic.into() }),
+        Some(TopicLookup::NotAuthorized) => Err(WatchError::DescribeDenied { topic: topic.into() }),
         _ => Ok(None),
     }
 }
@@ -285,7 +285,7 @@ async fn offsets(
     let response = admin.offsets(partitions, spec, Isolation::ReadUncommitted).await?;
     let read = |(partition, offset): (TopicPartition, Result<i64, _>)| match offset {
         Ok(offset) => Ok((partition.partition, offset)),
-        Err(refusal) => Err(WatchError::ReadOffsets { partition, refusal }),
+        Err(refusal) => Err(WatchError::OffsetsUnavailable { partition, refusal }),
     };
     response.into_iter().map(read).collect()
 }

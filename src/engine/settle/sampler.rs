@@ -11,15 +11,15 @@ use std::collections::{BTreeMap, BTreeSet};
 #[derive(Debug, thiserror::Error)]
 pub enum WatchError {
     #[error(transparent)]
-    AskKafka(#[from] AdminError),
+    Admin(#[from] AdminError),
     #[error("cannot read the offsets of {partition}: {refusal}")]
-    ReadOffsets { partition: TopicPartition, refusal: Refusal },
+    OffsetsUnavailable { partition: TopicPartition, refusal: Refusal },
     #[error("not authorized to describe topic {topic}: grant Describe on it")]
-    SeeTopic { topic: String },
+    DescribeDenied { topic: String },
     #[error("topic {topic} was deleted or recreated since the replay was previewed")]
     LoseTopic { topic: String },
     #[error("cannot read the dead-letter topic: {0}")]
-    ReadDeadLetters(#[from] ReadError),
+    DeadLettersUnreadable(#[from] ReadError),
     #[error(
         "dead letters of {partition} from offset {from} were deleted before they were read (the log now starts at {log_start}), so a returned message may have been missed"
     )]
@@ -55,7 +55,7 @@ impl Settler {
     async fn sample_group(&self, admin: &Admin) -> Result<GroupSample, AdminError> {
         if !self.is_share() {
             let empty = admin.group_size(&self.group, self.kind).await? == Some(0);
-            return Ok(GroupSample { commits: true, empty, ..GroupSample::default() });
+            return Ok(GroupSample { is_consumer_group: true, empty, ..GroupSample::default() });
         }
         let groups = BTreeSet::from([self.group.clone()]);
         let (cluster, described, configs) =
@@ -68,7 +68,7 @@ impl Settler {
         let configs = configs.into_values().next().transpose().map_err(refused)?.unwrap_or_default();
         let value = |name| configs.value(name).unwrap_or_default().to_string();
         Ok(GroupSample {
-            commits: false,
+            is_consumer_group: false,
             empty: described.as_ref().is_none_or(|group| group.members.is_empty()),
             epoch: described.as_ref().map_or(0, |group| group.epoch),
             isolation: value("share.isolation.level"),
@@ -112,7 +112,7 @@ pub async fn sample(
         let topic = match topics.get(&partition.topic) {
             Some(TopicLookup::Found(topic)) => topic,
             Some(TopicLookup::NotAuthorized) => {
-                return Err(WatchError::SeeTopic { topic: partition.topic.clone() });
+                return Err(WatchError::DescribeDenied { topic: partition.topic.clone() });
             }
             _ => return Err(WatchError::LoseTopic { topic: partition.topic.clone() }),
         };
@@ -121,7 +121,7 @@ pub async fn sample(
             topic_id: topic.id,
             log_start: offset(&starts, partition)?,
             high_watermark: offset(&ends, partition)?,
-            stable: offset(&stable, partition)?,
+            last_stable: offset(&stable, partition)?,
             start: share.and_then(|share| share.start),
             lag: share.and_then(|share| share.lag),
         };
@@ -135,7 +135,9 @@ type Offsets = BTreeMap<TopicPartition, Result<i64, Refusal>>;
 fn offset(offsets: &Offsets, partition: &TopicPartition) -> Result<i64, WatchError> {
     match offsets.get(partition) {
         Some(Ok(offset)) => Ok(*offset),
-        Some(Err(refusal)) => Err(WatchError::ReadOffsets { partition: partition.clone(), refusal: refusal.clone() }),
+        Some(Err(refusal)) => {
+            Err(WatchError::OffsetsUnavailable { partition: partition.clone(), refusal: refusal.clone() })
+        }
         None => Err(WatchError::LoseTopic { topic: partition.topic.clone() }),
     }
 }
@@ -146,7 +148,7 @@ pub async fn check_topics(admin: &Admin, expected: &BTreeMap<String, TopicId>) -
     for (topic, lookup) in lookups {
         match lookup {
             TopicLookup::Found(current) if expected.get(&topic) == Some(&current.id) => {}
-            TopicLookup::NotAuthorized => return Err(WatchError::SeeTopic { topic }),
+            TopicLookup::NotAuthorized => return Err(WatchError::DescribeDenied { topic }),
             _ => return Err(WatchError::LoseTopic { topic }),
         }
     }
@@ -154,7 +156,7 @@ pub async fn check_topics(admin: &Admin, expected: &BTreeMap<String, TopicId>) -
 }
 
 /// The current end offsets of the partitions.
-pub async fn ends(
+pub async fn end_offsets(
     admin: &Admin,
     partitions: &BTreeSet<TopicPartition>,
 ) -> Result<BTreeMap<TopicPartition, i64>, WatchError> {

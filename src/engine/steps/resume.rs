@@ -1,12 +1,12 @@
 //! Rebuilds the steps of a replay that another owner started, from the ledger and the group's offsets.
 
-use super::{ActiveSteps, STEPS};
+use super::{ActiveSteps, MAX_LISTED_STEPS};
 use crate::api::StepVerdict;
-use crate::engine::accounting::{Account, next_slice, targets};
+use crate::engine::accounting::{Account, next_slice, target_offsets};
 use crate::engine::canary::{Canary, Step};
 use crate::engine::clock::Clock;
-use crate::engine::settle::checkpoint::{find_dropped, settled_before, tails_of};
-use crate::engine::settle::offsets::{Cause, Sample, Watched};
+use crate::engine::settle::checkpoint::{find_unobserved_loss, recorded_settlement, restore_return_watcher};
+use crate::engine::settle::offsets::{Cause, Sample, WatchedMessages};
 use crate::engine::settle::targets::sample;
 use crate::engine::{Job, RunError};
 use crate::kafka::offset_set::by_partition::count;
@@ -15,93 +15,93 @@ use std::collections::BTreeMap;
 
 impl ActiveSteps {
     pub async fn resume(job: &Job, account: &Account, history: &ReplayHistory) -> Result<Self, RunError> {
-        let returns = tails_of(job, history);
+        let returns = restore_return_watcher(job, history);
         let clock = Clock::start();
         let current = sample(job, &history.sent_moves().map(|(moved, ..)| moved.target.clone()).collect()).await?;
-        let (mut watched, mut earlier) = sent_before(history, &current);
+        let (mut watched, mut earlier) = restore_watched(history, &current);
         let skipped = count(&job.start.skipped);
         let selected = count(&account.selected) - skipped;
         let prior = account.already(history, skipped);
         let mut canary = Canary::resume(job.policy, selected, job.settler.is_some(), prior, clock.now());
-        recall_disturbance(history, &mut watched, &mut earlier);
+        restore_invalidation(history, &mut watched, &mut earlier);
         // This must follow the sample, so that any correction made before the sample has been registered.
-        if let Some(cause) = find_dropped(job, &returns, &current, job.start.at) {
-            watched.disturb(cause.clone());
-            earlier.disturb(cause);
+        if let Some(cause) = find_unobserved_loss(job, &returns, &current, job.start.at) {
+            watched.invalidate(cause.clone());
+            earlier.invalidate(cause);
         }
         let steps = earlier_steps(history, &current);
         if let Some(last) = steps.last() {
-            canary.recall(last);
+            canary.restore_last_step(last);
         }
-        let mut active = Self::with(job, canary, current, returns, account.remaining())?;
-        active.slices = next_slice(history);
-        active.settled = settled_before(history).cloned();
-        active.standing = watched.standing();
-        active.earlier_standing = earlier.standing();
+        let mut active = Self::new(job, canary, current, returns, account.remaining())?;
+        active.next_batch = next_slice(history);
+        active.settled = recorded_settlement(history).cloned();
+        active.settlement = watched.settlement();
+        active.earlier_settlement = earlier.settlement();
         active.watched = watched;
         active.earlier = earlier;
-        active.steps = steps;
+        active.finished_steps = steps;
         active.clock = clock;
         Ok(active)
     }
 }
 
 /// An invalidation that an earlier owner recorded still applies to the messages that were unsettled then.
-fn recall_disturbance(history: &ReplayHistory, last: &mut Watched, earlier: &mut Watched) {
+fn restore_invalidation(history: &ReplayHistory, last: &mut WatchedMessages, earlier: &mut WatchedMessages) {
     let Some(intent) = &history.intent else { return };
     let Some(Disturbed { step, cause }) = &intent.disturbed else { return };
-    earlier.disturb(Cause::Recorded(cause.clone()));
+    earlier.invalidate(Cause::Recorded(cause.clone()));
     if *step == intent.step {
-        last.disturb(Cause::Recorded(cause.clone()));
+        last.invalidate(Cause::Recorded(cause.clone()));
     }
 }
 
 /// The messages that the ledger lists as sent: those of the last step, and those of earlier steps.
-fn sent_before(history: &ReplayHistory, current: &Sample) -> (Watched, Watched) {
+fn restore_watched(history: &ReplayHistory, current: &Sample) -> (WatchedMessages, WatchedMessages) {
     let last = history.intent.as_ref().map(|intent| intent.step);
     let mut base = current.clone();
     // The group may have processed some messages already, so this lag cannot serve as proof that it processed none.
     base.partitions.values_mut().for_each(|partition| partition.lag = None);
-    let mut last_step = Watched::default();
-    let mut earlier = Watched::default();
-    earlier.begin(base.clone());
-    last_step.begin(base);
+    let mut last_step = WatchedMessages::default();
+    let mut earlier = WatchedMessages::default();
+    earlier.set_baseline(base.clone());
+    last_step.set_baseline(base);
     for outcome in &history.outcomes {
         let watched = if Some(outcome.step) == last { &mut last_step } else { &mut earlier };
-        watch_sent(watched, outcome, settled_before(history));
+        watch_sent(watched, outcome, recorded_settlement(history));
     }
     (last_step, earlier)
 }
 
 /// A settled batch stays settled. Retention may have deleted its records since, and its offsets would then look expired.
-fn watch_sent(watched: &mut Watched, outcome: &Outcome, settled: Option<&Settled>) {
+fn watch_sent(watched: &mut WatchedMessages, outcome: &Outcome, settled: Option<&Settled>) {
     if settled.is_some_and(|settled| outcome.slice < settled.slices) {
         watched.add_settled(outcome.moves.iter().map(|moved| moved.letters.len()).sum());
     } else {
-        targets(&outcome.moves).for_each(|(partition, offsets)| watched.add(partition, offsets));
+        target_offsets(&outcome.moves).for_each(|(partition, offsets)| watched.add(partition, offsets));
     }
 }
 
 /// Reconstructs the steps before the last one from the ledger and the group's offsets.
 fn earlier_steps(history: &ReplayHistory, current: &Sample) -> Vec<Step> {
     let last = history.intent.as_ref().map(|intent| intent.step);
-    let mut steps: BTreeMap<u32, (Step, Watched)> = BTreeMap::new();
+    let mut steps: BTreeMap<u32, (Step, WatchedMessages)> = BTreeMap::new();
     for outcome in history.outcomes.iter().filter(|outcome| Some(outcome.step) != last) {
-        let begin = || (Step::begin(outcome.step, 0, outcome.at), Watched::default());
+        let begin = || (Step::begin(outcome.step, 0, outcome.at), WatchedMessages::default());
         let (step, watched) = steps.entry(outcome.step).or_insert_with(begin);
         step.sent += outcome.moves.iter().map(|moved| moved.letters.len()).sum::<u64>();
         step.left_out += count(&outcome.skipped);
         step.size = step.sent + step.left_out;
-        watch_sent(watched, outcome, settled_before(history));
+        watch_sent(watched, outcome, recorded_settlement(history));
     }
-    let ended = |(step, mut watched): (Step, Watched)| {
-        watched.begin(current.clone());
+    let ended = |(step, mut watched): (Step, WatchedMessages)| {
+        watched.set_baseline(current.clone());
         let settled = watched.judge(current, current).settled.min(step.sent);
         // A step is followed by another only if it settled at least partly.
         let end = if settled == step.sent { StepVerdict::Settled } else { StepVerdict::PartlySettled };
         Step { settled, end: Some(end), ..step }
     };
-    let surplus = steps.len().saturating_sub(STEPS);
+    let surplus = steps.len().saturating_sub(MAX_LISTED_STEPS);
     steps.into_values().skip(surplus).map(ended).collect()
 }
 
@@ -140,13 +140,13 @@ mod tests {
             topic_id: TopicId::nil(),
             log_start: 130,
             high_watermark: 130,
-            stable: 130,
+            last_stable: 130,
             start: Some(130),
             lag: Some(0),
         };
         let partitions = BTreeMap::from([(TopicPartition::new("orders", 0), partition)]);
         let now = Sample { partitions, ..Sample::default() };
-        let (mut last, mut earlier) = sent_before(&history, &now);
+        let (mut last, mut earlier) = restore_watched(&history, &now);
         (last.judge(&now, &now), earlier.judge(&now, &now))
     }
 
@@ -157,10 +157,10 @@ mod tests {
             let mut history = ReplayHistory::default();
             history.intent = Some(Intent { step: 2, disturbed, ..Intent::default() });
             history.outcomes = vec![outcome(1, 0, 100), outcome(2, 1, 110)];
-            let (mut last, mut earlier) = sent_before(&history, &Sample::default());
-            recall_disturbance(&history, &mut last, &mut earlier);
+            let (mut last, mut earlier) = restore_watched(&history, &Sample::default());
+            restore_invalidation(&history, &mut last, &mut earlier);
             assert_eq!(
-                (last.disturbance().is_some(), earlier.disturbance().is_some()),
+                (last.invalidation().is_some(), earlier.invalidation().is_some()),
                 (last_is_invalidated, true),
                 "{step}"
             );

@@ -3,8 +3,8 @@
 use super::ActiveSteps;
 use crate::api::outcome::Reason;
 use crate::engine::canary::{Action, Request, Verdict};
-use crate::engine::progress::SUSPENDED;
-use crate::engine::settle::poll::StepContext;
+use crate::engine::progress::SUSPENDED_MESSAGE;
+use crate::engine::settle::poll::PollContext;
 use crate::engine::{DlqState, Figures, Run, RunError, outcome};
 use crate::kafka::offset_set::by_partition::count;
 use crate::ledger::{Entry, Intent};
@@ -17,27 +17,27 @@ const GROUP_WAS_EMPTY: &str =
     ". GroupWasEmpty: the group's start offset moved while it had no members, so the step size does not grow for now";
 
 impl Run {
-    pub async fn turn(&mut self) -> Result<(), RunError> {
+    pub async fn tick(&mut self) -> Result<(), RunError> {
         let requests = *self.requests.borrow_and_update();
         // While no operator was running, the ShareGroupDLQ may have been recreated for a different group.
-        if requests.dlq == DlqState::Gone || self.job.start.group != self.job.group {
-            self.end_with(Reason::DLQGone, outcome::without_dlq(&self.account));
+        if requests.dlq == DlqState::Deleted || self.job.start.group != self.job.group {
+            self.end_with(Reason::DLQGone, outcome::dlq_deleted_message(&self.account));
             return Ok(());
         }
         let Some(steps) = self.phase.steps_mut() else { return Ok(()) };
-        let busy = self.progress.busy("checking the group's progress");
-        let context = StepContext { job: &self.job, account: &mut self.account, index: &self.index, requests };
-        let polled = steps.see(context).boxed().await;
-        drop(busy);
+        let operation = self.progress.begin_operation("checking the group's progress");
+        let context = PollContext { job: &self.job, account: &mut self.account, index: &self.index, requests };
+        let polled = steps.observe(context).boxed().await;
+        drop(operation);
         let Some(observation) = self.unless_cancelled(polled, requests.cancel)? else { return Ok(()) };
         let Some(steps) = self.phase.steps_mut() else { return Ok(()) };
         let request = Request { suspend: requests.suspend, cancel: requests.cancel };
         let action = steps.canary.next(&observation, request, steps.clock.now());
-        let poll_interval = steps.pause();
-        steps.file_ended_step();
-        self.record_tails().await?;
-        self.record_standing(matches!(action, Action::Pause | Action::Hold)).await?;
-        self.tell(&action);
+        let poll_interval = steps.poll_interval();
+        steps.archive_ended_step();
+        self.record_watched_topics().await?;
+        self.record_checkpoint(matches!(action, Action::Pause | Action::Hold)).await?;
+        self.publish_action(&action);
         match action {
             Action::BeginStep { number, size } => self.begin_step(number, size),
             Action::Send { at_most } => self.send(at_most, requests).await?,
@@ -48,9 +48,9 @@ impl Run {
     }
 
     /// Records a dead-letter topic that the group switched to during the replay, so that the next owner watches it too.
-    async fn record_tails(&mut self) -> Result<(), RunError> {
+    async fn record_watched_topics(&mut self) -> Result<(), RunError> {
         let Some(steps) = self.phase.steps() else { return Ok(()) };
-        let starts = steps.tails.starts();
+        let starts = steps.returns.starts();
         if starts.len() <= self.job.start.tails.len() {
             return Ok(());
         }
@@ -61,11 +61,11 @@ impl Run {
     /// Records what the next owner could not find out again: which batches settled, because a pause may outlast the target's
     /// retention, and whether the group's offsets were invalidated. The intent lists no messages, because none is in flight
     /// and the remaining ones get a new intent.
-    async fn record_standing(&mut self, is_paused: bool) -> Result<(), RunError> {
+    async fn record_checkpoint(&mut self, is_paused: bool) -> Result<(), RunError> {
         let Some(steps) = self.phase.steps_mut() else { return Ok(()) };
         let has_new_settled =
-            steps.settled.as_ref().is_some_and(|settled| is_paused && settled.slices > steps.told.settled);
-        let is_newly_invalidated = steps.disturbance().is_some() && !steps.told.disturbed;
+            steps.settled.as_ref().is_some_and(|settled| is_paused && settled.slices > steps.recorded.settled_batches);
+        let is_newly_invalidated = steps.invalidation().is_some() && !steps.recorded.invalidated;
         // Messages sent after a pause must be judged and recovered from the offsets at that time, so they need a new intent.
         let has_unused_intent = is_paused && steps.intended > 0;
         if !has_new_settled && !is_newly_invalidated && !has_unused_intent {
@@ -74,7 +74,7 @@ impl Run {
         steps.intended = 0;
         let (step, size) = steps.canary.step().map_or((0, 0), |step| (step.number, step.size));
         let uid = self.job.start.uid.clone();
-        let (settled, disturbed) = steps.for_next_owner();
+        let (settled, disturbed) = steps.checkpoint();
         let intent = Intent { uid, step, size, settled, disturbed, at: now(), ..Intent::default() };
         self.record(vec![Entry::Intent(intent)]).await
     }
@@ -86,28 +86,30 @@ impl Run {
         }
     }
 
-    pub fn tell(&self, action: &Action) {
+    pub fn publish_action(&self, action: &Action) {
         let sent = count(&self.account.sent);
         let selected = count(&self.account.selected);
         let (reason, activity) = match action {
-            Action::BeginStep { .. } | Action::Send { .. } => (Reason::Sending, format!("sending{}", self.why_slow())),
-            Action::Watch => (Reason::Settling, format!("{SETTLING}{}{}", self.why_slow(), self.why_unsettled())),
-            Action::Pause => (Reason::Suspended, SUSPENDED.into()),
-            Action::Hold => (Reason::DLQNotReady, self.why_held()),
+            Action::BeginStep { .. } | Action::Send { .. } => {
+                (Reason::Sending, format!("sending{}", self.throttle_note()))
+            }
+            Action::Watch => (Reason::Settling, format!("{SETTLING}{}{}", self.throttle_note(), self.unsettled_note())),
+            Action::Pause => (Reason::Suspended, SUSPENDED_MESSAGE.into()),
+            Action::Hold => (Reason::DLQNotReady, self.hold_message()),
             Action::Finish(_) => return,
         };
-        let counts = self.figures();
+        let counts = self.step_counts();
         let step = counts.step.as_ref().map_or(0, |step| step.number);
         let warning = if counts.step.is_some_and(|step| step.group_was_empty) { GROUP_WAS_EMPTY } else { "" };
         self.publish(reason, format!("step {step}, {sent} of {selected} sent: {activity}{warning}"));
     }
 
-    fn why_slow(&self) -> String {
-        self.job.place.throttled().map(|reason| format!("; {reason}")).unwrap_or_default()
+    fn throttle_note(&self) -> String {
+        self.job.place.throttle_reason().map(|reason| format!("; {reason}")).unwrap_or_default()
     }
 
     /// Explains what keeps the group from settling the step, if that is known.
-    fn why_unsettled(&self) -> String {
+    fn unsettled_note(&self) -> String {
         let Some(steps) = self.phase.steps() else { return String::new() };
         if steps.consumer_wait.is_waiting() {
             let group = &self.job.start.settling_group;
@@ -116,14 +118,14 @@ impl Run {
                 ". Group {group} has no consumer: waiting up to {seconds} s for one (canary.consumerWaitSeconds)"
             );
         }
-        match steps.watched.disturbance() {
+        match steps.watched.invalidation() {
             Some(cause) => format!(", or for messages to return as dead letters ({cause})"),
             None => String::new(),
         }
     }
 
-    fn why_held(&self) -> String {
-        match self.phase.steps().and_then(|steps| steps.dropping.loss()) {
+    fn hold_message(&self) -> String {
+        match self.phase.steps().and_then(|steps| steps.loss_detector.loss()) {
             Some(loss) => format!("{}, {HELD}. {}", loss.why, loss.way_out),
             None => format!("the ShareGroupDLQ is not Ready, {HELD}"),
         }
@@ -131,11 +133,11 @@ impl Run {
 
     pub fn finish(&mut self, verdict: &Verdict) {
         let (reason, message) =
-            outcome::explain(verdict, &self.job.start.settling_group, &self.account, &self.figures());
+            outcome::explain(verdict, &self.job.start.settling_group, &self.account, &self.step_counts());
         self.end_with(reason, message);
     }
 
-    pub fn figures(&self) -> Figures {
-        self.phase.steps().map(ActiveSteps::figures).unwrap_or_default()
+    pub fn step_counts(&self) -> Figures {
+        self.phase.steps().map(ActiveSteps::counts).unwrap_or_default()
     }
 }

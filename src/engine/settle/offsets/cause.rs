@@ -26,7 +26,7 @@ pub enum Cause {
 
 impl Cause {
     /// Whether waiting cannot help, because the group's offsets may pass the messages without processing them.
-    pub fn is_doubt(&self) -> bool {
+    pub fn invalidates_offsets(&self) -> bool {
         matches!(self, Self::BeyondEnd { .. } | Self::Changed { .. } | Self::Dropped { .. } | Self::Recorded(_))
     }
 }

@@ -7,14 +7,20 @@ fn partition() -> TopicPartition {
 }
 
 fn sample(log_start: i64, start: Option<i64>, lag: i64, high_watermark: i64) -> Sample {
-    let sampled =
-        PartitionSample { topic_id: TOPIC, log_start, high_watermark, stable: high_watermark, start, lag: Some(lag) };
+    let sampled = PartitionSample {
+        topic_id: TOPIC,
+        log_start,
+        high_watermark,
+        last_stable: high_watermark,
+        start,
+        lag: Some(lag),
+    };
     Sample { group: GroupSample::default(), partitions: BTreeMap::from([(partition(), sampled)]) }
 }
 
-fn watched(base: &Sample, offsets: std::ops::RangeInclusive<i64>) -> Watched {
-    let mut watched = Watched::default();
-    watched.begin(base.clone());
+fn watched(base: &Sample, offsets: std::ops::RangeInclusive<i64>) -> WatchedMessages {
+    let mut watched = WatchedMessages::default();
+    watched.set_baseline(base.clone());
     watched.add(partition(), &offsets.collect());
     watched
 }
@@ -38,8 +44,8 @@ fn lag_zero_twice_settles_despite_trailing_start_offset() {
 #[test]
 fn start_offset_settles_under_live_traffic() {
     let base = sample(0, Some(100), 0, 100);
-    let standing = judge(&base, &sample(0, Some(104), 50, 154), &sample(0, Some(120), 60, 180));
-    assert_eq!((standing.settled, standing.pending), (4, 6));
+    let settlement = judge(&base, &sample(0, Some(104), 50, 154), &sample(0, Some(120), 60, 180));
+    assert_eq!((settlement.settled, settlement.pending), (4, 6));
     assert_eq!(judge(&base, &sample(0, Some(110), 50, 160), &sample(0, Some(120), 60, 180)).pending, 0);
 }
 
@@ -48,8 +54,8 @@ fn deleted_records_expire() {
     let base = sample(0, Some(100), 0, 100);
     let sent = sample(0, Some(100), 11, 111);
     let truncated = sample(111, Some(111), 0, 111);
-    let standing = judge(&base, &sent, &truncated);
-    assert_eq!((standing.settled, standing.expired, standing.pending), (0, 10, 0));
+    let settlement = judge(&base, &sent, &truncated);
+    assert_eq!((settlement.settled, settlement.expired, settlement.pending), (0, 10, 0));
     assert_eq!(judge(&base, &truncated, &truncated).settled, 0, "both samples show the deletion");
 }
 
@@ -59,35 +65,35 @@ fn settlement_survives_retention() {
     let done = sample(0, Some(110), 0, 111);
     let mut watched = watched(&base, 100..=109);
     assert_eq!(watched.judge(&done, &done).settled, 10);
-    let standing = watched.judge(&sample(111, Some(111), 0, 111), &sample(111, Some(111), 0, 111));
-    assert_eq!((standing.settled, standing.expired), (10, 0));
+    let settlement = watched.judge(&sample(111, Some(111), 0, 111), &sample(111, Some(111), 0, 111));
+    assert_eq!((settlement.settled, settlement.expired), (10, 0));
 }
 
 #[test]
 fn none_processed_differs_from_undecided() {
     let base = sample(0, Some(100), 0, 100);
     let untouched = sample(0, Some(100), 11, 111);
-    assert!(judge(&base, &untouched, &untouched).surely_none);
+    assert!(judge(&base, &untouched, &untouched).none_processed);
     let some_out_of_order = sample(0, Some(100), 8, 111);
-    assert!(!judge(&base, &some_out_of_order, &some_out_of_order).surely_none);
+    assert!(!judge(&base, &some_out_of_order, &some_out_of_order).none_processed);
 }
 
 #[test]
 fn none_processed_is_detected_despite_trailing_start_offset() {
     let base = sample(0, Some(90), 0, 100);
     let untouched = sample(0, Some(90), 11, 111);
-    assert!(judge(&base, &untouched, &untouched).surely_none);
+    assert!(judge(&base, &untouched, &untouched).none_processed);
     let one_done = sample(0, Some(90), 10, 111);
-    assert!(!judge(&base, &one_done, &one_done).surely_none);
+    assert!(!judge(&base, &one_done, &one_done).none_processed);
 }
 
 #[test]
 fn blocking_record_is_reported() {
     let base = sample(0, Some(97), 1, 100);
     let held = sample(0, Some(97), 1, 111);
-    let standing = judge(&base, &held, &held);
-    assert_eq!(standing.cause, Cause::BlockedAt { partition: partition(), offset: 97 });
-    assert!(!standing.surely_none);
+    let settlement = judge(&base, &held, &held);
+    assert_eq!(settlement.cause, Cause::BlockedAt { partition: partition(), offset: 97 });
+    assert!(!settlement.none_processed);
 }
 
 #[test]
@@ -102,9 +108,9 @@ fn start_offset_past_the_end_settles_nothing() {
     let far = |high_watermark| sample(0, Some(500), 0, high_watermark);
     // With an end offset of 600, other producers have filled the log past the start offset.
     for end in [111, 600] {
-        let standing = judge(&far(100), &far(end), &far(end));
-        assert_eq!((standing.settled, standing.pending, standing.surely_none), (0, 10, false), "{end}");
-        assert_eq!(standing.cause, Cause::BeyondEnd { partition: partition(), offset: 500 });
+        let settlement = judge(&far(100), &far(end), &far(end));
+        assert_eq!((settlement.settled, settlement.pending, settlement.none_processed), (0, 10, false), "{end}");
+        assert_eq!(settlement.cause, Cause::BeyondEnd { partition: partition(), offset: 500 });
     }
     let base = sample(0, Some(100), 0, 100);
     assert_eq!(judge(&base, &far(111), &far(111)).settled, 0, "the offset was altered during the step");
@@ -121,17 +127,20 @@ fn open_transaction_is_reported() {
     let with_isolation = |isolation: &str, lag, end, stable| {
         let mut sample = sample(0, Some(100), lag, end);
         sample.group.isolation = isolation.into();
-        sample.partitions.values_mut().for_each(|p| p.stable = stable);
+        sample.partitions.values_mut().for_each(|p| p.last_stable = stable);
         sample
     };
     let judged = |isolation| {
         let open = with_isolation(isolation, 20, 120, 111);
         judge(&with_isolation(isolation, 0, 100, 100), &open, &open)
     };
-    let standing = judged("read_committed");
-    assert!(matches!(standing.cause, Cause::OpenTransaction { .. }) && !standing.surely_none, "{standing:?}");
-    let standing = judged("read_uncommitted");
-    assert!(standing.surely_none, "a group that reads uncommitted records waits for no transaction: {standing:?}");
+    let settlement = judged("read_committed");
+    assert!(matches!(settlement.cause, Cause::OpenTransaction { .. }) && !settlement.none_processed, "{settlement:?}");
+    let settlement = judged("read_uncommitted");
+    assert!(
+        settlement.none_processed,
+        "a group that reads uncommitted records waits for no transaction: {settlement:?}"
+    );
 }
 
 #[test]
@@ -147,9 +156,9 @@ fn deleted_start_offset_invalidates() {
     gone.group.epoch = 1;
     assert_eq!(judged(&gone).settled, 0, "the members may have left and rejoined");
     (gone.group.epoch, gone.group.empty) = (0, true);
-    let standing = judged(&gone);
-    assert_eq!((standing.settled, standing.pending, standing.surely_none), (0, 10, false));
-    assert!(matches!(standing.cause, Cause::Changed { .. }), "{:?}", standing.cause);
+    let settlement = judged(&gone);
+    assert_eq!((settlement.settled, settlement.pending, settlement.none_processed), (0, 10, false));
+    assert!(matches!(settlement.cause, Cause::Changed { .. }), "{:?}", settlement.cause);
 }
 
 #[test]
@@ -167,30 +176,30 @@ fn recreated_group_invalidates_after_two_samples() {
 
 #[test]
 fn each_step_has_its_own_baseline() {
-    let (mut steps, first) = (Watched::default(), sample(0, Some(100), 0, 100));
-    steps.begin(first);
+    let (mut steps, first) = (WatchedMessages::default(), sample(0, Some(100), 0, 100));
+    steps.set_baseline(first);
     steps.add(partition(), &(100..=109).collect());
     let mut done = sample(0, Some(111), 0, 111);
     assert_eq!(steps.judge(&done, &done).settled, 10);
     done.group.isolation = "read_committed".into();
-    steps.begin(done.clone());
+    steps.set_baseline(done.clone());
     steps.add(partition(), &(111..=120).collect());
-    done.partitions.values_mut().for_each(|p| (p.start, p.high_watermark, p.stable) = (Some(122), 122, 122));
+    done.partitions.values_mut().for_each(|p| (p.start, p.high_watermark, p.last_stable) = (Some(122), 122, 122));
     assert_eq!(steps.judge(&done, &done).settled, 20, "changed between the steps, and not in one");
 }
 
 #[test]
 fn group_without_offsets_settles_nothing() {
     let base = sample(0, None, -1, 100);
-    let standing = judge(&base, &sample(0, None, -1, 111), &sample(0, None, -1, 111));
-    assert_eq!((standing.settled, standing.surely_none), (0, true));
+    let settlement = judge(&base, &sample(0, None, -1, 111), &sample(0, None, -1, 111));
+    assert_eq!((settlement.settled, settlement.none_processed), (0, true));
 }
 
 /// A sample of a consumer group.
 fn committed(offset: Option<i64>, high_watermark: i64) -> Sample {
     let mut sample = sample(0, offset, 0, high_watermark);
     sample.partitions.values_mut().for_each(|sampled| sampled.lag = None);
-    sample.group.commits = true;
+    sample.group.is_consumer_group = true;
     sample
 }
 
@@ -198,8 +207,8 @@ fn committed(offset: Option<i64>, high_watermark: i64) -> Sample {
 fn consumer_group_settles_by_committed_offset() {
     let base = committed(Some(100), 100);
     let half = committed(Some(105), 111);
-    let standing = judge(&base, &half, &half);
-    assert_eq!((standing.settled, standing.pending, standing.surely_none), (5, 5, false));
+    let settlement = judge(&base, &half, &half);
+    assert_eq!((settlement.settled, settlement.pending, settlement.none_processed), (5, 5, false));
     let all = committed(Some(111), 111);
     assert_eq!(judge(&base, &all, &all).pending, 0);
 }
@@ -209,8 +218,8 @@ fn consumer_group_without_commits_settles_nothing() {
     for before in [Some(100), Some(90), None] {
         let base = committed(before, 100);
         let still = committed(before, 111);
-        let standing = judge(&base, &still, &still);
-        assert_eq!((standing.settled, standing.surely_none), (0, true), "{before:?}");
+        let settlement = judge(&base, &still, &still);
+        assert_eq!((settlement.settled, settlement.none_processed), (0, true), "{before:?}");
     }
     let base = committed(Some(100), 100);
     let back = committed(Some(50), 111);
@@ -227,22 +236,22 @@ fn empty_group_settles_with_a_warning() {
     let base = sample(0, Some(100), 0, 100);
     let mut altered = watched(&base, 100..=109);
     altered.judge(&with(true, 100), &with(true, 111));
-    let standing = altered.judge(&with(true, 111), &with(true, 111));
-    assert_eq!((standing.settled, standing.pending, standing.group_was_empty), (10, 0, true));
+    let settlement = altered.judge(&with(true, 111), &with(true, 111));
+    assert_eq!((settlement.settled, settlement.pending, settlement.group_was_empty), (10, 0, true));
     let mut done = watched(&base, 100..=109);
     done.judge(&with(false, 100), &with(false, 111));
-    let standing = done.judge(&with(false, 111), &with(true, 111));
-    assert_eq!((standing.settled, standing.group_was_empty), (10, false), "the members left after processing");
+    let settlement = done.judge(&with(false, 111), &with(true, 111));
+    assert_eq!((settlement.settled, settlement.group_was_empty), (10, false), "the members left after processing");
 }
 
 #[test]
 fn dropped_dead_letters_invalidate() {
     let (base, done) = (sample(0, Some(100), 0, 100), sample(0, Some(110), 0, 111));
     let mut watched = watched(&base, 100..=109);
-    watched.disturb(Cause::Dropped { why: "dlq took none".into() });
-    let standing = watched.judge(&done, &done);
-    assert_eq!((standing.settled, standing.pending, standing.surely_none), (0, 10, false));
-    assert!(standing.cause.to_string().contains("dlq took none"), "{}", standing.cause);
+    watched.invalidate(Cause::Dropped { why: "dlq took none".into() });
+    let settlement = watched.judge(&done, &done);
+    assert_eq!((settlement.settled, settlement.pending, settlement.none_processed), (0, 10, false));
+    assert!(settlement.cause.to_string().contains("dlq took none"), "{}", settlement.cause);
 }
 
 #[test]
@@ -256,8 +265,8 @@ fn topic_or_group_change_invalidates() {
     let mut other_dlq = done.clone();
     other_dlq.group.dead_letter_topic = "dlq.other".into();
     for changed in [other_topic, other_isolation, other_dlq, sample(0, Some(90), 0, 111), sample(0, None, 0, 111)] {
-        let standing = judge(&base, &changed, &changed);
-        assert_eq!((standing.settled, standing.pending, standing.surely_none), (0, 10, false));
-        assert!(matches!(standing.cause, Cause::Changed { .. }), "{:?}", standing.cause);
+        let settlement = judge(&base, &changed, &changed);
+        assert_eq!((settlement.settled, settlement.pending, settlement.none_processed), (0, 10, false));
+        assert!(matches!(settlement.cause, Cause::Changed { .. }), "{:?}", settlement.cause);
     }
 }
