@@ -1,62 +1,99 @@
-//! What users of the released version wrote down keeps working: manifests, values, flags, alerts and runbooks.
+//! Manifests, chart values, flags, alerts and runbooks written for a released version keep working.
 
-use super::{assert_kept, path, read};
+use super::plugin::current_plugin;
+use super::{C4CC839, RELEASES, assert_preserved};
 use crate::install::chart::{chart, documents};
 use crate::support::{Cluster, Story, accept, message, reason, until};
 use redrive::api::{self, DlqReason, ProblemType, outcome::Reason};
 use serde_json::{Value, json};
+use std::process::{Command, Output};
 
 #[tokio::test]
-async fn its_example_manifests_apply() {
-    let apply = ["apply", "--validate=strict", "--dry-run=server", "-o", "name", "-f", &path("examples.yaml")];
-    let taken = Cluster::shared().await.kubectl(&apply).await.expect("they are taken");
-    assert_eq!(taken.lines().count(), documents(&read("examples.yaml")).len());
+async fn example_manifests_apply() {
+    for release in RELEASES {
+        let path = release.path("examples.yaml");
+        let apply = ["apply", "--validate=strict", "--dry-run=server", "-o", "name", "-f", &path];
+        let applied = Cluster::shared().await.kubectl(&apply).await.expect("the examples are accepted");
+        assert_eq!(applied.lines().count(), documents(&release.read("examples.yaml")).len());
+    }
+}
+
+fn is_subset(subset: &Value, superset: &Value) -> bool {
+    let items = |list: &Value| list.as_array().cloned().unwrap_or_default();
+    items(subset).iter().all(|item| items(superset).contains(item))
 }
 
 #[test]
-fn its_fields_keep_their_types_defaults_and_choices_and_no_more_are_required() {
+fn crd_fields_are_backward_compatible() {
     let crds = json!(api::crds());
     let crds = crds.as_array().expect("a list");
-    let items = |list: &Value| list.as_array().cloned().unwrap_or_default();
-    for row in read("fields.tsv").lines() {
-        let (field, old) = row.split_once('\t').expect("two cells");
-        let old: Value = serde_json::from_str(old).expect("JSON");
-        let (kind, steps) = field.split_once('.').expect("a path");
-        let crd = crds.iter().find(|crd| crd["spec"]["names"]["kind"] == kind).expect("its CRD");
-        let pointer = format!(".{steps}").replace('.', "/properties/").replace("[]", "/items");
+    for row in RELEASES.iter().flat_map(|release| release.rows("fields.tsv")) {
+        let field = &row[0];
+        let old: Value = serde_json::from_str(&row[1]).expect("JSON");
+        let (kind, path) = field.split_once('.').expect("a field path");
+        let crd = crds.iter().find(|crd| crd["spec"]["names"]["kind"] == kind).expect("the CRD");
+        let pointer = format!(".{path}").replace('.', "/properties/").replace("[]", "/items");
         let new = crd["spec"]["versions"][0]["schema"]["openAPIV3Schema"].pointer(&pointer).expect(field);
-        assert!(new["type"] == old["type"] || new["type"].is_null(), "the type of {field}");
+        assert!(new["type"] == old["type"] || new["type"].is_null(), "{field} changed its type");
         if !old["default"].is_null() {
-            assert_kept(&old["default"], &new["default"], field);
+            assert_preserved(&old["default"], &new["default"], field);
         }
-        let within = |few, many| items(few).iter().all(|one| items(many).contains(one));
-        assert!(new["enum"].is_null() || within(&old["enum"], &new["enum"]), "the choices of {field}");
-        assert!(within(&new["required"], &old["required"]), "what {field} requires");
+        assert!(new["enum"].is_null() || is_subset(&old["enum"], &new["enum"]), "{field} lost an enum value");
+        assert!(is_subset(&new["required"], &old["required"]), "{field} has a new required field");
     }
 }
 
-/// A name or a selector that changed would make `helm upgrade` fail, or start a second leader.
+/// A changed name or selector would make `helm upgrade` fail or start a second leader.
 #[tokio::test]
-async fn its_chart_values_give_the_same_deployment() {
-    let template = ["template", "dead", &chart(), "-f", &path("values.yaml"), "-s", "templates/deployment.yaml"];
-    let rendered = Cluster::shared().await.helm(&template).await.expect("the values are taken");
-    assert_kept(&documents(&read("deployment.yaml"))[0], &documents(&rendered)[0], "Deployment");
-}
-
-#[test]
-fn its_flags_keep_their_variables_and_defaults() {
-    let help = std::process::Command::new(env!("CARGO_BIN_EXE_redrive")).args(["run", "--help"]).env_clear().output();
-    let help = String::from_utf8(help.expect("it runs").stdout).expect("text");
-    for row in read("flags.tsv").lines() {
-        let cells: Vec<_> = row.split('\t').collect();
-        let entry = help.split("\n      --").find(|entry| entry.starts_with(&format!("{} ", cells[0]))).expect(row);
-        assert!(entry.contains(&format!("[env: {}=", cells[1])), "{entry}");
-        assert!(cells.get(2).is_none_or(|default| entry.contains(&format!("[default: {default}]"))), "{entry}");
+async fn chart_values_render_the_same_objects() {
+    for (release, file) in RELEASES.into_iter().zip(["deployment.yaml", "rendered.yaml"]) {
+        let template = ["template", "dead", &chart(), "-f", &release.path("values.yaml")];
+        let rendered = documents(&Cluster::shared().await.helm(&template).await.expect("the values are accepted"));
+        for old in documents(&release.read(file)) {
+            let id = |object: &Value| format!("{} {}", object["kind"], object["metadata"]["name"]);
+            let new = rendered.iter().find(|new| id(new) == id(&old));
+            assert_preserved(&old, new.unwrap_or_else(|| panic!("{} is no longer rendered", id(&old))), &id(&old));
+        }
     }
 }
 
+/// Appends `--help`, so that the program parses the arguments and exits without acting on them.
+fn run_with_help(command_line: &str) -> Output {
+    let mut words = command_line.split(' ');
+    let mut command = match words.next() {
+        Some("redrive") => Command::new(env!("CARGO_BIN_EXE_redrive")),
+        _ => Command::new(current_plugin()),
+    };
+    command.args(words).arg("--help").env_clear().env("KUBECONFIG", "/dev/null");
+    command.output().expect("the program runs")
+}
+
 #[test]
-fn its_reasons_and_annotations_keep_their_names() {
+fn commands_and_flags_are_accepted() {
+    for command_line in C4CC839.read("commands.txt").lines() {
+        let output = run_with_help(command_line);
+        assert!(output.status.success(), "{command_line}: {}", String::from_utf8_lossy(&output.stderr));
+    }
+    for invalid in ["redrive run --unknown", "kubectl-redrive unknown", "kubectl-redrive replay q --strategy=unknown"] {
+        assert!(!run_with_help(invalid).status.success(), "--help hides the error in {invalid}");
+    }
+}
+
+/// Reads only the `[env: …]` and `[default: …]` notes that clap generates, not the help text itself.
+#[test]
+fn operator_flags_keep_their_variables_and_defaults() {
+    let help = String::from_utf8(run_with_help("redrive run").stdout).expect("UTF-8");
+    for row in RELEASES.iter().flat_map(|release| release.rows("flags.tsv")) {
+        let variable = format!("[env: {}=", row[1]);
+        let entry = help.split("\n      --").find(|entry| entry.contains(&variable)).expect(&variable);
+        assert!(entry.starts_with(&format!("{} ", row[0])), "{entry}");
+        assert!(row.get(2).is_none_or(|default| entry.contains(&format!("[default: {default}]"))), "{entry}");
+    }
+}
+
+/// These are the names of fe5cb2a. released_api.rs checks those of c4cc839.
+#[test]
+fn reasons_and_annotations_keep_their_names() {
     macro_rules! assert_named {
         ($kind:ident: $($name:ident)*) => { $(assert_eq!($kind::$name.to_string(), stringify!($name));)* };
     }
@@ -84,8 +121,9 @@ fn its_reasons_and_annotations_keep_their_names() {
 }
 
 #[tokio::test]
-async fn its_printed_commands_steer_a_replay_and_its_metrics_count_it() {
-    let (name, cluster) = ("released-commands", Cluster::shared().await);
+async fn printed_commands_control_a_replay_and_metrics_count_it() {
+    let name = "released-commands";
+    let cluster = Cluster::shared().await;
     let story = Story::with_dead_letters(name, 300).await;
     story.start_consumer(accept()).await;
     story.create_replay("first", json!({"messagesPerSecond": 1})).await;
@@ -93,7 +131,7 @@ async fn its_printed_commands_steer_a_replay_and_its_metrics_count_it() {
     let patch = async |spec: Value| {
         let line =
             format!("-n {name} patch dlqreplay first --field-manager=redrive-cli --type merge -p {{\"spec\":{spec}}}");
-        cluster.kubectl(&line.split(' ').collect::<Vec<_>>()).await.expect("it is taken");
+        cluster.kubectl(&line.split(' ').collect::<Vec<_>>()).await.expect("the patch is accepted");
     };
     patch(json!({"action": "Replay", "previewToken": token})).await;
     story.until_sent("first", 1).await;
@@ -103,7 +141,7 @@ async fn its_printed_commands_steer_a_replay_and_its_metrics_count_it() {
     let (reason, status) = story.finished("first").await;
     assert_eq!(reason, "AllSettled", "{}", message(&status));
 
-    let page = async || story.operator.get("/metrics").await.expect("the metrics");
+    let metrics = async || story.operator.get("/metrics").await.expect("the metrics");
     for sample in [
         "redrive_leader 1\n",
         "redrive_messages_sent_total 300\n",
@@ -112,9 +150,9 @@ async fn its_printed_commands_steer_a_replay_and_its_metrics_count_it() {
         r#"redrive_backlog_messages{namespace="released-commands",name="released-commands"} 300"#,
         r#"redrive_reconciles_total{controller="sharegroupdlq",outcome="Changed"}"#,
     ] {
-        until(sample, page, |page| page.contains(&format!("\n{sample}"))).await;
+        until(sample, metrics, |metrics| metrics.contains(&format!("\n{sample}"))).await;
     }
     story.apply_dlq(json!({"kafka": {"tls": {"clientSecret": {"name": "absent"}}}})).await;
     let error = r#"redrive_errors_total{controller="sharegroupdlq",kind="SecretMissing"}"#;
-    until(error, page, |page| page.contains(error)).await;
+    until(error, metrics, |metrics| metrics.contains(error)).await;
 }

@@ -1,35 +1,52 @@
-//! What the released version wrote to the API server and to the ledger opens whole, and means the same.
+//! Objects and ledger entries that a released version stored are still read completely and with the same meaning.
 
-use super::{assert_kept, read};
+use super::{C4CC839, FE5CB2A, RELEASES, Release, assert_preserved};
 use crate::support::{Cluster, Kafka, Operator, Story, accept, base64, letters, message, reason, until};
 use base64::Engine;
 use base64::prelude::BASE64_URL_SAFE_NO_PAD;
-use redrive::api::{DLQReplay, ShareGroupDLQ};
+use redrive::api::{DLQQuery, DLQReplay, ShareGroupDLQ};
 use redrive::kafka::TopicId;
 use redrive::kafka::admin::Admin;
 use redrive::kafka::offset_set::PartitionSets;
 use redrive::ledger::{Done, Histories, Ledger, LedgerSpec};
 use serde_json::{Value, json};
+use sha2::{Digest, Sha256};
 
-const DEAD_LETTER_TOPIC: &str = "536eab5b-280b-4cc1-98c2-c701f0f4638d";
-const SOURCE_TOPIC: &str = "a729a143-0e85-4552-bb90-0a705c8e8019";
+/// Where a ShareGroupDLQ's status has the IDs of its dead-letter topic, its source topic and the ledger.
+const TOPIC_IDS: [&str; 3] = ["/status/topic/id", "/status/sources/0/id", "/status/broker/ledgerTopicId"];
+const CLUSTER_ID: &str = "/status/broker/clusterId";
 
-fn objects(text: &str) -> Vec<Value> {
+fn parse_objects(text: &str) -> Vec<Value> {
     serde_json::from_str(&text.replace("KAFKA", "kafka:9092")).expect("JSON")
 }
 
-/// Creates the object with its status, and gives what the API server has then.
+fn find_replay(objects: &str, name: &str) -> Value {
+    parse_objects(objects).into_iter().find(|object| object["metadata"]["name"] == name).expect(name)
+}
+
+fn string_at<'v>(object: &'v Value, pointer: &str) -> &'v str {
+    object.pointer(pointer).and_then(Value::as_str).expect(pointer)
+}
+
+/// Converts a topic ID from base64, as statuses have it, to a UUID, as the ledger has it.
+fn to_uuid(topic_id: &str) -> String {
+    let bytes = BASE64_URL_SAFE_NO_PAD.decode(topic_id).expect("base64");
+    TopicId::from_slice(&bytes).expect("16 bytes").to_string()
+}
+
+/// Creates the object with its status, and returns what the API server stored.
 async fn restore(namespace: &str, object: &Value) -> Value {
-    let (cluster, mut object) = (Cluster::shared().await, object.clone());
+    let cluster = Cluster::shared().await;
+    let mut object = object.clone();
     object["metadata"] = json!({"name": object["metadata"]["name"], "namespace": namespace});
     let apply = ["apply", "--server-side", "--validate=strict", "-o", "json", "-f", "-"];
-    cluster.kubectl_with(&apply, &object.to_string()).await.expect("its spec is taken");
-    let status = [&apply[..], &["--subresource=status", "--force-conflicts"]].concat();
-    let stored = cluster.kubectl_with(&status, &object.to_string()).await.expect("its status is taken");
+    cluster.kubectl_with(&apply, &object.to_string()).await.expect("the spec is accepted");
+    let apply_status = [&apply[..], &["--subresource=status", "--force-conflicts"]].concat();
+    let stored = cluster.kubectl_with(&apply_status, &object.to_string()).await.expect("the status is accepted");
     serde_json::from_str(&stored).expect("JSON")
 }
 
-/// Writes the rows of ledger.tsv, each to the partition it had, as far as the topic has as many.
+/// Writes each row of ledger.tsv to its original partition, modulo `partitions`.
 async fn restore_ledger(topic: &str, partitions: i32, rows: &str) -> Ledger {
     let kafka = Kafka::shared().await;
     let spec = LedgerSpec { topic: topic.into(), partitions, replication_factor: None };
@@ -44,97 +61,177 @@ async fn restore_ledger(topic: &str, partitions: i32, rows: &str) -> Ledger {
     ledger
 }
 
-/// As `letters` lists those of a status.
-fn listed(sets: &PartitionSets) -> Vec<String> {
-    let all =
-        sets.iter().flat_map(|(partition, set)| set.iter().map(move |offset| format!("dlq-{partition}@{offset}")));
-    let mut all: Vec<_> = all.collect();
-    all.sort();
-    all
+/// Formats offsets as the `redrive.dead_letter` header does, sorted as text.
+fn dead_letter_ids(topic: &str, sets: &PartitionSets) -> Vec<String> {
+    let mut ids = Vec::new();
+    for (partition, offsets) in sets.iter() {
+        ids.extend(offsets.iter().map(|offset| format!("{topic}-{partition}@{offset}")));
+    }
+    ids.sort();
+    ids
 }
 
 #[tokio::test]
-async fn its_objects_lose_nothing_in_the_api_server_or_in_the_operator() {
-    Cluster::shared().await.namespace("released-objects").await;
-    for object in objects(&read("objects.json")) {
-        let stored = restore("released-objects", &object).await;
-        let understood = match object["kind"] == "DLQReplay" {
-            true => json!(serde_json::from_value::<DLQReplay>(stored).expect("a DLQReplay")),
-            false => json!(serde_json::from_value::<ShareGroupDLQ>(stored).expect("a ShareGroupDLQ")),
-        };
-        for part in ["spec", "status"] {
-            assert_kept(&object[part], &understood[part], &format!("{} {part}", object["metadata"]["name"]));
+async fn objects_round_trip_without_loss() {
+    for release in RELEASES {
+        let namespace = format!("released-objects-{}", release.0);
+        Cluster::shared().await.namespace(&namespace).await;
+        for object in parse_objects(&release.read("objects.json")) {
+            let stored = restore(&namespace, &object).await;
+            let parsed = match string_at(&object, "/kind") {
+                "DLQReplay" => json!(serde_json::from_value::<DLQReplay>(stored).expect("a DLQReplay")),
+                "DLQQuery" => json!(serde_json::from_value::<DLQQuery>(stored).expect("a DLQQuery")),
+                _ => json!(serde_json::from_value::<ShareGroupDLQ>(stored).expect("a ShareGroupDLQ")),
+            };
+            for part in ["spec", "status"] {
+                let path = format!("{} {} {part}", release.0, object["metadata"]["name"]);
+                assert_preserved(&object[part], &parsed[part], &path);
+            }
         }
     }
 }
 
-#[tokio::test]
-async fn its_ledger_gives_the_answers_that_its_statuses_have() {
-    let (rows, settings) = (read("ledger.tsv"), Kafka::shared().await.settings());
-    let (admin, dlq) = (Admin::connect(&settings), DEAD_LETTER_TOPIC.parse().expect("an id"));
-    let ledger = restore_ledger("released.ledger", 8, &rows).await;
-    let history = Histories::default().read(&ledger, &admin, &settings, dlq).await.expect("it opens");
+/// Both fixtures have six replays and dismiss offsets 20 to 24. `handled` is what was replayed or dismissed.
+async fn assert_ledger_matches_statuses(release: Release, topic: &str, handled: PartitionSets) {
+    let rows = release.read("ledger.tsv");
+    let settings = Kafka::shared().await.settings();
+    let admin = Admin::connect(&settings);
+    let dlq = dead_letter_topic_id(&rows).parse().expect("a topic ID");
+    let ledger = restore_ledger(&format!("released.ledger.{}", release.0), 8, &rows).await;
+    let history = Histories::default().read(&ledger, &admin, &settings, dlq).await.expect("the ledger is readable");
     assert_eq!((history.entries, history.replays.len()), (rows.lines().count(), 6));
-    let objects = objects(&read("objects.json"));
+
+    let ids = |sets: &PartitionSets| dead_letter_ids("dlq", sets);
+    let objects = parse_objects(&release.read("objects.json"));
     for (uid, replay) in &history.replays {
-        let object = objects.iter().find(|object| object["metadata"]["uid"] == *uid).expect("its object");
+        let object = objects.iter().find(|object| object["metadata"]["uid"] == *uid).expect("the replay's object");
         let status = serde_json::from_value::<DLQReplay>(object.clone()).expect("a replay").status.expect("a status");
-        assert_eq!(listed(&replay.sent()), letters("dlq", &[&status.sent]), "{uid}");
-        assert_eq!(listed(&replay.uncertain_letters()), letters("dlq", &[&status.uncertain]), "{uid}");
+        assert_eq!(ids(&replay.sent()), letters("dlq", &[&status.sent]), "{uid}");
+        assert_eq!(ids(&replay.uncertain_letters()), letters("dlq", &[&status.uncertain]), "{uid}");
         assert_eq!(replay.end.as_ref().map_or("Suspended", |end| end.reason.as_str()), reason(&status));
     }
-    let dismissed: Vec<_> = history.replays.values().flat_map(|replay| listed(&replay.dismissed())).collect();
-    assert_eq!(dismissed, listed(&[(0, (20..25).collect())].into()));
+    let dismissed: Vec<_> = history.replays.values().flat_map(|replay| ids(&replay.dismissed())).collect();
+    assert_eq!(dismissed, ids(&[(0, (20..25).collect())].into()));
 
     let mut done = Done::default();
-    done.catch_up(&ledger, &admin, &settings).await.expect("it opens");
-    let handled = [(0, (0..60).collect()), (1, (0..42).collect())].into();
-    assert_eq!(done.of(dlq).map(listed), Some(listed(&handled)));
-    assert_eq!(done.owned(dlq).map(|owned| (owned.topic.as_str(), owned.adopted)), Some(("dlq.orders", false)));
+    done.catch_up(&ledger, &admin, &settings).await.expect("the ledger is readable");
+    assert_eq!(done.of(dlq).map(ids), Some(ids(&handled)));
+    assert_eq!(done.owned(dlq).map(|owned| (owned.topic.as_str(), owned.adopted)), Some((topic, false)));
 }
 
-/// Topics as that ledger knows them: 70 and 60 dead letters, and accepted records where its replays had sent to.
-async fn as_it_was(name: &str) -> Story {
-    let story = Story::begin(name).await.and_dead_letters(120, json!({"topic": {"partitions": 2}})).await;
-    story.clients.produce(name, 10, 1).await;
-    story.reject_until(130).await;
-    story.clients.produce(name, 200, 2).await;
-    story.start_consumer(accept()).await;
-    story
-}
-
-/// Kafka chooses the ids of topics, so the stored ones are replaced by today's: of the dead-letter topic and of its source.
-async fn topic_ids(story: &Story) -> [String; 2] {
-    let status = async || json!(story.dlqs().get(&story.name).await.expect("the queue").status);
-    let status = until("its source", status, |status| status["sources"][0]["id"].is_string()).await;
-    [&status["topic"]["id"], &status["sources"][0]["id"]].map(|id| {
-        let bytes = BASE64_URL_SAFE_NO_PAD.decode(id.as_str().expect("an id")).expect("base64");
-        TopicId::from_slice(&bytes).expect("16 bytes").to_string()
-    })
+/// Every ledger key starts with the ID of its dead-letter topic.
+fn dead_letter_topic_id(ledger_rows: &str) -> &str {
+    ledger_rows.split(['\t', '/']).nth(1).expect("a ledger key")
 }
 
 #[tokio::test]
-async fn its_paused_replay_goes_on_with_exactly_the_rest() {
-    let name = "released-paused";
-    let mut story = as_it_was(name).await;
-    let [dead_letter_topic, source] = topic_ids(&story).await;
+async fn ledger_matches_stored_statuses() {
+    let handled = [(0, (0..60).collect()), (1, (0..42).collect())].into();
+    assert_ledger_matches_statuses(FE5CB2A, "dlq.orders", handled).await;
+    let handled = [(0, (0..25).chain(40..52).collect())].into();
+    assert_ledger_matches_statuses(C4CC839, "dlq.compat-stored", handled).await;
+}
+
+/// Adds accepted records at the offsets that the fixture's replays wrote to, then stops the operator so that it cannot
+/// see a half-restored state. Returns the ShareGroupDLQ, whose status has this run's topic IDs.
+async fn prepare_restore(story: &Story, partitions: usize) -> Value {
+    story.clients.produce(&story.name, 200, partitions).await;
+    story.start_consumer(accept()).await;
+    let queue = async || json!(story.dlqs().get(&story.name).await.expect("the queue"));
+    let queue = until("the topic IDs", queue, |queue| TOPIC_IDS.iter().all(|id| queue.pointer(id).is_some())).await;
     story.operator.terminate();
     story.operator.ended().await;
+    queue
+}
 
-    let here = |file| ["orders", "shop", "default"].iter().fold(read(file), |text, old| text.replace(old, name));
-    let paused = objects(&here("objects.json")).into_iter().find(|object| object["metadata"]["name"] == "paused");
-    let paused = paused.expect("the paused replay");
-    let restored = restore(name, &paused).await;
-    let [old, new] = [&paused, &restored].map(|object| object["metadata"]["uid"].as_str().expect("a uid"));
-    let rows = here("ledger.tsv").replace(DEAD_LETTER_TOPIC, &dead_letter_topic).replace(SOURCE_TOPIC, &source);
-    restore_ledger(&story.ledger(), 1, &rows.replace(old, new)).await;
+/// Restores the paused replay and the ledger, and starts the current operator.
+async fn restore_paused(story: &mut Story, objects: &str, ledger_rows: &str) {
+    let mut paused = find_replay(objects, "paused");
+    // The ledger was copied while its operator was running, so the takeover looks like one after a crash.
+    paused["spec"]["onInterruption"] = json!("Resume");
+    let restored = restore(&story.namespace, &paused).await;
+    let ledger_rows = ledger_rows.replace(string_at(&paused, "/metadata/uid"), string_at(&restored, "/metadata/uid"));
+    restore_ledger(&story.ledger(), 1, &ledger_rows).await;
+    story.operator = Operator::start(&story.namespace, &[]).await;
+}
 
-    story.operator = Operator::start(name, &[]).await;
-    story.patch_replay("paused", json!({"suspend": false})).await;
-    let (reason, status) = story.finished("paused").await;
+/// Asserts that the replay settles `total` messages, of which the current operator sends exactly `remaining`.
+async fn assert_completes(story: &Story, replay: &str, total: i64, remaining: PartitionSets) {
+    let (reason, status) = story.finished(replay).await;
     assert_eq!(reason, "AllSettled", "{}", message(&status));
-    assert_eq!(status.progress.map(|progress| (progress.sent, progress.settled)), Some((63, 63)));
-    let rest = listed(&[(0, (60..70).collect()), (1, (42..60).collect())].into());
-    let rest: Vec<_> = rest.iter().map(|letter| letter.replace("dlq", &story.dead_letter_topic())).collect();
-    assert_eq!(story.replayed(name, "paused", "read_uncommitted").await, rest);
+    assert_eq!(status.progress.map(|progress| (progress.sent, progress.settled)), Some((total, total)));
+    let expected = dead_letter_ids(&story.dead_letter_topic(), &remaining);
+    assert_eq!(story.replayed(&story.name, replay, "read_uncommitted").await, expected);
+}
+
+#[tokio::test]
+async fn paused_replay_of_fe5cb2a_resumes() {
+    const OLD_SOURCE_ID: &str = "a729a143-0e85-4552-bb90-0a705c8e8019";
+    let name = "released-paused";
+    // The fixture's dead-letter topic had 70 records in partition 0 and 60 in partition 1.
+    let mut story = Story::begin(name).await.and_dead_letters(120, json!({"topic": {"partitions": 2}})).await;
+    story.clients.produce(name, 10, 1).await;
+    story.reject_until(130).await;
+    let queue = prepare_restore(&story, 2).await;
+
+    let read =
+        |file| ["orders", "shop", "default"].iter().fold(FE5CB2A.read(file), |text, old| text.replace(old, name));
+    let [dlq_id, source_id, _] = TOPIC_IDS.map(|pointer| to_uuid(string_at(&queue, pointer)));
+    let rows = read("ledger.tsv");
+    let rows = rows.replace(dead_letter_topic_id(&rows), &dlq_id).replace(OLD_SOURCE_ID, &source_id);
+    restore_paused(&mut story, &read("objects.json"), &rows).await;
+
+    story.patch_replay("paused", json!({"suspend": false})).await;
+    assert_completes(&story, "paused", 63, [(0, (60..70).collect()), (1, (42..60).collect())].into()).await;
+}
+
+/// Reads a fixture of c4cc839 with this run's cluster and topic IDs, which Kafka chooses at random.
+fn read_with_current_ids(file: &str, queue: &Value) -> String {
+    let old_queue = &parse_objects(&C4CC839.read("objects.json"))[0];
+    let mut text = C4CC839.read(file).replace(string_at(old_queue, CLUSTER_ID), string_at(queue, CLUSTER_ID));
+    for pointer in TOPIC_IDS {
+        let old_id = string_at(old_queue, pointer);
+        let new_id = string_at(queue, pointer);
+        text = text.replace(old_id, new_id).replace(&to_uuid(old_id), &to_uuid(new_id));
+    }
+    text
+}
+
+/// Computes a token as c4cc839 does, from the exact bytes that it hashes.
+fn released_token(preview_fixture: &str) -> String {
+    let fixture: Value = serde_json::from_str(preview_fixture).expect("JSON");
+    let hash = Sha256::digest(string_at(&fixture, "/tokenInput"));
+    format!("pv1-{}", hex::encode(&hash[..16]))
+}
+
+#[tokio::test]
+async fn paused_replay_and_preview_of_c4cc839_continue() {
+    // The name is part of the token and of the spec digest, so it must be the one in the fixture.
+    let name = "compat-stored";
+    let mut story = Story::with_one_partition(name, 101).await;
+    let queue = prepare_restore(&story, 1).await;
+
+    let fixture: Value = serde_json::from_str(&C4CC839.read("preview.json")).expect("JSON");
+    let old_token = string_at(&fixture, "/token");
+    assert_eq!(released_token(&C4CC839.read("preview.json")), old_token);
+    let token = released_token(&read_with_current_ids("preview.json", &queue));
+    let objects = read_with_current_ids("objects.json", &queue).replace(old_token, &token);
+    let previewed = find_replay(&objects, "previewed");
+    restore(name, &previewed).await;
+    restore_paused(&mut story, &objects, &read_with_current_ids("ledger.tsv", &queue)).await;
+
+    story.patch_replay("paused", json!({"suspend": false, "messagesPerSecond": 1000})).await;
+    assert_completes(&story, "paused", 30, [(0, (52..70).collect())].into()).await;
+
+    story.create_replay("fresh", previewed["spec"].clone()).await;
+    assert_eq!(story.previewed("fresh").await.token, token, "the same data must give the same token");
+    // The token must resolve to the stored preview, not to this one.
+    story.replays().delete("fresh", &Default::default()).await.expect("the preview is deleted");
+
+    story.patch_replay("previewed", json!({"action": "Replay", "previewToken": token})).await;
+    assert_completes(&story, "previewed", 30, [(0, (70..100).collect())].into()).await;
+    let records = story.clients.read(&story.ledger(), "read_committed").await;
+    let mut entries = records.iter().filter_map(|record| serde_json::from_slice::<Value>(record.value.as_ref()?).ok());
+    let start = entries.find(|entry| entry["kind"] == "start" && entry["entry"]["name"] == "previewed");
+    assert_eq!(start.expect("a start entry")["entry"]["spec_digest"], fixture["specDigest"]);
 }
