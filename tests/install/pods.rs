@@ -1,79 +1,79 @@
-//! What only real pods can show. `make test-pods` runs these one after the other on the two nodes of tests/env/node.
+//! Tests that need real pods. `make test-pods` runs them one at a time on the two nodes of tests/env/node.
 
 mod release;
 mod shop;
 
-use crate::support::{reason, until};
+use crate::support::{cache, reason, until};
 use release::{Release, run};
 use serde_json::json;
 use shop::Shop;
 
-/// The chart with its defaults, and a replay that has sent some of its messages.
-async fn in_mid_replay(name: &'static str, on_interruption: &str) -> (Release, Shop) {
+/// Installs the chart with its defaults, and waits until a replay has sent its first messages.
+async fn install_and_start_replay(name: &'static str, on_interruption: &str) -> (Release, Shop) {
     let release = Release::current().await;
     let shop = Shop::with_dead_letters(name).await;
-    shop.begin_replay(on_interruption).await;
+    shop.start_replay(on_interruption).await;
     (release, shop)
 }
 
 #[tokio::test]
 #[ignore = "make test-pods"]
-async fn a_replay_goes_on_through_a_rolling_restart() {
-    let (release, shop) = in_mid_replay("restart", "Stop").await;
-    let before = release.pods().await;
+async fn replay_survives_rolling_restart() {
+    let (release, shop) = install_and_start_replay("restart", "Stop").await;
+    let old_pods = release.pods().await;
     release.kubectl("rollout restart deployment/redrive").await;
-    release.until_replaced(&before).await;
-    shop.ends_with_each_message_once().await;
+    release.until_replaced(&old_pods).await;
+    shop.assert_completes().await;
 }
 
 #[tokio::test]
 #[ignore = "make test-pods"]
-async fn a_replay_goes_on_when_its_pod_is_deleted() {
-    let (release, shop) = in_mid_replay("delete", "Stop").await;
+async fn replay_survives_pod_deletion() {
+    let (release, shop) = install_and_start_replay("delete", "Stop").await;
     release.kubectl(&format!("delete pod {}", release.leader().await)).await;
-    shop.ends_with_each_message_once().await;
+    shop.assert_completes().await;
 }
 
 #[tokio::test]
 #[ignore = "make test-pods"]
-async fn a_replay_goes_on_through_a_drain_and_the_last_pod_is_not_evicted() {
-    let (release, shop) = in_mid_replay("drain", "Stop").await;
+async fn replay_survives_drain_and_last_pod_is_not_evicted() {
+    let (release, shop) = install_and_start_replay("drain", "Stop").await;
     let node = release.field(&release.leader().await, ".spec.nodeName").await;
     release.kubectl(&format!("drain {node} --timeout=120s")).await;
     release.until_ready().await;
     release.until_budget_allows(1).await;
     release.kubectl("cordon node-1 node-2").await;
     let pods = release.pods().await;
-    release.evict(&pods[0]).await.expect("one of two may go");
-    let refused = release.evict(&pods[1]).await.expect_err("the last one stays");
-    assert!(refused.contains("disruption budget"), "{refused}");
-    shop.ends_with_each_message_once().await;
+    release.evict(&pods[0]).await.expect("one of two pods can be evicted");
+    let denial = release.evict(&pods[1]).await.expect_err("the last pod cannot be evicted");
+    assert!(denial.contains("disruption budget"), "{denial}");
+    shop.assert_completes().await;
 }
 
 #[tokio::test]
 #[ignore = "make test-pods"]
-async fn after_a_kill_for_memory_a_replay_stops_or_resumes_as_asked_and_nothing_is_sent_twice() {
-    let (release, stops) = in_mid_replay("memory-stop", "Stop").await;
-    let resumes = Shop::with_dead_letters("memory-resume").await;
-    resumes.begin_replay("Resume").await;
+async fn oom_kill_stops_or_resumes_replay_without_duplicates() {
+    let (release, stopping) = install_and_start_replay("memory-stop", "Stop").await;
+    let resuming = Shop::with_dead_letters("memory-resume").await;
+    resuming.start_replay("Resume").await;
     let leader = release.leader().await;
     release.exhaust_memory(&leader).await;
     release.until_field(&leader, ".status.containerStatuses[0].lastState.terminated.reason", "OOMKilled").await;
-    resumes.resumes_with_each_message_once().await;
+    resuming.assert_completes_after_crash().await;
 
-    assert_eq!(reason(&stops.finished("first").await), "Interrupted");
-    stops.create_replay("rest", json!({"action": "Replay", "messagesPerSecond": 1000})).await;
-    assert_eq!(reason(&stops.finished("rest").await), "AllSettled");
-    stops.has_each_message_once().await;
+    assert_eq!(reason(&stopping.finished("first").await), "Interrupted");
+    stopping.create_replay("rest", json!({"action": "Replay", "messagesPerSecond": 1000})).await;
+    assert_eq!(reason(&stopping.finished("rest").await), "AllSettled");
+    stopping.assert_replayed_once().await;
 }
 
 #[tokio::test]
 #[ignore = "make test-pods"]
-async fn a_leader_that_hangs_fails_its_liveness_probe_and_is_restarted() {
-    let (release, shop) = in_mid_replay("hang", "Resume").await;
+async fn hung_leader_is_restarted_by_liveness_probe() {
+    let (release, shop) = install_and_start_replay("hang", "Resume").await;
     let leader = release.leader().await;
-    run(&format!("kill -STOP {}", release.process(&leader).await)).await;
-    shop.resumes_with_each_message_once().await;
+    run(&format!("kill -STOP {}", release.pid(&leader).await)).await;
+    shop.assert_completes_after_crash().await;
     release.until_field(&leader, ".status.containerStatuses[0].restartCount", "1").await;
     let events = release.kubectl(&format!("events --for pod/{leader}")).await;
     assert!(events.contains("failed liveness probe"), "{events}");
@@ -82,9 +82,9 @@ async fn a_leader_that_hangs_fails_its_liveness_probe_and_is_restarted() {
 
 #[tokio::test]
 #[ignore = "make test-pods"]
-async fn a_pod_without_its_crds_or_the_api_server_is_not_ready_and_is_not_restarted() {
+async fn missing_crds_or_api_server_fail_only_readiness() {
     const READY: &str = ".status.containerStatuses[0].ready";
-    let release = Release::none().await;
+    let release = Release::uninstalled().await;
     release.install("charts/redrive", "image.tag=current,crds.install=false").await;
     let pod = until("a pod", || release.pods(), |pods| !pods.is_empty()).await.remove(0);
     let events = format!("events --for pod/{pod}");
@@ -93,7 +93,8 @@ async fn a_pod_without_its_crds_or_the_api_server_is_not_ready_and_is_not_restar
     release.kubectl("apply --server-side -k crds").await;
     release.until_ready().await;
 
-    let (address, port) = (release.field(&pod, ".status.podIP").await, release.cluster.port());
+    let address = release.field(&pod, ".status.podIP").await;
+    let port = release.cluster.port();
     let rule = format!("INPUT -s {address} -p tcp --dport {port} -j DROP");
     run(&format!("iptables -w -I {rule}")).await;
     release.until_field(&pod, READY, "false").await;
@@ -104,47 +105,50 @@ async fn a_pod_without_its_crds_or_the_api_server_is_not_ready_and_is_not_restar
 
 #[tokio::test]
 #[ignore = "make test-pods"]
-async fn what_the_released_version_runs_has_paused_or_has_previewed_goes_on_after_an_upgrade() {
+async fn replays_and_released_plugin_work_after_an_upgrade() {
     let release = Release::released().await;
     let (running, paused, previewed) = tokio::join!(
         Shop::with_dead_letters("running"),
         Shop::with_dead_letters("paused"),
         Shop::with_dead_letters("previewed"),
     );
-    paused.begin_replay("Stop").await;
+    paused.start_replay("Stop").await;
     paused.pause().await;
-    let command = previewed.preview().await;
-    running.begin_replay("Stop").await;
+    let start_command = previewed.preview().await;
+    running.start_replay("Stop").await;
 
-    let before = release.pods().await;
+    let old_pods = release.pods().await;
     release.helm("upgrade redrive charts/redrive --reuse-values --set image.tag=current").await;
-    release.until_replaced(&before).await;
-    run(&command).await;
+    release.until_replaced(&old_pods).await;
+    run(&start_command).await;
     for shop in [running, paused, previewed] {
-        shop.ends_with_each_message_once().await;
+        shop.assert_completes().await;
     }
+    let plugin = cache("released").join("kubectl-redrive");
+    let log = run(&format!("{} -n paused log paused -o json", plugin.display())).await;
+    assert!(log.contains("AllSettled"), "{log}");
 }
 
 #[tokio::test]
 #[ignore = "make test-pods"]
-async fn uninstalling_ends_the_pods_and_the_next_installation_finishes_the_replay() {
-    let (release, shop) = in_mid_replay("uninstall", "Stop").await;
+async fn replay_survives_reinstall() {
+    let (release, shop) = install_and_start_replay("uninstall", "Stop").await;
     release.uninstall().await;
-    let left = release.kubectl("get all,pdb,netpol,sa,roles,clusterroles -l app.kubernetes.io/name=redrive -o name");
-    assert_eq!(left.await, "");
+    let remaining = "get all,pdb,netpol,sa,roles,clusterroles -l app.kubernetes.io/name=redrive -o name";
+    assert_eq!(release.kubectl(remaining).await, "");
     release.install("charts/redrive", "image.tag=current").await;
-    shop.ends_with_each_message_once().await;
+    shop.assert_completes().await;
 }
 
 #[tokio::test]
 #[ignore = "make test-pods"]
-async fn the_image_runs_the_operator_and_the_dashboard_without_root() {
-    let release = Release::none().await;
+async fn image_runs_without_root() {
+    let release = Release::uninstalled().await;
     release.install("charts/redrive", "image.tag=current,dashboard.enabled=true").await;
     release.until_ready().await;
     release.kubectl("rollout status deployment/redrive-dashboard --timeout=120s").await;
-    let process = release.process(&release.leader().await).await;
-    let status = std::fs::read_to_string(format!("/proc/{process}/status")).expect("its status");
+    let pid = release.pid(&release.leader().await).await;
+    let status = std::fs::read_to_string(format!("/proc/{pid}/status")).expect("the process status");
     for line in ["Uid:\t65532", "CapBnd:\t0000000000000000", "NoNewPrivs:\t1", "Seccomp:\t2"] {
         assert!(status.contains(line), "{line} in {status}");
     }

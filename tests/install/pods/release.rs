@@ -1,4 +1,4 @@
-//! The chart, installed on real nodes, and what can happen to its pods.
+//! A Helm release of the chart on real nodes, with helpers to inspect and disrupt its pods.
 
 use crate::support::{Cluster, until};
 use serde_json::json;
@@ -10,7 +10,7 @@ pub struct Release {
     pub cluster: Cluster,
 }
 
-/// What a shell command prints.
+/// Runs a shell command and returns its stdout.
 pub async fn run(command: &str) -> String {
     let output = Command::new("sh").args(["-c", command]).output().await.expect("a shell");
     assert!(output.status.success(), "{command}: {}", String::from_utf8_lossy(&output.stderr));
@@ -22,13 +22,13 @@ fn arguments(line: &str) -> Vec<&str> {
 }
 
 impl Release {
-    /// The cluster without what the test before has left.
-    pub async fn none() -> Self {
+    /// Removes whatever the previous test left in the cluster.
+    pub async fn uninstalled() -> Self {
         let release = Self { cluster: Cluster::with_nodes() };
         release.uninstall().await;
         release.kubectl("delete --ignore-not-found -k crds").await;
         release.kubectl("uncordon node-1 node-2").await;
-        // It enforces the restricted pod security standard.
+        // This namespace enforces the restricted Pod Security Standard.
         release.kubectl("apply -f manifests/namespace.yaml").await;
         release
     }
@@ -37,15 +37,16 @@ impl Release {
         Self::ready("charts/redrive", "image.tag=current").await
     }
 
+    /// Installs the chart and operator of the commit in tests/env/released/commit.
     pub async fn released() -> Self {
-        let folder = tempfile::tempdir().expect("a folder");
-        let chart = folder.path().to_string_lossy();
+        let directory = tempfile::tempdir().expect("a directory");
+        let chart = directory.path().to_string_lossy();
         run(&format!("git archive $(cat tests/env/released/commit):charts/redrive | tar -x -C {chart}")).await;
         Self::ready(&chart, "image.tag=released").await
     }
 
     async fn ready(chart: &str, values: &str) -> Self {
-        let release = Self::none().await;
+        let release = Self::uninstalled().await;
         release.install(chart, values).await;
         release.until_ready().await;
         release
@@ -57,7 +58,7 @@ impl Release {
 
     pub async fn uninstall(&self) {
         self.helm("uninstall redrive --ignore-not-found").await;
-        until("the end of the pods", || self.pods(), Vec::is_empty).await;
+        until("the pods to terminate", || self.pods(), Vec::is_empty).await;
     }
 
     pub async fn helm(&self, line: &str) {
@@ -74,11 +75,11 @@ impl Release {
     }
 
     pub async fn leader(&self) -> String {
-        let look = async || {
+        let find_leader = async || {
             let holder = self.kubectl("get leases -o jsonpath={.items[*].spec.holderIdentity}").await;
             self.pods().await.into_iter().find(|pod| holder.starts_with(pod))
         };
-        until("a leader", look, Option::is_some).await.expect("a leader")
+        until("a leader", find_leader, Option::is_some).await.expect("a leader")
     }
 
     pub async fn field(&self, pod: &str, path: &str) -> String {
@@ -86,7 +87,7 @@ impl Release {
     }
 
     pub async fn until_field(&self, pod: &str, path: &str, value: &str) {
-        until(&format!("{path}={value}"), || self.field(pod, path), |found| found == value).await;
+        until(&format!("{path}={value}"), || self.field(pod, path), |actual| actual == value).await;
     }
 
     pub async fn until_ready(&self) {
@@ -95,7 +96,7 @@ impl Release {
 
     pub async fn until_replaced(&self, old: &[String]) {
         self.until_ready().await;
-        until("the end of the old pods", || self.pods(), |pods| !pods.iter().any(|pod| old.contains(pod))).await;
+        until("the old pods to terminate", || self.pods(), |pods| !pods.iter().any(|pod| old.contains(pod))).await;
     }
 
     pub async fn until_budget_allows(&self, evictions: usize) {
@@ -109,25 +110,26 @@ impl Release {
         self.cluster.kubectl_with(&["create", "--raw", &path, "-f", "-"], &eviction.to_string()).await
     }
 
-    /// The file that lists the processes under the memory limit of the pod's container.
-    async fn members(&self, pod: &str) -> String {
+    /// Returns the path of `cgroup.procs` in the memory cgroup of the pod's container.
+    async fn cgroup_procs(&self, pod: &str) -> String {
         let id = self.field(pod, ".status.containerStatuses[0].containerID").await;
         let id = id.strip_prefix("containerd://").expect("a container");
-        let limit = run(&format!("find /sys/fs/cgroup -ignore_readdir_race -path '*/{id}/memory.stat'")).await;
-        format!("{}cgroup.procs", limit.strip_suffix("memory.stat").expect("its cgroup"))
+        let memory_stat = run(&format!("find /sys/fs/cgroup -ignore_readdir_race -path '*/{id}/memory.stat'")).await;
+        format!("{}cgroup.procs", memory_stat.strip_suffix("memory.stat").expect("the container's cgroup"))
     }
 
-    pub async fn process(&self, pod: &str) -> u32 {
-        let members = std::fs::read_to_string(self.members(pod).await).expect("its processes");
-        members.trim().parse().expect("one process")
+    pub async fn pid(&self, pod: &str) -> u32 {
+        let pids = std::fs::read_to_string(self.cgroup_procs(pod).await).expect("the container's processes");
+        pids.trim().parse().expect("one process")
     }
 
-    /// Fills the container beyond its limit. The kernel kills the operator first, for the score that the kubelet gave it.
+    /// Exceeds the container's memory limit. The kernel kills the operator first, because the kubelet gave it a higher
+    /// OOM score.
     pub async fn exhaust_memory(&self, pod: &str) {
-        let members = self.members(pod).await;
-        let fill = format!("echo $$ >{members} && exec choom -n 0 -- dd if=/dev/zero of=/dev/null bs=600M count=1");
-        let ended = Command::new("sh").args(["-c", &fill]).status().await.expect("a shell");
-        assert_eq!(ended.code(), None, "it is killed too, unless the machine swaps");
+        let procs = self.cgroup_procs(pod).await;
+        let allocate = format!("echo $$ >{procs} && exec choom -n 0 -- dd if=/dev/zero of=/dev/null bs=600M count=1");
+        let status = Command::new("sh").args(["-c", &allocate]).status().await.expect("a shell");
+        assert_eq!(status.code(), None, "dd is killed too, unless the machine swaps");
     }
 }
 

@@ -1,4 +1,4 @@
-//! A user of the installed operator: a namespace, a topic and a group of one name, with dead letters to replay.
+//! A sample application for the installed operator. Its namespace, topic and share group have the same name.
 
 use crate::support::{Clients, Cluster, Kafka, Options, accept, letters, message, reason, reject, until};
 use kube::Api;
@@ -7,9 +7,9 @@ use redrive::api::{DLQReplay, DLQReplayStatus};
 use serde_json::{Value, json};
 use tokio::sync::OnceCell;
 
-/// On the first node, where pods reach it.
+/// The broker listens on the first node's address, which pods can reach.
 const BROKER: &str = "10.200.0.1:9092";
-/// At one a second they outlast whatever a test does meanwhile.
+/// At one message per second, a replay of this many outlasts any disruption in a test.
 const MESSAGES: usize = 600;
 
 static KAFKA: OnceCell<Kafka> = OnceCell::const_new();
@@ -31,14 +31,14 @@ async fn clients() -> Clients {
 }
 
 impl Shop {
-    /// Its consumer has rejected every message, and accepts from now on.
+    /// Dead-letters every message, then switches the consumer to accepting.
     pub async fn with_dead_letters(name: &'static str) -> Self {
         let cluster = Cluster::with_nodes();
         cluster.namespace(name).await;
         let replays = Api::namespaced(cluster.client().await, name);
         let shop = Self { name, cluster, clients: clients().await, replays };
         shop.clients.create_topic(name, 2, json!({})).await;
-        shop.declare().await;
+        shop.create_queue().await;
         shop.clients.produce(name, MESSAGES, 2).await;
         shop.clients.start_share_consumer(name, name, name, reject()).await;
         let count = async || shop.clients.read(&format!("dlq.{name}"), "read_uncommitted").await.len();
@@ -47,21 +47,21 @@ impl Shop {
         shop
     }
 
-    async fn declare(&self) {
+    async fn create_queue(&self) {
         let spec = json!({
             "kafka": {"bootstrapServers": BROKER}, "groupId": self.name, "topic": {"create": "Always"},
             "groupConfig": {"share.auto.offset.reset": "earliest"},
         });
         self.create("ShareGroupDLQ", self.name, spec).await;
         let wait = ["-n", self.name, "wait", "sharegroupdlq", self.name, "--for=condition=Ready", "--timeout=120s"];
-        self.cluster.kubectl(&wait).await.expect("it gets ready");
+        self.cluster.kubectl(&wait).await.expect("the queue becomes ready");
     }
 
     async fn create(&self, kind: &str, name: &str, spec: Value) {
         let object =
             json!({"apiVersion": "redrive.dev/v1alpha1", "kind": kind, "metadata": {"name": name}, "spec": spec});
         let create = ["-n", self.name, "create", "-f", "-"];
-        self.cluster.kubectl_with(&create, &object.to_string()).await.expect("it is taken");
+        self.cluster.kubectl_with(&create, &object.to_string()).await.expect("the object is accepted");
     }
 
     pub async fn create_replay(&self, name: &str, mut spec: Value) {
@@ -69,18 +69,18 @@ impl Shop {
         self.create("DLQReplay", name, spec).await;
     }
 
-    pub async fn begin_replay(&self, on_interruption: &str) {
+    pub async fn start_replay(&self, on_interruption: &str) {
         let spec = json!({"action": "Replay", "messagesPerSecond": 1, "onInterruption": on_interruption});
         self.create_replay("first", spec).await;
-        let begun = |status: &DLQReplayStatus| status.progress.as_ref().is_some_and(|progress| progress.sent > 1);
-        self.until("first", "its first messages", begun).await;
+        let has_started = |status: &DLQReplayStatus| status.progress.as_ref().is_some_and(|progress| progress.sent > 1);
+        self.until("first", "its first messages", has_started).await;
     }
 
-    /// Gives the command that the preview prints.
+    /// Creates a preview, and returns the `kubectl patch` command that its status suggests for starting it.
     pub async fn preview(&self) -> String {
         self.create_replay("first", json!({"messagesPerSecond": 1, "selection": {"causes": ["Rejected"]}})).await;
-        let told = message(&self.until("first", "a preview", |status| reason(status) == "AwaitingReplay").await);
-        told[told.find("kubectl ").expect("a command")..].into()
+        let message = message(&self.until("first", "a preview", |status| reason(status) == "AwaitingReplay").await);
+        message[message.rfind("kubectl -n ").expect("a command")..].into()
     }
 
     pub async fn pause(&self) {
@@ -91,56 +91,66 @@ impl Shop {
     async fn patch(&self, spec: Value) -> DLQReplayStatus {
         let patch = Patch::Merge(json!({"spec": spec}));
         let replay = self.replays.patch("first", &Default::default(), &patch).await;
-        replay.expect("the change is taken").status.expect("a status")
+        replay.expect("the patch is accepted").status.expect("a status")
     }
 
-    async fn until(&self, replay: &str, what: &str, so: impl Fn(&DLQReplayStatus) -> bool) -> DLQReplayStatus {
-        until(what, async || self.replays.get(replay).await.expect("the replay").status.unwrap_or_default(), so).await
+    async fn until(
+        &self,
+        replay: &str,
+        description: &str,
+        condition: impl Fn(&DLQReplayStatus) -> bool,
+    ) -> DLQReplayStatus {
+        until(
+            description,
+            async || self.replays.get(replay).await.expect("the replay").status.unwrap_or_default(),
+            condition,
+        )
+        .await
     }
 
     pub async fn finished(&self, replay: &str) -> DLQReplayStatus {
         self.until(replay, "the end of the replay", |status| status.completion_time.is_some()).await
     }
 
-    /// Lets the first replay, which must still be under way, run to its end at full speed.
-    pub async fn ends_with_each_message_once(&self) {
-        let status = self.run_to_its_end().await;
+    /// Finishes the first replay at full speed. The replay must not have finished before this call.
+    pub async fn assert_completes(&self) {
+        let status = self.run_to_completion().await;
         assert_eq!(reason(&status), "AllSettled", "{}: {}", self.name, message(&status));
     }
 
-    /// The same after a crash. That may have cut off a transaction, and then the replay must not claim that all is well.
-    pub async fn resumes_with_each_message_once(&self) {
-        let status = self.run_to_its_end().await;
+    /// Finishes the first replay after a crash. If the crash aborted a transaction, the replay must report `Unsettled`.
+    pub async fn assert_completes_after_crash(&self) {
+        let status = self.run_to_completion().await;
         let expected = if status.uncertain.is_empty() { "AllSettled" } else { "Unsettled" };
         assert_eq!(reason(&status), expected, "{}", message(&status));
     }
 
-    async fn run_to_its_end(&self) -> DLQReplayStatus {
+    async fn run_to_completion(&self) -> DLQReplayStatus {
         let before = self.patch(json!({"suspend": false, "messagesPerSecond": 1000})).await;
         assert!(before.completion_time.is_none(), "{} has ended: {}", self.name, message(&before));
         let status = self.finished("first").await;
         println!("{}: {}", self.name, message(&status));
-        self.has_each_message_once().await;
+        self.assert_replayed_once().await;
         status
     }
 
-    /// The topic has one copy of every message, and the statuses list exactly the committed ones as sent.
-    pub async fn has_each_message_once(&self) {
+    /// Asserts that every message was replayed once, and that the statuses list exactly the committed ones as sent.
+    pub async fn assert_replayed_once(&self) {
         let mut expected: Vec<_> = (0..MESSAGES).map(|number| format!("id-{number}")).collect();
         expected.sort();
-        assert_eq!(self.copies("read_uncommitted", "app.id").await, expected);
+        assert_eq!(self.replayed_headers("read_uncommitted", "app.id").await, expected);
         let replays = self.replays.list(&Default::default()).await.expect("the replays");
         let sent: Vec<_> =
             replays.into_iter().filter_map(|replay| replay.status).flat_map(|status| status.sent).collect();
         let sent = letters(&format!("dlq.{}", self.name), &[&sent]);
-        assert_eq!(self.copies("read_committed", "redrive.dead_letter").await, sent);
+        assert_eq!(self.replayed_headers("read_committed", "redrive.dead_letter").await, sent);
     }
 
-    /// That header of each replayed record, sorted.
-    async fn copies(&self, isolation: &str, header: &str) -> Vec<String> {
+    /// Returns the value of `header` in each replayed record, sorted.
+    async fn replayed_headers(&self, isolation: &str, header: &str) -> Vec<String> {
         let records = self.clients.read(self.name, isolation).await;
-        let copies = records.iter().filter(|record| record.header("redrive.replay").is_some());
-        let mut headers: Vec<_> = copies.map(|record| record.header(header).expect("the header")).collect();
+        let replayed = records.iter().filter(|record| record.header("redrive.replay").is_some());
+        let mut headers: Vec<_> = replayed.map(|record| record.header(header).expect("the header")).collect();
         headers.sort();
         headers
     }
