@@ -45,7 +45,7 @@ test: rust-tools
 	@$(MAKE) --keep-going test-environment released || echo "Part of the test environment is missing. The tests that need it are skipped."
 	@tests/run.sh
 
-# The upgrade test starts from the released commit, which a shallow clone lacks. PODS=leader runs only the tests with that prefix.
+# The upgrade test starts from the released commit, which a shallow clone lacks. PODS=hung_leader runs only the tests with that prefix.
 has_release = $(shell git cat-file -t $$(cat tests/env/released/commit) 2>/dev/null)
 test-pods:
 	@tests/env/node/run.sh --check
