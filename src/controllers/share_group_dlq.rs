@@ -4,25 +4,11 @@
 //! each action safe to repeat. `report` writes the status, if it says anything new.
 
 mod apply;
-mod apply_error;
-mod backlog;
-mod brokers;
 pub mod controller;
-mod finalizer;
-mod group_topics;
-mod kafka_topic;
-mod kafka_topics;
-mod ledgers;
-mod memory;
-mod naming;
 mod observe;
-mod observed;
-mod open_times;
-mod peers;
 mod plan;
-mod register;
-mod report;
-mod routes;
+mod status;
+mod strimzi;
 
 /// The controller's name in metrics.
 const CONTROLLER: &str = "sharegroupdlq";

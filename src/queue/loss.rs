@@ -2,15 +2,15 @@
 //!
 //! [`losses`] is the one rule, and pure. [`dead_letter_losses`] looks at what it needs.
 
+mod acls;
 mod observe;
 mod settings;
 #[cfg(test)]
 mod tests;
-mod users;
 
+pub use acls::BrokerUsers;
 pub use observe::{Brokers, broker_facts, dead_letter_losses, losses_under};
 pub use settings::{BrokerSettings, Login, broker_settings, name_brokers};
-pub use users::BrokerUsers;
 
 use crate::kafka::admin::shell_word;
 use crate::kafka::admin::{AclOperation, Configs, TopicLookup};

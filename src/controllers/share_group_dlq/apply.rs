@@ -1,10 +1,12 @@
 //! Carries a plan out. The first failure ends it; every action is safe to repeat on the next pass.
 
+pub mod error;
+
+use self::error::ApplyError;
 use super::CONTROLLER;
-use super::apply_error::ApplyError;
-use super::kafka_topics::{self};
 use super::observe::Shared;
 use super::plan::{Action, Plan, StatusPart, listed};
+use super::strimzi::client;
 use crate::api::ShareGroupDLQ;
 use crate::controllers::context::Context;
 use crate::kafka::TopicId;
@@ -111,9 +113,9 @@ async fn carry_out(
     action: &Action,
 ) -> Result<Option<TopicId>, ApplyError> {
     match action {
-        Action::ApplyKafkaTopic(of) => Box::pin(kafka_topics::apply(&context.client, namespace, of)).await?,
+        Action::ApplyKafkaTopic(of) => Box::pin(client::apply(&context.client, namespace, of)).await?,
         Action::DeleteKafkaTopic { version, name, uid } => {
-            Box::pin(kafka_topics::delete(&context.client, namespace, version, name, uid)).await?;
+            Box::pin(client::delete(&context.client, namespace, version, name, uid)).await?;
         }
         of_kafka => return Ok(change(admin, of_kafka).await?),
     }

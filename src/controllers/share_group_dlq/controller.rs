@@ -1,12 +1,16 @@
 //! Runs the four steps for every ShareGroupDLQ: at a change of its spec, and at the latest after the resync time.
 
+mod finalizer;
+mod object_state;
+
+use self::object_state::Memory;
+use super::CONTROLLER;
 use super::apply::{self, Applied};
-use super::memory::Memory;
+use super::observe::object_index::{Guarded, Place, Register};
+use super::observe::snapshot::{KafkaSeen, Observed};
 use super::observe::{self, Shared};
-use super::observed::{KafkaSeen, Observed};
 use super::plan::{self, Next, Plan};
-use super::register::{Guarded, Place, Register};
-use super::{CONTROLLER, report};
+use super::status;
 use crate::api::{ShareGroupDLQ, ShareGroupDLQStatus};
 use crate::controllers::context::Context;
 use crate::runtime::{Outcome, Shutdown, in_own_task, throttled, watch_config};
@@ -207,14 +211,14 @@ impl Controller {
         if plan.next == Next::Soon && has_made && applied.failure.is_none() {
             // What was made is told together with what comes of it: where many are declared at once, the API server is what
             // they wait for.
-            let made = made.insert(Box::new(told.with_status(report::status(told, &plan, &applied))));
+            let made = made.insert(Box::new(told.with_status(status::status(told, &plan, &applied))));
             (plan, applied) = self.pass_after_change(made, &plan).await?;
         }
         drop(turn);
         let object = made.as_deref().unwrap_or(told);
         let written = self.report(object, told.status.as_ref(), &plan, &applied).await?;
         if has_made && !written && Box::pin(self.is_gone(object)).await? {
-            let finish = object.with_status(report::status(object, &plan, &applied));
+            let finish = object.with_status(status::status(object, &plan, &applied));
             return Box::pin(self.delete_late(finish)).await;
         }
         self.context.metrics.reconciled(CONTROLLER, outcome(&plan, &applied, written));
@@ -275,7 +279,7 @@ impl Controller {
         if !self.context.leadership.is_held() {
             return Err(ReconcileError::KeepLease);
         }
-        match timeout(PATIENCE, Box::pin(report::report(&self.context, object, told, plan, applied))).await {
+        match timeout(PATIENCE, Box::pin(status::report(&self.context, object, told, plan, applied))).await {
             Ok(Ok(Some(written))) => {
                 self.memory.wrote(&written);
                 Ok(true)

@@ -1,15 +1,27 @@
 //! What is so, in Kubernetes and in Kafka. All the reading, no judgement.
 
-use super::brokers::{ClusterFacts, Facts};
-use super::group_topics::GroupTopics;
-use super::kafka_topic::{is_of, name_for};
-use super::kafka_topics::{KafkaTopicError, KafkaTopics, Resource};
-use super::ledgers::{LedgerView, Ledgers};
-use super::observed::{KafkaSeen, Mark, Observed, Recent, Seen, Users};
-use super::open_times::OpenTimes;
-use super::peers;
-use super::register::Register;
-use super::{CONTROLLER, backlog, naming, plan};
+mod backlog;
+pub mod cluster;
+pub mod dlq_routes;
+mod ledger_cache;
+pub mod object_index;
+mod oldest_open;
+pub mod related_objects;
+pub mod snapshot;
+mod source_topics;
+
+use self::cluster::{ClusterFacts, Facts};
+use self::ledger_cache::{LedgerView, Ledgers};
+use self::oldest_open::OpenTimes;
+use self::snapshot::{KafkaSeen, Mark, Observed, Recent, Seen, Users};
+use self::source_topics::GroupTopics;
+use super::strimzi::client::{KafkaTopicError, KafkaTopics, Resource};
+use super::strimzi::kafka_topic::{is_of, name_for};
+
+use self::object_index::Register;
+use super::CONTROLLER;
+use super::plan;
+use super::plan::topic_name;
 use crate::api::{Condition, DeletionPolicy, DlqReason, Provisioner, ShareGroupDLQ, conditions};
 use crate::connect::ConnectError;
 use crate::controllers::context::Context;
@@ -56,7 +68,7 @@ pub async fn observe(
             let topic = (seen.topic_name.as_str(), seen.topic_id());
             let near = register.near(&object.spec.group_id, topic.0, topic.1.map(topic_id_text));
             let others: Vec<_> = near.iter().filter_map(|other| other.0.as_ref().ok()).collect();
-            peers::find((&shared.facts, &context.connections), object, &seen.cluster.id, topic, &others)
+            related_objects::find((&shared.facts, &context.connections), object, &seen.cluster.id, topic, &others)
         }
         _ => vec![],
     };
@@ -192,7 +204,7 @@ async fn read(
     group_topics: &GroupTopics,
     object: &ShareGroupDLQ,
 ) -> Result<Seen, AdminError> {
-    let topic_name = naming::topic_name(object, &cluster.brokers, &context.config.required_prefix);
+    let topic_name = topic_name::topic_name(object, &cluster.brokers, &context.config.required_prefix);
     let (group, metrics) = (&object.spec.group_id, &context.metrics);
     let (topic, group_configs, (sources, hidden_sources)) = tokio::try_join!(
         admin.topic(&topic_name),

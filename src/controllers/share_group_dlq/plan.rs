@@ -5,37 +5,37 @@
 //! topic that is changed is looked at again, and the group's turn comes on a later pass.
 
 mod backlog;
+mod checks;
+mod config_validation;
+mod config_values;
 mod cycle;
 pub mod deletion;
-mod findings;
-mod group;
-mod identity;
-mod losses;
-mod provisioned;
-mod provisioner;
-mod refused_configs;
-mod replicas;
 #[cfg(test)]
-pub mod samples;
-mod sources;
+pub mod fixtures;
+mod group;
+mod limits;
+mod losses;
+mod provisioner;
+mod replicas;
+mod source_ids;
+mod strimzi_topic;
 #[cfg(test)]
 mod tests;
 mod topic;
-mod unseen_group;
-mod values;
+pub mod topic_name;
+mod unlisted_group;
 mod warnings;
 
 pub use crate::api::DlqReason as Reason;
-pub use findings::{Finding, Outlook, Verdict, Warning, is_pending};
+pub use checks::{Finding, Outlook, Verdict, Warning, is_pending};
+pub use config_values::listed;
 pub use group::{group_keys, to_try};
-pub use sources::late;
+pub use limits::late;
 pub use topic::topic_keys;
-pub use values::listed;
 
-use super::kafka_topic::Declaration;
-use super::naming;
-use super::observed::{KafkaSeen, Observed, Seen};
-use super::peers::Peer;
+use super::observe::related_objects::Peer;
+use super::observe::snapshot::{KafkaSeen, Observed, Seen};
+use super::strimzi::kafka_topic::Declaration;
 use crate::api::{
     ACCEPT_CLUSTER, ACCEPT_LEDGER, AS_CLI, Backlog, BrokerStatus, Provisioner, ShareGroupDLQ, ShareGroupDLQStatus,
     SourceStatus, Time, TopicStatus,
@@ -234,7 +234,7 @@ fn with_kafka(object: &ShareGroupDLQ, observed: &Observed, seen: &Seen) -> Plan 
         true => StatusPart::Gone,
         false => backlog::status(object, seen, observed.now),
     };
-    let sources = Some(identity::status(object, observed, seen));
+    let sources = Some(source_ids::status(object, observed, seen));
     let loss = loss(object, seen);
     let has_ledger = seen.cluster.hidden_ledger.is_none() && remembered_ledger(object, seen) == seen.cluster.ledger;
     Plan { actions, verdict, broker, topic, backlog, sources, group_configs, retained_by, loss, has_ledger, next }
@@ -365,10 +365,10 @@ fn broker_status(object: &ShareGroupDLQ, observed: &Observed, seen: &Seen) -> Br
     BrokerStatus {
         cluster_id: Some(cluster.id.clone()),
         share_version: Some(cluster.share_version.into()),
-        topic_name_prefix: Some(naming::prefix(&cluster.brokers, &observed.required_prefix).to_owned()),
+        topic_name_prefix: Some(topic_name::prefix(&cluster.brokers, &observed.required_prefix).to_owned()),
         auto_create_topics: Some(cluster.brokers.values().all(|broker| broker.auto_create)),
         ledger_topic_id: remembered_ledger(object, seen).map(topic_id_text),
-        groups_without_dlq: unseen_group::without_dlq(object, seen),
+        groups_without_dlq: unlisted_group::without_dlq(object, seen),
     }
 }
 

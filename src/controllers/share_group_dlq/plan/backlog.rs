@@ -1,8 +1,8 @@
 //! What the status tells of the dead letters in the topic.
 
-use super::{StatusPart, remembered_ledger, sources, time};
+use super::{StatusPart, limits, remembered_ledger, time};
 use crate::api::{Backlog, ShareGroupDLQ, TrendPoint};
-use crate::controllers::share_group_dlq::observed::{Letters, Seen};
+use crate::controllers::share_group_dlq::observe::snapshot::{Letters, Seen};
 use crate::kafka::admin::TopicLookup;
 
 const HOUR: i64 = 3_600_000;
@@ -25,7 +25,7 @@ fn figures(object: &ShareGroupDLQ, seen: &Seen, letters: &Letters, now: i64) -> 
         messages: letters.messages,
         not_replayed,
         oldest_open_time: oldest_open.and_then(time),
-        expiry_time: oldest_open.and_then(|oldest| time(oldest.checked_add(sources::kept_for(seen)?)?)),
+        expiry_time: oldest_open.and_then(|oldest| time(oldest.checked_add(limits::kept_for(seen)?)?)),
         last_hour: letters.last_hour,
         oldest_time: letters.oldest.and_then(time),
         newest_time: letters.newest.and_then(time),

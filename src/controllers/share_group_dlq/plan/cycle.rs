@@ -1,7 +1,7 @@
 //! Dead letters that come back to the group they are of, or to the topic they were in, by way of other groups: a message that
 //! keeps failing never ends.
 
-use crate::controllers::share_group_dlq::routes::Route;
+use crate::controllers::share_group_dlq::observe::dlq_routes::Route;
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
 /// The groups, in order, through which what lies in `topic` comes to one of `sources`, or there again; the shortest such way.

@@ -2,9 +2,9 @@
 
 use super::{Action, Finding, Outlook, Plan, Reason, StatusPart, Warning, group, other_cluster, topic};
 use crate::api::{AS_CLI, DeletionPolicy, ORPHAN, ShareGroupDLQ, TopicOrigin, conditions};
-use crate::controllers::share_group_dlq::kafka_topics::Resource;
-use crate::controllers::share_group_dlq::observed::{KafkaSeen, Observed, Seen};
-use crate::controllers::share_group_dlq::peers::Peer;
+use crate::controllers::share_group_dlq::observe::related_objects::Peer;
+use crate::controllers::share_group_dlq::observe::snapshot::{KafkaSeen, Observed, Seen};
+use crate::controllers::share_group_dlq::strimzi::client::Resource;
 use crate::kafka::admin::{ConfigChange, Topic, TopicLookup};
 use crate::kafka::config;
 use crate::kafka::share_groups::GroupKind;

@@ -1,10 +1,10 @@
 //! Whether the group's configs are those of the spec, and what to do so that they are.
 
+use super::config_values::{self, changes, listed};
 use super::topic::was_in_order;
-use super::values::{self, changes, listed};
-use super::{Action, Finding, Hold, Reason, refused_configs};
+use super::{Action, Finding, Hold, Reason, config_validation};
 use crate::api::{Condition, ShareGroupDLQ, conditions};
-use crate::controllers::share_group_dlq::observed::{Observed, Seen};
+use crate::controllers::share_group_dlq::observe::snapshot::{Observed, Seen};
 use crate::kafka::admin::{ConfigChange, Configs, Refusal};
 use crate::kafka::config;
 use crate::kafka::share_groups::GroupKind;
@@ -25,7 +25,7 @@ pub fn judge(
     let Ok(configs) = &seen.group_configs else {
         return (unreadable(group), vec![]);
     };
-    if let Some(mistake) = refused_configs::mistake("spec.groupConfig", &object.spec.group_config) {
+    if let Some(mistake) = config_validation::mistake("spec.groupConfig", &object.spec.group_config) {
         return (mistake, vec![]);
     }
     if let Some(refusal) = &seen.group_refusal {
@@ -58,12 +58,12 @@ fn wanted<'a>(object: &'a ShareGroupDLQ, topic: &'a str) -> impl Iterator<Item =
 
 /// The spec's own configs of the group. Mistakes never reach Kafka: some would send dead letters elsewhere.
 fn further(object: &ShareGroupDLQ) -> impl Iterator<Item = (&str, &str)> {
-    values::sound(&object.spec.group_config)
+    config_values::sound(&object.spec.group_config)
 }
 
 /// What has left the spec and is still set.
 fn overdue<'a>(object: &'a ShareGroupDLQ, configs: &'a Configs) -> impl Iterator<Item = &'a str> {
-    values::left(known(object), &object.spec.group_config).filter(|name| configs.is_set(name))
+    config_values::left(known(object), &object.spec.group_config).filter(|name| configs.is_set(name))
 }
 
 fn known(object: &ShareGroupDLQ) -> &[String] {

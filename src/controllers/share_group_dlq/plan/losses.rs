@@ -2,7 +2,7 @@
 
 use super::{Finding, Reason};
 use crate::api::ShareGroupDLQ;
-use crate::controllers::share_group_dlq::observed::Seen;
+use crate::controllers::share_group_dlq::observe::snapshot::Seen;
 use crate::kafka::admin::ConfigChange;
 use crate::kafka::config;
 use crate::queue::loss::{self, Cause, Facts, Loss};

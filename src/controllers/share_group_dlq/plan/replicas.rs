@@ -1,7 +1,7 @@
 //! Partitions of the dead-letter topic that lack a leader or replicas in sync: some take dead letters all the same, some none.
 
 use super::{Reason, Warning};
-use crate::controllers::share_group_dlq::observed::Seen;
+use crate::controllers::share_group_dlq::observe::snapshot::Seen;
 use crate::kafka::admin::Partition;
 use crate::kafka::config;
 

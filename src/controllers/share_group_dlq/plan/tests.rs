@@ -1,17 +1,17 @@
 //! The rules, as a table: what is changed in an orderly world, and the plan and conditions that follow.
 
-mod provisioned;
 mod states;
+mod strimzi_topic;
 mod warnings;
 
 use self::states::ROWS;
-use super::samples::*;
+use super::fixtures::*;
 use super::*;
 use crate::api::conditions::{self, ConditionStatus};
 use crate::api::{CreatePolicy, Provisioner, TopicOrigin};
-use crate::controllers::share_group_dlq::apply_error::ApplyError;
-use crate::controllers::share_group_dlq::kafka_topics::KafkaTopicError;
-use crate::controllers::share_group_dlq::observed::{Mark, Recent};
+use crate::controllers::share_group_dlq::apply::error::ApplyError;
+use crate::controllers::share_group_dlq::observe::snapshot::{Mark, Recent};
+use crate::controllers::share_group_dlq::strimzi::client::KafkaTopicError;
 use crate::kafka::TopicId;
 use crate::kafka::admin::{AdminError, Partition, Refusal, Topic};
 use crate::kafka::config;
@@ -19,7 +19,7 @@ use crate::kafka::share_groups::GroupKind;
 use std::sync::Arc;
 
 fn rows() -> impl Iterator<Item = &'static Row> {
-    ROWS.iter().chain(provisioned::ROWS)
+    ROWS.iter().chain(strimzi_topic::ROWS)
 }
 
 type World = (ShareGroupDLQ, Observed);

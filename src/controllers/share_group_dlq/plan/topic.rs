@@ -1,14 +1,14 @@
 //! Whether the dead-letter topic would accept a dead letter, and what to do so that it does.
 
-use super::values::{self, changes, listed};
+use super::config_values::{self, changes, listed};
+use super::topic_name;
 use super::{Action, Finding, Hold, Reason, StatusPart};
-use super::{losses, sources};
+use super::{limits, losses};
 use crate::api::conditions;
 use crate::api::{CreatePolicy, Provisioner, ShareGroupDLQ, TopicOrigin, TopicStatus};
-use crate::controllers::share_group_dlq::kafka_topics::Resource;
-use crate::controllers::share_group_dlq::naming;
-use crate::controllers::share_group_dlq::observed::{Mark, Observed, Seen};
-use crate::controllers::share_group_dlq::peers::Peer;
+use crate::controllers::share_group_dlq::observe::related_objects::Peer;
+use crate::controllers::share_group_dlq::observe::snapshot::{Mark, Observed, Seen};
+use crate::controllers::share_group_dlq::strimzi::client::Resource;
 use crate::kafka::admin::shell_word;
 use crate::kafka::admin::{ConfigChange, ConfigNames, NewTopic, Topic, TopicLookup};
 use crate::kafka::config;
@@ -21,7 +21,7 @@ const SET_BY_BROKERS: [&str; 2] = [config::CONSENT, "message.timestamp.type"];
 
 /// Brokers drop the dead letters for a topic outside their prefix. Where they have none, the operator's holds.
 pub fn misnamed(object: &ShareGroupDLQ, observed: &Observed, seen: &Seen) -> Option<Finding> {
-    let (name, prefix) = (&seen.topic_name, naming::prefix(&seen.cluster.brokers, &observed.required_prefix));
+    let (name, prefix) = (&seen.topic_name, topic_name::prefix(&seen.cluster.brokers, &observed.required_prefix));
     let replace = "replace this ShareGroupDLQ by one with another spec.topic.name";
     let message = match losses::by(Cause::Prefix, object, seen) {
         Some(loss) => format!("{loss}: {replace}. If the brokers' prefix was changed by mistake, put it back instead"),
@@ -104,13 +104,13 @@ fn new_topic(object: &ShareGroupDLQ, seen: &Seen) -> NewTopic {
         name: seen.topic_name.clone(),
         partitions: spec.partitions,
         replication_factor: spec.replication_factor.and_then(|factor| i16::try_from(factor).ok()),
-        configs: sources::room(object, seen).into_iter().chain(configs).collect(),
+        configs: limits::room(object, seen).into_iter().chain(configs).collect(),
     }
 }
 
 /// The configs the topic has to have: those of the spec, and its consent.
 pub fn wanted(object: &ShareGroupDLQ) -> impl Iterator<Item = (&str, &str)> {
-    values::sound(&object.spec.topic.config).chain([(config::CONSENT, "true")])
+    config_values::sound(&object.spec.topic.config).chain([(config::CONSENT, "true")])
 }
 
 /// The names of the topic's configs that matter here: those of the spec, and what tells whether dead letters get lost.
@@ -129,7 +129,7 @@ fn known(object: &ShareGroupDLQ) -> &[String] {
 }
 
 fn left(object: &ShareGroupDLQ) -> impl Iterator<Item = &str> {
-    values::left(known(object), &object.spec.topic.config)
+    config_values::left(known(object), &object.spec.topic.config)
 }
 
 /// What has left the spec and is still set, by the KafkaTopic where there is one.

@@ -1,9 +1,9 @@
 //! What does not make the object unready, but may lose dead letters or surprise.
 
-use super::{Reason, Warning, cycle, losses, replicas, sources, unseen_group};
+use super::{Reason, Warning, cycle, limits, losses, replicas, unlisted_group};
 use crate::api::{ACCEPT_LEDGER, AS_CLI, ShareGroupDLQ};
-use crate::controllers::share_group_dlq::observed::{Observed, Seen};
-use crate::controllers::share_group_dlq::peers::Peer;
+use crate::controllers::share_group_dlq::observe::related_objects::Peer;
+use crate::controllers::share_group_dlq::observe::snapshot::{Observed, Seen};
 use crate::kafka::config;
 use crate::kafka::topic_id_text;
 use crate::queue::internal_topics::Needed;
@@ -16,7 +16,7 @@ pub fn of(object: &ShareGroupDLQ, observed: &Observed, seen: &Seen) -> Vec<Warni
     let rules = [
         barred(object, seen),
         unmade(seen, Reason::InternalTopicMissing, &[Needed::GroupOffsets, Needed::ShareState, Needed::Transactions]),
-        unseen_group::warning(object, observed, seen),
+        unlisted_group::warning(object, observed, seen),
         ledger_lost(object, seen),
         unmade(seen, Reason::LedgerUnavailable, &[Needed::Ledger]),
         ledger_hidden(seen),
@@ -26,10 +26,10 @@ pub fn of(object: &ShareGroupDLQ, observed: &Observed, seen: &Seen) -> Vec<Warni
         doubted(object, seen),
         prefixes_differ(seen),
         going_round(object, seen),
-        sources::expiring(seen),
+        limits::expiring(seen),
         exposed(seen),
-        sources::smaller(object, seen),
-        sources::briefer(seen),
+        limits::smaller(object, seen),
+        limits::briefer(seen),
         shared(object, observed, seen),
     ];
     rules.into_iter().flatten().collect()

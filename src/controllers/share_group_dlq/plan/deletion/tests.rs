@@ -1,19 +1,19 @@
 use super::*;
 use crate::api::{BrokerStatus, TopicStatus};
-use crate::controllers::share_group_dlq::kafka_topic::KafkaTopic;
-use crate::controllers::share_group_dlq::observed::{Mark, Users};
-use crate::controllers::share_group_dlq::plan::samples;
+use crate::controllers::share_group_dlq::observe::snapshot::{Mark, Users};
+use crate::controllers::share_group_dlq::plan::fixtures;
+use crate::controllers::share_group_dlq::strimzi::kafka_topic::KafkaTopic;
 use std::sync::Arc;
 
 type Change = fn(&mut ShareGroupDLQ, &mut Observed);
 
 fn told(change: Change) -> String {
-    let mut object = samples::object();
+    let mut object = fixtures::object();
     let status = object.status.get_or_insert_default();
     status.broker = Some(BrokerStatus { cluster_id: Some("c1".into()), ..Default::default() });
-    let (id, origin) = (Some(samples::TOPIC_ID.to_string()), Some(TopicOrigin::Created));
+    let (id, origin) = (Some(fixtures::TOPIC_ID.to_string()), Some(TopicOrigin::Created));
     status.topic = Some(TopicStatus { name: "dlq.orders".into(), id, origin, ..Default::default() });
-    let mut observed = samples::in_order();
+    let mut observed = fixtures::in_order();
     change(&mut object, &mut observed);
     match next_step(&object, &observed) {
         DeletionStep::Wait(finding) => format!("wait: {}", finding.message),
@@ -42,7 +42,7 @@ fn kafka_topic(is_ours: bool) -> Resource {
 }
 
 fn away(observed: &mut Observed) {
-    *observed = samples::unreachable();
+    *observed = fixtures::unreachable();
 }
 
 const RESET: &str =
@@ -90,7 +90,7 @@ const CASES: [(&str, Change, &str); 19] = [
         |object, observed| {
             object.status.as_mut().expect("a status").group_configs = vec!["a.b".into(), "gone".into()];
             let set = [(config::TOPIC_NAME, "dlq.orders"), ("a.b", "1"), ("of.others", "1")];
-            seen(observed).group_configs = Ok(samples::configs(&set));
+            seen(observed).group_configs = Ok(fixtures::configs(&set));
         },
         "reset a.b (default), errors.deadletterqueue.topic.name (default), delete dlq.orders, ",
     ),
@@ -136,7 +136,7 @@ const CASES: [(&str, Change, &str); 19] = [
         |object, observed| {
             object.spec.group_config.insert("never.set".into(), "1".into());
             let set = [(config::TOPIC_NAME, "dlq.b"), (config::COPY, "true"), ("never.set", "2")];
-            seen(observed).group_configs = Ok(samples::configs(&set));
+            seen(observed).group_configs = Ok(fixtures::configs(&set));
         },
         "delete dlq.orders, ",
     ),
@@ -208,7 +208,7 @@ fn an_object_that_never_held_the_group_takes_nothing_away() {
 
 #[test]
 fn advice_to_replace_an_object_warns_where_its_topic_would_go() {
-    let (mut object, mut observed) = (samples::object(), samples::in_order());
+    let (mut object, mut observed) = (fixtures::object(), fixtures::in_order());
     seen(&mut observed).sources.insert("dlq.orders".into());
     for (policy, warns) in [(DeletionPolicy::Retain, false), (DeletionPolicy::Delete, true)] {
         object.spec.deletion_policy = policy;
@@ -235,7 +235,7 @@ fn what_stands_in_the_way_is_told_with_the_way_out() {
             "no right to look at the KafkaTopic",
             |_, observed| {
                 let (name, reason) = ("dlq.orders".into(), "forbidden".into());
-                let denied = crate::controllers::share_group_dlq::kafka_topics::KafkaTopicError::GetLeave {
+                let denied = crate::controllers::share_group_dlq::strimzi::client::KafkaTopicError::GetLeave {
                     verb: "get",
                     name,
                     reason,
@@ -263,9 +263,9 @@ fn what_stands_in_the_way_is_told_with_the_way_out() {
 
 #[test]
 fn a_topic_that_was_to_be_adopted_is_not_told_as_adopted_while_the_object_waits_to_go() {
-    let (mut object, mut observed) = (samples::object(), samples::in_order());
+    let (mut object, mut observed) = (fixtures::object(), fixtures::in_order());
     object.spec.topic.adopt = true;
-    seen(&mut observed).topic_configs = Some(Ok(samples::configs(&[])));
+    seen(&mut observed).topic_configs = Some(Ok(fixtures::configs(&[])));
     let plan = crate::controllers::share_group_dlq::plan::plan(&object, &observed);
     assert!(matches!(&plan.topic, StatusPart::Now(topic) if topic.origin == Some(TopicOrigin::Adopted)));
     let DeletionStep::Wait(why) = blocked(Outlook::Waiting, String::new()) else { panic!("it waits") };
@@ -274,7 +274,7 @@ fn a_topic_that_was_to_be_adopted_is_not_told_as_adopted_while_the_object_waits_
 
 #[test]
 fn while_a_replay_runs_the_object_stays_as_it_is() {
-    let (object, observed) = (samples::object(), samples::in_order());
+    let (object, observed) = (fixtures::object(), fixtures::in_order());
     let before = crate::controllers::share_group_dlq::plan::plan(&object, &observed);
     let plan = busy(before.clone(), &["first".into()]);
     assert_eq!((plan.verdict.ready(), plan.actions), (before.verdict.ready(), before.actions));

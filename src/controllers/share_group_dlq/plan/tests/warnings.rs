@@ -1,7 +1,7 @@
 //! What is warned of without being in the way.
 
 use super::*;
-use crate::controllers::share_group_dlq::routes::Route;
+use crate::controllers::share_group_dlq::observe::dlq_routes::Route;
 use crate::kafka::Span;
 
 #[test]

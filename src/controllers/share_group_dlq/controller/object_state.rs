@@ -1,11 +1,11 @@
 //! What is remembered of an object between two reconciles of one term. Losing it costs a look, and at worst the knowledge
 //! that a topic whose creation Kafka never answered is Redrive's.
 
-use super::apply::Applied;
-use super::apply_error::Creation;
-use super::observed::{InOrder, Recent};
-use super::plan::{Action, Next, Plan};
 use crate::api::{ShareGroupDLQ, ShareGroupDLQStatus};
+use crate::controllers::share_group_dlq::apply::Applied;
+use crate::controllers::share_group_dlq::apply::error::Creation;
+use crate::controllers::share_group_dlq::observe::snapshot::{InOrder, Recent};
+use crate::controllers::share_group_dlq::plan::{Action, Next, Plan};
 use crate::runtime::backoff;
 use kube::ResourceExt;
 use parking_lot::{Mutex, MutexGuard};
@@ -169,13 +169,13 @@ fn spread(wait: Duration, object: &ShareGroupDLQ, round: u32) -> Duration {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::controllers::share_group_dlq::plan::{plan, samples};
+    use crate::controllers::share_group_dlq::plan::{fixtures, plan};
     use crate::kafka::admin::{AdminError, Refusal};
 
     #[test]
     fn what_was_written_counts_until_the_watch_brings_it() {
         let memory = Memory::default();
-        let mut object = samples::object();
+        let mut object = fixtures::object();
         object.metadata.resource_version = Some("7".into());
         let mut written = object.clone();
         written.metadata.resource_version = Some("10".into());
@@ -192,8 +192,8 @@ mod tests {
 
     #[test]
     fn an_unanswered_creation_is_remembered_until_kafka_refuses_it() {
-        let (memory, object, topic) = (Memory::default(), samples::object(), "dlq.orders".to_owned());
-        let plan = plan(&object, &samples::without_topic());
+        let (memory, object, topic) = (Memory::default(), fixtures::object(), "dlq.orders".to_owned());
+        let plan = plan(&object, &fixtures::without_topic());
         let create = plan.actions[0].clone();
         let unanswered = AdminError::AwaitCreation { topic: topic.clone() };
         let exists = AdminError::TopicExists { topic: topic.clone() };
@@ -208,12 +208,12 @@ mod tests {
 
     #[test]
     fn what_was_in_order_stays_known_while_kafka_is_away() {
-        let (memory, mut object) = (Memory::default(), samples::object());
-        let seen = plan(&object, &samples::in_order());
+        let (memory, mut object) = (Memory::default(), fixtures::object());
+        let seen = plan(&object, &fixtures::in_order());
         memory.changed(&object, &seen, &Applied::default());
         let all = InOrder { topic: true, group: true };
         assert_eq!(memory.recent(&object).in_order, all);
-        let unseen = plan(&object, &samples::unreachable());
+        let unseen = plan(&object, &fixtures::unreachable());
         memory.changed(&object, &unseen, &Applied::default());
         assert_eq!(memory.recent(&object).in_order, all);
         object.metadata.generation = Some(2);
@@ -223,10 +223,10 @@ mod tests {
     #[test]
     fn a_new_object_of_the_same_name_has_no_past() {
         let memory = Memory::default();
-        let mut object = samples::object();
+        let mut object = fixtures::object();
         memory.failed(&object);
         let grown = Action::GrowPartitions { topic: "dlq.orders".into(), count: 3 };
-        let plan = Plan { actions: vec![grown], ..plan(&object, &samples::in_order()) };
+        let plan = Plan { actions: vec![grown], ..plan(&object, &fixtures::in_order()) };
         memory.changed(&object, &plan, &Applied { done: 1, ..Applied::default() });
         let recent = memory.recent(&object);
         assert_eq!((recent.topic, recent.group), (true, false));

@@ -1,6 +1,6 @@
 //! Why an action of a plan was not carried out.
 
-use super::kafka_topics::KafkaTopicError;
+use crate::controllers::share_group_dlq::strimzi::client::KafkaTopicError;
 use crate::kafka::TopicId;
 use crate::kafka::admin::AdminError;
 use thiserror::Error;

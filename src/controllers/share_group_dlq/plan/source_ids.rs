@@ -2,7 +2,7 @@
 
 use super::{time, told_of};
 use crate::api::{ShareGroupDLQ, SourceStatus};
-use crate::controllers::share_group_dlq::observed::{Observed, Seen};
+use crate::controllers::share_group_dlq::observe::snapshot::{Observed, Seen};
 use crate::kafka::{TopicId, topic_id_text};
 
 /// As many as the status has room for.
@@ -50,7 +50,7 @@ fn made_anew(before: SourceStatus, id: TopicId, observed: &Observed) -> SourceSt
 mod tests {
     use super::*;
     use crate::api::BrokerStatus;
-    use crate::controllers::share_group_dlq::plan::samples;
+    use crate::controllers::share_group_dlq::plan::fixtures;
 
     fn told(source: &SourceStatus) -> (&str, i64, Option<i64>) {
         let other = source.other_until.as_ref().map(|time| time.0.as_second());
@@ -59,11 +59,11 @@ mod tests {
 
     #[test]
     fn a_source_is_told_once_and_again_only_when_it_was_made_anew() {
-        let mut object = samples::object();
+        let mut object = fixtures::object();
         let mut look = |now: i64, id: Option<u128>, last: Option<i64>| {
-            let mut observed = samples::in_order();
+            let mut observed = fixtures::in_order();
             (observed.now, observed.recent.look) = (now, last);
-            let mut seen = samples::seen();
+            let mut seen = fixtures::seen();
             seen.source_ids = id.map(|id| ("orders".to_owned(), TopicId::from_u128(id))).into_iter().collect();
             let sources = status(&object, &observed, &seen);
             object.status.get_or_insert_default().sources = sources.clone();
@@ -79,19 +79,19 @@ mod tests {
         // Of another cluster, which was accepted since.
         let broker = BrokerStatus { cluster_id: Some("another".into()), ..BrokerStatus::default() };
         object.status.get_or_insert_default().broker = Some(broker);
-        assert_eq!(told(&status(&object, &samples::in_order(), &samples::seen())[0]).2, None);
+        assert_eq!(told(&status(&object, &fixtures::in_order(), &fixtures::seen())[0]).2, None);
     }
 
     #[test]
     fn a_new_source_takes_the_place_of_the_oldest_that_is_read_no_more() {
-        let (mut object, seen) = (samples::object(), samples::seen());
+        let (mut object, seen) = (fixtures::object(), fixtures::seen());
         let source = |number: usize| {
             let (topic, since) = (format!("old-{number}"), crate::api::Time(Default::default()));
             SourceStatus { topic, id: "id".into(), since, other_until: None }
         };
         object.status.get_or_insert_default().sources = (0..MOST).map(source).collect();
         let seen = Seen { sources: ["old-0", "orders"].map(String::from).into(), ..seen };
-        let names: Vec<_> = status(&object, &samples::in_order(), &seen).into_iter().map(|told| told.topic).collect();
+        let names: Vec<_> = status(&object, &fixtures::in_order(), &seen).into_iter().map(|told| told.topic).collect();
         assert_eq!(names.len(), MOST);
         assert_eq!([&names[0], &names[1], &names[MOST - 1]], ["old-0", "old-2", "orders"]);
     }

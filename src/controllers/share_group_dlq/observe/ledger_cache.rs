@@ -1,8 +1,8 @@
 //! What the ledgers of the clusters in use say of dead-letter topics: how many dead letters no replay has sent or dismissed
 //! yet, and which topics are Redrive's own.
 
-use super::observed::Mark;
-use super::open_times::FirstOpen;
+use super::oldest_open::FirstOpen;
+use super::snapshot::Mark;
 use crate::kafka::admin::Admin;
 use crate::kafka::offset_set::OffsetSet;
 use crate::kafka::settings::Settings;

@@ -22,7 +22,7 @@ pub fn topic_name(object: &ShareGroupDLQ, brokers: &BTreeMap<i32, BrokerSettings
 mod tests {
     use super::*;
     use crate::api::TopicStatus;
-    use crate::controllers::share_group_dlq::plan::samples;
+    use crate::controllers::share_group_dlq::plan::fixtures;
 
     fn brokers(prefixes: &[&str]) -> BTreeMap<i32, BrokerSettings> {
         let settings = prefixes.iter().map(|prefix| BrokerSettings { prefix: (*prefix).into(), ..Default::default() });
@@ -31,7 +31,7 @@ mod tests {
 
     #[test]
     fn an_absent_name_is_made_of_prefix_and_group() {
-        let object = samples::object();
+        let object = fixtures::object();
         for (prefixes, name) in [
             (vec!["dlq."], "dlq.orders"),
             (vec![""], "req.orders"),
@@ -45,7 +45,7 @@ mod tests {
 
     #[test]
     fn a_name_asked_for_or_in_use_stays() {
-        let mut object = samples::object();
+        let mut object = fixtures::object();
         let topic = TopicStatus { name: "old.orders".into(), ..Default::default() };
         object.status.get_or_insert_default().topic = Some(topic);
         assert_eq!(topic_name(&object, &brokers(&["new."]), ""), "old.orders");

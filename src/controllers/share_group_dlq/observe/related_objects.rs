@@ -1,6 +1,6 @@
 //! Other ShareGroupDLQs that touch what this one touches.
 
-use super::brokers::Facts;
+use super::cluster::Facts;
 use crate::api::{DeletionPolicy, DlqReason, ORPHAN, ShareGroupDLQ, TopicOrigin, conditions};
 use crate::connect::Connections;
 use crate::kafka::{TopicId, parse_topic_id};
@@ -130,7 +130,7 @@ fn topic_of(object: &ShareGroupDLQ) -> Option<TopicId> {
 mod tests {
     use super::*;
     use crate::api::{BrokerStatus, TopicStatus};
-    use crate::controllers::share_group_dlq::plan::samples::{TOPIC_ID, object};
+    use crate::controllers::share_group_dlq::plan::fixtures::{TOPIC_ID, object};
     use crate::kafka::topic_id_text;
 
     const ADOPTING: fn(&mut ShareGroupDLQ) = |object| object.spec.topic.adopt = true;

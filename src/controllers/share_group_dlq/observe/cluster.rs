@@ -1,6 +1,6 @@
 //! What all objects of one Kafka cluster need to know about it, read once for all of them.
 
-use super::routes::{self, Route};
+use super::dlq_routes::{self, Route};
 use crate::kafka::TopicId;
 use crate::kafka::admin::{Admin, AdminError, TopicLookup};
 use crate::kafka::settings::Settings;
@@ -146,7 +146,7 @@ async fn look_around(
     groups: &HashMap<String, GroupKind>,
     before: Option<&Surroundings>,
 ) -> Result<Surroundings, AdminError> {
-    let (routes, without_dlq) = routes::read(admin, groups).await?;
+    let (routes, without_dlq) = dlq_routes::read(admin, groups).await?;
     let as_before = || before.map(|before| before.broker_users.clone()).unwrap_or_default();
     let broker_users = BrokerUsers::read(admin).await.map_or_else(as_before, Arc::new);
     let obstacles = replay_obstacles(&admin.with_timeout(OBSTACLES), ledger).await.unwrap_or_else(|error| {
@@ -159,7 +159,7 @@ async fn look_around(
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::controllers::share_group_dlq::plan::samples::seen;
+    use crate::controllers::share_group_dlq::plan::fixtures::seen;
 
     #[test]
     fn a_failure_is_shared_for_as_long_as_it_took() {

@@ -2,8 +2,8 @@
 
 use super::*;
 use crate::api::{StrimziCluster, TopicStatus};
-use crate::controllers::share_group_dlq::kafka_topic::{KafkaTopic, OperatorSays};
-use crate::controllers::share_group_dlq::kafka_topics::{KafkaTopicError, Resource};
+use crate::controllers::share_group_dlq::strimzi::client::{KafkaTopicError, Resource};
+use crate::controllers::share_group_dlq::strimzi::kafka_topic::{KafkaTopic, OperatorSays};
 
 /// The KafkaTopic is not there; the topic is as in the orderly world.
 fn provisioned(object: &mut ShareGroupDLQ, seen: &mut Seen) {

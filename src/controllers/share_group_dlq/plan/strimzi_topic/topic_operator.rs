@@ -2,8 +2,8 @@
 
 use crate::api::conditions::{self, ConditionStatus};
 use crate::api::{DlqReason as Reason, ShareGroupDLQ};
-use crate::controllers::share_group_dlq::kafka_topic::{KafkaTopic, OperatorSays};
 use crate::controllers::share_group_dlq::plan::Finding;
+use crate::controllers::share_group_dlq::strimzi::kafka_topic::{KafkaTopic, OperatorSays};
 
 /// How long it may say nothing of a change, in milliseconds. It watches KafkaTopics, so it mostly answers within a second; one
 /// that starts anew, or is taken over by another, takes half a minute.

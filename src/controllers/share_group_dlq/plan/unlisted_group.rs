@@ -2,7 +2,7 @@
 
 use super::{Reason, Warning};
 use crate::api::ShareGroupDLQ;
-use crate::controllers::share_group_dlq::observed::{Observed, Seen};
+use crate::controllers::share_group_dlq::observe::snapshot::{Observed, Seen};
 use crate::kafka::share_groups::GroupKind;
 use kube::ResourceExt;
 
@@ -67,7 +67,7 @@ fn quoted(groups: &[String]) -> Option<String> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::controllers::share_group_dlq::plan::{samples, time};
+    use crate::controllers::share_group_dlq::plan::{fixtures, time};
     use std::sync::Arc;
 
     #[test]
@@ -84,7 +84,7 @@ mod tests {
             ("billing", true, 2 * JOINING, false),
             ("orders", false, 2 * JOINING, false),
         ] {
-            let (mut object, mut seen, observed) = (samples::object(), samples::seen(), samples::in_order());
+            let (mut object, mut seen, observed) = (fixtures::object(), fixtures::seen(), fixtures::in_order());
             object.metadata.creation_timestamp = time(observed.now - age);
             let cluster = Arc::make_mut(&mut seen.cluster);
             cluster.groups = [(live.to_owned(), GroupKind::Share)].into();

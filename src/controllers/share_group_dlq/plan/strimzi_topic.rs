@@ -3,18 +3,18 @@
 //! What differs in Kafka while the KafkaTopic is right is the topic operator's to mend: a change from here would be undone by
 //! it, and the other way round, without end.
 
-mod operator;
+mod topic_operator;
 
+use super::config_values::{changes, listed};
 use super::topic::{
     absent, in_order, is_consent, lack, may_change, not_adopted, overdue, partitions, replication, ruled, ruler,
     unchangeable, unreadable, unwilling, wanted, was_in_order,
 };
-use super::values::{changes, listed};
-use super::{Action, Finding, Reason, losses, sources};
+use super::{Action, Finding, Reason, limits, losses};
 use crate::api::{CreatePolicy, ShareGroupDLQ, StrimziCluster, conditions};
-use crate::controllers::share_group_dlq::kafka_topic::{Declaration, KafkaTopic, is_of, name_for};
-use crate::controllers::share_group_dlq::kafka_topics::{KafkaTopicError, Resource};
-use crate::controllers::share_group_dlq::observed::{Observed, Seen};
+use crate::controllers::share_group_dlq::observe::snapshot::{Observed, Seen};
+use crate::controllers::share_group_dlq::strimzi::client::{KafkaTopicError, Resource};
+use crate::controllers::share_group_dlq::strimzi::kafka_topic::{Declaration, KafkaTopic, is_of, name_for};
 use crate::kafka::admin::{ConfigChange, ConfigEntry, ConfigSource, Configs, Topic, TopicLookup};
 use crate::kafka::config;
 use kube::ResourceExt;
@@ -128,7 +128,7 @@ impl Scene<'_> {
 
     fn found(&self, of: &KafkaTopic) -> (Finding, Vec<Action>) {
         if of.deleted.is_some() {
-            return (operator::going(self.observed.now, of), vec![]);
+            return (topic_operator::going(self.observed.now, of), vec![]);
         }
         if !of.is_ours && (!is_of(of, self.cluster) || of.topic != self.seen.topic_name) {
             return (self.of_others(of), vec![]);
@@ -152,7 +152,7 @@ impl Scene<'_> {
             let (differing, growth) = self.missing_of(topic, configs);
             !differing.is_empty() || growth.is_some()
         });
-        let finding = operator::says(self.object, self.observed.now, of, behind, topic.is_some());
+        let finding = topic_operator::says(self.object, self.observed.now, of, behind, topic.is_some());
         (finding.unwrap_or_else(|| self.in_order(topic)), vec![])
     }
 
@@ -204,7 +204,7 @@ impl Scene<'_> {
         let set = existing.into_iter().flat_map(|configs| &configs.0).filter(|(_, entry)| is_set(entry));
         let kept = set.filter_map(|(name, entry)| Some((name.clone(), entry.value.clone()?)));
         // A topic that is there keeps its limit.
-        let room = sources::room(self.object, self.seen).filter(|_| self.seen.topic.found().is_none());
+        let room = limits::room(self.object, self.seen).filter(|_| self.seen.topic.found().is_none());
         let spec = &self.object.spec.topic;
         Declaration {
             version: self.version,

@@ -1,9 +1,9 @@
 //! What a plan is made from. No I/O.
 
-use super::brokers::ClusterFacts;
-use super::kafka_topics::{KafkaTopicError, Resource};
-use super::peers::Peer;
+use super::cluster::ClusterFacts;
+use super::related_objects::Peer;
 use crate::connect::ConnectError;
+use crate::controllers::share_group_dlq::strimzi::client::{KafkaTopicError, Resource};
 use crate::kafka::admin::{AdminError, Configs, Refusal, TopicLookup};
 use crate::kafka::{Span, TopicId};
 use std::collections::{BTreeMap, BTreeSet};

@@ -1,8 +1,8 @@
 //! Configs of the spec under which brokers would drop every dead letter: refused before a topic is made or changed.
 
-use super::{Finding, Reason, losses, values};
+use super::{Finding, Reason, config_values, losses};
 use crate::api::ShareGroupDLQ;
-use crate::controllers::share_group_dlq::observed::Seen;
+use crate::controllers::share_group_dlq::observe::snapshot::Seen;
 use crate::kafka::admin::ConfigChange;
 use crate::kafka::config;
 use crate::queue::loss::Cause;
@@ -24,7 +24,7 @@ pub fn asked_for(object: &ShareGroupDLQ, seen: &Seen) -> Option<Finding> {
 /// The first among the configs of that field. A consent that is given there does no harm.
 pub fn mistake(field: &str, configs: &BTreeMap<String, String>) -> Option<Finding> {
     let mut configs = configs.iter().filter(|(name, _)| *name != config::CONSENT);
-    let (name, why) = configs.find_map(|(name, value)| Some((name, values::mistake(name, value)?)))?;
+    let (name, why) = configs.find_map(|(name, value)| Some((name, config_values::mistake(name, value)?)))?;
     Some(Finding::stuck(Reason::InvalidConfig, format!("{field} has {name:.128}: {why}. Correct it, or leave it out")))
 }
 
@@ -58,7 +58,7 @@ fn too_small(limit: &str) -> Finding {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::controllers::share_group_dlq::plan::samples;
+    use crate::controllers::share_group_dlq::plan::fixtures;
 
     #[test]
     fn what_loses_dead_letters_is_refused_by_its_name() {
@@ -76,9 +76,9 @@ mod tests {
             (config::MAX_MESSAGE, "246", None),
         ];
         for (name, value, expected) in rows {
-            let mut object = samples::object();
+            let mut object = fixtures::object();
             object.spec.topic.config.insert(name.into(), value.into());
-            let found = asked_for(&object, &samples::seen());
+            let found = asked_for(&object, &fixtures::seen());
             assert_eq!(found.as_ref().map(|found| found.reason), expected, "{name}={value}");
             assert!(found.is_none_or(|found| found.message.starts_with(&format!("spec.topic.config has {name}"))));
         }

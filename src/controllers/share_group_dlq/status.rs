@@ -150,8 +150,8 @@ fn words(condition: &Condition) -> [&str; 3] {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::controllers::share_group_dlq::observed::KafkaSeen;
-    use crate::controllers::share_group_dlq::plan::{plan, samples};
+    use crate::controllers::share_group_dlq::observe::snapshot::KafkaSeen;
+    use crate::controllers::share_group_dlq::plan::{fixtures, plan};
     use crate::kafka::admin::{AdminError, Refusal};
     use jiff::{SignedDuration, Timestamp};
 
@@ -160,13 +160,13 @@ mod tests {
     }
 
     fn told(object: &ShareGroupDLQ, applied: &Applied, second: i64) -> ShareGroupDLQStatus {
-        let plan = plan(object, &samples::in_order());
+        let plan = plan(object, &fixtures::in_order());
         status_at(object, &plan, applied, &at(second))
     }
 
     #[test]
     fn an_idle_object_has_the_same_status_later() -> Result<(), serde_json::Error> {
-        let mut object = samples::object();
+        let mut object = fixtures::object();
         let written = serde_json::to_value(told(&object, &Applied::default(), 1))?;
         object.status = Some(serde_json::from_value(written)?);
         assert_eq!(Some(told(&object, &Applied::default(), 1000)), object.status);
@@ -176,9 +176,9 @@ mod tests {
 
     #[test]
     fn a_warning_stays_told_while_kafka_is_away() {
-        let mut object = samples::object();
+        let mut object = fixtures::object();
         let degraded = |object: &ShareGroupDLQ| {
-            let plan = plan(object, &samples::unreachable());
+            let plan = plan(object, &fixtures::unreachable());
             let status = status_at(object, &plan, &Applied::default(), &at(2));
             conditions::find(&status.conditions, conditions::DEGRADED).cloned()
         };
@@ -192,11 +192,11 @@ mod tests {
 
     #[test]
     fn a_topic_whose_change_was_not_reached_stays_as_it_was_told() {
-        let (mut object, mut observed) = (samples::object(), samples::in_order());
+        let (mut object, mut observed) = (fixtures::object(), fixtures::in_order());
         object.spec.topic.adopt = true;
         object.spec.topic.partitions = Some(6);
         let KafkaSeen::Seen(seen) = &mut observed.kafka else { panic!("Kafka was seen") };
-        seen.topic_configs = Some(Ok(samples::configs(&[])));
+        seen.topic_configs = Some(Ok(fixtures::configs(&[])));
         let plan = plan(&object, &observed);
         let told = |applied: &Applied| status_at(&object, &plan, applied, &at(1)).topic.and_then(|topic| topic.origin);
         assert_eq!(told(&Applied { done: plan.actions.len(), ..Applied::default() }), Some(TopicOrigin::Adopted));
@@ -207,12 +207,12 @@ mod tests {
 
     #[test]
     fn a_created_topic_is_known_by_its_id() {
-        let (object, observed) = (samples::object(), samples::without_topic());
+        let (object, observed) = (fixtures::object(), fixtures::without_topic());
         let plan = plan(&object, &observed);
-        let applied = Applied { created: Some(samples::TOPIC_ID), done: 1, ..Default::default() };
+        let applied = Applied { created: Some(fixtures::TOPIC_ID), done: 1, ..Default::default() };
         let status = status_at(&object, &plan, &applied, &at(1));
         let topic = status.topic.unwrap_or_default();
         assert_eq!((topic.name.as_str(), topic.origin), ("dlq.orders", Some(TopicOrigin::Created)));
-        assert_eq!(topic.id, Some(topic_id_text(samples::TOPIC_ID)));
+        assert_eq!(topic.id, Some(topic_id_text(fixtures::TOPIC_ID)));
     }
 }

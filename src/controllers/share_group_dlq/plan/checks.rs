@@ -4,8 +4,8 @@ use super::Action;
 use crate::api::DlqReason as Reason;
 use crate::api::conditions::{self, ConditionStatus};
 use crate::connect::ConnectError;
-use crate::controllers::share_group_dlq::apply_error::ApplyError;
-use crate::controllers::share_group_dlq::kafka_topics::KafkaTopicError;
+use crate::controllers::share_group_dlq::apply::error::ApplyError;
+use crate::controllers::share_group_dlq::strimzi::client::KafkaTopicError;
 use crate::kafka::admin::AdminError;
 use crate::kafka::oauth::TokenError;
 

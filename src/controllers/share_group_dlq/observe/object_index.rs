@@ -144,7 +144,7 @@ fn touched(object: &ShareGroupDLQ) -> Vec<Touched> {
 mod tests {
     use super::*;
     use crate::api::TopicStatus;
-    use crate::controllers::share_group_dlq::plan::samples;
+    use crate::controllers::share_group_dlq::plan::fixtures;
     use kube::runtime::reflector;
     use kube::runtime::reflector::store::Writer;
 
@@ -173,7 +173,7 @@ mod tests {
     }
 
     fn object(name: &str, group: &str, topic: Option<&str>) -> ShareGroupDLQ {
-        let mut object = samples::object();
+        let mut object = fixtures::object();
         object.metadata.name = Some(name.into());
         object.spec.group_id = group.into();
         object.spec.topic.name = topic.map(str::to_owned);

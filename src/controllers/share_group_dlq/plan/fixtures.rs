@@ -1,8 +1,8 @@
 //! Objects and observations to start tests from.
 
 use crate::api::ShareGroupDLQ;
-use crate::controllers::share_group_dlq::brokers::{ClusterFacts, Surroundings};
-use crate::controllers::share_group_dlq::observed::{KafkaSeen, Letters, Mark, Observed, Recent, Seen};
+use crate::controllers::share_group_dlq::observe::cluster::{ClusterFacts, Surroundings};
+use crate::controllers::share_group_dlq::observe::snapshot::{KafkaSeen, Letters, Mark, Observed, Recent, Seen};
 use crate::kafka::TopicId;
 use crate::kafka::admin::{
     Acl, AclOperation, AclPattern, AdminError, ConfigEntry, ConfigSource, Configs, Operations, Partition, Topic,

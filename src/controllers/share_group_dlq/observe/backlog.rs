@@ -1,7 +1,8 @@
 //! How many dead letters a topic holds, and of what age, by its offsets alone.
 
-use super::observed::Letters;
-use super::{CONTROLLER, plan};
+use super::snapshot::Letters;
+use crate::controllers::share_group_dlq::CONTROLLER;
+use crate::controllers::share_group_dlq::plan;
 use crate::kafka::admin::{Admin, AdminError, Configs, OffsetSpec, Position, Refusal, Topic};
 use crate::kafka::{Span, TopicPartition};
 use crate::runtime::Metrics;

@@ -2,7 +2,7 @@
 
 use super::{Reason, Warning};
 use crate::api::ShareGroupDLQ;
-use crate::controllers::share_group_dlq::observed::Seen;
+use crate::controllers::share_group_dlq::observe::snapshot::Seen;
 use crate::kafka::admin::Configs;
 use crate::kafka::admin::TopicLookup;
 use crate::kafka::config;
@@ -126,7 +126,7 @@ fn above(seen: &Seen, name: &str, too_much: impl Fn(i64) -> bool) -> Option<Stri
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::controllers::share_group_dlq::plan::samples::configs;
+    use crate::controllers::share_group_dlq::plan::fixtures::configs;
 
     #[test]
     fn what_is_late_has_a_tenth_of_its_retention_left_by_whole_minutes() {

@@ -1,15 +1,15 @@
 //! The end of a ShareGroupDLQ with `deletionPolicy: Delete`: a finalizer holds it until topic and group are seen to.
 
-use super::CONTROLLER;
-use super::apply::Applied;
-use super::apply_error::ApplyError;
-use super::controller::{Controller, ReconcileError};
-use super::observed::Observed;
-use super::peers::is_orphaned;
-use super::plan::deletion::{self, DeletionStep};
-use super::plan::{self, Action as Change, Finding, Next, listed};
-use super::register::Guarded;
+use super::{Controller, ReconcileError};
 use crate::api::{DLQReplay, DeletionPolicy, ShareGroupDLQ, Time};
+use crate::controllers::share_group_dlq::CONTROLLER;
+use crate::controllers::share_group_dlq::apply::Applied;
+use crate::controllers::share_group_dlq::apply::error::ApplyError;
+use crate::controllers::share_group_dlq::observe::object_index::Guarded;
+use crate::controllers::share_group_dlq::observe::related_objects::is_orphaned;
+use crate::controllers::share_group_dlq::observe::snapshot::Observed;
+use crate::controllers::share_group_dlq::plan::deletion::{self, DeletionStep};
+use crate::controllers::share_group_dlq::plan::{self, Action as Change, Finding, Next, listed};
 use crate::runtime::{Outcome, set_finalizers};
 use jiff::Timestamp;
 use k8s_openapi::api::core::v1::Namespace;

@@ -1,0 +1,4 @@
+//! Support for dead-letter topics that Strimzi's Topic Operator manages through `KafkaTopic` resources.
+
+pub mod client;
+pub mod kafka_topic;
