@@ -1,7 +1,9 @@
-//! The ShareGroupDLQ controller: observe, plan, apply, report; in this order and no other.
+//! The ShareGroupDLQ controller. Each reconcile runs four stages in order:
 //!
-//! `observe` does all the reading and judges nothing. `plan` holds every rule and does no I/O. `apply` carries a plan out,
-//! each action safe to repeat. `report` writes the status, if it says anything new.
+//! 1. `observe` reads Kubernetes and Kafka and makes no decisions.
+//! 2. `plan` holds all the rules and does no I/O.
+//! 3. `apply` executes the plan's idempotent actions.
+//! 4. `status` writes the status if it changed.
 
 mod apply;
 pub mod controller;

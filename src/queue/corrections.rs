@@ -1,36 +1,37 @@
-//! Settings by which dead letters are kept that others had changed, and that this process has put back. Until then dead letters were
-//! dropped, and a replay that looks only afterwards could not see it.
+//! Records drift in dead-letter configs that this process has reverted. Brokers dropped dead letters while the drift lasted,
+//! and a replay that checks Kafka only afterward could not detect that.
 
 use parking_lot::Mutex;
 use std::collections::HashMap;
 use std::sync::Arc;
 
-/// Clones share what is noted.
+/// The latest correction for each group and topic. Clones share the data.
 #[derive(Clone, Default)]
-pub struct Corrections(Arc<Mutex<HashMap<Subject, Correction>>>);
+pub struct Corrections(Arc<Mutex<HashMap<Resource, Correction>>>);
 
-/// The id of a Kafka cluster, and the name of a group or topic there.
-type Subject = (String, String);
+/// A Kafka cluster ID and the name of a group or topic.
+type Resource = (String, String);
 
 struct Correction {
     /// Milliseconds since the epoch.
     at: i64,
-    /// In the past tense.
-    what: String,
+    /// What was wrong, as a clause in the past tense.
+    description: String,
 }
 
 impl Corrections {
-    /// To be called before it is put back: whoever looks at Kafka later is to know.
-    pub fn note(&self, cluster: &str, of: &str, what: String) {
-        let (subject, at) = ((cluster.to_owned(), of.to_owned()), jiff::Timestamp::now().as_millisecond());
-        self.0.lock().insert(subject, Correction { at, what });
+    /// Records a correction. Call it before changing Kafka, so that anyone who sees the corrected config also sees the record.
+    pub fn note(&self, cluster: &str, name: &str, description: String) {
+        let resource = (cluster.to_owned(), name.to_owned());
+        let at = jiff::Timestamp::now().as_millisecond();
+        self.0.lock().insert(resource, Correction { at, description });
     }
 
-    /// What was wrong with a group or topic after `since`, in milliseconds since the epoch.
-    pub fn since(&self, cluster: &str, of: &str, since: i64) -> Option<String> {
-        let noted = self.0.lock();
-        let found = noted.get(&(cluster.to_owned(), of.to_owned()));
-        found.filter(|correction| correction.at >= since).map(|correction| correction.what.clone())
+    /// Describes the correction of a group or topic at or after `since`, in milliseconds since the epoch.
+    pub fn since(&self, cluster: &str, name: &str, since: i64) -> Option<String> {
+        let corrections = self.0.lock();
+        let correction = corrections.get(&(cluster.to_owned(), name.to_owned()));
+        correction.filter(|correction| correction.at >= since).map(|correction| correction.description.clone())
     }
 }
 
@@ -39,7 +40,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn what_was_put_back_is_told_to_those_who_began_before() {
+    fn correction_is_visible_to_earlier_replays() {
         let corrections = Corrections::default();
         corrections.note("one", "orders", "it was off".into());
         assert_eq!(corrections.since("one", "orders", 0).as_deref(), Some("it was off"));

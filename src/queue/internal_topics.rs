@@ -1,9 +1,10 @@
-//! Topics that share groups and replays need, and that the cluster would not make. Clients only see that as endless waiting.
+//! Detects topics that share groups and replays need but the cluster cannot create. To clients, that looks like a hang.
 
 use crate::kafka::admin::{Admin, AdminError, Configs, TopicLookup};
 use crate::ledger::{Ledger, LedgerSpec};
 use std::collections::BTreeMap;
 
+/// A topic that share groups or replays depend on.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Needed {
     GroupOffsets,
@@ -12,79 +13,86 @@ pub enum Needed {
     Ledger,
 }
 
+/// A required topic that cannot be created.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Obstacle {
     pub needed: Needed,
-    /// Otherwise ACLs hide the topic, which may be there from a time with more brokers.
+    /// False if ACLs hide the topic, which may have been created when there were more brokers.
     pub is_certain: bool,
-    /// The cause and the way out.
+    /// The cause and the remedy.
     pub message: String,
 }
 
-/// A topic that brokers make when it is first needed.
-struct Internal {
+/// A topic that brokers create on first use.
+struct InternalTopic {
     needed: Needed,
     topic: &'static str,
-    replicas: &'static str,
-    in_sync: Option<&'static str>,
-    without: &'static str,
+    replication_config: &'static str,
+    min_isr_config: Option<&'static str>,
+    impact: &'static str,
 }
 
-static INTERNAL: [Internal; 3] = [
-    Internal {
+static INTERNAL_TOPICS: [InternalTopic; 3] = [
+    InternalTopic {
         needed: Needed::GroupOffsets,
         topic: "__consumer_offsets",
-        replicas: "offsets.topic.replication.factor",
-        in_sync: None,
-        without: "no consumer can join a group",
+        replication_config: "offsets.topic.replication.factor",
+        min_isr_config: None,
+        impact: "no consumer can join a group",
     },
-    Internal {
+    InternalTopic {
         needed: Needed::ShareState,
         topic: "__share_group_state",
-        replicas: "share.coordinator.state.topic.replication.factor",
-        in_sync: Some("share.coordinator.state.topic.min.isr"),
-        without: "no share consumer gets a message",
+        replication_config: "share.coordinator.state.topic.replication.factor",
+        min_isr_config: Some("share.coordinator.state.topic.min.isr"),
+        impact: "share consumers receive no messages",
     },
-    Internal {
+    InternalTopic {
         needed: Needed::Transactions,
         topic: "__transaction_state",
-        replicas: "transaction.state.log.replication.factor",
-        in_sync: Some("transaction.state.log.min.isr"),
-        without: "no replay can begin",
+        replication_config: "transaction.state.log.replication.factor",
+        min_isr_config: Some("transaction.state.log.min.isr"),
+        impact: "no replay can start",
     },
 ];
 
-/// What of the cluster would keep every replay waiting. Nothing is changed there.
+/// Returns the cluster problems that would block every replay. It changes nothing in Kafka.
 pub async fn replay_obstacles(admin: &Admin, ledger: &LedgerSpec) -> Result<Vec<Obstacle>, AdminError> {
-    let settings = INTERNAL.each_ref().map(|internal| internal.replicas);
-    let names = INTERNAL.iter().map(|internal| internal.topic.to_owned()).collect();
-    let (brokers, topics, of_ledger) = tokio::try_join!(
+    let settings = INTERNAL_TOPICS.each_ref().map(|internal| internal.replication_config);
+    let names = INTERNAL_TOPICS.iter().map(|internal| internal.topic.to_owned()).collect();
+    let (brokers, topics, ledger_problem) = tokio::try_join!(
         admin.broker_configs(&settings),
         admin.topics(&names),
         Box::pin(Ledger::obstacle(admin, ledger))
     )?;
-    let internal = INTERNAL.iter().filter_map(|internal| internal.obstacle(&brokers, topics.get(internal.topic)?));
-    let of_ledger = of_ledger.map(|message| Obstacle { needed: Needed::Ledger, is_certain: true, message });
-    Ok(internal.chain(of_ledger).collect())
+    let internal =
+        INTERNAL_TOPICS.iter().filter_map(|internal| internal.obstacle(&brokers, topics.get(internal.topic)?));
+    let ledger_problem = ledger_problem.map(|message| Obstacle { needed: Needed::Ledger, is_certain: true, message });
+    Ok(internal.chain(ledger_problem).collect())
 }
 
-impl Internal {
+impl InternalTopic {
     fn obstacle(&self, brokers: &BTreeMap<i32, Configs>, lookup: &TopicLookup) -> Option<Obstacle> {
-        let Self { needed, topic, replicas, in_sync, without } = self;
-        let (asked, live) = (brokers.values().filter_map(|configs| configs.number(replicas)).min()?, brokers.len());
-        if lookup.found().is_some() || usize::try_from(asked).ok()? <= live {
+        let Self { needed, topic, replication_config, min_isr_config, impact } = self;
+        let required = brokers.values().filter_map(|configs| configs.number(replication_config)).min()?;
+        let live = brokers.len();
+        if lookup.found().is_some() || usize::try_from(required).ok()? <= live {
             return None;
         }
         let is_certain = *lookup == TopicLookup::Missing;
-        // A cluster that has lost one of its brokers for now is far likelier than one that never had enough.
+        // A temporary broker outage is far more likely than a cluster that never had enough brokers.
         if !is_certain && live > 1 {
             return None;
         }
-        let unless = if is_certain { "" } else { ", unless it is there already (the operator may not describe it)" };
-        let in_sync = in_sync.map(|name| format!(" and {name}=1")).unwrap_or_default();
+        let unless = if is_certain {
+            ""
+        } else {
+            ", unless the topic already exists (the operator is not allowed to describe it)"
+        };
+        let min_isr = min_isr_config.map(|name| format!(" and {name}=1")).unwrap_or_default();
         let message = format!(
-            "{replicas} is {asked}, more than there are live brokers ({live}). So Kafka can't make {topic} and \
-             {without}{unless}. Start the missing brokers. If there are no more, set {replicas}={live}{in_sync} on the brokers and \
+            "{replication_config} is {required}, more than the number of live brokers ({live}), so Kafka cannot create {topic} and \
+             {impact}{unless}. Start the missing brokers. If there are no more, set {replication_config}={live}{min_isr} on the brokers and \
              restart them"
         );
         Some(Obstacle { needed: *needed, is_certain, message })

@@ -1,6 +1,6 @@
-//! What makes brokers drop a dead letter. They archive the message all the same, and only their log tells.
+//! Detects conditions under which brokers drop dead letters. They archive the message anyway and only log the failure.
 //!
-//! [`losses`] is the one rule, and pure. [`dead_letter_losses`] looks at what it needs.
+//! [`losses`] holds the rules and does no I/O. [`dead_letter_losses`] reads its inputs from Kafka.
 
 mod acls;
 mod observe;
@@ -18,12 +18,12 @@ use crate::kafka::config::{self, AUTO_CREATE, CLEANUP, CONSENT, IN_SYNC, MAX_MES
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 
-/// The first `share.version` with dead letters.
-const SHARE_VERSION: i16 = 2;
-/// Bytes of the smallest dead letter, besides the names of group and source topic: six headers, their record and its batch.
-const LETTER: usize = 234;
+/// The first `share.version` that supports dead letters.
+const MIN_SHARE_VERSION: i16 = 2;
+/// The size of the smallest dead letter without the group and source topic names: six headers, the record and its record batch.
+const MIN_DEAD_LETTER_BYTES: usize = 234;
 
-/// What was seen of the way that a group's dead letters take.
+/// The Kafka state that determines whether a group's dead letters are written.
 #[derive(Clone, Copy, Debug)]
 pub struct Facts<'a> {
     pub share_version: i16,
@@ -32,10 +32,10 @@ pub struct Facts<'a> {
     pub group: &'a str,
     /// The topics that the group reads, as far as they are known.
     pub sources: &'a BTreeSet<String>,
-    /// Empty where the group has no dead-letter topic.
+    /// Empty if the group has no dead-letter topic.
     pub topic_name: &'a str,
     pub topic: &'a TopicLookup,
-    /// The topic's, where they were read.
+    /// The topic's configs, if they could be read.
     pub configs: Option<&'a Configs>,
 }
 
@@ -46,29 +46,29 @@ pub enum Cause {
     NoTopic,
     IllegalName,
     Prefix,
-    /// The topic does not exist, and brokers would not make one that serves.
+    /// The topic does not exist, and brokers would not auto-create a usable one.
     Missing,
     NoConsent,
     Compacted,
     TooSmall,
-    /// ACLs keep the brokers themselves from writing.
+    /// ACLs do not allow the brokers to write to the topic.
     Barred,
     BelowMinInSync,
     NoLeader,
 }
 
-/// One reason for which dead letters are dropped.
+/// One reason that dead letters are dropped.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Loss {
     pub cause: Cause,
-    /// A clause in the present tense.
+    /// The cause, as a clause in the present tense.
     pub why: String,
-    /// A sentence, which may end in a command.
+    /// The remedy, as a sentence that may end in a command.
     pub way_out: String,
 }
 
 impl Loss {
-    /// Whether brokers try again, for half a minute, before they drop a dead letter.
+    /// Returns whether brokers retry, for about 30 seconds, before they drop the dead letter.
     pub fn is_retried(&self) -> bool {
         self.cause == Cause::NoLeader
     }
@@ -80,47 +80,47 @@ impl fmt::Display for Loss {
     }
 }
 
-/// All that makes brokers drop the group's dead letters, in the order in which to mend it.
-pub fn losses(facts: &Facts<'_>) -> Vec<Loss> {
-    if facts.topic_name.is_empty() {
-        return facts.share_version().into_iter().chain([facts.no_topic()]).collect();
+/// Returns every reason that brokers drop the group's dead letters, in the order in which to fix them.
+pub fn losses(inputs: &Facts<'_>) -> Vec<Loss> {
+    if inputs.topic_name.is_empty() {
+        return inputs.share_version().into_iter().chain([inputs.no_topic()]).collect();
     }
-    let found = [
-        facts.share_version(),
-        facts.illegal_name(),
-        facts.prefix(),
-        facts.missing(),
-        facts.no_consent(),
-        facts.compacted(),
-        facts.too_small(),
-        facts.barred(),
-        facts.below_min_in_sync(),
-        facts.no_leader(),
+    let checks = [
+        inputs.share_version(),
+        inputs.illegal_name(),
+        inputs.prefix(),
+        inputs.missing(),
+        inputs.not_dlq_enabled(),
+        inputs.compacted(),
+        inputs.too_small(),
+        inputs.barred(),
+        inputs.below_min_in_sync(),
+        inputs.no_leader(),
     ];
-    found.into_iter().flatten().collect()
+    checks.into_iter().flatten().collect()
 }
 
 impl Facts<'_> {
     fn share_version(&self) -> Option<Loss> {
-        (self.share_version < SHARE_VERSION).then(|| Loss {
+        (self.share_version < MIN_SHARE_VERSION).then(|| Loss {
             cause: Cause::ShareVersion,
-            why: format!("share.version is {}, below {SHARE_VERSION}", self.share_version),
+            why: format!("share.version is {}, below {MIN_SHARE_VERSION}", self.share_version),
             way_out: format!(
-                "Raise it: kafka-features.sh --bootstrap-server ... upgrade --feature share.version={SHARE_VERSION}"
+                "Raise it: kafka-features.sh --bootstrap-server ... upgrade --feature share.version={MIN_SHARE_VERSION}"
             ),
         })
     }
 
     fn no_topic(&self) -> Loss {
         let why = format!("group {} has no dead-letter topic", self.group);
-        Loss { cause: Cause::NoTopic, why, way_out: "Give the group a ShareGroupDLQ".into() }
+        Loss { cause: Cause::NoTopic, why, way_out: "Create a ShareGroupDLQ for the group".into() }
     }
 
     fn illegal_name(&self) -> Option<Loss> {
         (*self.topic == TopicLookup::Invalid).then(|| Loss {
             cause: Cause::IllegalName,
-            why: format!("{:?} is no legal topic name", self.topic_name),
-            way_out: "Name the dead-letter topic with letters, digits, '.', '_' and '-', at most 249".into(),
+            why: format!("{:?} is not a valid topic name", self.topic_name),
+            way_out: "Use a name of at most 249 letters, digits, '.', '_' and '-'".into(),
         })
     }
 
@@ -128,63 +128,69 @@ impl Facts<'_> {
         let name = self.topic_name;
         let prefixes = self.brokers.values().map(|broker| &broker.prefix);
         let prefix = prefixes.filter(|prefix| !name.starts_with(*prefix)).max_by_key(|prefix| prefix.len())?;
-        let who = name_brokers(self.brokers, |broker| broker.prefix == *prefix)?;
+        let brokers = name_brokers(self.brokers, |broker| broker.prefix == *prefix)?;
         Some(Loss {
             cause: Cause::Prefix,
-            why: format!("topic name {name} does not begin with {prefix:?}, the {PREFIX} of {who}"),
+            why: format!("topic name {name} does not begin with {prefix:?}, the {PREFIX} of {brokers}"),
             way_out: format!("Give the group a dead-letter topic such as {prefix}{name}"),
         })
     }
 
     fn missing(&self) -> Option<Loss> {
-        let name = (*self.topic == TopicLookup::Missing).then_some(self.topic_name)?;
+        if *self.topic != TopicLookup::Missing {
+            return None;
+        }
+        let name = self.topic_name;
         Some(Loss {
             cause: Cause::Missing,
-            why: format!("the dead-letter topic {name} is missing, and {}", self.why_not_made()?),
+            why: format!("the dead-letter topic {name} is missing, and {}", self.why_not_created()?),
             way_out: format!("Create it: {}", create_command(name)),
         })
     }
 
-    fn why_not_made(&self) -> Option<String> {
-        if let Some(who) = name_brokers(self.brokers, |broker| !broker.auto_create) {
-            return Some(format!("{AUTO_CREATE} is off on {who}"));
+    fn why_not_created(&self) -> Option<String> {
+        if let Some(brokers) = name_brokers(self.brokers, |broker| !broker.auto_create) {
+            return Some(format!("{AUTO_CREATE} is off on {brokers}"));
         }
-        if let Some(who) = name_brokers(self.brokers, |broker| broker.compacts) {
-            return Some(format!("{who} would make a compacted one (log.cleanup.policy)"));
+        if let Some(brokers) = name_brokers(self.brokers, |broker| broker.compacts) {
+            return Some(format!("{brokers} would create it as a compacted topic (log.cleanup.policy)"));
         }
         if self.brokers.values().any(|broker| broker.replicas > self.brokers.len()) {
             return Some("there are fewer brokers than default.replication.factor".into());
         }
         let users = self.users.barred_from(AclOperation::Create, self.topic_name, self.brokers)?;
-        Some(format!("the brokers ({}) may not create it", users.join(" or ")))
+        Some(format!("the brokers ({}) are not allowed to create it", users.join(" or ")))
     }
 
-    fn no_consent(&self) -> Option<Loss> {
+    fn not_dlq_enabled(&self) -> Option<Loss> {
         (!self.configs?.is_true(CONSENT)).then(|| Loss {
             cause: Cause::NoConsent,
-            why: format!("topic {} does not take dead letters ({CONSENT} is not true)", self.topic_name),
-            way_out: format!("Set it: {}", self.alter(CONSENT, "true")),
+            why: format!("topic {} does not accept dead letters ({CONSENT} is not true)", self.topic_name),
+            way_out: format!("Set it: {}", self.alter_command(CONSENT, "true")),
         })
     }
 
     fn compacted(&self) -> Option<Loss> {
         config::compacts(self.configs?.value(CLEANUP)?).then(|| Loss {
             cause: Cause::Compacted,
-            why: format!("topic {} is compacted and takes no dead letters without a key", self.topic_name),
+            why: format!("topic {} is compacted and rejects dead letters without a key", self.topic_name),
             way_out: format!(
-                "If all in it that is older than its retention.ms may be deleted: {}",
-                self.alter(CLEANUP, "delete")
+                "If records older than its retention.ms may be deleted, turn off compaction: {}",
+                self.alter_command(CLEANUP, "delete")
             ),
         })
     }
 
     fn too_small(&self) -> Option<Loss> {
         let limit = self.configs?.number(MAX_MESSAGE)?;
-        let needed = LETTER + self.group.len() + self.sources.iter().map(String::len).max().unwrap_or(0);
+        let needed = MIN_DEAD_LETTER_BYTES + self.group.len() + self.sources.iter().map(String::len).max().unwrap_or(0);
         (usize::try_from(limit).unwrap_or(0) < needed).then(|| Loss {
             cause: Cause::TooSmall,
-            why: format!("topic {} has {MAX_MESSAGE}: {limit}, too little even without a copy", self.topic_name),
-            way_out: format!("Raise it: {}", self.alter(MAX_MESSAGE, "1048588")),
+            why: format!(
+                "topic {} has {MAX_MESSAGE}: {limit}, too small even without an embedded payload",
+                self.topic_name
+            ),
+            way_out: format!("Raise it: {}", self.alter_command(MAX_MESSAGE, "1048588")),
         })
     }
 
@@ -194,31 +200,31 @@ impl Facts<'_> {
         Some(Loss {
             cause: Cause::Barred,
             why: format!(
-                "the brokers may not write to {name}, if they act as {} (as the cluster's ACLs suggest) and are no super users",
+                "the brokers are not allowed to write to {name} if they authenticate as {} (as the cluster's ACLs suggest) and are not super users",
                 users.join(" or ")
             ),
-            way_out: format!("Grant it, and see that no ACL denies it: {}", grant_command(&users, name)),
+            way_out: format!("Grant Write, and check that no ACL denies it: {}", grant_command(&users, name)),
         })
     }
 
     fn below_min_in_sync(&self) -> Option<Loss> {
         let needed = usize::try_from(self.configs?.number(IN_SYNC)?).ok()?;
         let partitions = self.topic.found()?.list(|partition| partition.is_below(needed))?;
-        let lack = format!("fewer replicas in sync than {IN_SYNC} ({needed})");
-        Some(self.brokers_away(Cause::BelowMinInSync, &partitions, &lack))
+        let problem = format!("fewer in-sync replicas than {IN_SYNC} ({needed})");
+        Some(self.broker_outage(Cause::BelowMinInSync, &partitions, &problem))
     }
 
     fn no_leader(&self) -> Option<Loss> {
         let partitions = self.topic.found()?.list(|partition| partition.leader.is_none())?;
-        Some(self.brokers_away(Cause::NoLeader, &partitions, "no leader"))
+        Some(self.broker_outage(Cause::NoLeader, &partitions, "no leader"))
     }
 
-    fn brokers_away(&self, cause: Cause, partitions: &str, lack: &str) -> Loss {
-        let why = format!("partitions {partitions} of {} have {lack}", self.topic_name);
-        Loss { cause, why, way_out: "Bring the missing brokers back".into() }
+    fn broker_outage(&self, cause: Cause, partitions: &str, problem: &str) -> Loss {
+        let why = format!("partitions {partitions} of {} have {problem}", self.topic_name);
+        Loss { cause, why, way_out: "Restore the missing brokers".into() }
     }
 
-    fn alter(&self, name: &str, value: &str) -> String {
+    fn alter_command(&self, name: &str, value: &str) -> String {
         format!(
             "kafka-configs.sh --bootstrap-server ... --alter --topic {} --add-config {name}={value}",
             self.topic_name
@@ -226,14 +232,14 @@ impl Facts<'_> {
     }
 }
 
-/// The command that makes a topic which takes dead letters.
+/// Returns the command that creates a DLQ-enabled topic.
 pub fn create_command(topic: &str) -> String {
     format!(
         "kafka-topics.sh --bootstrap-server ... --create --topic {topic} --config {CONSENT}=true --config {CLEANUP}=delete"
     )
 }
 
-/// The command that lets these users write to the topic.
+/// Returns the command that allows these principals to write to the topic.
 pub fn grant_command(users: &[&str], topic: &str) -> String {
     let users: Vec<_> = users.iter().map(|user| format!("--allow-principal {}", shell_word(user))).collect();
     format!(

@@ -1,11 +1,11 @@
-//! Carries a plan out. The first failure ends it; every action is safe to repeat on the next pass.
+//! Executes a plan's actions and stops at the first failure. Every action is idempotent, so the next pass can retry it.
 
 pub mod error;
 
 use self::error::ApplyError;
 use super::CONTROLLER;
-use super::observe::Shared;
-use super::plan::{Action, Plan, StatusPart, listed};
+use super::observe::Caches;
+use super::plan::{Action, Plan, StatusUpdate, format_changes};
 use super::strimzi::client;
 use crate::api::ShareGroupDLQ;
 use crate::controllers::context::Context;
@@ -16,21 +16,21 @@ use crate::kafka::settings::Settings;
 use crate::ledger::Owned;
 use kube::{Resource, ResourceExt};
 
-/// What came of a plan's actions.
+/// The result of executing a plan's actions.
 #[derive(Debug, Default)]
 pub struct Applied {
-    /// How many were carried out.
+    /// The number of actions that succeeded.
     pub done: usize,
-    /// The id of the topic that was created.
+    /// The ID of the topic that was created.
     pub created: Option<TopicId>,
-    /// The id of the ledger that was written to.
+    /// The ID of the ledger that was written to.
     pub ledger: Option<TopicId>,
     pub failure: Option<(Action, ApplyError)>,
-    /// The lease was lost before all were carried out.
+    /// Whether the lease was lost before all actions ran.
     pub stopped: bool,
 }
 
-pub async fn apply(context: &Context, shared: &Shared, object: &ShareGroupDLQ, plan: &Plan) -> Applied {
+pub async fn apply(context: &Context, caches: &Caches, object: &ShareGroupDLQ, plan: &Plan) -> Applied {
     let mut applied = Applied::default();
     let namespace = object.namespace().unwrap_or_default();
     let Some(settings) = context.connections.known(&namespace, &object.spec.kafka) else { return applied };
@@ -44,18 +44,21 @@ pub async fn apply(context: &Context, shared: &Shared, object: &ShareGroupDLQ, p
             applied.stopped = true;
             break;
         }
-        if let Action::OwnTopic { topic, id, adopted } = action {
-            applied.ledger = own(context, shared, &settings, (topic, *id, *adopted)).await;
+        if let Action::RecordOwnership { topic, id, adopted } = action {
+            applied.ledger = record_ownership(context, caches, &settings, topic, *id, *adopted).await;
             applied.done += 1;
             continue;
         }
-        note_dropping(context, object, action);
-        match carry_out(context, &namespace, &admin, action).await {
+        record_correction(context, object, action);
+        match execute(context, &namespace, &admin, action).await {
             Ok(created) => {
                 applied.created = created.or(applied.created);
-                if let (Action::CreateTopic(new), Some(id), true) = (action, created, plan.has_ledger) {
-                    // At once: after a process that is killed now, nobody else would know the topic as Redrive's.
-                    applied.ledger = own(context, shared, &settings, (&new.name, id, false)).await;
+                if let Action::CreateTopic(new) = action
+                    && let Some(id) = created
+                    && plan.has_ledger
+                {
+                    // Record ownership right away. If the process died now, nothing would show that Redrive created the topic.
+                    applied.ledger = record_ownership(context, caches, &settings, &new.name, id, false).await;
                 }
             }
             Err(error) => {
@@ -65,141 +68,153 @@ pub async fn apply(context: &Context, shared: &Shared, object: &ShareGroupDLQ, p
             }
         }
         applied.done += 1;
-        tell(context, object, plan, action);
+        publish_event(context, object, plan, action);
     }
     applied
 }
 
-/// The status knows it too, so that a ledger that takes no entry is in nobody's way. Only the next object of the group will not
-/// know the topic.
-async fn own(context: &Context, shared: &Shared, settings: &Settings, of: (&str, TopicId, bool)) -> Option<TopicId> {
-    let (topic, id, adopted) = of;
+/// Records in the ledger that Redrive owns the topic, and returns the ledger's ID. A failure is not fatal, because the status
+/// also records ownership. Only a later ShareGroupDLQ for the same group would fail to recognize the topic.
+async fn record_ownership(
+    context: &Context,
+    caches: &Caches,
+    settings: &Settings,
+    topic: &str,
+    id: TopicId,
+    adopted: bool,
+) -> Option<TopicId> {
     let owned = Owned { topic: topic.to_owned(), adopted, at: jiff::Timestamp::now().as_millisecond() };
     let admin = context.clusters.admin(settings);
-    match shared.ledgers.own(settings, &admin, &context.config.ledger(), id, owned).await {
+    match caches.ledgers.record_ownership(settings, &admin, &context.config.ledger(), id, owned).await {
         Ok(ledger) => {
-            tracing::info!(topic, "the ledger knows the topic as Redrive's");
-            shared.facts.learn_ledger(settings, ledger).await;
+            tracing::info!(topic, "recorded topic ownership in the ledger");
+            caches.clusters.set_ledger(settings, ledger).await;
             Some(ledger)
         }
         Err(error) => {
-            tracing::warn!(topic, %error, "a later ShareGroupDLQ will not know the topic as Redrive's");
+            tracing::warn!(topic, %error, "cannot record topic ownership; a later ShareGroupDLQ will not recognize the topic as Redrive's");
             context.metrics.failed(CONTROLLER, "WriteLedger");
             None
         }
     }
 }
 
-/// A replay whose messages were on their way meanwhile can't see it any more once it is put back.
-fn note_dropping(context: &Context, object: &ShareGroupDLQ, action: &Action) {
-    let (of, changes, keys) = match action {
+/// Records drift that made brokers drop dead letters. Once it is reverted, a replay with messages in flight cannot detect it.
+fn record_correction(context: &Context, object: &ShareGroupDLQ, action: &Action) {
+    let (resource, changes, keys) = match action {
         Action::AlterGroup { group, changes, .. } => (group, changes, &[config::TOPIC_NAME][..]),
-        // No spec can ask for compaction: what is changed there was compacted.
+        // A spec cannot request compaction, so a change of the cleanup policy means that the topic was compacted.
         Action::AlterTopic { topic, changes, .. } => (topic, changes, &[config::CONSENT, config::CLEANUP][..]),
         _ => return,
     };
     let broker = object.status.as_ref().and_then(|status| status.broker.as_ref());
     let cluster = broker.and_then(|broker| broker.cluster_id.as_ref());
-    let found = changes.iter().find(|change| keys.contains(&change.name.as_str()));
-    if let Some((cluster, ConfigChange { name: key, .. })) = cluster.zip(found) {
-        context.corrections.note(cluster, of, format!("{key} of {of} was not as declared, and was put back"));
+    let change = changes.iter().find(|change| keys.contains(&change.name.as_str()));
+    if let Some((cluster, ConfigChange { name: key, .. })) = cluster.zip(change) {
+        context.corrections.note(
+            cluster,
+            resource,
+            format!("{key} of {resource} differed from the spec and was restored"),
+        );
     }
 }
 
-async fn carry_out(
+async fn execute(
     context: &Context,
     namespace: &str,
     admin: &Admin,
     action: &Action,
 ) -> Result<Option<TopicId>, ApplyError> {
     match action {
-        Action::ApplyKafkaTopic(of) => Box::pin(client::apply(&context.client, namespace, of)).await?,
+        Action::ApplyKafkaTopic(desired) => Box::pin(client::apply(&context.client, namespace, desired)).await?,
         Action::DeleteKafkaTopic { version, name, uid } => {
             Box::pin(client::delete(&context.client, namespace, version, name, uid)).await?;
         }
-        of_kafka => return Ok(change(admin, of_kafka).await?),
+        kafka_action => return Ok(execute_in_kafka(admin, kafka_action).await?),
     }
     Ok(None)
 }
 
-async fn change(admin: &Admin, action: &Action) -> Result<Option<TopicId>, AdminError> {
+async fn execute_in_kafka(admin: &Admin, action: &Action) -> Result<Option<TopicId>, AdminError> {
     match action {
         Action::CreateTopic(new) => admin.create_topic(new).await.map(Some),
         Action::GrowPartitions { topic, count } => Box::pin(admin.grow_partitions(topic, *count)).await.map(|()| None),
         Action::AlterTopic { topic, changes, .. } => admin.alter_topic_config(topic, changes).await.map(|()| None),
         Action::AlterGroup { group, changes, .. } => admin.alter_group_config(group, changes).await.map(|()| None),
         Action::DeleteTopic { id, .. } => match Box::pin(admin.delete_topic_of(*id)).await {
-            // Somebody was first.
+            // The topic is already deleted.
             Err(error) if error.is_unknown() => Ok(None),
-            answer => answer.map(|()| None),
+            result => result.map(|()| None),
         },
-        Action::ApplyKafkaTopic(_) | Action::DeleteKafkaTopic { .. } | Action::OwnTopic { .. } => Ok(None),
+        Action::ApplyKafkaTopic(_) | Action::DeleteKafkaTopic { .. } | Action::RecordOwnership { .. } => Ok(None),
     }
 }
 
-/// Topic and group are different actions, so that each has an Event series of its own.
-fn tell(context: &Context, object: &ShareGroupDLQ, plan: &Plan, action: &Action) {
-    let turn = if action.concerns_topic() { "ConfigureTopic" } else { "ConfigureGroup" };
+/// Publishes an Event for a completed action. Topics and groups use different Event actions so that each gets its own series.
+fn publish_event(context: &Context, object: &ShareGroupDLQ, plan: &Plan, action: &Action) {
+    let event_action = if action.concerns_topic() { "ConfigureTopic" } else { "ConfigureGroup" };
     let (reason, note) = match action {
         Action::CreateTopic(new) => ("TopicCreated", format!("created topic {}", new.name)),
         Action::GrowPartitions { topic, count } => {
-            ("PartitionsAdded", format!("topic {topic} has {count} partitions now"))
+            ("PartitionsAdded", format!("topic {topic} now has {count} partitions"))
         }
         Action::AlterTopic { topic, changes, drift: false } => {
-            ("TopicChanged", format!("set on topic {topic}: {}", listed(changes)))
+            ("TopicChanged", format!("set on topic {topic}: {}", format_changes(changes)))
         }
         Action::AlterGroup { group, changes, drift: false } => {
-            ("GroupChanged", format!("set on group {group}: {}", listed(changes)))
+            ("GroupChanged", format!("set on group {group}: {}", format_changes(changes)))
         }
         Action::DeleteTopic { topic, .. } => {
-            return tell_deletion(context, object, plan, "TopicDeleted", format!("deleted topic {topic}"));
+            return publish_deletion(context, object, plan, "TopicDeleted", format!("deleted topic {topic}"));
         }
-        Action::ApplyKafkaTopic(of) if of.uid.is_none() => {
-            ("KafkaTopicCreated", format!("made KafkaTopic {} for topic {}", of.name, of.topic))
+        Action::ApplyKafkaTopic(desired) if desired.uid.is_none() => {
+            ("KafkaTopicCreated", format!("created KafkaTopic {} for topic {}", desired.name, desired.topic))
         }
-        Action::ApplyKafkaTopic(of) if !of.drift => {
-            ("KafkaTopicChanged", format!("set in KafkaTopic {}: {}", of.name, of.changes))
+        Action::ApplyKafkaTopic(desired) if !desired.drift => {
+            ("KafkaTopicChanged", format!("set in KafkaTopic {}: {}", desired.name, desired.changes))
         }
-        Action::ApplyKafkaTopic(of) => return tell_drift(context, object, turn, &of.name, &of.changes),
-        // Of no use to a user.
-        Action::OwnTopic { .. } => return,
+        Action::ApplyKafkaTopic(desired) => {
+            return publish_drift(context, object, event_action, &desired.name, &desired.changes);
+        }
+        // This is internal bookkeeping that users do not need to see.
+        Action::RecordOwnership { .. } => return,
         Action::DeleteKafkaTopic { name, .. } => {
-            return tell_deletion(context, object, plan, "KafkaTopicDeleted", format!("deleted KafkaTopic {name}"));
+            return publish_deletion(context, object, plan, "KafkaTopicDeleted", format!("deleted KafkaTopic {name}"));
         }
-        Action::AlterTopic { topic: of, changes, drift: true }
-        | Action::AlterGroup { group: of, changes, drift: true } => {
-            return tell_drift(context, object, turn, of, &listed(changes));
+        Action::AlterTopic { topic: resource, changes, drift: true }
+        | Action::AlterGroup { group: resource, changes, drift: true } => {
+            return publish_drift(context, object, event_action, resource, &format_changes(changes));
         }
     };
     tracing::info!(reason, "{note}");
-    context.events.normal(&object.object_ref(&()), reason, turn, note);
+    context.events.normal(&object.object_ref(&()), reason, event_action, note);
 }
 
-/// A warning where something went that nobody had seen to.
-fn tell_deletion(context: &Context, object: &ShareGroupDLQ, plan: &Plan, reason: &str, note: String) {
-    let held = match &plan.backlog {
-        StatusPart::Now(backlog) => Some(backlog),
-        StatusPart::AsBefore => object.status.as_ref().and_then(|status| status.backlog.as_ref()),
-        StatusPart::Gone => None,
+/// Publishes a deletion Event, as a warning if the topic may have held open dead letters.
+fn publish_deletion(context: &Context, object: &ShareGroupDLQ, plan: &Plan, reason: &str, note: String) {
+    let backlog = match &plan.backlog {
+        StatusUpdate::Set(backlog) => Some(backlog),
+        StatusUpdate::Keep => object.status.as_ref().and_then(|status| status.backlog.as_ref()),
+        StatusUpdate::Clear => None,
     };
-    let with = match held.map(|backlog| (backlog.messages, backlog.not_replayed)) {
+    let lost = match backlog.map(|backlog| (backlog.messages, backlog.not_replayed)) {
         None | Some((0, _) | (_, Some(0))) => None,
-        Some((_, Some(left))) => Some(format!("{left} dead letters that were neither replayed nor dismissed")),
-        Some((all, None)) => Some(format!("{all} dead letters, of which it is not known how many were replayed")),
+        Some((_, Some(open))) => Some(format!("{open} dead letters that were neither replayed nor dismissed")),
+        Some((total, None)) => Some(format!("{total} dead letters, an unknown number of which were replayed")),
     };
-    let of = object.object_ref(&());
-    match with {
-        None => context.events.normal(&of, reason, "ConfigureTopic", note),
-        Some(with) => {
-            tracing::warn!("{note}, with {with}");
-            context.events.warning(&of, reason, "ConfigureTopic", format!("{note}, with {with}"));
+    let reference = object.object_ref(&());
+    match lost {
+        None => context.events.normal(&reference, reason, "ConfigureTopic", note),
+        Some(lost) => {
+            tracing::warn!("{note}, with {lost}");
+            context.events.warning(&reference, reason, "ConfigureTopic", format!("{note}, with {lost}"));
         }
     }
 }
 
-/// Somebody else changed it, and may do it again.
-fn tell_drift(context: &Context, object: &ShareGroupDLQ, turn: &str, of: &str, changes: &str) {
-    let note = format!("{of} was changed by others and put back: {changes}");
+/// Drift is a warning because whatever changed the resource may do so again.
+fn publish_drift(context: &Context, object: &ShareGroupDLQ, event_action: &str, resource: &str, changes: &str) {
+    let note = format!("{resource} was changed outside Redrive and has been restored: {changes}");
     tracing::warn!("{note}");
-    context.events.warning(&object.object_ref(&()), "DriftCorrected", turn, note);
+    context.events.warning(&object.object_ref(&()), "DriftCorrected", event_action, note);
 }

@@ -1,16 +1,15 @@
-//! Runs the four steps for every ShareGroupDLQ: at a change of its spec, and at the latest after the resync time.
+//! Reconciles each ShareGroupDLQ when its spec changes, and at least once per resync interval.
 
 mod finalizer;
 mod object_state;
 
-use self::object_state::Memory;
-use super::CONTROLLER;
+use self::object_state::ObjectStates;
 use super::apply::{self, Applied};
-use super::observe::object_index::{Guarded, Place, Register};
-use super::observe::snapshot::{KafkaSeen, Observed};
-use super::observe::{self, Shared};
-use super::plan::{self, Next, Plan};
-use super::status;
+use super::observe::object_index::{Guarded, ObjectIndex, ObjectKey};
+use super::observe::snapshot::{KafkaObservation, Observed};
+use super::observe::{self, Caches};
+use super::plan::{self, Plan, Requeue};
+use super::{CONTROLLER, status};
 use crate::api::{ShareGroupDLQ, ShareGroupDLQStatus};
 use crate::controllers::context::Context;
 use crate::runtime::{Outcome, Shutdown, in_own_task, throttled, watch_config};
@@ -29,214 +28,228 @@ use thiserror::Error;
 use tokio::sync::{Semaphore, mpsc};
 use tokio::time::timeout;
 
-/// How many objects are worked on at the same time: what they ask of Kafka goes in common calls. So what few of them need at a
-/// time is boxed on the way, or each would have room for it.
-const CONCURRENCY: u16 = 1000;
-/// How many new specs are carried out at the same time. With thousands of topics a broker takes milliseconds for each change: more
-/// would only queue up there, be asked for again, and look like changes that others have undone.
-const NEW_SPECS: usize = 400;
-/// With more new specs in hand the runner is [`throttled`].
-const CROWD: usize = 50;
-/// How many statuses are written at the same time.
-const WRITES: usize = 32;
+/// The limit on concurrent reconciles. It is high because their Kafka requests are batched together. Rarely used futures are
+/// boxed, or every reconcile would reserve memory for them.
+const MAX_RECONCILES: u16 = 1000;
+/// The limit on new specs being applied at once. With thousands of topics a broker takes milliseconds per change, so more
+/// would only queue up there, get retried, and look like drift.
+const MAX_NEW_SPECS: usize = 400;
+/// The runner is [`throttled`] while more than this many new specs are in flight.
+const THROTTLE_THRESHOLD: usize = 50;
+const MAX_STATUS_WRITES: usize = 32;
 
-/// After a change of Kafka that has to be seen before the next step.
+/// The delay before checking that a change is visible in Kafka.
 const SOON: Duration = Duration::from_millis(300);
 
-/// How long brokers that have many changes to carry out may take to show one.
-const SHOWN_WITHIN: Duration = Duration::from_secs(8);
-/// How long the API server may take for a status.
-const PATIENCE: Duration = Duration::from_secs(10);
+/// How long busy brokers may take to make a change visible.
+const PROPAGATION_TIMEOUT: Duration = Duration::from_secs(8);
+const STATUS_TIMEOUT: Duration = Duration::from_secs(10);
 
 #[derive(Debug, Error)]
-pub(super) enum ReconcileError {
-    #[error("the status could not be written: {0}")]
-    WriteStatus(#[source] Box<kube::Error>),
-    #[error("the finalizers could not be written: {0}")]
-    WriteFinalizers(#[source] Box<kube::Error>),
-    #[error("the DLQReplays could not be listed: {0}")]
-    AskReplays(#[source] Box<kube::Error>),
-    #[error("can't tell whether the object is still there: {0}")]
-    AskWhetherGone(#[source] Box<kube::Error>),
-    #[error("the API server did not answer in time")]
-    AwaitAnswer,
-    #[error("the lease was lost on the way")]
-    KeepLease,
-    #[error("the reconcile broke down")]
-    FinishReconcile,
+enum ReconcileError {
+    #[error("cannot write the status: {0}")]
+    StatusWriteFailed(#[source] Box<kube::Error>),
+    #[error("cannot write the finalizers: {0}")]
+    FinalizerWriteFailed(#[source] Box<kube::Error>),
+    #[error("cannot list DLQReplays: {0}")]
+    ReplayListFailed(#[source] Box<kube::Error>),
+    #[error("cannot check whether the object still exists: {0}")]
+    ExistenceCheckFailed(#[source] Box<kube::Error>),
+    #[error("the API server did not respond in time")]
+    ApiTimeout,
+    #[error("the lease was lost during the reconcile")]
+    LeaseLost,
+    #[error("the reconcile task panicked or was aborted")]
+    TaskFailed,
 }
 
 impl ReconcileError {
-    /// Somebody else wrote the object, or deleted it, in the same moment.
+    /// Returns whether another client updated or deleted the object concurrently.
     fn is_conflict(&self) -> bool {
-        matches!(self, Self::WriteFinalizers(error) if matches!(&**error, kube::Error::Api(answer) if answer.is_conflict()))
+        matches!(self, Self::FinalizerWriteFailed(error) if matches!(&**error, kube::Error::Api(status) if status.is_conflict()))
     }
 
+    /// Returns the `kind` label of the error metric. Alerts depend on these values.
     fn kind(&self) -> &'static str {
         match self {
-            Self::WriteStatus(_) => "WriteStatus",
-            Self::WriteFinalizers(_) => "WriteFinalizers",
-            Self::AskReplays(_) => "AskReplays",
-            Self::AskWhetherGone(_) => "AskWhetherGone",
-            Self::AwaitAnswer => "AwaitAnswer",
-            Self::KeepLease => "KeepLease",
-            Self::FinishReconcile => "FinishReconcile",
+            Self::StatusWriteFailed(_) => "WriteStatus",
+            Self::FinalizerWriteFailed(_) => "WriteFinalizers",
+            Self::ReplayListFailed(_) => "AskReplays",
+            Self::ExistenceCheckFailed(_) => "AskWhetherGone",
+            Self::ApiTimeout => "AwaitAnswer",
+            Self::LeaseLost => "KeepLease",
+            Self::TaskFailed => "FinishReconcile",
         }
     }
 }
 
-pub(super) struct Controller {
-    pub(super) context: Arc<Context>,
-    shared: Shared,
-    pub(super) memory: Memory,
+struct Controller {
+    context: Arc<Context>,
+    caches: Caches,
+    states: ObjectStates,
     new_specs: Semaphore,
     writes: Semaphore,
-    /// When it began: from then on all objects are looked at at the same time.
-    began: Instant,
-    register: Register,
-    /// Where to ask for a look, of each watch.
-    wakes: Vec<mpsc::UnboundedSender<ReconcileRequest<Guarded>>>,
+    /// The start time, to which all resyncs are aligned.
+    started_at: Instant,
+    index: ObjectIndex,
+    /// One channel per watch for requesting a reconcile.
+    triggers: Vec<mpsc::UnboundedSender<ReconcileRequest<Guarded>>>,
 }
 
-/// The objects of one namespace, or of all, as they come.
-struct Source {
+/// A watch on one namespace, or on all of them.
+struct Watch {
     api: Api<Guarded>,
     store: Store<Guarded>,
     writer: Writer<Guarded>,
-    woken: mpsc::UnboundedReceiver<ReconcileRequest<Guarded>>,
+    requests: mpsc::UnboundedReceiver<ReconcileRequest<Guarded>>,
 }
 
-/// Runs until `shutdown`, then finishes what is in hand.
+/// Runs until `shutdown`, then finishes the reconciles in flight.
 pub async fn run(context: Arc<Context>, shutdown: Shutdown) {
-    let (mut stores, mut wakes, mut sources) = (vec![], vec![], vec![]);
+    let mut stores = vec![];
+    let mut triggers = vec![];
+    let mut watches = vec![];
     for api in context.watched::<Guarded>() {
         let (store, writer) = reflector::store();
-        let (wake, woken) = mpsc::unbounded_channel();
+        let (trigger, requests) = mpsc::unbounded_channel();
         stores.push(store.clone());
-        wakes.push(wake);
-        sources.push(Source { api, store, writer, woken });
+        triggers.push(trigger);
+        watches.push(Watch { api, store, writer, requests });
     }
-    let (shared, memory, writes) = (Shared::default(), Memory::default(), Semaphore::new(WRITES));
     context.metrics.watch_queues(stores.clone());
-    let (began, register) = (Instant::now(), Register::new(stores));
     let controller = Arc::new(Controller {
         context,
-        shared,
-        memory,
-        new_specs: Semaphore::new(NEW_SPECS),
-        writes,
-        began,
-        register,
-        wakes,
+        caches: Caches::default(),
+        states: ObjectStates::default(),
+        new_specs: Semaphore::new(MAX_NEW_SPECS),
+        writes: Semaphore::new(MAX_STATUS_WRITES),
+        started_at: Instant::now(),
+        index: ObjectIndex::new(stores),
+        triggers,
     });
-    let works =
-        sources.into_iter().enumerate().map(|(watch, source)| controller.clone().work(watch, source, shutdown.clone()));
-    futures::future::join_all(works).await;
+    let tasks = watches
+        .into_iter()
+        .enumerate()
+        .map(|(watch, input)| controller.clone().run_watch(watch, input, shutdown.clone()));
+    futures::future::join_all(tasks).await;
 }
 
 impl Controller {
-    /// Watches and reconciles the objects of one source.
-    async fn work(self: Arc<Self>, watch: usize, source: Source, shutdown: Shutdown) {
-        let Source { api, store, writer, woken } = source;
+    /// Watches and reconciles the objects of one watch.
+    async fn run_watch(self: Arc<Self>, watch: usize, input: Watch, shutdown: Shutdown) {
+        let Watch { api, store, writer, requests } = input;
         let changed = watcher(api, watch_config())
             .default_backoff()
             .modify(|object| object.meta_mut().managed_fields = None)
             .reflect(writer)
             .inspect_ok(|event| self.track(watch, event))
-            .map_ok(|event| stream::iter(self.stored(watch, event)).map(Arc::unwrap_or_clone).map(Ok))
+            .map_ok(|event| stream::iter(self.stored_objects(watch, event)).map(Arc::unwrap_or_clone).map(Ok))
             .try_flatten()
-            // Our own status writes are no reason to look again.
+            // The controller's own status writes must not trigger a reconcile.
             .predicate_filter(predicates::generation.combine(predicates::annotations), Default::default())
             .take_until(shutdown.clone().requested())
             .map(|changed| match changed {
                 Ok(object) => self.wake(&(watch, ObjectRef::from_obj(&object))),
-                Err(error) => self.count(Err(controller::Error::QueueError(error))),
+                Err(error) => self.record_result(Err(controller::Error::QueueError(error))),
             });
-        let woken = stream::unfold(woken, |mut woken| async { woken.recv().await.map(|request| (Ok(request), woken)) });
-        let (queue, config) = (woken.take_until(shutdown.requested()), Config::default().concurrency(CONCURRENCY));
-        let ends = applier(reconcile, on_error, self.clone(), store, queue, config).map(|end| self.count(end));
-        let is_crowded = || NEW_SPECS - self.new_specs.available_permits() > CROWD;
-        // The watch is read apart from the runner, as it gives one event at a time.
-        tokio::join!(changed.collect::<()>(), throttled(ends.collect::<()>(), is_crowded));
+        let requests = stream::unfold(requests, |mut requests| async {
+            requests.recv().await.map(|request| (Ok(request), requests))
+        });
+        let queue = requests.take_until(shutdown.requested());
+        let config = Config::default().concurrency(MAX_RECONCILES);
+        let results =
+            applier(reconcile, on_error, self.clone(), store, queue, config).map(|result| self.record_result(result));
+        let is_busy = || MAX_NEW_SPECS - self.new_specs.available_permits() > THROTTLE_THRESHOLD;
+        // The watch is polled separately from the runner because it yields one event at a time.
+        tokio::join!(changed.collect::<()>(), throttled(results.collect::<()>(), is_busy));
     }
 
-    /// What the event has put into the store. A list gets there only with its last page: looked for before that, a new object
-    /// would not be found, and never be asked for again.
-    fn stored(&self, watch: usize, event: Event<Guarded>) -> Vec<Arc<Guarded>> {
+    /// Returns the objects that the event added to the store. A list reaches the store only with its last page. A reconcile
+    /// requested before that would not find a new object and would never be retried.
+    fn stored_objects(&self, watch: usize, event: Event<Guarded>) -> Vec<Arc<Guarded>> {
         match event {
             Event::Apply(object) => vec![Arc::new(object)],
-            Event::InitDone => self.register.listed(watch),
+            Event::InitDone => self.index.list(watch),
             Event::Init | Event::InitApply(_) | Event::Delete(_) => vec![],
         }
     }
 
-    /// A deleted object hands over to those that waited for it. They hear of its changes too, for its `deletionPolicy`.
+    /// Updates the index and wakes other objects for the same group. They take over when this one is deleted, and they need
+    /// to see changes to its `deletionPolicy`.
     fn track(&self, watch: usize, event: &Event<Guarded>) {
-        self.register.note(watch, event);
+        self.index.update(watch, event);
         match event {
             Event::Apply(guarded @ DeserializeGuard(Ok(object))) => {
-                self.memory.arrived(object);
+                self.states.record_watch_event(object);
                 if has_new_spec(object) {
-                    let (own, all) = (ObjectRef::from_obj(guarded), self.register.of_group(&object.spec.group_id));
-                    all.iter().filter(|place| place.1 != own).for_each(|rival| self.wake(rival));
+                    let this = ObjectRef::from_obj(guarded);
+                    let same_group = self.index.in_group(&object.spec.group_id);
+                    same_group.iter().filter(|key| key.1 != this).for_each(|other| self.wake(other));
                 }
             }
-            Event::Delete(finish) => {
-                self.wake(&(watch, ObjectRef::from_obj(finish)));
-                let Ok(finish) = &finish.0 else { return };
-                self.register.of_group(&finish.spec.group_id).iter().for_each(|waiting| self.wake(waiting));
+            Event::Delete(deleted) => {
+                self.wake(&(watch, ObjectRef::from_obj(deleted)));
+                let Ok(deleted) = &deleted.0 else { return };
+                self.index.in_group(&deleted.spec.group_id).iter().for_each(|other| self.wake(other));
             }
             _ => {}
         }
     }
 
-    fn wake(&self, (watch, object): &Place) {
-        // A closed channel means that the work there has ended: nothing is left to wake.
-        let _ = self.wakes[*watch].send(object.clone().into());
+    fn wake(&self, (watch, object): &ObjectKey) {
+        // A closed channel means that the watch has shut down, so there is nothing to wake.
+        let _ = self.triggers[*watch].send(object.clone().into());
     }
 
     async fn reconcile(&self, object: &ShareGroupDLQ) -> Result<Action, ReconcileError> {
-        self.register.complete().await;
+        self.index.wait_until_synced().await;
         if object.meta().deletion_timestamp.is_some() {
             return Box::pin(self.delete(object)).await;
         }
         if !self.sync_finalizer(object).await? {
             return Ok(Action::await_change());
         }
-        let newer = self.memory.newer(object);
-        let told = newer.as_deref().unwrap_or(object);
-        let turn = if has_new_spec(told) { self.new_specs.acquire().await.ok() } else { None };
-        let (mut plan, mut applied) = self.pass(told).await?;
-        let (has_made, mut made) = (applied.done > 0, None);
-        if plan.next == Next::Soon && has_made && applied.failure.is_none() {
-            // What was made is told together with what comes of it: where many are declared at once, the API server is what
-            // they wait for.
-            let made = made.insert(Box::new(told.with_status(status::status(told, &plan, &applied))));
-            (plan, applied) = self.pass_after_change(made, &plan).await?;
+        let latest = self.states.latest(object);
+        let current = latest.as_deref().unwrap_or(object);
+        let permit = if has_new_spec(current) { self.new_specs.acquire().await.ok() } else { None };
+        let (mut plan, mut applied) = self.pass(current).await?;
+        let has_changed = applied.done > 0;
+        let mut updated = None;
+        if plan.next == Requeue::Soon && has_changed && applied.failure.is_none() {
+            // Report the change and its outcome in one status write. When many objects are created at once, the API server
+            // is the bottleneck.
+            let updated = updated.insert(Box::new(current.with_status(status::build(current, &plan, &applied))));
+            (plan, applied) = self.pass_after_change(updated, &plan).await?;
         }
-        drop(turn);
-        let object = made.as_deref().unwrap_or(told);
-        let written = self.report(object, told.status.as_ref(), &plan, &applied).await?;
-        if has_made && !written && Box::pin(self.is_gone(object)).await? {
-            let finish = object.with_status(status::status(object, &plan, &applied));
-            return Box::pin(self.delete_late(finish)).await;
+        drop(permit);
+        let object = updated.as_deref().unwrap_or(current);
+        let written = self.report(object, current.status.as_ref(), &plan, &applied).await?;
+        if has_changed && !written && Box::pin(self.is_gone(object)).await? {
+            let deleted = object.with_status(status::build(object, &plan, &applied));
+            return Box::pin(self.clean_up_after_deletion(deleted)).await;
         }
         self.context.metrics.reconciled(CONTROLLER, outcome(&plan, &applied, written));
-        Ok(Action::requeue(self.pause(object, &plan, &applied)))
+        Ok(Action::requeue(self.requeue_delay(object, &plan, &applied)))
     }
 
-    /// Gives brokers time to show what was `done`, before it is told as pending or done again.
-    async fn pass_after_change(&self, object: &ShareGroupDLQ, done: &Plan) -> Result<(Plan, Applied), ReconcileError> {
-        let (began, mut pause) = (Instant::now(), SOON);
+    /// Waits for the `previous` plan's changes to become visible, so that they are not repeated or reported as pending.
+    async fn pass_after_change(
+        &self,
+        object: &ShareGroupDLQ,
+        previous: &Plan,
+    ) -> Result<(Plan, Applied), ReconcileError> {
+        let started_at = Instant::now();
+        let mut delay = SOON;
         loop {
-            tokio::time::sleep(pause).await;
+            tokio::time::sleep(delay).await;
             let plan = plan::plan(object, &self.observe(object).await);
-            let is_unseen = plan.next == Next::Soon && (plan.actions.is_empty() || plan.actions == done.actions);
-            if !is_unseen || began.elapsed() > SHOWN_WITHIN {
+            let is_propagating =
+                plan.next == Requeue::Soon && (plan.actions.is_empty() || plan.actions == previous.actions);
+            if !is_propagating || started_at.elapsed() > PROPAGATION_TIMEOUT {
                 let applied = self.apply(object, &plan).await?;
                 return Ok((plan, applied));
             }
-            pause += SOON;
+            delay += SOON;
         }
     }
 
@@ -247,80 +260,84 @@ impl Controller {
         Ok((plan, applied))
     }
 
-    pub(super) async fn observe(&self, object: &ShareGroupDLQ) -> Observed {
-        let (recent, began) = (self.memory.recent(object), jiff::Timestamp::now());
-        let observed = observe::observe(&self.context, &self.shared, object, &self.register, recent).await;
-        if matches!(observed.kafka, KafkaSeen::Seen(_)) {
-            self.memory.looked(object, began.as_millisecond());
+    async fn observe(&self, object: &ShareGroupDLQ) -> Observed {
+        let recent = self.states.recent(object);
+        let started_at = jiff::Timestamp::now();
+        let observed = observe::observe(&self.context, &self.caches, object, &self.index, recent).await;
+        if matches!(observed.kafka, KafkaObservation::Reached(_)) {
+            self.states.record_observation(object, started_at.as_millisecond());
         }
         observed
     }
 
-    pub(super) async fn apply(&self, object: &ShareGroupDLQ, plan: &Plan) -> Result<Applied, ReconcileError> {
-        let applied = apply::apply(&self.context, &self.shared, object, plan).await;
-        self.memory.changed(object, plan, &applied);
+    async fn apply(&self, object: &ShareGroupDLQ, plan: &Plan) -> Result<Applied, ReconcileError> {
+        let applied = apply::apply(&self.context, &self.caches, object, plan).await;
+        self.states.record_applied(object, plan, &applied);
         if applied.stopped || !self.context.leadership.is_held() {
-            return Err(ReconcileError::KeepLease);
+            return Err(ReconcileError::LeaseLost);
         }
         Ok(applied)
     }
 
-    /// Whether the status was written. `told`: the one that the API server has.
-    pub(super) async fn report(
+    /// Returns whether the status was written. `current` is the status that the API server has.
+    async fn report(
         &self,
         object: &ShareGroupDLQ,
-        told: Option<&ShareGroupDLQStatus>,
+        current: Option<&ShareGroupDLQStatus>,
         plan: &Plan,
         applied: &Applied,
     ) -> Result<bool, ReconcileError> {
-        let _first = self.context.events.after_status();
+        let _events_guard = self.context.events.after_status();
         let _permit = self.writes.acquire().await;
-        // A process that was stopped meanwhile is not to write over what its successor tells.
+        // A process that lost the lease must not overwrite the new leader's status.
         if !self.context.leadership.is_held() {
-            return Err(ReconcileError::KeepLease);
+            return Err(ReconcileError::LeaseLost);
         }
-        match timeout(PATIENCE, Box::pin(status::report(&self.context, object, told, plan, applied))).await {
+        match timeout(STATUS_TIMEOUT, Box::pin(status::report(&self.context, object, current, plan, applied))).await {
             Ok(Ok(Some(written))) => {
-                self.memory.wrote(&written);
+                self.states.record_status_write(&written);
                 Ok(true)
             }
             Ok(Ok(None)) => Ok(false),
-            // Deleted, or made anew, in the meantime: the watch will tell.
+            // The object was deleted or recreated. The watch will deliver that event.
             Ok(Err(kube::Error::Api(status))) if status.is_not_found() || status.is_conflict() => Ok(false),
-            Ok(Err(error)) => Err(ReconcileError::WriteStatus(Box::new(error))),
-            Err(_) => Err(ReconcileError::AwaitAnswer),
+            Ok(Err(error)) => Err(ReconcileError::StatusWriteFailed(Box::new(error))),
+            Err(_) => Err(ReconcileError::ApiTimeout),
         }
     }
 
-    pub(super) fn pause(&self, object: &ShareGroupDLQ, plan: &Plan, applied: &Applied) -> Duration {
-        if applied.failure.is_some() || plan.next == Next::BackOff {
-            return self.memory.failed(object);
+    fn requeue_delay(&self, object: &ShareGroupDLQ, plan: &Plan, applied: &Applied) -> Duration {
+        if applied.failure.is_some() || plan.next == Requeue::BackOff {
+            return self.states.failed(object);
         }
-        let resync = until_next(self.context.config.resync(), self.began.elapsed());
-        if plan.next == Next::Await {
-            return self.memory.failed(object).min(resync);
+        let resync = until_next_resync(self.context.config.resync(), self.started_at.elapsed());
+        if plan.next == Requeue::AwaitExternal {
+            return self.states.failed(object).min(resync);
         }
-        self.memory.succeeded(object);
+        self.states.succeeded(object);
         match plan.next {
-            Next::Soon => SOON,
+            Requeue::Soon => SOON,
             _ => resync,
         }
     }
 
-    fn count(&self, end: Result<(ObjectRef<Guarded>, Action), controller::Error<ReconcileError, watcher::Error>>) {
-        match end {
+    fn record_result(
+        &self,
+        result: Result<(ObjectRef<Guarded>, Action), controller::Error<ReconcileError, watcher::Error>>,
+    ) {
+        match result {
             Ok(_) => {}
-            Err(controller::Error::ObjectNotFound(finish)) => {
-                let namespace = finish.namespace.clone().unwrap_or_default();
-                self.memory.forget(&namespace, &finish.name);
+            Err(controller::Error::ObjectNotFound(deleted)) => {
+                let namespace = deleted.namespace.clone().unwrap_or_default();
+                self.states.forget(&namespace, &deleted.name);
             }
             Err(controller::Error::ReconcilerFailed(error, object)) => {
-                tracing::warn!(%error, %object, "reconcile failed, trying again");
+                tracing::warn!(%error, %object, "reconcile failed, retrying");
                 self.context.metrics.failed(CONTROLLER, error.kind());
                 self.context.metrics.reconciled(CONTROLLER, Outcome::Failed);
             }
             Err(error) => {
-                tracing::warn!(%error, "watching ShareGroupDLQs failed, trying again");
+                tracing::warn!(%error, "watching ShareGroupDLQs failed, retrying");
                 self.context.metrics.failed(CONTROLLER, "Watch");
             }
         }
@@ -331,35 +348,35 @@ fn has_new_spec(object: &ShareGroupDLQ) -> bool {
     object.metadata.generation != object.status.as_ref().and_then(|status| status.observed_generation)
 }
 
-/// Objects are looked at together, so that one call asks for all: at the multiples of the resync time.
-fn until_next(resync: Duration, elapsed: Duration) -> Duration {
-    let past = elapsed.as_millis() % resync.as_millis().max(1);
-    resync.saturating_sub(Duration::from_millis(u64::try_from(past).unwrap_or(0)))
+/// Aligns resyncs to multiples of the interval, so that the Kafka requests of all objects can be batched.
+fn until_next_resync(resync: Duration, elapsed: Duration) -> Duration {
+    let offset = elapsed.as_millis() % resync.as_millis().max(1);
+    resync.saturating_sub(Duration::from_millis(u64::try_from(offset).unwrap_or(0)))
 }
 
 fn reconcile(object: Arc<Guarded>, controller: Arc<Controller>) -> BoxFuture<'static, Result<Action, ReconcileError>> {
     let work = async move {
-        let answer = match &object.0 {
+        let result = match &object.0 {
             Ok(parsed) => controller.reconcile(parsed).await,
-            Err(error) => Box::pin(controller.leave_unread(&object, error)).await,
+            Err(error) => Box::pin(controller.handle_unparsable(&object, error)).await,
         };
-        match answer {
+        match result {
             Err(error) if error.is_conflict() => Ok(Action::requeue(SOON)),
-            answer => answer,
+            result => result,
         }
     };
-    in_own_task(work).map(|end| end.unwrap_or(Err(ReconcileError::FinishReconcile))).boxed()
+    in_own_task(work).map(|result| result.unwrap_or(Err(ReconcileError::TaskFailed))).boxed()
 }
 
 fn on_error(object: Arc<Guarded>, _: &ReconcileError, controller: Arc<Controller>) -> Action {
     match &object.0 {
-        Ok(object) => Action::requeue(controller.memory.failed(object)),
+        Ok(object) => Action::requeue(controller.states.failed(object)),
         Err(_) => Action::requeue(controller.context.config.resync()),
     }
 }
 
 fn outcome(plan: &Plan, applied: &Applied, written: bool) -> Outcome {
-    if applied.failure.is_some() || plan.next == Next::BackOff {
+    if applied.failure.is_some() || plan.next == Requeue::BackOff {
         return Outcome::Failed;
     }
     if written || applied.done > 0 { Outcome::Changed } else { Outcome::Unchanged }

@@ -1,4 +1,4 @@
-//! What is so, in Kubernetes and in Kafka. All the reading, no judgement.
+//! Reads the current state from Kubernetes and Kafka. All decisions are left to `plan`.
 
 mod backlog;
 pub mod cluster;
@@ -10,18 +10,16 @@ pub mod related_objects;
 pub mod snapshot;
 mod source_topics;
 
-use self::cluster::{ClusterFacts, Facts};
-use self::ledger_cache::{LedgerView, Ledgers};
-use self::oldest_open::OpenTimes;
-use self::snapshot::{KafkaSeen, Mark, Observed, Recent, Seen, Users};
-use self::source_topics::GroupTopics;
-use super::strimzi::client::{KafkaTopicError, KafkaTopics, Resource};
-use super::strimzi::kafka_topic::{is_of, name_for};
-
-use self::object_index::Register;
+use self::cluster::{ClusterCache, ClusterInfo};
+use self::ledger_cache::{LedgerCache, LedgerView};
+use self::object_index::ObjectIndex;
+use self::oldest_open::OldestOpenCache;
+use self::snapshot::{KafkaObservation, KafkaState, Observed, Ownership, RecentActivity, TopicUsers};
+use self::source_topics::SourceTopicCache;
 use super::CONTROLLER;
-use super::plan;
-use super::plan::topic_name;
+use super::plan::{self, topic_name};
+use super::strimzi::client::{KafkaTopicClient, KafkaTopicError, KafkaTopicLookup};
+use super::strimzi::kafka_topic::{belongs_to, name_for};
 use crate::api::{Condition, DeletionPolicy, DlqReason, Provisioner, ShareGroupDLQ, conditions};
 use crate::connect::ConnectError;
 use crate::controllers::context::Context;
@@ -38,161 +36,180 @@ use std::sync::Arc;
 use std::time::Duration;
 use tokio::time::timeout;
 
-/// How long the backlog of an object that is deleted may take.
-const LAST_LOOK: Duration = Duration::from_secs(3);
-/// How long the oldest open dead letter may take to be read: what is to be mended waits meanwhile.
-const OPEN_TIME: Duration = Duration::from_secs(5);
+/// The timeout for reading the backlog of an object that is being deleted.
+const DELETION_BACKLOG_TIMEOUT: Duration = Duration::from_secs(3);
+/// The timeout for reading the oldest open dead letter. Corrections wait for this read.
+const OLDEST_OPEN_TIMEOUT: Duration = Duration::from_secs(5);
 
-/// What is known for all objects together.
+/// The caches that all objects share.
 #[derive(Clone, Default)]
-pub struct Shared {
-    pub facts: Facts,
-    pub ledgers: Ledgers,
-    pub open_times: OpenTimes,
-    pub group_topics: GroupTopics,
-    pub kafka_topics: KafkaTopics,
+pub struct Caches {
+    pub clusters: ClusterCache,
+    pub ledgers: LedgerCache,
+    pub oldest_open: OldestOpenCache,
+    pub source_topics: SourceTopicCache,
+    pub kafka_topics: KafkaTopicClient,
 }
 
-/// Reads all that concerns one object.
+/// Reads everything that is needed to plan for one object.
 pub async fn observe(
     context: &Context,
-    shared: &Shared,
+    caches: &Caches,
     object: &ShareGroupDLQ,
-    register: &Register,
-    recent: Recent,
+    index: &ObjectIndex,
+    recent: RecentActivity,
 ) -> Observed {
     let required_prefix = context.config.required_prefix.clone();
-    let kafka = ask_kafka(context, shared, object).await;
-    let peers = match &kafka {
-        KafkaSeen::Seen(seen) => {
-            let topic = (seen.topic_name.as_str(), seen.topic_id());
-            let near = register.near(&object.spec.group_id, topic.0, topic.1.map(topic_id_text));
-            let others: Vec<_> = near.iter().filter_map(|other| other.0.as_ref().ok()).collect();
-            related_objects::find((&shared.facts, &context.connections), object, &seen.cluster.id, topic, &others)
+    let kafka = observe_kafka(context, caches, object).await;
+    let relations = match &kafka {
+        KafkaObservation::Reached(kafka) => {
+            let topic_id = kafka.topic_id();
+            let candidates = index.candidates(&object.spec.group_id, &kafka.topic_name, topic_id.map(topic_id_text));
+            let others: Vec<_> = candidates.iter().filter_map(|other| other.0.as_ref().ok()).collect();
+            let topic = (kafka.topic_name.as_str(), topic_id);
+            related_objects::find((&caches.clusters, &context.connections), object, &kafka.cluster.id, topic, &others)
         }
         _ => vec![],
     };
     let now = jiff::Timestamp::now().as_millisecond();
-    let mut observed = Observed { kafka, peers, recent, required_prefix, now };
-    // An idle object is not to cost the API server a question.
-    let is_due = object.spec.kafka.strimzi_cluster.is_some() && plan::alters_topic(object, &observed);
-    if let KafkaSeen::Seen(seen) = &mut observed.kafka
-        && is_due
+    let mut observed = Observed { kafka, relations, recent, required_prefix, now };
+    // Look for a KafkaTopic only before altering the topic, so that idle objects cause no API requests.
+    let needs_lookup = object.spec.kafka.strimzi_cluster.is_some() && plan::alters_topic(object, &observed);
+    if let KafkaObservation::Reached(kafka) = &mut observed.kafka
+        && needs_lookup
     {
-        seen.managed_by = managed_by(context, &shared.kafka_topics, object, &seen.topic_name).await;
+        kafka.managed_by = managed_by(context, &caches.kafka_topics, object, &kafka.topic_name).await;
     }
     observed
 }
 
-async fn ask_kafka(context: &Context, shared: &Shared, object: &ShareGroupDLQ) -> KafkaSeen {
+async fn observe_kafka(context: &Context, caches: &Caches, object: &ShareGroupDLQ) -> KafkaObservation {
     let settings = match settings(context, object).await {
         Ok(settings) => settings,
-        Err(error) => return KafkaSeen::NotAsked(error),
+        Err(error) => return KafkaObservation::NotConnected(error),
     };
     let admin = context.clusters.admin(&settings);
-    let cluster = match shared.facts.of(&settings, &admin, &context.config.ledger()).await {
+    let cluster = match caches.clusters.get(&settings, &admin, &context.config.ledger()).await {
         Ok(cluster) => cluster,
-        Err(error) => return KafkaSeen::Trouble(error),
+        Err(error) => return KafkaObservation::Failed(error),
     };
-    let mut seen = match read(context, &admin, cluster, &shared.group_topics, object).await {
-        Ok(seen) => Box::new(seen),
-        Err(error) => return KafkaSeen::Trouble(Arc::new(error)),
+    let mut kafka = match read(context, &admin, cluster, &caches.source_topics, object).await {
+        Ok(kafka) => Box::new(kafka),
+        Err(error) => return KafkaObservation::Failed(Arc::new(error)),
     };
-    if let TopicLookup::Found(topic) = &seen.topic {
+    if let TopicLookup::Found(topic) = &kafka.topic {
         let ledger = &context.config.ledger_topic;
-        let ask = async |spans: &[Span]| {
-            let told = shared.ledgers.ask(&settings, &admin, ledger, topic.id, spans).await;
-            told.inspect_err(|error| untold(context, &topic.name, error)).ok()
+        let read_ledger = async |spans: &[Span]| {
+            let view = caches.ledgers.view(&settings, &admin, ledger, topic.id, spans).await;
+            view.inspect_err(|error| log_ledger_error(context, &topic.name, error)).ok()
         };
-        let (all, going) = seen.backlog.as_ref().map_or((&[][..], &[][..]), |letters| (&letters.spans, &letters.going));
-        let told = ask(all).await;
-        let of_going = if going.is_empty() || told.is_none() { None } else { ask(going).await };
-        let oldest_open = oldest_open(context, shared, &settings, &seen, told.as_ref()).await;
-        seen.track(told.as_ref(), of_going, oldest_open);
+        let (all, expiring) =
+            kafka.backlog.as_ref().map_or((&[][..], &[][..]), |stats| (&stats.spans, &stats.expiring));
+        let view = read_ledger(all).await;
+        let expiring_view = if expiring.is_empty() || view.is_none() { None } else { read_ledger(expiring).await };
+        let oldest_open = oldest_open(context, caches, &settings, &kafka, view.as_ref()).await;
+        kafka.add_ledger_view(view.as_ref(), expiring_view, oldest_open);
     }
     if object.spec.topic.provisioner == Provisioner::KafkaTopic {
-        seen.kafka_topic = Some(kafka_topic(context, &shared.kafka_topics, object, &seen.topic_name).await);
+        kafka.kafka_topic = Some(kafka_topic(context, &caches.kafka_topics, object, &kafka.topic_name).await);
     }
-    KafkaSeen::Seen(seen)
+    KafkaObservation::Reached(kafka)
 }
 
 async fn oldest_open(
     context: &Context,
-    shared: &Shared,
+    caches: &Caches,
     settings: &Settings,
-    seen: &Seen,
-    told: Option<&LedgerView>,
+    kafka: &KafkaState,
+    view: Option<&LedgerView>,
 ) -> Option<i64> {
-    let (topic, letters) = (seen.topic.found()?, seen.backlog.as_ref()?);
-    let told = told.filter(|told| told.not_replayed > 0)?;
-    if told.not_replayed == letters.messages {
-        return letters.oldest;
+    let topic = kafka.topic.found()?;
+    let stats = kafka.backlog.as_ref()?;
+    let view = view.filter(|view| view.not_replayed > 0)?;
+    if view.not_replayed == stats.messages {
+        return stats.oldest;
     }
-    let error = match timeout(OPEN_TIME, Box::pin(shared.open_times.oldest(settings, topic, &told.first_open))).await {
+    let error = match timeout(
+        OLDEST_OPEN_TIMEOUT,
+        Box::pin(caches.oldest_open.oldest(settings, topic, &view.first_open)),
+    )
+    .await
+    {
         Ok(Ok(time)) => return time,
         Ok(Err(error)) => error.to_string(),
-        Err(late) => late.to_string(),
+        Err(elapsed) => elapsed.to_string(),
     };
-    tracing::warn!(topic = topic.name, error, "can't tell when the oldest open dead letter came");
+    tracing::warn!(topic = topic.name, error, "cannot read the timestamp of the oldest open dead letter");
     context.metrics.failed(CONTROLLER, "ReadDeadLetter");
     None
 }
 
-/// Of an object that is deleted the Secrets may be gone already: then with what they held last.
+/// Resolves the connection settings. The Secrets of a deleted object may be gone already, so it falls back to the cached ones.
 async fn settings(context: &Context, object: &ShareGroupDLQ) -> Result<Settings, ConnectError> {
-    let (namespace, kafka) = (object.namespace().unwrap_or_default(), &object.spec.kafka);
-    let resolved = context.connections.resolve(&context.client, &namespace, kafka).await;
-    let known =
-        || context.connections.known(&namespace, kafka).filter(|_| object.metadata.deletion_timestamp.is_some());
-    resolved.or_else(|error| known().ok_or(error))
+    let namespace = object.namespace().unwrap_or_default();
+    let kafka = &object.spec.kafka;
+    match context.connections.resolve(&context.client, &namespace, kafka).await {
+        Err(error) if object.metadata.deletion_timestamp.is_some() => {
+            context.connections.known(&namespace, kafka).ok_or(error)
+        }
+        resolved => resolved,
+    }
 }
 
 async fn kafka_topic(
     context: &Context,
-    kafka_topics: &KafkaTopics,
+    kafka_topics: &KafkaTopicClient,
     object: &ShareGroupDLQ,
     topic: &str,
-) -> Result<Resource, KafkaTopicError> {
-    let (namespace, owner) = (object.namespace().unwrap_or_default(), object.uid().unwrap_or_default());
-    Box::pin(kafka_topics.look(&context.client, &namespace, &name_for(topic), &owner)).await
+) -> Result<KafkaTopicLookup, KafkaTopicError> {
+    let namespace = object.namespace().unwrap_or_default();
+    let owner = object.uid().unwrap_or_default();
+    Box::pin(kafka_topics.get(&context.client, &namespace, &name_for(topic), &owner)).await
 }
 
-/// The KafkaTopic by which a topic operator has the topic. One that can't be read keeps nothing from being changed.
+/// Returns the name of the KafkaTopic that manages the topic. A failed lookup counts as none, so it does not block changes.
 async fn managed_by(
     context: &Context,
-    kafka_topics: &KafkaTopics,
+    kafka_topics: &KafkaTopicClient,
     object: &ShareGroupDLQ,
     topic: &str,
 ) -> Option<String> {
     let cluster = object.spec.kafka.strimzi_cluster.as_ref()?;
     match kafka_topic(context, kafka_topics, object, topic).await {
-        Ok(Resource::Found { topic: of, .. }) if of.is_managed && of.topic == topic && is_of(&of, cluster) => {
-            Some(of.name)
+        Ok(KafkaTopicLookup::Found { topic: existing, .. })
+            if existing.is_managed && existing.topic == topic && belongs_to(&existing, cluster) =>
+        {
+            Some(existing.name)
         }
         _ => None,
     }
 }
 
-/// The dead letters are kept all the same: only that figure is left out of the status.
-fn untold(context: &Context, topic: &str, error: &LedgerError) {
-    tracing::warn!(topic, %error, "can't tell how many dead letters are not replayed yet");
+/// An unreadable ledger does not affect dead-lettering. The status only omits the open count.
+fn log_ledger_error(context: &Context, topic: &str, error: &LedgerError) {
+    tracing::warn!(topic, %error, "cannot count the open dead letters");
     context.metrics.failed(CONTROLLER, "ReadLedger");
 }
 
-impl Seen {
+impl KafkaState {
     fn topic_id(&self) -> Option<TopicId> {
         self.topic.found().map(|topic| topic.id)
     }
 
-    /// Takes in what the ledger says, if it could be asked.
-    fn track(&mut self, told: Option<&LedgerView>, of_going: Option<LedgerView>, oldest_open: Option<i64>) {
-        // One that is gone since the cluster was looked at knows nothing, and is not to be made anew unheard.
-        let is_gone = |told: &LedgerView| !told.exists && self.cluster.ledger.is_some();
-        self.mark = told.filter(|told| !is_gone(told)).map_or(Mark::Unknown, |told| told.mark);
-        if let Some(letters) = &mut self.backlog {
-            letters.not_replayed = told.map(|told| told.not_replayed);
-            letters.oldest_open = oldest_open;
-            letters.not_replayed_going = of_going.map(|told| told.not_replayed);
+    /// Adds the ledger's data. The arguments are `None` if the ledger could not be read.
+    fn add_ledger_view(
+        &mut self,
+        view: Option<&LedgerView>,
+        expiring_view: Option<LedgerView>,
+        oldest_open: Option<i64>,
+    ) {
+        // If the ledger was deleted after the cluster was read, ownership is unknown. That keeps it from being silently recreated.
+        let is_gone = |view: &LedgerView| !view.exists && self.cluster.ledger.is_some();
+        self.ownership = view.filter(|view| !is_gone(view)).map_or(Ownership::Unknown, |view| view.ownership);
+        if let Some(stats) = &mut self.backlog {
+            stats.not_replayed = view.map(|view| view.not_replayed);
+            stats.oldest_open = oldest_open;
+            stats.open_expiring = expiring_view.map(|view| view.not_replayed);
         }
     }
 }
@@ -200,53 +217,54 @@ impl Seen {
 async fn read(
     context: &Context,
     admin: &Admin,
-    cluster: Arc<ClusterFacts>,
-    group_topics: &GroupTopics,
+    cluster: Arc<ClusterInfo>,
+    source_topics: &SourceTopicCache,
     object: &ShareGroupDLQ,
-) -> Result<Seen, AdminError> {
+) -> Result<KafkaState, AdminError> {
     let topic_name = topic_name::topic_name(object, &cluster.brokers, &context.config.required_prefix);
-    let (group, metrics) = (&object.spec.group_id, &context.metrics);
+    let group = &object.spec.group_id;
+    let metrics = &context.metrics;
     let (topic, group_configs, (sources, hidden_sources)) = tokio::try_join!(
         admin.topic(&topic_name),
         admin.group_config(group, ConfigNames::only(plan::group_keys(object))),
-        sources(admin, &cluster, group_topics, object)
+        sources(admin, &cluster, source_topics, object)
     )?;
     let (topic_configs, backlog) = match &topic {
         TopicLookup::Found(topic) => {
             let configs = admin.topic_config(&topic_name, plan::topic_keys(object, topic));
             let backlog = async {
-                let letters = backlog::read(admin, metrics, topic);
+                let stats = backlog::read(admin, metrics, topic);
                 match object.metadata.deletion_timestamp {
-                    None => letters.await,
-                    // It is told what went with it, but is not to wait for that.
-                    Some(_) => Ok(timeout(LAST_LOOK, letters).await.ok().and_then(Result::ok).flatten()),
+                    None => stats.await,
+                    // The backlog only adds detail to the deletion Event, so it must not delay the deletion.
+                    Some(_) => Ok(timeout(DELETION_BACKLOG_TIMEOUT, stats).await.ok().and_then(Result::ok).flatten()),
                 }
             };
             let (configs, mut backlog) = tokio::try_join!(configs, backlog)?;
-            if let (Ok(configs), Some(letters), None) = (&configs, &mut backlog, &object.metadata.deletion_timestamp) {
-                letters.going = backlog::going(admin, metrics, topic, configs, letters).await;
+            if let (Ok(configs), Some(stats), None) = (&configs, &mut backlog, &object.metadata.deletion_timestamp) {
+                stats.expiring = backlog::expiring(admin, metrics, topic, configs, stats).await;
             }
             (Some(configs), backlog)
         }
         _ => (None, None),
     };
-    let (group_refusal, source_configs, source_ids, users) = tokio::try_join!(
-        group_refusal(admin, object, &group_configs),
+    let (group_config_error, source_configs, source_ids, users) = tokio::try_join!(
+        group_config_error(admin, object, &group_configs),
         source_configs(admin, &sources),
         source_ids(admin, &sources),
         Box::pin(users(admin, object, &topic_name))
     )?;
-    Ok(Seen {
+    Ok(KafkaState {
         cluster,
         topic_name,
         topic,
         kafka_topic: None,
         managed_by: None,
         topic_configs,
-        mark: Mark::Unknown,
+        ownership: Ownership::Unknown,
         users,
         group_configs,
-        group_refusal,
+        group_config_error,
         sources,
         hidden_sources,
         source_configs,
@@ -255,21 +273,21 @@ async fn read(
     })
 }
 
-async fn group_refusal(
+async fn group_config_error(
     admin: &Admin,
     object: &ShareGroupDLQ,
     configs: &Result<Configs, Refusal>,
 ) -> Result<Option<Refusal>, AdminError> {
     let Ok(configs) = configs else { return Ok(None) };
-    admin.try_group_config(&object.spec.group_id, &plan::to_try(object, configs)).await
+    admin.try_group_config(&object.spec.group_id, &plan::changes_to_validate(object, configs)).await
 }
 
-/// By the groups' configs, of which Kafka keeps a list of its own: the list of groups has none that nobody has joined yet.
-async fn users(admin: &Admin, object: &ShareGroupDLQ, topic: &str) -> Result<Option<Users>, AdminError> {
+/// Finds the groups that use the topic. It lists group configs, because ListGroups omits groups that no consumer has joined.
+async fn users(admin: &Admin, object: &ShareGroupDLQ, topic: &str) -> Result<Option<TopicUsers>, AdminError> {
     if object.metadata.deletion_timestamp.is_none() || object.spec.deletion_policy != DeletionPolicy::Delete {
         return Ok(None);
     }
-    let mut users = Users::default();
+    let mut users = TopicUsers::default();
     let targets = match admin.dead_letter_topics().await {
         Err(error) if error.is_not_authorized() => {
             users.hidden = Some(error.to_string());
@@ -283,7 +301,7 @@ async fn users(admin: &Admin, object: &ShareGroupDLQ, topic: &str) -> Result<Opt
                 users.groups.insert(group.clone());
             }
             Ok(_) => {}
-            Err(refusal) => users.hidden = Some(format!("the configs of group {group} can't be read: {refusal}")),
+            Err(refusal) => users.hidden = Some(format!("cannot read the configs of group {group}: {refusal}")),
         }
     }
     Ok(Some(users))
@@ -292,11 +310,15 @@ async fn users(admin: &Admin, object: &ShareGroupDLQ, topic: &str) -> Result<Opt
 async fn source_configs(admin: &Admin, sources: &BTreeSet<String>) -> Result<BTreeMap<String, Configs>, AdminError> {
     let names = ConfigNames::only([config::MAX_MESSAGE, config::RETENTION]);
     let configs = try_join_all(sources.iter().map(|topic| admin.topic_config(topic, names.clone()))).await?;
-    Ok(sources.iter().zip(configs).filter_map(|(topic, configs)| Some((topic.clone(), comparable(configs)?))).collect())
+    Ok(sources
+        .iter()
+        .zip(configs)
+        .filter_map(|(topic, configs)| Some((topic.clone(), readable_configs(configs)?)))
+        .collect())
 }
 
-/// With a topic that is deleted there is nothing to compare.
-fn comparable(configs: Result<Configs, Refusal>) -> Option<Configs> {
+/// Treats a deleted topic as having no configs to compare, rather than as unreadable.
+fn readable_configs(configs: Result<Configs, Refusal>) -> Option<Configs> {
     match configs {
         Err(refusal) if refusal.is_unknown() => Some(Configs::default()),
         configs => configs.ok(),
@@ -304,18 +326,18 @@ fn comparable(configs: Result<Configs, Refusal>) -> Option<Configs> {
 }
 
 async fn source_ids(admin: &Admin, sources: &BTreeSet<String>) -> Result<BTreeMap<String, TopicId>, AdminError> {
-    let found = try_join_all(sources.iter().map(|topic| admin.topic(topic))).await?;
-    Ok(sources.iter().zip(found).filter_map(|(name, lookup)| Some((name.clone(), lookup.found()?.id))).collect())
+    let lookups = try_join_all(sources.iter().map(|topic| admin.topic(topic))).await?;
+    Ok(sources.iter().zip(lookups).filter_map(|(name, lookup)| Some((name.clone(), lookup.found()?.id))).collect())
 }
 
-/// What the group reads, and why that may not be known.
+/// Returns the topics that the group reads, or an empty set and the reason if ACLs hide them.
 async fn sources(
     admin: &Admin,
-    cluster: &ClusterFacts,
-    group_topics: &GroupTopics,
+    cluster: &ClusterInfo,
+    source_topics: &SourceTopicCache,
     object: &ShareGroupDLQ,
 ) -> Result<(BTreeSet<String>, Option<String>), AdminError> {
-    match read_sources(admin, cluster, group_topics, object).await {
+    match read_sources(admin, cluster, source_topics, object).await {
         Err(error) if error.is_not_authorized() => Ok((BTreeSet::new(), Some(error.to_string()))),
         sources => Ok((sources?, None)),
     }
@@ -323,8 +345,8 @@ async fn sources(
 
 async fn read_sources(
     admin: &Admin,
-    cluster: &ClusterFacts,
-    group_topics: &GroupTopics,
+    cluster: &ClusterInfo,
+    source_topics: &SourceTopicCache,
     object: &ShareGroupDLQ,
 ) -> Result<BTreeSet<String>, AdminError> {
     let id = &object.spec.group_id;
@@ -332,12 +354,13 @@ async fn read_sources(
         return Ok(BTreeSet::new());
     }
     let Some(group) = admin.share_group(id).await? else { return Ok(BTreeSet::new()) };
-    // Somebody may be about to mend what is wrong with them, unless only brokers are away.
-    let is_well = |ready: &Condition| ready.status == "True" || ready.reason == DlqReason::UnderReplicated.to_string();
-    let anew = !conditions::find(object.conditions(), conditions::READY).is_some_and(is_well);
-    let placed = group_topics.of(admin, (&cluster.id, id), &group, anew).await?;
+    // Bypass the cache while the object is not Ready, because a user may be fixing the offsets. A broker outage is exempt.
+    let is_healthy =
+        |ready: &Condition| ready.status == "True" || ready.reason == DlqReason::UnderReplicated.to_string();
+    let force_refresh = !conditions::find(object.conditions(), conditions::READY).is_some_and(is_healthy);
+    let with_offsets = source_topics.get(admin, &cluster.id, id, &group, force_refresh).await?;
     let assigned = group.members.into_iter().flat_map(|member| member.partitions);
-    Ok(assigned.map(|partition| partition.topic).chain(placed).collect())
+    Ok(assigned.map(|partition| partition.topic).chain(with_offsets).collect())
 }
 
 #[cfg(test)]
@@ -345,8 +368,8 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_source_that_is_deleted_is_not_told_as_one_that_may_not_be_looked_at() {
-        let read = |code| comparable(Err(Refusal { code, message: String::new() }));
+    fn deleted_source_is_not_reported_as_unreadable() {
+        let read = |code| readable_configs(Err(Refusal { code, message: String::new() }));
         assert_eq!((read(3), read(29)), (Some(Configs::default()), None));
     }
 }

@@ -1,8 +1,7 @@
-//! Every rule of the controller: from the object and what was observed to what is to be done and what is to be told.
-//! No client, no clock, no `async`.
+//! All of the controller's rules. They turn an object and the observed state into actions and a status, without I/O or a clock.
 //!
-//! The order of safety: a group is pointed to a topic only once the topic was *seen* to accept its dead letters. So a
-//! topic that is changed is looked at again, and the group's turn comes on a later pass.
+//! For safety, a group is pointed at a topic only after the topic was *observed* to accept dead letters. So after a topic is
+//! changed it is observed again, and the group is configured on a later pass.
 
 mod backlog;
 mod checks;
@@ -27,15 +26,15 @@ mod unlisted_group;
 mod warnings;
 
 pub use crate::api::DlqReason as Reason;
-pub use checks::{Finding, Outlook, Verdict, Warning, is_pending};
-pub use config_values::listed;
-pub use group::{group_keys, to_try};
-pub use limits::late;
+pub use checks::{Check, Checks, Health, Warning, is_pending};
+pub use config_values::format_changes;
+pub use group::{changes_to_validate, group_keys};
+pub use limits::expiry_threshold;
 pub use topic::topic_keys;
 
-use super::observe::related_objects::Peer;
-use super::observe::snapshot::{KafkaSeen, Observed, Seen};
-use super::strimzi::kafka_topic::Declaration;
+use super::observe::related_objects::Relation;
+use super::observe::snapshot::{KafkaObservation, KafkaState, Observed};
+use super::strimzi::kafka_topic::DesiredKafkaTopic;
 use crate::api::{
     ACCEPT_CLUSTER, ACCEPT_LEDGER, AS_CLI, Backlog, BrokerStatus, Provisioner, ShareGroupDLQ, ShareGroupDLQStatus,
     SourceStatus, Time, TopicStatus,
@@ -45,7 +44,7 @@ use crate::kafka::{TopicId, parse_topic_id, topic_id_text};
 use crate::queue::loss::Cause;
 use kube::ResourceExt;
 
-/// One change of Kafka, or of what stands for a topic in Kubernetes; safe to repeat.
+/// One idempotent change to Kafka or to a KafkaTopic.
 #[derive(Clone, Debug, PartialEq)]
 pub enum Action {
     CreateTopic(NewTopic),
@@ -63,20 +62,20 @@ pub enum Action {
         changes: Vec<ConfigChange>,
         drift: bool,
     },
-    /// By id: a topic made anew under the name is another one.
+    /// Deletes by ID, so that a recreated topic with the same name is left alone.
     DeleteTopic {
         topic: String,
         id: TopicId,
     },
-    /// Writes down in the ledger that the topic is Redrive's, whichever object asks later.
-    OwnTopic {
+    /// Records in the ledger that Redrive owns the topic, so that later objects recognize it.
+    RecordOwnership {
         topic: String,
         id: TopicId,
         adopted: bool,
     },
-    /// Makes or changes it.
-    ApplyKafkaTopic(Box<Declaration>),
-    /// By uid: one made anew under the name is another one.
+    /// Creates or updates the KafkaTopic.
+    ApplyKafkaTopic(Box<DesiredKafkaTopic>),
+    /// Deletes by UID, so that a recreated KafkaTopic with the same name is left alone.
     DeleteKafkaTopic {
         version: &'static str,
         name: String,
@@ -86,7 +85,7 @@ pub enum Action {
 
 impl Action {
     pub fn concerns_topic(&self) -> bool {
-        !matches!(self, Self::AlterGroup { .. } | Self::OwnTopic { .. })
+        !matches!(self, Self::AlterGroup { .. } | Self::RecordOwnership { .. })
     }
 
     pub fn concerns_group(&self) -> bool {
@@ -94,42 +93,42 @@ impl Action {
     }
 }
 
-/// When to look again.
+/// When to reconcile again.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Next {
-    /// A change is on its way.
+pub enum Requeue {
+    /// A change is in flight.
     Soon,
-    /// Another program is at work: later and later, up to the resync.
-    Await,
-    /// Kafka is in trouble: later and later.
+    /// The Topic Operator or a broker has to act. Back off, up to the resync interval.
+    AwaitExternal,
+    /// Kafka could not be observed. Retry with backoff.
     BackOff,
-    /// All is done that can be done now.
+    /// Nothing more can be done now.
     Resync,
 }
 
-/// What is to be done and told.
+/// The actions to execute and the status to report.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Plan {
     pub actions: Vec<Action>,
-    pub verdict: Verdict,
-    /// Parts of the status; `None`: nothing new is known, what was told before stays.
+    pub checks: Checks,
+    /// `None` keeps the current value.
     pub broker: Option<BrokerStatus>,
-    pub topic: StatusPart<TopicStatus>,
-    pub backlog: StatusPart<Backlog>,
-    /// `None`: as before.
+    pub topic: StatusUpdate<TopicStatus>,
+    pub backlog: StatusUpdate<Backlog>,
+    /// `None` keeps the current value.
     pub sources: Option<Vec<SourceStatus>>,
-    /// The configs of the group that are ours to take back; `None`: as before.
+    /// The group configs that Redrive set and may have to reset. `None` keeps the current value.
     pub group_configs: Option<Vec<String>>,
-    pub retained_by: StatusPart<String>,
-    /// What is to be told of a topic that others deleted.
-    pub loss: Option<Loss>,
-    /// Whether a topic that is created now can be written down in the ledger: not in one that is none of ours.
+    pub retained_by: StatusUpdate<String>,
+    /// Set if the topic was deleted outside Redrive.
+    pub loss: Option<TopicLoss>,
+    /// Whether ownership of a new topic may be recorded. It is false if the ledger is hidden, lost or replaced.
     pub has_ledger: bool,
-    pub next: Next,
+    pub next: Requeue,
 }
 
 impl Plan {
-    /// The name of the topic it creates.
+    /// Returns the name of the topic that the plan creates.
     pub fn created_topic(&self) -> Option<&str> {
         self.actions.iter().find_map(|action| match action {
             Action::CreateTopic(new) => Some(new.name.as_str()),
@@ -138,267 +137,275 @@ impl Plan {
     }
 }
 
-/// An Event of a topic that others deleted.
+/// The Event for a topic that was deleted outside Redrive.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Loss {
+pub struct TopicLoss {
     pub reason: &'static str,
     pub message: String,
 }
 
-/// A part of the status that may also have ceased to exist.
+/// An update to an optional status field.
 #[derive(Clone, Debug, PartialEq)]
-pub enum StatusPart<T> {
-    AsBefore,
-    Gone,
-    Now(T),
+pub enum StatusUpdate<T> {
+    Keep,
+    Clear,
+    Set(T),
 }
 
-/// Why nothing may be changed for the object at present.
+/// The reason that nothing may be changed for the object right now.
 #[derive(Clone, Debug, PartialEq)]
 pub enum Hold {
     Suspended,
-    Rival(String),
+    /// The named object is older and declares the same group.
+    Conflict(String),
 }
 
 /// Makes the plan for one object.
 pub fn plan(object: &ShareGroupDLQ, observed: &Observed) -> Plan {
     match &observed.kafka {
-        KafkaSeen::NotAsked(error) => untouched(object, Finding::unconnected(error), Next::BackOff),
-        KafkaSeen::Trouble(error) => untouched(object, Finding::trouble(error), Next::BackOff),
-        KafkaSeen::Seen(seen) => with_kafka(object, observed, seen),
+        KafkaObservation::NotConnected(error) => no_changes(object, Check::connect_error(error), Requeue::BackOff),
+        KafkaObservation::Failed(error) => no_changes(object, Check::kafka_error(error), Requeue::BackOff),
+        KafkaObservation::Reached(kafka) => plan_with_state(object, observed, kafka),
     }
 }
 
-/// Whether configs or partitions of the topic are to be changed by Kafka's own API.
+/// Returns whether the plan changes the topic's configs or partitions through the Kafka admin API.
 pub fn alters_topic(object: &ShareGroupDLQ, observed: &Observed) -> bool {
     let alters = |action: &Action| matches!(action, Action::AlterTopic { .. } | Action::GrowPartitions { .. });
     plan(object, observed).actions.iter().any(alters)
 }
 
-/// A plan that changes nothing because Kafka can't be judged or must not be touched.
-fn untouched(object: &ShareGroupDLQ, finding: Finding, next: Next) -> Plan {
+/// Returns a plan without actions, for a cluster that could not be observed or must not be changed.
+fn no_changes(object: &ShareGroupDLQ, check: Check, next: Requeue) -> Plan {
     let suspended = object.spec.suspend;
-    let verdict = Verdict::without_kafka(finding, suspended);
+    let checks = Checks::without_kafka(check, suspended);
     Plan {
         actions: vec![],
-        verdict,
+        checks,
         broker: None,
-        topic: StatusPart::AsBefore,
-        backlog: StatusPart::AsBefore,
+        topic: StatusUpdate::Keep,
+        backlog: StatusUpdate::Keep,
         sources: None,
         group_configs: None,
-        retained_by: StatusPart::AsBefore,
+        retained_by: StatusUpdate::Keep,
         loss: None,
         has_ledger: false,
         next,
     }
 }
 
-fn with_kafka(object: &ShareGroupDLQ, observed: &Observed, seen: &Seen) -> Plan {
-    if let Some(changed) = other_cluster(object, seen) {
-        return untouched(object, changed, Next::Resync);
+fn plan_with_state(object: &ShareGroupDLQ, observed: &Observed, kafka: &KafkaState) -> Plan {
+    if let Some(changed) = check_cluster_id(object, kafka) {
+        return no_changes(object, changed, Requeue::Resync);
     }
-    let broker = Some(broker_status(object, observed, seen));
+    let broker = Some(broker_status(object, observed, kafka));
     let retained_by = deletion::retained_by(observed);
-    let supported = supported(object, seen);
+    let supported = supported(object, kafka);
     if !supported.is_true() {
-        let plan = untouched(object, supported, Next::Resync);
+        let plan = no_changes(object, supported, Requeue::Resync);
         return Plan { broker, retained_by, ..plan };
     }
     let hold = hold(object, observed);
-    let (topic, group, mut actions) = judge(object, observed, seen, hold.as_ref());
-    let awaits_others = awaits_others(object, &topic, &actions);
-    let lacks: Vec<_> = actions.iter().filter_map(topic::lack).collect();
+    let (topic, group, mut actions) = check_topic_and_group(object, observed, kafka, hold.as_ref());
+    let awaits_external = awaits_external(object, &topic, &actions);
+    let deviations: Vec<_> = actions.iter().filter_map(topic::deviation).collect();
     if hold.is_some() {
         actions.clear();
     }
-    let pending = is_pending(topic.reason) && !awaits_others;
-    let topic_finding = if actions.is_empty() && pending { topic::held(topic, hold.as_ref(), &lacks) } else { topic };
-    let next = next(hold.as_ref(), awaits_others, pending);
-    let verdict = Verdict {
+    let pending = is_pending(topic.reason) && !awaits_external;
+    let topic_check =
+        if actions.is_empty() && pending { topic::on_hold(topic, hold.as_ref(), &deviations) } else { topic };
+    let next = next(hold.as_ref(), awaits_external, pending);
+    let checks = Checks {
         supported,
-        topic: deletion::with_caution(topic_finding, object, seen),
+        topic: deletion::with_caution(topic_check, object, kafka),
         group,
         conflict: hold.as_ref().and_then(conflict),
-        warnings: warnings::of(object, observed, seen),
+        warnings: warnings::collect(object, observed, kafka),
         suspended: object.spec.suspend,
-        summary: summary(object, seen),
+        summary: summary(object, kafka),
     };
     let changes_topic = actions.iter().any(Action::concerns_topic);
-    let group_configs = group::ours(object, seen, &verdict.group, &actions);
+    let group_configs = group::configs_to_track(object, kafka, &checks.group, &actions);
     if hold.is_none() {
-        actions.extend(topic::own(object, observed, seen));
+        actions.extend(topic::record_ownership(object, observed, kafka));
     }
-    let topic = topic::status(object, observed, seen, changes_topic);
-    let backlog = match topic::holds_none(object, observed, seen, &verdict.topic) {
-        true => StatusPart::Gone,
-        false => backlog::status(object, seen, observed.now),
+    let topic = topic::status(object, observed, kafka, changes_topic);
+    let backlog = if topic::has_no_backlog(object, observed, kafka, &checks.topic) {
+        StatusUpdate::Clear
+    } else {
+        backlog::status(object, kafka, observed.now)
     };
-    let sources = Some(source_ids::status(object, observed, seen));
-    let loss = loss(object, seen);
-    let has_ledger = seen.cluster.hidden_ledger.is_none() && remembered_ledger(object, seen) == seen.cluster.ledger;
-    Plan { actions, verdict, broker, topic, backlog, sources, group_configs, retained_by, loss, has_ledger, next }
+    let sources = Some(source_ids::status(object, observed, kafka));
+    let loss = loss(object, kafka);
+    let has_ledger = kafka.cluster.hidden_ledger.is_none() && remembered_ledger(object, kafka) == kafka.cluster.ledger;
+    Plan { actions, checks, broker, topic, backlog, sources, group_configs, retained_by, loss, has_ledger, next }
 }
 
-fn judge(
+fn check_topic_and_group(
     object: &ShareGroupDLQ,
     observed: &Observed,
-    seen: &Seen,
+    kafka: &KafkaState,
     hold: Option<&Hold>,
-) -> (Finding, Finding, Vec<Action>) {
-    let (topic, topic_actions) = provisioner::judge(object, observed, seen);
-    let (group, mut actions) = group::judge(object, observed, seen, &topic, hold);
-    // A group is changed beside its topic only if others changed it: whatever is refused of the topic is not to hold that up.
+) -> (Check, Check, Vec<Action>) {
+    let (topic, topic_actions) = provisioner::plan(object, observed, kafka);
+    let (group, mut actions) = group::plan(object, observed, kafka, &topic, hold);
+    // Both have actions only when the group has drifted. The group goes first so that a rejected topic change cannot block it.
     actions.extend(topic_actions);
     (topic, group, actions)
 }
 
-fn next(hold: Option<&Hold>, awaits_others: bool, pending: bool) -> Next {
+fn next(hold: Option<&Hold>, awaits_external: bool, pending: bool) -> Requeue {
     match hold {
-        None if awaits_others => Next::Await,
-        None if pending => Next::Soon,
-        _ => Next::Resync,
+        None if awaits_external => Requeue::AwaitExternal,
+        None if pending => Requeue::Soon,
+        _ => Requeue::Resync,
     }
 }
 
-/// A topic that was there at the last look, and is gone or another one now.
-fn loss(object: &ShareGroupDLQ, seen: &Seen) -> Option<Loss> {
-    let before = told_of(object, seen)?;
-    let held = before.backlog.as_ref()?.messages;
+/// Detects a topic that was deleted or recreated since the last reconcile.
+fn loss(object: &ShareGroupDLQ, kafka: &KafkaState) -> Option<TopicLoss> {
+    let before = previous_status(object, kafka)?;
+    let count = before.backlog.as_ref()?.messages;
     let id = before.topic.as_ref()?.id.as_deref().and_then(parse_topic_id)?;
-    let is_lost = match &seen.topic {
+    let is_lost = match &kafka.topic {
         TopicLookup::Found(topic) => topic.id != id,
         TopicLookup::Missing => true,
         TopicLookup::NotAuthorized | TopicLookup::Invalid => false,
     };
-    let name = &seen.topic_name;
-    let (reason, message) = match held {
+    let name = &kafka.topic_name;
+    let (reason, message) = match count {
         0 => (
             "TopicDeleted",
             format!(
-                "topic {name} was deleted by others. It had no dead letters when it was last looked at; any since then are lost"
+                "topic {name} was deleted outside Redrive. It was empty at the last check; any dead letters written since then are lost"
             ),
         ),
-        _ => ("DeadLettersLost", format!("topic {name} was deleted by others, and about {held} dead letters with it")),
+        _ => (
+            "DeadLettersLost",
+            format!("topic {name} was deleted outside Redrive, and about {count} dead letters with it"),
+        ),
     };
-    is_lost.then_some(Loss { reason, message })
+    is_lost.then_some(TopicLoss { reason, message })
 }
 
-/// Where dead letters go, and what could not be looked at for the warnings. Without Describe on a topic Kafka leaves it out of
-/// the group's offsets without a word, so nobody can tell a group that reads nothing from one whose topics are hidden.
-fn summary(object: &ShareGroupDLQ, seen: &Seen) -> String {
+/// Builds the message of a true Ready condition: where dead letters go, and which checks were skipped. Kafka silently omits
+/// topics without the Describe ACL from a group's offsets, so hidden topics cannot be distinguished from no topics.
+fn summary(object: &ShareGroupDLQ, kafka: &KafkaState) -> String {
     let group = &object.spec.group_id;
-    let summary = format!("dead letters of {group} go to {}", seen.topic_name);
-    let unread: Vec<_> = seen.sources.iter().filter(|topic| !seen.source_configs.contains_key(*topic)).collect();
-    if !unread.is_empty() {
-        let unread = unread.into_iter().map(String::as_str).collect::<Vec<_>>().join(", ");
+    let summary = format!("dead letters of {group} go to {}", kafka.topic_name);
+    let unreadable: Vec<_> = kafka.sources.iter().filter(|topic| !kafka.source_configs.contains_key(*topic)).collect();
+    if !unreadable.is_empty() {
+        let unreadable = unreadable.into_iter().map(String::as_str).collect::<Vec<_>>().join(", ");
         return format!(
-            "{summary}. Whether it keeps messages as large and as long as {unread} is not known: the configs can't be read. Grant \
-             the operator DescribeConfigs there"
+            "{summary}. Its size limit and retention were not compared with {unreadable}, whose configs cannot be read. Grant \
+             the operator DescribeConfigs on those topics"
         );
     }
-    if !seen.cluster.groups.contains_key(group) {
+    if !kafka.cluster.groups.contains_key(group) {
         return format!(
-            "{summary}, once there is such a group: Kafka lists none of that name. If its consumers run, their group.id is not \
+            "{summary} once the group exists: Kafka lists no group with that name. If its consumers are running, their group.id differs from \
              spec.groupId (see status.broker.groupsWithoutDLQ), or the operator lacks Describe on the group"
         );
     }
-    if seen.sources.is_empty() {
+    if kafka.sources.is_empty() {
         return format!(
-            "{summary}. No topic is seen that {group} reads, so sizes and retention are not compared: it reads none, or the \
-             operator lacks Describe there"
+            "{summary}. No source topics were found for {group}, so size limits and retention were not compared. Either it reads none, or the \
+             operator lacks Describe on them"
         );
     }
     summary
 }
 
-/// Whether there is nothing to do but wait until Strimzi's topic operator has done its part, or brokers are back.
-fn awaits_others(object: &ShareGroupDLQ, topic: &Finding, actions: &[Action]) -> bool {
-    let is_theirs = object.spec.topic.provisioner == Provisioner::KafkaTopic || topic.reason == Reason::UnderReplicated;
-    is_theirs && topic.outlook == Outlook::Waiting && !actions.iter().any(Action::concerns_topic)
+/// Returns whether the topic is only waiting for Strimzi's Topic Operator or for brokers to come back.
+fn awaits_external(object: &ShareGroupDLQ, topic: &Check, actions: &[Action]) -> bool {
+    let is_external =
+        object.spec.topic.provisioner == Provisioner::KafkaTopic || topic.reason == Reason::UnderReplicated;
+    is_external && topic.health == Health::Progressing && !actions.iter().any(Action::concerns_topic)
 }
 
-fn supported(object: &ShareGroupDLQ, seen: &Seen) -> Finding {
-    let level = seen.cluster.share_version;
-    match losses::by(Cause::ShareVersion, object, seen) {
-        Some(loss) => Finding::stuck(Reason::ShareVersionTooLow, loss.to_string()),
-        None => Finding::good(Reason::Supported, format!("share.version is {level}, every broker answers")),
+fn supported(object: &ShareGroupDLQ, kafka: &KafkaState) -> Check {
+    let level = kafka.cluster.share_version;
+    match losses::with_cause(Cause::ShareVersion, object, kafka) {
+        Some(loss) => Check::stalled(Reason::ShareVersionTooLow, loss.to_string()),
+        None => Check::passed(Reason::Supported, format!("share.version is {level} and all brokers are reachable")),
     }
 }
 
-/// Another cluster behind the same address is not touched before somebody says that it is meant.
-fn other_cluster(object: &ShareGroupDLQ, seen: &Seen) -> Option<Finding> {
-    let known = object.status.as_ref()?.broker.as_ref()?.cluster_id.as_ref()?;
-    let id = &seen.cluster.id;
-    if known == id || object.annotations().get(ACCEPT_CLUSTER) == Some(id) {
+/// Blocks all changes if the address now leads to a different cluster, until a user accepts that cluster.
+fn check_cluster_id(object: &ShareGroupDLQ, kafka: &KafkaState) -> Option<Check> {
+    let previous = object.status.as_ref()?.broker.as_ref()?.cluster_id.as_ref()?;
+    let id = &kafka.cluster.id;
+    if previous == id || object.annotations().get(ACCEPT_CLUSTER) == Some(id) {
         return None;
     }
-    let (name, namespace) = (object.name_any(), object.namespace().unwrap_or_default());
-    Some(Finding::stuck(
+    let name = object.name_any();
+    let namespace = object.namespace().unwrap_or_default();
+    Some(Check::stalled(
         Reason::ClusterChanged,
         format!(
-            "the Kafka cluster is {id}, it was {known}: nothing is changed there. If that is meant: \
+            "the Kafka cluster ID changed from {previous} to {id}, so Redrive is making no changes. If this is intended: \
              kubectl annotate sharegroupdlq {name} -n {namespace} --overwrite {AS_CLI} {ACCEPT_CLUSTER}={id}"
         ),
     ))
 }
 
 fn hold(object: &ShareGroupDLQ, observed: &Observed) -> Option<Hold> {
-    let winner = observed.peers.iter().find_map(|peer| match peer {
-        Peer::Rival { name, wins: true, .. } => Some(Hold::Rival(name.clone())),
+    let older = observed.relations.iter().find_map(|relation| match relation {
+        Relation::SameGroup { name, is_older: true, .. } => Some(Hold::Conflict(name.clone())),
         _ => None,
     });
-    winner.or(object.spec.suspend.then_some(Hold::Suspended))
+    older.or(object.spec.suspend.then_some(Hold::Suspended))
 }
 
-fn conflict(hold: &Hold) -> Option<Finding> {
-    let Hold::Rival(winner) = hold else { return None };
+fn conflict(hold: &Hold) -> Option<Check> {
+    let Hold::Conflict(older) = hold else { return None };
     let message = format!(
-        "{winner} is older and has the same group of the same Kafka cluster, so nothing is changed for this one. \
-         Delete this one: that removes nothing in Kafka. Or it takes over once the older one is gone"
+        "{older} is older and declares the same group on the same Kafka cluster, so this ShareGroupDLQ has no effect. \
+         Delete this one, which removes nothing from Kafka, or keep it to take over once the older one is gone"
     );
-    Some(Finding::stuck(Reason::ResourceConflict, message))
+    Some(Check::stalled(Reason::ResourceConflict, message))
 }
 
-fn broker_status(object: &ShareGroupDLQ, observed: &Observed, seen: &Seen) -> BrokerStatus {
-    let cluster = &seen.cluster;
+fn broker_status(object: &ShareGroupDLQ, observed: &Observed, kafka: &KafkaState) -> BrokerStatus {
+    let cluster = &kafka.cluster;
     BrokerStatus {
         cluster_id: Some(cluster.id.clone()),
         share_version: Some(cluster.share_version.into()),
         topic_name_prefix: Some(topic_name::prefix(&cluster.brokers, &observed.required_prefix).to_owned()),
         auto_create_topics: Some(cluster.brokers.values().all(|broker| broker.auto_create)),
-        ledger_topic_id: remembered_ledger(object, seen).map(topic_id_text),
-        groups_without_dlq: unlisted_group::without_dlq(object, seen),
+        ledger_topic_id: remembered_ledger(object, kafka).map(topic_id_text),
+        groups_without_dlq: unlisted_group::without_dlq(object, kafka),
     }
 }
 
-/// What the annotation that accepts another ledger says where there is none any more: of that one alone, as the next may be lost too.
+/// Returns the annotation value that accepts a missing ledger. It names the lost ledger, so it does not cover a later loss.
 pub(super) fn none_after(lost: TopicId) -> String {
     format!("none-after-{}", topic_id_text(lost))
 }
 
-/// What was told before of the cluster that is seen now: another one that was accepted since has other topics.
-fn told_of<'o>(object: &'o ShareGroupDLQ, seen: &Seen) -> Option<&'o ShareGroupDLQStatus> {
+/// Returns the previous status, unless it describes a different cluster, whose topics are unrelated.
+fn previous_status<'o>(object: &'o ShareGroupDLQ, kafka: &KafkaState) -> Option<&'o ShareGroupDLQStatus> {
     let cluster = |status: &&ShareGroupDLQStatus| status.broker.as_ref()?.cluster_id.clone();
-    object.status.as_ref().filter(|status| cluster(status).is_none_or(|id| id == seen.cluster.id))
+    object.status.as_ref().filter(|status| cluster(status).is_none_or(|id| id == kafka.cluster.id))
 }
 
-/// The ledger as it was first seen, until a user accepts another: a new one knows nothing of what was replayed before.
-pub(super) fn remembered_ledger(object: &ShareGroupDLQ, seen: &Seen) -> Option<TopicId> {
-    let found = seen.cluster.ledger;
-    let broker = told_of(object, seen).and_then(|status| status.broker.as_ref());
+/// Returns the ID of the first ledger seen, until a user accepts another. A new ledger has no record of earlier replays.
+pub(super) fn remembered_ledger(object: &ShareGroupDLQ, kafka: &KafkaState) -> Option<TopicId> {
+    let current = kafka.cluster.ledger;
+    let broker = previous_status(object, kafka).and_then(|status| status.broker.as_ref());
     let before = broker.and_then(|broker| parse_topic_id(broker.ledger_topic_id.as_deref()?));
-    if seen.cluster.hidden_ledger.is_some() {
+    if kafka.cluster.hidden_ledger.is_some() {
         return before;
     }
-    let accepted = object.annotations().get(ACCEPT_LEDGER).is_some_and(|id| match found {
-        Some(found) => parse_topic_id(id) == Some(found),
+    let accepted = object.annotations().get(ACCEPT_LEDGER).is_some_and(|id| match current {
+        Some(current) => parse_topic_id(id) == Some(current),
         None => before.is_some_and(|lost| *id == none_after(lost)),
     });
-    if accepted { found } else { before.or(found) }
+    if accepted { current } else { before.or(current) }
 }
 
-/// In whole seconds, as Kubernetes keeps times: a finer one would differ from what was written.
+/// Truncates to whole seconds, as Kubernetes does. A finer time would never equal the stored one.
 pub(super) fn time(milliseconds: i64) -> Option<Time> {
     jiff::Timestamp::from_second(milliseconds.div_euclid(1000)).ok().map(Time)
 }

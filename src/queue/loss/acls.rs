@@ -1,7 +1,8 @@
-//! Whether the brokers themselves may write dead letters: where an authorizer does not let them, each one is lost.
+//! Infers from ACLs whether the brokers are allowed to write dead letters. If they are not, every dead letter is lost.
 //!
-//! No broker tells as whom it writes. But one that is no super user needs ClusterAction on the cluster. Hardly anybody else is
-//! given that, controllers apart. Where nobody is, it may be one of those who have All there, as administrators do too.
+//! Brokers do not reveal their own principal. But a broker that is not a super user needs ClusterAction on the cluster, which
+//! is rarely granted to anyone except brokers and controllers. If nobody has it, the broker may be one of the principals with
+//! All on the cluster, which also include administrators.
 
 use super::{BrokerSettings, Login};
 use crate::kafka::admin::AclOperation::{self, All, ClusterAction, Create, Write};
@@ -9,112 +10,120 @@ use crate::kafka::admin::{Acl, AclPattern, Admin, AdminError};
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-const EVERYBODY: &str = "User:*";
+const WILDCARD: &str = "User:*";
 const ANONYMOUS: &str = "User:ANONYMOUS";
-/// Not every service that speaks Kafka's protocol shows its ACLs, and nothing else is to wait for them.
-const PATIENCE: Duration = Duration::from_secs(2);
+/// Some Kafka-compatible services do not answer ACL requests, and other reads must not wait for them.
+const ACL_TIMEOUT: Duration = Duration::from_secs(2);
 
 type Settings = BTreeMap<i32, BrokerSettings>;
 
-/// The users that brokers may be, and what they may do with topics.
+/// The principals that the brokers may be using, and their topic ACLs.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct BrokerUsers {
     on_cluster: Vec<Acl>,
-    /// Those of the same users.
+    /// The topic ACLs of the principals in `on_cluster`.
     on_topics: Vec<Acl>,
-    /// The topics that have ACLs, whatever these are about.
-    guarded: BTreeSet<AclPattern>,
-    /// Why one may not see any of this.
+    /// The topic patterns that have any ACL.
+    patterns_with_acls: BTreeSet<AclPattern>,
+    /// The authorization error, if the ACLs cannot be described.
     hidden: Option<String>,
 }
 
 impl BrokerUsers {
-    /// Of most clusters there are none, and one small question tells. `None`: there was no answer.
+    /// Returns `None` if the cluster does not respond. Most clusters have no such ACLs, which takes one small request to see.
     pub async fn read(admin: &Admin) -> Option<Self> {
-        let users = Self::find(&admin.with_timeout(PATIENCE)).await;
-        users.inspect_err(|error| tracing::debug!(%error, "can't tell whether brokers may write dead letters")).ok()
+        let users = Self::find(&admin.with_timeout(ACL_TIMEOUT)).await;
+        users
+            .inspect_err(
+                |error| tracing::debug!(%error, "cannot check whether brokers are allowed to write dead letters"),
+            )
+            .ok()
     }
 
-    /// For a replay, which must not take silence for consent. A cluster that refuses to show its ACLs is no error.
+    /// Fails if the cluster does not respond, because a replay must not mistake that for permission. A cluster that rejects
+    /// the request is not an error.
     pub(super) async fn find(admin: &Admin) -> Result<Self, AdminError> {
-        match Self::ask(admin).await {
+        match Self::describe(admin).await {
             Err(error) if error.is_not_authorized() => Ok(Self { hidden: Some(error.to_string()), ..Self::default() }),
             Err(error) if !error.is_unreachable() => {
-                tracing::debug!(%error, "the cluster shows no ACLs");
+                tracing::debug!(%error, "the cluster does not expose its ACLs");
                 Ok(Self::default())
             }
-            answer => answer,
+            result => result,
         }
     }
 
-    async fn ask(admin: &Admin) -> Result<Self, AdminError> {
+    async fn describe(admin: &Admin) -> Result<Self, AdminError> {
         let on_cluster = admin.cluster_acls().await?.unwrap_or_default();
-        if !on_cluster.iter().any(|acl| acl.allows && is_about(acl, ClusterAction)) {
+        if !on_cluster.iter().any(|acl| acl.allows && matches_operation(acl, ClusterAction)) {
             return Ok(Self::default());
         }
         Ok(admin.topic_acls().await?.map_or_else(Self::default, |on_topics| Self::new(on_cluster, on_topics)))
     }
 
     pub fn new(mut on_cluster: Vec<Acl>, mut on_topics: Vec<Acl>) -> Self {
-        let guarded = on_topics.iter().map(|acl| acl.pattern.clone()).collect();
+        let patterns_with_acls = on_topics.iter().map(|acl| acl.pattern.clone()).collect();
         on_cluster.retain(|acl| acl.operation.is_some());
-        on_topics.retain(|acl| on_cluster.iter().any(|of| is_for(acl, &of.principal)));
-        Self { on_cluster, on_topics, guarded, hidden: None }
+        on_topics.retain(|acl| on_cluster.iter().any(|cluster_acl| matches_principal(acl, &cluster_acl.principal)));
+        Self { on_cluster, on_topics, patterns_with_acls, hidden: None }
     }
 
     pub fn hidden(&self) -> Option<&str> {
         self.hidden.as_deref()
     }
 
-    /// The users, where none of them may do that with the topic. One that may is enough: the others need not be brokers.
+    /// Returns the candidate principals if none of them is allowed the operation. One is enough, as the others may not be brokers.
     pub(super) fn barred_from(&self, operation: AclOperation, topic: &str, brokers: &Settings) -> Option<Vec<&str>> {
-        let mut likeliest_first = [ClusterAction, All].into_iter().map(|right| self.holders(right, brokers));
+        let mut likeliest_first = [ClusterAction, All].into_iter().map(|operation| self.holders(operation, brokers));
         let users = likeliest_first.find(|users| !users.is_empty())?;
-        users.iter().all(|user| !self.may(user, operation, topic, brokers)).then_some(users)
+        users.iter().all(|user| !self.can(user, operation, topic, brokers)).then_some(users)
     }
 
-    /// Those that may not write to the topic, where nothing tells brokers from administrators.
+    /// Returns the candidates that cannot write to the topic, if brokers cannot be distinguished from administrators.
     pub fn doubted(&self, topic: &str, brokers: &Settings) -> Vec<&str> {
         let mut users =
             if self.holders(ClusterAction, brokers).is_empty() { self.holders(All, brokers) } else { vec![] };
-        users.retain(|user| !self.may(user, Write, topic, brokers));
+        users.retain(|user| !self.can(user, Write, topic, brokers));
         users
     }
 
-    /// Who is given that very right on the cluster, and can be a broker.
-    fn holders(&self, right: AclOperation, brokers: &Settings) -> Vec<&str> {
-        let given = self.on_cluster.iter().filter(|acl| acl.allows && acl.operation == Some(right));
-        let users: BTreeSet<_> = given.map(|acl| acl.principal.as_str()).collect();
-        let logs_in = |user: &str| brokers.values().any(|broker| can_be(broker.login, user));
-        users.into_iter().filter(|user| logs_in(user) && allow(self.on_cluster.iter(), user, ClusterAction)).collect()
+    /// Returns the principals that were granted exactly this operation on the cluster and could be brokers.
+    fn holders(&self, operation: AclOperation, brokers: &Settings) -> Vec<&str> {
+        let granted = self.on_cluster.iter().filter(|acl| acl.allows && acl.operation == Some(operation));
+        let users: BTreeSet<_> = granted.map(|acl| acl.principal.as_str()).collect();
+        let can_be_broker = |user: &str| brokers.values().any(|broker| can_be(broker.login, user));
+        users
+            .into_iter()
+            .filter(|user| can_be_broker(user) && is_allowed(self.on_cluster.iter(), user, ClusterAction))
+            .collect()
     }
 
-    fn may(&self, user: &str, operation: AclOperation, topic: &str, brokers: &Settings) -> bool {
+    fn can(&self, user: &str, operation: AclOperation, topic: &str, brokers: &Settings) -> bool {
         let may_be_open = brokers.values().any(|broker| broker.may_be_open);
-        (may_be_open && !self.guarded.iter().any(|pattern| pattern.covers(topic)))
-            || allow(self.on_topics.iter().filter(|acl| acl.pattern.covers(topic)), user, operation)
-            || (operation == Create && allow(self.on_cluster.iter(), user, Create))
+        (may_be_open && !self.patterns_with_acls.iter().any(|pattern| pattern.covers(topic)))
+            || is_allowed(self.on_topics.iter().filter(|acl| acl.pattern.covers(topic)), user, operation)
+            || (operation == Create && is_allowed(self.on_cluster.iter(), user, Create))
     }
 }
 
 fn can_be(login: Login, user: &str) -> bool {
     match login {
-        Login::Unknown => user != EVERYBODY,
+        Login::Unknown => user != WILDCARD,
         Login::Anonymous => user == ANONYMOUS,
         Login::SuperUser => false,
     }
 }
 
-/// As the StandardAuthorizer decides: what denies outweighs what allows. From which host a broker comes is not known.
-fn allow<'a>(acls: impl Iterator<Item = &'a Acl>, user: &str, operation: AclOperation) -> bool {
-    let acls: Vec<_> = acls.filter(|acl| is_for(acl, user) && is_about(acl, operation)).collect();
+/// Decides as StandardAuthorizer does: a deny overrides an allow. A broker's host is unknown, so only a deny for all hosts counts.
+fn is_allowed<'a>(acls: impl Iterator<Item = &'a Acl>, user: &str, operation: AclOperation) -> bool {
+    let acls: Vec<_> = acls.filter(|acl| matches_principal(acl, user) && matches_operation(acl, operation)).collect();
     acls.iter().any(|acl| acl.allows) && !acls.iter().any(|acl| !acl.allows && acl.host == "*")
 }
 
-fn is_for(acl: &Acl, user: &str) -> bool {
-    acl.principal == user || acl.principal == EVERYBODY
+fn matches_principal(acl: &Acl, user: &str) -> bool {
+    acl.principal == user || acl.principal == WILDCARD
 }
 
-fn is_about(acl: &Acl, operation: AclOperation) -> bool {
-    acl.operation.is_some_and(|own| own == operation || own == All)
+fn matches_operation(acl: &Acl, operation: AclOperation) -> bool {
+    acl.operation.is_some_and(|granted| granted == operation || granted == All)
 }

@@ -1,4 +1,4 @@
-//! The look at Kafka that tells whether the dead letters of any group are kept.
+//! Reads from Kafka what is needed to check whether a group's dead letters are written.
 
 use super::settings::broker_settings;
 use super::{BrokerSettings, BrokerUsers, Facts, Loss, losses};
@@ -8,7 +8,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 const TOPIC_AUTHORIZATION_FAILED: i16 = 29;
 
-/// What is the same for all groups of a cluster.
+/// The broker state that is the same for all groups of a cluster.
 #[derive(Clone, Debug)]
 pub struct Brokers {
     share_version: i16,
@@ -16,22 +16,22 @@ pub struct Brokers {
     users: BrokerUsers,
 }
 
-/// All that makes brokers drop the group's dead letters now. An error names the right that is missing to tell.
+/// Returns every reason that brokers currently drop the group's dead letters. If an ACL is missing, the error names it.
 pub async fn dead_letter_losses(admin: &Admin, group: &str) -> Result<Vec<Loss>, AdminError> {
     losses_under(admin, &Box::pin(broker_facts(admin)).await?, group).await
 }
 
-/// The dear part of [`dead_letter_losses`], for those who ask often: every broker is asked.
+/// Reads the broker state. This queries every broker, so callers that check often should reuse the result.
 pub async fn broker_facts(admin: &Admin) -> Result<Brokers, AdminError> {
     let (cluster, settings, users) = tokio::join!(admin.cluster(), broker_settings(admin), BrokerUsers::find(admin));
     Ok(Brokers { share_version: cluster?.share_version, settings: settings?, users: users? })
 }
 
-/// The rest of [`dead_letter_losses`].
+/// Works like [`dead_letter_losses`], with broker state that was read earlier.
 pub async fn losses_under(admin: &Admin, brokers: &Brokers, group: &str) -> Result<Vec<Loss>, AdminError> {
-    let of_group = admin.group_config(group, ConfigNames::only([TOPIC_NAME])).await?;
-    let of_group = of_group.map_err(|refusal| hidden("DescribeConfigs", "group", group, refusal))?;
-    let topic_name = of_group.value(TOPIC_NAME).unwrap_or_default();
+    let group_configs = admin.group_config(group, ConfigNames::only([TOPIC_NAME])).await?;
+    let group_configs = group_configs.map_err(|refusal| describe_error("DescribeConfigs", "group", group, refusal))?;
+    let topic_name = group_configs.value(TOPIC_NAME).unwrap_or_default();
     let (topic, configs) = topic_with_configs(admin, topic_name).await?;
     Ok(losses(&Facts {
         share_version: brokers.share_version,
@@ -52,15 +52,15 @@ async fn topic_with_configs(admin: &Admin, name: &str) -> Result<(TopicLookup, O
     let keys = ConfigNames::only([CONSENT, CLEANUP, MAX_MESSAGE, IN_SYNC]);
     match tokio::try_join!(admin.topic(name), admin.topic_config(name, keys))? {
         (TopicLookup::NotAuthorized, _) => {
-            Err(hidden("Describe", "topic", name, Refusal::new(TOPIC_AUTHORIZATION_FAILED, None)))
+            Err(describe_error("Describe", "topic", name, Refusal::new(TOPIC_AUTHORIZATION_FAILED, None)))
         }
         (TopicLookup::Found(_), Err(refusal)) if !refusal.is_unknown() => {
-            Err(hidden("DescribeConfigs", "topic", name, refusal))
+            Err(describe_error("DescribeConfigs", "topic", name, refusal))
         }
         (topic, configs) => Ok((topic, configs.ok())),
     }
 }
 
-fn hidden(operation: &str, kind: &str, name: &str, refusal: Refusal) -> AdminError {
-    AdminError::refused(format!("look at {kind} {name}"), right_to(operation, kind, name), refusal)
+fn describe_error(operation: &str, kind: &str, name: &str, refusal: Refusal) -> AdminError {
+    AdminError::refused(format!("describe {kind} {name}"), right_to(operation, kind, name), refusal)
 }

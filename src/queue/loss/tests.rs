@@ -6,8 +6,8 @@ use crate::kafka::admin::{Acl, AclPattern, ConfigChange, Operations, Partition, 
 const BROKER: &str = "User:broker";
 const ADMIN: &str = "User:admin";
 
-/// One broker and a topic with which all is well.
-struct Scene {
+/// One broker and a healthy dead-letter topic.
+struct Fixture {
     share_version: i16,
     broker: BrokerSettings,
     users: BrokerUsers,
@@ -16,8 +16,8 @@ struct Scene {
     config: (&'static str, &'static str),
 }
 
-fn causes(change: impl FnOnce(&mut Scene)) -> Vec<Cause> {
-    let mut scene = Scene {
+fn causes(change: impl FnOnce(&mut Fixture)) -> Vec<Cause> {
+    let mut fixture = Fixture {
         share_version: 2,
         broker: BrokerSettings { prefix: "dlq.".into(), auto_create: true, ..Default::default() },
         users: BrokerUsers::default(),
@@ -25,18 +25,19 @@ fn causes(change: impl FnOnce(&mut Scene)) -> Vec<Cause> {
         partition: Some(partition(Some(1))),
         config: (IN_SYNC, "1"),
     };
-    change(&mut scene);
-    let (id, operations) = (TopicId::nil(), Operations::default());
-    let topic = scene.partition.map(|one| Topic { name: scene.name.into(), id, partitions: vec![one], operations });
-    let changes = [(CONSENT, "true"), scene.config].map(|(name, value)| ConfigChange::set(name, value));
+    change(&mut fixture);
+    let id = TopicId::nil();
+    let operations = Operations::default();
+    let topic = fixture.partition.map(|one| Topic { name: fixture.name.into(), id, partitions: vec![one], operations });
+    let changes = [(CONSENT, "true"), fixture.config].map(|(name, value)| ConfigChange::set(name, value));
     let configs = topic.is_some().then(|| Configs::default().after(&changes));
     let facts = Facts {
-        share_version: scene.share_version,
-        brokers: &[(1, scene.broker)].into(),
-        users: &scene.users,
+        share_version: fixture.share_version,
+        brokers: &[(1, fixture.broker)].into(),
+        users: &fixture.users,
         group: "orders",
         sources: &BTreeSet::new(),
-        topic_name: scene.name,
+        topic_name: fixture.name,
         topic: &topic.map_or(TopicLookup::Missing, TopicLookup::Found),
         configs: configs.as_ref(),
     };
@@ -57,39 +58,39 @@ fn deny(user: &str, operation: AclOperation) -> Acl {
 }
 
 #[test]
-fn each_cause_is_found_by_itself() {
+fn detects_each_cause() {
     assert_eq!(causes(|_| {}), []);
-    assert_eq!(causes(|scene| scene.share_version = 1), [Cause::ShareVersion]);
-    assert_eq!(causes(|scene| scene.name = ""), [Cause::NoTopic]);
-    assert_eq!(causes(|scene| scene.name = "failures"), [Cause::Prefix]);
-    assert_eq!(causes(|scene| scene.config = (CONSENT, "false")), [Cause::NoConsent]);
-    assert_eq!(causes(|scene| scene.config = (CLEANUP, "delete,compact")), [Cause::Compacted]);
-    assert_eq!(causes(|scene| scene.config = (MAX_MESSAGE, "200")), [Cause::TooSmall]);
-    assert_eq!(causes(|scene| scene.config = (IN_SYNC, "2")), [Cause::BelowMinInSync]);
-    assert_eq!(causes(|scene| scene.partition = Some(partition(None))), [Cause::NoLeader]);
+    assert_eq!(causes(|fixture| fixture.share_version = 1), [Cause::ShareVersion]);
+    assert_eq!(causes(|fixture| fixture.name = ""), [Cause::NoTopic]);
+    assert_eq!(causes(|fixture| fixture.name = "failures"), [Cause::Prefix]);
+    assert_eq!(causes(|fixture| fixture.config = (CONSENT, "false")), [Cause::NoConsent]);
+    assert_eq!(causes(|fixture| fixture.config = (CLEANUP, "delete,compact")), [Cause::Compacted]);
+    assert_eq!(causes(|fixture| fixture.config = (MAX_MESSAGE, "200")), [Cause::TooSmall]);
+    assert_eq!(causes(|fixture| fixture.config = (IN_SYNC, "2")), [Cause::BelowMinInSync]);
+    assert_eq!(causes(|fixture| fixture.partition = Some(partition(None))), [Cause::NoLeader]);
 }
 
 #[test]
-fn a_missing_topic_loses_nothing_where_brokers_can_make_it() {
-    let missing = |change: fn(&mut Scene)| {
-        causes(|scene| {
-            scene.partition = None;
-            change(scene);
+fn missing_topic_is_safe_if_brokers_can_create_it() {
+    let missing = |change: fn(&mut Fixture)| {
+        causes(|fixture| {
+            fixture.partition = None;
+            change(fixture);
         })
     };
-    fn writer(right: AclOperation) -> BrokerUsers {
-        BrokerUsers::new(vec![allow(BROKER, right)], vec![allow(BROKER, Write)])
+    fn writer(operation: AclOperation) -> BrokerUsers {
+        BrokerUsers::new(vec![allow(BROKER, operation)], vec![allow(BROKER, Write)])
     }
     assert_eq!(missing(|_| {}), []);
-    assert_eq!(missing(|scene| scene.users = writer(All)), []);
-    assert_eq!(missing(|scene| scene.users = writer(ClusterAction)), [Cause::Missing]);
-    assert_eq!(missing(|scene| scene.broker.auto_create = false), [Cause::Missing]);
-    assert_eq!(missing(|scene| scene.broker.compacts = true), [Cause::Missing]);
-    assert_eq!(missing(|scene| scene.broker.replicas = 3), [Cause::Missing]);
+    assert_eq!(missing(|fixture| fixture.users = writer(All)), []);
+    assert_eq!(missing(|fixture| fixture.users = writer(ClusterAction)), [Cause::Missing]);
+    assert_eq!(missing(|fixture| fixture.broker.auto_create = false), [Cause::Missing]);
+    assert_eq!(missing(|fixture| fixture.broker.compacts = true), [Cause::Missing]);
+    assert_eq!(missing(|fixture| fixture.broker.replicas = 3), [Cause::Missing]);
 }
 
 #[test]
-fn brokers_are_barred_where_none_of_their_users_may_write() {
+fn brokers_are_denied_if_no_candidate_can_write() {
     let table = [
         (vec![], true),
         (vec![allow(BROKER, Write)], false),
@@ -100,29 +101,32 @@ fn brokers_are_barred_where_none_of_their_users_may_write() {
         (vec![allow(BROKER, Write), deny(ADMIN, Write)], false),
     ];
     for (on_topics, expected) in table {
-        for (right, open) in [(ClusterAction, false), (ClusterAction, true), (All, false)] {
-            let users =
-                BrokerUsers::new(vec![allow(BROKER, right), allow("User:controller", right)], on_topics.clone());
-            let found = causes(|scene| (scene.users, scene.broker.may_be_open) = (users, open));
-            assert_eq!(found == [Cause::Barred], expected && !(open && on_topics.is_empty()), "{on_topics:?}");
+        for (operation, open) in [(ClusterAction, false), (ClusterAction, true), (All, false)] {
+            let users = BrokerUsers::new(
+                vec![allow(BROKER, operation), allow("User:controller", operation)],
+                on_topics.clone(),
+            );
+            let causes = causes(|fixture| (fixture.users, fixture.broker.may_be_open) = (users, open));
+            assert_eq!(causes == [Cause::Barred], expected && !(open && on_topics.is_empty()), "{on_topics:?}");
         }
     }
 }
 
 #[test]
-fn an_administrator_is_not_taken_for_a_broker_where_one_can_tell() {
-    let beside = |right| BrokerUsers::new(vec![allow(BROKER, right), allow(ADMIN, All)], vec![allow(ADMIN, All)]);
-    assert_eq!(causes(|scene| scene.users = beside(ClusterAction)), [Cause::Barred]);
-    assert_eq!(beside(All).doubted("dlq.orders", &[(1, BrokerSettings::default())].into()), [BROKER]);
+fn administrator_is_not_mistaken_for_broker() {
+    let with_admin =
+        |operation| BrokerUsers::new(vec![allow(BROKER, operation), allow(ADMIN, All)], vec![allow(ADMIN, All)]);
+    assert_eq!(causes(|fixture| fixture.users = with_admin(ClusterAction)), [Cause::Barred]);
+    assert_eq!(with_admin(All).doubted("dlq.orders", &[(1, BrokerSettings::default())].into()), [BROKER]);
     for login in [Login::Anonymous, Login::SuperUser] {
         let users = BrokerUsers::new(vec![allow(ADMIN, All)], vec![]);
-        assert_eq!(causes(|scene| (scene.users, scene.broker.login) = (users, login)), []);
+        assert_eq!(causes(|fixture| (fixture.users, fixture.broker.login) = (users, login)), []);
     }
     let denied = BrokerUsers::new(vec![allow(ADMIN, All), deny(ADMIN, ClusterAction)], vec![]);
-    assert_eq!(causes(|scene| scene.users = denied), []);
+    assert_eq!(causes(|fixture| fixture.users = denied), []);
 }
 
 #[test]
-fn a_name_stays_one_word_in_a_command() {
+fn names_are_shell_quoted() {
     assert_eq!(["dlq.a-b", "a b", "O'Neil"].map(shell_word), ["dlq.a-b", "'a b'", r"'O'\''Neil'"]);
 }

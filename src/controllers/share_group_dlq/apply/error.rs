@@ -1,45 +1,45 @@
-//! Why an action of a plan was not carried out.
+//! The errors from executing a plan.
 
 use crate::controllers::share_group_dlq::strimzi::client::KafkaTopicError;
 use crate::kafka::TopicId;
 use crate::kafka::admin::AdminError;
 use thiserror::Error;
 
-/// Why an action was not carried out.
+/// The reason that an action failed.
 #[derive(Debug, Error)]
 pub enum ApplyError {
     #[error(transparent)]
-    ChangeKafka(#[from] AdminError),
+    Kafka(#[from] AdminError),
     #[error(transparent)]
-    WriteKafkaTopic(#[from] KafkaTopicError),
+    KafkaTopic(#[from] KafkaTopicError),
 }
 
 impl ApplyError {
-    /// Of a topic that was to be created.
-    pub fn of_creation(&self) -> Creation {
+    /// Classifies the error of a `CreateTopic` action.
+    pub fn creation_outcome(&self) -> CreationOutcome {
         match self {
-            Self::ChangeKafka(AdminError::AwaitCreation { .. }) => Creation::Unanswered,
-            Self::ChangeKafka(AdminError::TopicExists { .. }) => Creation::AsBefore,
-            Self::ChangeKafka(error) if error.is_unreachable() => Creation::AsBefore,
-            _ => Creation::Refused,
+            Self::Kafka(AdminError::AwaitCreation { .. }) => CreationOutcome::Unconfirmed,
+            Self::Kafka(AdminError::TopicExists { .. }) => CreationOutcome::Inconclusive,
+            Self::Kafka(error) if error.is_unreachable() => CreationOutcome::Inconclusive,
+            _ => CreationOutcome::Rejected,
         }
     }
 
-    /// The topic that was made all the same.
+    /// Returns the ID of the topic if it was created despite the error.
     pub fn created(&self) -> Option<TopicId> {
         match self {
-            Self::ChangeKafka(AdminError::AwaitLeaders { id, .. }) => Some(*id),
+            Self::Kafka(AdminError::AwaitLeaders { id, .. }) => Some(*id),
             _ => None,
         }
     }
 }
 
-/// What is known of a topic that was not created as far as Kafka's answer goes.
+/// What a failed create request reveals about the topic.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Creation {
-    /// It will be seen whether it is made.
-    Unanswered,
-    /// No more than was known before: an earlier request may have made it, or somebody else.
-    AsBefore,
-    Refused,
+pub enum CreationOutcome {
+    /// Kafka did not confirm the request in time, so the topic may still appear.
+    Unconfirmed,
+    /// The error adds no information. An earlier request or another client may have created the topic.
+    Inconclusive,
+    Rejected,
 }

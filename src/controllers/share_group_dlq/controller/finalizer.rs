@@ -1,4 +1,5 @@
-//! The end of a ShareGroupDLQ with `deletionPolicy: Delete`: a finalizer holds it until topic and group are seen to.
+//! Handles deletion of a ShareGroupDLQ. With `deletionPolicy: Delete`, a finalizer keeps the object until its topic and group
+//! configs are removed.
 
 use super::{Controller, ReconcileError};
 use crate::api::{DLQReplay, DeletionPolicy, ShareGroupDLQ, Time};
@@ -9,7 +10,7 @@ use crate::controllers::share_group_dlq::observe::object_index::Guarded;
 use crate::controllers::share_group_dlq::observe::related_objects::is_orphaned;
 use crate::controllers::share_group_dlq::observe::snapshot::Observed;
 use crate::controllers::share_group_dlq::plan::deletion::{self, DeletionStep};
-use crate::controllers::share_group_dlq::plan::{self, Action as Change, Finding, Next, listed};
+use crate::controllers::share_group_dlq::plan::{self, Action as Change, Check, Requeue, format_changes};
 use crate::runtime::{Outcome, set_finalizers};
 use jiff::Timestamp;
 use k8s_openapi::api::core::v1::Namespace;
@@ -22,27 +23,27 @@ use serde::de::DeserializeOwned;
 use std::fmt::Debug;
 use std::time::Duration;
 
-/// Held by an object that has something to remove in Kafka before it goes.
+/// Set on objects that have something to remove from Kafka when they are deleted.
 const FINALIZER: &str = "redrive.dev/dead-letter-topic";
-/// In a namespace that is being deleted, how long whatever stands in the way is waited for.
-const NAMESPACE_WAITS: Duration = Duration::from_secs(60);
-/// How soon the end of a replay that is waited for is seen.
-const REPLAY_ENDS: Duration = Duration::from_secs(5);
+/// How long a blocked deletion is retried in a terminating namespace before the cleanup is skipped.
+const NAMESPACE_GRACE_PERIOD: Duration = Duration::from_secs(60);
+/// How often a deletion checks whether the running replays have finished.
+const REPLAY_POLL_INTERVAL: Duration = Duration::from_secs(5);
 /// Kafka's code for brokers with `delete.topic.enable=false`.
 const TOPIC_DELETION_DISABLED: i16 = 73;
 
-/// A ShareGroupDLQ, whether it can be read or not.
-trait Held: Resource<Scope = NamespaceResourceScope, DynamicType = ()> + Clone + Debug + DeserializeOwned {}
+/// A ShareGroupDLQ, whether or not it could be parsed.
+trait Finalizable: Resource<Scope = NamespaceResourceScope, DynamicType = ()> + Clone + Debug + DeserializeOwned {}
 
-impl Held for ShareGroupDLQ {}
-impl Held for Guarded {}
+impl Finalizable for ShareGroupDLQ {}
+impl Finalizable for Guarded {}
 
 impl Controller {
-    /// An object that is to remove something when it goes is held; with another policy it is let go. False: it is gone already, and
-    /// nothing may be made for it any more.
+    /// Adds or removes the finalizer to match the deletion policy. Returns false if the object no longer exists, in which case
+    /// nothing may be created for it.
     pub(super) async fn sync_finalizer(&self, object: &ShareGroupDLQ) -> Result<bool, ReconcileError> {
         match object.spec.deletion_policy {
-            DeletionPolicy::Delete if !is_held(object) => {
+            DeletionPolicy::Delete if !has_finalizer(object) => {
                 let all = object.finalizers().iter().cloned().chain([FINALIZER.into()]).collect();
                 self.set_finalizers(object, all).await
             }
@@ -51,61 +52,66 @@ impl Controller {
         }
     }
 
-    /// The object is deleted: what it made is removed first, if that is its policy.
+    /// Reconciles a deleted object: cleans up in Kafka if the policy requires it, then removes the finalizer.
     pub(super) async fn delete(&self, object: &ShareGroupDLQ) -> Result<Action, ReconcileError> {
-        if !is_held(object) {
+        if !has_finalizer(object) {
             return Ok(Action::await_change());
         }
-        let newer = self.memory.newer(object);
-        let object = newer.as_deref().unwrap_or(object);
+        let latest = self.states.latest(object);
+        let object = latest.as_deref().unwrap_or(object);
         if object.spec.deletion_policy == DeletionPolicy::Retain || is_orphaned(object) {
             return self.finish(object).await;
         }
         let observed = self.observe(object).await;
         let running = self.running_replays(object).await?;
         if !running.is_empty() {
-            return self.stay(object, &observed, &running).await;
+            return self.wait_for_replays(object, &observed, &running).await;
         }
         match deletion::next_step(object, &observed) {
-            DeletionStep::Go { actions, kept } => self.remove(object, &observed, actions, kept).await,
-            DeletionStep::Wait(finding) => self.wait(object, &observed, finding).await,
+            DeletionStep::Proceed { actions, kept } => self.remove(object, &observed, actions, kept).await,
+            DeletionStep::Blocked(check) => self.wait(object, &observed, check).await,
         }
     }
 
-    /// An object that can't be read is told and left alone. Once it is deleted it only goes where nothing is to be removed for it.
-    pub(super) async fn leave_unread(&self, object: &Guarded, error: &InvalidObject) -> Result<Action, ReconcileError> {
-        if object.meta().deletion_timestamp.is_none() || !is_held(object) {
-            // Once per change of the object: only another change can mend it.
+    /// Reports an object that cannot be parsed. If it is deleted, it is released only when no cleanup is required.
+    pub(super) async fn handle_unparsable(
+        &self,
+        object: &Guarded,
+        error: &InvalidObject,
+    ) -> Result<Action, ReconcileError> {
+        if object.meta().deletion_timestamp.is_none() || !has_finalizer(object) {
+            // Only an edit can fix the object, so report it once per change.
             self.context.tell_broken(CONTROLLER, object, error);
             return Ok(Action::await_change());
         }
-        if is_orphaned(object) || self.is_overdue(object).await {
+        if is_orphaned(object) || self.should_give_up(object).await {
             return self.finish(object).await;
         }
-        let (namespace, name) = (object.namespace().unwrap_or_default(), object.name_any());
+        let namespace = object.namespace().unwrap_or_default();
+        let name = object.name_any();
         let note = format!(
-            "this object is deleted, but can't be read: what is to be removed with it is not known. Mend it: kubectl -n {namespace} \
+            "this object is being deleted but cannot be parsed, so Redrive does not know what to clean up. Fix it: kubectl -n {namespace} \
              edit {CONTROLLER} {name}{}. {error}",
-            deletion::or_orphan(object)
+            deletion::orphan_hint(object)
         );
         tracing::error!(%name, namespace, "{note}");
         self.context.metrics.failed(CONTROLLER, "InvalidObject");
         self.context.events.warning(&object.object_ref(&()), "InvalidObject", "Parse", note);
-        // Its namespace may go by then.
+        // Requeue, because the namespace may start terminating in the meantime.
         Ok(Action::requeue(self.context.config.resync()))
     }
 
-    /// Whether there is no such object any more.
+    /// Returns whether the object was deleted or replaced by another with the same name.
     pub(super) async fn is_gone(&self, object: &ShareGroupDLQ) -> Result<bool, ReconcileError> {
         let api = self.context.namespaced::<ShareGroupDLQ>(&object.namespace().unwrap_or_default());
         match api.get_metadata_opt(&object.name_any()).await {
-            Ok(found) => Ok(found.is_none_or(|found| found.uid() != object.uid())),
-            Err(error) => Err(ReconcileError::AskWhetherGone(Box::new(error))),
+            Ok(live) => Ok(live.is_none_or(|live| live.uid() != object.uid())),
+            Err(error) => Err(ReconcileError::ExistenceCheckFailed(Box::new(error))),
         }
     }
 
-    /// The API server may delete an object in the moment in which it takes its finalizer: then what was made for it goes now.
-    pub(super) async fn delete_late(&self, mut object: ShareGroupDLQ) -> Result<Action, ReconcileError> {
+    /// Cleans up after an object that is already gone. The API server can delete an object just as its finalizer is being added.
+    pub(super) async fn clean_up_after_deletion(&self, mut object: ShareGroupDLQ) -> Result<Action, ReconcileError> {
         if object.spec.deletion_policy != DeletionPolicy::Delete {
             return Ok(Action::await_change());
         }
@@ -114,18 +120,18 @@ impl Controller {
         self.delete(&object).await
     }
 
-    async fn stay(
+    async fn wait_for_replays(
         &self,
         object: &ShareGroupDLQ,
         observed: &Observed,
         running: &[String],
     ) -> Result<Action, ReconcileError> {
-        let plan = deletion::busy(plan::plan(object, observed), running);
+        let plan = deletion::wait_for_replays(plan::plan(object, observed), running);
         let applied = self.apply(object, &plan).await?;
         self.report(object, object.status.as_ref(), &plan, &applied).await?;
-        let pause = self.pause(object, &plan, &applied);
-        let is_troubled = applied.failure.is_some() || plan.next == Next::BackOff;
-        Ok(Action::requeue(if is_troubled { pause } else { pause.min(REPLAY_ENDS) }))
+        let delay = self.requeue_delay(object, &plan, &applied);
+        let has_failed = applied.failure.is_some() || plan.next == Requeue::BackOff;
+        Ok(Action::requeue(if has_failed { delay } else { delay.min(REPLAY_POLL_INTERVAL) }))
     }
 
     async fn remove(
@@ -135,110 +141,117 @@ impl Controller {
         actions: Vec<Change>,
         kept: Option<String>,
     ) -> Result<Action, ReconcileError> {
-        // What is gone already may have been removed by the pass before.
+        // Do not report a missing topic as lost, because the previous pass may have deleted it.
         let plan = plan::Plan { actions, loss: None, ..plan::plan(object, observed) };
         let applied = self.apply(object, &plan).await?;
         let kept = match &applied.failure {
             None => kept,
-            Some((Change::DeleteTopic { topic, .. }, error)) if is_disabled(error) => {
-                Some(format!("topic {topic} is kept: the brokers delete no topics (delete.topic.enable is false)"))
-            }
+            Some((Change::DeleteTopic { topic, .. }, error)) if is_deletion_disabled(error) => Some(format!(
+                "topic {topic} is kept: topic deletion is disabled on the brokers (delete.topic.enable is false)"
+            )),
             Some((_, error)) => {
-                return self.wait(object, observed, deletion::refused(object, error)).await;
+                return self.wait(object, observed, deletion::cleanup_failed(object, error)).await;
             }
         };
         if let Some(kept) = kept {
             tracing::warn!("{kept}");
             self.context.events.warning(&object.object_ref(&()), "TopicKept", "Delete", kept);
         }
-        tracing::info!(object = %object.name_any(), removed = %removed(&plan.actions), "nothing is left to remove");
+        tracing::info!(object = %object.name_any(), removed = %describe_removals(&plan.actions), "cleanup finished");
         self.finish(object).await
     }
 
-    async fn wait(&self, object: &ShareGroupDLQ, observed: &Observed, why: Finding) -> Result<Action, ReconcileError> {
-        if self.is_overdue(object).await {
-            tracing::warn!(object = %object.name_any(), why = why.message, "its namespace goes: topic and group are left as they are");
+    async fn wait(
+        &self,
+        object: &ShareGroupDLQ,
+        observed: &Observed,
+        blocker: Check,
+    ) -> Result<Action, ReconcileError> {
+        if self.should_give_up(object).await {
+            tracing::warn!(object = %object.name_any(), why = blocker.message, "the namespace is terminating; leaving the topic and group unchanged");
             return self.finish(object).await;
         }
-        let plan = deletion::waiting(plan::plan(object, observed), why);
+        let plan = deletion::blocked_plan(plan::plan(object, observed), blocker);
         self.report(object, object.status.as_ref(), &plan, &Applied::default()).await?;
         self.context.metrics.reconciled(CONTROLLER, Outcome::Failed);
-        let pause = self.memory.failed(object);
-        Ok(Action::requeue(patience_left(object).map_or(pause, |left| left.min(pause))))
+        let delay = self.states.failed(object);
+        Ok(Action::requeue(grace_period_left(object).map_or(delay, |left| left.min(delay))))
     }
 
-    async fn finish(&self, object: &impl Held) -> Result<Action, ReconcileError> {
+    async fn finish(&self, object: &impl Finalizable) -> Result<Action, ReconcileError> {
         self.remove_finalizer(object).await?;
         self.context.metrics.reconciled(CONTROLLER, Outcome::Changed);
         Ok(Action::await_change())
     }
 
-    /// The names of its DLQReplays that have begun and not ended.
+    /// Returns the names of the object's running DLQReplays.
     async fn running_replays(&self, object: &ShareGroupDLQ) -> Result<Vec<String>, ReconcileError> {
         let namespace = object.namespace().unwrap_or_default();
         let api = self.context.namespaced::<DeserializeGuard<DLQReplay>>(&namespace);
-        let all =
-            api.list(&ListParams::default()).await.map_err(|error| ReconcileError::AskReplays(Box::new(error)))?;
+        let all = api
+            .list(&ListParams::default())
+            .await
+            .map_err(|error| ReconcileError::ReplayListFailed(Box::new(error)))?;
         let name = object.name_any();
         let is_running = |replay: &DLQReplay| replay.spec.dlq_ref.name == name && replay.is_under_way();
         let running = all.items.into_iter().filter_map(|replay| replay.0.ok()).filter(is_running);
         Ok(running.map(|replay| replay.name_any()).collect())
     }
 
-    /// Whether nobody can be expected to mend anything for the sake of this object.
-    async fn is_overdue(&self, object: &impl Held) -> bool {
-        if patience_left(object).is_some() {
+    /// Returns whether the grace period is over and the namespace is terminating. Nobody is likely to fix the blocker then.
+    async fn should_give_up(&self, object: &impl Finalizable) -> bool {
+        if grace_period_left(object).is_some() {
             return false;
         }
         let namespace = object.namespace().unwrap_or_default();
         match Api::<Namespace>::all(self.context.client.clone()).get_metadata(&namespace).await {
-            Ok(found) => found.metadata.deletion_timestamp.is_some(),
+            Ok(live) => live.metadata.deletion_timestamp.is_some(),
             Err(error) => {
-                tracing::warn!(%namespace, %error, "can't tell whether the namespace is being deleted");
+                tracing::warn!(%namespace, %error, "cannot check whether the namespace is terminating");
                 false
             }
         }
     }
 
-    async fn remove_finalizer(&self, object: &impl Held) -> Result<bool, ReconcileError> {
-        if !is_held(object) {
+    async fn remove_finalizer(&self, object: &impl Finalizable) -> Result<bool, ReconcileError> {
+        if !has_finalizer(object) {
             return Ok(true);
         }
         let others = object.finalizers().iter().filter(|finalizer| *finalizer != FINALIZER).cloned().collect();
         self.set_finalizers(object, others).await
     }
 
-    /// Whether the object is still there.
-    async fn set_finalizers(&self, object: &impl Held, finalizers: Vec<String>) -> Result<bool, ReconcileError> {
+    /// Returns whether the object still exists.
+    async fn set_finalizers(&self, object: &impl Finalizable, finalizers: Vec<String>) -> Result<bool, ReconcileError> {
         if !self.context.leadership.is_held() {
-            return Err(ReconcileError::KeepLease);
+            return Err(ReconcileError::LeaseLost);
         }
         match Box::pin(set_finalizers(&self.context.client, object, finalizers)).await {
-            Err(kube::Error::Api(answer)) if answer.is_not_found() => Ok(false),
-            answer => answer.map(|_| true).map_err(|error| ReconcileError::WriteFinalizers(Box::new(error))),
+            Err(kube::Error::Api(result)) if result.is_not_found() => Ok(false),
+            result => result.map(|_| true).map_err(|error| ReconcileError::FinalizerWriteFailed(Box::new(error))),
         }
     }
 }
 
-/// How long its namespace waits for it yet; none: no longer.
-fn patience_left(object: &impl Held) -> Option<Duration> {
+/// Returns the remaining part of [`NAMESPACE_GRACE_PERIOD`], or `None` once it is over.
+fn grace_period_left(object: &impl Finalizable) -> Option<Duration> {
     let deleted = object.meta().deletion_timestamp.as_ref()?;
     let waited = Duration::try_from(Timestamp::now().duration_since(deleted.0)).unwrap_or_default();
-    NAMESPACE_WAITS.checked_sub(waited).filter(|left| !left.is_zero())
+    NAMESPACE_GRACE_PERIOD.checked_sub(waited).filter(|left| !left.is_zero())
 }
 
-fn is_held(object: &impl Held) -> bool {
+fn has_finalizer(object: &impl Finalizable) -> bool {
     object.finalizers().iter().any(|finalizer| finalizer == FINALIZER)
 }
 
-fn is_disabled(error: &ApplyError) -> bool {
-    let ApplyError::ChangeKafka(error) = error else { return false };
+fn is_deletion_disabled(error: &ApplyError) -> bool {
+    let ApplyError::Kafka(error) = error else { return false };
     error.refusal().is_some_and(|refusal| refusal.code == TOPIC_DELETION_DISABLED)
 }
 
-fn removed(actions: &[Change]) -> String {
+fn describe_removals(actions: &[Change]) -> String {
     let name = |action: &Change| match action {
-        Change::AlterGroup { group, changes, .. } => format!("of group {group}: {}", listed(changes)),
+        Change::AlterGroup { group, changes, .. } => format!("configs of group {group}: {}", format_changes(changes)),
         Change::DeleteTopic { topic, .. } => format!("topic {topic}"),
         Change::DeleteKafkaTopic { name, .. } => format!("KafkaTopic {name}"),
         other => format!("{other:?}"),

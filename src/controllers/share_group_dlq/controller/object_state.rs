@@ -1,11 +1,11 @@
-//! What is remembered of an object between two reconciles of one term. Losing it costs a look, and at worst the knowledge
-//! that a topic whose creation Kafka never answered is Redrive's.
+//! Keeps in-memory state for each object between reconciles, for one leadership term. Losing it costs an extra reconcile. At
+//! worst, Redrive forgets that it owns a topic whose creation Kafka never confirmed.
 
 use crate::api::{ShareGroupDLQ, ShareGroupDLQStatus};
 use crate::controllers::share_group_dlq::apply::Applied;
-use crate::controllers::share_group_dlq::apply::error::Creation;
-use crate::controllers::share_group_dlq::observe::snapshot::{InOrder, Recent};
-use crate::controllers::share_group_dlq::plan::{Action, Next, Plan};
+use crate::controllers::share_group_dlq::apply::error::CreationOutcome;
+use crate::controllers::share_group_dlq::observe::snapshot::{InSync, RecentActivity};
+use crate::controllers::share_group_dlq::plan::{Action, Plan, Requeue};
 use crate::runtime::backoff;
 use kube::ResourceExt;
 use parking_lot::{Mutex, MutexGuard};
@@ -14,156 +14,163 @@ use std::collections::hash_map::DefaultHasher;
 use std::hash::{Hash, Hasher};
 use std::time::{Duration, Instant};
 
-/// How long brokers may answer a describe with what was before a change.
-const CHANGE_SETTLES: Duration = Duration::from_secs(3);
-/// How long a topic may take to be seen whose creation Kafka did not answer. One that comes later may be somebody else's.
-const CREATION_SETTLES: Duration = Duration::from_secs(60);
+/// How long brokers may keep describing the old state after a change.
+const PROPAGATION_DELAY: Duration = Duration::from_secs(3);
+/// How long a topic may take to appear after an unconfirmed create request. If it appears later, another client may have
+/// created it.
+const CREATION_TIMEOUT: Duration = Duration::from_secs(60);
 
-type Name = (String, String);
+type NamespacedName = (String, String);
 
-/// When, and for which generation of the spec.
-type Changed = (Instant, Option<i64>);
+/// The time of a change and the generation of the spec that caused it.
+type ChangeTime = (Instant, Option<i64>);
 
 #[derive(Default)]
-struct Remembered {
+struct ObjectState {
     uid: Option<String>,
     failures: u32,
-    topic_changed: Option<Changed>,
-    group_changed: Option<Changed>,
-    /// The topic whose creation Kafka did not answer, and since when.
+    topic_changed: Option<ChangeTime>,
+    group_changed: Option<ChangeTime>,
+    /// The name of the topic whose creation Kafka did not confirm, and the time of the request.
     creation: Option<(String, Instant)>,
-    /// When Kafka was last looked at, in milliseconds since the epoch.
-    look: Option<i64>,
-    /// What was in order then, for which generation of the spec. The conditions forget it while Kafka is away.
-    in_order: (InOrder, Option<i64>),
-    /// The newest resourceVersion that the watch has brought since it began.
-    arrived: u64,
-    /// The status written last, until the watch brings it.
+    /// When Kafka was last observed, in milliseconds since the epoch.
+    last_observed_at: Option<i64>,
+    /// What matched the spec at that time, and the spec's generation. The conditions lose this while Kafka is unreachable.
+    in_sync: (InSync, Option<i64>),
+    /// The latest resourceVersion that the watch delivered.
+    watched_version: u64,
+    /// The last status written, kept until the watch delivers it.
     written: Option<Box<Written>>,
 }
 
 struct Written {
-    /// The resourceVersion it got.
+    /// The resourceVersion that the write produced.
     version: u64,
     status: ShareGroupDLQStatus,
 }
 
 #[derive(Default)]
-pub struct Memory {
-    objects: Mutex<HashMap<Name, Remembered>>,
+pub struct ObjectStates {
+    objects: Mutex<HashMap<NamespacedName, ObjectState>>,
 }
 
-impl Memory {
-    /// The object with the status written last, where it is older than that.
-    pub fn newer(&self, object: &ShareGroupDLQ) -> Option<Box<ShareGroupDLQ>> {
-        self.on(object, |known| {
-            let written = known.written.as_ref().filter(|written| written.version > version_of(object))?;
+impl ObjectStates {
+    /// Returns the object with the last written status, if `object` predates that write.
+    pub fn latest(&self, object: &ShareGroupDLQ) -> Option<Box<ShareGroupDLQ>> {
+        self.with_state(object, |state| {
+            let written = state.written.as_ref().filter(|written| written.version > version_of(object))?;
             Some(Box::new(object.with_status(written.status.clone())))
         })
     }
 
-    /// The watch has brought the object.
-    pub fn arrived(&self, object: &ShareGroupDLQ) {
-        self.on(object, |known| {
-            known.arrived = version_of(object);
-            known.written.take_if(|written| written.version <= known.arrived);
+    pub fn record_watch_event(&self, object: &ShareGroupDLQ) {
+        self.with_state(object, |state| {
+            state.watched_version = version_of(object);
+            state.written.take_if(|written| written.version <= state.watched_version);
         });
     }
 
-    pub fn wrote(&self, written: &ShareGroupDLQ) {
+    pub fn record_status_write(&self, written: &ShareGroupDLQ) {
         let version = version_of(written);
-        self.on(written, |known| {
+        self.with_state(written, |state| {
             let status = || written.status.clone().unwrap_or_default();
-            known.written = (version > known.arrived).then(|| Box::new(Written { version, status: status() }));
+            state.written = (version > state.watched_version).then(|| Box::new(Written { version, status: status() }));
         });
     }
 
-    /// What came of the plan's actions.
-    pub fn changed(&self, object: &ShareGroupDLQ, plan: &Plan, applied: &Applied) {
+    pub fn record_applied(&self, object: &ShareGroupDLQ, plan: &Plan, applied: &Applied) {
         let now = Some((Instant::now(), object.metadata.generation));
         let done = &plan.actions[..applied.done];
-        let (topic, group) = (done.iter().any(Action::concerns_topic), done.iter().any(Action::concerns_group));
-        let in_order = InOrder { topic: plan.verdict.topic.is_true(), group: plan.verdict.group.is_true() };
-        self.on(object, |known| {
-            // Otherwise Kafka could not be looked at.
-            if plan.next != Next::BackOff {
-                known.in_order = (in_order, object.metadata.generation);
+        let in_sync = InSync { topic: plan.checks.topic.is_true(), group: plan.checks.group.is_true() };
+        self.with_state(object, |state| {
+            // A plan that backs off did not observe Kafka.
+            if plan.next != Requeue::BackOff {
+                state.in_sync = (in_sync, object.metadata.generation);
             }
-            known.topic_changed = if topic { now } else { known.topic_changed };
-            known.group_changed = if group { now } else { known.group_changed };
+            if done.iter().any(Action::concerns_topic) {
+                state.topic_changed = now;
+            }
+            if done.iter().any(Action::concerns_group) {
+                state.group_changed = now;
+            }
             if let Some((Action::CreateTopic(new), error)) = &applied.failure {
-                known.creation = match error.of_creation() {
-                    Creation::Unanswered => Some((new.name.clone(), Instant::now())),
-                    Creation::AsBefore => known.creation.take(),
-                    Creation::Refused => None,
+                state.creation = match error.creation_outcome() {
+                    CreationOutcome::Unconfirmed => Some((new.name.clone(), Instant::now())),
+                    CreationOutcome::Inconclusive => state.creation.take(),
+                    CreationOutcome::Rejected => None,
                 };
             }
         });
     }
 
-    /// Kafka has answered, at that time in milliseconds since the epoch.
-    pub fn looked(&self, object: &ShareGroupDLQ, at: i64) {
-        self.on(object, |known| known.look = Some(at));
+    /// Records a successful observation of Kafka that began `at` milliseconds since the epoch.
+    pub fn record_observation(&self, object: &ShareGroupDLQ, at: i64) {
+        self.with_state(object, |state| state.last_observed_at = Some(at));
     }
 
-    /// What was changed so lately that brokers may still answer what was before. What differs from a newer spec is to be changed.
-    pub fn recent(&self, object: &ShareGroupDLQ) -> Recent {
-        let lately = |changed: Option<Changed>| {
-            changed.is_some_and(|(at, of)| at.elapsed() < CHANGE_SETTLES && of == object.metadata.generation)
+    /// Returns the recent activity for the object. Changes for an older generation are ignored, so a new spec applies at once.
+    pub fn recent(&self, object: &ShareGroupDLQ) -> RecentActivity {
+        let generation = object.metadata.generation;
+        let is_recent = |changed: Option<ChangeTime>| {
+            changed.is_some_and(|(at, changed_for)| at.elapsed() < PROPAGATION_DELAY && changed_for == generation)
         };
-        self.on(object, |known| {
-            let (topic, group) = (lately(known.topic_changed), lately(known.group_changed));
-            let creation = known.creation.as_ref().filter(|(_, since)| since.elapsed() < CREATION_SETTLES);
-            let in_order = Some(known.in_order).filter(|(_, of)| *of == object.metadata.generation);
-            let (creation, in_order) = (creation.map(|(topic, _)| topic.clone()), in_order.unwrap_or_default().0);
-            Recent { topic, group, creation, look: known.look, in_order }
+        self.with_state(object, |state| {
+            let creation = state.creation.as_ref().filter(|(_, since)| since.elapsed() < CREATION_TIMEOUT);
+            let (in_sync, in_sync_for) = state.in_sync;
+            RecentActivity {
+                topic_changed: is_recent(state.topic_changed),
+                group_changed: is_recent(state.group_changed),
+                unconfirmed_creation: creation.map(|(topic, _)| topic.clone()),
+                last_observed_at: state.last_observed_at,
+                in_sync: if in_sync_for == generation { in_sync } else { InSync::default() },
+            }
         })
     }
 
     pub fn succeeded(&self, object: &ShareGroupDLQ) {
-        self.on(object, |known| known.failures = 0);
+        self.with_state(object, |state| state.failures = 0);
     }
 
-    /// How long to wait after one more failure in a row.
+    /// Counts a consecutive failure and returns the backoff delay.
     pub fn failed(&self, object: &ShareGroupDLQ) -> Duration {
-        let failures = self.on(object, |known| {
-            known.failures = known.failures.saturating_add(1);
-            known.failures
+        let failures = self.with_state(object, |state| {
+            state.failures = state.failures.saturating_add(1);
+            state.failures
         });
-        spread(backoff(failures), object, failures)
+        with_jitter(backoff(failures), object, failures)
     }
 
     pub fn forget(&self, namespace: &str, name: &str) {
         self.objects().remove(&(namespace.to_owned(), name.to_owned()));
     }
 
-    /// An object made anew under the same name starts without a past.
-    fn on<T>(&self, object: &ShareGroupDLQ, act: impl FnOnce(&mut Remembered) -> T) -> T {
+    /// Runs `act` on the object's state. The state is reset if the object was recreated.
+    fn with_state<T>(&self, object: &ShareGroupDLQ, act: impl FnOnce(&mut ObjectState) -> T) -> T {
         let name = (object.namespace().unwrap_or_default(), object.name_any());
         let mut objects = self.objects();
-        let known = objects.entry(name).or_default();
-        if known.uid != object.uid() {
-            *known = Remembered { uid: object.uid(), ..Default::default() };
+        let state = objects.entry(name).or_default();
+        if state.uid != object.uid() {
+            *state = ObjectState { uid: object.uid(), ..Default::default() };
         }
-        act(known)
+        act(state)
     }
 
-    fn objects(&self) -> MutexGuard<'_, HashMap<Name, Remembered>> {
+    fn objects(&self) -> MutexGuard<'_, HashMap<NamespacedName, ObjectState>> {
         self.objects.lock()
     }
 }
 
-/// One resource's versions are ordered numbers (Kubernetes API concepts, since 1.35).
+/// The resourceVersions of one resource are ordered numbers (Kubernetes API concepts, since 1.35).
 fn version_of(object: &ShareGroupDLQ) -> u64 {
     object.resource_version().and_then(|version| version.parse().ok()).unwrap_or(0)
 }
 
-/// Up to a tenth less, different for each object, so that they don't come all at once.
-fn spread(wait: Duration, object: &ShareGroupDLQ, round: u32) -> Duration {
+/// Shortens the delay by up to 10%, differently for each object, so that retries do not all happen at once.
+fn with_jitter(wait: Duration, object: &ShareGroupDLQ, round: u32) -> Duration {
     let mut hasher = DefaultHasher::new();
     (object.uid(), round).hash(&mut hasher);
-    let share = u32::try_from(hasher.finish() % 100).unwrap_or(0);
-    wait - wait * share / 1000
+    let permille = u32::try_from(hasher.finish() % 100).unwrap_or(0);
+    wait - wait * permille / 1000
 }
 
 #[cfg(test)]
@@ -173,67 +180,70 @@ mod tests {
     use crate::kafka::admin::{AdminError, Refusal};
 
     #[test]
-    fn what_was_written_counts_until_the_watch_brings_it() {
-        let memory = Memory::default();
+    fn written_status_is_used_until_watch_catches_up() {
+        let states = ObjectStates::default();
         let mut object = fixtures::object();
         object.metadata.resource_version = Some("7".into());
         let mut written = object.clone();
         written.metadata.resource_version = Some("10".into());
         written.status.get_or_insert_default().observed_generation = Some(5);
-        memory.wrote(&written);
-        assert_eq!(memory.newer(&object).and_then(|newer| newer.status), written.status);
+        states.record_status_write(&written);
+        assert_eq!(states.latest(&object).and_then(|latest| latest.status), written.status);
         object.metadata.resource_version = Some("11".into());
-        assert!(memory.newer(&object).is_none());
-        memory.arrived(&object);
+        assert!(states.latest(&object).is_none());
+        states.record_watch_event(&object);
         object.metadata.resource_version = Some("7".into());
-        memory.wrote(&written);
-        assert!(memory.newer(&object).is_none(), "the watch has brought what is newer");
+        states.record_status_write(&written);
+        assert!(states.latest(&object).is_none(), "the watch has delivered a newer version");
     }
 
     #[test]
-    fn an_unanswered_creation_is_remembered_until_kafka_refuses_it() {
-        let (memory, object, topic) = (Memory::default(), fixtures::object(), "dlq.orders".to_owned());
+    fn unconfirmed_creation_is_kept_until_rejected() {
+        let states = ObjectStates::default();
+        let object = fixtures::object();
+        let topic = "dlq.orders".to_owned();
         let plan = plan(&object, &fixtures::without_topic());
         let create = plan.actions[0].clone();
-        let unanswered = AdminError::AwaitCreation { topic: topic.clone() };
+        let unconfirmed = AdminError::AwaitCreation { topic: topic.clone() };
         let exists = AdminError::TopicExists { topic: topic.clone() };
         let refusal = Refusal { code: 29, message: String::new() };
         let refused = AdminError::Refused { action: "create it".into(), refusal };
-        for (error, remembered) in [(exists.clone(), false), (unanswered, true), (exists, true), (refused, false)] {
+        for (error, is_kept) in [(exists.clone(), false), (unconfirmed, true), (exists, true), (refused, false)] {
             let failure = Some((create.clone(), error.into()));
-            memory.changed(&object, &plan, &Applied { failure, ..Applied::default() });
-            assert_eq!(memory.recent(&object).creation, remembered.then(|| topic.clone()));
+            states.record_applied(&object, &plan, &Applied { failure, ..Applied::default() });
+            assert_eq!(states.recent(&object).unconfirmed_creation, is_kept.then(|| topic.clone()));
         }
     }
 
     #[test]
-    fn what_was_in_order_stays_known_while_kafka_is_away() {
-        let (memory, mut object) = (Memory::default(), fixtures::object());
-        let seen = plan(&object, &fixtures::in_order());
-        memory.changed(&object, &seen, &Applied::default());
-        let all = InOrder { topic: true, group: true };
-        assert_eq!(memory.recent(&object).in_order, all);
-        let unseen = plan(&object, &fixtures::unreachable());
-        memory.changed(&object, &unseen, &Applied::default());
-        assert_eq!(memory.recent(&object).in_order, all);
+    fn in_sync_state_survives_kafka_outage() {
+        let states = ObjectStates::default();
+        let mut object = fixtures::object();
+        let healthy = plan(&object, &fixtures::in_sync());
+        states.record_applied(&object, &healthy, &Applied::default());
+        let all = InSync { topic: true, group: true };
+        assert_eq!(states.recent(&object).in_sync, all);
+        let outage = plan(&object, &fixtures::unreachable());
+        states.record_applied(&object, &outage, &Applied::default());
+        assert_eq!(states.recent(&object).in_sync, all);
         object.metadata.generation = Some(2);
-        assert_eq!(memory.recent(&object).in_order, InOrder::default(), "of another spec nothing is known");
+        assert_eq!(states.recent(&object).in_sync, InSync::default(), "nothing is known about a new spec");
     }
 
     #[test]
-    fn a_new_object_of_the_same_name_has_no_past() {
-        let memory = Memory::default();
+    fn recreated_object_starts_with_empty_state() {
+        let states = ObjectStates::default();
         let mut object = fixtures::object();
-        memory.failed(&object);
+        states.failed(&object);
         let grown = Action::GrowPartitions { topic: "dlq.orders".into(), count: 3 };
-        let plan = Plan { actions: vec![grown], ..plan(&object, &fixtures::in_order()) };
-        memory.changed(&object, &plan, &Applied { done: 1, ..Applied::default() });
-        let recent = memory.recent(&object);
-        assert_eq!((recent.topic, recent.group), (true, false));
+        let plan = Plan { actions: vec![grown], ..plan(&object, &fixtures::in_sync()) };
+        states.record_applied(&object, &plan, &Applied { done: 1, ..Applied::default() });
+        let recent = states.recent(&object);
+        assert_eq!((recent.topic_changed, recent.group_changed), (true, false));
         object.metadata.generation = Some(2);
-        assert_eq!(memory.recent(&object), Recent::default(), "a newer spec is carried out at once");
+        assert_eq!(states.recent(&object), RecentActivity::default(), "a new spec is applied at once");
         object.metadata.uid = Some("another".into());
-        assert_eq!(memory.recent(&object), Recent::default());
-        assert!(memory.failed(&object) <= backoff(1));
+        assert_eq!(states.recent(&object), RecentActivity::default());
+        assert!(states.failed(&object) <= backoff(1));
     }
 }

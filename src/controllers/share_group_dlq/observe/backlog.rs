@@ -1,6 +1,6 @@
-//! How many dead letters a topic holds, and of what age, by its offsets alone.
+//! Computes the size and age of a dead-letter topic's backlog from offsets, without reading records.
 
-use super::snapshot::Letters;
+use super::snapshot::BacklogStats;
 use crate::controllers::share_group_dlq::CONTROLLER;
 use crate::controllers::share_group_dlq::plan;
 use crate::kafka::admin::{Admin, AdminError, Configs, OffsetSpec, Position, Refusal, Topic};
@@ -10,64 +10,73 @@ use std::collections::{BTreeMap, BTreeSet};
 
 const MINUTE: i64 = 60_000;
 
-/// `None` while a partition can't tell.
-pub async fn read(admin: &Admin, metrics: &Metrics, topic: &Topic) -> Result<Option<Letters>, AdminError> {
+/// Returns `None` if the offsets of any partition are unavailable.
+pub async fn read(admin: &Admin, metrics: &Metrics, topic: &Topic) -> Result<Option<BacklogStats>, AdminError> {
     let positions = |spec| admin.positions_of(partitions(topic), spec);
     let (starts, ends) = tokio::try_join!(positions(OffsetSpec::Earliest), positions(OffsetSpec::Latest))?;
-    let (Some(starts), Some(ends)) = (all(starts), all(ends)) else { return Ok(None) };
+    let (Some(starts), Some(ends)) = (by_partition(starts), by_partition(ends)) else { return Ok(None) };
     let ends = ends.into_iter().map(|(partition, end)| (partition, end.offset));
     let spans = ends.zip(starts).map(|((partition, until), (_, start))| Span { partition, from: start.offset, until });
     let spans: Vec<_> = spans.collect();
     let messages = count(&spans);
     if messages == 0 {
-        return Ok(Some(Letters { spans, last_hour: Some(0), ..Letters::default() }));
+        return Ok(Some(BacklogStats { spans, last_hour: Some(0), ..BacklogStats::default() }));
     }
-    let letters = Letters { messages, spans, ..Letters::default() };
-    Ok(Some(if_told(metrics, topic, with_times(admin, topic, &letters).await).unwrap_or(letters)))
+    let stats = BacklogStats { messages, spans, ..BacklogStats::default() };
+    Ok(Some(ok_or_log(metrics, topic, with_times(admin, topic, &stats).await).unwrap_or(stats)))
 }
 
-async fn with_times(admin: &Admin, topic: &Topic, letters: &Letters) -> Result<Letters, AdminError> {
+async fn with_times(admin: &Admin, topic: &Topic, stats: &BacklogStats) -> Result<BacklogStats, AdminError> {
     let positions = |spec| admin.positions_of(partitions(topic), spec);
     let (oldest, newest) = tokio::try_join!(positions(OffsetSpec::AtTime(0)), positions(OffsetSpec::Newest))?;
-    let letters = Letters { oldest: times(oldest).min(), newest: times(newest).max(), ..letters.clone() };
-    // In whole minutes, so that those who look at the same time ask Kafka for the same.
+    let stats = BacklogStats { oldest: timestamps(oldest).min(), newest: timestamps(newest).max(), ..stats.clone() };
+    // Round to whole minutes so that concurrent reconciles can share one ListOffsets request.
     let hour_ago = (jiff::Timestamp::now().as_millisecond() / MINUTE - 60) * MINUTE;
-    let last_hour = letters.messages - count(&before(hour_ago, admin, topic, &letters).await?);
-    Ok(Letters { last_hour: Some(last_hour), ..letters })
+    let last_hour = stats.messages - count(&spans_before(hour_ago, admin, topic, &stats).await?);
+    Ok(BacklogStats { last_hour: Some(last_hour), ..stats })
 }
 
-/// Searches by time are shared by all queues of a cluster, and one topic of large batches can make them late. Then only the times
-/// are left out of the status. That silences the alerts on age and expiry, so it is counted for the alert on stale figures.
-fn if_told<T>(metrics: &Metrics, topic: &Topic, searched: Result<T, AdminError>) -> Option<T> {
-    if let Err(error) = &searched {
-        tracing::warn!(topic = topic.name, %error, "can't tell when dead letters came");
+/// Timestamp lookups are batched across a cluster's queues, so one topic with large record batches can make them all time out.
+/// The status then omits only the times. That silences the age and expiry alerts, so the failure is counted for the alert on
+/// stale metrics.
+fn ok_or_log<T>(metrics: &Metrics, topic: &Topic, result: Result<T, AdminError>) -> Option<T> {
+    if let Err(error) = &result {
+        tracing::warn!(topic = topic.name, %error, "cannot look up dead-letter timestamps");
         metrics.failed(CONTROLLER, "SearchByTime");
     }
-    searched.ok()
+    result.ok()
 }
 
 fn partitions(topic: &Topic) -> BTreeSet<TopicPartition> {
     topic.partitions.iter().map(|partition| TopicPartition::new(&topic.name, partition.id)).collect()
 }
 
-/// Those that Kafka deletes before long.
-pub async fn going(admin: &Admin, metrics: &Metrics, topic: &Topic, configs: &Configs, letters: &Letters) -> Vec<Span> {
-    let Some(late) = plan::late(configs, jiff::Timestamp::now().as_millisecond()) else { return vec![] };
-    if_told(metrics, topic, before(late, admin, topic, letters).await).unwrap_or_default()
+/// Returns the offset ranges that retention will delete soon.
+pub async fn expiring(
+    admin: &Admin,
+    metrics: &Metrics,
+    topic: &Topic,
+    configs: &Configs,
+    stats: &BacklogStats,
+) -> Vec<Span> {
+    let Some(threshold) = plan::expiry_threshold(configs, jiff::Timestamp::now().as_millisecond()) else {
+        return vec![];
+    };
+    ok_or_log(metrics, topic, spans_before(threshold, admin, topic, stats).await).unwrap_or_default()
 }
 
-async fn before(time: i64, admin: &Admin, topic: &Topic, letters: &Letters) -> Result<Vec<Span>, AdminError> {
-    if letters.oldest.is_none_or(|oldest| oldest >= time) {
+async fn spans_before(time: i64, admin: &Admin, topic: &Topic, stats: &BacklogStats) -> Result<Vec<Span>, AdminError> {
+    if stats.oldest.is_none_or(|oldest| oldest >= time) {
         return Ok(vec![]);
     }
     let partition = |span: &Span| TopicPartition::new(&topic.name, span.partition);
-    let found = admin.positions_of(partitions(topic), OffsetSpec::AtTime(time)).await?;
+    let positions = admin.positions_of(partitions(topic), OffsetSpec::AtTime(time)).await?;
     let old = |span: &Span| {
-        let first_young = found.get(&partition(span))?.as_ref().ok()?.offset;
-        let until = if first_young < 0 { span.until } else { first_young.min(span.until) };
+        let first_newer = positions.get(&partition(span))?.as_ref().ok()?.offset;
+        let until = if first_newer < 0 { span.until } else { first_newer.min(span.until) };
         (until > span.from).then_some(Span { until, ..*span })
     };
-    Ok(letters.spans.iter().filter_map(old).collect())
+    Ok(stats.spans.iter().filter_map(old).collect())
 }
 
 fn count(spans: &[Span]) -> i64 {
@@ -76,12 +85,12 @@ fn count(spans: &[Span]) -> i64 {
 
 type Positions = BTreeMap<TopicPartition, Result<Position, Refusal>>;
 
-/// By partition; none where one can't tell.
-fn all(positions: Positions) -> Option<Vec<(i32, Position)>> {
-    positions.into_iter().map(|(at, position)| Some((at.partition, position.ok()?))).collect()
+/// Returns `None` if the lookup failed for any partition.
+fn by_partition(positions: Positions) -> Option<Vec<(i32, Position)>> {
+    positions.into_iter().map(|(key, position)| Some((key.partition, position.ok()?))).collect()
 }
 
-/// Those of the records that were found.
-fn times(positions: Positions) -> impl Iterator<Item = i64> {
+/// Returns the timestamps of the lookups that found a record.
+fn timestamps(positions: Positions) -> impl Iterator<Item = i64> {
     positions.into_values().flatten().map(|position| position.timestamp).filter(|time| *time >= 0)
 }

@@ -1,4 +1,4 @@
-//! What all objects of one Kafka cluster need to know about it, read once for all of them.
+//! Reads cluster-wide Kafka state once and shares it among all ShareGroupDLQs on that cluster.
 
 use super::dlq_routes::{self, Route};
 use crate::kafka::TopicId;
@@ -13,36 +13,36 @@ use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-/// Objects that are reconciled within this time share one answer; shorter than the shortest resync.
-const FRESH: Duration = Duration::from_millis(500);
+/// Reconciles within this time share one result. It is shorter than the minimum resync interval.
+const CACHE_TTL: Duration = Duration::from_millis(500);
 
-/// All share groups, or all ACLs, are a lot to read, and only warnings rest on them.
-const SURROUNDINGS_FRESH: Duration = Duration::from_secs(10);
+/// Listing all share groups and ACLs is expensive, and only warnings depend on them.
+const INVENTORY_TTL: Duration = Duration::from_secs(10);
 
-/// How long the look for obstacles may keep all objects waiting: it may need the controller, which the other looks do not.
-const OBSTACLES: Duration = Duration::from_secs(3);
+/// Limits how long the internal-topic check can block all objects. Unlike the other reads, it may need the Kafka controller.
+const INTERNAL_TOPICS_TIMEOUT: Duration = Duration::from_secs(3);
 
 #[derive(Clone, Debug, PartialEq)]
-pub struct ClusterFacts {
+pub struct ClusterInfo {
     pub id: String,
     /// The finalized level of the feature `share.version`.
     pub share_version: i16,
     pub brokers: BTreeMap<i32, BrokerSettings>,
-    /// Every group that exists, of whatever kind.
+    /// All groups of any type.
     pub groups: HashMap<String, GroupKind>,
-    /// The ledger topic's id; absent before the first replay on this cluster.
+    /// The ledger topic's ID, if the topic exists.
     pub ledger: Option<TopicId>,
-    /// The ledger topic's name where it may not be seen: then one can't tell whether it is there.
+    /// The ledger topic's name, if ACLs hide whether it exists.
     pub hidden_ledger: Option<String>,
-    /// The warning, where credentials go there in clear text.
-    pub exposure: Option<String>,
-    pub surroundings: Surroundings,
+    /// The warning to show if credentials are sent in clear text.
+    pub cleartext_warning: Option<String>,
+    pub inventory: ClusterInventory,
 }
 
-/// What else there is on the cluster; some seconds old at most.
+/// The cluster's other groups, internal topics and ACLs. It is at most a few seconds old.
 #[derive(Clone, Debug, Default, PartialEq)]
-pub struct Surroundings {
-    /// Where dead letters go, of every share group.
+pub struct ClusterInventory {
+    /// The dead-letter route of every share group.
     pub routes: Arc<Vec<Route>>,
     /// The share groups that have no dead-letter topic.
     pub without_dlq: Arc<BTreeSet<String>>,
@@ -50,58 +50,56 @@ pub struct Surroundings {
     pub broker_users: Arc<BrokerUsers>,
 }
 
-type Answer = Result<Arc<ClusterFacts>, Arc<AdminError>>;
-type Slot = Arc<tokio::sync::Mutex<Known>>;
+type ReadResult = Result<Arc<ClusterInfo>, Arc<AdminError>>;
+type Slot = Arc<tokio::sync::Mutex<CacheEntry>>;
 
-/// What is known of one cluster.
 #[derive(Default)]
-struct Known {
-    /// They are shared until that time.
-    facts: Option<(Instant, Answer)>,
-    /// As they were at that time.
-    surroundings: Option<(Instant, Surroundings)>,
+struct CacheEntry {
+    /// The last result and its expiry time.
+    info: Option<(Instant, ReadResult)>,
+    /// The last inventory and when it was read.
+    inventory: Option<(Instant, ClusterInventory)>,
 }
 
-/// The facts of every cluster in use; clones share them.
+/// Caches [`ClusterInfo`] for every cluster in use. Clones share the cache.
 #[derive(Clone, Default)]
-pub struct Facts {
+pub struct ClusterCache {
     slots: InUse<Settings, Slot>,
-    /// The clusters' ids, which are told also while a cluster is looked at, or away.
+    /// Cluster IDs are kept outside the slots so that they stay available during a refresh or an outage.
     ids: InUse<Settings, String>,
 }
 
-impl Facts {
-    /// Failures are shared like answers: a cluster that is away is waited for once, not once per object.
-    pub async fn of(&self, settings: &Settings, admin: &Admin, ledger: &LedgerSpec) -> Answer {
+impl ClusterCache {
+    /// Failures are cached too, so an unreachable cluster costs one timeout rather than one per object.
+    pub async fn get(&self, settings: &Settings, admin: &Admin, ledger: &LedgerSpec) -> ReadResult {
         let slot = self.slot(settings);
         let mut slot = slot.lock().await;
-        if let Some((until, answer)) = &slot.facts
+        if let Some((until, result)) = &slot.info
             && Instant::now() < *until
         {
-            return answer.clone();
+            return result.clone();
         }
-        let began = Instant::now();
-        let answer =
-            Box::pin(read(settings, admin, ledger, &mut slot.surroundings)).await.map(Arc::new).map_err(Arc::new);
-        if let Ok(facts) = &answer {
-            self.ids.put(settings.clone(), facts.id.clone());
+        let started_at = Instant::now();
+        let result = Box::pin(read(settings, admin, ledger, &mut slot.inventory)).await.map(Arc::new).map_err(Arc::new);
+        if let Ok(info) = &result {
+            self.ids.put(settings.clone(), info.id.clone());
         }
-        slot.facts = Some((Instant::now() + lasts(&answer, began.elapsed()), answer.clone()));
-        answer
+        slot.info = Some((Instant::now() + ttl(&result, started_at.elapsed()), result.clone()));
+        result
     }
 
-    /// Takes in that there is a ledger now, which was not there when the cluster was looked at.
-    pub async fn learn_ledger(&self, settings: &Settings, ledger: TopicId) {
+    /// Adds a ledger that was created after the cached result was read.
+    pub async fn set_ledger(&self, settings: &Settings, ledger: TopicId) {
         let slot = self.slot(settings);
         let mut slot = slot.lock().await;
-        if let Some((_, Ok(facts))) = &mut slot.facts
-            && facts.ledger.is_none()
+        if let Some((_, Ok(info))) = &mut slot.info
+            && info.ledger.is_none()
         {
-            Arc::make_mut(facts).ledger = Some(ledger);
+            Arc::make_mut(info).ledger = Some(ledger);
         }
     }
 
-    /// The id of the cluster behind these settings, if it was ever reached.
+    /// Returns the ID of the cluster behind these settings, if it was ever reached.
     pub fn cluster_id(&self, settings: &Settings) -> Option<String> {
         self.ids.get(settings)
     }
@@ -111,70 +109,82 @@ impl Facts {
     }
 }
 
-/// How long an answer is shared. A failure for as long as it took: else each batch of objects in turn would wait for it.
-fn lasts(answer: &Answer, took: Duration) -> Duration {
-    if answer.is_err() { took.max(FRESH) } else { FRESH }
+/// A failure is cached for as long as the attempt took. Otherwise each wave of reconciles would wait for its own timeout.
+fn ttl(result: &ReadResult, took: Duration) -> Duration {
+    if result.is_err() { took.max(CACHE_TTL) } else { CACHE_TTL }
 }
 
 async fn read(
     settings: &Settings,
     admin: &Admin,
     ledger: &LedgerSpec,
-    surroundings: &mut Option<(Instant, Surroundings)>,
-) -> Result<ClusterFacts, AdminError> {
+    inventory: &mut Option<(Instant, ClusterInventory)>,
+) -> Result<ClusterInfo, AdminError> {
     let cluster = admin.cluster().await?;
     let brokers = broker_settings(admin).await?;
     let groups = admin.groups().await?.into_iter().map(|group| (group.id, group.kind)).collect();
-    let surroundings = match surroundings {
-        Some((at, known)) if at.elapsed() < SURROUNDINGS_FRESH => known.clone(),
+    let inventory = match inventory {
+        Some((at, cached)) if at.elapsed() < INVENTORY_TTL => cached.clone(),
         _ => {
-            let before = surroundings.as_ref().map(|(_, known)| known);
-            let seen = look_around(admin, ledger, &groups, before).await?;
-            surroundings.insert((Instant::now(), seen)).1.clone()
+            let previous = inventory.as_ref().map(|(_, cached)| cached);
+            let fresh = read_inventory(admin, ledger, &groups, previous).await?;
+            inventory.insert((Instant::now(), fresh)).1.clone()
         }
     };
-    let looked_up = admin.topic(&ledger.topic).await?;
-    let hidden_ledger = (looked_up == TopicLookup::NotAuthorized).then(|| ledger.topic.clone());
-    let ledger = looked_up.found().map(|topic| topic.id);
-    let (id, share_version, exposure) = (cluster.id, cluster.share_version, settings.exposure());
-    Ok(ClusterFacts { id, share_version, brokers, groups, ledger, hidden_ledger, exposure, surroundings })
+    let lookup = admin.topic(&ledger.topic).await?;
+    let hidden_ledger = (lookup == TopicLookup::NotAuthorized).then(|| ledger.topic.clone());
+    let ledger = lookup.found().map(|topic| topic.id);
+    Ok(ClusterInfo {
+        id: cluster.id,
+        share_version: cluster.share_version,
+        brokers,
+        groups,
+        ledger,
+        hidden_ledger,
+        cleartext_warning: settings.exposure(),
+        inventory,
+    })
 }
 
-async fn look_around(
+async fn read_inventory(
     admin: &Admin,
     ledger: &LedgerSpec,
     groups: &HashMap<String, GroupKind>,
-    before: Option<&Surroundings>,
-) -> Result<Surroundings, AdminError> {
+    previous: Option<&ClusterInventory>,
+) -> Result<ClusterInventory, AdminError> {
     let (routes, without_dlq) = dlq_routes::read(admin, groups).await?;
-    let as_before = || before.map(|before| before.broker_users.clone()).unwrap_or_default();
-    let broker_users = BrokerUsers::read(admin).await.map_or_else(as_before, Arc::new);
-    let obstacles = replay_obstacles(&admin.with_timeout(OBSTACLES), ledger).await.unwrap_or_else(|error| {
-        tracing::warn!(%error, "can't tell whether Kafka would make the topics that replays need");
-        before.map(|before| before.obstacles.clone()).unwrap_or_default()
-    });
-    Ok(Surroundings { routes: Arc::new(routes), without_dlq: Arc::new(without_dlq), obstacles, broker_users })
+    let previous_users = || previous.map(|previous| previous.broker_users.clone()).unwrap_or_default();
+    let broker_users = BrokerUsers::read(admin).await.map_or_else(previous_users, Arc::new);
+    let obstacles =
+        replay_obstacles(&admin.with_timeout(INTERNAL_TOPICS_TIMEOUT), ledger).await.unwrap_or_else(|error| {
+            tracing::warn!(%error, "cannot check whether Kafka can create the topics that replays need");
+            previous.map(|previous| previous.obstacles.clone()).unwrap_or_default()
+        });
+    Ok(ClusterInventory { routes: Arc::new(routes), without_dlq: Arc::new(without_dlq), obstacles, broker_users })
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::controllers::share_group_dlq::plan::fixtures::seen;
+    use crate::controllers::share_group_dlq::plan::fixtures::kafka;
 
     #[test]
-    fn a_failure_is_shared_for_as_long_as_it_took() {
-        let away = Err(Arc::new(AdminError::Unreachable { address: "kafka:9092".into(), reason: "silence".into() }));
-        let (long, short) = (Duration::from_secs(10), Duration::from_millis(1));
-        assert_eq!((lasts(&away, long), lasts(&away, short)), (long, FRESH));
-        assert_eq!(lasts(&Ok(seen().cluster), long), FRESH);
+    fn failure_is_cached_for_as_long_as_it_took() {
+        let unreachable =
+            Err(Arc::new(AdminError::Unreachable { address: "kafka:9092".into(), reason: "silence".into() }));
+        let long = Duration::from_secs(10);
+        let short = Duration::from_millis(1);
+        assert_eq!((ttl(&unreachable, long), ttl(&unreachable, short)), (long, CACHE_TTL));
+        assert_eq!(ttl(&Ok(kafka().cluster), long), CACHE_TTL);
     }
 
     #[tokio::test]
-    async fn a_clusters_id_is_told_while_it_is_looked_at() {
-        let (facts, settings) = (Facts::default(), Settings::plaintext("kafka:9092"));
-        facts.ids.put(settings.clone(), "c1".into());
-        let slot = facts.slot(&settings);
-        let _look = slot.lock().await;
-        assert_eq!(facts.cluster_id(&settings).as_deref(), Some("c1"));
+    async fn cluster_id_is_available_during_refresh() {
+        let cache = ClusterCache::default();
+        let settings = Settings::plaintext("kafka:9092");
+        cache.ids.put(settings.clone(), "c1".into());
+        let slot = cache.slot(&settings);
+        let _guard = slot.lock().await;
+        assert_eq!(cache.cluster_id(&settings).as_deref(), Some("c1"));
     }
 }

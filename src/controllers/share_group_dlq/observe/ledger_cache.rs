@@ -1,8 +1,7 @@
-//! What the ledgers of the clusters in use say of dead-letter topics: how many dead letters no replay has sent or dismissed
-//! yet, and which topics are Redrive's own.
+//! Caches each cluster's ledger, which shows how many dead letters are still open and which topics Redrive owns.
 
 use super::oldest_open::FirstOpen;
-use super::snapshot::Mark;
+use super::snapshot::Ownership;
 use crate::kafka::admin::Admin;
 use crate::kafka::offset_set::OffsetSet;
 use crate::kafka::settings::Settings;
@@ -12,60 +11,58 @@ use crate::runtime::InUse;
 use std::sync::Arc;
 use tokio::time::{Duration, Instant};
 
-/// Objects that are looked at within this time share one look at the ledger.
-const FRESH: Duration = Duration::from_millis(500);
-/// After this time a ledger that refused an entry is tried again: idle objects are not to ask for it at each look.
-const TRY_AGAIN: Duration = Duration::from_secs(600);
-/// The same of one that did not answer: what is not written down in time may be forgotten with its object.
-const TRY_SOON: Duration = Duration::from_secs(15);
+/// Reconciles within this time share one read of the ledger.
+const CACHE_TTL: Duration = Duration::from_millis(500);
+/// The delay before retrying a write that Kafka rejected, so that idle objects do not retry on every reconcile.
+const REJECTED_RETRY_DELAY: Duration = Duration::from_secs(600);
+/// The delay before retrying a write that got no response. It is short because unrecorded ownership is lost with the object.
+const UNREACHABLE_RETRY_DELAY: Duration = Duration::from_secs(15);
 
-/// What the ledger says of one dead-letter topic.
+/// The ledger's data on one dead-letter topic.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct LedgerView {
-    /// Neither sent nor dismissed by any replay; all, where there is no ledger.
+    /// The number of dead letters that no replay has sent or dismissed. Without a ledger, that is all of them.
     pub not_replayed: i64,
     pub first_open: FirstOpen,
-    pub mark: Mark,
+    pub ownership: Ownership,
     /// Whether there is a ledger.
     pub exists: bool,
 }
 
-/// What is known of one cluster's ledger.
 #[derive(Default)]
-struct Known {
+struct CacheEntry {
     ledger: Option<Ledger>,
     done: Done,
-    look: Option<Look>,
-    /// Until when no entry is tried.
-    refused: Option<Instant>,
+    last_refresh: Option<Refresh>,
+    /// No write is attempted before this time.
+    retry_after: Option<Instant>,
 }
 
-/// The last look at a ledger.
-struct Look {
+struct Refresh {
     ended: Instant,
     took: Duration,
     failure: Option<Arc<LedgerError>>,
 }
 
-impl Look {
-    /// A failure is shared for as long as it took: else each object in turn would wait for it.
+impl Refresh {
+    /// A failure is cached for as long as the attempt took. Otherwise each object would wait for its own timeout.
     fn is_fresh(&self) -> bool {
-        let lasts = if self.failure.is_some() { self.took.max(FRESH) } else { FRESH };
-        self.ended.elapsed() < lasts
+        let ttl = if self.failure.is_some() { self.took.max(CACHE_TTL) } else { CACHE_TTL };
+        self.ended.elapsed() < ttl
     }
 }
 
-type Slot = Arc<tokio::sync::Mutex<Known>>;
+type Slot = Arc<tokio::sync::Mutex<CacheEntry>>;
 
-/// Of every cluster; clones share it.
+/// The cached ledgers of all clusters. Clones share the cache.
 #[derive(Clone, Default)]
-pub struct Ledgers {
+pub struct LedgerCache {
     slots: InUse<Settings, Slot>,
 }
 
-impl Ledgers {
-    /// Of the dead-letter topic `dlq`, with the offsets of `spans`. Each part of the ledger is read once only, for all objects.
-    pub async fn ask(
+impl LedgerCache {
+    /// Returns the ledger's data on the `spans` of topic `dlq`. The ledger is read incrementally, once for all objects.
+    pub async fn view(
         &self,
         settings: &Settings,
         admin: &Admin,
@@ -74,15 +71,15 @@ impl Ledgers {
         spans: &[Span],
     ) -> Result<LedgerView, Arc<LedgerError>> {
         let slot = self.slot(settings);
-        let mut known = slot.lock().await;
-        Box::pin(known.look(settings, admin, ledger)).await?;
-        let not_replayed = spans.iter().map(|span| known.count_open(dlq, span)).sum();
-        let first_open = spans.iter().filter_map(|span| Some((span.partition, known.first_open(dlq, span)?))).collect();
-        Ok(LedgerView { not_replayed, first_open, mark: known.mark(dlq), exists: known.ledger.is_some() })
+        let mut entry = slot.lock().await;
+        Box::pin(entry.refresh(settings, admin, ledger)).await?;
+        let not_replayed = spans.iter().map(|span| entry.count_open(dlq, span)).sum();
+        let first_open = spans.iter().filter_map(|span| Some((span.partition, entry.first_open(dlq, span)?))).collect();
+        Ok(LedgerView { not_replayed, first_open, ownership: entry.ownership(dlq), exists: entry.ledger.is_some() })
     }
 
-    /// Writes down that the topic is Redrive's, in a ledger that is made where there is none. The ledger's id.
-    pub async fn own(
+    /// Records that Redrive owns the topic, creating the ledger if needed. Returns the ledger's ID.
+    pub async fn record_ownership(
         &self,
         settings: &Settings,
         admin: &Admin,
@@ -92,11 +89,14 @@ impl Ledgers {
     ) -> Result<TopicId, LedgerError> {
         let slot = self.slot(settings);
         let written = write(&slot, admin, spec, dlq, owned.clone()).await;
-        let mut known = slot.lock().await;
+        let mut entry = slot.lock().await;
         match &written {
-            Ok(_) => known.done.add(dlq, Entry::Owned(owned)),
+            Ok(_) => entry.done.add(dlq, Entry::Owned(owned)),
             Err(error) => {
-                known.refused = Some(Instant::now() + if error.is_unreachable() { TRY_SOON } else { TRY_AGAIN });
+                entry.retry_after = Some(
+                    Instant::now()
+                        + if error.is_unreachable() { UNREACHABLE_RETRY_DELAY } else { REJECTED_RETRY_DELAY },
+                );
             }
         }
         written
@@ -107,7 +107,7 @@ impl Ledgers {
     }
 }
 
-/// The slot is held only until the ledger is there, so that many entries go in one call.
+/// Holds the lock only until the ledger exists, so that concurrent entries can share one produce request.
 async fn write(
     slot: &Slot,
     admin: &Admin,
@@ -122,33 +122,33 @@ async fn write(
     Ok(ledger.id)
 }
 
-impl Known {
+impl CacheEntry {
     async fn ensure(&mut self, admin: &Admin, spec: &LedgerSpec) -> Result<Ledger, LedgerError> {
         if let Some(ledger) = &self.ledger {
             return Ok(ledger.clone());
         }
-        let made = Box::pin(Ledger::ensure(admin, spec)).await?;
-        *self = Self { ledger: Some(made.clone()), ..Self::default() };
-        Ok(made)
+        let ledger = Box::pin(Ledger::ensure(admin, spec)).await?;
+        *self = Self { ledger: Some(ledger.clone()), ..Self::default() };
+        Ok(ledger)
     }
 
-    /// Looks where the last look is not fresh any more.
-    async fn look(&mut self, settings: &Settings, admin: &Admin, ledger: &str) -> Result<(), Arc<LedgerError>> {
-        if !self.look.as_ref().is_some_and(Look::is_fresh) {
-            let began = Instant::now();
+    /// Reads new ledger entries, unless the last refresh is recent enough.
+    async fn refresh(&mut self, settings: &Settings, admin: &Admin, ledger: &str) -> Result<(), Arc<LedgerError>> {
+        if !self.last_refresh.as_ref().is_some_and(Refresh::is_fresh) {
+            let started_at = Instant::now();
             let failure = self.catch_up(settings, admin, ledger).await.err().map(Arc::new);
-            self.look = Some(Look { ended: Instant::now(), took: began.elapsed(), failure });
+            self.last_refresh = Some(Refresh { ended: Instant::now(), took: started_at.elapsed(), failure });
         }
-        self.look.as_ref().and_then(|look| look.failure.clone()).map_or(Ok(()), Err)
+        self.last_refresh.as_ref().and_then(|refresh| refresh.failure.clone()).map_or(Ok(()), Err)
     }
 
     async fn catch_up(&mut self, settings: &Settings, admin: &Admin, ledger: &str) -> Result<(), LedgerError> {
-        let found = Ledger::find(admin, ledger).await?;
+        let current = Ledger::find(admin, ledger).await?;
         let id = |ledger: &Option<Ledger>| ledger.as_ref().map(|ledger| ledger.id);
-        if id(&self.ledger) != id(&found) {
-            *self = Self { refused: self.refused, ..Self::default() };
+        if id(&self.ledger) != id(&current) {
+            *self = Self { retry_after: self.retry_after, ..Self::default() };
         }
-        self.ledger = found;
+        self.ledger = current;
         if let Some(ledger) = &self.ledger {
             self.done.catch_up(ledger, admin, settings).await?;
         }
@@ -167,16 +167,16 @@ impl Known {
     }
 
     fn done_within(&self, dlq: TopicId, span: &Span) -> OffsetSet {
-        let letters = self.done.of(dlq).and_then(|partitions| partitions.get(&span.partition));
-        letters.map(|letters| letters.within(span.from, span.until)).unwrap_or_default()
+        let offsets = self.done.of(dlq).and_then(|partitions| partitions.get(&span.partition));
+        offsets.map(|offsets| offsets.within(span.from, span.until)).unwrap_or_default()
     }
 
-    fn mark(&self, dlq: TopicId) -> Mark {
+    fn ownership(&self, dlq: TopicId) -> Ownership {
         match self.done.owned(dlq) {
-            Some(owned) if owned.adopted => Mark::Adopted,
-            Some(_) => Mark::Created,
-            None if self.refused.is_some_and(|until| Instant::now() < until) => Mark::Unknown,
-            None => Mark::Absent,
+            Some(owned) if owned.adopted => Ownership::Adopted,
+            Some(_) => Ownership::Created,
+            None if self.retry_after.is_some_and(|until| Instant::now() < until) => Ownership::Unknown,
+            None => Ownership::NotRecorded,
         }
     }
 }

@@ -1,4 +1,4 @@
-//! All ShareGroupDLQs there are, found by what they touch, so that no look at one is a look at all.
+//! Indexes ShareGroupDLQs by group and topic, so that a reconcile does not scan them all.
 
 use crate::api::ShareGroupDLQ;
 use futures::future::join_all;
@@ -13,131 +13,131 @@ use std::time::Duration;
 use tokio::sync::OnceCell;
 use tokio::time::timeout;
 
-/// How long the first lists may take.
-const PATIENCE: Duration = Duration::from_secs(10);
+/// How long to wait for the initial lists.
+const SYNC_TIMEOUT: Duration = Duration::from_secs(10);
 
-/// An object as the watch brings it: one that does not parse is an item like any other.
+/// A watched object. One that fails to parse is still delivered, so it does not break the watch.
 pub type Guarded = DeserializeGuard<ShareGroupDLQ>;
 
-/// An object, and which of the watches brings it.
-pub type Place = (usize, ObjectRef<Guarded>);
+/// The number of a watch and a reference to one of its objects.
+pub type ObjectKey = (usize, ObjectRef<Guarded>);
 
-/// What two objects can both touch, as their specs and statuses name it.
+/// A Kafka resource that an object names in its spec or status.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
-enum Touched {
+enum Target {
     Group(String),
     TopicName(String),
     TopicId(String),
 }
 
 #[derive(Default)]
-struct Index {
-    by_touched: HashMap<Touched, Vec<Arc<Place>>>,
-    touched_by: HashMap<Arc<Place>, Vec<Touched>>,
+struct Entries {
+    by_target: HashMap<Target, Vec<Arc<ObjectKey>>>,
+    by_object: HashMap<Arc<ObjectKey>, Vec<Target>>,
 }
 
-pub struct Register {
-    /// What each watch has brought.
+pub struct ObjectIndex {
+    /// One store per watch.
     stores: Vec<Store<Guarded>>,
-    index: Mutex<Index>,
-    complete: OnceCell<()>,
+    entries: Mutex<Entries>,
+    synced: OnceCell<()>,
 }
 
-impl Register {
+impl ObjectIndex {
     pub fn new(stores: Vec<Store<Guarded>>) -> Self {
-        Self { stores, index: Mutex::default(), complete: OnceCell::new() }
+        Self { stores, entries: Mutex::default(), synced: OnceCell::new() }
     }
 
-    /// Returns once every watch has brought what there is: before that, another's group would look like nobody's. A namespace
-    /// that can't be read holds the others up for [`PATIENCE`] only.
-    pub async fn complete(&self) {
+    /// Waits for every watch's initial list. Until then, a group that another object holds would appear free. A namespace
+    /// that cannot be listed delays the others by at most [`SYNC_TIMEOUT`].
+    pub async fn wait_until_synced(&self) {
         let all = async {
             let ready = join_all(self.stores.iter().map(Store::wait_until_ready));
-            if timeout(PATIENCE, ready).await.is_err() {
-                tracing::warn!("the ShareGroupDLQs of some namespaces can't be listed: going on without them");
+            if timeout(SYNC_TIMEOUT, ready).await.is_err() {
+                tracing::warn!("cannot list the ShareGroupDLQs of some namespaces; continuing without them");
             }
         };
-        self.complete.get_or_init(|| all).await;
+        self.synced.get_or_init(|| all).await;
     }
 
-    /// Takes in what a watch brings, once its store has it.
-    pub fn note(&self, watch: usize, event: &Event<Guarded>) {
+    /// Applies a watch event. The watch's store must already reflect it.
+    pub fn update(&self, watch: usize, event: &Event<Guarded>) {
         match event {
-            Event::Apply(object) => self.index().put(watch, object),
-            Event::Delete(object) => self.index().remove(&(watch, ObjectRef::from_obj(object))),
-            // Begun anew, a watch does not tell what was deleted meanwhile.
-            Event::InitDone => self.index().replace(watch, &self.listed(watch)),
+            Event::Apply(object) => self.entries().put(watch, object),
+            Event::Delete(object) => self.entries().remove(&(watch, ObjectRef::from_obj(object))),
+            // A restarted watch does not report the deletions that it missed.
+            Event::InitDone => self.entries().replace(watch, &self.list(watch)),
             Event::Init | Event::InitApply(_) => {}
         }
     }
 
-    /// All that a watch has brought, in the order of a list: the store's own differs from one process to the next.
-    pub fn listed(&self, watch: usize) -> Vec<Arc<Guarded>> {
+    /// Returns a watch's objects sorted by namespace and name, because the store's order varies between processes.
+    pub fn list(&self, watch: usize) -> Vec<Arc<Guarded>> {
         let mut all = self.stores[watch].state();
         all.sort_by_cached_key(|object| (object.namespace(), object.name_any()));
         all
     }
 
-    /// Those of the group, or of a topic of that name or id. `id` as statuses have it.
-    pub fn near(&self, group: &str, topic: &str, id: Option<String>) -> Vec<Arc<Guarded>> {
-        let touched = [Touched::Group(group.into()), Touched::TopicName(topic.into())];
-        let group_topics = self.index().find(touched.into_iter().chain(id.map(Touched::TopicId)));
-        group_topics.iter().filter_map(|place| self.stores[place.0].get(&place.1)).collect()
+    /// Returns the objects that name this group, topic name or topic ID. `id` is in the format of the status.
+    pub fn candidates(&self, group: &str, topic: &str, id: Option<String>) -> Vec<Arc<Guarded>> {
+        let targets = [Target::Group(group.into()), Target::TopicName(topic.into())];
+        let keys = self.entries().find(targets.into_iter().chain(id.map(Target::TopicId)));
+        keys.iter().filter_map(|key| self.stores[key.0].get(&key.1)).collect()
     }
 
-    pub fn of_group(&self, group: &str) -> HashSet<Arc<Place>> {
-        self.index().find([Touched::Group(group.into())])
+    pub fn in_group(&self, group: &str) -> HashSet<Arc<ObjectKey>> {
+        self.entries().find([Target::Group(group.into())])
     }
 
-    fn index(&self) -> MutexGuard<'_, Index> {
-        self.index.lock()
+    fn entries(&self) -> MutexGuard<'_, Entries> {
+        self.entries.lock()
     }
 }
 
-impl Index {
+impl Entries {
     fn put(&mut self, watch: usize, object: &Guarded) {
-        let place = Arc::new((watch, ObjectRef::from_obj(object)));
-        let touched = object.0.as_ref().map(touched).unwrap_or_default();
-        if self.touched_by.get(&place) == Some(&touched) {
+        let key = Arc::new((watch, ObjectRef::from_obj(object)));
+        let targets = object.0.as_ref().map(targets).unwrap_or_default();
+        if self.by_object.get(&key) == Some(&targets) {
             return;
         }
-        self.remove(&place);
-        for one in &touched {
-            self.by_touched.entry(one.clone()).or_default().push(place.clone());
+        self.remove(&key);
+        for target in &targets {
+            self.by_target.entry(target.clone()).or_default().push(key.clone());
         }
-        self.touched_by.insert(place, touched);
+        self.by_object.insert(key, targets);
     }
 
-    fn remove(&mut self, place: &Place) {
-        for touched in self.touched_by.remove(place).unwrap_or_default() {
-            if let Some(group_topics) = self.by_touched.get_mut(&touched) {
-                if let Some(at) = group_topics.iter().position(|other| **other == *place) {
-                    group_topics.swap_remove(at);
+    fn remove(&mut self, key: &ObjectKey) {
+        for target in self.by_object.remove(key).unwrap_or_default() {
+            if let Some(keys) = self.by_target.get_mut(&target) {
+                if let Some(at) = keys.iter().position(|other| **other == *key) {
+                    keys.swap_remove(at);
                 }
-                if group_topics.is_empty() {
-                    self.by_touched.remove(&touched);
+                if keys.is_empty() {
+                    self.by_target.remove(&target);
                 }
             }
         }
     }
 
     fn replace(&mut self, watch: usize, objects: &[Arc<Guarded>]) {
-        let before: Vec<_> = self.touched_by.keys().filter(|place| place.0 == watch).cloned().collect();
-        before.iter().for_each(|place| self.remove(place));
+        let before: Vec<_> = self.by_object.keys().filter(|key| key.0 == watch).cloned().collect();
+        before.iter().for_each(|key| self.remove(key));
         objects.iter().for_each(|object| self.put(watch, object));
     }
 
-    fn find(&self, touched: impl IntoIterator<Item = Touched>) -> HashSet<Arc<Place>> {
-        touched.into_iter().filter_map(|one| self.by_touched.get(&one)).flatten().cloned().collect()
+    fn find(&self, targets: impl IntoIterator<Item = Target>) -> HashSet<Arc<ObjectKey>> {
+        targets.into_iter().filter_map(|target| self.by_target.get(&target)).flatten().cloned().collect()
     }
 }
 
-fn touched(object: &ShareGroupDLQ) -> Vec<Touched> {
-    let seen = object.status.as_ref().and_then(|status| status.topic.as_ref());
-    let names = object.spec.topic.name.iter().chain(seen.map(|topic| &topic.name));
-    let names = names.cloned().map(Touched::TopicName);
-    let id = seen.and_then(|topic| topic.id.clone()).map(Touched::TopicId);
-    [Touched::Group(object.spec.group_id.clone())].into_iter().chain(names).chain(id).collect()
+fn targets(object: &ShareGroupDLQ) -> Vec<Target> {
+    let status = object.status.as_ref().and_then(|status| status.topic.as_ref());
+    let names = object.spec.topic.name.iter().chain(status.map(|topic| &topic.name));
+    let names = names.cloned().map(Target::TopicName);
+    let id = status.and_then(|topic| topic.id.clone()).map(Target::TopicId);
+    [Target::Group(object.spec.group_id.clone())].into_iter().chain(names).chain(id).collect()
 }
 
 #[cfg(test)]
@@ -148,25 +148,25 @@ mod tests {
     use kube::runtime::reflector;
     use kube::runtime::reflector::store::Writer;
 
-    struct World {
-        register: Register,
+    struct Fixture {
+        index: ObjectIndex,
         writer: Writer<Guarded>,
     }
 
-    impl World {
+    impl Fixture {
         fn new() -> Self {
             let (store, writer) = reflector::store();
-            Self { register: Register::new(vec![store]), writer }
+            Self { index: ObjectIndex::new(vec![store]), writer }
         }
 
-        fn see(&mut self, event: Event<Guarded>) {
+        fn deliver(&mut self, event: Event<Guarded>) {
             self.writer.apply_watcher_event(&event);
-            self.register.note(0, &event);
+            self.index.update(0, &event);
         }
 
-        fn near(&self, group: &str, topic: &str, id: Option<&str>) -> Vec<String> {
-            let found = self.register.near(group, topic, id.map(str::to_owned));
-            let mut names: Vec<_> = found.iter().map(|object| object.0.as_ref().expect("parsed")).collect();
+        fn candidates(&self, group: &str, topic: &str, id: Option<&str>) -> Vec<String> {
+            let candidates = self.index.candidates(group, topic, id.map(str::to_owned));
+            let mut names: Vec<_> = candidates.iter().map(|object| object.0.as_ref().expect("parsed")).collect();
             names.sort_by_key(|object| object.metadata.name.clone());
             names.iter().filter_map(|object| object.metadata.name.clone()).collect()
         }
@@ -186,37 +186,37 @@ mod tests {
     }
 
     #[test]
-    fn objects_are_found_by_group_topic_and_id_as_they_change_and_go() {
-        let mut world = World::new();
-        world.see(Event::Apply(guarded(object("a", "orders", Some("dlq.orders")))));
+    fn index_follows_updates_and_deletions() {
+        let mut fixture = Fixture::new();
+        fixture.deliver(Event::Apply(guarded(object("a", "orders", Some("dlq.orders")))));
         let mut other = object("b", "carts", None);
-        world.see(Event::Apply(guarded(other.clone())));
-        assert_eq!(world.near("orders", "dlq.carts", None), ["a"]);
-        assert_eq!(world.near("carts", "dlq.orders", None), ["a", "b"]);
-        assert!(world.near("none", "none", Some("id")).is_empty());
+        fixture.deliver(Event::Apply(guarded(other.clone())));
+        assert_eq!(fixture.candidates("orders", "dlq.carts", None), ["a"]);
+        assert_eq!(fixture.candidates("carts", "dlq.orders", None), ["a", "b"]);
+        assert!(fixture.candidates("none", "none", Some("id")).is_empty());
 
         let topic = TopicStatus { name: "dlq.carts".into(), id: Some("id".into()), ..TopicStatus::default() };
         other.status.get_or_insert_default().topic = Some(topic);
-        world.see(Event::Apply(guarded(other.clone())));
-        assert_eq!(world.near("none", "dlq.carts", None), ["b"]);
-        assert_eq!(world.near("none", "none", Some("id")), ["b"]);
+        fixture.deliver(Event::Apply(guarded(other.clone())));
+        assert_eq!(fixture.candidates("none", "dlq.carts", None), ["b"]);
+        assert_eq!(fixture.candidates("none", "none", Some("id")), ["b"]);
 
         other.status = None;
-        world.see(Event::Apply(guarded(other.clone())));
-        assert!(world.near("none", "dlq.carts", Some("id")).is_empty());
-        world.see(Event::Delete(guarded(other)));
-        assert!(world.near("carts", "dlq.carts", None).is_empty());
+        fixture.deliver(Event::Apply(guarded(other.clone())));
+        assert!(fixture.candidates("none", "dlq.carts", Some("id")).is_empty());
+        fixture.deliver(Event::Delete(guarded(other)));
+        assert!(fixture.candidates("carts", "dlq.carts", None).is_empty());
     }
 
     #[test]
-    fn what_was_deleted_while_the_watch_was_away_is_forgotten() {
-        let mut world = World::new();
-        world.see(Event::Apply(guarded(object("a", "orders", None))));
-        world.see(Event::Init);
-        world.see(Event::InitApply(guarded(object("b", "orders", None))));
-        assert_eq!(world.near("orders", "", None), ["a"], "as it was, until all is there");
-        world.see(Event::InitDone);
-        assert_eq!(world.near("orders", "", None), ["b"]);
-        assert_eq!(world.register.of_group("orders").len(), 1);
+    fn relist_drops_deleted_objects() {
+        let mut fixture = Fixture::new();
+        fixture.deliver(Event::Apply(guarded(object("a", "orders", None))));
+        fixture.deliver(Event::Init);
+        fixture.deliver(Event::InitApply(guarded(object("b", "orders", None))));
+        assert_eq!(fixture.candidates("orders", "", None), ["a"], "unchanged until the list is complete");
+        fixture.deliver(Event::InitDone);
+        assert_eq!(fixture.candidates("orders", "", None), ["b"]);
+        assert_eq!(fixture.index.in_group("orders").len(), 1);
     }
 }

@@ -1,4 +1,4 @@
-//! When the oldest open dead letter of a topic came. Kafka tells the time at an offset only with the record, so each is read once.
+//! Finds the timestamp of a topic's oldest open dead letter. That requires fetching records, so the result is cached.
 
 use crate::kafka::admin::Topic;
 use crate::kafka::reader::{Fetcher, ReadError};
@@ -9,34 +9,34 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use tokio::sync::Semaphore;
 
-/// How many topics are read at a time: each takes connections of its own.
-const AT_ONCE: usize = 4;
+/// The limit on topics being read at once. Each reader opens its own connections.
+const MAX_READERS: usize = 4;
 
-/// By partition, the offset of its first open dead letter.
+/// The offset of the first open dead letter in each partition.
 pub type FirstOpen = BTreeMap<i32, i64>;
 
-/// Clones share what was read.
+/// Clones share the cache.
 #[derive(Clone)]
-pub struct OpenTimes {
-    known: InUse<TopicId, (FirstOpen, Option<i64>)>,
+pub struct OldestOpenCache {
+    cache: InUse<TopicId, (FirstOpen, Option<i64>)>,
     readers: Arc<Semaphore>,
 }
 
-impl Default for OpenTimes {
+impl Default for OldestOpenCache {
     fn default() -> Self {
-        Self { known: InUse::default(), readers: Arc::new(Semaphore::new(AT_ONCE)) }
+        Self { cache: InUse::default(), readers: Arc::new(Semaphore::new(MAX_READERS)) }
     }
 }
 
-impl OpenTimes {
-    /// In milliseconds since the epoch.
+impl OldestOpenCache {
+    /// Returns the earliest timestamp of the records at `first`, in milliseconds since the epoch.
     pub async fn oldest(
         &self,
         settings: &Settings,
         topic: &Topic,
         first: &FirstOpen,
     ) -> Result<Option<i64>, ReadError> {
-        if let Some((_, time)) = self.known.get(&topic.id).filter(|(of, _)| of == first) {
+        if let Some((_, time)) = self.cache.get(&topic.id).filter(|(offsets, _)| offsets == first) {
             return Ok(time);
         }
         let _permit = self.readers.acquire().await;
@@ -44,7 +44,7 @@ impl OpenTimes {
             first.iter().map(|(partition, offset)| Coordinates::new(&topic.name, *partition, *offset)).collect();
         let times = Fetcher::new(settings).fetch_as(&wanted, |record, _| record.timestamp).await?;
         let time = times.iter().map(|(_, time)| *time).filter(|time| *time >= 0).min();
-        self.known.put(topic.id, (first.clone(), time));
+        self.cache.put(topic.id, (first.clone(), time));
         Ok(time)
     }
 }

@@ -1,6 +1,6 @@
-//! Other ShareGroupDLQs that touch what this one touches.
+//! Finds other ShareGroupDLQs that use the same group or topic as a given one.
 
-use super::cluster::Facts;
+use super::cluster::ClusterCache;
 use crate::api::{DeletionPolicy, DlqReason, ORPHAN, ShareGroupDLQ, TopicOrigin, conditions};
 use crate::connect::Connections;
 use crate::kafka::{TopicId, parse_topic_id};
@@ -8,121 +8,128 @@ use kube::{Resource, ResourceExt};
 
 type Age = (Option<jiff::Timestamp>, Option<String>);
 
-/// How another object stands to this one.
+/// How another object relates to this one.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Peer {
-    /// Wants the same group of the same cluster. `shares`: the same topic too. `retains`: it leaves both when it goes.
-    Rival { name: String, wins: bool, shares: bool, retains: bool },
-    /// Another group's dead letters go to the same topic. `rules`: it may change the topic, and this one may not: the two
-    /// would undo each other's changes without end.
-    Sharer { name: String, group: String, rules: bool },
-    /// Wants the same group or topic of a cluster that is not known yet, which matters to one that is deleted. `was_tried`: that
-    /// was looked for.
-    Unplaced { name: String, was_tried: bool },
+pub enum Relation {
+    /// It declares the same group on the same cluster. `retains` means that it keeps the topic and group when deleted.
+    SameGroup { name: String, is_older: bool, same_topic: bool, retains: bool },
+    /// It sends another group's dead letters to the same topic. With `has_priority`, only it may change the topic; otherwise
+    /// the two would revert each other's changes forever.
+    SameTopic { name: String, group: String, has_priority: bool },
+    /// It names the same group or topic, but its cluster is not known yet. This matters only when this object is deleted.
+    UnknownCluster { name: String, was_reconciled: bool },
 }
 
-/// The peers of `object` among `others`, which may be all there are or only those that touch the same. The topic is its
-/// own, as just seen.
+/// Returns how each of `others` relates to `object`, omitting unrelated ones. The topic is the one just observed for `object`.
 pub fn find(
-    known: (&Facts, &Connections),
+    lookup: (&ClusterCache, &Connections),
     object: &ShareGroupDLQ,
     cluster_id: &str,
     (topic, topic_id): (&str, Option<TopicId>),
     others: &[&ShareGroupDLQ],
-) -> Vec<Peer> {
+) -> Vec<Relation> {
     let others = others.iter().filter(|other| other.uid() != object.uid());
-    let mut peers: Vec<_> =
-        others.filter_map(|other| stand(known, object, cluster_id, (topic, topic_id), other)).collect();
-    peers.sort_by_key(|peer| match peer {
-        Peer::Rival { name, wins, .. } => (!wins, name.clone()),
-        Peer::Sharer { name, .. } | Peer::Unplaced { name, .. } => (true, name.clone()),
+    let mut relations: Vec<_> =
+        others.filter_map(|other| relation_to(lookup, object, cluster_id, (topic, topic_id), other)).collect();
+    relations.sort_by_key(|relation| match relation {
+        Relation::SameGroup { name, is_older, .. } => (!is_older, name.clone()),
+        Relation::SameTopic { name, .. } | Relation::UnknownCluster { name, .. } => (true, name.clone()),
     });
-    peers
+    relations
 }
 
-/// How `other` stands to `object`, if it touches the same.
-fn stand(
-    known: (&Facts, &Connections),
+fn relation_to(
+    lookup: (&ClusterCache, &Connections),
     object: &ShareGroupDLQ,
     cluster_id: &str,
     (topic, topic_id): (&str, Option<TopicId>),
     other: &ShareGroupDLQ,
-) -> Option<Peer> {
+) -> Option<Relation> {
     let name = format!("{}/{}", other.namespace().unwrap_or_default(), other.name_any());
-    let (of_group, of_topic) = (other.spec.group_id == object.spec.group_id, name_of(other) == Some(topic));
-    let cluster = cluster_of(known, other);
-    if cluster.is_none() && leaves(object) && !leaves(other) && (of_group || of_topic) {
-        return Some(Peer::Unplaced { name, was_tried: !other.conditions().is_empty() });
+    let same_group = other.spec.group_id == object.spec.group_id;
+    let same_name = topic_name_of(other) == Some(topic);
+    let cluster = cluster_of(lookup, other);
+    if cluster.is_none() && is_deleting(object) && !is_deleting(other) && (same_group || same_name) {
+        return Some(Relation::UnknownCluster { name, was_reconciled: !other.conditions().is_empty() });
     }
-    let is_here = cluster.as_deref() == Some(cluster_id);
-    if of_group {
-        // One that is deleted keeps the group for as long as a replay of it runs, but not while it can't go for other reasons;
-        // to another that is deleted it is nobody.
-        let counts = !leaves(other) || !(leaves(object) || is_stuck(other));
-        let shares = name_of(other).is_none_or(|name| name == topic);
+    let same_cluster = cluster.as_deref() == Some(cluster_id);
+    if same_group {
+        // A deleted object keeps the group while one of its replays runs, but not while its deletion is blocked for another
+        // reason. Two deleted objects ignore each other.
+        let counts = !is_deleting(other) || !(is_deleting(object) || is_deletion_blocked(other));
+        let same_topic = topic_name_of(other).is_none_or(|name| name == topic);
         let retains = retains(other);
-        return (counts && is_here).then(|| Peer::Rival { name, wins: age(other) < age(object), shares, retains });
+        return (counts && same_cluster).then(|| Relation::SameGroup {
+            name,
+            is_older: age(other) < age(object),
+            same_topic,
+            retains,
+        });
     }
-    let shares = topic_id.is_some() && (topic_of(other) == topic_id || (of_topic && is_here));
-    let rules = may_change(other) && claim(other) < claim(object);
-    (shares && !leaves(other)).then(|| Peer::Sharer { name, group: other.spec.group_id.clone(), rules })
+    let same_topic = topic_id.is_some() && (topic_id_of(other) == topic_id || (same_name && same_cluster));
+    let has_priority = may_change(other) && priority(other) < priority(object);
+    (same_topic && !is_deleting(other)).then(|| Relation::SameTopic {
+        name,
+        group: other.spec.group_id.clone(),
+        has_priority,
+    })
 }
 
 fn retains(object: &ShareGroupDLQ) -> bool {
     object.spec.deletion_policy == DeletionPolicy::Retain || is_orphaned(object) || object.retained_by().is_some()
 }
 
-/// Whether its annotation says to leave topic and group, however people write a yes.
+/// Returns whether the orphan annotation is set, in any common spelling of true.
 pub fn is_orphaned(object: &impl ResourceExt) -> bool {
     let is_yes = |value: &String| ["true", "yes", "on", "1"].iter().any(|yes| value.trim().eq_ignore_ascii_case(yes));
     object.annotations().get(ORPHAN).is_some_and(is_yes)
 }
 
-fn leaves(object: &ShareGroupDLQ) -> bool {
+fn is_deleting(object: &ShareGroupDLQ) -> bool {
     object.meta().deletion_timestamp.is_some()
 }
 
-/// Whether it can't be deleted. While a replay runs it is Ready as before.
-fn is_stuck(object: &ShareGroupDLQ) -> bool {
+/// An object that is only waiting for a replay stays Ready, so it does not count as blocked.
+fn is_deletion_blocked(object: &ShareGroupDLQ) -> bool {
     let conditions = object.conditions();
     let ready = conditions::find(conditions, conditions::READY);
     ready.is_some_and(|ready| ready.reason == DlqReason::DeletionBlocked.to_string())
 }
 
-fn made_it(object: &ShareGroupDLQ) -> bool {
+fn created_topic(object: &ShareGroupDLQ) -> bool {
     let topic = object.status.as_ref().and_then(|status| status.topic.as_ref());
     topic.is_some_and(|topic| topic.origin == Some(TopicOrigin::Created))
 }
 
 fn may_change(object: &ShareGroupDLQ) -> bool {
-    object.spec.topic.adopt || made_it(object)
+    object.spec.topic.adopt || created_topic(object)
 }
 
-/// Whoever made the topic comes before those that adopt it, and of these the older one before the younger.
-fn claim(object: &ShareGroupDLQ) -> (bool, Age) {
-    (!made_it(object), age(object))
+/// Orders objects that share a topic: its creator first, then adopters from oldest to newest.
+fn priority(object: &ShareGroupDLQ) -> (bool, Age) {
+    (!created_topic(object), age(object))
 }
 
-/// The older object wins; of two of the same second the one with the lower uid.
+/// Orders objects by creation time, with the UID as tiebreaker within one second.
 fn age(object: &ShareGroupDLQ) -> Age {
     (object.creation_timestamp().map(|time| time.0), object.uid())
 }
 
-/// By cluster id, not by address: one cluster has many addresses.
-fn cluster_of((facts, connections): (&Facts, &Connections), object: &ShareGroupDLQ) -> Option<String> {
+/// Returns the object's cluster ID. Addresses cannot be compared, because one cluster has many.
+fn cluster_of((clusters, connections): (&ClusterCache, &Connections), object: &ShareGroupDLQ) -> Option<String> {
     let settings = connections.known(&object.namespace().unwrap_or_default(), &object.spec.kafka);
-    let known = settings.and_then(|settings| facts.cluster_id(&settings));
+    let cached = settings.and_then(|settings| clusters.cluster_id(&settings));
     let reported = || object.status.as_ref()?.broker.as_ref()?.cluster_id.clone();
-    known.or_else(reported)
+    cached.or_else(reported)
 }
 
-/// The topic it asks for, or was seen to use.
-fn name_of(object: &ShareGroupDLQ) -> Option<&str> {
+/// Returns the topic name from the spec, or else from the status.
+fn topic_name_of(object: &ShareGroupDLQ) -> Option<&str> {
     let in_use = || object.status.as_ref()?.topic.as_ref().map(|topic| topic.name.as_str());
     object.spec.topic.name.as_deref().or_else(in_use)
 }
 
-fn topic_of(object: &ShareGroupDLQ) -> Option<TopicId> {
+fn topic_id_of(object: &ShareGroupDLQ) -> Option<TopicId> {
     object.status.as_ref()?.topic.as_ref()?.id.as_deref().and_then(parse_topic_id)
 }
 
@@ -135,8 +142,8 @@ mod tests {
 
     const ADOPTING: fn(&mut ShareGroupDLQ) = |object| object.spec.topic.adopt = true;
 
-    /// Made at that second, on the cluster `c1`, with the topic of the samples.
-    fn made(second: i64, group: &str, change: fn(&mut ShareGroupDLQ)) -> ShareGroupDLQ {
+    /// Returns an object created at `second` on cluster `c1`, with the fixture topic.
+    fn created_at(second: i64, group: &str, change: fn(&mut ShareGroupDLQ)) -> ShareGroupDLQ {
         let mut object = object();
         let time = |second| crate::api::Time(jiff::Timestamp::from_second(second).expect("a time"));
         object.metadata.uid = Some(format!("u{second}"));
@@ -144,64 +151,75 @@ mod tests {
         object.spec.group_id = group.into();
         let status = object.status.get_or_insert_default();
         status.broker = Some(BrokerStatus { cluster_id: Some("c1".into()), ..BrokerStatus::default() });
-        let (name, id) = ("dlq.orders".into(), Some(topic_id_text(TOPIC_ID)));
+        let name = "dlq.orders".into();
+        let id = Some(topic_id_text(TOPIC_ID));
         status.topic = Some(TopicStatus { name, id, origin: Some(TopicOrigin::Adopted), ..TopicStatus::default() });
         change(&mut object);
         object
     }
 
-    fn how(other: &ShareGroupDLQ, object: &ShareGroupDLQ) -> Option<bool> {
-        let (facts, connections) = (Facts::default(), Connections::default());
-        let found = find((&facts, &connections), object, "c1", ("dlq.orders", Some(TOPIC_ID)), &[other]);
-        found.into_iter().next().map(|peer| match peer {
-            Peer::Rival { wins, .. } => wins,
-            Peer::Sharer { rules, .. } => rules,
-            Peer::Unplaced { .. } => false,
+    fn takes_precedence(other: &ShareGroupDLQ, object: &ShareGroupDLQ) -> Option<bool> {
+        let clusters = ClusterCache::default();
+        let connections = Connections::default();
+        let related = find((&clusters, &connections), object, "c1", ("dlq.orders", Some(TOPIC_ID)), &[other]);
+        related.into_iter().next().map(|relation| match relation {
+            Relation::SameGroup { is_older, .. } => is_older,
+            Relation::SameTopic { has_priority, .. } => has_priority,
+            Relation::UnknownCluster { .. } => false,
         })
     }
 
     #[test]
-    fn whose_cluster_is_not_known_matters_to_one_that_is_deleted() {
-        let new = made(2, "orders", |object| object.status = None);
-        let stands = |object: &ShareGroupDLQ| {
-            let (facts, connections) = (Facts::default(), Connections::default());
-            find((&facts, &connections), object, "c1", ("dlq.orders", Some(TOPIC_ID)), &[&new])
+    fn unknown_cluster_matters_only_on_deletion() {
+        let new = created_at(2, "orders", |object| object.status = None);
+        let relations_of = |object: &ShareGroupDLQ| {
+            let clusters = ClusterCache::default();
+            let connections = Connections::default();
+            find((&clusters, &connections), object, "c1", ("dlq.orders", Some(TOPIC_ID)), &[&new])
         };
-        assert_eq!(stands(&made(1, "orders", |_| {})), []);
-        let unplaced = Peer::Unplaced { name: "shop/orders".into(), was_tried: false };
-        assert_eq!(stands(&made(1, "orders", leaving)), [unplaced]);
+        assert_eq!(relations_of(&created_at(1, "orders", |_| {})), []);
+        let unknown = Relation::UnknownCluster { name: "shop/orders".into(), was_reconciled: false };
+        assert_eq!(relations_of(&created_at(1, "orders", mark_deleted)), [unknown]);
     }
 
-    fn leaving(object: &mut ShareGroupDLQ) {
+    fn mark_deleted(object: &mut ShareGroupDLQ) {
         object.metadata.deletion_timestamp = object.metadata.creation_timestamp.clone();
     }
 
     #[test]
-    fn of_one_group_the_older_object_wins_until_it_is_gone() {
-        let (old, young) = (made(1, "orders", |_| {}), made(2, "orders", |_| {}));
-        assert_eq!((how(&old, &young), how(&young, &old)), (Some(true), Some(false)));
-        let old = made(1, "orders", leaving);
-        assert_eq!((how(&old, &young), how(&young, &old)), (Some(true), Some(false)));
-        assert_eq!(how(&old, &made(2, "orders", leaving)), None, "both go");
-        let stuck = made(1, "orders", |object| {
-            leaving(object);
-            let (status, now) = (object.status.get_or_insert_default(), object.metadata.creation_timestamp.clone());
-            let (type_, no) = (conditions::READY, conditions::ConditionStatus::False);
+    fn older_object_holds_group_until_gone() {
+        let old = created_at(1, "orders", |_| {});
+        let young = created_at(2, "orders", |_| {});
+        assert_eq!((takes_precedence(&old, &young), takes_precedence(&young, &old)), (Some(true), Some(false)));
+        let old = created_at(1, "orders", mark_deleted);
+        assert_eq!((takes_precedence(&old, &young), takes_precedence(&young, &old)), (Some(true), Some(false)));
+        assert_eq!(takes_precedence(&old, &created_at(2, "orders", mark_deleted)), None, "both are being deleted");
+        let stalled = created_at(1, "orders", |object| {
+            mark_deleted(object);
+            let status = object.status.get_or_insert_default();
+            let now = object.metadata.creation_timestamp.clone();
+            let type_ = conditions::READY;
+            let no = conditions::ConditionStatus::False;
             let now = now.expect("a time");
             conditions::set(&mut status.conditions, type_, no, DlqReason::DeletionBlocked, "", None, &now);
         });
-        assert_eq!(how(&stuck, &young), None, "nobody waits for what may never go");
+        assert_eq!(takes_precedence(&stalled, &young), None, "a blocked deletion does not hold the group");
     }
 
     #[test]
-    fn of_one_topic_whoever_made_it_decides_then_the_older_that_adopts_it() {
-        let (old, young) = (made(1, "orders", ADOPTING), made(2, "carts", ADOPTING));
-        assert_eq!((how(&old, &young), how(&young, &old)), (Some(true), Some(false)));
-        let maker = made(3, "fees", |object| {
+    fn topic_creator_precedes_oldest_adopter() {
+        let old = created_at(1, "orders", ADOPTING);
+        let young = created_at(2, "carts", ADOPTING);
+        assert_eq!((takes_precedence(&old, &young), takes_precedence(&young, &old)), (Some(true), Some(false)));
+        let creator = created_at(3, "fees", |object| {
             let topic = object.status.as_mut().and_then(|status| status.topic.as_mut());
             topic.expect("a topic").origin = Some(TopicOrigin::Created);
         });
-        assert_eq!((how(&maker, &old), how(&old, &maker)), (Some(true), Some(false)));
-        assert_eq!(how(&made(1, "orders", |_| {}), &young), Some(false), "it changes nothing itself");
+        assert_eq!((takes_precedence(&creator, &old), takes_precedence(&old, &creator)), (Some(true), Some(false)));
+        assert_eq!(
+            takes_precedence(&created_at(1, "orders", |_| {}), &young),
+            Some(false),
+            "it may not change the topic"
+        );
     }
 }

@@ -1,9 +1,9 @@
-//! What a plan is made from. No I/O.
+//! The observed state from which a plan is made. This module does no I/O.
 
-use super::cluster::ClusterFacts;
-use super::related_objects::Peer;
+use super::cluster::ClusterInfo;
+use super::related_objects::Relation;
 use crate::connect::ConnectError;
-use crate::controllers::share_group_dlq::strimzi::client::{KafkaTopicError, Resource};
+use crate::controllers::share_group_dlq::strimzi::client::{KafkaTopicError, KafkaTopicLookup};
 use crate::kafka::admin::{AdminError, Configs, Refusal, TopicLookup};
 use crate::kafka::{Span, TopicId};
 use std::collections::{BTreeMap, BTreeSet};
@@ -12,115 +12,115 @@ use std::sync::Arc;
 /// Everything a plan is made from, besides the object itself.
 #[derive(Clone, Debug)]
 pub struct Observed {
-    pub kafka: KafkaSeen,
-    /// Other objects that want the same group of the same cluster, or use the same topic.
-    pub peers: Vec<Peer>,
-    pub recent: Recent,
+    pub kafka: KafkaObservation,
+    /// Other objects on the same cluster that use the same group or topic.
+    pub relations: Vec<Relation>,
+    pub recent: RecentActivity,
     pub required_prefix: String,
     /// In milliseconds since the epoch.
     pub now: i64,
 }
 
-/// What is remembered. Of what Redrive itself changed a moment ago brokers may still answer what was before.
+/// What earlier reconciles of the object did and saw.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct Recent {
-    pub topic: bool,
-    pub group: bool,
-    /// The topic that Kafka was asked to create without an answer: one of the name that is there then is that.
-    pub creation: Option<String>,
-    /// When the last look at Kafka before this one began, in milliseconds since the epoch: what it saw was so then.
-    pub look: Option<i64>,
-    /// Whether topic and group were as this spec declares when they could last be looked at.
-    pub in_order: InOrder,
+pub struct RecentActivity {
+    /// Whether Redrive changed the topic so recently that brokers may still describe the old state.
+    pub topic_changed: bool,
+    /// Whether Redrive changed the group so recently that brokers may still describe the old state.
+    pub group_changed: bool,
+    /// The topic whose creation Kafka did not confirm. If a topic with this name appears, Redrive created it.
+    pub unconfirmed_creation: Option<String>,
+    /// When the previous observation of Kafka began, in milliseconds since the epoch.
+    pub last_observed_at: Option<i64>,
+    /// Whether the topic and group matched the current spec when they were last observed.
+    pub in_sync: InSync,
 }
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub struct InOrder {
+pub struct InSync {
     pub topic: bool,
     pub group: bool,
 }
 
 #[derive(Clone, Debug)]
-pub enum KafkaSeen {
-    /// There is nothing to connect with.
-    NotAsked(ConnectError),
-    Trouble(Arc<AdminError>),
-    Seen(Box<Seen>),
+pub enum KafkaObservation {
+    /// The connection settings could not be resolved.
+    NotConnected(ConnectError),
+    Failed(Arc<AdminError>),
+    Reached(Box<KafkaState>),
 }
 
-/// What Kafka answered.
+/// The state of the topic, the group and their cluster.
 #[derive(Clone, Debug)]
-pub struct Seen {
-    pub cluster: Arc<ClusterFacts>,
+pub struct KafkaState {
+    pub cluster: Arc<ClusterInfo>,
     pub topic_name: String,
     pub topic: TopicLookup,
-    /// Looked for only where `spec.topic.provisioner` asks for one.
-    pub kafka_topic: Option<Result<Resource, KafkaTopicError>>,
-    /// The KafkaTopic by which a topic operator has a topic that Redrive is to change by itself. Looked for only before that.
+    /// Looked up only if `spec.topic.provisioner` is `KafkaTopic`.
+    pub kafka_topic: Option<Result<KafkaTopicLookup, KafkaTopicError>>,
+    /// The KafkaTopic that manages the topic. Looked up only when Redrive is about to alter the topic directly.
     pub managed_by: Option<String>,
     pub topic_configs: Option<Result<Configs, Refusal>>,
-    /// Whose the topic is, by the ledger.
-    pub mark: Mark,
-    /// Looked for only where the topic may have to be deleted.
-    pub users: Option<Users>,
+    pub ownership: Ownership,
+    /// Looked up only if the topic may have to be deleted.
+    pub users: Option<TopicUsers>,
     pub group_configs: Result<Configs, Refusal>,
-    /// Why Kafka would not take what the spec asks of the group beyond its dead letters.
-    pub group_refusal: Option<Refusal>,
-    /// The topics the group has offsets for or members reading.
+    /// The error from a dry run of `spec.groupConfig`.
+    pub group_config_error: Option<Refusal>,
+    /// The topics for which the group has offsets or assigned members.
     pub sources: BTreeSet<String>,
-    /// Why these may not be known.
+    /// The authorization error, if ACLs hide the source topics.
     pub hidden_sources: Option<String>,
-    /// Of those that may be looked at: size and retention. Nothing of one that is deleted.
+    /// The size limit and retention of each source topic that can be described. The entry of a deleted topic is empty.
     pub source_configs: BTreeMap<String, Configs>,
-    /// Of those that may be looked at.
+    /// The ID of each source topic that can be described.
     pub source_ids: BTreeMap<String, TopicId>,
-    /// `None` while a partition can't tell.
-    pub backlog: Option<Letters>,
+    /// `None` if the offsets of any partition are unavailable.
+    pub backlog: Option<BacklogStats>,
 }
 
-impl Seen {
-    /// Whether the KafkaTopic was made for the object: then so was the topic.
+impl KafkaState {
+    /// Returns whether the KafkaTopic, and therefore the topic, was created for this object.
     pub fn has_own_kafka_topic(&self) -> bool {
-        matches!(&self.kafka_topic, Some(Ok(Resource::Found { topic, .. })) if topic.is_ours)
+        matches!(&self.kafka_topic, Some(Ok(KafkaTopicLookup::Found { topic, .. })) if topic.is_owned)
     }
 }
 
-/// Whose a dead-letter topic is, by the ledger.
+/// The ownership of a dead-letter topic according to the ledger.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub enum Mark {
-    /// It can't be read, or took no entry a while ago: then only the status knows.
+pub enum Ownership {
+    /// The ledger is unreadable or a write to it failed recently, so only the status shows ownership.
     #[default]
     Unknown,
-    /// It does not say that the topic is Redrive's.
-    Absent,
+    NotRecorded,
     Created,
     Adopted,
 }
 
-/// The groups that are set to send their dead letters to the topic, whether anybody has joined them yet or not.
+/// The groups that are configured to use the dead-letter topic, including those that no consumer has joined.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct Users {
+pub struct TopicUsers {
     pub groups: BTreeSet<String>,
-    /// Why there may be more of them than that.
+    /// The reason that the list may be incomplete.
     pub hidden: Option<String>,
 }
 
-/// The records between log start and end of the topic.
+/// The size and age of the dead-letter topic's backlog.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct Letters {
+pub struct BacklogStats {
     pub messages: i64,
-    /// From log start to end, of every partition.
+    /// The offset range of each partition, from log start to log end.
     pub spans: Vec<Span>,
-    /// Of these, neither sent nor dismissed by any replay. `None` where the ledger can't tell.
+    /// The number that no replay has sent or dismissed. `None` if the ledger is unreadable.
     pub not_replayed: Option<i64>,
-    /// The part of them that Kafka deletes before long.
-    pub going: Vec<Span>,
-    /// Of that part, neither sent nor dismissed. `None` where the ledger can't tell, or there is none.
-    pub not_replayed_going: Option<i64>,
-    /// In milliseconds since the epoch.
+    /// The offset ranges that retention will delete soon.
+    pub expiring: Vec<Span>,
+    /// The number of open dead letters in `expiring`. `None` if the ledger is unreadable or nothing is expiring.
+    pub open_expiring: Option<i64>,
+    /// This and the next two timestamps are in milliseconds since the epoch.
     pub oldest: Option<i64>,
     pub oldest_open: Option<i64>,
     pub newest: Option<i64>,
-    /// How many came in the last hour.
+    /// The number of dead letters written in the last hour.
     pub last_hour: Option<i64>,
 }

@@ -1,5 +1,5 @@
-//! The topics that share groups have offsets for: asked of one group at a time, as that is dear for their coordinators, and
-//! no more often than it may have changed.
+//! Caches the topics for which each share group has offsets. The request is expensive for the group coordinator, so it is
+//! made for one group at a time and only when the result may have changed.
 
 use crate::kafka::admin::{Admin, AdminError};
 use crate::kafka::share_groups::ShareGroup;
@@ -8,45 +8,49 @@ use std::collections::{BTreeSet, HashMap};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-/// Offsets set or deleted by hand leave no trace in the group: they are seen after this time, or a later one where there are many
-/// groups, so that no more than a question in [`PACE`] is asked for it.
-const FRESH: Duration = Duration::from_secs(300);
-const PACE: Duration = Duration::from_secs(3);
+/// Manual offset changes do not bump the group epoch, so entries also expire after this time. With many groups the TTL grows,
+/// so that expiry causes at most one request per [`MIN_REQUEST_INTERVAL`].
+const CACHE_TTL: Duration = Duration::from_secs(300);
+const MIN_REQUEST_INTERVAL: Duration = Duration::from_secs(3);
 
-struct Known {
-    /// Of the group when it was asked: it rises with every member that comes, goes or subscribes to something else.
+struct CacheEntry {
+    /// The group epoch at the time of the request. It rises whenever a member joins, leaves or changes its subscription.
     epoch: i32,
-    asked: Instant,
+    fetched_at: Instant,
     topics: BTreeSet<String>,
 }
 
-/// By cluster id and group; clones share it.
+/// The cache, keyed by cluster ID and group ID. Clones share it.
 #[derive(Clone, Default)]
-pub struct GroupTopics(Arc<Mutex<HashMap<(String, String), Known>>>);
+pub struct SourceTopicCache(Arc<Mutex<HashMap<(String, String), CacheEntry>>>);
 
-impl GroupTopics {
-    /// `anew`: what is known already is not enough.
-    pub async fn of(
+impl SourceTopicCache {
+    /// Returns the topics for which the group has offsets. `force_refresh` bypasses the cache.
+    pub async fn get(
         &self,
         admin: &Admin,
-        (cluster, id): (&str, &str),
+        cluster: &str,
+        id: &str,
         group: &ShareGroup,
-        anew: bool,
+        force_refresh: bool,
     ) -> Result<BTreeSet<String>, AdminError> {
         let key = (cluster.to_owned(), id.to_owned());
-        let lasting = FRESH.max(PACE * u32::try_from(self.known().len()).unwrap_or(u32::MAX));
-        let fresh = |known: &&Known| known.epoch == group.epoch && known.asked.elapsed() < lasting;
-        if let Some(known) = self.known().get(&key).filter(fresh).filter(|_| !anew) {
-            return Ok(known.topics.clone());
+        let ttl = CACHE_TTL.max(MIN_REQUEST_INTERVAL * u32::try_from(self.entries().len()).unwrap_or(u32::MAX));
+        let is_fresh = |entry: &CacheEntry| entry.epoch == group.epoch && entry.fetched_at.elapsed() < ttl;
+        if !force_refresh
+            && let Some(entry) = self.entries().get(&key)
+            && is_fresh(entry)
+        {
+            return Ok(entry.topics.clone());
         }
         let topics = Box::pin(admin.share_group_places(id)).await?;
-        let mut known = self.known();
-        known.retain(|_, known| known.asked.elapsed() < 2 * lasting);
-        known.insert(key, Known { epoch: group.epoch, asked: Instant::now(), topics: topics.clone() });
+        let mut entries = self.entries();
+        entries.retain(|_, entry| entry.fetched_at.elapsed() < 2 * ttl);
+        entries.insert(key, CacheEntry { epoch: group.epoch, fetched_at: Instant::now(), topics: topics.clone() });
         Ok(topics)
     }
 
-    fn known(&self) -> MutexGuard<'_, HashMap<(String, String), Known>> {
+    fn entries(&self) -> MutexGuard<'_, HashMap<(String, String), CacheEntry>> {
         self.0.lock()
     }
 }

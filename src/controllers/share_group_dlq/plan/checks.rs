@@ -1,4 +1,4 @@
-//! What a plan has to tell, and the conditions made of it.
+//! The results of a plan's checks, and the conditions derived from them.
 
 use super::Action;
 use crate::api::DlqReason as Reason;
@@ -9,15 +9,15 @@ use crate::controllers::share_group_dlq::strimzi::client::KafkaTopicError;
 use crate::kafka::admin::AdminError;
 use crate::kafka::oauth::TokenError;
 
-/// Kafka's code for a topic name that it does not allow, or that differs from another's only in `.` and `_`.
+/// Kafka's error code for an illegal topic name, or one that differs from another only in `.` and `_`.
 const INVALID_TOPIC: i16 = 17;
 
-/// Whether it says that a change is on its way.
+/// Returns whether the reason means that a change is in flight.
 pub fn is_pending(reason: Reason) -> bool {
     matches!(reason, Reason::Creating | Reason::Changing)
 }
 
-fn of_trouble(error: &AdminError) -> Reason {
+fn reason_for(error: &AdminError) -> Reason {
     match error {
         AdminError::Unreachable { .. } | AdminError::UseConnection(_) => Reason::KafkaUnreachable,
         AdminError::Authenticate { .. } | AdminError::GetToken(TokenError::BeTrusted { .. }) => Reason::KafkaAuthFailed,
@@ -30,74 +30,72 @@ fn of_trouble(error: &AdminError) -> Reason {
     }
 }
 
-fn way_out(error: &AdminError) -> &'static str {
+fn remedy(error: &AdminError) -> &'static str {
     match error {
         AdminError::Unreachable { .. } | AdminError::UseConnection(_) => {
-            " See that spec.kafka.bootstrapServers names brokers of the cluster, that these and the addresses they advertise can be reached from the operator, and that spec.kafka.tls and spec.kafka.sasl are as the listener wants them."
+            " Check that spec.kafka.bootstrapServers lists brokers of the cluster, that the operator can reach them and their advertised addresses, and that spec.kafka.tls and spec.kafka.sasl match the listener."
         }
         AdminError::Authenticate { .. } => {
-            " See that the Secrets of spec.kafka.sasl and spec.kafka.tls.clientSecret hold what the brokers know of this user."
+            " Check that the Secrets in spec.kafka.sasl and spec.kafka.tls.clientSecret hold valid credentials for this user."
         }
         AdminError::TrustBroker { .. } => {
-            " To trust another CA, put its certificate into a Secret and name that in spec.kafka.tls.caSecret."
+            " To trust another CA, put its certificate in a Secret and reference it in spec.kafka.tls.caSecret."
         }
-        AdminError::GetToken(error) => way_to_a_token(error),
+        AdminError::GetToken(error) => token_remedy(error),
         _ => "",
     }
 }
 
-fn way_to_a_token(error: &TokenError) -> &'static str {
+fn token_remedy(error: &TokenError) -> &'static str {
     match error {
-        TokenError::ReachEndpoint { .. } => {
-            " See that spec.kafka.sasl.oauth.tokenEndpoint can be reached from the operator."
-        }
+        TokenError::ReachEndpoint { .. } => " Check that the operator can reach spec.kafka.sasl.oauth.tokenEndpoint.",
         TokenError::TrustEndpoint { .. } => {
-            " See that spec.kafka.sasl.oauth.caSecret holds the certificate of the CA that signed that server's, and that this names the address."
+            " Check that spec.kafka.sasl.oauth.caSecret holds the CA that signed the server's certificate, and that the certificate covers the endpoint's host."
         }
         TokenError::BeTrusted { .. } => {
-            " See that spec.kafka.sasl.secret holds the client's id and secret, and that the client may have tokens by client credentials, with spec.kafka.sasl.oauth.scope and audience where these are given."
+            " Check that spec.kafka.sasl.secret holds the client ID and secret, and that the client may use the client credentials grant with spec.kafka.sasl.oauth.scope and audience, if set."
         }
         TokenError::ReadToken { .. } => {
-            " See that spec.kafka.sasl.oauth.tokenEndpoint is the authorization server's token endpoint."
+            " Check that spec.kafka.sasl.oauth.tokenEndpoint is the authorization server's token endpoint."
         }
     }
 }
 
-/// What it takes to get out of a state, for kstatus.
+/// Determines the kstatus conditions `Reconciling` and `Stalled`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Outlook {
-    Good,
-    /// Another try may mend it.
-    Waiting,
-    /// Somebody has to change something.
-    Stuck,
+pub enum Health {
+    Healthy,
+    /// A retry may resolve the problem.
+    Progressing,
+    /// A user has to change something.
+    Stalled,
 }
 
-/// One condition that counts towards Ready.
+/// The result of one check that contributes to Ready.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Finding {
+pub struct Check {
     pub status: ConditionStatus,
     pub reason: Reason,
     pub message: String,
-    pub outlook: Outlook,
+    pub health: Health,
 }
 
-impl Finding {
-    pub fn good(reason: Reason, message: impl Into<String>) -> Self {
-        Self { status: ConditionStatus::True, reason, message: message.into(), outlook: Outlook::Good }
+impl Check {
+    pub fn passed(reason: Reason, message: impl Into<String>) -> Self {
+        Self { status: ConditionStatus::True, reason, message: message.into(), health: Health::Healthy }
     }
 
-    pub fn waiting(reason: Reason, message: impl Into<String>) -> Self {
-        Self { status: ConditionStatus::False, reason, message: message.into(), outlook: Outlook::Waiting }
+    pub fn progressing(reason: Reason, message: impl Into<String>) -> Self {
+        Self { status: ConditionStatus::False, reason, message: message.into(), health: Health::Progressing }
     }
 
-    /// What is wrong with Kafka; tried again later and later.
-    pub fn trouble(error: &AdminError) -> Self {
-        Self::waiting(of_trouble(error), format!("{error}.{} It is tried again by itself", way_out(error)))
+    /// Describes a Kafka error that is retried with backoff.
+    pub fn kafka_error(error: &AdminError) -> Self {
+        Self::progressing(reason_for(error), format!("{error}.{} Redrive will retry", remedy(error)))
     }
 
-    /// Secrets may come later, and are read again by and by.
-    pub fn unconnected(error: &ConnectError) -> Self {
+    /// Describes connection settings that could not be resolved. This is retried, because a Secret may be created later.
+    pub fn connect_error(error: &ConnectError) -> Self {
         let reason = match error {
             ConnectError::FindSecret { .. } | ConnectError::FindKey { .. } => Reason::SecretMissing,
             ConnectError::GetLeave { .. } => Reason::NotAuthorized,
@@ -110,14 +108,14 @@ impl Finding {
             | ConnectError::FindOauth
             | ConnectError::FindConnection => Reason::KafkaUnreachable,
         };
-        Self::waiting(reason, format!("{error}. It is looked at again by itself"))
+        Self::progressing(reason, format!("{error}. Redrive will retry"))
     }
 
-    pub fn stuck(reason: Reason, message: impl Into<String>) -> Self {
-        Self { status: ConditionStatus::False, reason, message: message.into(), outlook: Outlook::Stuck }
+    pub fn stalled(reason: Reason, message: impl Into<String>) -> Self {
+        Self { status: ConditionStatus::False, reason, message: message.into(), health: Health::Stalled }
     }
 
-    /// What can't be judged because of `cause`.
+    /// Describes a check that could not run because of `cause`.
     fn unknown(cause: &Self) -> Self {
         Self { status: ConditionStatus::Unknown, ..cause.clone() }
     }
@@ -133,20 +131,20 @@ pub struct Warning {
     pub message: String,
 }
 
-/// All that is told of an object in its conditions.
+/// Everything that the object's conditions report.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Verdict {
-    pub supported: Finding,
-    pub topic: Finding,
-    pub group: Finding,
-    pub conflict: Option<Finding>,
+pub struct Checks {
+    pub supported: Check,
+    pub topic: Check,
+    pub group: Check,
+    pub conflict: Option<Check>,
     pub warnings: Vec<Warning>,
     pub suspended: bool,
     /// Ready's message while it is True.
     pub summary: String,
 }
 
-/// A condition as it is to be, still without its times.
+/// A desired condition, without its transition time.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct PlannedCondition {
     pub type_: &'static str,
@@ -155,58 +153,58 @@ pub struct PlannedCondition {
     pub message: String,
 }
 
-impl Verdict {
-    /// Nothing is known of topic and group because of `cause`.
-    pub fn without_kafka(cause: Finding, suspended: bool) -> Self {
-        let (topic, group) = (Finding::unknown(&cause), Finding::unknown(&cause));
+impl Checks {
+    /// Reports the topic and group as unknown because of `cause`.
+    pub fn without_kafka(cause: Check, suspended: bool) -> Self {
+        let topic = Check::unknown(&cause);
+        let group = Check::unknown(&cause);
         Self { supported: cause, topic, group, conflict: None, warnings: vec![], suspended, summary: String::new() }
     }
 
-    /// The verdict when `action` was refused or could not be carried out.
+    /// Updates the checks after `action` failed.
     pub fn after_failure(self, action: &Action, error: &ApplyError) -> Self {
         match error {
-            ApplyError::ChangeKafka(error) => self.after_refusal(action, error),
-            ApplyError::WriteKafkaTopic(KafkaTopicError::MeetOthers { .. }) => self,
-            ApplyError::WriteKafkaTopic(error @ KafkaTopicError::GetLeave { .. }) => {
-                Self { topic: Finding::stuck(Reason::NotAuthorized, error.to_string()), ..self }
+            ApplyError::Kafka(error) => self.after_kafka_error(action, error),
+            ApplyError::KafkaTopic(KafkaTopicError::Conflict { .. }) => self,
+            ApplyError::KafkaTopic(error @ KafkaTopicError::Forbidden { .. }) => {
+                Self { topic: Check::stalled(Reason::NotAuthorized, error.to_string()), ..self }
             }
-            ApplyError::WriteKafkaTopic(error @ KafkaTopicError::Write { .. }) => {
-                let message = format!("{error}. It is tried again by itself");
-                Self { topic: Finding::waiting(Reason::TopicOperatorSilent, message), ..self }
+            ApplyError::KafkaTopic(error @ KafkaTopicError::Unavailable { .. }) => {
+                let message = format!("{error}. Redrive will retry");
+                Self { topic: Check::progressing(Reason::TopicOperatorSilent, message), ..self }
             }
-            ApplyError::WriteKafkaTopic(error) => {
-                Self { topic: Finding::stuck(Reason::InvalidConfig, error.to_string()), ..self }
+            ApplyError::KafkaTopic(error) => {
+                Self { topic: Check::stalled(Reason::InvalidConfig, error.to_string()), ..self }
             }
         }
     }
 
-    fn after_refusal(mut self, action: &Action, error: &AdminError) -> Self {
-        let reason = match (of_trouble(error), error) {
-            // The topic is there, or soon will be: the next look tells.
+    fn after_kafka_error(mut self, action: &Action, error: &AdminError) -> Self {
+        let reason = match (reason_for(error), error) {
+            // The topic exists or soon will, and the next reconcile will see it.
             (_, AdminError::TopicExists { .. } | AdminError::AwaitLeaders { .. }) => return self,
             (_, AdminError::AwaitCreation { .. }) => {
-                let message = format!("{error}. It is looked for by itself");
-                return Self { topic: Finding::waiting(Reason::Creating, message), ..self };
+                let message = format!("{error}. Redrive will check whether the topic appears");
+                return Self { topic: Check::progressing(Reason::Creating, message), ..self };
             }
             (Reason::KafkaUnreachable | Reason::KafkaAuthFailed | Reason::SecretInvalid, _) => {
-                return self.cut_off(error);
+                return self.disconnected(error);
             }
             (Reason::KafkaRefused, _) => Reason::InvalidConfig,
             (reason, _) => reason,
         };
         let failed = match error.refusal() {
             Some(refusal) if refusal.is_passing() => {
-                Finding::waiting(Reason::KafkaRefused, format!("{error}. It is tried again by itself"))
+                Check::progressing(Reason::KafkaRefused, format!("{error}. Redrive will retry"))
             }
-            Some(refusal) if refusal.code == INVALID_TOPIC => Finding::stuck(
+            Some(refusal) if refusal.code == INVALID_TOPIC => Check::stalled(
                 Reason::InvalidTopicName,
-                format!("{error}. Delete this ShareGroupDLQ and make one with another spec.topic.name"),
+                format!("{error}. Delete this ShareGroupDLQ and create one with another spec.topic.name"),
             ),
-            _ if reason == Reason::InvalidConfig && action.concerns_topic() => Finding::stuck(
-                reason,
-                format!("{error}. Set in spec.topic a value that Kafka takes for what it names, or leave that out"),
-            ),
-            _ => Finding::stuck(reason, error.to_string()),
+            _ if reason == Reason::InvalidConfig && action.concerns_topic() => {
+                Check::stalled(reason, format!("{error}. Correct or remove that setting in spec.topic"))
+            }
+            _ => Check::stalled(reason, error.to_string()),
         };
         if action.concerns_topic() {
             self.topic = failed;
@@ -216,46 +214,46 @@ impl Verdict {
         self
     }
 
-    fn cut_off(self, error: &AdminError) -> Self {
-        let without = Self::without_kafka(Finding::trouble(error), self.suspended);
+    fn disconnected(self, error: &AdminError) -> Self {
+        let without = Self::without_kafka(Check::kafka_error(error), self.suspended);
         Self { conflict: self.conflict, warnings: self.warnings, ..without }
     }
 
-    /// The worst of what Ready sums up.
-    pub fn ready(&self) -> Finding {
+    /// Returns the Ready condition, which reports the first failed check.
+    pub fn ready(&self) -> Check {
         let parts = [self.conflict.as_ref(), Some(&self.supported), Some(&self.topic), Some(&self.group)];
         let worst = parts.into_iter().flatten().find(|part| !part.is_true());
         match worst {
-            Some(worst) => Finding { status: ConditionStatus::False, ..worst.clone() },
-            None => self.as_declared(),
+            Some(worst) => Check { status: ConditionStatus::False, ..worst.clone() },
+            None => self.ready_when_passing(),
         }
     }
 
-    fn as_declared(&self) -> Finding {
+    fn ready_when_passing(&self) -> Check {
         match self.warnings.iter().find(|warning| Reason::GRAVE.contains(&warning.reason)) {
-            Some(grave) => Finding::good(grave.reason, grave.message.clone()),
-            None => Finding::good(Reason::Ready, self.summary.clone()),
+            Some(severe) => Check::passed(severe.reason, severe.message.clone()),
+            None => Check::passed(Reason::Ready, self.summary.clone()),
         }
     }
 
-    /// Every condition, in the order in which they are read.
+    /// Returns all conditions in display order.
     pub fn conditions(&self) -> Vec<PlannedCondition> {
         let mut ready = self.ready();
         if self.suspended && self.conflict.is_none() {
-            // It rests, as asked: to GitOps tools it has neither failed nor is it at work.
-            ready.outlook = Outlook::Good;
+            // Suspension is intentional, so GitOps tools should see the object as neither failed nor progressing.
+            ready.health = Health::Healthy;
         }
-        let told = |type_, finding: &Finding| PlannedCondition {
+        let planned = |type_, check: &Check| PlannedCondition {
             type_,
-            status: finding.status,
-            reason: finding.reason,
-            message: finding.message.clone(),
+            status: check.status,
+            reason: check.reason,
+            message: check.message.clone(),
         };
         vec![
-            told(conditions::READY, &ready),
-            told(conditions::SUPPORTED, &self.supported),
-            told(conditions::TOPIC_READY, &self.topic),
-            told(conditions::GROUP_CONFIGURED, &self.group),
+            planned(conditions::READY, &ready),
+            planned(conditions::SUPPORTED, &self.supported),
+            planned(conditions::TOPIC_READY, &self.topic),
+            planned(conditions::GROUP_CONFIGURED, &self.group),
             self.degraded(),
             self.suspension(),
             PlannedCondition::reconciling(&ready),
@@ -263,10 +261,10 @@ impl Verdict {
         ]
     }
 
-    /// Without Kafka nothing is known of warnings either.
+    /// Degraded is unknown if Kafka could not be checked for warnings.
     fn degraded(&self) -> PlannedCondition {
         if self.warnings.is_empty() && !self.supported.is_true() {
-            let Finding { reason, message, .. } = self.supported.clone();
+            let Check { reason, message, .. } = self.supported.clone();
             return PlannedCondition { type_: conditions::DEGRADED, status: ConditionStatus::Unknown, reason, message };
         }
         let messages: Vec<_> = self.warnings.iter().map(|warning| warning.message.as_str()).collect();
@@ -279,9 +277,10 @@ impl Verdict {
     }
 
     fn suspension(&self) -> PlannedCondition {
-        let (reason, message) = match self.suspended {
-            true => (Reason::Suspended, "nothing is changed in Kafka while spec.suspend is true"),
-            false => (Reason::NotSuspended, ""),
+        let (reason, message) = if self.suspended {
+            (Reason::Suspended, "Redrive changes nothing in Kafka while spec.suspend is true")
+        } else {
+            (Reason::NotSuspended, "")
         };
         PlannedCondition {
             type_: conditions::SUSPENDED,
@@ -292,19 +291,20 @@ impl Verdict {
     }
 }
 
-/// What kstatus reads, made of Ready's outlook.
+/// The kstatus conditions, derived from the health of Ready.
 impl PlannedCondition {
-    fn reconciling(ready: &Finding) -> Self {
-        Self::kstatus(conditions::RECONCILING, ready, Outlook::Waiting, Reason::Progressing, Reason::UpToDate)
+    fn reconciling(ready: &Check) -> Self {
+        Self::kstatus(conditions::RECONCILING, ready, Health::Progressing, Reason::Progressing, Reason::UpToDate)
     }
 
-    fn stalled(ready: &Finding) -> Self {
-        Self::kstatus(conditions::STALLED, ready, Outlook::Stuck, ready.reason, Reason::NotStalled)
+    fn stalled(ready: &Check) -> Self {
+        Self::kstatus(conditions::STALLED, ready, Health::Stalled, ready.reason, Reason::NotStalled)
     }
 
-    fn kstatus(type_: &'static str, ready: &Finding, outlook: Outlook, yes: Reason, no: Reason) -> Self {
-        let holds = ready.outlook == outlook;
-        let (reason, message) = if holds { (yes, ready.message.clone()) } else { (no, String::new()) };
-        Self { type_, status: holds.into(), reason, message }
+    fn kstatus(type_: &'static str, ready: &Check, health: Health, true_reason: Reason, false_reason: Reason) -> Self {
+        let is_set = ready.health == health;
+        let (reason, message) =
+            if is_set { (true_reason, ready.message.clone()) } else { (false_reason, String::new()) };
+        Self { type_, status: is_set.into(), reason, message }
     }
 }

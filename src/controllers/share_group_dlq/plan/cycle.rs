@@ -1,11 +1,11 @@
-//! Dead letters that come back to the group they are of, or to the topic they were in, by way of other groups: a message that
-//! keeps failing never ends.
+//! Detects dead letters that return through other groups to a source topic or to the same dead-letter topic. A message that
+//! keeps failing would loop forever.
 
 use crate::controllers::share_group_dlq::observe::dlq_routes::Route;
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
-/// The groups, in order, through which what lies in `topic` comes to one of `sources`, or there again; the shortest such way.
-pub fn back<'r>(topic: &str, sources: &BTreeSet<String>, routes: &'r [Route]) -> Option<Vec<&'r Route>> {
+/// Returns the shortest chain of groups that leads from `topic` to one of `sources` or back to `topic`.
+pub fn find<'r>(topic: &str, sources: &BTreeSet<String>, routes: &'r [Route]) -> Option<Vec<&'r Route>> {
     let mut reached_by = BTreeMap::<&str, (&Route, Option<&str>)>::new();
     let mut next: VecDeque<Option<&str>> = [None].into();
     while let Some(from) = next.pop_front() {
@@ -17,7 +17,7 @@ pub fn back<'r>(topic: &str, sources: &BTreeSet<String>, routes: &'r [Route]) ->
             }
             reached_by.insert(to, (route, from));
             if to == topic || sources.contains(to) {
-                return Some(way(to, &reached_by));
+                return Some(path(to, &reached_by));
             }
             next.push_back(Some(to));
         }
@@ -25,15 +25,15 @@ pub fn back<'r>(topic: &str, sources: &BTreeSet<String>, routes: &'r [Route]) ->
     None
 }
 
-fn way<'r>(to: &str, reached_by: &BTreeMap<&'r str, (&'r Route, Option<&'r str>)>) -> Vec<&'r Route> {
-    let mut way = vec![];
+fn path<'r>(to: &str, reached_by: &BTreeMap<&'r str, (&'r Route, Option<&'r str>)>) -> Vec<&'r Route> {
+    let mut path = vec![];
     let mut at = reached_by.get(to);
     while let Some((route, from)) = at {
-        way.push(*route);
+        path.push(*route);
         at = from.and_then(|from| reached_by.get(from));
     }
-    way.reverse();
-    way
+    path.reverse();
+    path
 }
 
 #[cfg(test)]
@@ -46,7 +46,7 @@ mod tests {
     }
 
     #[test]
-    fn dead_letters_are_followed_through_any_number_of_groups() {
+    fn finds_shortest_cycle_of_any_length() {
         let rows: [(&str, Vec<Route>, &[&str]); 8] = [
             ("nobody reads them", vec![route("b", &["x"], "orders")], &[]),
             ("straight back", vec![route("b", &["dlq"], "orders")], &["b"]),
@@ -58,20 +58,20 @@ mod tests {
                 &["d"],
             ),
             (
-                "a round of others is none of ours",
+                "a cycle among other groups is ignored",
                 vec![route("b", &["dlq"], "dlq.b"), route("c", &["dlq.b"], "dlq.c"), route("d", &["dlq.c"], "dlq.b")],
                 &[],
             ),
-            ("a group that reads its own", vec![route("b", &["dlq"], "dlq")], &["b"]),
+            ("a group reads its own dead letters", vec![route("b", &["dlq"], "dlq")], &["b"]),
             (
-                "and one by way of another",
+                "back to the dead-letter topic through two groups",
                 vec![route("b", &["dlq"], "dlq.b"), route("c", &["dlq.b"], "dlq")],
                 &["b", "c"],
             ),
         ];
         for (name, routes, groups) in rows {
-            let way = back("dlq", &["orders".to_owned()].into(), &routes).unwrap_or_default();
-            assert_eq!(way.iter().map(|route| route.group.as_str()).collect::<Vec<_>>(), groups, "{name}");
+            let path = find("dlq", &["orders".to_owned()].into(), &routes).unwrap_or_default();
+            assert_eq!(path.iter().map(|route| route.group.as_str()).collect::<Vec<_>>(), groups, "{name}");
         }
     }
 }

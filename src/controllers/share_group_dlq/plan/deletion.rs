@@ -1,10 +1,10 @@
-//! What becomes of topic and group when an object with `deletionPolicy: Delete` is deleted.
+//! Decides what happens to the topic and group when an object with `deletionPolicy: Delete` is deleted.
 
-use super::{Action, Finding, Outlook, Plan, Reason, StatusPart, Warning, group, other_cluster, topic};
+use super::{Action, Check, Health, Plan, Reason, StatusUpdate, Warning, check_cluster_id, group, topic};
 use crate::api::{AS_CLI, DeletionPolicy, ORPHAN, ShareGroupDLQ, TopicOrigin, conditions};
-use crate::controllers::share_group_dlq::observe::related_objects::Peer;
-use crate::controllers::share_group_dlq::observe::snapshot::{KafkaSeen, Observed, Seen};
-use crate::controllers::share_group_dlq::strimzi::client::Resource;
+use crate::controllers::share_group_dlq::observe::related_objects::Relation;
+use crate::controllers::share_group_dlq::observe::snapshot::{KafkaObservation, KafkaState, Observed};
+use crate::controllers::share_group_dlq::strimzi::client::KafkaTopicLookup;
 use crate::kafka::admin::{ConfigChange, Topic, TopicLookup};
 use crate::kafka::config;
 use crate::kafka::share_groups::GroupKind;
@@ -14,267 +14,290 @@ use std::collections::BTreeSet;
 /// The next step of a deletion.
 #[derive(Clone, Debug, PartialEq)]
 pub enum DeletionStep {
-    /// Once these are carried out the object may go. `kept`: why the topic stays, where that may surprise.
-    Go { actions: Vec<Action>, kept: Option<String> },
-    /// Something stands in the way.
-    Wait(Finding),
+    /// Execute the actions, then remove the finalizer. `kept` explains why the topic stays, if a user might not expect that.
+    Proceed { actions: Vec<Action>, kept: Option<String> },
+    /// The deletion is blocked.
+    Blocked(Check),
 }
 
 pub fn next_step(object: &ShareGroupDLQ, observed: &Observed) -> DeletionStep {
-    if let Some(why) = without_claim(object, observed) {
-        return DeletionStep::Go { actions: vec![], kept: Some(format!("topic and group configs are kept: {why}")) };
+    if let Some(why) = reason_to_keep(object, observed) {
+        return DeletionStep::Proceed {
+            actions: vec![],
+            kept: Some(format!("topic and group configs are kept: {why}")),
+        };
     }
     match &observed.kafka {
-        KafkaSeen::NotAsked(_) | KafkaSeen::Trouble(_) if !was_seen(object) => nothing(),
-        KafkaSeen::NotAsked(error) => not_yet(object, error),
-        KafkaSeen::Trouble(error) => not_yet(object, error.as_ref()),
-        KafkaSeen::Seen(seen) => with_kafka(object, observed, seen),
+        KafkaObservation::NotConnected(_) | KafkaObservation::Failed(_) if !has_reached_kafka(object) => no_cleanup(),
+        KafkaObservation::NotConnected(error) => retry_later(object, error),
+        KafkaObservation::Failed(error) => retry_later(object, error.as_ref()),
+        KafkaObservation::Reached(kafka) => step_with_state(object, observed, kafka),
     }
 }
 
-fn was_seen(object: &ShareGroupDLQ) -> bool {
+fn has_reached_kafka(object: &ShareGroupDLQ) -> bool {
     object.status.as_ref().is_some_and(|status| status.broker.is_some())
 }
 
-/// Why nothing is this object's to remove. Its own status tells: the one that held the group may have gone a moment ago.
-fn without_claim(object: &ShareGroupDLQ, observed: &Observed) -> Option<String> {
+/// Explains why the object may remove nothing. This relies on its own status, because the object that held the group may
+/// have just been deleted.
+fn reason_to_keep(object: &ShareGroupDLQ, observed: &Observed) -> Option<String> {
     if let Some(older) = object.retained_by() {
-        return Some(format!("ShareGroupDLQ {older} had them first, and retains them"));
+        return Some(format!("the older ShareGroupDLQ {older} retains them"));
     }
     let ready = conditions::find(object.conditions(), conditions::READY);
-    let has_lost = ready.is_some_and(|ready| ready.reason == Reason::ResourceConflict.to_string());
-    let has_letters =
-        matches!(&observed.kafka, KafkaSeen::Seen(seen) if seen.backlog.as_ref().is_some_and(|of| of.messages > 0));
-    (has_lost || (has_letters && !was_seen(object))).then(|| "this ShareGroupDLQ did not hold the group".into())
+    let lost_conflict = ready.is_some_and(|ready| ready.reason == Reason::ResourceConflict.to_string());
+    let has_dead_letters = matches!(&observed.kafka, KafkaObservation::Reached(kafka) if kafka.backlog.as_ref().is_some_and(|backlog| backlog.messages > 0));
+    (lost_conflict || (has_dead_letters && !has_reached_kafka(object)))
+        .then(|| "this ShareGroupDLQ did not hold the group".into())
 }
 
-/// The older object whose `Retain` holds for this one too. It stays told when that is gone: where both are deleted one after
-/// the other, this one holds the group in between.
-pub fn retained_by(observed: &Observed) -> StatusPart<String> {
-    let older = observed.peers.iter().filter_map(|peer| match peer {
-        Peer::Rival { name, wins: true, shares: true, retains } => Some((name, *retains)),
+/// Finds an older object whose `Retain` policy also binds this one. The status keeps its name after it is gone, because this
+/// object briefly holds the group when the two are deleted in sequence.
+pub fn retained_by(observed: &Observed) -> StatusUpdate<String> {
+    let older = observed.relations.iter().filter_map(|relation| match relation {
+        Relation::SameGroup { name, is_older: true, same_topic: true, retains } => Some((name, *retains)),
         _ => None,
     });
     match older.max_by_key(|(_, retains)| *retains) {
-        Some((name, true)) => StatusPart::Now(name.clone()),
-        Some(_) => StatusPart::Gone,
-        None => StatusPart::AsBefore,
+        Some((name, true)) => StatusUpdate::Set(name.clone()),
+        Some(_) => StatusUpdate::Clear,
+        None => StatusUpdate::Keep,
     }
 }
 
-/// The ways out of these findings are to replace the object or to adopt the topic. With `Delete` either can cost the topic.
-pub fn with_caution(finding: Finding, object: &ShareGroupDLQ, seen: &Seen) -> Finding {
+/// Appends a caution if the remedy is to replace the object or adopt the topic. With `Delete`, either can delete the topic.
+pub fn with_caution(check: Check, object: &ShareGroupDLQ, kafka: &KafkaState) -> Check {
     use Reason::{
         AdoptionNotAllowed, CompactedTopic, MessageSizeTooSmall, NotEnabledForGroups, PrefixMismatch, SameAsSource,
     };
     let risky =
         [AdoptionNotAllowed, CompactedTopic, MessageSizeTooSmall, NotEnabledForGroups, PrefixMismatch, SameAsSource];
-    let may_delete = object.spec.deletion_policy == DeletionPolicy::Delete && seen.topic.found().is_some();
-    if !(may_delete && risky.contains(&finding.reason)) {
-        return finding;
+    let may_delete = object.spec.deletion_policy == DeletionPolicy::Delete && kafka.topic.found().is_some();
+    if !(may_delete && risky.contains(&check.reason)) {
+        return check;
     }
-    let caution = "First set spec.deletionPolicy to Retain: with Delete, a topic that Redrive made or adopted goes with this object";
-    Finding { message: format!("{}\n{caution}", finding.message), ..finding }
+    let caution = "First set spec.deletionPolicy to Retain: with Delete, a topic that Redrive created or adopted is deleted with this object";
+    Check { message: format!("{}\n{caution}", check.message), ..check }
 }
 
-fn not_yet(object: &ShareGroupDLQ, error: &impl std::fmt::Display) -> DeletionStep {
-    let message =
-        format!("topic and group configs can't be removed yet: {error}. It is tried again{}", or_orphan(object));
-    blocked(Outlook::Waiting, message)
+fn retry_later(object: &ShareGroupDLQ, error: &impl std::fmt::Display) -> DeletionStep {
+    let message = format!(
+        "cannot remove the topic and group configs yet: {error}. Wait for Redrive to retry{}",
+        orphan_hint(object)
+    );
+    blocked(Health::Progressing, message)
 }
 
-/// While a replay runs the object goes on as before, and stays Ready: a replay waits for that, and this waits for the replay.
-/// `running`: the DLQReplays of this object that have begun and not ended.
-pub fn busy(mut plan: Plan, running: &[String]) -> Plan {
+/// Adds a warning that the deletion is waiting for the `running` replays. The object stays Ready, because replays pause while
+/// it is not, and the two would deadlock.
+pub fn wait_for_replays(mut plan: Plan, running: &[String]) -> Plan {
     let names = running.join(", ");
     let message = format!(
-        "DLQReplay {names} is still running: when it ends this object goes, and the topic with all dead letters in it, if \
-         that is Redrive's (spec.deletionPolicy is Delete). To keep the topic, set spec.deletionPolicy to Retain"
+        "DLQReplay {names} is still running. When it finishes, this object is deleted, along with the topic and all its dead letters if \
+         Redrive owns the topic (spec.deletionPolicy is Delete). To keep the topic, set spec.deletionPolicy to Retain"
     );
-    // A running replay is to hear first of what would make it lose messages.
-    let graver =
-        plan.verdict.warnings.iter().take_while(|warning| warning.reason == Reason::BrokersNotAuthorized).count();
-    plan.verdict.warnings.insert(graver, Warning { reason: Reason::DeletionBlocked, message });
+    // The first warning sets the reason of Degraded, and a running replay must still see one that means message loss.
+    let more_severe =
+        plan.checks.warnings.iter().take_while(|warning| warning.reason == Reason::BrokersNotAuthorized).count();
+    plan.checks.warnings.insert(more_severe, Warning { reason: Reason::DeletionBlocked, message });
     plan
 }
 
-/// What the conditions say while the object waits to go.
-pub fn waiting(plan: Plan, finding: Finding) -> Plan {
-    let verdict = super::Verdict { conflict: Some(finding), ..plan.verdict };
-    // What the actions would have led to is not so.
-    Plan { actions: vec![], topic: StatusPart::AsBefore, group_configs: None, verdict, ..plan }
+/// Turns the plan into one that only reports the blocked deletion.
+pub fn blocked_plan(plan: Plan, check: Check) -> Plan {
+    let checks = super::Checks { conflict: Some(check), ..plan.checks };
+    // The actions will not run, so their effects must not appear in the status.
+    Plan { actions: vec![], topic: StatusUpdate::Keep, group_configs: None, checks, ..plan }
 }
 
-/// A step that Kafka refused.
-pub fn refused(object: &ShareGroupDLQ, error: &impl std::fmt::Display) -> Finding {
-    let message = format!("{error}. It is tried again{}", or_orphan(object));
-    Finding::waiting(Reason::DeletionBlocked, message)
+/// Describes a cleanup action that failed.
+pub fn cleanup_failed(object: &ShareGroupDLQ, error: &impl std::fmt::Display) -> Check {
+    let message = format!("{error}. Wait for Redrive to retry{}", orphan_hint(object));
+    Check::progressing(Reason::DeletionBlocked, message)
 }
 
-fn blocked(outlook: Outlook, message: String) -> DeletionStep {
-    DeletionStep::Wait(Finding { outlook, ..Finding::waiting(Reason::DeletionBlocked, message) })
+fn blocked(health: Health, message: String) -> DeletionStep {
+    DeletionStep::Blocked(Check { health, ..Check::progressing(Reason::DeletionBlocked, message) })
 }
 
-fn nothing() -> DeletionStep {
-    DeletionStep::Go { actions: vec![], kept: None }
+fn no_cleanup() -> DeletionStep {
+    DeletionStep::Proceed { actions: vec![], kept: None }
 }
 
-pub fn or_orphan(object: &impl ResourceExt) -> String {
-    let (namespace, name) = (object.namespace().unwrap_or_default(), object.name_any());
-    let unread = object.annotations().get(ORPHAN).map(|value| format!(" ({ORPHAN} is \"{value:.40}\", not true)"));
-    let unread = unread.unwrap_or_default();
+/// Returns the end of a remedy sentence, which offers the orphan annotation as an alternative.
+pub fn orphan_hint(object: &impl ResourceExt) -> String {
+    let namespace = object.namespace().unwrap_or_default();
+    let name = object.name_any();
+    let invalid_value =
+        object.annotations().get(ORPHAN).map(|value| format!(" ({ORPHAN} is \"{value:.40}\", not true)"));
+    let invalid_value = invalid_value.unwrap_or_default();
     format!(
-        ", or leave topic and group as they are{unread}: kubectl -n {namespace} annotate sharegroupdlq {name} --overwrite {AS_CLI} {ORPHAN}=true"
+        ", or leave the topic and group unchanged{invalid_value}: kubectl -n {namespace} annotate sharegroupdlq {name} --overwrite {AS_CLI} {ORPHAN}=true"
     )
 }
 
-fn with_kafka(object: &ShareGroupDLQ, observed: &Observed, seen: &Seen) -> DeletionStep {
-    if let Some(changed) = other_cluster(object, seen) {
-        return blocked(Outlook::Stuck, format!("{}{}", changed.message, or_orphan(object)));
+fn step_with_state(object: &ShareGroupDLQ, observed: &Observed, kafka: &KafkaState) -> DeletionStep {
+    if let Some(changed) = check_cluster_id(object, kafka) {
+        return blocked(Health::Stalled, format!("{}{}", changed.message, orphan_hint(object)));
     }
-    let others = leave_to_rivals(object, observed, seen).or_else(|| spare_unplaced(object, observed, seen));
+    let others =
+        defer_to_same_group(object, observed, kafka).or_else(|| defer_to_unknown_cluster(object, observed, kafka));
     if let Some(step) = others {
         return step;
     }
     if object.spec.suspend {
         let message = format!(
-            "spec.suspend is true, so nothing is changed in Kafka. Set it to false to have the topic deleted{}",
-            or_orphan(object)
+            "spec.suspend is true, so Redrive changes nothing in Kafka. Set it to false to delete the topic{}",
+            orphan_hint(object)
         );
-        return blocked(Outlook::Stuck, message);
+        return blocked(Health::Stalled, message);
     }
-    if seen.topic == TopicLookup::NotAuthorized || seen.group_configs.is_err() {
+    if kafka.topic == TopicLookup::NotAuthorized || kafka.group_configs.is_err() {
         let message = format!(
-            "the operator may not look at topic {} or at the configs of group {}. Grant it Describe on the one and \
-             DescribeConfigs on the other{}",
-            seen.topic_name,
+            "the operator is not allowed to describe topic {} or the configs of group {}. Grant it Describe on the topic and \
+             DescribeConfigs on the group{}",
+            kafka.topic_name,
             object.spec.group_id,
-            or_orphan(object)
+            orphan_hint(object)
         );
-        return blocked(Outlook::Stuck, message);
+        return blocked(Health::Stalled, message);
     }
-    if let Some(Err(error)) = &seen.kafka_topic {
-        return blocked(Outlook::Waiting, format!("{error}{}", or_orphan(object)));
+    if let Some(Err(error)) = &kafka.kafka_topic {
+        return blocked(Health::Progressing, format!("{error}{}", orphan_hint(object)));
     }
-    let (delete, kept) = match deletion(object, observed, seen) {
-        Deletion::Of(action) => match (user(object, observed, seen), hidden_users(seen)) {
-            (Some(user), _) => (None, Some(format!("topic {} is kept: {user}", seen.topic_name))),
-            (None, Some(why)) => return blocked(Outlook::Stuck, format!("{why}{}", or_orphan(object))),
+    let (delete, kept) = match topic_cleanup(object, observed, kafka) {
+        TopicCleanup::Delete(action) => match (other_user(object, observed, kafka), hidden_users_message(kafka)) {
+            (Some(user), _) => (None, Some(format!("topic {} is kept: {user}", kafka.topic_name))),
+            (None, Some(why)) => return blocked(Health::Stalled, format!("{why}{}", orphan_hint(object))),
             (None, None) => (Some(action), None),
         },
-        Deletion::Kept(why) => (None, Some(format!("topic {} is kept: {why}", seen.topic_name))),
-        Deletion::Nothing => (None, None),
+        TopicCleanup::Keep(why) => (None, Some(format!("topic {} is kept: {why}", kafka.topic_name))),
+        TopicCleanup::Nothing => (None, None),
     };
-    // The group first: it is not to be pointed to a topic that is gone.
-    DeletionStep::Go { actions: reset(object, seen).into_iter().chain(delete).collect(), kept }
+    // Reset the group first, so that it never points at a deleted topic.
+    DeletionStep::Proceed { actions: reset_group(object, kafka).into_iter().chain(delete).collect(), kept }
 }
 
-/// What is to be deleted, if nobody else needs it.
-enum Deletion {
-    Of(Action),
-    Kept(String),
+/// What to do with the topic, provided that no other group uses it.
+enum TopicCleanup {
+    Delete(Action),
+    Keep(String),
     Nothing,
 }
 
-/// A topic of a topic operator goes with its KafkaTopic: deleted in Kafka it would come back. One that was made for an object
-/// that is gone is the next one's, as its topic is.
-fn deletion(object: &ShareGroupDLQ, observed: &Observed, seen: &Seen) -> Deletion {
-    let topic = deletable(object, observed, seen);
-    match (&seen.kafka_topic, topic) {
-        (Some(Ok(Resource::Found { topic: of, .. })), _) if of.deleted.is_some() => Deletion::Nothing,
-        (Some(Ok(Resource::Found { version, topic: of })), topic)
-            if of.is_ours || (of.is_redrives && topic.is_some()) =>
+/// A topic that the Topic Operator manages is deleted through its KafkaTopic, or it would be recreated. A KafkaTopic created
+/// for an earlier ShareGroupDLQ is inherited along with its topic.
+fn topic_cleanup(object: &ShareGroupDLQ, observed: &Observed, kafka: &KafkaState) -> TopicCleanup {
+    let topic = owned_topic(object, observed, kafka);
+    match (&kafka.kafka_topic, topic) {
+        (Some(Ok(KafkaTopicLookup::Found { topic: kafka_topic, .. })), _) if kafka_topic.deleted_at.is_some() => {
+            TopicCleanup::Nothing
+        }
+        (Some(Ok(KafkaTopicLookup::Found { version, topic: kafka_topic })), topic)
+            if kafka_topic.is_owned || (kafka_topic.created_by_redrive && topic.is_some()) =>
         {
-            Deletion::Of(Action::DeleteKafkaTopic { version, name: of.name.clone(), uid: of.uid.clone() })
+            TopicCleanup::Delete(Action::DeleteKafkaTopic {
+                version,
+                name: kafka_topic.name.clone(),
+                uid: kafka_topic.uid.clone(),
+            })
         }
-        (Some(Ok(Resource::Found { topic: of, .. })), Some(_)) => {
-            Deletion::Kept(format!("its KafkaTopic {} was not made for this ShareGroupDLQ", of.name))
+        (Some(Ok(KafkaTopicLookup::Found { topic: kafka_topic, .. })), Some(_)) => {
+            TopicCleanup::Keep(format!("its KafkaTopic {} was not created for this ShareGroupDLQ", kafka_topic.name))
         }
-        (Some(_), Some(_)) => Deletion::Kept("it has no KafkaTopic, and spec.topic.provisioner is KafkaTopic".into()),
-        (None, Some(topic)) => Deletion::Of(Action::DeleteTopic { topic: topic.name.clone(), id: topic.id }),
-        (_, None) => Deletion::Nothing,
+        (Some(_), Some(_)) => {
+            TopicCleanup::Keep("it has no KafkaTopic, and spec.topic.provisioner is KafkaTopic".into())
+        }
+        (None, Some(topic)) => TopicCleanup::Delete(Action::DeleteTopic { topic: topic.name.clone(), id: topic.id }),
+        (_, None) => TopicCleanup::Nothing,
     }
 }
 
-/// The topic, if this operator made or adopted it; by its id, so not one that somebody has made anew since.
-fn deletable<'s>(object: &ShareGroupDLQ, observed: &Observed, seen: &'s Seen) -> Option<&'s Topic> {
-    let topic = seen.topic.found()?;
-    matches!(topic::origin(object, observed, seen, topic), TopicOrigin::Created | TopicOrigin::Adopted).then_some(topic)
+/// Returns the topic if Redrive created or adopted it. Ownership goes by ID, so it does not extend to a recreated topic.
+fn owned_topic<'s>(object: &ShareGroupDLQ, observed: &Observed, kafka: &'s KafkaState) -> Option<&'s Topic> {
+    let topic = kafka.topic.found()?;
+    matches!(topic::origin(object, observed, kafka, topic), TopicOrigin::Created | TopicOrigin::Adopted)
+        .then_some(topic)
 }
 
-/// Where another object has the same group: the group's configs are its own then, and so is the topic, unless it has another.
-/// That one may still get dead letters until the group is pointed elsewhere: it stays, and that is told.
-fn leave_to_rivals(object: &ShareGroupDLQ, observed: &Observed, seen: &Seen) -> Option<DeletionStep> {
-    let mut rivals = observed.peers.iter().filter_map(|peer| match peer {
-        Peer::Rival { name, shares, .. } => Some((name, *shares)),
-        Peer::Sharer { .. } | Peer::Unplaced { .. } => None,
+/// Leaves the group and topic to another object that declares the same group. If that object uses a different topic, this one
+/// is kept with a warning, because it receives dead letters until the group is reconfigured.
+fn defer_to_same_group(object: &ShareGroupDLQ, observed: &Observed, kafka: &KafkaState) -> Option<DeletionStep> {
+    let mut others = observed.relations.iter().filter_map(|relation| match relation {
+        Relation::SameGroup { name, same_topic, .. } => Some((name, *same_topic)),
+        Relation::SameTopic { .. } | Relation::UnknownCluster { .. } => None,
     });
-    let (rival, shares) = rivals.next()?;
-    let is_left = !shares && rivals.all(|(_, shares)| !shares);
-    let topic = deletable(object, observed, seen).filter(|_| is_left);
+    let (other, same_topic) = others.next()?;
+    let is_unused = !same_topic && others.all(|(_, same_topic)| !same_topic);
+    let topic = if is_unused { owned_topic(object, observed, kafka) } else { None };
     let kept = topic.map(|topic| {
         format!(
-            "topic {} is kept: ShareGroupDLQ {rival} has the group now, with another topic. Delete it once nobody needs what is in \
-             it: kafka-topics.sh --bootstrap-server ... --delete --topic {}",
+            "topic {} is kept: ShareGroupDLQ {other} now holds the group and uses another topic. Delete the topic once its dead letters are no longer \
+             needed: kafka-topics.sh --bootstrap-server ... --delete --topic {}",
             topic.name, topic.name
         )
     });
-    Some(DeletionStep::Go { actions: vec![], kept })
+    Some(DeletionStep::Proceed { actions: vec![], kept })
 }
 
-/// Where another object wants the group or the topic, perhaps on another cluster: one that takes this one's place, as with a
-/// renamed Helm release, may be some moments old.
-fn spare_unplaced(object: &ShareGroupDLQ, observed: &Observed, seen: &Seen) -> Option<DeletionStep> {
-    let mut unplaced = observed.peers.iter().filter_map(|peer| match peer {
-        Peer::Unplaced { name, was_tried } => Some((name, *was_tried)),
+/// Skips or delays the cleanup if an object whose cluster is unknown names the same group or topic. It may be a replacement
+/// created moments ago, for example by a renamed Helm release.
+fn defer_to_unknown_cluster(object: &ShareGroupDLQ, observed: &Observed, kafka: &KafkaState) -> Option<DeletionStep> {
+    let mut unresolved = observed.relations.iter().filter_map(|relation| match relation {
+        Relation::UnknownCluster { name, was_reconciled } => Some((name, *was_reconciled)),
         _ => None,
     });
-    let (other, was_tried) = unplaced.next()?;
-    let (topic, group) = (&seen.topic_name, &object.spec.group_id);
-    if !(was_tried && unplaced.all(|(_, was_tried)| was_tried)) {
+    let (other, was_reconciled) = unresolved.next()?;
+    let topic = &kafka.topic_name;
+    let group = &object.spec.group_id;
+    if !(was_reconciled && unresolved.all(|(_, was_reconciled)| was_reconciled)) {
         let message = format!(
-            "ShareGroupDLQ {other} asks for topic {topic} or group {group} too, and was not looked at yet. It is waited for{}",
-            or_orphan(object)
+            "ShareGroupDLQ {other} also declares topic {topic} or group {group} and has not been reconciled yet. Wait for it{}",
+            orphan_hint(object)
         );
-        return Some(blocked(Outlook::Waiting, message));
+        return Some(blocked(Health::Progressing, message));
     }
     let kept = format!(
-        "topic {topic} and the configs of group {group} are left as they are: ShareGroupDLQ {other} may need them, which has not \
+        "topic {topic} and the configs of group {group} are kept: ShareGroupDLQ {other} may need them but has not \
          reached its Kafka cluster yet. The group still sends its dead letters there"
     );
-    Some(DeletionStep::Go { actions: vec![], kept: Some(kept) })
+    Some(DeletionStep::Proceed { actions: vec![], kept: Some(kept) })
 }
 
-/// Who else needs the topic.
-fn user(object: &ShareGroupDLQ, observed: &Observed, seen: &Seen) -> Option<String> {
-    let sharer = observed.peers.iter().find_map(|peer| match peer {
-        Peer::Sharer { name, .. } => Some(format!("ShareGroupDLQ {name} uses it")),
-        Peer::Rival { .. } | Peer::Unplaced { .. } => None,
+/// Describes another object or group that uses the topic.
+fn other_user(object: &ShareGroupDLQ, observed: &Observed, kafka: &KafkaState) -> Option<String> {
+    let other_object = observed.relations.iter().find_map(|relation| match relation {
+        Relation::SameTopic { name, .. } => Some(format!("ShareGroupDLQ {name} uses it")),
+        Relation::SameGroup { .. } | Relation::UnknownCluster { .. } => None,
     });
-    let mut groups = seen.users.iter().flat_map(|users| &users.groups).filter(|group| **group != object.spec.group_id);
-    sharer.or_else(|| groups.next().map(|group| format!("group {group} sends its dead letters there")))
+    let mut groups = kafka.users.iter().flat_map(|users| &users.groups).filter(|group| **group != object.spec.group_id);
+    other_object.or_else(|| groups.next().map(|group| format!("group {group} sends its dead letters there")))
 }
 
-/// Dead letters that nobody was seen to need may still be somebody's.
-fn hidden_users(seen: &Seen) -> Option<String> {
-    let why = seen.users.as_ref()?.hidden.as_ref()?;
+/// If ACLs hide some groups, the topic may have users that Redrive cannot see.
+fn hidden_users_message(kafka: &KafkaState) -> Option<String> {
+    let why = kafka.users.as_ref()?.hidden.as_ref()?;
     Some(format!(
-        "topic {} is not deleted, as other groups may send their dead letters there: {why}. Grant the operator DescribeConfigs on \
+        "topic {} was not deleted because other groups may send their dead letters there: {why}. Grant the operator DescribeConfigs on \
          the cluster and on all groups",
-        seen.topic_name
+        kafka.topic_name
     ))
 }
 
-/// Takes away what the object had set on the group, where it still stands. A group that was pointed elsewhere copies records, or
-/// does not, as whoever did that wants it.
-fn reset(object: &ShareGroupDLQ, seen: &Seen) -> Option<Action> {
-    let (group, Ok(configs)) = (&object.spec.group_id, &seen.group_configs) else { return None };
-    if seen.cluster.groups.get(group).is_some_and(|kind| *kind != GroupKind::Share) {
+/// Resets the group configs that the object set. If the group now points at another topic, its dead-letter configs belong to
+/// whoever changed it and are left alone.
+fn reset_group(object: &ShareGroupDLQ, kafka: &KafkaState) -> Option<Action> {
+    let group = &object.spec.group_id;
+    let configs = kafka.group_configs.as_ref().ok()?;
+    if kafka.cluster.groups.get(group).is_some_and(|kind| *kind != GroupKind::Share) {
         return None;
     }
-    let is_ours = configs.value(config::TOPIC_NAME) == Some(&seen.topic_name);
-    let pointing = [config::TOPIC_NAME, config::COPY].into_iter().filter(|_| is_ours);
-    let names: BTreeSet<_> = group::own(object, configs).chain(pointing).collect();
+    let uses_topic = configs.value(config::TOPIC_NAME) == Some(&kafka.topic_name);
+    let mut names: BTreeSet<_> = group::owned_configs(object, configs).collect();
+    if uses_topic {
+        names.extend([config::TOPIC_NAME, config::COPY]);
+    }
     let changes: Vec<_> = names.into_iter().filter(|name| configs.is_set(name)).map(ConfigChange::delete).collect();
     (!changes.is_empty()).then(|| Action::AlterGroup { group: group.clone(), changes, drift: false })
 }

@@ -1,8 +1,10 @@
-//! Objects and observations to start tests from.
+//! Test fixtures for objects and observations.
 
 use crate::api::ShareGroupDLQ;
-use crate::controllers::share_group_dlq::observe::cluster::{ClusterFacts, Surroundings};
-use crate::controllers::share_group_dlq::observe::snapshot::{KafkaSeen, Letters, Mark, Observed, Recent, Seen};
+use crate::controllers::share_group_dlq::observe::cluster::{ClusterInfo, ClusterInventory};
+use crate::controllers::share_group_dlq::observe::snapshot::{
+    BacklogStats, KafkaObservation, KafkaState, Observed, Ownership, RecentActivity,
+};
 use crate::kafka::TopicId;
 use crate::kafka::admin::{
     Acl, AclOperation, AclPattern, AdminError, ConfigEntry, ConfigSource, Configs, Operations, Partition, Topic,
@@ -16,7 +18,7 @@ use std::sync::Arc;
 pub const TOPIC_ID: TopicId = TopicId::from_u128(0xd1);
 pub const SOURCE_ID: TopicId = TopicId::from_u128(0x50);
 
-/// A ShareGroupDLQ for the group `orders`, brand-new, generation 1.
+/// Returns a new ShareGroupDLQ for the group `orders`, at generation 1.
 pub fn object() -> ShareGroupDLQ {
     let object = serde_json::json!({
         "apiVersion": "redrive.dev/v1alpha1",
@@ -28,19 +30,19 @@ pub fn object() -> ShareGroupDLQ {
     serde_json::from_value(object).expect("a sample object parses")
 }
 
-pub fn configs(of: &[(&str, &str)]) -> Configs {
+pub fn configs(entries: &[(&str, &str)]) -> Configs {
     let entry = |value: &str| ConfigEntry { value: Some(value.into()), is_default: false, source: ConfigSource::Topic };
-    Configs(of.iter().map(|(name, value)| ((*name).to_owned(), entry(value))).collect())
+    Configs(entries.iter().map(|(name, value)| ((*name).to_owned(), entry(value))).collect())
 }
 
-/// The topic `dlq.orders` with two partitions of two replicas.
+/// Returns the topic `dlq.orders` with two partitions of two replicas.
 pub fn topic() -> Topic {
     let partition = |id| Partition { id, leader: Some(1), replicas: vec![1, 2], isr: vec![1, 2] };
     let operations = Operations::default();
     Topic { name: "dlq.orders".into(), id: TOPIC_ID, partitions: vec![partition(0), partition(1)], operations }
 }
 
-/// Those may act as brokers, and there is no ACL on any topic.
+/// Returns ACLs that give `users` ClusterAction and no access to any topic.
 pub fn broker_users(users: &[&str]) -> BrokerUsers {
     let acl = |user: &&str| Acl {
         pattern: AclPattern::Literal("kafka-cluster".into()),
@@ -52,41 +54,41 @@ pub fn broker_users(users: &[&str]) -> BrokerUsers {
     BrokerUsers::new(users.iter().map(acl).collect(), vec![])
 }
 
-/// Two brokers, everything as `object` asks for.
-pub fn seen() -> Seen {
+/// Returns a two-broker cluster whose state matches [`object`].
+pub fn kafka() -> KafkaState {
     let broker = || BrokerSettings { prefix: "dlq.".into(), largest_message: Some(1500), ..Default::default() };
-    let cluster = ClusterFacts {
+    let cluster = ClusterInfo {
         id: "c1".into(),
         share_version: 2,
         brokers: [(1, broker()), (2, broker())].into(),
         groups: [("orders".to_owned(), GroupKind::Share)].into(),
         ledger: None,
         hidden_ledger: None,
-        exposure: None,
-        surroundings: Surroundings::default(),
+        cleartext_warning: None,
+        inventory: ClusterInventory::default(),
     };
-    Seen {
+    KafkaState {
         cluster: Arc::new(cluster),
         topic_name: "dlq.orders".into(),
         topic: TopicLookup::Found(topic()),
         kafka_topic: None,
         managed_by: None,
         topic_configs: Some(Ok(configs(&[(config::CONSENT, "true"), (config::CLEANUP, "delete")]))),
-        mark: Mark::Unknown,
+        ownership: Ownership::Unknown,
         users: None,
         group_configs: Ok(configs(&[(config::TOPIC_NAME, "dlq.orders"), (config::COPY, "false")])),
-        group_refusal: None,
+        group_config_error: None,
         sources: ["orders".to_owned()].into(),
         hidden_sources: None,
         source_configs: [("orders".to_owned(), configs(&[(config::MAX_MESSAGE, "1000"), (config::RETENTION, "1000")]))]
             .into(),
         source_ids: [("orders".to_owned(), SOURCE_ID)].into(),
-        backlog: Some(Letters {
+        backlog: Some(BacklogStats {
             messages: 40,
             spans: vec![],
             not_replayed: Some(30),
-            going: vec![],
-            not_replayed_going: None,
+            expiring: vec![],
+            open_expiring: None,
             oldest: Some(1_001),
             oldest_open: Some(2_000),
             last_hour: Some(40),
@@ -95,27 +97,28 @@ pub fn seen() -> Seen {
     }
 }
 
-pub fn observed(seen: Seen) -> Observed {
-    let kafka = KafkaSeen::Seen(Box::new(seen));
-    Observed { kafka, peers: vec![], recent: Recent::default(), required_prefix: "dlq.".into(), now: 3_000 }
+pub fn observed(kafka: KafkaState) -> Observed {
+    let kafka = KafkaObservation::Reached(Box::new(kafka));
+    Observed { kafka, relations: vec![], recent: RecentActivity::default(), required_prefix: "dlq.".into(), now: 3_000 }
 }
 
-pub fn in_order() -> Observed {
-    observed(seen())
+pub fn in_sync() -> Observed {
+    observed(kafka())
 }
 
-/// Kafka is away.
 pub fn unreachable() -> Observed {
-    let finish = AdminError::Unreachable { address: "kafka:9092".into(), reason: "connection refused".into() };
-    Observed { kafka: KafkaSeen::Trouble(Arc::new(finish)), ..in_order() }
+    let error = AdminError::Unreachable { address: "kafka:9092".into(), reason: "connection refused".into() };
+    Observed { kafka: KafkaObservation::Failed(Arc::new(error)), ..in_sync() }
 }
 
-/// Brokers that create topics, and none there yet.
+/// Returns a cluster that auto-creates dead-letter topics and has none yet.
 pub fn without_topic() -> Observed {
-    let mut seen = seen();
-    (seen.topic, seen.topic_configs, seen.backlog) = (TopicLookup::Missing, None, None);
-    seen.group_configs = Ok(configs(&[(config::TOPIC_NAME, ""), (config::COPY, "false")]));
-    let cluster = Arc::make_mut(&mut seen.cluster);
+    let mut kafka = kafka();
+    kafka.topic = TopicLookup::Missing;
+    kafka.topic_configs = None;
+    kafka.backlog = None;
+    kafka.group_configs = Ok(configs(&[(config::TOPIC_NAME, ""), (config::COPY, "false")]));
+    let cluster = Arc::make_mut(&mut kafka.cluster);
     cluster.brokers.values_mut().for_each(|broker| broker.auto_create = true);
-    observed(seen)
+    observed(kafka)
 }

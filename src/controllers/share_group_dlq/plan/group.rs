@@ -1,164 +1,177 @@
-//! Whether the group's configs are those of the spec, and what to do so that they are.
+//! Compares the group's configs with the spec and plans the changes.
 
-use super::config_values::{self, changes, listed};
-use super::topic::was_in_order;
-use super::{Action, Finding, Hold, Reason, config_validation};
+use super::config_values::{self, changes, format_changes};
+use super::topic::was_in_sync;
+use super::{Action, Check, Hold, Reason, config_validation};
 use crate::api::{Condition, ShareGroupDLQ, conditions};
-use crate::controllers::share_group_dlq::observe::snapshot::{Observed, Seen};
+use crate::controllers::share_group_dlq::observe::snapshot::{KafkaState, Observed};
 use crate::kafka::admin::{ConfigChange, Configs, Refusal};
 use crate::kafka::config;
 use crate::kafka::share_groups::GroupKind;
 use std::collections::BTreeSet;
 
-/// The finding on the group once the actions beside it are carried out.
-pub fn judge(
+/// Returns the actions for the group, and its check as it will be once they succeed.
+pub fn plan(
     object: &ShareGroupDLQ,
     observed: &Observed,
-    seen: &Seen,
-    topic: &Finding,
+    kafka: &KafkaState,
+    topic: &Check,
     hold: Option<&Hold>,
-) -> (Finding, Vec<Action>) {
+) -> (Check, Vec<Action>) {
     let group = &object.spec.group_id;
-    if let Some(kind) = seen.cluster.groups.get(group).filter(|kind| **kind != GroupKind::Share) {
-        return (other_kind(group, kind), vec![]);
+    if let Some(kind) = kafka.cluster.groups.get(group).filter(|kind| **kind != GroupKind::Share) {
+        return (not_a_share_group(group, kind), vec![]);
     }
-    let Ok(configs) = &seen.group_configs else {
+    let Ok(configs) = &kafka.group_configs else {
         return (unreadable(group), vec![]);
     };
-    if let Some(mistake) = config_validation::mistake("spec.groupConfig", &object.spec.group_config) {
-        return (mistake, vec![]);
+    if let Some(invalid) = config_validation::check_syntax("spec.groupConfig", &object.spec.group_config) {
+        return (invalid, vec![]);
     }
-    if let Some(refusal) = &seen.group_refusal {
-        return (refused(group, refusal), vec![]);
+    if let Some(refusal) = &kafka.group_config_error {
+        return (rejected(group, refusal), vec![]);
     }
-    let mut differing = changes(configs, wanted(object, &seen.topic_name));
-    differing.extend(overdue(object, configs).map(ConfigChange::delete));
-    if differing.is_empty() {
+    let mut diff = changes(configs, desired_configs(object, &kafka.topic_name));
+    diff.extend(stale_configs(object, configs).map(ConfigChange::delete));
+    if diff.is_empty() {
         return (enforced(object), vec![]);
     }
-    let drift = was_in_order(object, observed, conditions::GROUP_CONFIGURED);
-    // A topic that is only being changed takes dead letters meanwhile: what others did to the group need not wait for it. One that
-    // lacks brokers takes those of its other partitions.
-    let serves =
+    let drift = was_in_sync(object, observed, conditions::GROUP_CONFIGURED);
+    // A topic that is only being reconfigured still accepts dead letters, so correcting group drift need not wait for it. An
+    // under-replicated topic still accepts them on its healthy partitions.
+    let topic_is_usable =
         topic.is_true() || topic.reason == Reason::UnderReplicated || (drift && topic.reason == Reason::Changing);
-    if let Some(obstacle) = held(&differing, topic, serves, hold) {
-        return (obstacle, vec![]);
+    if let Some(blocker) = blocked(&diff, topic, topic_is_usable, hold) {
+        return (blocker, vec![]);
     }
-    if observed.recent.group {
+    if observed.recent.group_changed {
         return (enforced(object), vec![]);
     }
-    let finding = if drift { corrected(group, &differing) } else { enforced(object) };
-    (finding, vec![Action::AlterGroup { group: group.clone(), changes: differing, drift }])
+    let check = if drift { corrected(group, &diff) } else { enforced(object) };
+    (check, vec![Action::AlterGroup { group: group.clone(), changes: diff, drift }])
 }
 
-fn wanted<'a>(object: &'a ShareGroupDLQ, topic: &'a str) -> impl Iterator<Item = (&'a str, &'a str)> {
+fn desired_configs<'a>(object: &'a ShareGroupDLQ, topic: &'a str) -> impl Iterator<Item = (&'a str, &'a str)> {
     let copy = if object.spec.copy_records { "true" } else { "false" };
-    further(object).chain([(config::TOPIC_NAME, topic), (config::COPY, copy)])
+    spec_configs(object).chain([(config::TOPIC_NAME, topic), (config::COPY, copy)])
 }
 
-/// The spec's own configs of the group. Mistakes never reach Kafka: some would send dead letters elsewhere.
-fn further(object: &ShareGroupDLQ) -> impl Iterator<Item = (&str, &str)> {
-    config_values::sound(&object.spec.group_config)
+/// Returns the valid entries of `spec.groupConfig`. Invalid ones never reach Kafka, as some could redirect dead letters.
+fn spec_configs(object: &ShareGroupDLQ) -> impl Iterator<Item = (&str, &str)> {
+    config_values::valid_entries(&object.spec.group_config)
 }
 
-/// What has left the spec and is still set.
-fn overdue<'a>(object: &'a ShareGroupDLQ, configs: &'a Configs) -> impl Iterator<Item = &'a str> {
-    config_values::left(known(object), &object.spec.group_config).filter(|name| configs.is_set(name))
+/// Returns the configs that were removed from the spec but are still set.
+fn stale_configs<'a>(object: &'a ShareGroupDLQ, configs: &'a Configs) -> impl Iterator<Item = &'a str> {
+    config_values::removed_names(tracked_configs(object), &object.spec.group_config).filter(|name| configs.is_set(name))
 }
 
-fn known(object: &ShareGroupDLQ) -> &[String] {
+fn tracked_configs(object: &ShareGroupDLQ) -> &[String] {
     object.status.as_ref().map_or(&[], |status| &status.group_configs)
 }
 
-/// The further configs that were set for the object: those that the status tells of, and those that are as the spec has them,
-/// as the operator may have died before it could tell.
-pub fn own<'a>(object: &'a ShareGroupDLQ, configs: &'a Configs) -> impl Iterator<Item = &'a str> {
+/// Returns the extra configs that were set for the object: those in the status, plus those that already match the spec, in
+/// case the operator crashed before writing the status.
+pub fn owned_configs<'a>(object: &'a ShareGroupDLQ, configs: &'a Configs) -> impl Iterator<Item = &'a str> {
     let is_set = |(name, value): &(&str, &str)| changes(configs, [(*name, *value)]).is_empty();
-    known(object).iter().map(String::as_str).chain(further(object).filter(is_set).map(|(name, _)| name))
+    tracked_configs(object).iter().map(String::as_str).chain(spec_configs(object).filter(is_set).map(|(name, _)| name))
 }
 
-/// The further configs of the group that are ours once the actions are carried out: by them the next spec knows what has left it.
-/// `None`: as before, for the group is not as declared yet.
-pub fn ours(object: &ShareGroupDLQ, seen: &Seen, group: &Finding, actions: &[Action]) -> Option<Vec<String>> {
-    let configs = seen.group_configs.as_ref().ok().filter(|_| group.is_true())?;
+/// Returns the config names to track in the status after the actions, so that later removals from the spec can be detected.
+/// Returns `None` to keep the current list while the group does not match the spec.
+pub fn configs_to_track(
+    object: &ShareGroupDLQ,
+    kafka: &KafkaState,
+    group: &Check,
+    actions: &[Action],
+) -> Option<Vec<String>> {
+    if !group.is_true() {
+        return None;
+    }
+    let configs = kafka.group_configs.as_ref().ok()?;
     let changes = actions.iter().filter_map(|action| match action {
         Action::AlterGroup { changes, .. } => Some(changes),
         _ => None,
     });
-    let taken: BTreeSet<_> =
+    let reset: BTreeSet<_> =
         changes.flatten().filter(|change| change.value.is_none()).map(|c| c.name.as_str()).collect();
-    let still = overdue(object, configs).filter(|name| !taken.contains(name));
-    let all: BTreeSet<_> = further(object).map(|(name, _)| name).chain(still).collect();
+    let remaining = stale_configs(object, configs).filter(|name| !reset.contains(name));
+    let all: BTreeSet<_> = spec_configs(object).map(|(name, _)| name).chain(remaining).collect();
     Some(all.into_iter().map(str::to_owned).collect())
 }
 
-/// The names of the group's configs that are the object's to set, or were.
+/// Returns the names of the group configs that the object sets or used to set.
 pub fn group_keys(object: &ShareGroupDLQ) -> BTreeSet<&str> {
-    let further = further(object).map(|(name, _)| name).chain(known(object).iter().map(String::as_str));
-    further.chain([config::TOPIC_NAME, config::COPY]).collect()
+    let spec_configs =
+        spec_configs(object).map(|(name, _)| name).chain(tracked_configs(object).iter().map(String::as_str));
+    spec_configs.chain([config::TOPIC_NAME, config::COPY]).collect()
 }
 
-/// What of `spec.groupConfig` the group does not have yet: Kafka is asked whether it would take it, before anything is made.
-pub fn to_try(object: &ShareGroupDLQ, configs: &Configs) -> Vec<ConfigChange> {
-    changes(configs, further(object))
+/// Returns the pending changes from `spec.groupConfig`. Kafka validates them in a dry run before anything is created.
+pub fn changes_to_validate(object: &ShareGroupDLQ, configs: &Configs) -> Vec<ConfigChange> {
+    changes(configs, spec_configs(object))
 }
 
-fn refused(group: &str, refusal: &Refusal) -> Finding {
+fn rejected(group: &str, refusal: &Refusal) -> Check {
     if refusal.is_not_authorized() {
-        let message =
-            format!("the operator may not change the configs of group {group}. Grant it AlterConfigs on the group");
-        return Finding::stuck(Reason::NotAuthorized, message);
+        let message = format!(
+            "the operator is not allowed to change the configs of group {group}. Grant it AlterConfigs on the group"
+        );
+        return Check::stalled(Reason::NotAuthorized, message);
     }
     let message =
-        format!("Kafka refuses spec.groupConfig for group {group}: {refusal}. Correct or leave out what it names");
-    Finding::stuck(Reason::InvalidConfig, message)
+        format!("Kafka rejected spec.groupConfig for group {group}: {refusal}. Correct or remove that config");
+    Check::stalled(Reason::InvalidConfig, message)
 }
 
-fn other_kind(group: &str, kind: &GroupKind) -> Finding {
+fn not_a_share_group(group: &str, kind: &GroupKind) -> Check {
     let message = format!(
-        "{group} is a group of kind {kind:?}, not a share group: it has no dead letters. Give the share consumers \
-         a group.id of their own, and name that in a new ShareGroupDLQ"
+        "{group} is a group of type {kind:?}, and only share groups have dead letters. Give the share consumers \
+         their own group.id, and create a new ShareGroupDLQ for it"
     );
-    Finding::stuck(Reason::NotAShareGroup, message)
+    Check::stalled(Reason::NotAShareGroup, message)
 }
 
-fn unreadable(group: &str) -> Finding {
+fn unreadable(group: &str) -> Check {
     let message = format!(
-        "the operator may not read the configs of group {group}. Grant it DescribeConfigs and AlterConfigs on the group"
+        "the operator is not allowed to read the configs of group {group}. Grant it DescribeConfigs and AlterConfigs on the group"
     );
-    Finding::stuck(Reason::NotAuthorized, message)
+    Check::stalled(Reason::NotAuthorized, message)
 }
 
-/// A correction stays told until the spec changes: the Event may be gone by the time somebody asks.
-fn enforced(object: &ShareGroupDLQ) -> Finding {
+/// A drift correction stays in the condition until the spec changes, because its Event may expire before anyone looks.
+fn enforced(object: &ShareGroupDLQ) -> Check {
     let before = conditions::find(object.conditions(), conditions::GROUP_CONFIGURED);
-    let is_of_spec = |before: &&Condition| before.observed_generation == object.metadata.generation;
-    match before.filter(|before| before.reason == "DriftCorrected").filter(is_of_spec) {
-        Some(before) => Finding::good(Reason::DriftCorrected, before.message.clone()),
-        None => Finding::good(Reason::Enforced, "the group's configs are as declared"),
+    let is_current = |before: &&Condition| before.observed_generation == object.metadata.generation;
+    match before.filter(|before| before.reason == "DriftCorrected").filter(is_current) {
+        Some(before) => Check::passed(Reason::DriftCorrected, before.message.clone()),
+        None => Check::passed(Reason::Enforced, "the group's configs match the spec"),
     }
 }
 
-fn corrected(group: &str, differing: &[ConfigChange]) -> Finding {
-    Finding::good(
+fn corrected(group: &str, diff: &[ConfigChange]) -> Check {
+    Check::passed(
         Reason::DriftCorrected,
-        format!("configs of group {group} were changed by others and put back: {}", listed(differing)),
+        format!(
+            "configs of group {group} were changed outside Redrive and have been restored: {}",
+            format_changes(diff)
+        ),
     )
 }
 
-fn held(differing: &[ConfigChange], topic: &Finding, serves: bool, hold: Option<&Hold>) -> Option<Finding> {
+fn blocked(diff: &[ConfigChange], topic: &Check, topic_is_usable: bool, hold: Option<&Hold>) -> Option<Check> {
     match hold {
-        Some(Hold::Rival(winner)) => {
-            let message = format!("the group's configs are left to {winner}, which is older");
-            Some(Finding::stuck(Reason::ResourceConflict, message))
+        Some(Hold::Conflict(older)) => {
+            let message = format!("the group's configs are managed by {older}, which is older");
+            Some(Check::stalled(Reason::ResourceConflict, message))
         }
         Some(Hold::Suspended) => {
-            let message = format!("to be set once spec.suspend is false: {}", listed(differing));
-            Some(Finding::stuck(Reason::Suspended, message))
+            let message = format!("will be set once spec.suspend is false: {}", format_changes(diff));
+            Some(Check::stalled(Reason::Suspended, message))
         }
-        None if !serves => {
-            let message = format!("to be set once the topic is ready: {}", listed(differing));
-            Some(Finding { outlook: topic.outlook, ..Finding::waiting(Reason::WaitingForTopic, message) })
+        None if !topic_is_usable => {
+            let message = format!("will be set once the topic is ready: {}", format_changes(diff));
+            Some(Check { health: topic.health, ..Check::progressing(Reason::WaitingForTopic, message) })
         }
         None => None,
     }

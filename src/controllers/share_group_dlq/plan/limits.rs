@@ -1,126 +1,127 @@
-//! Where a dead-letter topic keeps less than the topics its messages come from, or is about to lose what it keeps.
+//! Compares the dead-letter topic's size limit and retention with those of the source topics, and warns about expiry.
 
 use super::{Reason, Warning};
 use crate::api::ShareGroupDLQ;
-use crate::controllers::share_group_dlq::observe::snapshot::Seen;
+use crate::controllers::share_group_dlq::observe::snapshot::KafkaState;
 use crate::kafka::admin::Configs;
 use crate::kafka::admin::TopicLookup;
 use crate::kafka::config;
 
-/// Of the topic's retention: what is left of it when a warning is due.
-const LAST_PART: i64 = 10;
+/// The expiry warning starts when one tenth of the retention is left.
+const EXPIRY_WARNING_DIVISOR: i64 = 10;
 
 const MINUTE: i64 = 60_000;
 
-/// A retention of fifty years or more is a way to write "for ever".
-const FOR_EVER: i64 = 50 * 365 * 24 * 60 * MINUTE;
+/// A retention of fifty years or more is treated as unlimited.
+const UNLIMITED_RETENTION: i64 = 50 * 365 * 24 * 60 * MINUTE;
 
-/// Bytes that a dead letter may take beside its copy: the longest names that a group and a topic can have are in its headers.
-const HEADERS: i64 = 2048;
+/// The bytes that a dead letter needs beyond its embedded payload, with the longest possible group and topic names in its headers.
+const HEADER_ALLOWANCE: i64 = 2048;
 
-/// The limit of a topic that is to be made for copies. With that of the source topics, which is the default everywhere, a copy
-/// that just fits is lost for its headers, and with it the rest of what the broker was writing.
-pub fn room(object: &ShareGroupDLQ, seen: &Seen) -> Option<(String, String)> {
+/// Returns the size limit for a new topic with embedded payloads. With the same limit as the sources, which is the default, a
+/// payload that barely fits would be lost because of the headers, along with the rest of its record batch.
+pub fn size_limit_for_new_topic(object: &ShareGroupDLQ, kafka: &KafkaState) -> Option<(String, String)> {
     if !object.spec.copy_records {
         return None;
     }
-    let of_sources = seen.source_configs.values().filter_map(|configs| configs.number(config::MAX_MESSAGE));
-    let of_brokers = seen.cluster.brokers.values().filter_map(|broker| broker.largest_message);
-    let largest = of_sources.chain(of_brokers).max()?;
-    Some((config::MAX_MESSAGE.to_owned(), largest.saturating_add(HEADERS).min(i32::MAX.into()).to_string()))
+    let source_limits = kafka.source_configs.values().filter_map(|configs| configs.number(config::MAX_MESSAGE));
+    let broker_limits = kafka.cluster.brokers.values().filter_map(|broker| broker.largest_message);
+    let largest = source_limits.chain(broker_limits).max()?;
+    Some((config::MAX_MESSAGE.to_owned(), largest.saturating_add(HEADER_ALLOWANCE).min(i32::MAX.into()).to_string()))
 }
 
-/// A copy that does not fit is left out by the broker, without a word; one that fits only without its headers is lost, and with
-/// it the rest of what the broker was writing.
-pub fn smaller(object: &ShareGroupDLQ, seen: &Seen) -> Option<Warning> {
+/// Warns if the size limit is too low for embedded payloads. The broker silently omits a payload that does not fit. If it
+/// fits only without the headers, the dead letter is lost along with the rest of its record batch.
+pub fn size_below_source(object: &ShareGroupDLQ, kafka: &KafkaState) -> Option<Warning> {
     if !object.spec.copy_records {
         return None;
     }
-    let limit = configs(seen)?.number(config::MAX_MESSAGE)?;
-    let needs = |of_source: i64| of_source.saturating_add(HEADERS).min(i32::MAX.into());
-    let larger = above(seen, config::MAX_MESSAGE, |of_source| needs(of_source) > limit)?;
-    let of_sources = seen.source_configs.iter().filter(|(topic, _)| **topic != seen.topic_name);
-    let largest = of_sources.filter_map(|(_, configs)| configs.number(config::MAX_MESSAGE)).max()?;
+    let limit = configs(kafka)?.number(config::MAX_MESSAGE)?;
+    let needs = |source_value: i64| source_value.saturating_add(HEADER_ALLOWANCE).min(i32::MAX.into());
+    let larger = sources_exceeding(kafka, config::MAX_MESSAGE, |source_value| needs(source_value) > limit)?;
+    let source_limits = kafka.source_configs.iter().filter(|(topic, _)| **topic != kafka.topic_name);
+    let largest = source_limits.filter_map(|(_, configs)| configs.number(config::MAX_MESSAGE)).max()?;
     Some(Warning {
         reason: Reason::MessageSizeBelowSource,
         message: format!(
-            "{name} of {topic} is {limit}, too little for copies of what {larger} takes, and their headers: the largest messages \
-             are dead-lettered without a copy, or lost. Set {name}: \"{enough}\" in spec.topic.config",
+            "{name} of {topic} is {limit}, too small for the largest messages of {larger} plus their headers. Those messages \
+             are dead-lettered without their payload, or lost. Set {name}: \"{enough}\" in spec.topic.config",
             name = config::MAX_MESSAGE,
-            topic = seen.topic_name,
+            topic = kafka.topic_name,
             enough = needs(largest)
         ),
     })
 }
 
-/// Dead letters that go while the messages they name are still there.
-pub fn briefer(seen: &Seen) -> Option<Warning> {
-    let kept = kept_for(seen)?;
-    let longer = above(seen, config::RETENTION, |of_source| of_source < 0 || of_source > kept)?;
+/// Warns if dead letters expire before their original messages do.
+pub fn retention_below_source(kafka: &KafkaState) -> Option<Warning> {
+    let retention_ms = dlq_retention(kafka)?;
+    let longer =
+        sources_exceeding(kafka, config::RETENTION, |source_value| source_value < 0 || source_value > retention_ms)?;
     Some(Warning {
         reason: Reason::RetentionBelowSource,
         message: format!(
-            "{name} of {topic} is {kept}, below that of {longer}: dead letters are deleted while their messages are still \
-             there. Set {name} in spec.topic.config to the largest of these, -1 keeps them for ever",
+            "{name} of {topic} is {retention_ms}, below that of {longer}, so dead letters expire before their original \
+             messages. Set {name} in spec.topic.config to the largest of these values, or to -1 for unlimited retention",
             name = config::RETENTION,
-            topic = seen.topic_name
+            topic = kafka.topic_name
         ),
     })
 }
 
-/// Records from before this time, in milliseconds since the epoch, are in the last tenth of their retention. In whole minutes, so that
-/// those who look at the same time ask Kafka for the same. None where nothing is deleted by age.
-pub fn late(configs: &Configs, now: i64) -> Option<i64> {
-    let kept = retention(configs)?;
-    Some(now.saturating_sub(kept - kept / LAST_PART).div_euclid(MINUTE) * MINUTE)
+/// Returns the time, in milliseconds since the epoch, before which records are in the last tenth of their retention. It is
+/// rounded to whole minutes so that concurrent reconciles can share one request. Returns `None` if records do not expire.
+pub fn expiry_threshold(configs: &Configs, now: i64) -> Option<i64> {
+    let retention_ms = retention(configs)?;
+    Some(now.saturating_sub(retention_ms - retention_ms / EXPIRY_WARNING_DIVISOR).div_euclid(MINUTE) * MINUTE)
 }
 
-/// Without a figure that changes with time: a status is written only when it says anything new.
-pub fn expiring(seen: &Seen) -> Option<Warning> {
-    let kept = kept_for(seen)?;
-    let letters = seen.backlog.as_ref().filter(|letters| !letters.going.is_empty())?;
-    let which = match letters.not_replayed_going {
+/// Warns about dead letters that expire soon. The message has no count or countdown, which would cause constant status writes.
+pub fn expiring(kafka: &KafkaState) -> Option<Warning> {
+    let retention_ms = dlq_retention(kafka)?;
+    let stats = kafka.backlog.as_ref().filter(|stats| !stats.expiring.is_empty())?;
+    let which = match stats.open_expiring {
         Some(0) => return None,
         Some(_) => "that no replay has sent or dismissed",
-        None => "(it is not known whether they were replayed)",
+        None => "(it is unknown whether they were replayed)",
     };
     Some(Warning {
         reason: Reason::BacklogExpiresSoon,
         message: format!(
-            "Kafka soon deletes dead letters of {topic} {which}: they are in the last tenth of {name} ({kept}). Replay or \
+            "Kafka will soon delete dead letters in {topic} {which}: they are in the last tenth of {name} ({retention_ms}). Replay or \
              dismiss them, or raise {name} in spec.topic.config",
-            topic = seen.topic_name,
+            topic = kafka.topic_name,
             name = config::RETENTION
         ),
     })
 }
 
-/// The retention of the dead-letter topic.
-pub fn kept_for(seen: &Seen) -> Option<i64> {
-    retention(configs(seen)?)
+/// Returns the retention of the dead-letter topic.
+pub fn dlq_retention(kafka: &KafkaState) -> Option<i64> {
+    retention(configs(kafka)?)
 }
 
-fn configs(seen: &Seen) -> Option<&Configs> {
-    match (&seen.topic, &seen.topic_configs) {
+fn configs(kafka: &KafkaState) -> Option<&Configs> {
+    match (&kafka.topic, &kafka.topic_configs) {
         (TopicLookup::Found(_), Some(Ok(configs))) => Some(configs),
         _ => None,
     }
 }
 
-/// In milliseconds; none where nothing is deleted by age.
+/// Returns the retention in milliseconds, or `None` if records do not expire.
 fn retention(configs: &Configs) -> Option<i64> {
     let deletes = configs.value(config::CLEANUP).is_none_or(|policy| policy.contains("delete"));
-    configs.number(config::RETENTION).filter(|kept| deletes && (0..FOR_EVER).contains(kept))
+    configs.number(config::RETENTION).filter(|retention_ms| deletes && (0..UNLIMITED_RETENTION).contains(retention_ms))
 }
 
-/// The source topics whose value of a config is too much, listed with it.
-fn above(seen: &Seen, name: &str, too_much: impl Fn(i64) -> bool) -> Option<String> {
-    let of_source = seen.source_configs.iter().filter_map(|(topic, configs)| Some((topic, configs.number(name)?)));
-    let told: Vec<_> = of_source
-        .filter(|(topic, value)| too_much(*value) && **topic != seen.topic_name)
+/// Lists the source topics whose value for config `name` satisfies `exceeds`, each with its value.
+fn sources_exceeding(kafka: &KafkaState, name: &str, exceeds: impl Fn(i64) -> bool) -> Option<String> {
+    let source_value = kafka.source_configs.iter().filter_map(|(topic, configs)| Some((topic, configs.number(name)?)));
+    let entries: Vec<_> = source_value
+        .filter(|(topic, value)| exceeds(*value) && **topic != kafka.topic_name)
         .map(|(topic, value)| format!("{topic} ({value})"))
         .collect();
-    (!told.is_empty()).then(|| told.join(", "))
+    (!entries.is_empty()).then(|| entries.join(", "))
 }
 
 #[cfg(test)]
@@ -129,13 +130,16 @@ mod tests {
     use crate::controllers::share_group_dlq::plan::fixtures::configs;
 
     #[test]
-    fn what_is_late_has_a_tenth_of_its_retention_left_by_whole_minutes() {
-        let late = |kept: &str, policy: &str, now| {
-            late(&configs(&[(config::RETENTION, kept), (config::CLEANUP, policy)]), now)
+    fn expiry_threshold_is_last_tenth_in_whole_minutes() {
+        let expiry_threshold = |retention_ms: &str, policy: &str, now| {
+            expiry_threshold(&configs(&[(config::RETENTION, retention_ms), (config::CLEANUP, policy)]), now)
         };
         let hour = 60 * MINUTE;
-        assert_eq!(late("3600000", "delete", hour + MINUTE / 2), Some(6 * MINUTE));
-        assert_eq!(late("3600000", "delete", hour + MINUTE), Some(7 * MINUTE));
-        assert_eq!((late("-1", "delete", hour), late("3600000", "compact", hour)), (None, None));
+        assert_eq!(expiry_threshold("3600000", "delete", hour + MINUTE / 2), Some(6 * MINUTE));
+        assert_eq!(expiry_threshold("3600000", "delete", hour + MINUTE), Some(7 * MINUTE));
+        assert_eq!(
+            (expiry_threshold("-1", "delete", hour), expiry_threshold("3600000", "compact", hour)),
+            (None, None)
+        );
     }
 }

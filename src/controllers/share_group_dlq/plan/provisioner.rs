@@ -1,25 +1,27 @@
-//! The dead-letter topic, by whoever is to make it: Redrive itself, or Strimzi's topic operator.
+//! Dispatches topic planning to the configured provisioner: the Kafka admin API or Strimzi's Topic Operator.
 
-use super::{Action, Finding, config_validation, strimzi_topic, topic};
+use super::{Action, Check, config_validation, strimzi_topic, topic};
 use crate::api::{Provisioner, ShareGroupDLQ};
-use crate::controllers::share_group_dlq::observe::snapshot::{Observed, Seen};
+use crate::controllers::share_group_dlq::observe::snapshot::{KafkaState, Observed};
 use crate::kafka::admin::TopicLookup;
 
-/// The finding on the topic, and the actions that would mend it.
-pub fn judge(object: &ShareGroupDLQ, observed: &Observed, seen: &Seen) -> (Finding, Vec<Action>) {
-    let obstacle = topic::misnamed(object, observed, seen)
-        .or_else(|| topic::read_by_group(object, seen))
-        .or_else(|| config_validation::asked_for(object, seen));
-    if let Some(obstacle) = obstacle {
-        return (obstacle, vec![]);
+/// Checks the topic and returns the actions that would bring it in line with the spec.
+pub fn plan(object: &ShareGroupDLQ, observed: &Observed, kafka: &KafkaState) -> (Check, Vec<Action>) {
+    let blocker = topic::check_prefix(object, observed, kafka)
+        .or_else(|| topic::check_not_a_source(object, kafka))
+        .or_else(|| config_validation::check_topic_configs(object, kafka));
+    if let Some(blocker) = blocker {
+        return (blocker, vec![]);
     }
-    let name = &seen.topic_name;
-    let is_provisioned = object.spec.topic.provisioner == Provisioner::KafkaTopic;
-    match &seen.topic {
-        TopicLookup::Found(_) | TopicLookup::Missing if is_provisioned => strimzi_topic::judge(object, observed, seen),
-        TopicLookup::Found(topic) => strimzi_topic::unless_managed(seen, topic::found(object, observed, seen, topic)),
-        TopicLookup::Missing => topic::missing(object, observed, seen),
+    let name = &kafka.topic_name;
+    let uses_strimzi = object.spec.topic.provisioner == Provisioner::KafkaTopic;
+    match &kafka.topic {
+        TopicLookup::Found(_) | TopicLookup::Missing if uses_strimzi => strimzi_topic::plan(object, observed, kafka),
+        TopicLookup::Found(topic) => {
+            strimzi_topic::unless_managed(kafka, topic::plan_existing(object, observed, kafka, topic))
+        }
+        TopicLookup::Missing => topic::plan_missing(object, observed, kafka),
         TopicLookup::NotAuthorized => (topic::unreadable(name), vec![]),
-        TopicLookup::Invalid => (topic::illegal(name), vec![]),
+        TopicLookup::Invalid => (topic::invalid_name(name), vec![]),
     }
 }

@@ -1,333 +1,349 @@
-//! A dead-letter topic that is made and changed by way of a Strimzi KafkaTopic alone.
+//! Plans a dead-letter topic that is created and changed only through a Strimzi KafkaTopic.
 //!
-//! What differs in Kafka while the KafkaTopic is right is the topic operator's to mend: a change from here would be undone by
-//! it, and the other way round, without end.
+//! If the KafkaTopic is correct but the topic differs, Redrive waits for the Topic Operator. If both changed the topic, they
+//! could revert each other forever.
 
 mod topic_operator;
 
-use super::config_values::{changes, listed};
+use super::config_values::{changes, format_changes};
 use super::topic::{
-    absent, in_order, is_consent, lack, may_change, not_adopted, overdue, partitions, replication, ruled, ruler,
-    unchangeable, unreadable, unwilling, wanted, was_in_order,
+    check_creation_allowed, controlled_by_other, controlling_object, desired_configs, deviation, enables_dlq, in_sync,
+    may_change, not_adopted, partitions, replication_factor_of, stale_configs, topic_missing, unreadable,
+    unsupported_change, was_in_sync,
 };
-use super::{Action, Finding, Reason, limits, losses};
+use super::{Action, Check, Reason, limits, losses};
 use crate::api::{CreatePolicy, ShareGroupDLQ, StrimziCluster, conditions};
-use crate::controllers::share_group_dlq::observe::snapshot::{Observed, Seen};
-use crate::controllers::share_group_dlq::strimzi::client::{KafkaTopicError, Resource};
-use crate::controllers::share_group_dlq::strimzi::kafka_topic::{Declaration, KafkaTopic, is_of, name_for};
+use crate::controllers::share_group_dlq::observe::snapshot::{KafkaState, Observed};
+use crate::controllers::share_group_dlq::strimzi::client::{KafkaTopicError, KafkaTopicLookup};
+use crate::controllers::share_group_dlq::strimzi::kafka_topic::{DesiredKafkaTopic, KafkaTopic, belongs_to, name_for};
 use crate::kafka::admin::{ConfigChange, ConfigEntry, ConfigSource, Configs, Topic, TopicLookup};
 use crate::kafka::config;
 use kube::ResourceExt;
 use std::collections::BTreeMap;
 
-/// All that the rules look at.
-struct Scene<'a> {
+struct Planner<'a> {
     object: &'a ShareGroupDLQ,
     observed: &'a Observed,
-    seen: &'a Seen,
+    kafka: &'a KafkaState,
     cluster: &'a StrimziCluster,
     version: &'static str,
 }
 
-/// The finding on the topic, and what is to be written of its KafkaTopic.
-pub fn judge(object: &ShareGroupDLQ, observed: &Observed, seen: &Seen) -> (Finding, Vec<Action>) {
+/// Checks the topic and plans the changes to its KafkaTopic.
+pub fn plan(object: &ShareGroupDLQ, observed: &Observed, kafka: &KafkaState) -> (Check, Vec<Action>) {
     let Some(cluster) = &object.spec.kafka.strimzi_cluster else { return (without_cluster(), vec![]) };
-    match &seen.kafka_topic {
+    match &kafka.kafka_topic {
         None => (not_served(), vec![]),
-        Some(Err(error)) => (untold(error), vec![]),
-        Some(Ok(Resource::NotServed)) => (not_served(), vec![]),
-        Some(Ok(Resource::Absent { version })) => Scene { object, observed, seen, cluster, version }.absent(),
-        Some(Ok(Resource::Found { version, topic })) => Scene { object, observed, seen, cluster, version }.found(topic),
+        Some(Err(error)) => (lookup_failed(error), vec![]),
+        Some(Ok(KafkaTopicLookup::NotServed)) => (not_served(), vec![]),
+        Some(Ok(KafkaTopicLookup::Absent { version })) => {
+            Planner { object, observed, kafka, cluster, version }.plan_absent()
+        }
+        Some(Ok(KafkaTopicLookup::Found { version, topic })) => {
+            Planner { object, observed, kafka, cluster, version }.plan_existing(topic)
+        }
     }
 }
 
-/// What Redrive is to change by itself stays as it is where a topic operator has the topic: that would take it back.
-pub fn unless_managed(seen: &Seen, (finding, actions): (Finding, Vec<Action>)) -> (Finding, Vec<Action>) {
-    match &seen.managed_by {
+/// Drops direct changes to a topic that the Topic Operator manages, because it would revert them.
+pub fn unless_managed(kafka: &KafkaState, (check, actions): (Check, Vec<Action>)) -> (Check, Vec<Action>) {
+    match &kafka.managed_by {
         Some(name) if !actions.is_empty() => (managed(name, &actions), vec![]),
-        _ => (finding, actions),
+        _ => (check, actions),
     }
 }
 
-fn managed(name: &str, actions: &[Action]) -> Finding {
-    let lacks_consent =
-        |action: &Action| matches!(action, Action::AlterTopic { changes, .. } if changes.iter().any(is_consent));
-    let reason = match actions.iter().any(lacks_consent) {
-        true => Reason::NotEnabledForGroups,
-        false => Reason::AdoptionNotAllowed,
-    };
+fn managed(name: &str, actions: &[Action]) -> Check {
+    let needs_dlq_enable =
+        |action: &Action| matches!(action, Action::AlterTopic { changes, .. } if changes.iter().any(enables_dlq));
+    let reason =
+        if actions.iter().any(needs_dlq_enable) { Reason::NotEnabledForGroups } else { Reason::AdoptionNotAllowed };
     let message = format!(
-        "{}, and is not changed: Strimzi's topic operator has it by KafkaTopic {name} and would take that back. Set \
-         spec.topic.provisioner to KafkaTopic, with spec.topic.adopt true for a KafkaTopic that was here before",
-        actions.iter().filter_map(lack).collect::<Vec<_>>().join(", ")
+        "{}. Redrive will not change it, because Strimzi's Topic Operator manages it through KafkaTopic {name} and would revert the change. Set \
+         spec.topic.provisioner to KafkaTopic, with spec.topic.adopt true if Redrive did not create the KafkaTopic",
+        actions.iter().filter_map(deviation).collect::<Vec<_>>().join(", ")
     );
-    Finding::stuck(reason, message)
+    Check::stalled(reason, message)
 }
 
-/// What can't be changed keeps the KafkaTopic from being written: then that may also be what loses dead letters.
-fn first_of(obstacle: Finding, differing: &[ConfigChange]) -> Finding {
-    if !differing.iter().any(is_consent) {
-        return obstacle;
+/// A blocker keeps the whole KafkaTopic from being written. If the topic is not yet DLQ-enabled, that loses dead letters and
+/// is reported first.
+fn prioritize_dlq_enable(blocker: Check, differing: &[ConfigChange]) -> Check {
+    if !differing.iter().any(enables_dlq) {
+        return blocker;
     }
     let message = format!(
-        "the topic does not take dead letters: {} is not true. It is set once this is mended: {}",
+        "the topic does not accept dead letters: {} is not true. Redrive will set it once this is fixed: {}",
         config::CONSENT,
-        obstacle.message
+        blocker.message
     );
-    Finding { reason: Reason::NotEnabledForGroups, message, ..obstacle }
+    Check { reason: Reason::NotEnabledForGroups, message, ..blocker }
 }
 
-fn without_cluster() -> Finding {
-    let message = "spec.topic.provisioner: KafkaTopic needs spec.kafka.strimziCluster, to know the Kafka cluster whose topic \
-                   operator is to make the topic. Name it there, or set spec.topic.provisioner to Admin";
-    Finding::stuck(Reason::InvalidConfig, message)
+fn without_cluster() -> Check {
+    let message = "spec.topic.provisioner: KafkaTopic needs spec.kafka.strimziCluster to select the Topic Operator that \
+                   creates the topic. Set that field, or set spec.topic.provisioner to Admin";
+    Check::stalled(Reason::InvalidConfig, message)
 }
 
-fn not_served() -> Finding {
-    let message = "the API server knows no KafkaTopic (kafka.strimzi.io), neither v1 nor v1beta2. Install Strimzi's CRDs and \
+fn not_served() -> Check {
+    let message = "the API server does not serve KafkaTopic (kafka.strimzi.io) as v1 or v1beta2. Install Strimzi's CRDs and \
                    its Topic Operator, or set spec.topic.provisioner to Admin";
-    Finding::stuck(Reason::TopicOperatorSilent, message)
+    Check::stalled(Reason::TopicOperatorSilent, message)
 }
 
-fn untold(error: &KafkaTopicError) -> Finding {
+fn lookup_failed(error: &KafkaTopicError) -> Check {
     match error {
-        KafkaTopicError::GetLeave { .. } => Finding::stuck(Reason::NotAuthorized, error.to_string()),
-        _ => Finding::waiting(Reason::TopicOperatorSilent, format!("{error}. It is tried again by itself")),
+        KafkaTopicError::Forbidden { .. } => Check::stalled(Reason::NotAuthorized, error.to_string()),
+        _ => Check::progressing(Reason::TopicOperatorSilent, format!("{error}. Redrive will retry")),
     }
 }
 
-impl Scene<'_> {
-    /// There is no KafkaTopic.
-    fn absent(&self) -> (Finding, Vec<Action>) {
-        let name = &self.seen.topic_name;
-        let never = self.object.spec.topic.create == CreatePolicy::Never;
-        let topic = match &self.seen.topic {
+impl Planner<'_> {
+    /// Plans for a topic that has no KafkaTopic.
+    fn plan_absent(&self) -> (Check, Vec<Action>) {
+        let name = &self.kafka.topic_name;
+        let never_create = self.object.spec.topic.create == CreatePolicy::Never;
+        let topic = match &self.kafka.topic {
             TopicLookup::Found(topic) => topic,
-            _ if never => return (absent(name), vec![]),
+            _ if never_create => return (topic_missing(name), vec![]),
             _ => {
-                let unwilling = unwilling(self.object, self.seen);
-                let make = || self.write(Reason::Creating, self.first(None, String::new()));
-                return unwilling.map_or_else(make, |finding| (finding, vec![]));
+                if let Some(blocker) = check_creation_allowed(self.object, self.kafka) {
+                    return (blocker, vec![]);
+                }
+                return self.write(Reason::Creating, self.new_kafka_topic(None, String::new()));
             }
         };
-        let configs = match self.fit(topic) {
+        let configs = match self.usable_configs(topic) {
             Ok(configs) => configs,
-            Err(obstacle) => return (obstacle, vec![]),
+            Err(blocker) => return (blocker, vec![]),
         };
-        let (differing, growth) = self.missing_of(topic, configs);
+        let (differing, growth) = self.topic_diff(topic, configs);
         if differing.is_empty() && growth.is_none() {
-            return (in_order(self.object, self.observed, self.seen, topic), vec![]);
+            return (in_sync(self.object, self.observed, self.kafka, topic), vec![]);
         }
-        if never || !may_change(self.object, self.observed, self.seen, topic) {
-            let refused = || not_adopted(self.observed, name, &differing, growth);
-            let obstacle = if never { Some(unmade(name)) } else { refused() };
-            return (obstacle.unwrap_or_else(|| unmade(name)), vec![]);
+        if never_create {
+            return (creation_disabled(name), vec![]);
         }
-        self.write(Reason::Changing, self.first(Some(configs), told(&differing, growth)))
+        if !may_change(self.object, self.observed, self.kafka, topic) {
+            let blocker = not_adopted(self.observed, name, &differing, growth);
+            return (blocker.unwrap_or_else(|| creation_disabled(name)), vec![]);
+        }
+        self.write(Reason::Changing, self.new_kafka_topic(Some(configs), describe_diff(&differing, growth)))
     }
 
-    fn found(&self, of: &KafkaTopic) -> (Finding, Vec<Action>) {
-        if of.deleted.is_some() {
-            return (topic_operator::going(self.observed.now, of), vec![]);
+    fn plan_existing(&self, existing: &KafkaTopic) -> (Check, Vec<Action>) {
+        if existing.deleted_at.is_some() {
+            return (topic_operator::check_deleting(self.observed.now, existing), vec![]);
         }
-        if !of.is_ours && (!is_of(of, self.cluster) || of.topic != self.seen.topic_name) {
-            return (self.of_others(of), vec![]);
+        if !existing.is_owned && (!belongs_to(existing, self.cluster) || existing.topic != self.kafka.topic_name) {
+            return (self.name_taken(existing), vec![]);
         }
-        let topic = self.seen.topic.found();
-        let configs = match topic.map(|topic| self.fit(topic)).transpose() {
+        let topic = self.kafka.topic.found();
+        let configs = match topic.map(|topic| self.usable_configs(topic)).transpose() {
             Ok(configs) => configs,
-            Err(obstacle) => return (obstacle, vec![]),
+            Err(blocker) => return (blocker, vec![]),
         };
-        let wanted = self.declared(of);
-        if !wanted.changes.is_empty() {
-            return match self.may_write(of) {
-                true => self.write(Reason::Changing, wanted),
-                false => (self.not_adopted(of, &wanted), vec![]),
-            };
+        let desired = self.updated_kafka_topic(existing);
+        if !desired.changes.is_empty() {
+            if !self.may_write(existing) {
+                return (self.not_adopted(existing, &desired), vec![]);
+            }
+            return self.write(Reason::Changing, desired);
         }
-        if let Some(policy) = of.config.get(config::CLEANUP).filter(|policy| config::compacts(policy)) {
-            return (self.compacted(of, policy), vec![]);
+        if let Some(policy) = existing.config.get(config::CLEANUP).filter(|policy| config::compacts(policy)) {
+            return (self.compacted(existing, policy), vec![]);
         }
-        let behind = topic.zip(configs).is_none_or(|(topic, configs)| {
-            let (differing, growth) = self.missing_of(topic, configs);
-            !differing.is_empty() || growth.is_some()
+        let is_out_of_sync = topic.zip(configs).is_none_or(|(topic, configs)| {
+            let (diff, growth) = self.topic_diff(topic, configs);
+            !diff.is_empty() || growth.is_some()
         });
-        let finding = topic_operator::says(self.object, self.observed.now, of, behind, topic.is_some());
-        (finding.unwrap_or_else(|| self.in_order(topic)), vec![])
+        let check = topic_operator::check(self.object, self.observed.now, existing, is_out_of_sync, topic.is_some());
+        (check.unwrap_or_else(|| self.in_sync(topic)), vec![])
     }
 
-    fn in_order(&self, topic: Option<&Topic>) -> Finding {
+    fn in_sync(&self, topic: Option<&Topic>) -> Check {
         topic.map_or_else(
-            || absent(&self.seen.topic_name),
-            |topic| in_order(self.object, self.observed, self.seen, topic),
+            || topic_missing(&self.kafka.topic_name),
+            |topic| in_sync(self.object, self.observed, self.kafka, topic),
         )
     }
 
-    /// The topic's configs, unless no KafkaTopic can make it serve.
-    fn fit(&self, topic: &Topic) -> Result<&Configs, Finding> {
-        let Some(Ok(configs)) = &self.seen.topic_configs else { return Err(unreadable(&topic.name)) };
-        let differing = changes(configs, wanted(self.object));
-        // Where a KafkaTopic has another value, its topic operator is about to set it.
-        let losses = losses::after(&differing, self.object, self.seen);
-        if let Some((_, unfit)) = losses.iter().filter_map(losses::unfit).find(|(name, _)| !self.declares(name)) {
-            return Err(unfit);
+    /// Returns the topic's configs, or a failed check if writing the KafkaTopic cannot make the topic usable.
+    fn usable_configs(&self, topic: &Topic) -> Result<&Configs, Check> {
+        let Some(Ok(configs)) = &self.kafka.topic_configs else { return Err(unreadable(&topic.name)) };
+        let differing = changes(configs, desired_configs(self.object));
+        // Ignore configs that the KafkaTopic sets, because the Topic Operator is about to apply them.
+        let losses = losses::after_changes(&differing, self.object, self.kafka);
+        if let Some((_, unusable)) =
+            losses.iter().filter_map(losses::fixable_in_spec).find(|(name, _)| !self.declares(name))
+        {
+            return Err(unusable);
         }
-        unchangeable(self.object, topic).map_or(Ok(configs), |obstacle| Err(first_of(obstacle, &differing)))
+        unsupported_change(self.object, topic)
+            .map_or(Ok(configs), |blocker| Err(prioritize_dlq_enable(blocker, &differing)))
     }
 
     fn declares(&self, name: &str) -> bool {
-        matches!(&self.seen.kafka_topic, Some(Ok(Resource::Found { topic, .. })) if topic.config.contains_key(name))
+        matches!(&self.kafka.kafka_topic, Some(Ok(KafkaTopicLookup::Found { topic, .. })) if topic.config.contains_key(name))
     }
 
-    /// What the topic in Kafka lacks.
-    fn missing_of(&self, topic: &Topic, configs: &Configs) -> (Vec<ConfigChange>, Option<i32>) {
-        let growth = self.object.spec.topic.partitions.filter(|wanted| *wanted > partitions(topic));
-        (changes(configs, wanted(self.object)), growth)
+    /// Returns the config changes and the partition count that the topic in Kafka still needs.
+    fn topic_diff(&self, topic: &Topic, configs: &Configs) -> (Vec<ConfigChange>, Option<i32>) {
+        let growth = self.object.spec.topic.partitions.filter(|count| *count > partitions(topic));
+        (changes(configs, desired_configs(self.object)), growth)
     }
 
-    fn may_write(&self, of: &KafkaTopic) -> bool {
-        let topic = self.seen.topic.found();
-        let is_made = || topic.is_some_and(|topic| may_change(self.object, self.observed, self.seen, topic));
-        of.is_ours || (ruler(self.observed).is_none() && (self.object.spec.topic.adopt || is_made()))
+    fn may_write(&self, existing: &KafkaTopic) -> bool {
+        let topic = self.kafka.topic.found();
+        let is_owned_topic = || topic.is_some_and(|topic| may_change(self.object, self.observed, self.kafka, topic));
+        existing.is_owned
+            || (controlling_object(self.observed).is_none() && (self.object.spec.topic.adopt || is_owned_topic()))
     }
 
-    fn write(&self, reason: Reason, of: Declaration) -> (Finding, Vec<Action>) {
-        let message = format!("KafkaTopic {} is being written for topic {}", of.name, of.topic);
-        let actions = if self.observed.recent.topic { vec![] } else { vec![Action::ApplyKafkaTopic(Box::new(of))] };
-        (Finding::waiting(reason, message), actions)
+    fn write(&self, reason: Reason, desired: DesiredKafkaTopic) -> (Check, Vec<Action>) {
+        let message = format!("KafkaTopic {} is being written for topic {}", desired.name, desired.topic);
+        let actions =
+            if self.observed.recent.topic_changed { vec![] } else { vec![Action::ApplyKafkaTopic(Box::new(desired))] };
+        (Check::progressing(reason, message), actions)
     }
 
-    /// One to be made. Of a topic that is there it takes along what is set on it: the topic operator takes away what the
-    /// KafkaTopic does not have.
-    fn first(&self, existing: Option<&Configs>, changes: String) -> Declaration {
+    /// Builds a new KafkaTopic. It carries over an existing topic's overrides, because the Topic Operator removes any that the
+    /// KafkaTopic lacks.
+    fn new_kafka_topic(&self, existing: Option<&Configs>, changes: String) -> DesiredKafkaTopic {
         let is_set = |entry: &ConfigEntry| entry.source == ConfigSource::Topic && !entry.is_default;
         let set = existing.into_iter().flat_map(|configs| &configs.0).filter(|(_, entry)| is_set(entry));
         let kept = set.filter_map(|(name, entry)| Some((name.clone(), entry.value.clone()?)));
-        // A topic that is there keeps its limit.
-        let room = limits::room(self.object, self.seen).filter(|_| self.seen.topic.found().is_none());
+        // An existing topic keeps its size limit.
+        let size_limit = if self.kafka.topic.found().is_none() {
+            limits::size_limit_for_new_topic(self.object, self.kafka)
+        } else {
+            None
+        };
         let spec = &self.object.spec.topic;
-        Declaration {
+        DesiredKafkaTopic {
             version: self.version,
-            name: name_for(&self.seen.topic_name),
+            name: name_for(&self.kafka.topic_name),
             uid: None,
             owner: self.object.uid().unwrap_or_default(),
-            is_ours: true,
+            is_owned: true,
             cluster: self.cluster.name.clone(),
-            topic: self.seen.topic_name.clone(),
+            topic: self.kafka.topic_name.clone(),
             partitions: spec.partitions,
             replicas: spec.replication_factor,
-            config: self.config_over(kept.chain(room).collect()),
+            config: self.with_spec_configs(kept.chain(size_limit).collect()),
             changes,
             drift: false,
         }
     }
 
-    /// The one that is there as it is to be. What it was given before stays, unless it has left the spec.
-    fn declared(&self, of: &KafkaTopic) -> Declaration {
-        let first = self.first(None, self.differing(of));
-        let mut config = of.own_config.clone();
-        overdue(self.object, self.seen).for_each(|name| drop(config.remove(name)));
-        Declaration {
-            name: of.name.clone(),
-            uid: Some(of.uid.clone()),
-            is_ours: of.is_ours,
-            config: self.config_over(config),
-            drift: was_in_order(self.object, self.observed, conditions::TOPIC_READY),
-            ..first
+    /// Builds the update for an existing KafkaTopic. Configs applied earlier stay unless they were removed from the spec.
+    fn updated_kafka_topic(&self, existing: &KafkaTopic) -> DesiredKafkaTopic {
+        let base = self.new_kafka_topic(None, self.describe_changes(existing));
+        let mut config = existing.applied_config.clone();
+        stale_configs(self.object, self.kafka).for_each(|name| drop(config.remove(name)));
+        DesiredKafkaTopic {
+            name: existing.name.clone(),
+            uid: Some(existing.uid.clone()),
+            is_owned: existing.is_owned,
+            config: self.with_spec_configs(config),
+            drift: was_in_sync(self.object, self.observed, conditions::TOPIC_READY),
+            ..base
         }
     }
 
-    fn config_over(&self, mut config: BTreeMap<String, String>) -> BTreeMap<String, String> {
-        config.extend(wanted(self.object).map(|(name, value)| (name.to_owned(), value.to_owned())));
+    fn with_spec_configs(&self, mut config: BTreeMap<String, String>) -> BTreeMap<String, String> {
+        config.extend(desired_configs(self.object).map(|(name, value)| (name.to_owned(), value.to_owned())));
         config
     }
 
-    /// The configs that neither the KafkaTopic has nor the topic inherits.
-    fn lacking(&self, of: &KafkaTopic) -> Vec<ConfigChange> {
+    /// Returns the desired configs that are neither set in the KafkaTopic nor inherited from broker defaults.
+    fn missing_configs(&self, existing: &KafkaTopic) -> Vec<ConfigChange> {
         let source = ConfigSource::Topic;
         let entry = |value: &String| ConfigEntry { value: Some(value.clone()), is_default: false, source };
-        let of_topic = self.seen.topic_configs.iter().flatten().flat_map(|configs| configs.0.clone());
-        let mut configs: BTreeMap<_, _> = of_topic.filter(|(_, entry)| entry.is_default).collect();
-        configs.extend(of.config.iter().map(|(name, value)| (name.clone(), entry(value))));
-        changes(&Configs(configs), wanted(self.object))
+        let topic_configs = self.kafka.topic_configs.iter().flatten().flat_map(|configs| configs.0.clone());
+        let mut configs: BTreeMap<_, _> = topic_configs.filter(|(_, entry)| entry.is_default).collect();
+        configs.extend(existing.config.iter().map(|(name, value)| (name.clone(), entry(value))));
+        changes(&Configs(configs), desired_configs(self.object))
     }
 
-    /// What of the KafkaTopic is not as declared; empty if all is.
-    fn differing(&self, of: &KafkaTopic) -> String {
+    /// Describes how the KafkaTopic differs from the spec. The result is empty if it matches.
+    fn describe_changes(&self, existing: &KafkaTopic) -> String {
         let spec = &self.object.spec.topic;
-        let topic = self.seen.topic.found();
+        let topic = self.kafka.topic.found();
         let mut differing = vec![];
         let mut note = |differs: bool, text: String| differing.extend(differs.then_some(text));
-        note(!is_of(of, self.cluster), format!("label strimzi.io/cluster={}", self.cluster.name));
-        note(of.topic != self.seen.topic_name, format!("topicName={}", self.seen.topic_name));
-        // What a KafkaTopic leaves out is as the topic has it.
-        let replicas = topic.map(|topic| replication(self.object, topic));
+        note(!belongs_to(existing, self.cluster), format!("label strimzi.io/cluster={}", self.cluster.name));
+        note(existing.topic != self.kafka.topic_name, format!("topicName={}", self.kafka.topic_name));
+        // A field that the KafkaTopic omits takes its value from the topic.
+        let replicas = topic.map(|topic| replication_factor_of(self.object, topic));
         let numbers = [
-            ("partitions", spec.partitions, of.partitions.or(topic.map(partitions))),
-            ("replicas", spec.replication_factor, of.replicas.or(replicas)),
+            ("partitions", spec.partitions, existing.partitions.or(topic.map(partitions))),
+            ("replicas", spec.replication_factor, existing.replicas.or(replicas)),
         ];
-        for (field, wanted, is) in numbers {
-            let Some(wanted) = wanted else { continue };
-            note(is != Some(wanted), format!("{field}={wanted}"));
+        for (field, desired, actual) in numbers {
+            let Some(desired) = desired else { continue };
+            note(actual != Some(desired), format!("{field}={desired}"));
         }
-        let mut changes = self.lacking(of);
-        if self.may_write(of) {
-            changes.extend(overdue(self.object, self.seen).map(ConfigChange::delete));
+        let mut changes = self.missing_configs(existing);
+        if self.may_write(existing) {
+            changes.extend(stale_configs(self.object, self.kafka).map(ConfigChange::delete));
         }
-        note(!changes.is_empty(), listed(&changes));
+        note(!changes.is_empty(), format_changes(&changes));
         differing.join(", ")
     }
 
-    fn of_others(&self, of: &KafkaTopic) -> Finding {
-        let cluster = of.cluster.as_deref().unwrap_or("none");
+    fn name_taken(&self, existing: &KafkaTopic) -> Check {
+        let cluster = existing.cluster.as_deref().unwrap_or("none");
         let message = format!(
-            "there is a KafkaTopic {} in this namespace already, for topic {} of Kafka cluster {cluster}. Make a ShareGroupDLQ \
-             with another spec.topic.name. Leave that KafkaTopic: its topic would be deleted with it",
-            of.name, of.topic
+            "KafkaTopic {} already exists in this namespace, for topic {} of Kafka cluster {cluster}. Create a ShareGroupDLQ \
+             with another spec.topic.name. Do not delete that KafkaTopic, as its topic would be deleted with it",
+            existing.name, existing.topic
         );
-        Finding::stuck(Reason::AdoptionNotAllowed, message)
+        Check::stalled(Reason::AdoptionNotAllowed, message)
     }
 
-    /// Of one that others made: where it differs and may not be changed.
-    fn not_adopted(&self, of: &KafkaTopic, wanted: &Declaration) -> Finding {
-        if let Some(ruler) = ruler(self.observed) {
-            return ruled(ruler, &of.topic, &wanted.changes);
+    /// Explains why a KafkaTopic that differs from the spec may not be changed.
+    fn not_adopted(&self, existing: &KafkaTopic, desired: &DesiredKafkaTopic) -> Check {
+        if let Some(owner) = controlling_object(self.observed) {
+            return controlled_by_other(owner, &existing.topic, &desired.changes);
         }
-        let lacks_consent = self.lacking(of).iter().any(|change| change.name == config::CONSENT);
-        let reason = if lacks_consent { Reason::NotEnabledForGroups } else { Reason::AdoptionNotAllowed };
-        let way_out = match lacks_consent {
-            true => format!("or set {}: true in its spec.config", config::CONSENT),
-            false => "or leave that out of spec.topic".to_owned(),
+        let needs_dlq_enable = self.missing_configs(existing).iter().any(|change| change.name == config::CONSENT);
+        let reason = if needs_dlq_enable { Reason::NotEnabledForGroups } else { Reason::AdoptionNotAllowed };
+        let alternative = if needs_dlq_enable {
+            format!("or set {}: true in its spec.config", config::CONSENT)
+        } else {
+            "or remove those settings from spec.topic".to_owned()
         };
         let message = format!(
-            "KafkaTopic {} was not made by Redrive and would have to be changed to: {}. Set spec.topic.adopt to true, {way_out}",
-            of.name, wanted.changes
+            "KafkaTopic {} was not created by Redrive and needs these changes: {}. Set spec.topic.adopt to true, {alternative}",
+            existing.name, desired.changes
         );
-        Finding::stuck(reason, message)
+        Check::stalled(reason, message)
     }
 
-    fn compacted(&self, of: &KafkaTopic, policy: &str) -> Finding {
+    fn compacted(&self, existing: &KafkaTopic, policy: &str) -> Check {
         let message = format!(
-            "KafkaTopic {} has {cleanup}: {policy}. Brokers can't write dead letters without a key to a compacted topic, they \
-             would be lost. Set {cleanup}: delete in spec.topic.config (with spec.topic.adopt true for a KafkaTopic that was \
-             here before), or in the KafkaTopic. Kafka then deletes all in the topic that is older than its retention.ms",
-            of.name,
+            "KafkaTopic {} has {cleanup}: {policy}. A compacted topic rejects dead letters without a key, so they \
+             would be lost. Set {cleanup}: delete in the KafkaTopic, or in spec.topic.config (with spec.topic.adopt true if \
+             Redrive did not create the KafkaTopic). Kafka then deletes all records in the topic that are older than its retention.ms",
+            existing.name,
             cleanup = config::CLEANUP
         );
-        Finding::stuck(Reason::CompactedTopic, message)
+        Check::stalled(Reason::CompactedTopic, message)
     }
 }
 
-fn unmade(name: &str) -> Finding {
+fn creation_disabled(name: &str) -> Check {
     let message = format!(
-        "topic {name} has no KafkaTopic and would have to be changed, but spec.topic.create is Never. Make a KafkaTopic for it, \
+        "topic {name} needs changes and has no KafkaTopic, but spec.topic.create is Never. Create a KafkaTopic for it, \
          or set spec.topic.create to Always and spec.topic.adopt to true"
     );
-    Finding::stuck(Reason::AdoptionNotAllowed, message)
+    Check::stalled(Reason::AdoptionNotAllowed, message)
 }
 
-fn told(differing: &[ConfigChange], growth: Option<i32>) -> String {
+fn describe_diff(differing: &[ConfigChange], growth: Option<i32>) -> String {
     let growth = growth.map(|count| format!("partitions={count}"));
-    let configs = (!differing.is_empty()).then(|| listed(differing));
+    let configs = (!differing.is_empty()).then(|| format_changes(differing));
     growth.into_iter().chain(configs).collect::<Vec<_>>().join(", ")
 }

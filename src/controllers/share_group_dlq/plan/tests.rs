@@ -1,4 +1,4 @@
-//! The rules, as a table: what is changed in an orderly world, and the plan and conditions that follow.
+//! Table-driven tests of the planner. Each row changes a healthy fixture and states the expected plan and conditions.
 
 mod states;
 mod strimzi_topic;
@@ -10,7 +10,7 @@ use super::*;
 use crate::api::conditions::{self, ConditionStatus};
 use crate::api::{CreatePolicy, Provisioner, TopicOrigin};
 use crate::controllers::share_group_dlq::apply::error::ApplyError;
-use crate::controllers::share_group_dlq::observe::snapshot::{Mark, Recent};
+use crate::controllers::share_group_dlq::observe::snapshot::{Ownership, RecentActivity};
 use crate::controllers::share_group_dlq::strimzi::client::KafkaTopicError;
 use crate::kafka::TopicId;
 use crate::kafka::admin::{AdminError, Partition, Refusal, Topic};
@@ -22,25 +22,26 @@ fn rows() -> impl Iterator<Item = &'static Row> {
     ROWS.iter().chain(strimzi_topic::ROWS)
 }
 
-type World = (ShareGroupDLQ, Observed);
+type Scenario = (ShareGroupDLQ, Observed);
 
-/// What a row expects: Ready's reason, the actions by name, whether it is Stalled, and a word of the message.
+/// One scenario, with the expected Ready reason, action names, Stalled status and message fragment.
 struct Row {
     name: &'static str,
-    change: fn(&mut ShareGroupDLQ, &mut Seen),
+    change: fn(&mut ShareGroupDLQ, &mut KafkaState),
     reason: Reason,
     actions: &'static [&'static str],
     stalled: bool,
-    tells: &'static str,
+    message_fragment: &'static str,
 }
 
-fn world(change: fn(&mut ShareGroupDLQ, &mut Seen)) -> World {
-    let (mut object, mut seen) = (object(), seen());
-    change(&mut object, &mut seen);
-    (object, observed(seen))
+fn scenario(change: fn(&mut ShareGroupDLQ, &mut KafkaState)) -> Scenario {
+    let mut object = object();
+    let mut kafka = kafka();
+    change(&mut object, &mut kafka);
+    (object, observed(kafka))
 }
 
-fn named(actions: &[Action]) -> Vec<&'static str> {
+fn action_names(actions: &[Action]) -> Vec<&'static str> {
     let name = |action: &Action| match action {
         Action::CreateTopic(_) => "create",
         Action::GrowPartitions { .. } => "grow",
@@ -49,86 +50,96 @@ fn named(actions: &[Action]) -> Vec<&'static str> {
         Action::AlterGroup { drift: false, .. } => "group",
         Action::AlterGroup { drift: true, .. } => "group drift",
         Action::DeleteTopic { .. } => "delete",
-        Action::ApplyKafkaTopic(of) if of.uid.is_none() => "make KafkaTopic",
-        Action::ApplyKafkaTopic(of) if of.drift => "KafkaTopic drift",
+        Action::ApplyKafkaTopic(desired) if desired.uid.is_none() => "create KafkaTopic",
+        Action::ApplyKafkaTopic(desired) if desired.drift => "KafkaTopic drift",
         Action::ApplyKafkaTopic(_) => "KafkaTopic",
         Action::DeleteKafkaTopic { .. } => "delete KafkaTopic",
-        Action::OwnTopic { .. } => "own",
+        Action::RecordOwnership { .. } => "own",
     };
     actions.iter().map(name).collect()
 }
 
 fn status_of(plan: &Plan, type_: &str) -> Option<ConditionStatus> {
-    plan.verdict.conditions().iter().find(|told| told.type_ == type_).map(|told| told.status)
+    plan.checks.conditions().iter().find(|condition| condition.type_ == type_).map(|condition| condition.status)
 }
 
-fn missing(seen: &mut Seen) {
-    (seen.topic, seen.topic_configs, seen.backlog) = (TopicLookup::Missing, None, None);
+fn missing(kafka: &mut KafkaState) {
+    kafka.topic = TopicLookup::Missing;
+    kafka.topic_configs = None;
+    kafka.backlog = None;
 }
 
-fn willing(seen: &mut Seen) {
-    Arc::make_mut(&mut seen.cluster).brokers.values_mut().for_each(|broker| broker.auto_create = true);
+fn enable_auto_create(kafka: &mut KafkaState) {
+    Arc::make_mut(&mut kafka.cluster).brokers.values_mut().for_each(|broker| broker.auto_create = true);
 }
 
 fn refusal() -> Refusal {
     Refusal { code: 29, message: String::new() }
 }
 
-/// The topic as one that Redrive made, reported before.
-fn ours(object: &mut ShareGroupDLQ) {
+/// Records in the status that Redrive created the topic.
+fn mark_created(object: &mut ShareGroupDLQ) {
     let status = object.status.get_or_insert_default();
-    let (id, origin) = (Some(TOPIC_ID.to_string()), Some(TopicOrigin::Created));
+    let id = Some(TOPIC_ID.to_string());
+    let origin = Some(TopicOrigin::Created);
     status.topic = Some(TopicStatus { name: "dlq.orders".into(), id, origin, ..Default::default() });
 }
 
-/// All was in order for the present spec.
+/// Records in the status that the object was Ready for the current spec.
 fn was_ready(object: &mut ShareGroupDLQ) {
-    let (now, generation) = (crate::api::Time(jiff::Timestamp::UNIX_EPOCH), object.metadata.generation);
+    let now = crate::api::Time(jiff::Timestamp::UNIX_EPOCH);
+    let generation = object.metadata.generation;
     let conditions = &mut object.status.get_or_insert_default().conditions;
     for type_ in [conditions::TOPIC_READY, conditions::GROUP_CONFIGURED, conditions::READY] {
         conditions::set(conditions, type_, ConditionStatus::True, "Enforced", "", generation, &now);
     }
 }
 
-fn with_replicas(seen: &mut Seen, replicas: &[i32]) {
+fn with_replicas(kafka: &mut KafkaState, replicas: &[i32]) {
     let partition = |partition: Partition| Partition { replicas: replicas.to_vec(), ..partition };
     let partitions = topic().partitions.into_iter().map(partition).collect();
-    seen.topic = TopicLookup::Found(Topic { partitions, ..topic() });
+    kafka.topic = TopicLookup::Found(Topic { partitions, ..topic() });
 }
 
-/// The second partition lacks that, and the topic asks for so many replicas in sync.
-fn with_weak_partition(seen: &mut Seen, weak: fn(&mut Partition), in_sync: &str) {
-    let mut of = topic();
-    weak(&mut of.partitions[1]);
-    seen.topic = TopicLookup::Found(of);
-    seen.topic_configs = Some(Ok(configs(&[(config::CONSENT, "true"), (config::IN_SYNC, in_sync)])));
+/// Applies `degrade` to the second partition and sets `min.insync.replicas`.
+fn with_degraded_partition(kafka: &mut KafkaState, degrade: fn(&mut Partition), min_isr: &str) {
+    let mut degraded = topic();
+    degrade(&mut degraded.partitions[1]);
+    kafka.topic = TopicLookup::Found(degraded);
+    kafka.topic_configs = Some(Ok(configs(&[(config::CONSENT, "true"), (config::IN_SYNC, min_isr)])));
 }
 
-/// Ours is gone, another of its name is there, and the spec asks for more than that has.
-fn replaced(object: &mut ShareGroupDLQ, seen: &mut Seen, set: &[(&str, &str)]) {
-    ours(object);
-    willing(seen);
+/// Replaces Redrive's topic with a recreated one that lacks a config from the spec.
+fn replaced(object: &mut ShareGroupDLQ, kafka: &mut KafkaState, set: &[(&str, &str)]) {
+    mark_created(object);
+    enable_auto_create(kafka);
     object.spec.topic.config.insert("retention.ms".into(), "1000".into());
-    seen.topic = TopicLookup::Found(Topic { id: TopicId::from_u128(0xd2), ..topic() });
-    seen.topic_configs = Some(Ok(configs(set)));
+    kafka.topic = TopicLookup::Found(Topic { id: TopicId::from_u128(0xd2), ..topic() });
+    kafka.topic_configs = Some(Ok(configs(set)));
 }
 
-fn without_consent(seen: &mut Seen) {
-    seen.topic_configs = Some(Ok(configs(&[(config::CONSENT, "false")])));
+fn disable_dlq(kafka: &mut KafkaState) {
+    kafka.topic_configs = Some(Ok(configs(&[(config::CONSENT, "false")])));
 }
 
-fn drifted(seen: &mut Seen) {
-    seen.group_configs = Ok(configs(&[(config::TOPIC_NAME, ""), (config::COPY, "false")]));
+fn drifted(kafka: &mut KafkaState) {
+    kafka.group_configs = Ok(configs(&[(config::TOPIC_NAME, ""), (config::COPY, "false")]));
 }
 
 #[test]
-fn each_state_has_its_reason_actions_and_way_out() {
+fn each_state_has_expected_reason_actions_and_message() {
     for row in rows() {
-        let (object, observed) = world(row.change);
+        let (object, observed) = scenario(row.change);
         let plan = plan(&object, &observed);
-        let ready = plan.verdict.ready();
-        assert_eq!((ready.reason, named(&plan.actions).as_slice()), (row.reason, row.actions), "{}", row.name);
-        assert!(ready.message.contains(row.tells), "{}: {:?} does not tell {:?}", row.name, ready.message, row.tells);
+        let ready = plan.checks.ready();
+        assert_eq!((ready.reason, action_names(&plan.actions).as_slice()), (row.reason, row.actions), "{}", row.name);
+        assert!(
+            ready.message.contains(row.message_fragment),
+            "{}: {:?} does not contain {:?}",
+            row.name,
+            ready.message,
+            row.message_fragment
+        );
         let stalled = ConditionStatus::from(row.stalled);
         assert_eq!(status_of(&plan, conditions::STALLED), Some(stalled), "{}", row.name);
     }
@@ -137,105 +148,110 @@ fn each_state_has_its_reason_actions_and_way_out() {
 #[test]
 fn ready_and_kstatus_never_contradict() {
     for row in rows() {
-        let (object, observed) = world(row.change);
+        let (object, observed) = scenario(row.change);
         let plan = plan(&object, &observed);
         let is = |type_| status_of(&plan, type_) == Some(ConditionStatus::True);
-        let ways = [conditions::READY, conditions::STALLED, conditions::RECONCILING].map(is);
-        let rests = object.spec.suspend && !is(conditions::READY);
-        assert_eq!(ways.iter().filter(|way| **way).count(), usize::from(!rests), "{}: {ways:?}", row.name);
+        let active = [conditions::READY, conditions::STALLED, conditions::RECONCILING].map(is);
+        let is_suspended = object.spec.suspend && !is(conditions::READY);
+        assert_eq!(
+            active.iter().filter(|is_true| **is_true).count(),
+            usize::from(!is_suspended),
+            "{}: {active:?}",
+            row.name
+        );
     }
 }
 
 #[test]
-fn a_group_is_pointed_only_to_a_topic_that_was_seen_ready() {
+fn group_is_configured_only_after_topic_is_ready() {
     for row in rows() {
-        let (object, observed) = world(row.change);
+        let (object, observed) = scenario(row.change);
         let plan = plan(&object, &observed);
         let ready = status_of(&plan, conditions::TOPIC_READY) == Some(ConditionStatus::True);
-        let points = plan.actions.iter().any(Action::concerns_group);
-        assert!(ready || !points, "{}", row.name);
+        let changes_group = plan.actions.iter().any(Action::concerns_group);
+        assert!(ready || !changes_group, "{}", row.name);
     }
 }
 
 #[test]
-fn a_suspended_object_is_never_changed() {
+fn suspended_object_has_no_actions() {
     for row in rows() {
-        let (mut object, observed) = world(row.change);
+        let (mut object, observed) = scenario(row.change);
         object.spec.suspend = true;
         let plan = plan(&object, &observed);
-        assert_eq!(named(&plan.actions), [""; 0], "{}", row.name);
+        assert_eq!(action_names(&plan.actions), [""; 0], "{}", row.name);
         assert_eq!(status_of(&plan, conditions::SUSPENDED), Some(ConditionStatus::True), "{}", row.name);
-        assert_ne!(plan.next, Next::Soon, "{}", row.name);
+        assert_ne!(plan.next, Requeue::Soon, "{}", row.name);
     }
 }
 
 #[test]
-fn what_was_changed_a_moment_ago_is_looked_at_again_not_changed_again() {
+fn recent_change_is_not_repeated() {
     for row in rows() {
-        let (object, mut observed) = world(row.change);
-        observed.recent = Recent { topic: true, group: true, ..Recent::default() };
-        assert_eq!(named(&plan(&object, &observed).actions), [""; 0], "{}", row.name);
+        let (object, mut observed) = scenario(row.change);
+        observed.recent = RecentActivity { topic_changed: true, group_changed: true, ..RecentActivity::default() };
+        assert_eq!(action_names(&plan(&object, &observed).actions), [""; 0], "{}", row.name);
     }
 }
 
 #[test]
-fn a_new_topic_does_not_hold_up_the_group() {
-    let (object, mut observed) = world(|_, seen| drifted(seen));
-    observed.recent.topic = true;
-    assert_eq!(named(&plan(&object, &observed).actions), ["group"]);
+fn recent_topic_change_does_not_block_group() {
+    let (object, mut observed) = scenario(|_, kafka| drifted(kafka));
+    observed.recent.topic_changed = true;
+    assert_eq!(action_names(&plan(&object, &observed).actions), ["group"]);
 }
 
 #[test]
-fn what_is_refused_of_the_topic_does_not_hold_up_a_group_that_others_changed() {
-    let (object, observed) = world(|object, seen| {
+fn group_drift_is_corrected_before_topic_changes() {
+    let (object, observed) = scenario(|object, kafka| {
         was_ready(object);
-        ours(object);
-        drifted(seen);
+        mark_created(object);
+        drifted(kafka);
         object.spec.topic.partitions = Some(6);
     });
-    assert_eq!(named(&plan(&object, &observed).actions), ["group drift", "grow"]);
+    assert_eq!(action_names(&plan(&object, &observed).actions), ["group drift", "grow"]);
 }
 
 #[test]
-fn brokers_that_are_away_do_not_hold_up_a_group_that_others_changed() {
-    let (object, observed) = world(|object, seen| {
+fn offline_partition_does_not_block_group_correction() {
+    let (object, observed) = scenario(|object, kafka| {
         was_ready(object);
-        drifted(seen);
-        with_weak_partition(seen, |partition| partition.leader = None, "1");
+        drifted(kafka);
+        with_degraded_partition(kafka, |partition| partition.leader = None, "1");
     });
     let plan = plan(&object, &observed);
-    assert_eq!((named(&plan.actions).as_slice(), plan.next), (&["group drift"][..], Next::Await));
+    assert_eq!((action_names(&plan.actions).as_slice(), plan.next), (&["group drift"][..], Requeue::AwaitExternal));
 }
 
 #[test]
-fn a_kafka_topic_is_looked_for_only_before_the_topic_is_changed() {
+fn alters_topic_is_true_only_for_topic_changes() {
     let alters = |change| {
-        let (object, observed) = world(change);
+        let (object, observed) = scenario(change);
         alters_topic(&object, &observed)
     };
-    assert!(!alters(|_, _| {}) && !alters(|_, seen| drifted(seen)));
-    assert!(alters(|object, seen| {
-        ours(object);
-        without_consent(seen);
+    assert!(!alters(|_, _| {}) && !alters(|_, kafka| drifted(kafka)));
+    assert!(alters(|object, kafka| {
+        mark_created(object);
+        disable_dlq(kafka);
     }));
 }
 
 #[test]
-fn what_others_changed_while_kafka_was_away_is_told_as_theirs() {
-    let (mut object, mut observed) = world(|object, seen| {
+fn change_during_outage_counts_as_drift() {
+    let (mut object, mut observed) = scenario(|object, kafka| {
         was_ready(object);
-        drifted(seen);
+        drifted(kafka);
     });
     for condition in &mut object.status.as_mut().expect("a status").conditions {
         condition.status = "Unknown".into();
     }
-    assert_eq!(named(&plan(&object, &observed).actions), ["group"], "it may never have been in order");
-    observed.recent.in_order.group = true;
-    assert_eq!(named(&plan(&object, &observed).actions), ["group drift"]);
+    assert_eq!(action_names(&plan(&object, &observed).actions), ["group"], "it may never have matched the spec");
+    observed.recent.in_sync.group = true;
+    assert_eq!(action_names(&plan(&object, &observed).actions), ["group drift"]);
 }
 
 #[test]
-fn the_new_topic_is_as_the_spec_asks_and_consents() {
+fn new_topic_matches_spec_and_is_dlq_enabled() {
     let mut object = object();
     object.spec.topic.partitions = Some(6);
     object.spec.topic.replication_factor = Some(3);
@@ -245,11 +261,11 @@ fn the_new_topic_is_as_the_spec_asks_and_consents() {
     let configs = [(config::CONSENT, "true"), ("retention.ms", "1000")];
     let configs = configs.map(|(name, value)| (name.to_owned(), value.to_owned()));
     assert_eq!((new.partitions, new.replication_factor, &new.configs), (Some(6), Some(3), &configs.into()));
-    assert_eq!((plan.next, plan.topic), (Next::Soon, StatusPart::Gone));
+    assert_eq!((plan.next, plan.topic), (Requeue::Soon, StatusUpdate::Clear));
 }
 
 #[test]
-fn a_new_topic_for_copies_has_room_for_their_headers() {
+fn new_topic_fits_payloads_and_headers() {
     let limit = |change: fn(&mut ShareGroupDLQ)| {
         let mut object = object();
         object.spec.copy_records = true;
@@ -260,102 +276,107 @@ fn a_new_topic_for_copies_has_room_for_their_headers() {
     };
     // The brokers' own limit is 1500, that of the source 1000.
     assert_eq!(limit(|_| {}).as_deref(), Some("3548"));
-    let asked =
+    let explicit =
         |object: &mut ShareGroupDLQ| drop(object.spec.topic.config.insert(config::MAX_MESSAGE.into(), "999".into()));
-    assert_eq!(limit(asked).as_deref(), Some("999"));
+    assert_eq!(limit(explicit).as_deref(), Some("999"));
     assert_eq!(limit(|object| object.spec.copy_records = false), None);
 }
 
 #[test]
-fn the_ledger_hears_once_whose_the_topic_is() {
-    let own = |change: fn(&mut ShareGroupDLQ, &mut Seen)| {
-        let (object, observed) = world(change);
-        let own = |action: Action| match action {
-            Action::OwnTopic { adopted, .. } => Some(adopted),
+fn ownership_is_recorded_once() {
+    let recorded = |change: fn(&mut ShareGroupDLQ, &mut KafkaState)| {
+        let (object, observed) = scenario(change);
+        let recorded = |action: Action| match action {
+            Action::RecordOwnership { adopted, .. } => Some(adopted),
             other => panic!("{other:?}"),
         };
-        plan(&object, &observed).actions.into_iter().find_map(own)
+        plan(&object, &observed).actions.into_iter().find_map(recorded)
     };
-    assert_eq!(own(|_, seen| seen.mark = Mark::Absent), None, "it was here before");
-    fn made(object: &mut ShareGroupDLQ, mark: Mark, seen: &mut Seen) {
-        ours(object);
-        seen.mark = mark;
+    assert_eq!(recorded(|_, kafka| kafka.ownership = Ownership::NotRecorded), None, "the topic is pre-existing");
+    fn owned(object: &mut ShareGroupDLQ, ownership: Ownership, kafka: &mut KafkaState) {
+        mark_created(object);
+        kafka.ownership = ownership;
     }
-    assert_eq!(own(|object, seen| made(object, Mark::Absent, seen)), Some(false));
-    assert_eq!(own(|object, seen| made(object, Mark::Created, seen)), None);
-    assert_eq!(own(|object, seen| made(object, Mark::Unknown, seen)), None, "it takes nothing");
-    let lost = |object: &mut ShareGroupDLQ, seen: &mut Seen| {
-        made(object, Mark::Absent, seen);
+    assert_eq!(recorded(|object, kafka| owned(object, Ownership::NotRecorded, kafka)), Some(false));
+    assert_eq!(recorded(|object, kafka| owned(object, Ownership::Created, kafka)), None);
+    assert_eq!(recorded(|object, kafka| owned(object, Ownership::Unknown, kafka)), None, "the ledger is unavailable");
+    let lost = |object: &mut ShareGroupDLQ, kafka: &mut KafkaState| {
+        owned(object, Ownership::NotRecorded, kafka);
         let broker = BrokerStatus { ledger_topic_id: Some(TOPIC_ID.to_string()), ..Default::default() };
         object.status.get_or_insert_default().broker = Some(broker);
     };
-    assert_eq!(own(lost), None, "a lost ledger is not made anew unheard");
+    assert_eq!(recorded(lost), None, "a lost ledger is not silently recreated");
 }
 
 #[test]
-fn two_objects_do_not_both_change_a_topic_of_the_ledger() {
-    let (object, mut observed) = world(|object, seen| {
-        seen.mark = Mark::Created;
+fn shared_topic_is_not_inherited_from_ledger() {
+    let (object, mut observed) = scenario(|object, kafka| {
+        kafka.ownership = Ownership::Created;
         object.spec.topic.config.insert("retention.ms".into(), "1000".into());
     });
-    observed.peers = vec![Peer::Sharer { name: "shop/other".into(), group: "other".into(), rules: false }];
-    assert_eq!(plan(&object, &observed).verdict.ready().reason, Reason::AdoptionNotAllowed);
+    observed.relations =
+        vec![Relation::SameTopic { name: "shop/other".into(), group: "other".into(), has_priority: false }];
+    assert_eq!(plan(&object, &observed).checks.ready().reason, Reason::AdoptionNotAllowed);
 }
 
 #[test]
-fn of_two_objects_with_one_topic_only_the_first_changes_it() {
-    let (object, mut observed) = world(|object, _| {
+fn only_object_with_priority_changes_shared_topic() {
+    let (object, mut observed) = scenario(|object, _| {
         object.spec.topic.adopt = true;
         object.spec.topic.config.insert("retention.ms".into(), "1000".into());
     });
-    assert_eq!(named(&plan(&object, &observed).actions), ["topic"]);
-    observed.peers = vec![Peer::Sharer { name: "shop/other".into(), group: "other".into(), rules: true }];
-    let ruled = plan(&object, &observed);
-    assert_eq!((ruled.verdict.ready().reason, ruled.actions.len()), (Reason::AdoptionNotAllowed, 0));
-    assert!(ruled.verdict.ready().message.contains("shop/other"), "{}", ruled.verdict.ready().message);
-    let KafkaSeen::Seen(seen) = &mut observed.kafka else { panic!("Kafka was seen") };
-    without_consent(seen);
-    let [Action::AlterTopic { changes, .. }] = &plan(&object, &observed).actions[..] else { panic!("the consent") };
-    assert_eq!(listed(changes), "errors.deadletterqueue.group.enable=true");
+    assert_eq!(action_names(&plan(&object, &observed).actions), ["topic"]);
+    observed.relations =
+        vec![Relation::SameTopic { name: "shop/other".into(), group: "other".into(), has_priority: true }];
+    let shared_plan = plan(&object, &observed);
+    let ready = shared_plan.checks.ready();
+    assert_eq!((ready.reason, shared_plan.actions.len()), (Reason::AdoptionNotAllowed, 0));
+    assert!(ready.message.contains("shop/other"), "{}", ready.message);
+    let KafkaObservation::Reached(kafka) = &mut observed.kafka else { panic!("expected Kafka to be reachable") };
+    disable_dlq(kafka);
+    let [Action::AlterTopic { changes, .. }] = &plan(&object, &observed).actions[..] else {
+        panic!("expected one AlterTopic")
+    };
+    assert_eq!(format_changes(changes), "errors.deadletterqueue.group.enable=true");
 }
 
 #[test]
-fn dead_letters_that_went_with_their_topic_are_told() {
-    let told = |change: fn(&mut ShareGroupDLQ, &mut Seen)| {
-        let (mut object, mut observed) = world(|object, _| {
-            ours(object);
+fn external_topic_deletion_is_reported() {
+    let topic_loss = |change: fn(&mut ShareGroupDLQ, &mut KafkaState)| {
+        let (mut object, mut observed) = scenario(|object, _| {
+            mark_created(object);
             let status = object.status.get_or_insert_default();
             status.broker = Some(BrokerStatus { cluster_id: Some("c1".into()), ..Default::default() });
             status.backlog = Some(Backlog { messages: 40, ..Default::default() });
         });
-        let KafkaSeen::Seen(seen) = &mut observed.kafka else { panic!("Kafka was seen") };
-        change(&mut object, seen);
+        let KafkaObservation::Reached(kafka) = &mut observed.kafka else { panic!("expected Kafka to be reachable") };
+        change(&mut object, kafka);
         plan(&object, &observed).loss
     };
-    let made_anew = |_: &mut ShareGroupDLQ, seen: &mut Seen| {
-        seen.topic = TopicLookup::Found(Topic { id: TopicId::from_u128(9), ..topic() });
+    let recreated = |_: &mut ShareGroupDLQ, kafka: &mut KafkaState| {
+        kafka.topic = TopicLookup::Found(Topic { id: TopicId::from_u128(9), ..topic() });
     };
-    assert_eq!(told(|_, _| {}), None);
-    assert!(told(made_anew).is_some_and(|loss| loss.message.contains("about 40 dead letters")));
-    assert!(told(|_, seen| missing(seen)).is_some());
-    let empty = told(|object, seen| {
-        missing(seen);
+    assert_eq!(topic_loss(|_, _| {}), None);
+    assert!(topic_loss(recreated).is_some_and(|loss| loss.message.contains("about 40 dead letters")));
+    assert!(topic_loss(|_, kafka| missing(kafka)).is_some());
+    let empty = topic_loss(|object, kafka| {
+        missing(kafka);
         object.status.get_or_insert_default().backlog = Some(Backlog::default());
     });
     assert!(
-        empty.is_some_and(|loss| loss.reason == "TopicDeleted" && loss.message.contains("any since then are lost"))
+        empty.is_some_and(|loss| loss.reason == "TopicDeleted" && loss.message.contains("written since then are lost"))
     );
-    let accepted = |object: &mut ShareGroupDLQ, seen: &mut Seen| {
-        missing(seen);
-        Arc::make_mut(&mut seen.cluster).id = "c2".into();
+    let accepted = |object: &mut ShareGroupDLQ, kafka: &mut KafkaState| {
+        missing(kafka);
+        Arc::make_mut(&mut kafka.cluster).id = "c2".into();
         object.metadata.annotations = Some([(ACCEPT_CLUSTER.to_owned(), "c2".to_owned())].into());
     };
-    assert_eq!(told(accepted), None, "it is another cluster's topic");
+    assert_eq!(topic_loss(accepted), None, "it is another cluster's topic");
 }
 
 #[test]
-fn configs_that_leave_the_spec_go_back_to_their_defaults() {
-    let (mut object, observed) = world(|object, seen| {
+fn removed_group_configs_are_reset() {
+    let (mut object, observed) = scenario(|object, kafka| {
         object.spec.group_config = [("a.kept".to_owned(), "1".to_owned())].into();
         object.status.get_or_insert_default().group_configs = ["a.gone", "a.kept", "a.reset"].map(Into::into).into();
         let set = [(config::TOPIC_NAME, "dlq.orders"), (config::COPY, "false"), ("a.kept", "1"), ("a.gone", "2")];
@@ -363,69 +384,72 @@ fn configs_that_leave_the_spec_go_back_to_their_defaults() {
         let default = crate::kafka::admin::ConfigSource::Default;
         let entry = crate::kafka::admin::ConfigEntry { value: Some("4".into()), is_default: true, source: default };
         configs.0.insert("a.reset".into(), entry);
-        seen.group_configs = Ok(configs);
+        kafka.group_configs = Ok(configs);
     });
     let first = plan(&object, &observed);
     let [Action::AlterGroup { changes, drift: false, .. }] = first.actions.as_slice() else { panic!("{first:?}") };
-    assert_eq!(listed(changes), "a.gone (default)");
+    assert_eq!(format_changes(changes), "a.gone (default)");
     assert_eq!(first.group_configs, Some(vec!["a.kept".into()]));
-    // Nothing is forgotten while it can't be carried out.
+    // The tracked names are kept while the reset is on hold.
     object.spec.suspend = true;
     let held = plan(&object, &observed);
     assert_eq!((held.actions, held.group_configs), (vec![], None));
 }
 
 #[test]
-fn what_could_not_be_compared_is_told() {
-    let told = |change| {
-        let (object, observed) = world(change);
-        plan(&object, &observed).verdict.ready().message
+fn ready_message_lists_skipped_checks() {
+    let ready_message = |change| {
+        let (object, observed) = scenario(change);
+        plan(&object, &observed).checks.ready().message
     };
-    assert_eq!(told(|_, _| {}), "dead letters of orders go to dlq.orders");
-    assert!(told(|_, seen| seen.source_configs.clear()).contains("as long as orders is not known"));
-    assert!(told(|_, seen| seen.sources.clear()).contains("or the operator lacks Describe there"));
-    let deleted =
-        |_: &mut ShareGroupDLQ, seen: &mut Seen| drop(seen.source_configs.insert("orders".into(), configs(&[])));
-    assert_eq!(told(deleted), told(|_, _| {}), "there is nothing to compare with");
-    let nobody = |_: &mut ShareGroupDLQ, seen: &mut Seen| {
-        seen.sources.clear();
-        Arc::make_mut(&mut seen.cluster).groups.clear();
+    assert_eq!(ready_message(|_, _| {}), "dead letters of orders go to dlq.orders");
+    assert!(ready_message(|_, kafka| kafka.source_configs.clear()).contains("not compared with orders"));
+    assert!(ready_message(|_, kafka| kafka.sources.clear()).contains("or the operator lacks Describe on them"));
+    let deleted = |_: &mut ShareGroupDLQ, kafka: &mut KafkaState| {
+        drop(kafka.source_configs.insert("orders".into(), configs(&[])))
     };
-    assert!(told(nobody).contains("Kafka lists none of that name"));
+    assert_eq!(ready_message(deleted), ready_message(|_, _| {}), "there is nothing to compare with");
+    let no_group = |_: &mut ShareGroupDLQ, kafka: &mut KafkaState| {
+        kafka.sources.clear();
+        Arc::make_mut(&mut kafka.cluster).groups.clear();
+    };
+    assert!(ready_message(no_group).contains("Kafka lists no group with that name"));
 }
 
 #[test]
-fn an_adopted_topic_is_told_as_such() {
-    let (object, observed) = world(|object, seen| {
-        without_consent(seen);
+fn adopted_topic_has_origin_adopted() {
+    let (object, observed) = scenario(|object, kafka| {
+        disable_dlq(kafka);
         object.spec.topic.adopt = true;
     });
-    let StatusPart::Now(topic) = plan(&object, &observed).topic else { panic!("no topic is told") };
+    let StatusUpdate::Set(topic) = plan(&object, &observed).topic else { panic!("expected a topic status") };
     assert_eq!(topic.origin, Some(TopicOrigin::Adopted));
 }
 
 #[test]
-fn a_correction_stays_told_until_the_spec_changes() {
-    let (mut object, observed) = world(|object, _| was_ready(object));
+fn drift_correction_is_reported_until_spec_changes() {
+    let (mut object, observed) = scenario(|object, _| was_ready(object));
     let conditions = &mut object.status.get_or_insert_default().conditions;
-    let told = conditions.iter_mut().find(|condition| condition.type_ == conditions::GROUP_CONFIGURED);
-    if let Some(told) = told {
-        (told.reason, told.message) = ("DriftCorrected".into(), "put back".into());
+    let condition = conditions.iter_mut().find(|condition| condition.type_ == conditions::GROUP_CONFIGURED);
+    if let Some(condition) = condition {
+        (condition.reason, condition.message) = ("DriftCorrected".into(), "put back".into());
     }
-    let group = plan(&object, &observed).verdict.group;
+    let group = plan(&object, &observed).checks.group;
     assert_eq!((group.reason, group.message.as_str()), (Reason::DriftCorrected, "put back"));
     object.metadata.generation = Some(2);
-    assert_eq!(plan(&object, &observed).verdict.group.reason, Reason::Enforced);
+    assert_eq!(plan(&object, &observed).checks.group.reason, Reason::Enforced);
 }
 
 #[test]
-fn the_older_of_two_for_one_group_wins() {
-    for wins in [true, false] {
-        let (object, mut observed) = world(|_, seen| drifted(seen));
-        observed.peers = vec![Peer::Rival { name: "shop/first".into(), wins, shares: true, retains: false }];
+fn older_object_wins_group_conflict() {
+    for is_older in [true, false] {
+        let (object, mut observed) = scenario(|_, kafka| drifted(kafka));
+        observed.relations =
+            vec![Relation::SameGroup { name: "shop/first".into(), is_older, same_topic: true, retains: false }];
         let plan = plan(&object, &observed);
-        let (ready, actions) = (plan.verdict.ready(), named(&plan.actions));
-        if wins {
+        let ready = plan.checks.ready();
+        let actions = action_names(&plan.actions);
+        if is_older {
             assert_eq!((ready.reason, actions.as_slice()), (Reason::ResourceConflict, &[][..]));
             assert!(ready.message.contains("shop/first"));
             assert_eq!(status_of(&plan, conditions::STALLED), Some(ConditionStatus::True));
@@ -436,9 +460,9 @@ fn the_older_of_two_for_one_group_wins() {
 }
 
 #[test]
-fn trouble_with_kafka_makes_the_rest_unknown_and_is_retried() {
+fn unreachable_kafka_sets_unknown_and_backs_off() {
     let plan = plan(&object(), &unreachable());
-    let ready = plan.verdict.ready();
+    let ready = plan.checks.ready();
     assert_eq!(ready.reason, Reason::KafkaUnreachable);
     assert!(ready.message.contains("kafka:9092") && ready.message.contains("spec.kafka.bootstrapServers"));
     for (type_, status) in [
@@ -450,47 +474,49 @@ fn trouble_with_kafka_makes_the_rest_unknown_and_is_retried() {
     ] {
         assert_eq!(status_of(&plan, type_), Some(status), "{type_}");
     }
-    assert_eq!((plan.next, plan.broker, plan.topic), (Next::BackOff, None, StatusPart::AsBefore));
+    assert_eq!((plan.next, plan.broker, plan.topic), (Requeue::BackOff, None, StatusUpdate::Keep));
 }
 
 #[test]
-fn a_refused_action_is_told_where_it_belongs() {
+fn failed_action_updates_matching_condition() {
     let refused = |code| AdminError::Refused { action: "x".into(), refusal: Refusal { code, message: "m".into() } };
     let alter = Action::AlterGroup { group: "orders".into(), changes: vec![], drift: false };
     let create = Action::GrowPartitions { topic: "dlq.orders".into(), count: 3 };
-    let verdict = plan(&object(), &in_order()).verdict;
-    let after = |action: &Action, error: &AdminError| verdict.clone().after_failure(action, &error.clone().into());
+    let checks = plan(&object(), &in_sync()).checks;
+    let after = |action: &Action, error: &AdminError| checks.clone().after_failure(action, &error.clone().into());
     assert_eq!(after(&alter, &refused(40)).group.reason, Reason::InvalidConfig);
     assert_eq!(after(&create, &refused(40)).topic.reason, Reason::InvalidConfig);
-    let collides = after(&create, &refused(17)).topic;
-    assert!(collides.reason == Reason::InvalidTopicName && collides.message.contains("another spec.topic.name"));
+    let collision = after(&create, &refused(17)).topic;
+    assert!(collision.reason == Reason::InvalidTopicName && collision.message.contains("another spec.topic.name"));
     let denied = AdminError::NotAuthorized { action: "x".into(), right: "Create".into(), refusal: refusal() };
     assert_eq!(after(&alter, &denied).group.reason, Reason::NotAuthorized);
-    let finish = AdminError::Unreachable { address: "a:1".into(), reason: "r".into() };
-    assert_eq!(after(&create, &finish).ready().reason, Reason::KafkaUnreachable);
-    assert_eq!(after(&create, &refused(7)).topic.outlook, Outlook::Waiting, "a time-out passes");
-    let write = |error| verdict.clone().after_failure(&create, &ApplyError::WriteKafkaTopic(error)).topic;
-    let (name, reason) = ("dlq.orders".to_owned(), "too many requests".to_owned());
-    let busy = write(KafkaTopicError::Write { name: name.clone(), reason: reason.clone() });
-    assert_eq!((busy.reason, busy.outlook), (Reason::TopicOperatorSilent, Outlook::Waiting));
-    let wrong = write(KafkaTopicError::Apply { name, reason });
-    assert_eq!((wrong.reason, wrong.outlook), (Reason::InvalidConfig, Outlook::Stuck));
+    let unreachable = AdminError::Unreachable { address: "a:1".into(), reason: "r".into() };
+    assert_eq!(after(&create, &unreachable).ready().reason, Reason::KafkaUnreachable);
+    assert_eq!(after(&create, &refused(7)).topic.health, Health::Progressing, "a timeout is transient");
+    let write = |error| checks.clone().after_failure(&create, &ApplyError::KafkaTopic(error)).topic;
+    let name = "dlq.orders".to_owned();
+    let reason = "too many requests".to_owned();
+    let busy = write(KafkaTopicError::Unavailable { name: name.clone(), reason: reason.clone() });
+    assert_eq!((busy.reason, busy.health), (Reason::TopicOperatorSilent, Health::Progressing));
+    let wrong = write(KafkaTopicError::Rejected { name, reason });
+    assert_eq!((wrong.reason, wrong.health), (Reason::InvalidConfig, Health::Stalled));
     let exists = AdminError::TopicExists { topic: "dlq.orders".into() };
-    assert_eq!(after(&create, &exists), verdict);
+    assert_eq!(after(&create, &exists), checks);
 }
 
 #[test]
-fn a_ledger_that_may_not_be_seen_is_not_told_as_lost() {
-    let (mut object, mut seen) = (object(), seen());
-    let known = topic_id_text(TopicId::from_u128(1));
-    let broker = BrokerStatus { ledger_topic_id: Some(known.clone()), ..Default::default() };
+fn hidden_ledger_is_not_reported_as_lost() {
+    let mut object = object();
+    let mut kafka = kafka();
+    let ledger_id = topic_id_text(TopicId::from_u128(1));
+    let broker = BrokerStatus { ledger_topic_id: Some(ledger_id.clone()), ..Default::default() };
     object.status = Some(crate::api::ShareGroupDLQStatus { broker: Some(broker), ..Default::default() });
-    Arc::make_mut(&mut seen.cluster).hidden_ledger = Some("redrive.ledger".into());
-    let plan = plan(&object, &observed(seen));
-    let [warning] = plan.verdict.warnings.as_slice() else { panic!("{:?}", plan.verdict.warnings) };
+    Arc::make_mut(&mut kafka.cluster).hidden_ledger = Some("redrive.ledger".into());
+    let plan = plan(&object, &observed(kafka));
+    let [warning] = plan.checks.warnings.as_slice() else { panic!("{:?}", plan.checks.warnings) };
     assert_eq!(warning.reason, Reason::NotAuthorized);
-    assert!(warning.message.contains("may not describe topic redrive.ledger"), "{}", warning.message);
-    assert_eq!(plan.broker.and_then(|broker| broker.ledger_topic_id), Some(known));
+    assert!(warning.message.contains("not allowed to describe the ledger topic redrive.ledger"), "{}", warning.message);
+    assert_eq!(plan.broker.and_then(|broker| broker.ledger_topic_id), Some(ledger_id));
 }
 
 #[test]
@@ -498,7 +524,7 @@ fn the_ledger_is_remembered_until_another_one_is_accepted() {
     let id = |number| topic_id_text(TopicId::from_u128(number));
     let uuid = |number| TopicId::from_u128(number).to_string();
     let rows = [
-        // seen before, there now, accepted by annotation: remembered, lost
+        // Columns: previous ID, current ID, annotation, expected ID in the status, and whether the ledger counts as lost.
         (None, None, None, None, false),
         (None, Some(1), None, Some(id(1)), false),
         (Some(1), Some(1), None, Some(id(1)), false),
@@ -513,49 +539,54 @@ fn the_ledger_is_remembered_until_another_one_is_accepted() {
     let forms = [id, uuid].map(|form| rows.clone().map(|(before, ..)| before.map(form)));
     let rows = forms.into_iter().flat_map(|befores| befores.into_iter().zip(rows.clone()));
     for (before, (_, now, accepted, remembered, lost)) in rows {
-        let (mut object, mut seen) = (object(), seen());
+        let mut object = object();
+        let mut kafka = kafka();
         let broker = BrokerStatus { ledger_topic_id: before.clone(), ..Default::default() };
         object.status = Some(crate::api::ShareGroupDLQStatus { broker: Some(broker), ..Default::default() });
         object.metadata.annotations = accepted.map(|id| [(ACCEPT_LEDGER.to_owned(), id)].into());
-        let mut cluster = (*seen.cluster).clone();
+        let mut cluster = (*kafka.cluster).clone();
         cluster.ledger = now.map(TopicId::from_u128);
-        seen.cluster = Arc::new(cluster);
-        let plan = plan(&object, &observed(seen));
+        kafka.cluster = Arc::new(cluster);
+        let plan = plan(&object, &observed(kafka));
         assert_eq!(plan.broker.as_ref().and_then(|broker| broker.ledger_topic_id.clone()), remembered);
-        let reasons: Vec<_> = plan.verdict.warnings.iter().map(|warning| warning.reason).collect();
+        let reasons: Vec<_> = plan.checks.warnings.iter().map(|warning| warning.reason).collect();
         assert_eq!(reasons.contains(&Reason::LedgerLost), lost, "{before:?} {now:?}");
-        let StatusPart::Now(backlog) = plan.backlog else { panic!("no backlog is told") };
-        assert_eq!(backlog.not_replayed, (!lost).then_some(30), "a lost ledger knows nothing");
+        let StatusUpdate::Set(backlog) = plan.backlog else { panic!("expected a backlog status") };
+        assert_eq!(backlog.not_replayed, (!lost).then_some(30), "a lost ledger gives no open count");
     }
 }
 
 #[test]
-fn a_config_that_has_left_the_spec_goes_back_to_its_default_where_the_topic_may_be_changed() {
-    let (mut object, mut seen) = (object(), seen());
-    ours(&mut object);
-    let known = object.status.as_mut().and_then(|status| status.topic.as_mut()).expect("a topic");
-    known.configs = ["retention.ms", "segment.ms"].map(Into::into).into();
-    seen.topic_configs = Some(Ok(configs(&[(config::CONSENT, "true"), ("retention.ms", "5000")])));
-    let first = plan(&object, &observed(seen.clone()));
+fn removed_topic_config_is_reset_if_topic_is_owned() {
+    let mut object = object();
+    let mut kafka = kafka();
+    mark_created(&mut object);
+    let recorded = object.status.as_mut().and_then(|status| status.topic.as_mut()).expect("a topic");
+    recorded.configs = ["retention.ms", "segment.ms"].map(Into::into).into();
+    kafka.topic_configs = Some(Ok(configs(&[(config::CONSENT, "true"), ("retention.ms", "5000")])));
+    let first = plan(&object, &observed(kafka.clone()));
     let changes = vec![ConfigChange::delete("retention.ms")];
     assert_eq!(first.actions.first(), Some(&Action::AlterTopic { topic: "dlq.orders".into(), changes, drift: false }));
-    let told = |plan: &Plan| match &plan.topic {
-        StatusPart::Now(topic) => topic.configs.clone(),
+    let tracked = |plan: &Plan| match &plan.topic {
+        StatusUpdate::Set(topic) => topic.configs.clone(),
         other => panic!("{other:?}"),
     };
-    assert!(told(&first).is_empty());
+    assert!(tracked(&first).is_empty());
 
     object.spec.suspend = true;
-    assert_eq!(told(&plan(&object, &observed(seen.clone()))), ["retention.ms"], "still to be taken back");
+    assert_eq!(tracked(&plan(&object, &observed(kafka.clone()))), ["retention.ms"], "the reset is still pending");
     object.spec.suspend = false;
-    let known = object.status.as_mut().and_then(|status| status.topic.as_mut()).expect("a topic");
-    known.origin = Some(TopicOrigin::Existing);
-    let barred = plan(&object, &observed(seen.clone()));
-    assert_eq!(told(&barred), ["retention.ms", "segment.ms"], "until the topic may be changed again");
-    ours(&mut object);
+    let recorded = object.status.as_mut().and_then(|status| status.topic.as_mut()).expect("a topic");
+    recorded.origin = Some(TopicOrigin::Existing);
+    let unowned = plan(&object, &observed(kafka.clone()));
+    assert_eq!(tracked(&unowned), ["retention.ms", "segment.ms"], "until the topic may be changed again");
+    mark_created(&mut object);
     object.status.as_mut().and_then(|status| status.topic.as_mut()).expect("a topic").configs =
         vec!["retention.ms".into()];
     object.spec.topic.config.insert("retention.ms".into(), "5000".into());
-    let kept = plan(&object, &observed(seen));
-    assert_eq!((named(&kept.actions).contains(&"topic"), told(&kept)), (false, vec!["retention.ms".to_owned()]));
+    let kept = plan(&object, &observed(kafka));
+    assert_eq!(
+        (action_names(&kept.actions).contains(&"topic"), tracked(&kept)),
+        (false, vec!["retention.ms".to_owned()])
+    );
 }

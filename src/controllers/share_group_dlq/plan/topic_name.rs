@@ -1,17 +1,17 @@
-//! How a dead-letter topic may be called.
+//! Chooses the name of the dead-letter topic.
 
 use crate::api::ShareGroupDLQ;
 use crate::queue::loss::BrokerSettings;
 use std::collections::BTreeMap;
 
-/// What a name has to begin with. Where brokers differ the longest prefix is the only one that can satisfy all. Where none asks for
-/// anything the operator does, so that no business topic can be taken.
+/// Returns the prefix that the name must have. If brokers differ, only the longest prefix can satisfy them all. If no broker
+/// sets one, the operator's `required` prefix applies, so that a ShareGroupDLQ cannot take over an application topic.
 pub fn prefix<'a>(brokers: &'a BTreeMap<i32, BrokerSettings>, required: &'a str) -> &'a str {
-    let asked = brokers.values().map(|broker| broker.prefix.as_str()).filter(|prefix| !prefix.is_empty());
-    asked.max_by_key(|prefix| prefix.len()).unwrap_or(required)
+    let configured = brokers.values().map(|broker| broker.prefix.as_str()).filter(|prefix| !prefix.is_empty());
+    configured.max_by_key(|prefix| prefix.len()).unwrap_or(required)
 }
 
-/// The name of the object's topic: as asked for, as already in use, or the brokers' prefix followed by the group.
+/// Returns the name from the spec, or else the name already in use, or else the prefix followed by the group ID.
 pub fn topic_name(object: &ShareGroupDLQ, brokers: &BTreeMap<i32, BrokerSettings>, required: &str) -> String {
     let in_use = || object.status.as_ref().and_then(|status| status.topic.as_ref()).map(|topic| topic.name.clone());
     let derived = || format!("{}{}", prefix(brokers, required), object.spec.group_id);
@@ -30,7 +30,7 @@ mod tests {
     }
 
     #[test]
-    fn an_absent_name_is_made_of_prefix_and_group() {
+    fn default_name_is_prefix_plus_group() {
         let object = fixtures::object();
         for (prefixes, name) in [
             (vec!["dlq."], "dlq.orders"),
@@ -44,7 +44,7 @@ mod tests {
     }
 
     #[test]
-    fn a_name_asked_for_or_in_use_stays() {
+    fn explicit_or_current_name_is_kept() {
         let mut object = fixtures::object();
         let topic = TopicStatus { name: "old.orders".into(), ..Default::default() };
         object.status.get_or_insert_default().topic = Some(topic);

@@ -1,59 +1,67 @@
-//! A group that Kafka does not list: its consumers have not started yet, or `spec.groupId` is mistyped.
+//! Warns about a group that Kafka does not list. Either its consumers have not started or `spec.groupId` is mistyped.
 
 use super::{Reason, Warning};
 use crate::api::ShareGroupDLQ;
-use crate::controllers::share_group_dlq::observe::snapshot::{Observed, Seen};
+use crate::controllers::share_group_dlq::observe::snapshot::{KafkaState, Observed};
 use crate::kafka::share_groups::GroupKind;
 use kube::ResourceExt;
 
-/// How long consumers that are deployed together with the object may take to join, in milliseconds.
-const JOINING: i64 = 5 * 60_000;
-/// As many groups, and as long a name, as the status has room for.
-const MOST: usize = 20;
-const LONGEST: usize = 249;
+/// How long consumers deployed together with the object may take to join.
+const JOIN_GRACE_PERIOD_MS: i64 = 5 * 60_000;
+/// The CRD's limits on `status.broker.groupsWithoutDLQ`.
+const MAX_GROUPS: usize = 20;
+const MAX_NAME_LEN: usize = 249;
 
 /// The other share groups that have no dead-letter topic.
-pub fn without_dlq(object: &ShareGroupDLQ, seen: &Seen) -> Vec<String> {
-    let is_told = |group: &&String| **group != object.spec.group_id && (1..=LONGEST).contains(&group.len());
-    seen.cluster.surroundings.without_dlq.iter().filter(is_told).take(MOST).cloned().collect()
+pub fn without_dlq(object: &ShareGroupDLQ, kafka: &KafkaState) -> Vec<String> {
+    let is_listed = |group: &&String| **group != object.spec.group_id && (1..=MAX_NAME_LEN).contains(&group.len());
+    kafka.cluster.inventory.without_dlq.iter().filter(is_listed).take(MAX_GROUPS).cloned().collect()
 }
 
-/// To declare a queue before its consumers start is right. So this warns only where another group may be meant.
-pub fn warning(object: &ShareGroupDLQ, observed: &Observed, seen: &Seen) -> Option<Warning> {
+/// Declaring a queue before its consumers start is normal, so this warns only if the user may have meant another group.
+pub fn warning(object: &ShareGroupDLQ, observed: &Observed, kafka: &KafkaState) -> Option<Warning> {
     let group = &object.spec.group_id;
-    if seen.cluster.groups.contains_key(group) {
+    if kafka.cluster.groups.contains_key(group) {
         return None;
     }
-    let (near, unkept) = (quoted(&near(group, seen)), quoted(&without_dlq(object, seen)));
-    let is_overdue = object.creation_timestamp().is_some_and(|made| observed.now - made.0.as_millisecond() > JOINING);
-    let is_doubtful = near.is_some() || (is_overdue && unkept.is_some());
-    let near = near.map(|near| format!(" Did you mean {near}?")).unwrap_or_default();
-    let unkept = unkept.map(|all| format!(" Share groups without a dead-letter topic: {all}.")).unwrap_or_default();
+    let similar = quoted(&similar_groups(group, kafka));
+    let unconfigured = quoted(&without_dlq(object, kafka));
+    let is_overdue = object
+        .creation_timestamp()
+        .is_some_and(|created| observed.now - created.0.as_millisecond() > JOIN_GRACE_PERIOD_MS);
+    let is_suspicious = similar.is_some() || (is_overdue && unconfigured.is_some());
+    let similar = similar.map(|similar| format!(" Did you mean {similar}?")).unwrap_or_default();
+    let unconfigured =
+        unconfigured.map(|all| format!(" Share groups without a dead-letter topic: {all}.")).unwrap_or_default();
     let message = format!(
-        "Kafka lists no group {group:?}.{near}{unkept} If spec.groupId is mistyped, make a new ShareGroupDLQ with the consumers' \
-         group.id. If it is right, start the consumers, or grant the operator Describe on the group"
+        "Kafka lists no group {group:?}.{similar}{unconfigured} If spec.groupId is mistyped, create a new ShareGroupDLQ with the consumers' \
+         group.id. If it is correct, start the consumers, or grant the operator Describe on the group"
     );
-    is_doubtful.then_some(Warning { reason: Reason::GroupNotSeen, message })
+    is_suspicious.then_some(Warning { reason: Reason::GroupNotSeen, message })
 }
 
-/// A group that has its dead-letter topic counts only in another spelling: `orders-2` is rightly declared beside `orders-1`.
-fn near(group: &str, seen: &Seen) -> Vec<String> {
-    let is_unkept = |other: &str| seen.cluster.surroundings.without_dlq.contains(other);
-    let is_near = |other: &&String| letters(group).eq(letters(other)) || (is_unkept(other) && is_slip(group, other));
-    let share = seen.cluster.groups.iter().filter(|(_, kind)| **kind == GroupKind::Share).map(|(other, _)| other);
-    let mut near: Vec<_> = share.filter(|other| other.len() <= LONGEST).filter(is_near).cloned().collect();
-    near.sort();
-    near.truncate(MOST);
-    near
+/// A group that already has a dead-letter topic counts only if it differs in just case or punctuation, because declaring
+/// `orders-2` next to `orders-1` is normal.
+fn similar_groups(group: &str, kafka: &KafkaState) -> Vec<String> {
+    let lacks_dlq = |other: &str| kafka.cluster.inventory.without_dlq.contains(other);
+    let is_similar =
+        |other: &&String| normalized(group).eq(normalized(other)) || (lacks_dlq(other) && is_likely_typo(group, other));
+    let share_groups =
+        kafka.cluster.groups.iter().filter(|(_, kind)| **kind == GroupKind::Share).map(|(other, _)| other);
+    let mut similar: Vec<_> =
+        share_groups.filter(|other| other.len() <= MAX_NAME_LEN).filter(is_similar).cloned().collect();
+    similar.sort();
+    similar.truncate(MAX_GROUPS);
+    similar
 }
 
-fn letters(name: &str) -> impl Iterator<Item = char> {
-    name.chars().filter(|letter| letter.is_alphanumeric()).flat_map(char::to_lowercase)
+fn normalized(name: &str) -> impl Iterator<Item = char> {
+    name.chars().filter(|character| character.is_alphanumeric()).flat_map(char::to_lowercase)
 }
 
-/// A letter or two differ, or one name is the other with more before or after it.
-fn is_slip(one: &str, other: &str) -> bool {
-    let mut both = [one, other].map(|name| letters(name).collect::<String>());
+/// Returns whether the names differ by one or two characters, or one is a prefix or suffix of the other.
+fn is_likely_typo(one: &str, other: &str) -> bool {
+    let mut both = [one, other].map(|name| normalized(name).collect::<String>());
     both.sort_by_key(String::len);
     let [short, long] = &both;
     let is_part = short.len() >= 3 && (long.starts_with(short) || long.ends_with(short));
@@ -71,26 +79,28 @@ mod tests {
     use std::sync::Arc;
 
     #[test]
-    fn an_unlisted_group_is_warned_of_where_another_may_be_meant() {
-        // The group that is there in place of `orders`, whether it has a dead-letter topic, and the object's age.
-        for (live, is_kept, age, expected) in [
+    fn warns_only_if_group_id_may_be_mistyped() {
+        // Each row has the existing group, whether it has a dead-letter topic, the object's age, and whether to warn.
+        for (live, has_dlq, age, expected) in [
             ("ORDERS", true, 0, true),
             ("order", false, 0, true),
             ("odrers", false, 0, true),
             ("prod.orders", false, 0, true),
             ("orders-2", true, 0, false),
             ("billing", false, 0, false),
-            ("billing", false, 2 * JOINING, true),
-            ("billing", true, 2 * JOINING, false),
-            ("orders", false, 2 * JOINING, false),
+            ("billing", false, 2 * JOIN_GRACE_PERIOD_MS, true),
+            ("billing", true, 2 * JOIN_GRACE_PERIOD_MS, false),
+            ("orders", false, 2 * JOIN_GRACE_PERIOD_MS, false),
         ] {
-            let (mut object, mut seen, observed) = (fixtures::object(), fixtures::seen(), fixtures::in_order());
+            let mut object = fixtures::object();
+            let mut kafka = fixtures::kafka();
+            let observed = fixtures::in_sync();
             object.metadata.creation_timestamp = time(observed.now - age);
-            let cluster = Arc::make_mut(&mut seen.cluster);
+            let cluster = Arc::make_mut(&mut kafka.cluster);
             cluster.groups = [(live.to_owned(), GroupKind::Share)].into();
-            Arc::make_mut(&mut cluster.surroundings.without_dlq).extend((!is_kept).then(|| live.to_owned()));
-            let names_it = warning(&object, &observed, &seen).map(|warning| warning.message.contains(live));
-            assert_eq!(names_it, expected.then_some(true), "{live} {is_kept} {age}");
+            Arc::make_mut(&mut cluster.inventory.without_dlq).extend((!has_dlq).then(|| live.to_owned()));
+            let names_it = warning(&object, &observed, &kafka).map(|warning| warning.message.contains(live));
+            assert_eq!(names_it, expected.then_some(true), "{live} {has_dlq} {age}");
         }
     }
 }

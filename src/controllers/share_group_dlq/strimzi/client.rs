@@ -1,6 +1,6 @@
-//! The KafkaTopics of the API server: looked at by name, applied, deleted. Never listed, never watched.
+//! Gets, applies and deletes KafkaTopics by name. Redrive never lists or watches them.
 
-use super::kafka_topic::{Declaration, KIND, KafkaTopic, field_manager, is_written_by_others};
+use super::kafka_topic::{DesiredKafkaTopic, KIND, KafkaTopic, field_manager, has_other_spec_managers};
 use crate::connect::strimzi;
 use kube::api::{DeleteParams, DynamicObject, Patch, PatchParams, Preconditions};
 use kube::{Api, Client, ResourceExt};
@@ -10,35 +10,34 @@ use std::sync::Arc;
 use std::time::Duration;
 use tokio::time::timeout;
 
-/// How long the API server may take for an answer.
-const PATIENCE: Duration = Duration::from_secs(10);
+const API_TIMEOUT: Duration = Duration::from_secs(10);
 
-/// A KafkaTopic that could not be read or written.
+/// A failed request for a KafkaTopic.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum KafkaTopicError {
-    #[error("KafkaTopic {name} can't be read: {reason}")]
-    Read { name: String, reason: String },
+    #[error("cannot read KafkaTopic {name}: {reason}")]
+    ReadFailed { name: String, reason: String },
     #[error(
-        "the operator may not {verb} KafkaTopic {name}: {reason}. Grant it get, create, patch and delete on kafkatopics \
+        "the operator is not allowed to {verb} KafkaTopic {name}: {reason}. Grant it get, create, patch and delete on kafkatopics \
          (kafka.strimzi.io) in this namespace"
     )]
-    GetLeave { verb: &'static str, name: String, reason: String },
-    #[error("KafkaTopic {name} is not taken by the API server: {reason}")]
-    Apply { name: String, reason: String },
-    /// The API server is away or busy: nothing is wrong with the KafkaTopic.
-    #[error("KafkaTopic {name} can't be written now: {reason}")]
-    Write { name: String, reason: String },
-    #[error("KafkaTopic {name} can't be deleted: {reason}")]
-    Delete { name: String, reason: String },
-    /// Somebody else made or changed it at the same time: the next look tells.
-    #[error("KafkaTopic {name} was changed by others at the same time")]
-    MeetOthers { name: String },
+    Forbidden { verb: &'static str, name: String, reason: String },
+    #[error("the API server rejected KafkaTopic {name}: {reason}")]
+    Rejected { name: String, reason: String },
+    /// The API server is unreachable or overloaded. The KafkaTopic itself may be valid.
+    #[error("cannot write KafkaTopic {name} right now: {reason}")]
+    Unavailable { name: String, reason: String },
+    #[error("cannot delete KafkaTopic {name}: {reason}")]
+    DeleteFailed { name: String, reason: String },
+    /// Another client created or changed it concurrently. The next reconcile sees the result.
+    #[error("KafkaTopic {name} was changed concurrently by another client")]
+    Conflict { name: String },
 }
 
-/// What stands for the topic in Kubernetes.
+/// The result of looking up a KafkaTopic.
 #[derive(Clone, Debug, PartialEq)]
-pub enum Resource {
-    /// The API server knows no such kind.
+pub enum KafkaTopicLookup {
+    /// The KafkaTopic CRD is not installed.
     NotServed,
     Absent {
         version: &'static str,
@@ -49,35 +48,38 @@ pub enum Resource {
     },
 }
 
-/// Remembers which version is served, so that an idle object costs one request; clones share it.
+/// Caches the served API version, so that a lookup normally takes one request. Clones share the cache.
 #[derive(Clone, Default)]
-pub struct KafkaTopics(Arc<Mutex<Option<&'static str>>>);
+pub struct KafkaTopicClient(Arc<Mutex<Option<&'static str>>>);
 
-impl KafkaTopics {
-    /// The KafkaTopic of that name, for the ShareGroupDLQ with the uid `owner`.
-    pub async fn look(
+impl KafkaTopicClient {
+    /// Looks up a KafkaTopic for the ShareGroupDLQ with UID `owner`.
+    pub async fn get(
         &self,
         client: &Client,
         namespace: &str,
         name: &str,
         owner: &str,
-    ) -> Result<Resource, KafkaTopicError> {
-        let known = *self.served();
-        let versions = known.into_iter().chain(strimzi::VERSIONS.into_iter().filter(|version| known != Some(*version)));
+    ) -> Result<KafkaTopicLookup, KafkaTopicError> {
+        let cached = *self.served();
+        let versions =
+            cached.into_iter().chain(strimzi::VERSIONS.into_iter().filter(|version| cached != Some(*version)));
         for version in versions {
-            let found = match timeout(PATIENCE, api(client, namespace, version).get_opt(name)).await {
-                // That version is not served: which is no answer to "is there such an object".
+            let object = match timeout(API_TIMEOUT, api(client, namespace, version).get_opt(name)).await {
+                // This 404 means that the version is not served, not that the object is missing.
                 Ok(Err(kube::Error::Api(status))) if status.code == 404 => continue,
-                Ok(answer) => answer.map_err(|error| not_read(name, error))?,
-                Err(_) => return Err(KafkaTopicError::Read { name: name.into(), reason: NO_ANSWER.into() }),
+                Ok(result) => result.map_err(|error| read_error(name, error))?,
+                Err(_) => {
+                    return Err(KafkaTopicError::ReadFailed { name: name.into(), reason: TIMEOUT_MESSAGE.into() });
+                }
             };
             *self.served() = Some(version);
-            return Ok(match found {
-                Some(found) => Resource::Found { version, topic: Box::new(KafkaTopic::read(&found, owner)) },
-                None => Resource::Absent { version },
+            return Ok(match object {
+                Some(object) => KafkaTopicLookup::Found { version, topic: Box::new(KafkaTopic::read(&object, owner)) },
+                None => KafkaTopicLookup::Absent { version },
             });
         }
-        Ok(Resource::NotServed)
+        Ok(KafkaTopicLookup::NotServed)
     }
 
     fn served(&self) -> parking_lot::MutexGuard<'_, Option<&'static str>> {
@@ -85,42 +87,45 @@ impl KafkaTopics {
     }
 }
 
-const NO_ANSWER: &str = "the API server does not answer in time";
+const TIMEOUT_MESSAGE: &str = "the API server did not respond in time";
 
-/// Writes it. One that is to be made, and that somebody else has made since it was looked for, is left to them.
-pub async fn apply(client: &Client, namespace: &str, of: &Declaration) -> Result<(), KafkaTopicError> {
-    let written = write(client, namespace, of, of.manifest()).await?;
-    if of.uid.is_some() || !is_written_by_others(&written, &of.owner) {
+/// Applies the KafkaTopic. If another client created it since the lookup, the apply is undone and a conflict is returned.
+pub async fn apply(client: &Client, namespace: &str, desired: &DesiredKafkaTopic) -> Result<(), KafkaTopicError> {
+    let written = write(client, namespace, desired, desired.manifest()).await?;
+    if desired.uid.is_some() || !has_other_spec_managers(&written, &desired.owner) {
         return Ok(());
     }
-    write(client, namespace, of, of.withdrawal(written.uid())).await?;
-    Err(KafkaTopicError::MeetOthers { name: of.name.clone() })
+    write(client, namespace, desired, desired.release_manifest(written.uid())).await?;
+    Err(KafkaTopicError::Conflict { name: desired.name.clone() })
 }
 
-/// One that is to be made does not take fields from whoever was first.
+/// Only updates are forced. A create must not take fields from a client that created the object first.
 async fn write(
     client: &Client,
     namespace: &str,
-    of: &Declaration,
+    desired: &DesiredKafkaTopic,
     manifest: Value,
 ) -> Result<DynamicObject, KafkaTopicError> {
-    let params = PatchParams::apply(&field_manager(&of.owner));
-    let params = if of.uid.is_some() { params.force() } else { params };
-    let (api, patch) = (api(client, namespace, of.version), Patch::Apply(manifest));
-    let name = || of.name.clone();
-    match timeout(PATIENCE, api.patch(&of.name, &params, &patch)).await {
+    let params = PatchParams::apply(&field_manager(&desired.owner));
+    let params = if desired.uid.is_some() { params.force() } else { params };
+    let api = api(client, namespace, desired.version);
+    let patch = Patch::Apply(manifest);
+    let name = || desired.name.clone();
+    match timeout(API_TIMEOUT, api.patch(&desired.name, &params, &patch)).await {
         Ok(Ok(written)) => Ok(written),
-        Ok(Err(kube::Error::Api(status))) if status.is_conflict() => Err(KafkaTopicError::MeetOthers { name: name() }),
+        Ok(Err(kube::Error::Api(status))) if status.is_conflict() => Err(KafkaTopicError::Conflict { name: name() }),
         Ok(Err(kube::Error::Api(status))) if status.is_forbidden() => {
-            Err(KafkaTopicError::GetLeave { verb: "write", name: name(), reason: status.message })
+            Err(KafkaTopicError::Forbidden { verb: "write", name: name(), reason: status.message })
         }
-        Ok(Err(error)) if is_passing(&error) => Err(KafkaTopicError::Write { name: name(), reason: told(error) }),
-        Ok(Err(error)) => Err(KafkaTopicError::Apply { name: name(), reason: told(error) }),
-        Err(_) => Err(KafkaTopicError::Write { name: name(), reason: NO_ANSWER.into() }),
+        Ok(Err(error)) if is_transient(&error) => {
+            Err(KafkaTopicError::Unavailable { name: name(), reason: error_message(error) })
+        }
+        Ok(Err(error)) => Err(KafkaTopicError::Rejected { name: name(), reason: error_message(error) }),
+        Err(_) => Err(KafkaTopicError::Unavailable { name: name(), reason: TIMEOUT_MESSAGE.into() }),
     }
 }
 
-/// Deletes that very one; no error where it is gone, or another has its name.
+/// Deletes the KafkaTopic with this UID. Succeeds if it was already deleted or recreated.
 pub async fn delete(
     client: &Client,
     namespace: &str,
@@ -130,14 +135,14 @@ pub async fn delete(
 ) -> Result<(), KafkaTopicError> {
     let preconditions = Preconditions { uid: Some(uid.into()), resource_version: None };
     let params = DeleteParams { preconditions: Some(preconditions), ..DeleteParams::default() };
-    match timeout(PATIENCE, api(client, namespace, version).delete(name, &params)).await {
+    match timeout(API_TIMEOUT, api(client, namespace, version).delete(name, &params)).await {
         Ok(Ok(_)) => Ok(()),
         Ok(Err(kube::Error::Api(status))) if status.is_not_found() || status.is_conflict() => Ok(()),
         Ok(Err(kube::Error::Api(status))) if status.is_forbidden() => {
-            Err(KafkaTopicError::GetLeave { verb: "delete", name: name.into(), reason: status.message })
+            Err(KafkaTopicError::Forbidden { verb: "delete", name: name.into(), reason: status.message })
         }
-        Ok(Err(error)) => Err(KafkaTopicError::Delete { name: name.into(), reason: told(error) }),
-        Err(_) => Err(KafkaTopicError::Delete { name: name.into(), reason: NO_ANSWER.into() }),
+        Ok(Err(error)) => Err(KafkaTopicError::DeleteFailed { name: name.into(), reason: error_message(error) }),
+        Err(_) => Err(KafkaTopicError::DeleteFailed { name: name.into(), reason: TIMEOUT_MESSAGE.into() }),
     }
 }
 
@@ -145,25 +150,25 @@ fn api(client: &Client, namespace: &str, version: &str) -> Api<DynamicObject> {
     strimzi::api(client, namespace, version, KIND)
 }
 
-fn not_read(name: &str, error: kube::Error) -> KafkaTopicError {
+fn read_error(name: &str, error: kube::Error) -> KafkaTopicError {
     match error {
         kube::Error::Api(status) if status.is_forbidden() => {
-            KafkaTopicError::GetLeave { verb: "get", name: name.into(), reason: status.message }
+            KafkaTopicError::Forbidden { verb: "get", name: name.into(), reason: status.message }
         }
-        error => KafkaTopicError::Read { name: name.into(), reason: told(error) },
+        error => KafkaTopicError::ReadFailed { name: name.into(), reason: error_message(error) },
     }
 }
 
-/// Rather than a judgement on what was sent: those have codes of 400 and more.
-fn is_passing(error: &kube::Error) -> bool {
+/// Returns whether a retry may succeed. Other 4xx codes reject the request itself.
+fn is_transient(error: &kube::Error) -> bool {
     match error {
-        // Credentials that are being renewed, a CRD that is being installed, time-outs and too many requests.
+        // These cover credential rotation, a CRD being installed, timeouts, throttling and server errors.
         kube::Error::Api(status) => matches!(status.code, 401 | 404 | 408 | 429 | 500..),
         _ => true,
     }
 }
 
-fn told(error: kube::Error) -> String {
+fn error_message(error: kube::Error) -> String {
     match error {
         kube::Error::Api(status) => status.message,
         error => error.to_string(),
@@ -176,9 +181,9 @@ mod tests {
     use kube::core::Status;
 
     #[test]
-    fn what_passes_is_no_judgement_on_the_kafka_topic() {
-        let is_passing = |code| is_passing(&kube::Error::Api(Status::failure("m", "r").with_code(code).boxed()));
-        assert!([401, 404, 408, 429, 500, 503, 504].into_iter().all(is_passing));
-        assert!(![400, 403, 422].into_iter().any(is_passing));
+    fn classifies_transient_errors() {
+        let is_transient = |code| is_transient(&kube::Error::Api(Status::failure("m", "r").with_code(code).boxed()));
+        assert!([401, 404, 408, 429, 500, 503, 504].into_iter().all(is_transient));
+        assert!(![400, 403, 422].into_iter().any(is_transient));
     }
 }

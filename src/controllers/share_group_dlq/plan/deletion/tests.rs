@@ -1,26 +1,27 @@
 use super::*;
 use crate::api::{BrokerStatus, TopicStatus};
-use crate::controllers::share_group_dlq::observe::snapshot::{Mark, Users};
+use crate::controllers::share_group_dlq::observe::snapshot::{Ownership, TopicUsers};
 use crate::controllers::share_group_dlq::plan::fixtures;
 use crate::controllers::share_group_dlq::strimzi::kafka_topic::KafkaTopic;
 use std::sync::Arc;
 
 type Change = fn(&mut ShareGroupDLQ, &mut Observed);
 
-fn told(change: Change) -> String {
+fn describe_step(change: Change) -> String {
     let mut object = fixtures::object();
     let status = object.status.get_or_insert_default();
     status.broker = Some(BrokerStatus { cluster_id: Some("c1".into()), ..Default::default() });
-    let (id, origin) = (Some(fixtures::TOPIC_ID.to_string()), Some(TopicOrigin::Created));
+    let id = Some(fixtures::TOPIC_ID.to_string());
+    let origin = Some(TopicOrigin::Created);
     status.topic = Some(TopicStatus { name: "dlq.orders".into(), id, origin, ..Default::default() });
-    let mut observed = fixtures::in_order();
+    let mut observed = fixtures::in_sync();
     change(&mut object, &mut observed);
     match next_step(&object, &observed) {
-        DeletionStep::Wait(finding) => format!("wait: {}", finding.message),
-        DeletionStep::Go { actions, kept } => {
+        DeletionStep::Blocked(check) => format!("wait: {}", check.message),
+        DeletionStep::Proceed { actions, kept } => {
             let name = |action: &Action| match action {
                 Action::AlterGroup { changes, .. } => {
-                    format!("reset {}, ", crate::controllers::share_group_dlq::plan::listed(changes))
+                    format!("reset {}, ", crate::controllers::share_group_dlq::plan::format_changes(changes))
                 }
                 Action::DeleteTopic { topic, .. } => format!("delete {topic}, "),
                 Action::DeleteKafkaTopic { name, .. } => format!("delete KafkaTopic {name}, "),
@@ -31,29 +32,29 @@ fn told(change: Change) -> String {
     }
 }
 
-fn seen(observed: &mut Observed) -> &mut Seen {
-    let KafkaSeen::Seen(seen) = &mut observed.kafka else { panic!("Kafka was seen") };
-    seen
+fn kafka(observed: &mut Observed) -> &mut KafkaState {
+    let KafkaObservation::Reached(kafka) = &mut observed.kafka else { panic!("expected Kafka to be reachable") };
+    kafka
 }
 
-fn kafka_topic(is_ours: bool) -> Resource {
-    let topic = KafkaTopic { name: "dlq.orders".into(), uid: "k1".into(), is_ours, ..KafkaTopic::default() };
-    Resource::Found { version: "v1", topic: Box::new(topic) }
+fn kafka_topic(is_owned: bool) -> KafkaTopicLookup {
+    let topic = KafkaTopic { name: "dlq.orders".into(), uid: "k1".into(), is_owned, ..KafkaTopic::default() };
+    KafkaTopicLookup::Found { version: "v1", topic: Box::new(topic) }
 }
 
-fn away(observed: &mut Observed) {
+fn unreachable(observed: &mut Observed) {
     *observed = fixtures::unreachable();
 }
 
 const RESET: &str =
     "reset errors.deadletterqueue.copy.record.enable (default), errors.deadletterqueue.topic.name (default), ";
 
-/// What is so, and what becomes of it, with "reset, " for [`RESET`].
+/// Each case has a name, a change to the fixture and the expected step, in which "reset, " stands for [`RESET`].
 const CASES: [(&str, Change, &str); 19] = [
     ("created", |_, _| {}, "reset, delete dlq.orders, "),
-    ("topic gone already", |_, observed| seen(observed).topic = TopicLookup::Missing, "reset, "),
+    ("topic already deleted", |_, observed| kafka(observed).topic = TopicLookup::Missing, "reset, "),
     (
-        "topic made anew by somebody",
+        "topic recreated outside Redrive",
         |object, _| {
             let topic = object.status.as_mut().and_then(|status| status.topic.as_mut());
             topic.expect("a topic").id = Some("another".into());
@@ -61,7 +62,7 @@ const CASES: [(&str, Change, &str); 19] = [
         "reset, ",
     ),
     (
-        "topic that was there before",
+        "pre-existing topic",
         |object, _| {
             let topic = object.status.as_mut().and_then(|status| status.topic.as_mut());
             topic.expect("a topic").origin = Some(TopicOrigin::Existing);
@@ -69,65 +70,71 @@ const CASES: [(&str, Change, &str); 19] = [
         "reset, ",
     ),
     (
-        "topic made for an object that is gone",
+        "topic created for an earlier object",
         |object, observed| {
             object.status.as_mut().expect("a status").topic = None;
-            seen(observed).mark = Mark::Created;
+            kafka(observed).ownership = Ownership::Created;
         },
         "reset, delete dlq.orders, ",
     ),
     (
-        "topic adopted for an object that is gone, while another uses it",
+        "topic adopted by an earlier object and used by another",
         |object, observed| {
             object.status.as_mut().expect("a status").topic = None;
-            seen(observed).mark = Mark::Adopted;
-            observed.peers = vec![Peer::Sharer { name: "shop/b".into(), group: "other".into(), rules: false }];
+            kafka(observed).ownership = Ownership::Adopted;
+            observed.relations =
+                vec![Relation::SameTopic { name: "shop/b".into(), group: "other".into(), has_priority: false }];
         },
         "reset, ",
     ),
     (
-        "configs that have left the spec",
+        "configs removed from the spec",
         |object, observed| {
             object.status.as_mut().expect("a status").group_configs = vec!["a.b".into(), "gone".into()];
             let set = [(config::TOPIC_NAME, "dlq.orders"), ("a.b", "1"), ("of.others", "1")];
-            seen(observed).group_configs = Ok(fixtures::configs(&set));
+            kafka(observed).group_configs = Ok(fixtures::configs(&set));
         },
         "reset a.b (default), errors.deadletterqueue.topic.name (default), delete dlq.orders, ",
     ),
     (
         "another object has the group",
         |_, observed| {
-            observed.peers = vec![Peer::Rival { name: "shop/b".into(), wins: false, shares: true, retains: false }]
+            observed.relations =
+                vec![Relation::SameGroup { name: "shop/b".into(), is_older: false, same_topic: true, retains: false }]
         },
         "",
     ),
     (
         "another object has the group, with a topic of its own",
         |_, observed| {
-            observed.peers = vec![Peer::Rival { name: "shop/b".into(), wins: false, shares: false, retains: false }]
+            observed.relations =
+                vec![Relation::SameGroup { name: "shop/b".into(), is_older: false, same_topic: false, retains: false }]
         },
-        "topic dlq.orders is kept: ShareGroupDLQ shop/b has the group now, with another topic. Delete it once nobody \
-         needs what is in it: kafka-topics.sh --bootstrap-server ... --delete --topic dlq.orders",
+        "topic dlq.orders is kept: ShareGroupDLQ shop/b now holds the group and uses another topic. Delete the topic once its \
+         dead letters are no longer needed: kafka-topics.sh --bootstrap-server ... --delete --topic dlq.orders",
     ),
     (
         "another object uses the topic",
         |_, observed| {
-            observed.peers = vec![Peer::Sharer { name: "shop/b".into(), group: "other".into(), rules: false }]
+            observed.relations =
+                vec![Relation::SameTopic { name: "shop/b".into(), group: "other".into(), has_priority: false }]
         },
         "reset, topic dlq.orders is kept: ShareGroupDLQ shop/b uses it",
     ),
     (
-        "an object that has not reached its cluster yet wants the group",
-        |_, observed| observed.peers = vec![Peer::Unplaced { name: "shop/b".into(), was_tried: true }],
-        "topic dlq.orders and the configs of group orders are left as they are: ShareGroupDLQ shop/b may need them, which \
+        "an object with an unknown cluster declares the group",
+        |_, observed| {
+            observed.relations = vec![Relation::UnknownCluster { name: "shop/b".into(), was_reconciled: true }]
+        },
+        "topic dlq.orders and the configs of group orders are kept: ShareGroupDLQ shop/b may need them but \
          has not reached its Kafka cluster yet. The group still sends its dead letters there",
     ),
     (
         "another group uses the topic",
         |_, observed| {
             let groups = ["b".to_owned(), "orders".to_owned()].into();
-            // What else there is does not matter then.
-            seen(observed).users = Some(Users { groups, hidden: Some("no right".into()) });
+            // One known user is enough, so hidden groups do not matter.
+            kafka(observed).users = Some(TopicUsers { groups, hidden: Some("denied".into()) });
         },
         "reset, topic dlq.orders is kept: group b sends its dead letters there",
     ),
@@ -136,149 +143,159 @@ const CASES: [(&str, Change, &str); 19] = [
         |object, observed| {
             object.spec.group_config.insert("never.set".into(), "1".into());
             let set = [(config::TOPIC_NAME, "dlq.b"), (config::COPY, "true"), ("never.set", "2")];
-            seen(observed).group_configs = Ok(fixtures::configs(&set));
+            kafka(observed).group_configs = Ok(fixtures::configs(&set));
         },
         "delete dlq.orders, ",
     ),
     (
         "a consumer group",
         |_, observed| {
-            let cluster = Arc::make_mut(&mut seen(observed).cluster);
+            let cluster = Arc::make_mut(&mut kafka(observed).cluster);
             cluster.groups.insert("orders".into(), GroupKind::Consumer);
         },
         "delete dlq.orders, ",
     ),
     (
-        "by way of a KafkaTopic of ours",
-        |_, observed| seen(observed).kafka_topic = Some(Ok(kafka_topic(true))),
+        "owned KafkaTopic",
+        |_, observed| kafka(observed).kafka_topic = Some(Ok(kafka_topic(true))),
         "reset, delete KafkaTopic dlq.orders, ",
     ),
     (
-        "by way of a KafkaTopic made for an object that is gone",
+        "KafkaTopic created for an earlier object",
         |object, observed| {
             object.status.as_mut().expect("a status").topic = None;
-            let Resource::Found { version, mut topic } = kafka_topic(false) else { panic!("one is there") };
-            topic.is_redrives = true;
-            (seen(observed).mark, seen(observed).kafka_topic) =
-                (Mark::Created, Some(Ok(Resource::Found { version, topic })));
+            let KafkaTopicLookup::Found { version, mut topic } = kafka_topic(false) else { panic!("one is there") };
+            topic.created_by_redrive = true;
+            kafka(observed).ownership = Ownership::Created;
+            kafka(observed).kafka_topic = Some(Ok(KafkaTopicLookup::Found { version, topic }));
         },
         "reset, delete KafkaTopic dlq.orders, ",
     ),
     (
-        "by way of a KafkaTopic of others",
-        |_, observed| seen(observed).kafka_topic = Some(Ok(kafka_topic(false))),
-        "reset, topic dlq.orders is kept: its KafkaTopic dlq.orders was not made for this ShareGroupDLQ",
+        "KafkaTopic created outside Redrive",
+        |_, observed| kafka(observed).kafka_topic = Some(Ok(kafka_topic(false))),
+        "reset, topic dlq.orders is kept: its KafkaTopic dlq.orders was not created for this ShareGroupDLQ",
     ),
     (
-        "by way of a KafkaTopic that is gone",
+        "KafkaTopic already deleted",
         |_, observed| {
-            seen(observed).kafka_topic = Some(Ok(Resource::Absent { version: "v1" }));
-            seen(observed).topic = TopicLookup::Missing;
+            kafka(observed).kafka_topic = Some(Ok(KafkaTopicLookup::Absent { version: "v1" }));
+            kafka(observed).topic = TopicLookup::Missing;
         },
         "reset, ",
     ),
     (
-        "Kafka was never there",
+        "Kafka was never reached",
         |object, observed| {
             object.status = None;
-            away(observed);
+            unreachable(observed);
         },
         "",
     ),
 ];
 
 #[test]
-fn only_what_is_ours_and_nobody_elses_goes() {
+fn deletes_only_owned_unshared_resources() {
     for (name, change, expected) in CASES {
-        assert_eq!(told(change).replace(RESET, "reset, "), expected, "{name}");
+        assert_eq!(describe_step(change).replace(RESET, "reset, "), expected, "{name}");
     }
 }
 
 #[test]
-fn an_object_that_never_held_the_group_takes_nothing_away() {
+fn object_that_never_held_group_removes_nothing() {
     let loser: Change = |object, _| {
-        let (all, now) = (&mut object.status.get_or_insert_default().conditions, crate::api::Time(Default::default()));
+        let all = &mut object.status.get_or_insert_default().conditions;
+        let now = crate::api::Time(Default::default());
         conditions::set(all, conditions::READY, false.into(), Reason::ResourceConflict, "", None, &now);
     };
-    let newcomer: Change = |object, observed| (object.status, seen(observed).mark) = (None, Mark::Created);
+    let newcomer: Change = |object, observed| (object.status, kafka(observed).ownership) = (None, Ownership::Created);
     for change in [loser, newcomer] {
-        assert_eq!(told(change), "topic and group configs are kept: this ShareGroupDLQ did not hold the group");
+        assert_eq!(
+            describe_step(change),
+            "topic and group configs are kept: this ShareGroupDLQ did not hold the group"
+        );
     }
 }
 
 #[test]
-fn advice_to_replace_an_object_warns_where_its_topic_would_go() {
-    let (mut object, mut observed) = (fixtures::object(), fixtures::in_order());
-    seen(&mut observed).sources.insert("dlq.orders".into());
+fn replacement_advice_warns_about_delete_policy() {
+    let mut object = fixtures::object();
+    let mut observed = fixtures::in_sync();
+    kafka(&mut observed).sources.insert("dlq.orders".into());
     for (policy, warns) in [(DeletionPolicy::Retain, false), (DeletionPolicy::Delete, true)] {
         object.spec.deletion_policy = policy;
-        let message = crate::controllers::share_group_dlq::plan::plan(&object, &observed).verdict.ready().message;
+        let message = crate::controllers::share_group_dlq::plan::plan(&object, &observed).checks.ready().message;
         assert_eq!(message.contains("First set spec.deletionPolicy to Retain"), warns, "{message}");
     }
 }
 
 #[test]
-fn what_stands_in_the_way_is_told_with_the_way_out() {
+fn blocked_deletion_reports_cause_and_remedy() {
     let rows: [(&str, Change, &str); 7] = [
         (
-            "an object that takes its place",
-            |_, observed| observed.peers = vec![Peer::Unplaced { name: "shop/b".into(), was_tried: false }],
-            "ShareGroupDLQ shop/b asks for topic dlq.orders",
+            "a replacement object",
+            |_, observed| {
+                observed.relations = vec![Relation::UnknownCluster { name: "shop/b".into(), was_reconciled: false }]
+            },
+            "ShareGroupDLQ shop/b also declares topic dlq.orders",
         ),
-        ("Kafka is away", |_, observed| away(observed), "kafka:9092"),
+        ("Kafka is unreachable", |_, observed| unreachable(observed), "kafka:9092"),
         (
             "another cluster",
-            |_, observed| Arc::make_mut(&mut seen(observed).cluster).id = "c2".into(),
+            |_, observed| Arc::make_mut(&mut kafka(observed).cluster).id = "c2".into(),
             "accept-cluster=c2",
         ),
         (
-            "no right to look at the KafkaTopic",
+            "no permission to get the KafkaTopic",
             |_, observed| {
-                let (name, reason) = ("dlq.orders".into(), "forbidden".into());
-                let denied = crate::controllers::share_group_dlq::strimzi::client::KafkaTopicError::GetLeave {
+                let name = "dlq.orders".into();
+                let reason = "forbidden".into();
+                let denied = crate::controllers::share_group_dlq::strimzi::client::KafkaTopicError::Forbidden {
                     verb: "get",
                     name,
                     reason,
                 };
-                seen(observed).kafka_topic = Some(Err(denied));
+                kafka(observed).kafka_topic = Some(Err(denied));
             },
             "Grant it get, create, patch and delete on kafkatopics",
         ),
         (
-            "groups that may not be looked at",
+            "groups hidden by ACLs",
             |_, observed| {
-                seen(observed).users = Some(Users { hidden: Some("no right".into()), ..Users::default() });
+                kafka(observed).users = Some(TopicUsers { hidden: Some("denied".into()), ..TopicUsers::default() });
             },
-            "no right. Grant the operator DescribeConfigs",
+            "denied. Grant the operator DescribeConfigs",
         ),
         ("suspended", |object, _| object.spec.suspend = true, "Set it to false"),
-        ("not allowed", |_, observed| seen(observed).topic = TopicLookup::NotAuthorized, "Grant it Describe"),
+        ("not allowed", |_, observed| kafka(observed).topic = TopicLookup::NotAuthorized, "Grant it Describe"),
     ];
-    for (name, change, word) in rows {
-        let told = told(change);
-        let way_out = "annotate sharegroupdlq orders --overwrite --field-manager=redrive-cli redrive.dev/orphan=true";
-        assert!(told.starts_with("wait") && told.contains(word) && told.contains(way_out), "{name}: {told}");
+    for (name, change, expected) in rows {
+        let step = describe_step(change);
+        let remedy = "annotate sharegroupdlq orders --overwrite --field-manager=redrive-cli redrive.dev/orphan=true";
+        assert!(step.starts_with("wait") && step.contains(expected) && step.contains(remedy), "{name}: {step}");
     }
 }
 
 #[test]
-fn a_topic_that_was_to_be_adopted_is_not_told_as_adopted_while_the_object_waits_to_go() {
-    let (mut object, mut observed) = (fixtures::object(), fixtures::in_order());
+fn blocked_deletion_does_not_report_adoption() {
+    let mut object = fixtures::object();
+    let mut observed = fixtures::in_sync();
     object.spec.topic.adopt = true;
-    seen(&mut observed).topic_configs = Some(Ok(fixtures::configs(&[])));
+    kafka(&mut observed).topic_configs = Some(Ok(fixtures::configs(&[])));
     let plan = crate::controllers::share_group_dlq::plan::plan(&object, &observed);
-    assert!(matches!(&plan.topic, StatusPart::Now(topic) if topic.origin == Some(TopicOrigin::Adopted)));
-    let DeletionStep::Wait(why) = blocked(Outlook::Waiting, String::new()) else { panic!("it waits") };
-    assert_eq!(waiting(plan, why).topic, StatusPart::AsBefore);
+    assert!(matches!(&plan.topic, StatusUpdate::Set(topic) if topic.origin == Some(TopicOrigin::Adopted)));
+    let DeletionStep::Blocked(why) = blocked(Health::Progressing, String::new()) else { panic!("it waits") };
+    assert_eq!(blocked_plan(plan, why).topic, StatusUpdate::Keep);
 }
 
 #[test]
-fn while_a_replay_runs_the_object_stays_as_it_is() {
-    let (object, observed) = (fixtures::object(), fixtures::in_order());
+fn running_replay_only_adds_a_warning() {
+    let object = fixtures::object();
+    let observed = fixtures::in_sync();
     let before = crate::controllers::share_group_dlq::plan::plan(&object, &observed);
-    let plan = busy(before.clone(), &["first".into()]);
-    assert_eq!((plan.verdict.ready(), plan.actions), (before.verdict.ready(), before.actions));
-    let warning = &plan.verdict.warnings[0];
+    let plan = wait_for_replays(before.clone(), &["first".into()]);
+    assert_eq!((plan.checks.ready(), plan.actions), (before.checks.ready(), before.actions));
+    let warning = &plan.checks.warnings[0];
     assert_eq!(warning.reason, Reason::DeletionBlocked);
     assert!(warning.message.contains("DLQReplay first is still running"));
 }

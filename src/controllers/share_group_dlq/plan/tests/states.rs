@@ -1,247 +1,247 @@
-//! The states an object can be in, and what is to be done and told in each.
+//! The states of an object that uses the admin API, each with its expected actions and status.
 
 use super::*;
 
 pub(super) const ROWS: &[Row] = &[
     Row {
-        name: "all in order",
+        name: "healthy",
         change: |_, _| {},
         reason: Reason::Ready,
         actions: &[],
         stalled: false,
-        tells: "dlq.orders",
+        message_fragment: "dlq.orders",
     },
     Row {
         name: "share.version 1",
-        change: |_, seen| Arc::make_mut(&mut seen.cluster).share_version = 1,
+        change: |_, kafka| Arc::make_mut(&mut kafka.cluster).share_version = 1,
         reason: Reason::ShareVersionTooLow,
         actions: &[],
         stalled: true,
-        tells: "--feature share.version=2",
+        message_fragment: "--feature share.version=2",
     },
     Row {
         name: "missing, brokers do not create",
-        change: |_, seen| missing(seen),
+        change: |_, kafka| missing(kafka),
         reason: Reason::CreationNotAllowed,
         actions: &[],
         stalled: true,
-        tells: "brokers 1, 2",
+        message_fragment: "brokers 1, 2",
     },
     Row {
         name: "missing, one broker does not create",
-        change: |_, seen| {
-            missing(seen);
-            willing(seen);
-            if let Some(broker) = Arc::make_mut(&mut seen.cluster).brokers.get_mut(&2) {
+        change: |_, kafka| {
+            missing(kafka);
+            enable_auto_create(kafka);
+            if let Some(broker) = Arc::make_mut(&mut kafka.cluster).brokers.get_mut(&2) {
                 broker.auto_create = false;
             }
         },
         reason: Reason::CreationNotAllowed,
         actions: &[],
         stalled: true,
-        tells: "broker 2.",
+        message_fragment: "broker 2.",
     },
     Row {
         name: "missing, brokers create",
-        change: |_, seen| {
-            missing(seen);
-            willing(seen);
+        change: |_, kafka| {
+            missing(kafka);
+            enable_auto_create(kafka);
         },
         reason: Reason::Creating,
         actions: &["create"],
         stalled: false,
-        tells: "dlq.orders",
+        message_fragment: "dlq.orders",
     },
     Row {
         name: "missing, Always",
-        change: |object, seen| {
-            missing(seen);
+        change: |object, kafka| {
+            missing(kafka);
             object.spec.topic.create = CreatePolicy::Always;
         },
         reason: Reason::Creating,
         actions: &["create"],
         stalled: false,
-        tells: "being created",
+        message_fragment: "being created",
     },
     Row {
         name: "missing, Never",
-        change: |object, seen| {
-            missing(seen);
-            willing(seen);
+        change: |object, kafka| {
+            missing(kafka);
+            enable_auto_create(kafka);
             object.spec.topic.create = CreatePolicy::Never;
         },
         reason: Reason::TopicMissing,
         actions: &[],
         stalled: false,
-        tells: "--create --topic dlq.orders",
+        message_fragment: "--create --topic dlq.orders",
     },
     Row {
         name: "name outside the prefix",
-        change: |_, seen| seen.topic_name = "orders-dlq".into(),
+        change: |_, kafka| kafka.topic_name = "orders-dlq".into(),
         reason: Reason::PrefixMismatch,
         actions: &[],
         stalled: true,
-        tells: "spec.topic.name",
+        message_fragment: "spec.topic.name",
     },
     Row {
         name: "name outside the operator's prefix where brokers have none",
-        change: |_, seen| {
-            seen.topic_name = "orders-dlq".into();
-            Arc::make_mut(&mut seen.cluster).brokers.values_mut().for_each(|broker| broker.prefix.clear());
+        change: |_, kafka| {
+            kafka.topic_name = "orders-dlq".into();
+            Arc::make_mut(&mut kafka.cluster).brokers.values_mut().for_each(|broker| broker.prefix.clear());
         },
         reason: Reason::PrefixMismatch,
         actions: &[],
         stalled: true,
-        tells: "--required-prefix",
+        message_fragment: "--required-prefix",
     },
     Row {
         name: "name outside the prefix of one broker",
-        change: |_, seen| {
-            if let Some(broker) = Arc::make_mut(&mut seen.cluster).brokers.get_mut(&2) {
+        change: |_, kafka| {
+            if let Some(broker) = Arc::make_mut(&mut kafka.cluster).brokers.get_mut(&2) {
                 broker.prefix = "dead.".into();
             }
         },
         reason: Reason::PrefixMismatch,
         actions: &[],
         stalled: true,
-        tells: "prefix of broker 2:",
+        message_fragment: "prefix of broker 2:",
     },
     Row {
         name: "illegal name",
-        change: |_, seen| seen.topic = TopicLookup::Invalid,
+        change: |_, kafka| kafka.topic = TopicLookup::Invalid,
         reason: Reason::InvalidTopicName,
         actions: &[],
         stalled: true,
-        tells: "Set spec.topic.name",
+        message_fragment: "Set spec.topic.name",
     },
     Row {
         name: "topic may not be described",
-        change: |_, seen| seen.topic = TopicLookup::NotAuthorized,
+        change: |_, kafka| kafka.topic = TopicLookup::NotAuthorized,
         reason: Reason::NotAuthorized,
         actions: &[],
         stalled: true,
-        tells: "Describe",
+        message_fragment: "Describe",
     },
     Row {
         name: "topic configs may not be read",
-        change: |_, seen| seen.topic_configs = Some(Err(refusal())),
+        change: |_, kafka| kafka.topic_configs = Some(Err(refusal())),
         reason: Reason::NotAuthorized,
         actions: &[],
         stalled: true,
-        tells: "DescribeConfigs on the topic",
+        message_fragment: "DescribeConfigs on the topic",
     },
     Row {
-        name: "consent missing",
-        change: |_, seen| without_consent(seen),
+        name: "not DLQ-enabled",
+        change: |_, kafka| disable_dlq(kafka),
         reason: Reason::NotEnabledForGroups,
         actions: &[],
         stalled: true,
-        tells: "errors.deadletterqueue.group.enable=true",
+        message_fragment: "errors.deadletterqueue.group.enable=true",
     },
     Row {
-        name: "consent missing, adopt",
-        change: |object, seen| {
-            without_consent(seen);
+        name: "not DLQ-enabled, adopt",
+        change: |object, kafka| {
+            disable_dlq(kafka);
             object.spec.topic.adopt = true;
         },
         reason: Reason::Changing,
         actions: &["topic"],
         stalled: false,
-        tells: "being changed",
+        message_fragment: "being changed",
     },
     Row {
-        name: "consent taken away from our topic",
-        change: |object, seen| {
-            without_consent(seen);
-            ours(object);
+        name: "DLQ disabled on an owned topic",
+        change: |object, kafka| {
+            disable_dlq(kafka);
+            mark_created(object);
             was_ready(object);
         },
         reason: Reason::Changing,
         actions: &["topic drift"],
         stalled: false,
-        tells: "being changed",
+        message_fragment: "being changed",
     },
     Row {
-        name: "our topic was made anew by somebody else",
-        change: |object, seen| {
-            without_consent(seen);
-            ours(object);
-            seen.topic = TopicLookup::Found(Topic { id: TopicId::from_u128(0xd2), ..topic() });
+        name: "owned topic recreated by another client",
+        change: |object, kafka| {
+            disable_dlq(kafka);
+            mark_created(object);
+            kafka.topic = TopicLookup::Found(Topic { id: TopicId::from_u128(0xd2), ..topic() });
         },
         reason: Reason::NotEnabledForGroups,
         actions: &[],
         stalled: true,
-        tells: "adopt",
+        message_fragment: "adopt",
     },
     Row {
-        name: "our topic was made anew by a broker",
-        change: |object, seen| replaced(object, seen, &[(config::CONSENT, "true")]),
+        name: "owned topic recreated by a broker",
+        change: |object, kafka| replaced(object, kafka, &[(config::CONSENT, "true")]),
         reason: Reason::Changing,
         actions: &["topic"],
         stalled: false,
-        tells: "being changed",
+        message_fragment: "being changed",
     },
     Row {
-        name: "our topic was made anew with more than a broker sets",
-        change: |object, seen| replaced(object, seen, &[(config::CONSENT, "true"), ("segment.ms", "1000")]),
+        name: "owned topic recreated with extra overrides",
+        change: |object, kafka| replaced(object, kafka, &[(config::CONSENT, "true"), ("segment.ms", "1000")]),
         reason: Reason::AdoptionNotAllowed,
         actions: &[],
         stalled: true,
-        tells: "retention.ms=1000",
+        message_fragment: "retention.ms=1000",
     },
     Row {
-        name: "another config of a topic that a topic operator has",
-        change: |object, seen| {
-            ours(object);
-            seen.managed_by = Some("dlq.orders".into());
+        name: "config differs on a Strimzi-managed topic",
+        change: |object, kafka| {
+            mark_created(object);
+            kafka.managed_by = Some("dlq.orders".into());
             object.spec.topic.config.insert("retention.ms".into(), "1000".into());
         },
         reason: Reason::AdoptionNotAllowed,
         actions: &[],
         stalled: true,
-        tells: "Set spec.topic.provisioner to KafkaTopic",
+        message_fragment: "Set spec.topic.provisioner to KafkaTopic",
     },
     Row {
-        name: "consent taken away by a topic operator",
-        change: |object, seen| {
-            ours(object);
-            without_consent(seen);
-            seen.managed_by = Some("dlq.orders".into());
+        name: "DLQ disabled by the Topic Operator",
+        change: |object, kafka| {
+            mark_created(object);
+            disable_dlq(kafka);
+            kafka.managed_by = Some("dlq.orders".into());
         },
         reason: Reason::NotEnabledForGroups,
         actions: &[],
         stalled: true,
-        tells: "Set spec.topic.provisioner to KafkaTopic",
+        message_fragment: "Set spec.topic.provisioner to KafkaTopic",
     },
     Row {
-        name: "fewer replicas in sync than asked for",
-        change: |_, seen| with_weak_partition(seen, |partition| partition.isr = vec![1], "2"),
+        name: "below min ISR",
+        change: |_, kafka| with_degraded_partition(kafka, |partition| partition.isr = vec![1], "2"),
         reason: Reason::UnderReplicated,
         actions: &[],
         stalled: false,
-        tells: "partitions 1 of dlq.orders",
+        message_fragment: "partitions 1 of dlq.orders",
     },
     Row {
-        name: "fewer replicas in sync than asked for, as there are no more",
-        change: |_, seen| {
+        name: "min ISR exceeds the replica count",
+        change: |_, kafka| {
             let alone = |partition: &mut Partition| (partition.replicas, partition.isr) = (vec![1], vec![1]);
-            with_weak_partition(seen, alone, "2");
+            with_degraded_partition(kafka, alone, "2");
         },
         reason: Reason::Ready,
         actions: &[],
         stalled: false,
-        tells: "dlq.orders",
+        message_fragment: "dlq.orders",
     },
     Row {
         name: "a partition without a leader, and another config that may not be set",
-        change: |object, seen| {
-            with_weak_partition(seen, |partition| partition.leader = None, "1");
+        change: |object, kafka| {
+            with_degraded_partition(kafka, |partition| partition.leader = None, "1");
             object.spec.topic.config.insert("retention.ms".into(), "1000".into());
         },
         reason: Reason::AdoptionNotAllowed,
         actions: &[],
         stalled: true,
-        tells: "retention.ms=1000",
+        message_fragment: "retention.ms=1000",
     },
     Row {
         name: "another config, no adoption",
@@ -251,7 +251,7 @@ pub(super) const ROWS: &[Row] = &[
         reason: Reason::AdoptionNotAllowed,
         actions: &[],
         stalled: true,
-        tells: "retention.ms=1000",
+        message_fragment: "retention.ms=1000",
     },
     Row {
         name: "more partitions, no adoption",
@@ -259,30 +259,30 @@ pub(super) const ROWS: &[Row] = &[
         reason: Reason::AdoptionNotAllowed,
         actions: &[],
         stalled: true,
-        tells: "5 partitions",
+        message_fragment: "5 partitions",
     },
     Row {
-        name: "more partitions and another config of our topic",
+        name: "more partitions and another config on an owned topic",
         change: |object, _| {
-            ours(object);
+            mark_created(object);
             object.spec.topic.partitions = Some(5);
             object.spec.topic.config.insert("retention.ms".into(), "1000".into());
         },
         reason: Reason::Changing,
         actions: &["grow", "topic"],
         stalled: false,
-        tells: "being changed",
+        message_fragment: "being changed",
     },
     Row {
         name: "fewer partitions",
         change: |object, _| {
-            ours(object);
+            mark_created(object);
             object.spec.topic.partitions = Some(1);
         },
         reason: Reason::PartitionDecreaseNotSupported,
         actions: &[],
         stalled: true,
-        tells: "to 2 or more",
+        message_fragment: "to 2 or more",
     },
     Row {
         name: "another replication factor",
@@ -290,234 +290,234 @@ pub(super) const ROWS: &[Row] = &[
         reason: Reason::ReplicationFactorDiffers,
         actions: &[],
         stalled: true,
-        tells: "spec.topic.replicationFactor to 2",
+        message_fragment: "spec.topic.replicationFactor to 2",
     },
     Row {
-        name: "fewer partitions, and consent taken away",
-        change: |object, seen| {
-            without_consent(seen);
-            ours(object);
+        name: "fewer partitions, and DLQ disabled",
+        change: |object, kafka| {
+            disable_dlq(kafka);
+            mark_created(object);
             object.spec.topic.partitions = Some(1);
         },
         reason: Reason::Changing,
         actions: &["topic"],
         stalled: false,
-        tells: "being changed",
+        message_fragment: "being changed",
     },
     Row {
-        name: "replicas on their way to other brokers",
-        change: |object, seen| {
-            with_replicas(seen, &[1, 2, 3]);
+        name: "reassignment in progress",
+        change: |object, kafka| {
+            with_replicas(kafka, &[1, 2, 3]);
             object.spec.topic.replication_factor = Some(2);
-            ours(object);
+            mark_created(object);
             object.status.as_mut().unwrap().topic.as_mut().unwrap().replication_factor = Some(2);
         },
         reason: Reason::Ready,
         actions: &[],
         stalled: false,
-        tells: "dlq.orders",
+        message_fragment: "dlq.orders",
     },
     Row {
         name: "a replica too many, and one that lags",
-        change: |object, seen| {
-            with_replicas(seen, &[1, 2, 3]);
+        change: |object, kafka| {
+            with_replicas(kafka, &[1, 2, 3]);
             object.spec.topic.replication_factor = Some(2);
-            ours(object);
+            mark_created(object);
             object.status.as_mut().unwrap().topic.as_mut().unwrap().replication_factor = Some(3);
         },
         reason: Reason::ReplicationFactorDiffers,
         actions: &[],
         stalled: true,
-        tells: "spec.topic.replicationFactor to 3",
+        message_fragment: "spec.topic.replicationFactor to 3",
     },
     Row {
         name: "compacted, another config and no adoption",
-        change: |object, seen| {
+        change: |object, kafka| {
             object.spec.topic.config.insert(config::CLEANUP.into(), "delete".into());
-            seen.topic_configs = Some(Ok(configs(&[(config::CONSENT, "true"), (config::CLEANUP, "compact")])));
+            kafka.topic_configs = Some(Ok(configs(&[(config::CONSENT, "true"), (config::CLEANUP, "compact")])));
         },
         reason: Reason::CompactedTopic,
         actions: &[],
         stalled: true,
-        tells: "spec.topic.adopt true",
+        message_fragment: "spec.topic.adopt true",
     },
     Row {
-        name: "our topic of an object that is gone",
-        change: |object, seen| {
-            without_consent(seen);
-            seen.mark = Mark::Created;
+        name: "topic inherited from an earlier object",
+        change: |object, kafka| {
+            disable_dlq(kafka);
+            kafka.ownership = Ownership::Created;
             object.spec.topic.config.insert("retention.ms".into(), "1000".into());
         },
         reason: Reason::Changing,
         actions: &["topic"],
         stalled: false,
-        tells: "being changed",
+        message_fragment: "being changed",
     },
     Row {
-        name: "a limit that no dead letter keeps",
-        change: |_, seen| {
-            seen.topic_configs = Some(Ok(configs(&[(config::CONSENT, "true"), (config::MAX_MESSAGE, "100")])));
+        name: "size limit too small for any dead letter",
+        change: |_, kafka| {
+            kafka.topic_configs = Some(Ok(configs(&[(config::CONSENT, "true"), (config::MAX_MESSAGE, "100")])));
         },
         reason: Reason::MessageSizeTooSmall,
         actions: &[],
         stalled: true,
-        tells: "--add-config max.message.bytes",
+        message_fragment: "--add-config max.message.bytes",
     },
     Row {
         name: "compacted",
-        change: |_, seen| {
-            seen.topic_configs = Some(Ok(configs(&[(config::CONSENT, "true"), (config::CLEANUP, "compact,delete")])));
+        change: |_, kafka| {
+            kafka.topic_configs = Some(Ok(configs(&[(config::CONSENT, "true"), (config::CLEANUP, "compact,delete")])));
         },
         reason: Reason::CompactedTopic,
         actions: &[],
         stalled: true,
-        tells: "cleanup.policy=delete",
+        message_fragment: "cleanup.policy=delete",
     },
     Row {
-        name: "compacted, mended by the spec",
-        change: |object, seen| {
-            ours(object);
+        name: "compacted, fixed by the spec",
+        change: |object, kafka| {
+            mark_created(object);
             object.spec.topic.config.insert(config::CLEANUP.into(), "delete".into());
-            seen.topic_configs = Some(Ok(configs(&[(config::CONSENT, "true"), (config::CLEANUP, "compact")])));
+            kafka.topic_configs = Some(Ok(configs(&[(config::CONSENT, "true"), (config::CLEANUP, "compact")])));
         },
         reason: Reason::Changing,
         actions: &["topic"],
         stalled: false,
-        tells: "being changed",
+        message_fragment: "being changed",
     },
     Row {
-        name: "compaction asked for",
+        name: "compaction in the spec",
         change: |object, _| {
-            ours(object);
+            mark_created(object);
             object.spec.topic.config.insert(config::CLEANUP.into(), "compact".into());
         },
         reason: Reason::CompactedTopic,
         actions: &[],
         stalled: true,
-        tells: "compacted",
+        message_fragment: "compacted",
     },
     Row {
-        name: "compaction asked for, topic missing",
-        change: |object, seen| {
-            missing(seen);
+        name: "compaction in the spec, topic missing",
+        change: |object, kafka| {
+            missing(kafka);
             object.spec.topic.create = CreatePolicy::Always;
             object.spec.topic.config.insert(config::CLEANUP.into(), "compact,delete".into());
         },
         reason: Reason::CompactedTopic,
         actions: &[],
         stalled: true,
-        tells: "spec.topic.config has cleanup.policy",
+        message_fragment: "spec.topic.config has cleanup.policy",
     },
     Row {
-        name: "no consent asked for, topic missing",
-        change: |object, seen| {
-            missing(seen);
+        name: "DLQ disabled in the spec, topic missing",
+        change: |object, kafka| {
+            missing(kafka);
             object.spec.topic.create = CreatePolicy::Always;
             object.spec.topic.config.insert(config::CONSENT.into(), "false".into());
         },
         reason: Reason::NotEnabledForGroups,
         actions: &[],
         stalled: true,
-        tells: "Leave it out",
+        message_fragment: "Remove it",
     },
     Row {
-        name: "group configs that Kafka refuses",
-        change: |_, seen| {
-            drifted(seen);
-            seen.group_refusal = Some(Refusal { code: 40, message: "Unknown group config name: x.y".into() });
+        name: "group configs that Kafka rejects",
+        change: |_, kafka| {
+            drifted(kafka);
+            kafka.group_config_error = Some(Refusal { code: 40, message: "Unknown group config name: x.y".into() });
         },
         reason: Reason::InvalidConfig,
         actions: &[],
         stalled: true,
-        tells: "spec.groupConfig for group orders: ",
+        message_fragment: "spec.groupConfig for group orders: ",
     },
     Row {
         name: "group configs that may not be changed",
-        change: |_, seen| {
-            drifted(seen);
-            seen.group_refusal = Some(Refusal { code: 30, message: String::new() });
+        change: |_, kafka| {
+            drifted(kafka);
+            kafka.group_config_error = Some(Refusal { code: 30, message: String::new() });
         },
         reason: Reason::NotAuthorized,
         actions: &[],
         stalled: true,
-        tells: "Grant it AlterConfigs",
+        message_fragment: "Grant it AlterConfigs",
     },
     Row {
         name: "the group reads its dead letters",
-        change: |_, seen| {
-            seen.sources.insert("dlq.orders".into());
+        change: |_, kafka| {
+            kafka.sources.insert("dlq.orders".into());
         },
         reason: Reason::SameAsSource,
         actions: &[],
         stalled: true,
-        tells: "--delete-offsets",
+        message_fragment: "--delete-offsets",
     },
     Row {
         name: "group not configured yet",
-        change: |_, seen| drifted(seen),
+        change: |_, kafka| drifted(kafka),
         reason: Reason::Ready,
         actions: &["group"],
         stalled: false,
-        tells: "dlq.orders",
+        message_fragment: "dlq.orders",
     },
     Row {
-        name: "group changed by others",
-        change: |object, seen| {
+        name: "group drift",
+        change: |object, kafka| {
             was_ready(object);
-            drifted(seen);
+            drifted(kafka);
         },
         reason: Reason::Ready,
         actions: &["group drift"],
         stalled: false,
-        tells: "dlq.orders",
+        message_fragment: "dlq.orders",
     },
     Row {
         name: "a new spec is no drift",
-        change: |object, seen| {
+        change: |object, kafka| {
             was_ready(object);
-            drifted(seen);
+            drifted(kafka);
             object.metadata.generation = Some(2);
         },
         reason: Reason::Ready,
         actions: &["group"],
         stalled: false,
-        tells: "dlq.orders",
+        message_fragment: "dlq.orders",
     },
     Row {
-        name: "further group configs",
+        name: "extra group configs",
         change: |object, _| {
             object.spec.group_config.insert("share.delivery.count.limit".into(), "3".into());
         },
         reason: Reason::Ready,
         actions: &["group"],
         stalled: false,
-        tells: "dlq.orders",
+        message_fragment: "dlq.orders",
     },
     Row {
         name: "a consumer group",
-        change: |_, seen| {
-            Arc::make_mut(&mut seen.cluster).groups.insert("orders".into(), GroupKind::Consumer);
+        change: |_, kafka| {
+            Arc::make_mut(&mut kafka.cluster).groups.insert("orders".into(), GroupKind::Consumer);
         },
         reason: Reason::NotAShareGroup,
         actions: &[],
         stalled: true,
-        tells: "Consumer",
+        message_fragment: "Consumer",
     },
     Row {
         name: "a group nobody has joined yet",
-        change: |_, seen| Arc::make_mut(&mut seen.cluster).groups.clear(),
+        change: |_, kafka| Arc::make_mut(&mut kafka.cluster).groups.clear(),
         reason: Reason::Ready,
         actions: &[],
         stalled: false,
-        tells: "dlq.orders",
+        message_fragment: "dlq.orders",
     },
     Row {
         name: "group configs may not be read",
-        change: |_, seen| seen.group_configs = Err(refusal()),
+        change: |_, kafka| kafka.group_configs = Err(refusal()),
         reason: Reason::NotAuthorized,
         actions: &[],
         stalled: true,
-        tells: "DescribeConfigs and AlterConfigs on the group",
+        message_fragment: "DescribeConfigs and AlterConfigs on the group",
     },
     Row {
         name: "suspended with nothing to do",
@@ -525,30 +525,30 @@ pub(super) const ROWS: &[Row] = &[
         reason: Reason::Ready,
         actions: &[],
         stalled: false,
-        tells: "dlq.orders",
+        message_fragment: "dlq.orders",
     },
     Row {
         name: "suspended, topic missing",
-        change: |object, seen| {
-            missing(seen);
-            willing(seen);
+        change: |object, kafka| {
+            missing(kafka);
+            enable_auto_create(kafka);
             object.spec.suspend = true;
         },
         reason: Reason::Suspended,
         actions: &[],
         stalled: false,
-        tells: "topic dlq.orders does not exist",
+        message_fragment: "topic dlq.orders does not exist",
     },
     Row {
         name: "suspended, group to be set",
-        change: |object, seen| {
-            drifted(seen);
+        change: |object, kafka| {
+            drifted(kafka);
             object.spec.suspend = true;
         },
         reason: Reason::Suspended,
         actions: &[],
         stalled: false,
-        tells: "errors.deadletterqueue.topic.name=dlq.orders",
+        message_fragment: "errors.deadletterqueue.topic.name=dlq.orders",
     },
     Row {
         name: "another cluster",
@@ -559,7 +559,7 @@ pub(super) const ROWS: &[Row] = &[
         reason: Reason::ClusterChanged,
         actions: &[],
         stalled: true,
-        tells: "kubectl annotate sharegroupdlq orders -n shop --overwrite --field-manager=redrive-cli redrive.dev/accept-cluster=c1",
+        message_fragment: "kubectl annotate sharegroupdlq orders -n shop --overwrite --field-manager=redrive-cli redrive.dev/accept-cluster=c1",
     },
     Row {
         name: "another cluster, accepted",
@@ -571,6 +571,6 @@ pub(super) const ROWS: &[Row] = &[
         reason: Reason::Ready,
         actions: &[],
         stalled: false,
-        tells: "dlq.orders",
+        message_fragment: "dlq.orders",
     },
 ];

@@ -1,76 +1,79 @@
-//! The states of an object whose topic is made by way of a KafkaTopic.
+//! The states of an object whose topic is provisioned through a KafkaTopic.
 
 use super::*;
 use crate::api::{StrimziCluster, TopicStatus};
-use crate::controllers::share_group_dlq::strimzi::client::{KafkaTopicError, Resource};
-use crate::controllers::share_group_dlq::strimzi::kafka_topic::{KafkaTopic, OperatorSays};
+use crate::controllers::share_group_dlq::strimzi::client::{KafkaTopicError, KafkaTopicLookup};
+use crate::controllers::share_group_dlq::strimzi::kafka_topic::{KafkaTopic, OperatorStatus};
 
-/// The KafkaTopic is not there; the topic is as in the orderly world.
-fn provisioned(object: &mut ShareGroupDLQ, seen: &mut Seen) {
+/// Selects the KafkaTopic provisioner. The topic is healthy, but no KafkaTopic exists.
+fn use_strimzi(object: &mut ShareGroupDLQ, kafka: &mut KafkaState) {
     object.spec.topic.provisioner = Provisioner::KafkaTopic;
     object.spec.topic.create = CreatePolicy::Always;
     object.spec.kafka.bootstrap_servers = None;
     object.spec.kafka.strimzi_cluster =
         Some(serde_json::from_value::<StrimziCluster>(serde_json::json!({"name": "our"})).expect("a cluster"));
-    seen.kafka_topic = Some(Ok(Resource::Absent { version: "v1" }));
+    kafka.kafka_topic = Some(Ok(KafkaTopicLookup::Absent { version: "v1" }));
 }
 
-/// One that Redrive made, and that is ready.
-fn made(object: &mut ShareGroupDLQ, seen: &mut Seen) {
-    provisioned(object, seen);
+/// Adds a ready KafkaTopic that Redrive created.
+fn with_owned_kafka_topic(object: &mut ShareGroupDLQ, kafka: &mut KafkaState) {
+    use_strimzi(object, kafka);
     let config = [(config::CONSENT.to_owned(), "true".to_owned())];
     let topic = KafkaTopic {
         name: "dlq.orders".into(),
         uid: "k1".into(),
         cluster: Some("our".into()),
         topic: "dlq.orders".into(),
-        own_config: config.clone().into(),
+        applied_config: config.clone().into(),
         config: config.into(),
-        is_ours: true,
-        written: 1_000,
-        told: OperatorSays::Ready,
+        is_owned: true,
+        written_at: 1_000,
+        status: OperatorStatus::Ready,
         ..KafkaTopic::default()
     };
-    seen.kafka_topic = Some(Ok(Resource::Found { version: "v1", topic: Box::new(topic) }));
+    kafka.kafka_topic = Some(Ok(KafkaTopicLookup::Found { version: "v1", topic: Box::new(topic) }));
 }
 
-fn of(seen: &mut Seen) -> &mut KafkaTopic {
-    match &mut seen.kafka_topic {
-        Some(Ok(Resource::Found { topic, .. })) => topic,
+fn kafka_topic(kafka: &mut KafkaState) -> &mut KafkaTopic {
+    match &mut kafka.kafka_topic {
+        Some(Ok(KafkaTopicLookup::Found { topic, .. })) => topic,
         other => panic!("{other:?}"),
     }
 }
 
-/// One that others made, without consent.
-fn foreign(object: &mut ShareGroupDLQ, seen: &mut Seen) {
-    made(object, seen);
-    without_consent(seen);
-    let topic = of(seen);
-    (topic.is_ours, topic.config, topic.own_config) = (false, Default::default(), Default::default());
+/// Adds a KafkaTopic that Redrive did not create and that is not DLQ-enabled.
+fn with_foreign_kafka_topic(object: &mut ShareGroupDLQ, kafka: &mut KafkaState) {
+    with_owned_kafka_topic(object, kafka);
+    disable_dlq(kafka);
+    let topic = kafka_topic(kafka);
+    topic.is_owned = false;
+    topic.config.clear();
+    topic.applied_config.clear();
 }
 
-fn silent(seen: &mut Seen) {
-    let topic = of(seen);
-    (topic.told, topic.written) = (OperatorSays::Nothing, 3_000 - 60_001);
+fn time_out_operator(kafka: &mut KafkaState) {
+    let topic = kafka_topic(kafka);
+    topic.status = OperatorStatus::Pending;
+    topic.written_at = 3_000 - 60_001;
 }
 
 const fn row(
     name: &'static str,
-    change: fn(&mut ShareGroupDLQ, &mut Seen),
+    change: fn(&mut ShareGroupDLQ, &mut KafkaState),
     reason: Reason,
     actions: &'static [&'static str],
     stalled: bool,
-    tells: &'static str,
+    message_fragment: &'static str,
 ) -> Row {
-    Row { name, change, reason, actions, stalled, tells }
+    Row { name, change, reason, actions, stalled, message_fragment }
 }
 
 pub(super) const ROWS: &[Row] = &[
-    row("KafkaTopic: all in order", made, Reason::Ready, &[], false, "dlq.orders"),
+    row("KafkaTopic: healthy", with_owned_kafka_topic, Reason::Ready, &[], false, "dlq.orders"),
     row(
-        "KafkaTopic: no cluster to be of",
-        |object, seen| {
-            provisioned(object, seen);
+        "KafkaTopic: no strimziCluster",
+        |object, kafka| {
+            use_strimzi(object, kafka);
             object.spec.kafka.strimzi_cluster = None;
         },
         Reason::InvalidConfig,
@@ -80,9 +83,9 @@ pub(super) const ROWS: &[Row] = &[
     ),
     row(
         "KafkaTopic: no CRD",
-        |object, seen| {
-            provisioned(object, seen);
-            seen.kafka_topic = Some(Ok(Resource::NotServed));
+        |object, kafka| {
+            use_strimzi(object, kafka);
+            kafka.kafka_topic = Some(Ok(KafkaTopicLookup::NotServed));
         },
         Reason::TopicOperatorSilent,
         &[],
@@ -90,11 +93,12 @@ pub(super) const ROWS: &[Row] = &[
         "Install Strimzi's CRDs",
     ),
     row(
-        "KafkaTopic: no right to look",
-        |object, seen| {
-            provisioned(object, seen);
-            let (name, reason) = ("dlq.orders".into(), "forbidden".into());
-            seen.kafka_topic = Some(Err(KafkaTopicError::GetLeave { verb: "get", name, reason }));
+        "KafkaTopic: forbidden",
+        |object, kafka| {
+            use_strimzi(object, kafka);
+            let name = "dlq.orders".into();
+            let reason = "forbidden".into();
+            kafka.kafka_topic = Some(Err(KafkaTopicError::Forbidden { verb: "get", name, reason }));
         },
         Reason::NotAuthorized,
         &[],
@@ -103,20 +107,20 @@ pub(super) const ROWS: &[Row] = &[
     ),
     row(
         "KafkaTopic: missing, Always",
-        |object, seen| {
-            provisioned(object, seen);
-            missing(seen);
+        |object, kafka| {
+            use_strimzi(object, kafka);
+            missing(kafka);
         },
         Reason::Creating,
-        &["make KafkaTopic"],
+        &["create KafkaTopic"],
         false,
         "KafkaTopic dlq.orders",
     ),
     row(
         "KafkaTopic: missing, brokers do not create",
-        |object, seen| {
-            provisioned(object, seen);
-            missing(seen);
+        |object, kafka| {
+            use_strimzi(object, kafka);
+            missing(kafka);
             object.spec.topic.create = CreatePolicy::FollowBroker;
         },
         Reason::CreationNotAllowed,
@@ -126,9 +130,9 @@ pub(super) const ROWS: &[Row] = &[
     ),
     row(
         "KafkaTopic: missing, Never",
-        |object, seen| {
-            provisioned(object, seen);
-            missing(seen);
+        |object, kafka| {
+            use_strimzi(object, kafka);
+            missing(kafka);
             object.spec.topic.create = CreatePolicy::Never;
         },
         Reason::TopicMissing,
@@ -136,12 +140,12 @@ pub(super) const ROWS: &[Row] = &[
         false,
         "does not exist",
     ),
-    row("KafkaTopic: none, and none needed", provisioned, Reason::Ready, &[], false, "dlq.orders"),
+    row("KafkaTopic: none, and none needed", use_strimzi, Reason::Ready, &[], false, "dlq.orders"),
     row(
-        "KafkaTopic: none, topic without consent",
-        |object, seen| {
-            provisioned(object, seen);
-            without_consent(seen);
+        "KafkaTopic: none, topic not DLQ-enabled",
+        |object, kafka| {
+            use_strimzi(object, kafka);
+            disable_dlq(kafka);
         },
         Reason::NotEnabledForGroups,
         &[],
@@ -149,22 +153,22 @@ pub(super) const ROWS: &[Row] = &[
         "spec.topic.adopt",
     ),
     row(
-        "KafkaTopic: none, topic without consent, adopted",
-        |object, seen| {
-            provisioned(object, seen);
-            without_consent(seen);
+        "KafkaTopic: none, topic not DLQ-enabled, adopted",
+        |object, kafka| {
+            use_strimzi(object, kafka);
+            disable_dlq(kafka);
             object.spec.topic.adopt = true;
         },
         Reason::Changing,
-        &["make KafkaTopic"],
+        &["create KafkaTopic"],
         false,
         "KafkaTopic dlq.orders",
     ),
     row(
-        "KafkaTopic: none, topic without consent, Never",
-        |object, seen| {
-            provisioned(object, seen);
-            without_consent(seen);
+        "KafkaTopic: none, topic not DLQ-enabled, Never",
+        |object, kafka| {
+            use_strimzi(object, kafka);
+            disable_dlq(kafka);
             (object.spec.topic.adopt, object.spec.topic.create) = (true, CreatePolicy::Never);
         },
         Reason::AdoptionNotAllowed,
@@ -172,11 +176,11 @@ pub(super) const ROWS: &[Row] = &[
         true,
         "create is Never",
     ),
-    row("KafkaTopic: of others", foreign, Reason::NotEnabledForGroups, &[], true, "in its spec.config"),
+    row("KafkaTopic: foreign", with_foreign_kafka_topic, Reason::NotEnabledForGroups, &[], true, "in its spec.config"),
     row(
-        "KafkaTopic: of others, adopted",
-        |object, seen| {
-            foreign(object, seen);
+        "KafkaTopic: foreign, adopted",
+        |object, kafka| {
+            with_foreign_kafka_topic(object, kafka);
             object.spec.topic.adopt = true;
         },
         Reason::Changing,
@@ -185,10 +189,10 @@ pub(super) const ROWS: &[Row] = &[
         "KafkaTopic dlq.orders",
     ),
     row(
-        "KafkaTopic: of others, as declared",
-        |object, seen| {
-            made(object, seen);
-            of(seen).is_ours = false;
+        "KafkaTopic: foreign, matches the spec",
+        |object, kafka| {
+            with_owned_kafka_topic(object, kafka);
+            kafka_topic(kafka).is_owned = false;
         },
         Reason::Ready,
         &[],
@@ -197,10 +201,10 @@ pub(super) const ROWS: &[Row] = &[
     ),
     row(
         "KafkaTopic: of another cluster",
-        |object, seen| {
-            foreign(object, seen);
+        |object, kafka| {
+            with_foreign_kafka_topic(object, kafka);
             object.spec.topic.adopt = true;
-            of(seen).cluster = Some("their".into());
+            kafka_topic(kafka).cluster = Some("their".into());
         },
         Reason::AdoptionNotAllowed,
         &[],
@@ -209,9 +213,9 @@ pub(super) const ROWS: &[Row] = &[
     ),
     row(
         "KafkaTopic: more partitions",
-        |object, seen| {
-            made(object, seen);
-            of(seen).partitions = Some(2);
+        |object, kafka| {
+            with_owned_kafka_topic(object, kafka);
+            kafka_topic(kafka).partitions = Some(2);
             object.spec.topic.partitions = Some(3);
         },
         Reason::Changing,
@@ -221,8 +225,8 @@ pub(super) const ROWS: &[Row] = &[
     ),
     row(
         "KafkaTopic: fewer partitions",
-        |object, seen| {
-            made(object, seen);
+        |object, kafka| {
+            with_owned_kafka_topic(object, kafka);
             object.spec.topic.partitions = Some(1);
         },
         Reason::PartitionDecreaseNotSupported,
@@ -231,10 +235,10 @@ pub(super) const ROWS: &[Row] = &[
         "to 2 or more",
     ),
     row(
-        "KafkaTopic: fewer partitions, and consent taken away",
-        |object, seen| {
-            made(object, seen);
-            without_consent(seen);
+        "KafkaTopic: fewer partitions, and DLQ disabled",
+        |object, kafka| {
+            with_owned_kafka_topic(object, kafka);
+            disable_dlq(kafka);
             object.spec.topic.partitions = Some(1);
         },
         Reason::NotEnabledForGroups,
@@ -243,12 +247,12 @@ pub(super) const ROWS: &[Row] = &[
         "to 2 or more",
     ),
     row(
-        "KafkaTopic: a config has left the spec",
-        |object, seen| {
-            made(object, seen);
-            let known = TopicStatus { configs: vec!["retention.ms".into()], ..TopicStatus::default() };
-            object.status.get_or_insert_default().topic = Some(known);
-            of(seen).own_config.insert("retention.ms".into(), "1000".into());
+        "KafkaTopic: config removed from the spec",
+        |object, kafka| {
+            with_owned_kafka_topic(object, kafka);
+            let recorded = TopicStatus { configs: vec!["retention.ms".into()], ..TopicStatus::default() };
+            object.status.get_or_insert_default().topic = Some(recorded);
+            kafka_topic(kafka).applied_config.insert("retention.ms".into(), "1000".into());
         },
         Reason::Changing,
         &["KafkaTopic"],
@@ -256,11 +260,11 @@ pub(super) const ROWS: &[Row] = &[
         "KafkaTopic dlq.orders",
     ),
     row(
-        "KafkaTopic: changed by others",
-        |object, seen| {
-            made(object, seen);
+        "KafkaTopic: drift",
+        |object, kafka| {
+            with_owned_kafka_topic(object, kafka);
             was_ready(object);
-            of(seen).config.insert(config::CONSENT.into(), "false".into());
+            kafka_topic(kafka).config.insert(config::CONSENT.into(), "false".into());
         },
         Reason::Changing,
         &["KafkaTopic drift"],
@@ -269,34 +273,34 @@ pub(super) const ROWS: &[Row] = &[
     ),
     row(
         "KafkaTopic: the topic alone was changed",
-        |object, seen| {
-            made(object, seen);
+        |object, kafka| {
+            with_owned_kafka_topic(object, kafka);
             was_ready(object);
-            without_consent(seen);
+            disable_dlq(kafka);
         },
         Reason::Changing,
         &[],
         false,
-        "the topic operator is to bring topic dlq.orders to what it says",
+        "waiting for the Topic Operator to update topic dlq.orders",
     ),
     row(
-        "KafkaTopic: not yet looked at",
-        |object, seen| {
-            made(object, seen);
-            of(seen).told = OperatorSays::Nothing;
-            missing(seen);
+        "KafkaTopic: not yet reconciled",
+        |object, kafka| {
+            with_owned_kafka_topic(object, kafka);
+            kafka_topic(kafka).status = OperatorStatus::Pending;
+            missing(kafka);
         },
         Reason::Creating,
         &[],
         false,
-        "the topic operator is to make topic dlq.orders",
+        "waiting for the Topic Operator to create topic dlq.orders",
     ),
     row(
         "KafkaTopic: silent operator",
-        |object, seen| {
-            made(object, seen);
-            missing(seen);
-            silent(seen);
+        |object, kafka| {
+            with_owned_kafka_topic(object, kafka);
+            missing(kafka);
+            time_out_operator(kafka);
         },
         Reason::TopicOperatorSilent,
         &[],
@@ -304,10 +308,11 @@ pub(super) const ROWS: &[Row] = &[
         "runs and watches this namespace",
     ),
     row(
-        "KafkaTopic: refused for good",
-        |object, seen| {
-            made(object, seen);
-            of(seen).told = OperatorSays::NotReady { reason: "NotSupported".into(), message: "no fewer".into() };
+        "KafkaTopic: terminal failure",
+        |object, kafka| {
+            with_owned_kafka_topic(object, kafka);
+            kafka_topic(kafka).status =
+                OperatorStatus::NotReady { reason: "NotSupported".into(), message: "no fewer".into() };
         },
         Reason::TopicOperatorRefused,
         &[],
@@ -315,10 +320,11 @@ pub(super) const ROWS: &[Row] = &[
         "NotSupported: no fewer",
     ),
     row(
-        "KafkaTopic: refused for now",
-        |object, seen| {
-            made(object, seen);
-            of(seen).told = OperatorSays::NotReady { reason: "KafkaError".into(), message: "timed out".into() };
+        "KafkaTopic: transient failure",
+        |object, kafka| {
+            with_owned_kafka_topic(object, kafka);
+            kafka_topic(kafka).status =
+                OperatorStatus::NotReady { reason: "KafkaError".into(), message: "timed out".into() };
         },
         Reason::TopicOperatorRefused,
         &[],
@@ -327,9 +333,9 @@ pub(super) const ROWS: &[Row] = &[
     ),
     row(
         "KafkaTopic: being deleted",
-        |object, seen| {
-            made(object, seen);
-            of(seen).deleted = Some(2_000);
+        |object, kafka| {
+            with_owned_kafka_topic(object, kafka);
+            kafka_topic(kafka).deleted_at = Some(2_000);
         },
         Reason::Creating,
         &[],
@@ -338,20 +344,20 @@ pub(super) const ROWS: &[Row] = &[
     ),
     row(
         "KafkaTopic: deletion hangs",
-        |object, seen| {
-            made(object, seen);
-            of(seen).deleted = Some(3_000 - 60_001);
+        |object, kafka| {
+            with_owned_kafka_topic(object, kafka);
+            kafka_topic(kafka).deleted_at = Some(3_000 - 60_001);
         },
         Reason::TopicOperatorSilent,
         &[],
         false,
-        "does not let it go",
+        "has not removed its finalizer",
     ),
     row(
         "KafkaTopic: compacted",
-        |object, seen| {
-            made(object, seen);
-            of(seen).config.insert(config::CLEANUP.into(), "compact".into());
+        |object, kafka| {
+            with_owned_kafka_topic(object, kafka);
+            kafka_topic(kafka).config.insert(config::CLEANUP.into(), "compact".into());
         },
         Reason::CompactedTopic,
         &[],
@@ -361,66 +367,67 @@ pub(super) const ROWS: &[Row] = &[
 ];
 
 #[test]
-fn kafka_is_never_asked_to_change_the_topic_itself() {
+fn topic_is_never_changed_through_admin_api() {
     for row in ROWS {
-        let (object, observed) = world(row.change);
+        let (object, observed) = scenario(row.change);
         let by_admin = |action: &Action| !matches!(action, Action::ApplyKafkaTopic(_) | Action::AlterGroup { .. });
         assert!(!plan(&object, &observed).actions.iter().any(by_admin), "{}", row.name);
     }
 }
 
 #[test]
-fn while_the_operator_is_waited_for_looks_become_rarer() {
-    let waits = |change: fn(&mut ShareGroupDLQ, &mut Seen)| {
-        let (object, observed) = world(change);
+fn waiting_for_topic_operator_backs_off() {
+    let requeue = |change: fn(&mut ShareGroupDLQ, &mut KafkaState)| {
+        let (object, observed) = scenario(change);
         plan(&object, &observed).next
     };
-    assert_eq!(waits(made), Next::Resync);
-    let unheard = |object: &mut ShareGroupDLQ, seen: &mut Seen| {
-        made(object, seen);
-        silent(seen);
+    assert_eq!(requeue(with_owned_kafka_topic), Requeue::Resync);
+    let timed_out = |object: &mut ShareGroupDLQ, kafka: &mut KafkaState| {
+        with_owned_kafka_topic(object, kafka);
+        time_out_operator(kafka);
     };
-    assert_eq!(waits(unheard), Next::Await);
+    assert_eq!(requeue(timed_out), Requeue::AwaitExternal);
 }
 
 #[test]
-fn what_stays_different_in_kafka_is_the_operators_silence_at_last() {
-    let (mut object, mut observed) = world(|object, seen| {
-        made(object, seen);
-        without_consent(seen);
+fn lasting_drift_reports_silent_topic_operator() {
+    let (mut object, mut observed) = scenario(|object, kafka| {
+        with_owned_kafka_topic(object, kafka);
+        disable_dlq(kafka);
     });
-    let (since, generation) = (crate::api::Time(jiff::Timestamp::UNIX_EPOCH), object.metadata.generation);
+    let since = crate::api::Time(jiff::Timestamp::UNIX_EPOCH);
+    let generation = object.metadata.generation;
     let conditions = &mut object.status.get_or_insert_default().conditions;
     conditions::set(conditions, conditions::TOPIC_READY, ConditionStatus::False, "Changing", "", generation, &since);
     for (now, reason) in [(100_000, Reason::Changing), (182_000, Reason::TopicOperatorSilent)] {
         observed.now = now;
-        assert_eq!(plan(&object, &observed).verdict.topic.reason, reason, "{now}");
+        assert_eq!(plan(&object, &observed).checks.topic.reason, reason, "{now}");
     }
 }
 
 #[test]
-fn a_kafka_topic_is_as_the_spec_asks_and_takes_along_what_is_set_on_the_topic() {
-    let (mut object, mut observed) = world(|object, seen| {
-        provisioned(object, seen);
-        missing(seen);
+fn kafka_topic_matches_spec_and_keeps_overrides() {
+    let (mut object, mut observed) = scenario(|object, kafka| {
+        use_strimzi(object, kafka);
+        missing(kafka);
         (object.spec.topic.partitions, object.spec.topic.replication_factor) = (Some(6), Some(3));
         object.spec.topic.config.insert("retention.ms".into(), "1000".into());
     });
     let declared = |object: &ShareGroupDLQ, observed: &Observed| match plan(object, observed).actions.as_slice() {
-        [Action::ApplyKafkaTopic(of)] => (**of).clone(),
+        [Action::ApplyKafkaTopic(desired)] => (**desired).clone(),
         other => panic!("{other:?}"),
     };
     let first = declared(&object, &observed);
     let text = |(name, value): (&str, &str)| (name.to_owned(), value.to_owned());
     let config = [(config::CONSENT, "true"), ("retention.ms", "1000")].map(text);
     assert_eq!((first.partitions, first.replicas, &first.config), (Some(6), Some(3), &config.into()));
-    assert_eq!((first.is_ours, first.uid, first.cluster.as_str()), (true, None, "our"));
+    assert_eq!((first.is_owned, first.uid, first.cluster.as_str()), (true, None, "our"));
 
     object.spec.topic.adopt = true;
     (object.spec.topic.partitions, object.spec.topic.replication_factor) = (None, None);
-    let KafkaSeen::Seen(seen) = &mut observed.kafka else { panic!("Kafka was seen") };
-    seen.topic = TopicLookup::Found(topic());
-    seen.topic_configs = Some(Ok(configs(&[(config::CONSENT, "false"), ("segment.bytes", "5")])));
+    let KafkaObservation::Reached(kafka) = &mut observed.kafka else { panic!("expected Kafka to be reachable") };
+    kafka.topic = TopicLookup::Found(topic());
+    kafka.topic_configs = Some(Ok(configs(&[(config::CONSENT, "false"), ("segment.bytes", "5")])));
     let kept = declared(&object, &observed).config;
     assert_eq!(kept.get("segment.bytes").map(String::as_str), Some("5"));
     assert_eq!(kept.get(config::CONSENT).map(String::as_str), Some("true"));

@@ -1,39 +1,40 @@
-//! What is warned of without being in the way.
+//! Tests of the warnings, which set Degraded but leave the object Ready.
 
 use super::*;
 use crate::controllers::share_group_dlq::observe::dlq_routes::Route;
 use crate::kafka::Span;
 
 #[test]
-fn warnings_degrade_but_do_not_unready() {
-    let (object, mut observed) = world(|_, seen| {
-        let weak = Partition { id: 1, leader: Some(1), replicas: vec![1, 2], isr: vec![1] };
-        seen.topic = TopicLookup::Found(Topic { partitions: vec![weak], ..topic() });
-        if let Some(broker) = Arc::make_mut(&mut seen.cluster).brokers.get_mut(&2) {
+fn warnings_set_degraded_and_keep_ready() {
+    let (object, mut observed) = scenario(|_, kafka| {
+        let under_replicated = Partition { id: 1, leader: Some(1), replicas: vec![1, 2], isr: vec![1] };
+        kafka.topic = TopicLookup::Found(Topic { partitions: vec![under_replicated], ..topic() });
+        if let Some(broker) = Arc::make_mut(&mut kafka.cluster).brokers.get_mut(&2) {
             broker.prefix = "dlq.or".into();
         }
     });
-    observed.peers = vec![Peer::Sharer { name: "shop/other".into(), group: "other".into(), rules: false }];
+    observed.relations =
+        vec![Relation::SameTopic { name: "shop/other".into(), group: "other".into(), has_priority: false }];
     let plan = plan(&object, &observed);
-    let reasons: Vec<_> = plan.verdict.warnings.iter().map(|warning| warning.reason).collect();
+    let reasons: Vec<_> = plan.checks.warnings.iter().map(|warning| warning.reason).collect();
     assert_eq!(reasons, [Reason::UnderReplicated, Reason::PrefixDiffersBetweenBrokers, Reason::SharedTopic]);
-    assert_eq!(plan.verdict.ready().reason, Reason::Ready);
+    assert_eq!(plan.checks.ready().reason, Reason::Ready);
     assert_eq!(status_of(&plan, conditions::DEGRADED), Some(ConditionStatus::True));
 }
 
-/// What a row changes, and the warning it gives, with a word of its message.
-type WarningRow = (&'static str, fn(&mut ShareGroupDLQ, &mut Seen), Option<(Reason, &'static str)>);
+/// A name, a change to the fixture, and the expected warning's reason and message fragment.
+type WarningRow = (&'static str, fn(&mut ShareGroupDLQ, &mut KafkaState), Option<(Reason, &'static str)>);
 
-fn kept(seen: &mut Seen, name: &str, value: &str) {
+fn set_config(kafka: &mut KafkaState, name: &str, value: &str) {
     let defaults = [(config::CONSENT, "true"), (config::CLEANUP, "delete"), (name, value)];
-    seen.topic_configs = Some(Ok(configs(&defaults)));
+    kafka.topic_configs = Some(Ok(configs(&defaults)));
 }
 
-fn going(seen: &mut Seen, not_replayed_going: Option<i64>) {
-    kept(seen, config::RETENTION, "2200");
-    if let Some(letters) = &mut seen.backlog {
-        letters.going = vec![Span { partition: 0, from: 0, until: 9 }];
-        letters.not_replayed_going = not_replayed_going;
+fn set_expiring(kafka: &mut KafkaState, open_expiring: Option<i64>) {
+    set_config(kafka, config::RETENTION, "2200");
+    if let Some(stats) = &mut kafka.backlog {
+        stats.expiring = vec![Span { partition: 0, from: 0, until: 9 }];
+        stats.open_expiring = open_expiring;
     }
 }
 
@@ -42,51 +43,52 @@ fn route(group: &str, reads: &str, to: &str) -> Route {
 }
 
 const WARNING_ROWS: &[WarningRow] = &[
-    ("all in order", |_, _| {}, None),
+    ("healthy", |_, _| {}, None),
     (
         "a topic that the group reads may not be described",
-        |_, seen| seen.hidden_sources = Some("Grant it Describe".into()),
-        Some((Reason::NotAuthorized, "what group orders reads is not known: Grant it Describe")),
+        |_, kafka| kafka.hidden_sources = Some("Grant it Describe".into()),
+        Some((Reason::NotAuthorized, "cannot determine which topics group orders reads: Grant it Describe")),
     ),
-    ("smaller messages, no copies", |_, seen| kept(seen, config::MAX_MESSAGE, "999"), None),
+    ("lower size limit, no embedded payloads", |_, kafka| set_config(kafka, config::MAX_MESSAGE, "999"), None),
     (
-        "smaller messages",
-        |object, seen| {
+        "lower size limit",
+        |object, kafka| {
             object.spec.copy_records = true;
-            kept(seen, config::MAX_MESSAGE, "999");
+            set_config(kafka, config::MAX_MESSAGE, "999");
         },
         Some((Reason::MessageSizeBelowSource, "orders (1000)")),
     ),
     (
         "no room for the headers of the largest",
-        |object, seen| {
+        |object, kafka| {
             object.spec.copy_records = true;
-            kept(seen, config::MAX_MESSAGE, "3047");
+            set_config(kafka, config::MAX_MESSAGE, "3047");
         },
         Some((Reason::MessageSizeBelowSource, "Set max.message.bytes: \"3048\"")),
     ),
     (
         "room for the largest and its headers",
-        |object, seen| {
+        |object, kafka| {
             object.spec.copy_records = true;
-            kept(seen, config::MAX_MESSAGE, "3048");
+            set_config(kafka, config::MAX_MESSAGE, "3048");
         },
         None,
     ),
     (
-        "the ledger may not be looked at any more",
-        |object, seen| {
+        "ledger hidden by ACLs",
+        |object, kafka| {
             let broker = BrokerStatus { ledger_topic_id: Some(TOPIC_ID.to_string()), ..Default::default() };
             object.status.get_or_insert_default().broker = Some(broker);
             object.annotations_mut().insert(ACCEPT_LEDGER.into(), "none".into());
-            Arc::make_mut(&mut seen.cluster).hidden_ledger = Some("redrive.ledger".into());
+            Arc::make_mut(&mut kafka.cluster).hidden_ledger = Some("redrive.ledger".into());
         },
         Some((Reason::NotAuthorized, "Grant it Describe, DescribeConfigs, Read and Write on the topic")),
     ),
     (
         "the ledger of another cluster, which was accepted",
         |object, _| {
-            let (cluster_id, ledger_topic_id) = (Some("c0".into()), Some(TOPIC_ID.to_string()));
+            let cluster_id = Some("c0".into());
+            let ledger_topic_id = Some(TOPIC_ID.to_string());
             let broker = BrokerStatus { cluster_id, ledger_topic_id, ..Default::default() };
             object.status.get_or_insert_default().broker = Some(broker);
             object.annotations_mut().insert(ACCEPT_CLUSTER.into(), "c1".into());
@@ -95,22 +97,22 @@ const WARNING_ROWS: &[WarningRow] = &[
     ),
     (
         "a group that no ShareGroupDLQ declares has the same topic",
-        |_, seen| {
+        |_, kafka| {
             let route = |group: &str| Route {
                 group: group.into(),
                 reads: Default::default(),
-                dead_letter_topic: seen.topic_name.clone(),
+                dead_letter_topic: kafka.topic_name.clone(),
             };
             let routes = vec![route("fees"), route("orders")];
-            Arc::make_mut(&mut seen.cluster).surroundings.routes = Arc::new(routes);
+            Arc::make_mut(&mut kafka.cluster).inventory.routes = Arc::new(routes);
         },
         Some((Reason::SharedTopic, "group fees also send dead letters to dlq.orders")),
     ),
     (
         "no user of the brokers may write to the topic",
-        |_, seen| {
+        |_, kafka| {
             let broker_users = Arc::new(broker_users(&["User:a", "User:b"]));
-            Arc::make_mut(&mut seen.cluster).surroundings.broker_users = broker_users;
+            Arc::make_mut(&mut kafka.cluster).inventory.broker_users = broker_users;
         },
         Some((
             Reason::BrokersNotAuthorized,
@@ -118,66 +120,67 @@ const WARNING_ROWS: &[WarningRow] = &[
         )),
     ),
     (
-        "kept for less long",
-        |_, seen| {
-            kept(seen, config::RETENTION, "999");
-            seen.backlog = None;
+        "shorter retention",
+        |_, kafka| {
+            set_config(kafka, config::RETENTION, "999");
+            kafka.backlog = None;
         },
         Some((Reason::RetentionBelowSource, "is 999, below that of orders (1000)")),
     ),
-    ("kept for as long", |_, seen| kept(seen, config::RETENTION, "1000000"), None),
-    ("kept for ever", |_, seen| kept(seen, config::RETENTION, "-1"), None),
+    ("sufficient retention", |_, kafka| set_config(kafka, config::RETENTION, "1000000"), None),
+    ("unlimited retention", |_, kafka| set_config(kafka, config::RETENTION, "-1"), None),
     (
-        "the source is kept for ever",
-        |_, seen| {
-            kept(seen, config::RETENTION, "1000000");
-            seen.source_configs.insert("orders".into(), configs(&[(config::RETENTION, "-1")]));
+        "unlimited source retention",
+        |_, kafka| {
+            set_config(kafka, config::RETENTION, "1000000");
+            kafka.source_configs.insert("orders".into(), configs(&[(config::RETENTION, "-1")]));
         },
         Some((Reason::RetentionBelowSource, "orders (-1)")),
     ),
-    ("what goes soon is replayed", |_, seen| going(seen, Some(0)), None),
+    ("expiring but replayed", |_, kafka| set_expiring(kafka, Some(0)), None),
     (
-        "what goes soon is not replayed",
-        |_, seen| going(seen, Some(1)),
+        "expiring and open",
+        |_, kafka| set_expiring(kafka, Some(1)),
         Some((
             Reason::BacklogExpiresSoon,
             "no replay has sent or dismissed: they are in the last tenth of retention.ms (2200)",
         )),
     ),
     (
-        "what goes soon is perhaps replayed",
-        |_, seen| going(seen, None),
-        Some((Reason::BacklogExpiresSoon, "(it is not known whether they were replayed)")),
+        "expiring, replay state unknown",
+        |_, kafka| set_expiring(kafka, None),
+        Some((Reason::BacklogExpiresSoon, "(it is unknown whether they were replayed)")),
     ),
     (
-        "dead letters come back by way of two groups",
-        |_, seen| {
+        "dead letters return through two groups",
+        |_, kafka| {
             let routes = vec![route("b", "dlq.orders", "dlq.b"), route("c", "dlq.b", "orders")];
-            Arc::make_mut(&mut seen.cluster).surroundings.routes = Arc::new(routes);
+            Arc::make_mut(&mut kafka.cluster).inventory.routes = Arc::new(routes);
         },
         Some((
             Reason::DeadLetterCycle,
-            "group b reads them, with dlq.b; group c reads them, with orders, which orders reads",
+            "group b reads them and dead-letters to dlq.b; group c reads them and dead-letters to orders, which orders reads",
         )),
     ),
     (
         "another group reads the topic and sends its own dead letters there",
-        |_, seen| {
+        |_, kafka| {
             let routes = vec![route("b", "dlq.orders", "dlq.orders")];
-            Arc::make_mut(&mut seen.cluster).surroundings.routes = Arc::new(routes);
+            Arc::make_mut(&mut kafka.cluster).inventory.routes = Arc::new(routes);
         },
-        Some((Reason::DeadLetterCycle, "group b reads them, with dlq.orders too: a message")),
+        Some((Reason::DeadLetterCycle, "group b reads them and dead-letters to dlq.orders too: a message")),
     ),
 ];
 
 #[test]
-fn what_may_lose_dead_letters_or_goes_round_is_warned_of() {
+fn each_risk_has_expected_warning() {
     for (name, change, expected) in WARNING_ROWS {
-        let (object, observed) = world(*change);
-        let warnings = plan(&object, &observed).verdict.warnings;
+        let (object, observed) = scenario(*change);
+        let warnings = plan(&object, &observed).checks.warnings;
         let first = warnings.first();
         assert_eq!(first.map(|warning| warning.reason), expected.map(|(reason, _)| reason), "{name}: {warnings:?}");
-        let tells = expected.is_none_or(|(_, tells)| first.is_some_and(|first| first.message.contains(tells)));
-        assert!(tells, "{name}: {warnings:?}");
+        let has_fragment = expected
+            .is_none_or(|(_, message_fragment)| first.is_some_and(|first| first.message.contains(message_fragment)));
+        assert!(has_fragment, "{name}: {warnings:?}");
     }
 }
