@@ -1,14 +1,15 @@
 //! Builds the status from the plan and its result, writes it if it changed, and publishes Events for changed conditions.
 
+mod events;
+
 use super::CONTROLLER;
 use super::apply::Applied;
 use super::plan::{Action, Checks, Plan, Reason, Requeue, StatusUpdate, is_pending};
 use crate::api::conditions::{self, ConditionStatus};
-use crate::api::{BrokerStatus, Condition, ShareGroupDLQ, ShareGroupDLQStatus, Time, TopicOrigin, TopicStatus};
+use crate::api::{BrokerStatus, ShareGroupDLQ, ShareGroupDLQStatus, Time, TopicOrigin, TopicStatus};
 use crate::controllers::context::Context;
 use crate::kafka::topic_id_text;
 use crate::runtime::apply_status;
-use kube::Resource;
 use std::collections::BTreeSet;
 
 /// Writes the status with one server-side apply if it differs from `current`. Returns the object if it was written.
@@ -29,10 +30,10 @@ pub async fn report(
     let reason = checks.ready().reason;
     let has_event = !is_pending(reason) && !Reason::GRAVE.contains(&reason);
     if has_event && let Some(ready) = condition(conditions::READY) {
-        publish_ready_event(context, object, current, ready, plan.next == Requeue::BackOff);
+        events::publish_ready(context, object, current, ready, plan.next == Requeue::BackOff);
     }
     if let Some(degraded) = condition(conditions::DEGRADED) {
-        publish_degraded_event(context, object, current, degraded);
+        events::publish_degraded(context, object, current, degraded);
     }
     Ok(written)
 }
@@ -126,55 +127,10 @@ fn count_failure(context: &Context, checks: &Checks) {
     }
 }
 
-/// Publishes an Event when Ready changes, and on every retry while Kafka is unreachable. The retries form one Event series.
-fn publish_ready_event(
-    context: &Context,
-    object: &ShareGroupDLQ,
-    current: Option<&ShareGroupDLQStatus>,
-    ready: &Condition,
-    is_retry: bool,
-) {
-    let is_healthy = ready.status == "True";
-    if !is_retry && !has_changed(current, ready, is_healthy) {
-        return;
-    }
-    let object = object.object_ref(&());
-    let reason = &ready.reason;
-    let message = ready.message.as_str();
-    if is_healthy {
-        context.events.normal(&object, reason, "Reconcile", message);
-    } else if is_retry {
-        context.events.trouble(&object, reason, "Reconcile", message);
-    } else {
-        context.events.warning(&object, reason, "Reconcile", message);
-    }
-}
-
-/// Degraded needs its own Event because most warnings do not change Ready.
-fn publish_degraded_event(
-    context: &Context,
-    object: &ShareGroupDLQ,
-    current: Option<&ShareGroupDLQStatus>,
-    degraded: &Condition,
-) {
-    if degraded.status == "True" && has_changed(current, degraded, false) {
-        context.events.warning(&object.object_ref(&()), &degraded.reason, "Warn", degraded.message.as_str());
-    }
-}
-
-/// A first condition that is healthy does not count as a change, because the actions already published their own Events.
-fn has_changed(current: Option<&ShareGroupDLQStatus>, now: &Condition, is_healthy: bool) -> bool {
-    let before = current.and_then(|status| conditions::find(&status.conditions, &now.type_));
-    before.map_or(!is_healthy, |before| content(before) != content(now))
-}
-
-fn content(condition: &Condition) -> [&str; 3] {
-    [&condition.status, &condition.reason, &condition.message]
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::api::Condition;
     use crate::controllers::share_group_dlq::observe::snapshot::KafkaObservation;
     use crate::controllers::share_group_dlq::plan::{fixtures, plan};
     use crate::kafka::admin::{AdminError, Refusal};
