@@ -21,7 +21,7 @@ struct Correction {
 
 impl Corrections {
     /// Records a correction. Call it before changing Kafka, so that anyone who sees the corrected config also sees the record.
-    pub fn note(&self, cluster: &str, name: &str, description: String) {
+    pub fn record(&self, cluster: &str, name: &str, description: String) {
         let resource = (cluster.to_owned(), name.to_owned());
         let at = jiff::Timestamp::now().as_millisecond();
         self.0.lock().insert(resource, Correction { at, description });
@@ -42,7 +42,7 @@ mod tests {
     #[test]
     fn correction_is_visible_to_earlier_replays() {
         let corrections = Corrections::default();
-        corrections.note("one", "orders", "it was off".into());
+        corrections.record("one", "orders", "it was off".into());
         assert_eq!(corrections.since("one", "orders", 0).as_deref(), Some("it was off"));
         assert_eq!(corrections.since("one", "orders", i64::MAX), None);
         assert_eq!((corrections.since("two", "orders", 0), corrections.since("one", "payments", 0)), (None, None));

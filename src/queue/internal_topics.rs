@@ -6,7 +6,7 @@ use std::collections::BTreeMap;
 
 /// A topic that share groups or replays depend on.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Needed {
+pub enum RequiredTopic {
     GroupOffsets,
     ShareState,
     Transactions,
@@ -16,7 +16,7 @@ pub enum Needed {
 /// A required topic that cannot be created.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Obstacle {
-    pub needed: Needed,
+    pub kind: RequiredTopic,
     /// False if ACLs hide the topic, which may have been created when there were more brokers.
     pub is_certain: bool,
     /// The cause and the remedy.
@@ -25,7 +25,7 @@ pub struct Obstacle {
 
 /// A topic that brokers create on first use.
 struct InternalTopic {
-    needed: Needed,
+    kind: RequiredTopic,
     topic: &'static str,
     replication_config: &'static str,
     min_isr_config: Option<&'static str>,
@@ -34,21 +34,21 @@ struct InternalTopic {
 
 static INTERNAL_TOPICS: [InternalTopic; 3] = [
     InternalTopic {
-        needed: Needed::GroupOffsets,
+        kind: RequiredTopic::GroupOffsets,
         topic: "__consumer_offsets",
         replication_config: "offsets.topic.replication.factor",
         min_isr_config: None,
         impact: "no consumer can join a group",
     },
     InternalTopic {
-        needed: Needed::ShareState,
+        kind: RequiredTopic::ShareState,
         topic: "__share_group_state",
         replication_config: "share.coordinator.state.topic.replication.factor",
         min_isr_config: Some("share.coordinator.state.topic.min.isr"),
         impact: "share consumers receive no messages",
     },
     InternalTopic {
-        needed: Needed::Transactions,
+        kind: RequiredTopic::Transactions,
         topic: "__transaction_state",
         replication_config: "transaction.state.log.replication.factor",
         min_isr_config: Some("transaction.state.log.min.isr"),
@@ -67,13 +67,14 @@ pub async fn replay_obstacles(admin: &Admin, ledger: &LedgerSpec) -> Result<Vec<
     )?;
     let internal =
         INTERNAL_TOPICS.iter().filter_map(|internal| internal.obstacle(&brokers, topics.get(internal.topic)?));
-    let ledger_problem = ledger_problem.map(|message| Obstacle { needed: Needed::Ledger, is_certain: true, message });
+    let ledger_problem =
+        ledger_problem.map(|message| Obstacle { kind: RequiredTopic::Ledger, is_certain: true, message });
     Ok(internal.chain(ledger_problem).collect())
 }
 
 impl InternalTopic {
     fn obstacle(&self, brokers: &BTreeMap<i32, Configs>, lookup: &TopicLookup) -> Option<Obstacle> {
-        let Self { needed, topic, replication_config, min_isr_config, impact } = self;
+        let Self { kind, topic, replication_config, min_isr_config, impact } = self;
         let required = brokers.values().filter_map(|configs| configs.number(replication_config)).min()?;
         let live = brokers.len();
         if lookup.found().is_some() || usize::try_from(required).ok()? <= live {
@@ -95,6 +96,6 @@ impl InternalTopic {
              {impact}{unless}. Start the missing brokers. If there are no more, set {replication_config}={live}{min_isr} on the brokers and \
              restart them"
         );
-        Some(Obstacle { needed: *needed, is_certain, message })
+        Some(Obstacle { kind: *kind, is_certain, message })
     }
 }

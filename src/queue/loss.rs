@@ -8,9 +8,9 @@ mod settings;
 #[cfg(test)]
 mod tests;
 
-pub use acls::BrokerUsers;
+pub use acls::BrokerAcls;
 pub use observe::{Brokers, broker_facts, dead_letter_losses, losses_under};
-pub use settings::{BrokerSettings, Login, broker_settings, name_brokers};
+pub use settings::{BrokerPrincipal, BrokerSettings, broker_settings, format_brokers};
 
 use crate::kafka::admin::shell_word;
 use crate::kafka::admin::{AclOperation, Configs, TopicLookup};
@@ -25,10 +25,10 @@ const MIN_DEAD_LETTER_BYTES: usize = 234;
 
 /// The Kafka state that determines whether a group's dead letters are written.
 #[derive(Clone, Copy, Debug)]
-pub struct Facts<'a> {
+pub struct LossInputs<'a> {
     pub share_version: i16,
     pub brokers: &'a BTreeMap<i32, BrokerSettings>,
-    pub users: &'a BrokerUsers,
+    pub users: &'a BrokerAcls,
     pub group: &'a str,
     /// The topics that the group reads, as far as they are known.
     pub sources: &'a BTreeSet<String>,
@@ -41,18 +41,18 @@ pub struct Facts<'a> {
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Cause {
-    ShareVersion,
+    ShareVersionTooLow,
     /// The group names no dead-letter topic.
     NoTopic,
-    IllegalName,
-    Prefix,
+    InvalidName,
+    PrefixMismatch,
     /// The topic does not exist, and brokers would not auto-create a usable one.
-    Missing,
-    NoConsent,
+    TopicMissing,
+    NotDlqEnabled,
     Compacted,
-    TooSmall,
+    SizeLimitTooSmall,
     /// ACLs do not allow the brokers to write to the topic.
-    Barred,
+    WriteDenied,
     BelowMinInSync,
     NoLeader,
 }
@@ -81,29 +81,29 @@ impl fmt::Display for Loss {
 }
 
 /// Returns every reason that brokers drop the group's dead letters, in the order in which to fix them.
-pub fn losses(inputs: &Facts<'_>) -> Vec<Loss> {
+pub fn losses(inputs: &LossInputs<'_>) -> Vec<Loss> {
     if inputs.topic_name.is_empty() {
         return inputs.share_version().into_iter().chain([inputs.no_topic()]).collect();
     }
     let checks = [
         inputs.share_version(),
-        inputs.illegal_name(),
+        inputs.invalid_name(),
         inputs.prefix(),
         inputs.missing(),
         inputs.not_dlq_enabled(),
         inputs.compacted(),
         inputs.too_small(),
-        inputs.barred(),
+        inputs.write_denied(),
         inputs.below_min_in_sync(),
         inputs.no_leader(),
     ];
     checks.into_iter().flatten().collect()
 }
 
-impl Facts<'_> {
+impl LossInputs<'_> {
     fn share_version(&self) -> Option<Loss> {
         (self.share_version < MIN_SHARE_VERSION).then(|| Loss {
-            cause: Cause::ShareVersion,
+            cause: Cause::ShareVersionTooLow,
             why: format!("share.version is {}, below {MIN_SHARE_VERSION}", self.share_version),
             way_out: format!(
                 "Raise it: kafka-features.sh --bootstrap-server ... upgrade --feature share.version={MIN_SHARE_VERSION}"
@@ -116,9 +116,9 @@ impl Facts<'_> {
         Loss { cause: Cause::NoTopic, why, way_out: "Create a ShareGroupDLQ for the group".into() }
     }
 
-    fn illegal_name(&self) -> Option<Loss> {
+    fn invalid_name(&self) -> Option<Loss> {
         (*self.topic == TopicLookup::Invalid).then(|| Loss {
-            cause: Cause::IllegalName,
+            cause: Cause::InvalidName,
             why: format!("{:?} is not a valid topic name", self.topic_name),
             way_out: "Use a name of at most 249 letters, digits, '.', '_' and '-'".into(),
         })
@@ -128,9 +128,9 @@ impl Facts<'_> {
         let name = self.topic_name;
         let prefixes = self.brokers.values().map(|broker| &broker.prefix);
         let prefix = prefixes.filter(|prefix| !name.starts_with(*prefix)).max_by_key(|prefix| prefix.len())?;
-        let brokers = name_brokers(self.brokers, |broker| broker.prefix == *prefix)?;
+        let brokers = format_brokers(self.brokers, |broker| broker.prefix == *prefix)?;
         Some(Loss {
-            cause: Cause::Prefix,
+            cause: Cause::PrefixMismatch,
             why: format!("topic name {name} does not begin with {prefix:?}, the {PREFIX} of {brokers}"),
             way_out: format!("Give the group a dead-letter topic such as {prefix}{name}"),
         })
@@ -142,29 +142,29 @@ impl Facts<'_> {
         }
         let name = self.topic_name;
         Some(Loss {
-            cause: Cause::Missing,
+            cause: Cause::TopicMissing,
             why: format!("the dead-letter topic {name} is missing, and {}", self.why_not_created()?),
             way_out: format!("Create it: {}", create_command(name)),
         })
     }
 
     fn why_not_created(&self) -> Option<String> {
-        if let Some(brokers) = name_brokers(self.brokers, |broker| !broker.auto_create) {
+        if let Some(brokers) = format_brokers(self.brokers, |broker| !broker.auto_create) {
             return Some(format!("{AUTO_CREATE} is off on {brokers}"));
         }
-        if let Some(brokers) = name_brokers(self.brokers, |broker| broker.compacts) {
+        if let Some(brokers) = format_brokers(self.brokers, |broker| broker.compacts) {
             return Some(format!("{brokers} would create it as a compacted topic (log.cleanup.policy)"));
         }
-        if self.brokers.values().any(|broker| broker.replicas > self.brokers.len()) {
+        if self.brokers.values().any(|broker| broker.default_replication_factor > self.brokers.len()) {
             return Some("there are fewer brokers than default.replication.factor".into());
         }
-        let users = self.users.barred_from(AclOperation::Create, self.topic_name, self.brokers)?;
+        let users = self.users.denied_principals(AclOperation::Create, self.topic_name, self.brokers)?;
         Some(format!("the brokers ({}) are not allowed to create it", users.join(" or ")))
     }
 
     fn not_dlq_enabled(&self) -> Option<Loss> {
         (!self.configs?.is_true(CONSENT)).then(|| Loss {
-            cause: Cause::NoConsent,
+            cause: Cause::NotDlqEnabled,
             why: format!("topic {} does not accept dead letters ({CONSENT} is not true)", self.topic_name),
             way_out: format!("Set it: {}", self.alter_command(CONSENT, "true")),
         })
@@ -185,7 +185,7 @@ impl Facts<'_> {
         let limit = self.configs?.number(MAX_MESSAGE)?;
         let needed = MIN_DEAD_LETTER_BYTES + self.group.len() + self.sources.iter().map(String::len).max().unwrap_or(0);
         (usize::try_from(limit).unwrap_or(0) < needed).then(|| Loss {
-            cause: Cause::TooSmall,
+            cause: Cause::SizeLimitTooSmall,
             why: format!(
                 "topic {} has {MAX_MESSAGE}: {limit}, too small even without an embedded payload",
                 self.topic_name
@@ -194,11 +194,11 @@ impl Facts<'_> {
         })
     }
 
-    fn barred(&self) -> Option<Loss> {
+    fn write_denied(&self) -> Option<Loss> {
         let name = self.topic_name;
-        let users = self.users.barred_from(AclOperation::Write, name, self.brokers)?;
+        let users = self.users.denied_principals(AclOperation::Write, name, self.brokers)?;
         Some(Loss {
-            cause: Cause::Barred,
+            cause: Cause::WriteDenied,
             why: format!(
                 "the brokers are not allowed to write to {name} if they authenticate as {} (as the cluster's ACLs suggest) and are not super users",
                 users.join(" or ")

@@ -111,7 +111,7 @@ fn record_correction(context: &Context, object: &ShareGroupDLQ, action: &Action)
     let cluster = broker.and_then(|broker| broker.cluster_id.as_ref());
     let change = changes.iter().find(|change| keys.contains(&change.name.as_str()));
     if let Some((cluster, ConfigChange { name: key, .. })) = cluster.zip(change) {
-        context.corrections.note(
+        context.corrections.record(
             cluster,
             resource,
             format!("{key} of {resource} differed from the spec and was restored"),

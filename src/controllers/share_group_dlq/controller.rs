@@ -215,7 +215,7 @@ impl Controller {
         let (mut plan, mut applied) = self.pass(current).await?;
         let has_changed = applied.done > 0;
         let mut updated = None;
-        if plan.next == Requeue::Soon && has_changed && applied.failure.is_none() {
+        if plan.requeue == Requeue::Soon && has_changed && applied.failure.is_none() {
             // Report the change and its outcome in one status write. When many objects are created at once, the API server
             // is the bottleneck.
             let updated = updated.insert(Box::new(current.with_status(status::build(current, &plan, &applied))));
@@ -244,7 +244,7 @@ impl Controller {
             tokio::time::sleep(delay).await;
             let plan = plan::plan(object, &self.observe(object).await);
             let is_propagating =
-                plan.next == Requeue::Soon && (plan.actions.is_empty() || plan.actions == previous.actions);
+                plan.requeue == Requeue::Soon && (plan.actions.is_empty() || plan.actions == previous.actions);
             if !is_propagating || started_at.elapsed() > PROPAGATION_TIMEOUT {
                 let applied = self.apply(object, &plan).await?;
                 return Ok((plan, applied));
@@ -307,15 +307,15 @@ impl Controller {
     }
 
     fn requeue_delay(&self, object: &ShareGroupDLQ, plan: &Plan, applied: &Applied) -> Duration {
-        if applied.failure.is_some() || plan.next == Requeue::BackOff {
+        if applied.failure.is_some() || plan.requeue == Requeue::BackOff {
             return self.states.failed(object);
         }
         let resync = until_next_resync(self.context.config.resync(), self.started_at.elapsed());
-        if plan.next == Requeue::AwaitExternal {
+        if plan.requeue == Requeue::AwaitExternal {
             return self.states.failed(object).min(resync);
         }
         self.states.succeeded(object);
-        match plan.next {
+        match plan.requeue {
             Requeue::Soon => SOON,
             _ => resync,
         }
@@ -376,7 +376,7 @@ fn on_error(object: Arc<Guarded>, _: &ReconcileError, controller: Arc<Controller
 }
 
 fn outcome(plan: &Plan, applied: &Applied, written: bool) -> Outcome {
-    if applied.failure.is_some() || plan.next == Requeue::BackOff {
+    if applied.failure.is_some() || plan.requeue == Requeue::BackOff {
         return Outcome::Failed;
     }
     if written || applied.done > 0 { Outcome::Changed } else { Outcome::Unchanged }

@@ -262,7 +262,7 @@ async fn read(
         managed_by: None,
         topic_configs,
         ownership: Ownership::Unknown,
-        users,
+        topic_users: users,
         group_configs,
         group_config_error,
         sources,

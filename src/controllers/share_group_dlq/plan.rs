@@ -124,7 +124,7 @@ pub struct Plan {
     pub loss: Option<TopicLoss>,
     /// Whether ownership of a new topic may be recorded. It is false if the ledger is hidden, lost or replaced.
     pub has_ledger: bool,
-    pub next: Requeue,
+    pub requeue: Requeue,
 }
 
 impl Plan {
@@ -176,7 +176,7 @@ pub fn alters_topic(object: &ShareGroupDLQ, observed: &Observed) -> bool {
 }
 
 /// Returns a plan without actions, for a cluster that could not be observed or must not be changed.
-fn no_changes(object: &ShareGroupDLQ, check: Check, next: Requeue) -> Plan {
+fn no_changes(object: &ShareGroupDLQ, check: Check, requeue: Requeue) -> Plan {
     let suspended = object.spec.suspend;
     let checks = Checks::without_kafka(check, suspended);
     Plan {
@@ -190,7 +190,7 @@ fn no_changes(object: &ShareGroupDLQ, check: Check, next: Requeue) -> Plan {
         retained_by: StatusUpdate::Keep,
         loss: None,
         has_ledger: false,
-        next,
+        requeue,
     }
 }
 
@@ -215,7 +215,7 @@ fn plan_with_state(object: &ShareGroupDLQ, observed: &Observed, kafka: &KafkaSta
     let pending = is_pending(topic.reason) && !awaits_external;
     let topic_check =
         if actions.is_empty() && pending { topic::on_hold(topic, hold.as_ref(), &deviations) } else { topic };
-    let next = next(hold.as_ref(), awaits_external, pending);
+    let requeue = requeue(hold.as_ref(), awaits_external, pending);
     let checks = Checks {
         supported,
         topic: deletion::with_caution(topic_check, object, kafka),
@@ -238,8 +238,8 @@ fn plan_with_state(object: &ShareGroupDLQ, observed: &Observed, kafka: &KafkaSta
     };
     let sources = Some(source_ids::status(object, observed, kafka));
     let loss = loss(object, kafka);
-    let has_ledger = kafka.cluster.hidden_ledger.is_none() && remembered_ledger(object, kafka) == kafka.cluster.ledger;
-    Plan { actions, checks, broker, topic, backlog, sources, group_configs, retained_by, loss, has_ledger, next }
+    let has_ledger = kafka.cluster.hidden_ledger.is_none() && accepted_ledger(object, kafka) == kafka.cluster.ledger;
+    Plan { actions, checks, broker, topic, backlog, sources, group_configs, retained_by, loss, has_ledger, requeue }
 }
 
 fn check_topic_and_group(
@@ -255,7 +255,7 @@ fn check_topic_and_group(
     (topic, group, actions)
 }
 
-fn next(hold: Option<&Hold>, awaits_external: bool, pending: bool) -> Requeue {
+fn requeue(hold: Option<&Hold>, awaits_external: bool, pending: bool) -> Requeue {
     match hold {
         None if awaits_external => Requeue::AwaitExternal,
         None if pending => Requeue::Soon,
@@ -326,7 +326,7 @@ fn awaits_external(object: &ShareGroupDLQ, topic: &Check, actions: &[Action]) ->
 
 fn supported(object: &ShareGroupDLQ, kafka: &KafkaState) -> Check {
     let level = kafka.cluster.share_version;
-    match losses::with_cause(Cause::ShareVersion, object, kafka) {
+    match losses::with_cause(Cause::ShareVersionTooLow, object, kafka) {
         Some(loss) => Check::stalled(Reason::ShareVersionTooLow, loss.to_string()),
         None => Check::passed(Reason::Supported, format!("share.version is {level} and all brokers are reachable")),
     }
@@ -374,7 +374,7 @@ fn broker_status(object: &ShareGroupDLQ, observed: &Observed, kafka: &KafkaState
         share_version: Some(cluster.share_version.into()),
         topic_name_prefix: Some(topic_name::prefix(&cluster.brokers, &observed.required_prefix).to_owned()),
         auto_create_topics: Some(cluster.brokers.values().all(|broker| broker.auto_create)),
-        ledger_topic_id: remembered_ledger(object, kafka).map(topic_id_text),
+        ledger_topic_id: accepted_ledger(object, kafka).map(topic_id_text),
         groups_without_dlq: unlisted_group::without_dlq(object, kafka),
     }
 }
@@ -391,7 +391,7 @@ fn previous_status<'o>(object: &'o ShareGroupDLQ, kafka: &KafkaState) -> Option<
 }
 
 /// Returns the ID of the first ledger seen, until a user accepts another. A new ledger has no record of earlier replays.
-pub(super) fn remembered_ledger(object: &ShareGroupDLQ, kafka: &KafkaState) -> Option<TopicId> {
+pub(super) fn accepted_ledger(object: &ShareGroupDLQ, kafka: &KafkaState) -> Option<TopicId> {
     let current = kafka.cluster.ledger;
     let broker = previous_status(object, kafka).and_then(|status| status.broker.as_ref());
     let before = broker.and_then(|broker| parse_topic_id(broker.ledger_topic_id.as_deref()?));
@@ -406,6 +406,6 @@ pub(super) fn remembered_ledger(object: &ShareGroupDLQ, kafka: &KafkaState) -> O
 }
 
 /// Truncates to whole seconds, as Kubernetes does. A finer time would never equal the stored one.
-pub(super) fn time(milliseconds: i64) -> Option<Time> {
+pub(super) fn to_time(milliseconds: i64) -> Option<Time> {
     jiff::Timestamp::from_second(milliseconds.div_euclid(1000)).ok().map(Time)
 }

@@ -30,7 +30,7 @@ pub async fn report(
     let reason = checks.ready().reason;
     let has_event = !is_pending(reason) && !Reason::GRAVE.contains(&reason);
     if has_event && let Some(ready) = condition(conditions::READY) {
-        events::publish_ready(context, object, current, ready, plan.next == Requeue::BackOff);
+        events::publish_ready(context, object, current, ready, plan.requeue == Requeue::BackOff);
     }
     if let Some(degraded) = condition(conditions::DEGRADED) {
         events::publish_degraded(context, object, current, degraded);

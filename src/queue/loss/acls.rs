@@ -4,7 +4,7 @@
 //! is rarely granted to anyone except brokers and controllers. If nobody has it, the broker may be one of the principals with
 //! All on the cluster, which also include administrators.
 
-use super::{BrokerSettings, Login};
+use super::{BrokerPrincipal, BrokerSettings};
 use crate::kafka::admin::AclOperation::{self, All, ClusterAction, Create, Write};
 use crate::kafka::admin::{Acl, AclPattern, Admin, AdminError};
 use std::collections::{BTreeMap, BTreeSet};
@@ -19,7 +19,7 @@ type Settings = BTreeMap<i32, BrokerSettings>;
 
 /// The principals that the brokers may be using, and their topic ACLs.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct BrokerUsers {
+pub struct BrokerAcls {
     on_cluster: Vec<Acl>,
     /// The topic ACLs of the principals in `on_cluster`.
     on_topics: Vec<Acl>,
@@ -29,10 +29,10 @@ pub struct BrokerUsers {
     hidden: Option<String>,
 }
 
-impl BrokerUsers {
+impl BrokerAcls {
     /// Returns `None` if the cluster does not respond. Most clusters have no such ACLs, which takes one small request to see.
     pub async fn read(admin: &Admin) -> Option<Self> {
-        let users = Self::find(&admin.with_timeout(ACL_TIMEOUT)).await;
+        let users = Self::try_read(&admin.with_timeout(ACL_TIMEOUT)).await;
         users
             .inspect_err(
                 |error| tracing::debug!(%error, "cannot check whether brokers are allowed to write dead letters"),
@@ -42,7 +42,7 @@ impl BrokerUsers {
 
     /// Fails if the cluster does not respond, because a replay must not mistake that for permission. A cluster that rejects
     /// the request is not an error.
-    pub(super) async fn find(admin: &Admin) -> Result<Self, AdminError> {
+    pub(super) async fn try_read(admin: &Admin) -> Result<Self, AdminError> {
         match Self::describe(admin).await {
             Err(error) if error.is_not_authorized() => Ok(Self { hidden: Some(error.to_string()), ..Self::default() }),
             Err(error) if !error.is_unreachable() => {
@@ -73,14 +73,19 @@ impl BrokerUsers {
     }
 
     /// Returns the candidate principals if none of them is allowed the operation. One is enough, as the others may not be brokers.
-    pub(super) fn barred_from(&self, operation: AclOperation, topic: &str, brokers: &Settings) -> Option<Vec<&str>> {
+    pub(super) fn denied_principals(
+        &self,
+        operation: AclOperation,
+        topic: &str,
+        brokers: &Settings,
+    ) -> Option<Vec<&str>> {
         let mut likeliest_first = [ClusterAction, All].into_iter().map(|operation| self.holders(operation, brokers));
         let users = likeliest_first.find(|users| !users.is_empty())?;
         users.iter().all(|user| !self.can(user, operation, topic, brokers)).then_some(users)
     }
 
     /// Returns the candidates that cannot write to the topic, if brokers cannot be distinguished from administrators.
-    pub fn doubted(&self, topic: &str, brokers: &Settings) -> Vec<&str> {
+    pub fn possibly_denied(&self, topic: &str, brokers: &Settings) -> Vec<&str> {
         let mut users =
             if self.holders(ClusterAction, brokers).is_empty() { self.holders(All, brokers) } else { vec![] };
         users.retain(|user| !self.can(user, Write, topic, brokers));
@@ -91,7 +96,7 @@ impl BrokerUsers {
     fn holders(&self, operation: AclOperation, brokers: &Settings) -> Vec<&str> {
         let granted = self.on_cluster.iter().filter(|acl| acl.allows && acl.operation == Some(operation));
         let users: BTreeSet<_> = granted.map(|acl| acl.principal.as_str()).collect();
-        let can_be_broker = |user: &str| brokers.values().any(|broker| can_be(broker.login, user));
+        let can_be_broker = |user: &str| brokers.values().any(|broker| can_be(broker.principal, user));
         users
             .into_iter()
             .filter(|user| can_be_broker(user) && is_allowed(self.on_cluster.iter(), user, ClusterAction))
@@ -99,18 +104,18 @@ impl BrokerUsers {
     }
 
     fn can(&self, user: &str, operation: AclOperation, topic: &str, brokers: &Settings) -> bool {
-        let may_be_open = brokers.values().any(|broker| broker.may_be_open);
+        let may_be_open = brokers.values().any(|broker| broker.may_allow_everyone);
         (may_be_open && !self.patterns_with_acls.iter().any(|pattern| pattern.covers(topic)))
             || is_allowed(self.on_topics.iter().filter(|acl| acl.pattern.covers(topic)), user, operation)
             || (operation == Create && is_allowed(self.on_cluster.iter(), user, Create))
     }
 }
 
-fn can_be(login: Login, user: &str) -> bool {
-    match login {
-        Login::Unknown => user != WILDCARD,
-        Login::Anonymous => user == ANONYMOUS,
-        Login::SuperUser => false,
+fn can_be(principal: BrokerPrincipal, user: &str) -> bool {
+    match principal {
+        BrokerPrincipal::Unknown => user != WILDCARD,
+        BrokerPrincipal::Anonymous => user == ANONYMOUS,
+        BrokerPrincipal::SuperUser => false,
     }
 }
 

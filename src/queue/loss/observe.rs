@@ -1,7 +1,7 @@
 //! Reads from Kafka what is needed to check whether a group's dead letters are written.
 
 use super::settings::broker_settings;
-use super::{BrokerSettings, BrokerUsers, Facts, Loss, losses};
+use super::{BrokerAcls, BrokerSettings, Loss, LossInputs, losses};
 use crate::kafka::admin::{Admin, AdminError, ConfigNames, Configs, Refusal, TopicLookup, right_to};
 use crate::kafka::config::{CLEANUP, CONSENT, IN_SYNC, MAX_MESSAGE, TOPIC_NAME};
 use std::collections::{BTreeMap, BTreeSet};
@@ -13,7 +13,7 @@ const TOPIC_AUTHORIZATION_FAILED: i16 = 29;
 pub struct Brokers {
     share_version: i16,
     settings: BTreeMap<i32, BrokerSettings>,
-    users: BrokerUsers,
+    users: BrokerAcls,
 }
 
 /// Returns every reason that brokers currently drop the group's dead letters. If an ACL is missing, the error names it.
@@ -23,7 +23,7 @@ pub async fn dead_letter_losses(admin: &Admin, group: &str) -> Result<Vec<Loss>,
 
 /// Reads the broker state. This queries every broker, so callers that check often should reuse the result.
 pub async fn broker_facts(admin: &Admin) -> Result<Brokers, AdminError> {
-    let (cluster, settings, users) = tokio::join!(admin.cluster(), broker_settings(admin), BrokerUsers::find(admin));
+    let (cluster, settings, users) = tokio::join!(admin.cluster(), broker_settings(admin), BrokerAcls::try_read(admin));
     Ok(Brokers { share_version: cluster?.share_version, settings: settings?, users: users? })
 }
 
@@ -33,7 +33,7 @@ pub async fn losses_under(admin: &Admin, brokers: &Brokers, group: &str) -> Resu
     let group_configs = group_configs.map_err(|refusal| describe_error("DescribeConfigs", "group", group, refusal))?;
     let topic_name = group_configs.value(TOPIC_NAME).unwrap_or_default();
     let (topic, configs) = topic_with_configs(admin, topic_name).await?;
-    Ok(losses(&Facts {
+    Ok(losses(&LossInputs {
         share_version: brokers.share_version,
         brokers: &brokers.settings,
         users: &brokers.users,

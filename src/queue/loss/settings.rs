@@ -18,19 +18,19 @@ pub struct BrokerSettings {
     pub auto_create: bool,
     pub prefix: String,
     /// The default size limit for topics, in bytes.
-    pub largest_message: Option<i64>,
+    pub max_message_bytes: Option<i64>,
     /// Whether the default cleanup policy compacts.
     pub compacts: bool,
     /// The replication factor of auto-created topics.
-    pub replicas: usize,
+    pub default_replication_factor: usize,
     /// Whether `allow.everyone.if.no.acl.found` is set. Kafka reveals that it is set but not its value.
-    pub may_be_open: bool,
-    pub login: Login,
+    pub may_allow_everyone: bool,
+    pub principal: BrokerPrincipal,
 }
 
 /// The principal as which a broker writes dead letters, as far as its configs show.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub enum Login {
+pub enum BrokerPrincipal {
     #[default]
     Unknown,
     Anonymous,
@@ -51,22 +51,25 @@ impl From<&Configs> for BrokerSettings {
         Self {
             auto_create: configs.is_true(AUTO_CREATE),
             prefix: configs.value(PREFIX).unwrap_or("").to_owned(),
-            largest_message: configs.number(LARGEST_MESSAGE),
+            max_message_bytes: configs.number(LARGEST_MESSAGE),
             compacts: configs.value(CLEANUP).is_some_and(config::compacts),
-            replicas: configs.number(DEFAULT_REPLICATION_FACTOR).and_then(|count| count.try_into().ok()).unwrap_or(1),
-            may_be_open: configs.0.contains_key(OPEN_WITHOUT_ACL),
-            login: login(configs),
+            default_replication_factor: configs
+                .number(DEFAULT_REPLICATION_FACTOR)
+                .and_then(|count| count.try_into().ok())
+                .unwrap_or(1),
+            may_allow_everyone: configs.0.contains_key(OPEN_WITHOUT_ACL),
+            principal: principal(configs),
         }
     }
 }
 
-fn login(configs: &Configs) -> Login {
+fn principal(configs: &Configs) -> BrokerPrincipal {
     let is_default_builder =
         configs.value(PRINCIPAL_BUILDER).is_some_and(|class| class.ends_with(".DefaultKafkaPrincipalBuilder"));
     match configs.value(INTER_BROKER_LISTENER) {
-        Some(STRIMZI_LISTENER) => Login::SuperUser,
-        _ if is_default_builder && protocol(configs) == Some("PLAINTEXT") => Login::Anonymous,
-        _ => Login::Unknown,
+        Some(STRIMZI_LISTENER) => BrokerPrincipal::SuperUser,
+        _ if is_default_builder && protocol(configs) == Some("PLAINTEXT") => BrokerPrincipal::Anonymous,
+        _ => BrokerPrincipal::Unknown,
     }
 }
 
@@ -78,7 +81,10 @@ fn protocol(configs: &Configs) -> Option<&str> {
 }
 
 /// Formats the matching brokers for a message, such as "brokers 1, 2". Returns `None` if none match.
-pub fn name_brokers(all: &BTreeMap<i32, BrokerSettings>, matches: impl Fn(&BrokerSettings) -> bool) -> Option<String> {
+pub fn format_brokers(
+    all: &BTreeMap<i32, BrokerSettings>,
+    matches: impl Fn(&BrokerSettings) -> bool,
+) -> Option<String> {
     let ids: Vec<_> = all.iter().filter(|(_, broker)| matches(broker)).map(|(id, _)| id.to_string()).collect();
     (!ids.is_empty()).then(|| format!("{} {}", if ids.len() == 1 { "broker" } else { "brokers" }, ids.join(", ")))
 }

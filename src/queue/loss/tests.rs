@@ -10,7 +10,7 @@ const ADMIN: &str = "User:admin";
 struct Fixture {
     share_version: i16,
     broker: BrokerSettings,
-    users: BrokerUsers,
+    users: BrokerAcls,
     name: &'static str,
     partition: Option<Partition>,
     config: (&'static str, &'static str),
@@ -20,7 +20,7 @@ fn causes(change: impl FnOnce(&mut Fixture)) -> Vec<Cause> {
     let mut fixture = Fixture {
         share_version: 2,
         broker: BrokerSettings { prefix: "dlq.".into(), auto_create: true, ..Default::default() },
-        users: BrokerUsers::default(),
+        users: BrokerAcls::default(),
         name: "dlq.orders",
         partition: Some(partition(Some(1))),
         config: (IN_SYNC, "1"),
@@ -31,7 +31,7 @@ fn causes(change: impl FnOnce(&mut Fixture)) -> Vec<Cause> {
     let topic = fixture.partition.map(|one| Topic { name: fixture.name.into(), id, partitions: vec![one], operations });
     let changes = [(CONSENT, "true"), fixture.config].map(|(name, value)| ConfigChange::set(name, value));
     let configs = topic.is_some().then(|| Configs::default().after(&changes));
-    let facts = Facts {
+    let facts = LossInputs {
         share_version: fixture.share_version,
         brokers: &[(1, fixture.broker)].into(),
         users: &fixture.users,
@@ -60,12 +60,12 @@ fn deny(user: &str, operation: AclOperation) -> Acl {
 #[test]
 fn detects_each_cause() {
     assert_eq!(causes(|_| {}), []);
-    assert_eq!(causes(|fixture| fixture.share_version = 1), [Cause::ShareVersion]);
+    assert_eq!(causes(|fixture| fixture.share_version = 1), [Cause::ShareVersionTooLow]);
     assert_eq!(causes(|fixture| fixture.name = ""), [Cause::NoTopic]);
-    assert_eq!(causes(|fixture| fixture.name = "failures"), [Cause::Prefix]);
-    assert_eq!(causes(|fixture| fixture.config = (CONSENT, "false")), [Cause::NoConsent]);
+    assert_eq!(causes(|fixture| fixture.name = "failures"), [Cause::PrefixMismatch]);
+    assert_eq!(causes(|fixture| fixture.config = (CONSENT, "false")), [Cause::NotDlqEnabled]);
     assert_eq!(causes(|fixture| fixture.config = (CLEANUP, "delete,compact")), [Cause::Compacted]);
-    assert_eq!(causes(|fixture| fixture.config = (MAX_MESSAGE, "200")), [Cause::TooSmall]);
+    assert_eq!(causes(|fixture| fixture.config = (MAX_MESSAGE, "200")), [Cause::SizeLimitTooSmall]);
     assert_eq!(causes(|fixture| fixture.config = (IN_SYNC, "2")), [Cause::BelowMinInSync]);
     assert_eq!(causes(|fixture| fixture.partition = Some(partition(None))), [Cause::NoLeader]);
 }
@@ -78,15 +78,15 @@ fn missing_topic_is_safe_if_brokers_can_create_it() {
             change(fixture);
         })
     };
-    fn writer(operation: AclOperation) -> BrokerUsers {
-        BrokerUsers::new(vec![allow(BROKER, operation)], vec![allow(BROKER, Write)])
+    fn writer(operation: AclOperation) -> BrokerAcls {
+        BrokerAcls::new(vec![allow(BROKER, operation)], vec![allow(BROKER, Write)])
     }
     assert_eq!(missing(|_| {}), []);
     assert_eq!(missing(|fixture| fixture.users = writer(All)), []);
-    assert_eq!(missing(|fixture| fixture.users = writer(ClusterAction)), [Cause::Missing]);
-    assert_eq!(missing(|fixture| fixture.broker.auto_create = false), [Cause::Missing]);
-    assert_eq!(missing(|fixture| fixture.broker.compacts = true), [Cause::Missing]);
-    assert_eq!(missing(|fixture| fixture.broker.replicas = 3), [Cause::Missing]);
+    assert_eq!(missing(|fixture| fixture.users = writer(ClusterAction)), [Cause::TopicMissing]);
+    assert_eq!(missing(|fixture| fixture.broker.auto_create = false), [Cause::TopicMissing]);
+    assert_eq!(missing(|fixture| fixture.broker.compacts = true), [Cause::TopicMissing]);
+    assert_eq!(missing(|fixture| fixture.broker.default_replication_factor = 3), [Cause::TopicMissing]);
 }
 
 #[test]
@@ -102,12 +102,10 @@ fn brokers_are_denied_if_no_candidate_can_write() {
     ];
     for (on_topics, expected) in table {
         for (operation, open) in [(ClusterAction, false), (ClusterAction, true), (All, false)] {
-            let users = BrokerUsers::new(
-                vec![allow(BROKER, operation), allow("User:controller", operation)],
-                on_topics.clone(),
-            );
-            let causes = causes(|fixture| (fixture.users, fixture.broker.may_be_open) = (users, open));
-            assert_eq!(causes == [Cause::Barred], expected && !(open && on_topics.is_empty()), "{on_topics:?}");
+            let users =
+                BrokerAcls::new(vec![allow(BROKER, operation), allow("User:controller", operation)], on_topics.clone());
+            let causes = causes(|fixture| (fixture.users, fixture.broker.may_allow_everyone) = (users, open));
+            assert_eq!(causes == [Cause::WriteDenied], expected && !(open && on_topics.is_empty()), "{on_topics:?}");
         }
     }
 }
@@ -115,14 +113,14 @@ fn brokers_are_denied_if_no_candidate_can_write() {
 #[test]
 fn administrator_is_not_mistaken_for_broker() {
     let with_admin =
-        |operation| BrokerUsers::new(vec![allow(BROKER, operation), allow(ADMIN, All)], vec![allow(ADMIN, All)]);
-    assert_eq!(causes(|fixture| fixture.users = with_admin(ClusterAction)), [Cause::Barred]);
-    assert_eq!(with_admin(All).doubted("dlq.orders", &[(1, BrokerSettings::default())].into()), [BROKER]);
-    for login in [Login::Anonymous, Login::SuperUser] {
-        let users = BrokerUsers::new(vec![allow(ADMIN, All)], vec![]);
-        assert_eq!(causes(|fixture| (fixture.users, fixture.broker.login) = (users, login)), []);
+        |operation| BrokerAcls::new(vec![allow(BROKER, operation), allow(ADMIN, All)], vec![allow(ADMIN, All)]);
+    assert_eq!(causes(|fixture| fixture.users = with_admin(ClusterAction)), [Cause::WriteDenied]);
+    assert_eq!(with_admin(All).possibly_denied("dlq.orders", &[(1, BrokerSettings::default())].into()), [BROKER]);
+    for principal in [BrokerPrincipal::Anonymous, BrokerPrincipal::SuperUser] {
+        let users = BrokerAcls::new(vec![allow(ADMIN, All)], vec![]);
+        assert_eq!(causes(|fixture| (fixture.users, fixture.broker.principal) = (users, principal)), []);
     }
-    let denied = BrokerUsers::new(vec![allow(ADMIN, All), deny(ADMIN, ClusterAction)], vec![]);
+    let denied = BrokerAcls::new(vec![allow(ADMIN, All), deny(ADMIN, ClusterAction)], vec![]);
     assert_eq!(causes(|fixture| fixture.users = denied), []);
 }
 

@@ -84,7 +84,7 @@ impl ObjectStates {
         let in_sync = InSync { topic: plan.checks.topic.is_true(), group: plan.checks.group.is_true() };
         self.with_state(object, |state| {
             // A plan that backs off did not observe Kafka.
-            if plan.next != Requeue::BackOff {
+            if plan.requeue != Requeue::BackOff {
                 state.in_sync = (in_sync, object.metadata.generation);
             }
             if done.iter().any(Action::concerns_topic) {

@@ -7,7 +7,7 @@ use crate::kafka::settings::Settings;
 use crate::kafka::share_groups::GroupKind;
 use crate::ledger::LedgerSpec;
 use crate::queue::internal_topics::{Obstacle, replay_obstacles};
-use crate::queue::loss::{BrokerSettings, BrokerUsers, broker_settings};
+use crate::queue::loss::{BrokerAcls, BrokerSettings, broker_settings};
 use crate::runtime::InUse;
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::sync::Arc;
@@ -46,8 +46,8 @@ pub struct ClusterInventory {
     pub routes: Arc<Vec<Route>>,
     /// The share groups that have no dead-letter topic.
     pub without_dlq: Arc<BTreeSet<String>>,
-    pub obstacles: Vec<Obstacle>,
-    pub broker_users: Arc<BrokerUsers>,
+    pub uncreatable_topics: Vec<Obstacle>,
+    pub broker_acls: Arc<BrokerAcls>,
 }
 
 type ReadResult = Result<Arc<ClusterInfo>, Arc<AdminError>>;
@@ -153,14 +153,19 @@ async fn read_inventory(
     previous: Option<&ClusterInventory>,
 ) -> Result<ClusterInventory, AdminError> {
     let (routes, without_dlq) = dlq_routes::read(admin, groups).await?;
-    let previous_users = || previous.map(|previous| previous.broker_users.clone()).unwrap_or_default();
-    let broker_users = BrokerUsers::read(admin).await.map_or_else(previous_users, Arc::new);
-    let obstacles =
+    let previous_acls = || previous.map(|previous| previous.broker_acls.clone()).unwrap_or_default();
+    let broker_acls = BrokerAcls::read(admin).await.map_or_else(previous_acls, Arc::new);
+    let uncreatable_topics =
         replay_obstacles(&admin.with_timeout(INTERNAL_TOPICS_TIMEOUT), ledger).await.unwrap_or_else(|error| {
             tracing::warn!(%error, "cannot check whether Kafka can create the topics that replays need");
-            previous.map(|previous| previous.obstacles.clone()).unwrap_or_default()
+            previous.map(|previous| previous.uncreatable_topics.clone()).unwrap_or_default()
         });
-    Ok(ClusterInventory { routes: Arc::new(routes), without_dlq: Arc::new(without_dlq), obstacles, broker_users })
+    Ok(ClusterInventory {
+        routes: Arc::new(routes),
+        without_dlq: Arc::new(without_dlq),
+        uncreatable_topics,
+        broker_acls,
+    })
 }
 
 #[cfg(test)]

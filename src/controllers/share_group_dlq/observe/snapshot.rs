@@ -63,7 +63,7 @@ pub struct KafkaState {
     pub topic_configs: Option<Result<Configs, Refusal>>,
     pub ownership: Ownership,
     /// Looked up only if the topic may have to be deleted.
-    pub users: Option<TopicUsers>,
+    pub topic_users: Option<TopicUsers>,
     pub group_configs: Result<Configs, Refusal>,
     /// The error from a dry run of `spec.groupConfig`.
     pub group_config_error: Option<Refusal>,

@@ -1,6 +1,6 @@
 //! Builds `status.backlog`.
 
-use super::{StatusUpdate, limits, remembered_ledger, time};
+use super::{StatusUpdate, accepted_ledger, limits, to_time};
 use crate::api::{Backlog, ShareGroupDLQ, TrendPoint};
 use crate::controllers::share_group_dlq::observe::snapshot::{BacklogStats, KafkaState};
 use crate::kafka::admin::TopicLookup;
@@ -17,18 +17,18 @@ pub fn status(object: &ShareGroupDLQ, kafka: &KafkaState, now: i64) -> StatusUpd
 
 /// If the ledger was lost, nothing shows what was replayed, so the fields on open dead letters are omitted.
 fn build(object: &ShareGroupDLQ, kafka: &KafkaState, stats: &BacklogStats, now: i64) -> Backlog {
-    let has_ledger = remembered_ledger(object, kafka) == kafka.cluster.ledger;
+    let has_ledger = accepted_ledger(object, kafka) == kafka.cluster.ledger;
     let oldest_open = if has_ledger { stats.oldest_open } else { None };
     let not_replayed = if has_ledger { stats.not_replayed } else { None };
     let before = object.status.as_ref().and_then(|status| status.backlog.clone()).unwrap_or_default();
     Backlog {
         messages: stats.messages,
         not_replayed,
-        oldest_open_time: oldest_open.and_then(time),
-        expiry_time: oldest_open.and_then(|oldest| time(oldest.checked_add(limits::dlq_retention(kafka)?)?)),
+        oldest_open_time: oldest_open.and_then(to_time),
+        expiry_time: oldest_open.and_then(|oldest| to_time(oldest.checked_add(limits::dlq_retention(kafka)?)?)),
         last_hour: stats.last_hour,
-        oldest_time: stats.oldest.and_then(time),
-        newest_time: stats.newest.and_then(time),
+        oldest_time: stats.oldest.and_then(to_time),
+        newest_time: stats.newest.and_then(to_time),
         trend: trend(before, not_replayed, now),
     }
 }
@@ -38,7 +38,7 @@ fn trend(before: Backlog, open: Option<i64>, now: i64) -> Vec<TrendPoint> {
     let mut trend = before.trend;
     let hour = now - now.rem_euclid(HOUR);
     let Some(open) = open.filter(|open| *open != trend.last().map_or(0, |last| last.open)) else { return trend };
-    let point = |hour, open, peak| Some(TrendPoint { hour: time(hour)?, open, peak });
+    let point = |hour, open, peak| Some(TrendPoint { hour: to_time(hour)?, open, peak });
     if trend.is_empty() {
         trend.extend(before.not_replayed.and_then(|open| point(hour - HOUR, open, open)));
     }

@@ -14,8 +14,8 @@ pub fn check_topic_configs(object: &ShareGroupDLQ, kafka: &KafkaState) -> Option
     let changes: Vec<_> = configs.iter().map(|(name, value)| ConfigChange::set(name, value)).collect();
     let lossy = losses::after_changes(&changes, object, kafka).into_iter().find_map(|loss| match loss.cause {
         Cause::Compacted => Some(compacted(configs.get(config::CLEANUP)?)),
-        Cause::NoConsent => Some(dlq_disabled(configs.get(config::CONSENT)?)),
-        Cause::TooSmall => Some(too_small(configs.get(config::MAX_MESSAGE)?)),
+        Cause::NotDlqEnabled => Some(dlq_disabled(configs.get(config::CONSENT)?)),
+        Cause::SizeLimitTooSmall => Some(too_small(configs.get(config::MAX_MESSAGE)?)),
         _ => None,
     });
     lossy.or_else(|| check_syntax("spec.topic.config", configs))

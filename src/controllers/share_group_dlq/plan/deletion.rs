@@ -271,13 +271,14 @@ fn other_user(object: &ShareGroupDLQ, observed: &Observed, kafka: &KafkaState) -
         Relation::SameTopic { name, .. } => Some(format!("ShareGroupDLQ {name} uses it")),
         Relation::SameGroup { .. } | Relation::UnknownCluster { .. } => None,
     });
-    let mut groups = kafka.users.iter().flat_map(|users| &users.groups).filter(|group| **group != object.spec.group_id);
+    let mut groups =
+        kafka.topic_users.iter().flat_map(|users| &users.groups).filter(|group| **group != object.spec.group_id);
     other_object.or_else(|| groups.next().map(|group| format!("group {group} sends its dead letters there")))
 }
 
 /// If ACLs hide some groups, the topic may have users that Redrive cannot see.
 fn hidden_users_message(kafka: &KafkaState) -> Option<String> {
-    let why = kafka.users.as_ref()?.hidden.as_ref()?;
+    let why = kafka.topic_users.as_ref()?.hidden.as_ref()?;
     Some(format!(
         "topic {} was not deleted because other groups may send their dead letters there: {why}. Grant the operator DescribeConfigs on \
          the cluster and on all groups",

@@ -12,7 +12,7 @@ use crate::kafka::admin::{
 };
 use crate::kafka::config;
 use crate::kafka::share_groups::GroupKind;
-use crate::queue::loss::{BrokerSettings, BrokerUsers};
+use crate::queue::loss::{BrokerAcls, BrokerSettings};
 use std::sync::Arc;
 
 pub const TOPIC_ID: TopicId = TopicId::from_u128(0xd1);
@@ -43,7 +43,7 @@ pub fn topic() -> Topic {
 }
 
 /// Returns ACLs that give `users` ClusterAction and no access to any topic.
-pub fn broker_users(users: &[&str]) -> BrokerUsers {
+pub fn broker_acls(users: &[&str]) -> BrokerAcls {
     let acl = |user: &&str| Acl {
         pattern: AclPattern::Literal("kafka-cluster".into()),
         principal: (*user).into(),
@@ -51,12 +51,12 @@ pub fn broker_users(users: &[&str]) -> BrokerUsers {
         operation: Some(AclOperation::ClusterAction),
         allows: true,
     };
-    BrokerUsers::new(users.iter().map(acl).collect(), vec![])
+    BrokerAcls::new(users.iter().map(acl).collect(), vec![])
 }
 
 /// Returns a two-broker cluster whose state matches [`object`].
 pub fn kafka() -> KafkaState {
-    let broker = || BrokerSettings { prefix: "dlq.".into(), largest_message: Some(1500), ..Default::default() };
+    let broker = || BrokerSettings { prefix: "dlq.".into(), max_message_bytes: Some(1500), ..Default::default() };
     let cluster = ClusterInfo {
         id: "c1".into(),
         share_version: 2,
@@ -75,7 +75,7 @@ pub fn kafka() -> KafkaState {
         managed_by: None,
         topic_configs: Some(Ok(configs(&[(config::CONSENT, "true"), (config::CLEANUP, "delete")]))),
         ownership: Ownership::Unknown,
-        users: None,
+        topic_users: None,
         group_configs: Ok(configs(&[(config::TOPIC_NAME, "dlq.orders"), (config::COPY, "false")])),
         group_config_error: None,
         sources: ["orders".to_owned()].into(),

@@ -25,7 +25,7 @@ pub fn size_limit_for_new_topic(object: &ShareGroupDLQ, kafka: &KafkaState) -> O
         return None;
     }
     let source_limits = kafka.source_configs.values().filter_map(|configs| configs.number(config::MAX_MESSAGE));
-    let broker_limits = kafka.cluster.brokers.values().filter_map(|broker| broker.largest_message);
+    let broker_limits = kafka.cluster.brokers.values().filter_map(|broker| broker.max_message_bytes);
     let largest = source_limits.chain(broker_limits).max()?;
     Some((config::MAX_MESSAGE.to_owned(), largest.saturating_add(HEADER_ALLOWANCE).min(i32::MAX.into()).to_string()))
 }

@@ -5,7 +5,7 @@ use crate::api::ShareGroupDLQ;
 use crate::controllers::share_group_dlq::observe::snapshot::KafkaState;
 use crate::kafka::admin::ConfigChange;
 use crate::kafka::config;
-use crate::queue::loss::{self, Cause, Facts, Loss};
+use crate::queue::loss::{self, Cause, Loss, LossInputs};
 
 /// Returns the loss with this cause, given the topic's current configs.
 pub fn with_cause(cause: Cause, object: &ShareGroupDLQ, kafka: &KafkaState) -> Option<Loss> {
@@ -15,10 +15,10 @@ pub fn with_cause(cause: Cause, object: &ShareGroupDLQ, kafka: &KafkaState) -> O
 /// Returns the losses that would remain after applying `changes` to the topic and pointing the group at it.
 pub fn after_changes(changes: &[ConfigChange], object: &ShareGroupDLQ, kafka: &KafkaState) -> Vec<Loss> {
     let configs = kafka.topic_configs.clone().and_then(Result::ok).unwrap_or_default().after(changes);
-    loss::losses(&Facts {
+    loss::losses(&LossInputs {
         share_version: kafka.cluster.share_version,
         brokers: &kafka.cluster.brokers,
-        users: &kafka.cluster.inventory.broker_users,
+        users: &kafka.cluster.inventory.broker_acls,
         group: &object.spec.group_id,
         sources: &kafka.sources,
         topic_name: &kafka.topic_name,
@@ -31,7 +31,7 @@ pub fn after_changes(changes: &[ConfigChange], object: &ShareGroupDLQ, kafka: &K
 pub fn fixable_in_spec(loss: &Loss) -> Option<(&'static str, Check)> {
     let (name, reason) = match loss.cause {
         Cause::Compacted => (config::CLEANUP, Reason::CompactedTopic),
-        Cause::TooSmall => (config::MAX_MESSAGE, Reason::MessageSizeTooSmall),
+        Cause::SizeLimitTooSmall => (config::MAX_MESSAGE, Reason::MessageSizeTooSmall),
         _ => return None,
     };
     let by_spec =

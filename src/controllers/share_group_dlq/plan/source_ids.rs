@@ -1,6 +1,6 @@
 //! Tracks since when each source topic has had its current ID. Dead letters identify their source topic only by name.
 
-use super::{previous_status, time};
+use super::{previous_status, to_time};
 use crate::api::{ShareGroupDLQ, SourceStatus};
 use crate::controllers::share_group_dlq::observe::snapshot::{KafkaState, Observed};
 use crate::kafka::{TopicId, topic_id_text};
@@ -39,12 +39,12 @@ fn truncate(mut all: Vec<SourceStatus>, kafka: &KafkaState) -> Vec<SourceStatus>
 
 fn first_seen(topic: &str, id: TopicId, observed: &Observed) -> Option<SourceStatus> {
     // Round up to a whole second, because the ID is certain only from now on.
-    let since = time(observed.now + 999)?;
+    let since = to_time(observed.now + 999)?;
     Some(SourceStatus { topic: topic.to_owned(), id: topic_id_text(id), since, other_until: None })
 }
 
 fn recreated(before: SourceStatus, id: TopicId, observed: &Observed) -> SourceStatus {
-    let last_seen = observed.recent.last_observed_at.and_then(time).filter(|at| at.0 > before.since.0);
+    let last_seen = observed.recent.last_observed_at.and_then(to_time).filter(|at| at.0 > before.since.0);
     let other_until = Some(last_seen.unwrap_or(before.since.clone()));
     first_seen(&before.topic, id, observed).map_or(before, |now| SourceStatus { other_until, ..now })
 }

@@ -181,7 +181,7 @@ fn suspended_object_has_no_actions() {
         let plan = plan(&object, &observed);
         assert_eq!(action_names(&plan.actions), [""; 0], "{}", row.name);
         assert_eq!(status_of(&plan, conditions::SUSPENDED), Some(ConditionStatus::True), "{}", row.name);
-        assert_ne!(plan.next, Requeue::Soon, "{}", row.name);
+        assert_ne!(plan.requeue, Requeue::Soon, "{}", row.name);
     }
 }
 
@@ -220,7 +220,7 @@ fn offline_partition_does_not_block_group_correction() {
         with_degraded_partition(kafka, |partition| partition.leader = None, "1");
     });
     let plan = plan(&object, &observed);
-    assert_eq!((action_names(&plan.actions).as_slice(), plan.next), (&["group drift"][..], Requeue::AwaitExternal));
+    assert_eq!((action_names(&plan.actions).as_slice(), plan.requeue), (&["group drift"][..], Requeue::AwaitExternal));
 }
 
 #[test]
@@ -261,7 +261,7 @@ fn new_topic_matches_spec_and_is_dlq_enabled() {
     let configs = [(config::CONSENT, "true"), ("retention.ms", "1000")];
     let configs = configs.map(|(name, value)| (name.to_owned(), value.to_owned()));
     assert_eq!((new.partitions, new.replication_factor, &new.configs), (Some(6), Some(3), &configs.into()));
-    assert_eq!((plan.next, plan.topic), (Requeue::Soon, StatusUpdate::Clear));
+    assert_eq!((plan.requeue, plan.topic), (Requeue::Soon, StatusUpdate::Clear));
 }
 
 #[test]
@@ -474,7 +474,7 @@ fn unreachable_kafka_sets_unknown_and_backs_off() {
     ] {
         assert_eq!(status_of(&plan, type_), Some(status), "{type_}");
     }
-    assert_eq!((plan.next, plan.broker, plan.topic), (Requeue::BackOff, None, StatusUpdate::Keep));
+    assert_eq!((plan.requeue, plan.broker, plan.topic), (Requeue::BackOff, None, StatusUpdate::Keep));
 }
 
 #[test]

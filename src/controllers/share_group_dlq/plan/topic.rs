@@ -13,7 +13,7 @@ use crate::kafka::admin::shell_word;
 use crate::kafka::admin::{ConfigChange, ConfigNames, NewTopic, Topic, TopicLookup};
 use crate::kafka::config;
 use crate::kafka::{parse_topic_id, topic_id_text};
-use crate::queue::loss::{Cause, create_command, name_brokers};
+use crate::queue::loss::{Cause, create_command, format_brokers};
 use std::collections::BTreeSet;
 
 /// The only configs that a broker sets when it auto-creates a dead-letter topic.
@@ -24,7 +24,7 @@ pub fn check_prefix(object: &ShareGroupDLQ, observed: &Observed, kafka: &KafkaSt
     let name = &kafka.topic_name;
     let prefix = topic_name::prefix(&kafka.cluster.brokers, &observed.required_prefix);
     let replace = "replace this ShareGroupDLQ with one that has another spec.topic.name";
-    let message = match losses::with_cause(Cause::Prefix, object, kafka) {
+    let message = match losses::with_cause(Cause::PrefixMismatch, object, kafka) {
         Some(loss) => format!("{loss}: {replace}. If the brokers' prefix was changed by mistake, restore it instead"),
         None if name.starts_with(prefix) => return None,
         None => format!(
@@ -82,7 +82,7 @@ pub fn plan_missing(object: &ShareGroupDLQ, observed: &Observed, kafka: &KafkaSt
 
 /// Fails if `spec.topic.create` is `FollowBroker` and a broker does not auto-create dead-letter topics.
 pub fn check_creation_allowed(object: &ShareGroupDLQ, kafka: &KafkaState) -> Option<Check> {
-    let brokers = name_brokers(&kafka.cluster.brokers, |broker| !broker.auto_create)?;
+    let brokers = format_brokers(&kafka.cluster.brokers, |broker| !broker.auto_create)?;
     if object.spec.topic.create != CreatePolicy::FollowBroker {
         return None;
     }
@@ -379,7 +379,7 @@ pub fn record_ownership(object: &ShareGroupDLQ, observed: &Observed, kafka: &Kaf
         TopicOrigin::Existing => return None,
         origin => origin == TopicOrigin::Adopted,
     };
-    let is_same_ledger = super::remembered_ledger(object, kafka) == kafka.cluster.ledger;
+    let is_same_ledger = super::accepted_ledger(object, kafka) == kafka.cluster.ledger;
     is_same_ledger.then(|| Action::RecordOwnership { topic: topic.name.clone(), id: topic.id, adopted })
 }
 

@@ -75,7 +75,7 @@ fn quoted(groups: &[String]) -> Option<String> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::controllers::share_group_dlq::plan::{fixtures, time};
+    use crate::controllers::share_group_dlq::plan::{fixtures, to_time};
     use std::sync::Arc;
 
     #[test]
@@ -95,7 +95,7 @@ mod tests {
             let mut object = fixtures::object();
             let mut kafka = fixtures::kafka();
             let observed = fixtures::in_sync();
-            object.metadata.creation_timestamp = time(observed.now - age);
+            object.metadata.creation_timestamp = to_time(observed.now - age);
             let cluster = Arc::make_mut(&mut kafka.cluster);
             cluster.groups = [(live.to_owned(), GroupKind::Share)].into();
             Arc::make_mut(&mut cluster.inventory.without_dlq).extend((!has_dlq).then(|| live.to_owned()));

@@ -6,7 +6,7 @@ use crate::controllers::share_group_dlq::observe::related_objects::Relation;
 use crate::controllers::share_group_dlq::observe::snapshot::{KafkaState, Observed};
 use crate::kafka::config;
 use crate::kafka::topic_id_text;
-use crate::queue::internal_topics::Needed;
+use crate::queue::internal_topics::RequiredTopic;
 use crate::queue::loss::{Cause, grant_command};
 use kube::ResourceExt;
 use std::collections::{BTreeMap, BTreeSet};
@@ -18,11 +18,11 @@ pub fn collect(object: &ShareGroupDLQ, observed: &Observed, kafka: &KafkaState) 
         uncreatable_topics(
             kafka,
             Reason::InternalTopicMissing,
-            &[Needed::GroupOffsets, Needed::ShareState, Needed::Transactions],
+            &[RequiredTopic::GroupOffsets, RequiredTopic::ShareState, RequiredTopic::Transactions],
         ),
         unlisted_group::warning(object, observed, kafka),
         ledger_lost(object, kafka),
-        uncreatable_topics(kafka, Reason::LedgerUnavailable, &[Needed::Ledger]),
+        uncreatable_topics(kafka, Reason::LedgerUnavailable, &[RequiredTopic::Ledger]),
         ledger_hidden(kafka),
         sources_hidden(object, kafka),
         replicas::under_replicated(kafka),
@@ -83,7 +83,7 @@ fn ledger_lost(object: &ShareGroupDLQ, kafka: &KafkaState) -> Option<Warning> {
     if kafka.cluster.hidden_ledger.is_some() {
         return None;
     }
-    let previous = super::remembered_ledger(object, kafka)?;
+    let previous = super::accepted_ledger(object, kafka)?;
     let current = kafka.cluster.ledger;
     if current == Some(previous) {
         return None;
@@ -105,14 +105,14 @@ fn ledger_lost(object: &ShareGroupDLQ, kafka: &KafkaState) -> Option<Warning> {
 }
 
 fn brokers_denied(object: &ShareGroupDLQ, kafka: &KafkaState) -> Option<Warning> {
-    let loss = losses::with_cause(Cause::Barred, object, kafka)?;
+    let loss = losses::with_cause(Cause::WriteDenied, object, kafka)?;
     Some(Warning { reason: Reason::BrokersNotAuthorized, message: loss.to_string() })
 }
 
 fn broker_acls_unclear(object: &ShareGroupDLQ, kafka: &KafkaState) -> Option<Warning> {
     let topic = &kafka.topic_name;
     let cluster = &kafka.cluster;
-    let users = cluster.inventory.broker_users.doubted(topic, &cluster.brokers);
+    let users = cluster.inventory.broker_acls.possibly_denied(topic, &cluster.brokers);
     (!users.is_empty() && brokers_denied(object, kafka).is_none()).then(|| Warning {
         reason: Reason::BrokerRightsUnclear,
         message: format!(
@@ -124,16 +124,16 @@ fn broker_acls_unclear(object: &ShareGroupDLQ, kafka: &KafkaState) -> Option<War
     })
 }
 
-fn uncreatable_topics(kafka: &KafkaState, reason: Reason, needed: &[Needed]) -> Option<Warning> {
+fn uncreatable_topics(kafka: &KafkaState, reason: Reason, kinds: &[RequiredTopic]) -> Option<Warning> {
     // If a group has joined or consumed, the matching internal topic must exist even though ACLs hide it.
-    let must_exist = |needed| match needed {
-        Needed::GroupOffsets => !kafka.cluster.groups.is_empty(),
-        Needed::ShareState => !kafka.sources.is_empty(),
-        Needed::Transactions | Needed::Ledger => false,
+    let must_exist = |kind| match kind {
+        RequiredTopic::GroupOffsets => !kafka.cluster.groups.is_empty(),
+        RequiredTopic::ShareState => !kafka.sources.is_empty(),
+        RequiredTopic::Transactions | RequiredTopic::Ledger => false,
     };
-    let obstacles = kafka.cluster.inventory.obstacles.iter().filter(|obstacle| needed.contains(&obstacle.needed));
+    let obstacles = kafka.cluster.inventory.uncreatable_topics.iter().filter(|obstacle| kinds.contains(&obstacle.kind));
     let messages: Vec<_> = obstacles
-        .filter(|obstacle| obstacle.is_certain || !must_exist(obstacle.needed))
+        .filter(|obstacle| obstacle.is_certain || !must_exist(obstacle.kind))
         .map(|obstacle| obstacle.message.as_str())
         .collect();
     (!messages.is_empty()).then(|| Warning { reason, message: messages.join("\n") })
@@ -144,7 +144,7 @@ fn cleartext_credentials(kafka: &KafkaState) -> Option<Warning> {
 }
 
 fn acls_hidden(kafka: &KafkaState) -> Option<Warning> {
-    let why = kafka.cluster.inventory.broker_users.hidden()?;
+    let why = kafka.cluster.inventory.broker_acls.hidden()?;
     let message = format!("cannot check whether the brokers are allowed to write dead letters: {why}");
     Some(Warning { reason: Reason::NotAuthorized, message })
 }

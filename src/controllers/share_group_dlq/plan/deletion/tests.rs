@@ -134,7 +134,7 @@ const CASES: [(&str, Change, &str); 19] = [
         |_, observed| {
             let groups = ["b".to_owned(), "orders".to_owned()].into();
             // One known user is enough, so hidden groups do not matter.
-            kafka(observed).users = Some(TopicUsers { groups, hidden: Some("denied".into()) });
+            kafka(observed).topic_users = Some(TopicUsers { groups, hidden: Some("denied".into()) });
         },
         "reset, topic dlq.orders is kept: group b sends its dead letters there",
     ),
@@ -262,7 +262,8 @@ fn blocked_deletion_reports_cause_and_remedy() {
         (
             "groups hidden by ACLs",
             |_, observed| {
-                kafka(observed).users = Some(TopicUsers { hidden: Some("denied".into()), ..TopicUsers::default() });
+                kafka(observed).topic_users =
+                    Some(TopicUsers { hidden: Some("denied".into()), ..TopicUsers::default() });
             },
             "denied. Grant the operator DescribeConfigs",
         ),

@@ -379,7 +379,7 @@ fn topic_is_never_changed_through_admin_api() {
 fn waiting_for_topic_operator_backs_off() {
     let requeue = |change: fn(&mut ShareGroupDLQ, &mut KafkaState)| {
         let (object, observed) = scenario(change);
-        plan(&object, &observed).next
+        plan(&object, &observed).requeue
     };
     assert_eq!(requeue(with_owned_kafka_topic), Requeue::Resync);
     let timed_out = |object: &mut ShareGroupDLQ, kafka: &mut KafkaState| {

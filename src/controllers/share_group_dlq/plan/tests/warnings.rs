@@ -111,8 +111,8 @@ const WARNING_ROWS: &[WarningRow] = &[
     (
         "no user of the brokers may write to the topic",
         |_, kafka| {
-            let broker_users = Arc::new(broker_users(&["User:a", "User:b"]));
-            Arc::make_mut(&mut kafka.cluster).inventory.broker_users = broker_users;
+            let broker_acls = Arc::new(broker_acls(&["User:a", "User:b"]));
+            Arc::make_mut(&mut kafka.cluster).inventory.broker_acls = broker_acls;
         },
         Some((
             Reason::BrokersNotAuthorized,
