@@ -1,5 +1,4 @@
-//! Asking and changing a Kafka cluster: brokers, features, topics, settings, offsets. Bulk calls where Kafka has them.
-//! The calls that only share and consumer groups have are in [`super::share_groups`].
+//! Admin requests for brokers, features, topics, configs, offsets and groups. They are sent in bulk where Kafka allows it.
 
 mod acls;
 mod append;
@@ -13,10 +12,10 @@ mod singles;
 mod topics;
 
 pub use acls::{Acl, AclOperation, AclPattern};
-pub(super) use append::ALL_IN_SYNC;
+pub(super) use append::ACKS_ALL;
 pub use append::Append;
 pub use cluster::Cluster;
-pub(super) use cluster::unless_gone;
+pub(super) use cluster::unless_broker_left;
 pub use configs::{ConfigChange, ConfigEntry, ConfigNames, ConfigSource, Configs};
 pub use error::AdminError;
 pub use error::{right_to, shell_word};
@@ -28,34 +27,34 @@ pub use super::connection::Refusal;
 
 use std::time::Duration;
 
-use self::singles::Gathers;
+use self::singles::Batchers;
 use super::connection::{Connection, Deadline};
 use super::settings::Settings;
 
-/// How long one call may take, with all reconnecting and repeating in it.
+/// The timeout of one call, including reconnects and retries.
 const TIMEOUT: Duration = Duration::from_secs(10);
 
-/// A cheap handle: clones share the connections and what is known about the cluster's brokers.
+/// A cheaply cloned admin client. Clones share their connections and metadata cache.
 ///
-/// Every call ends within the time-out, with an answer or an error, and may be dropped at any time. A change whose
-/// answer was lost is asked again, so that a call may be made twice; each is worded so that this does no harm.
+/// Every call completes within the timeout and may be dropped at any time. A change whose response is lost is retried, so every
+/// change is expressed in a way that is safe to repeat.
 #[derive(Clone, Debug)]
 pub struct Admin {
     pub(super) connection: Connection,
     timeout: Duration,
-    /// What is asked about single topics and groups, to go in one call with others of their kind.
-    gathers: Gathers,
+    /// Combines concurrent calls for single topics or groups into bulk requests.
+    batchers: Batchers,
 }
 
 impl Admin {
-    /// Makes no connection yet: the first call does, within a tokio runtime.
+    /// Connects lazily. The first call connects and must run within a tokio runtime.
     pub fn connect(settings: &Settings) -> Admin {
-        Admin { connection: Connection::new(settings), timeout: TIMEOUT, gathers: Gathers::default() }
+        Admin { connection: Connection::new(settings), timeout: TIMEOUT, batchers: Batchers::default() }
     }
 
-    /// The same connections, with another time for each call. Its calls go by themselves.
+    /// Returns a client with the same connections and a different timeout. Its calls are batched separately.
     pub fn with_timeout(&self, timeout: Duration) -> Admin {
-        Admin { timeout, gathers: Gathers::default(), ..self.clone() }
+        Admin { timeout, batchers: Batchers::default(), ..self.clone() }
     }
 
     pub(super) fn timeout(&self) -> Duration {

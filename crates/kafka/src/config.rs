@@ -1,34 +1,35 @@
-//! Kafka's names of the configs that matter here. Those of dead letters are KIP-1191's.
+//! Names of the Kafka configs that Redrive uses. KIP-1191 defines the dead-letter configs.
 
 /// Broker: whether brokers create missing dead-letter topics.
 pub const AUTO_CREATE: &str = "errors.deadletterqueue.auto.create.topics.enable";
-/// Broker: what names of dead-letter topics must begin with; empty: anything.
+/// Broker: the required prefix of dead-letter topic names. An empty prefix allows any name.
 pub const PREFIX: &str = "errors.deadletterqueue.topic.name.prefix";
-/// Broker: the largest batch that a topic takes which has no limit of its own, in bytes.
+/// Broker: the default limit on the size of a record batch, in bytes.
 pub const LARGEST_MESSAGE: &str = "message.max.bytes";
-/// Broker: whether the authorizer leaves to everybody what no ACL is for.
+/// Broker: whether resources without any ACL are open to every principal.
 pub const OPEN_WITHOUT_ACL: &str = "allow.everyone.if.no.acl.found";
-/// Topic: its consent to receive dead letters.
+/// Topic: whether it is DLQ-enabled, so that it may receive dead letters.
 pub const CONSENT: &str = "errors.deadletterqueue.group.enable";
-/// Group: where its dead letters go.
+/// Group: its dead-letter topic.
 pub const TOPIC_NAME: &str = "errors.deadletterqueue.topic.name";
-/// Group: whether a dead letter holds a copy of key and value.
+/// Group: whether dead letters embed the original key and value.
 pub const COPY: &str = "errors.deadletterqueue.copy.record.enable";
 /// Topic: delete, compact or both.
 pub const CLEANUP: &str = "cleanup.policy";
-/// Whether a value of [`CLEANUP`] compacts: brokers can't write dead letters, which may have no key, to such a topic.
+/// Topic: the limit on the size of a record batch, in bytes.
+pub const MAX_MESSAGE: &str = "max.message.bytes";
+/// Topic: how brokers store record batches. With `uncompressed`, they decompress each one.
+pub const COMPRESSION: &str = "compression.type";
+/// Topic: how long records are retained, in milliseconds. -1 means forever.
+pub const RETENTION: &str = "retention.ms";
+/// Topic: how many replicas must be in sync for writes to succeed.
+pub const IN_SYNC: &str = "min.insync.replicas";
+/// Topic: whether an out-of-sync replica may become the leader.
+pub const UNCLEAN_ELECTION: &str = "unclean.leader.election.enable";
+/// Group: where it starts in a partition for which it has no offset.
+pub const OFFSET_RESET: &str = "share.auto.offset.reset";
+
+/// Whether a `cleanup.policy` value enables compaction. A compacted topic rejects dead letters that have no key.
 pub fn compacts(policy: &str) -> bool {
     policy.split(',').any(|item| item.trim().eq_ignore_ascii_case("compact"))
 }
-/// Topic: the largest batch it takes, in bytes.
-pub const MAX_MESSAGE: &str = "max.message.bytes";
-/// Topic: how brokers store batches; with `uncompressed` they unpack each one.
-pub const COMPRESSION: &str = "compression.type";
-/// Topic: how long records are kept, in milliseconds; -1: for ever.
-pub const RETENTION: &str = "retention.ms";
-/// Topic: how many replicas have to be in sync for it to take records.
-pub const IN_SYNC: &str = "min.insync.replicas";
-/// Topic: whether a replica that lags behind may become the leader.
-pub const UNCLEAN_ELECTION: &str = "unclean.leader.election.enable";
-/// Group: where it begins in a partition that it has no place in.
-pub const OFFSET_RESET: &str = "share.auto.offset.reset";

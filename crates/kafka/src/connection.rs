@@ -1,7 +1,7 @@
-//! The wire client: everything that is asked of a Kafka cluster, over tokio with kafka-protocol's messages.
+//! Sends requests to a Kafka cluster, using tokio and the messages of kafka-protocol.
 //!
-//! A call goes to any broker, to the controller, to a given broker or to the coordinators of groups. Broken connections,
-//! elections and moved coordinators are met by asking again until the call's deadline.
+//! A request goes to any broker, the controller, a given broker or a group coordinator. Broken connections, elections and
+//! coordinator moves are retried until the request's deadline.
 
 mod call;
 mod deadline;
@@ -36,18 +36,18 @@ pub use transport::{NETWORK, Transport};
 
 pub(super) use call::Call;
 pub(super) use deadline::Pauses;
-pub(super) use fields::{FieldError, Fields};
-pub(super) use guarded::Guarded;
+pub(super) use fields::{FieldError, FieldReader};
+pub(super) use guarded::CheckedBuf;
 pub(super) use link::api_versions;
 pub(super) use open_error::OpenError;
-pub(super) use refusal::settled;
-pub(super) use rounds::{Step, all_failed, in_rounds, in_rounds_after};
+pub(super) use refusal::is_final_code;
+pub(super) use rounds::{Attempt, all_failed, retry_pending, retry_pending_with};
 pub(super) use text::{group_id, text, topic_name};
 pub(super) use transport::{Address, open};
 
 use kafka_protocol::messages::{MetadataRequest, MetadataResponse};
 use parking_lot::{Mutex, MutexGuard};
-use pool::{Lane, Pool};
+use pool::{Pool, TrafficClass};
 use std::collections::{BTreeMap, HashMap};
 use std::mem::discriminant;
 use std::sync::Arc;
@@ -57,22 +57,22 @@ use tokio::time::timeout;
 use super::settings::{Heard, Settings};
 use super::{TopicId, TopicPartition};
 
-/// How long a call that may stall is left alone on its first connection.
-const PATIENCE: Duration = Duration::from_millis(500);
-/// How long the cluster's other brokers are asked in place of a bootstrap server that has failed.
-const TRY_AGAIN: Duration = Duration::from_secs(30);
+/// How long a request that may stall waits before it is also sent on a second connection.
+const HEDGE_DELAY: Duration = Duration::from_millis(500);
+/// How long previously seen brokers stand in for a bootstrap server that has failed.
+const BOOTSTRAP_RETRY_INTERVAL: Duration = Duration::from_secs(30);
 
 /// Which broker a request is for.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Route {
-    /// Whichever answers: for what every broker knows.
+    /// Any broker that responds, for information that all brokers have.
     Any,
-    /// The one that takes changes.
+    /// The broker that accepts metadata changes.
     Controller,
     Broker(i32),
 }
 
-/// A cheap handle on the connections to one cluster.
+/// A cheaply cloned handle to the connections to one cluster.
 #[derive(Clone, Debug)]
 pub struct Connection(Arc<Shared>);
 
@@ -81,91 +81,96 @@ struct Shared {
     bootstrap: Result<Vec<Address>, ConnectionError>,
     heard: Heard,
     pool: Pool,
-    known: Mutex<Known>,
+    cache: Mutex<MetadataCache>,
 }
 
-/// What was last heard about the cluster. Forgotten, and asked anew, as soon as it proves wrong.
+/// Cached cluster metadata. An entry is invalidated and fetched again as soon as it proves stale.
 #[derive(Debug, Default)]
-struct Known {
+struct MetadataCache {
     brokers: BTreeMap<i32, Address>,
     controller: Option<i32>,
-    /// The coordinators of groups.
+    /// The coordinator of each group.
     coordinators: HashMap<String, i32>,
-    /// With the id that the topic had then.
+    /// The leader of each partition, with the topic's ID at the time of the lookup.
     leaders: HashMap<TopicPartition, (i32, TopicId)>,
 }
 
 impl Connection {
-    /// Connects nowhere yet. Bootstrap servers that cannot be read are told by the first call.
+    /// Connects lazily. The first request reports invalid bootstrap servers.
     pub fn new(settings: &Settings) -> Self {
         let bootstrap = Address::parse_list(&settings.bootstrap_servers);
-        let (heard, pool) = (settings.heard.clone(), Pool::new(settings.clone()));
-        Self(Arc::new(Shared { bootstrap, heard, pool, known: Mutex::default() }))
+        let pool = Pool::new(settings.clone());
+        Self(Arc::new(Shared { bootstrap, heard: settings.heard.clone(), pool, cache: Mutex::default() }))
     }
 
-    /// Asks until an answer is there or the deadline passes.
-    pub async fn ask<C: Call>(&self, route: Route, call: &C, deadline: Deadline) -> Result<C::Answer, ConnectionError> {
-        self.ask_until(route, call, deadline, |_| true).await
-    }
-
-    /// As [`Self::ask`], and asks again while `is_final` says that the answer tells of a state that passes. The last
-    /// answer is given when the deadline passes.
-    pub async fn ask_until<C: Call>(
+    /// Retries until a response arrives or the deadline passes.
+    pub async fn request<C: Call>(
         &self,
         route: Route,
         call: &C,
         deadline: Deadline,
-        is_final: impl Fn(&C::Answer) -> bool,
-    ) -> Result<C::Answer, ConnectionError> {
+    ) -> Result<C::Response, ConnectionError> {
+        self.request_until(route, call, deadline, |_| true).await
+    }
+
+    /// Like [`Self::request`], but also retries while `is_final` rejects the response. Returns the last response at the deadline.
+    pub async fn request_until<C: Call>(
+        &self,
+        route: Route,
+        call: &C,
+        deadline: Deadline,
+        is_final: impl Fn(&C::Response) -> bool,
+    ) -> Result<C::Response, ConnectionError> {
         let mut pauses = Pauses::default();
         loop {
             let outcome = self.attempt(route, call, deadline).await;
-            let ends = match &outcome {
-                Ok(answer) => is_final(answer),
-                // The list of brokers was just read: one that is not in it is gone.
-                Err(ConnectionError::FindBroker { .. }) => true,
+            let is_done = match &outcome {
+                Ok(response) => is_final(response),
+                // The broker list was just refreshed, so a broker that is missing from it is gone.
+                Err(ConnectionError::UnknownBroker { .. }) => true,
                 Err(error) => !error.is_passing(),
             };
-            if ends || !pauses.pause(deadline).await {
-                return outcome.map_err(|error| if route == Route::Any { self.first_alike(error) } else { error });
+            if is_done || !pauses.pause(deadline).await {
+                return outcome.map_err(|error| if route == Route::Any { self.stable_error(error) } else { error });
             }
-            self.forget_brokers();
+            self.invalidate_brokers();
         }
     }
 
-    /// Of bootstrap servers that fail alike the first one is told, whichever was asked last: so what is told of a cluster that is
-    /// away stays the same from look to look.
-    fn first_alike(&self, error: ConnectionError) -> ConnectionError {
+    /// If several bootstrap servers fail the same way, reports the first one, regardless of which was tried last. This keeps the
+    /// status message for an unreachable cluster stable between reconciles.
+    fn stable_error(&self, error: ConnectionError) -> ConnectionError {
         let mut failures = self.0.bootstrap.iter().flatten().filter_map(|server| self.0.pool.failure(server));
         failures.find(|failure| discriminant(failure) == discriminant(&error)).unwrap_or(error)
     }
 
-    /// Asks once. Where another attempt could go elsewhere, a broker that hangs is given half of the time only.
+    /// Sends the request once. If a retry could go to another broker, a hanging broker gets only half of the remaining time.
     pub async fn attempt<C: Call>(
         &self,
         route: Route,
         call: &C,
         deadline: Deadline,
-    ) -> Result<C::Answer, ConnectionError> {
-        let address = self.find(route, deadline).await?;
-        let patience = if route == Route::Controller { deadline } else { deadline.half() };
-        match C::STALLS {
-            true => self.attempt_twice(&address, call, patience).await,
-            false => self.attempt_at(&address, Lane::of(call), call, patience).await,
+    ) -> Result<C::Response, ConnectionError> {
+        let address = self.resolve(route, deadline).await?;
+        let attempt_deadline = if route == Route::Controller { deadline } else { deadline.half() };
+        if C::MAY_STALL {
+            self.attempt_hedged(&address, call, attempt_deadline).await
+        } else {
+            self.attempt_at(&address, TrafficClass::of(call), call, attempt_deadline).await
         }
     }
 
-    /// On another connection too, if there is no answer soon: what comes first counts.
-    async fn attempt_twice<C: Call>(
+    /// Repeats a slow request on a second connection and returns the first outcome.
+    async fn attempt_hedged<C: Call>(
         &self,
         address: &Address,
         call: &C,
         deadline: Deadline,
-    ) -> Result<C::Answer, ConnectionError> {
+    ) -> Result<C::Response, ConnectionError> {
         let [first, second] =
-            self.0.pool.side_lanes(address).map(|lane| self.attempt_at(address, lane, call, deadline));
+            self.0.pool.hedged_classes(address).map(|class| self.attempt_at(address, class, call, deadline));
         tokio::pin!(first);
-        if let Ok(outcome) = timeout(PATIENCE, &mut first).await {
+        if let Ok(outcome) = timeout(HEDGE_DELAY, &mut first).await {
             return outcome;
         }
         tokio::select! {
@@ -177,43 +182,43 @@ impl Connection {
     async fn attempt_at<C: Call>(
         &self,
         address: &Address,
-        lane: Lane,
+        class: TrafficClass,
         call: &C,
         deadline: Deadline,
-    ) -> Result<C::Answer, ConnectionError> {
+    ) -> Result<C::Response, ConnectionError> {
         let pool = &self.0.pool;
-        // A call of several requests may have spent its time on the throttle times of those before.
+        // In an operation with several requests, the throttle times of earlier ones may have used up the deadline.
         let is_throttled = self.0.heard.throttles.asking.is_recent();
-        let deadline = if is_throttled { deadline.later(throttle::GRACE) } else { deadline };
-        let link = pool.link(address, lane, deadline).await?;
-        // This one may last minutes, in which whoever asks has more to do than wait.
-        if lane == Lane::MUTATING && link.muted() > deadline.remaining() {
-            return Err(ConnectionError::AwaitQuota { api: C::name() });
+        let deadline = if is_throttled { deadline.later(throttle::GRACE_PERIOD) } else { deadline };
+        let broker = pool.broker(address, class, deadline).await?;
+        // A mutation quota can throttle for minutes, so fail instead of blocking the caller.
+        if class == TrafficClass::MUTATION && broker.throttle_time() > deadline.remaining() {
+            return Err(ConnectionError::Throttled { api: C::name() });
         }
-        let outcome = link.ask(call, deadline).await;
+        let outcome = broker.request(call, deadline).await;
         if let Err(error) = &outcome
-            && !matches!(error, ConnectionError::AgreeVersion { .. } | ConnectionError::WriteRequest { .. })
+            && !matches!(error, ConnectionError::UnsupportedVersion { .. } | ConnectionError::EncodeFailed { .. })
         {
-            pool.discard(address, lane, &link, error);
+            pool.discard(address, class, &broker, error);
         }
         outcome
     }
 
-    async fn find(&self, route: Route, deadline: Deadline) -> Result<Address, ConnectionError> {
+    async fn resolve(&self, route: Route, deadline: Deadline) -> Result<Address, ConnectionError> {
         if route == Route::Any {
             return self.any_address();
         }
-        if self.known().brokers.is_empty() {
+        if self.cache().brokers.is_empty() {
             self.refresh(deadline).await?;
         }
-        let known = self.known();
-        let id = if let Route::Broker(id) = route { Some(id) } else { known.controller };
-        let address = id.and_then(|id| known.brokers.get(&id)).cloned();
+        let cache = self.cache();
+        let id = if let Route::Broker(id) = route { Some(id) } else { cache.controller };
+        let address = id.and_then(|id| cache.brokers.get(&id)).cloned();
         match (address, route) {
             (Some(address), _) => Ok(address),
-            (None, Route::Broker(id)) => Err(ConnectionError::FindBroker { id }),
+            (None, Route::Broker(id)) => Err(ConnectionError::UnknownBroker { id }),
             (None, _) => {
-                drop(known);
+                drop(cache);
                 self.any_address()
             }
         }
@@ -221,50 +226,52 @@ impl Connection {
 
     fn any_address(&self) -> Result<Address, ConnectionError> {
         let bootstrap = self.0.bootstrap.as_ref().map_err(Clone::clone)?;
-        let (known, heard) = (self.known(), self.0.heard.addresses());
-        let all = known.brokers.values().chain(bootstrap);
-        // Only then: behind the same names another cluster may be by now.
-        let are_down = bootstrap.iter().all(|server| self.0.pool.has_failed_within(server, TRY_AGAIN));
-        let last_resort = heard.iter().filter(|_| are_down);
-        self.0.pool.most_promising(all.chain(last_resort).cloned()).ok_or(ConnectionError::FindBootstrap)
+        let cache = self.cache();
+        let last_seen = self.0.heard.addresses();
+        let candidates = cache.brokers.values().chain(bootstrap);
+        // Previously seen addresses are a last resort, because they may belong to another cluster by now.
+        let bootstrap_is_down =
+            bootstrap.iter().all(|server| self.0.pool.has_failed_within(server, BOOTSTRAP_RETRY_INTERVAL));
+        let fallback = if bootstrap_is_down { &last_seen[..] } else { &[] };
+        self.0.pool.best_address(candidates.chain(fallback).cloned()).ok_or(ConnectionError::NoBootstrapServers)
     }
 
     async fn refresh(&self, deadline: Deadline) -> Result<(), ConnectionError> {
         let request = MetadataRequest::default().with_topics(Some(Vec::new())).with_allow_auto_topic_creation(false);
         let address = self.any_address()?;
-        let answer = self.attempt_at(&address, Lane::USUAL, &request, deadline.half()).await?;
-        self.learn(&answer);
+        let response = self.attempt_at(&address, TrafficClass::GENERAL, &request, deadline.half()).await?;
+        self.cache_brokers(&response);
         Ok(())
     }
 
-    /// Takes the cluster's brokers from an answer to Metadata.
-    pub fn learn(&self, answer: &MetadataResponse) {
-        let brokers = answer.brokers.iter().filter_map(|broker| {
+    /// Caches the brokers from a Metadata response.
+    pub fn cache_brokers(&self, response: &MetadataResponse) {
+        let brokers = response.brokers.iter().filter_map(|broker| {
             let port = u16::try_from(broker.port).ok()?;
             Some((broker.node_id.0, Address::new(broker.host.as_str(), port)))
         });
-        let mut known = self.known();
-        known.brokers = brokers.collect();
-        // None is live for a moment where all come back at once.
-        if !known.brokers.is_empty() {
-            *self.0.heard.addresses() = known.brokers.values().cloned().collect();
+        let mut cache = self.cache();
+        cache.brokers = brokers.collect();
+        // The list is briefly empty when all brokers restart at once.
+        if !cache.brokers.is_empty() {
+            *self.0.heard.addresses() = cache.brokers.values().cloned().collect();
         }
-        known.controller = Some(answer.controller_id.0).filter(|id| *id >= 0);
+        cache.controller = Some(response.controller_id.0).filter(|id| *id >= 0);
     }
 
-    /// Closes the connections that brokers have muted for longer than that.
-    pub fn close_muted(&self, longer_than: Duration) {
-        self.0.pool.close_muted(longer_than);
+    /// Closes the connections that will stay throttled for more than `longer_than`.
+    pub fn close_throttled(&self, longer_than: Duration) {
+        self.0.pool.close_throttled(longer_than);
     }
 
-    pub fn forget_brokers(&self) {
-        let mut known = self.known();
-        known.brokers.clear();
-        known.leaders.clear();
-        known.controller = None;
+    pub fn invalidate_brokers(&self) {
+        let mut cache = self.cache();
+        cache.brokers.clear();
+        cache.leaders.clear();
+        cache.controller = None;
     }
 
-    fn known(&self) -> MutexGuard<'_, Known> {
-        self.0.known.lock()
+    fn cache(&self) -> MutexGuard<'_, MetadataCache> {
+        self.0.cache.lock()
     }
 }

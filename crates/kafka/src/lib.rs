@@ -1,4 +1,4 @@
-//! All that speaks to Kafka, and nothing that knows Kubernetes.
+//! A Kafka client. It knows nothing about Kubernetes.
 
 pub mod admin;
 pub mod config;
@@ -20,15 +20,15 @@ use base64::prelude::BASE64_URL_SAFE_NO_PAD;
 use serde::{Deserialize, Serialize};
 use std::fmt;
 
-/// The id Kafka gives a topic at its creation: a topic made anew under the same name has another one (KIP-516).
+/// The ID that Kafka assigns when it creates a topic. A recreated topic has a different ID (KIP-516).
 pub type TopicId = uuid::Uuid;
 
-/// The id as Kafka's own tools print it: base64url without padding.
+/// Formats the ID as Kafka's tools print it: base64url without padding.
 pub fn topic_id_text(id: TopicId) -> String {
     BASE64_URL_SAFE_NO_PAD.encode(id)
 }
 
-/// Reads what [`topic_id_text`] writes, and the form of other UUIDs, which earlier versions wrote.
+/// Parses the output of [`topic_id_text`], or the standard UUID form that earlier versions wrote.
 pub fn parse_topic_id(text: &str) -> Option<TopicId> {
     let bytes = BASE64_URL_SAFE_NO_PAD.decode(text).ok();
     bytes.and_then(|bytes| TopicId::from_slice(&bytes).ok()).or_else(|| TopicId::try_parse(text).ok())
@@ -52,7 +52,7 @@ impl fmt::Display for TopicPartition {
     }
 }
 
-/// Where one record is: the identity of a message, as a produce acknowledgement and a dead letter's headers both name it.
+/// The location of one record, which identifies a message in produce acknowledgments and in dead letter headers.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct Coordinates {
     pub topic: String,
@@ -69,10 +69,10 @@ impl Coordinates {
         TopicPartition::new(&self.topic, self.partition)
     }
 
-    /// Reads what `Display` writes: `<topic>-<partition>@<offset>`. A topic's name may itself contain `-`.
+    /// Parses the `Display` form, `<topic>-<partition>@<offset>`. The topic name may contain `-`.
     pub fn parse(text: &str) -> Option<Self> {
-        let (place, offset) = text.rsplit_once('@')?;
-        let (topic, partition) = place.rsplit_once('-')?;
+        let (topic_partition, offset) = text.rsplit_once('@')?;
+        let (topic, partition) = topic_partition.rsplit_once('-')?;
         Some(Self::new(topic, partition.parse().ok()?, offset.parse().ok()?))
     }
 }
@@ -83,7 +83,7 @@ impl fmt::Display for Coordinates {
     }
 }
 
-/// Which records of transactions a read sees.
+/// Whether a read sees records of open and aborted transactions.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Isolation {
     ReadUncommitted,
@@ -103,8 +103,8 @@ mod tests {
     use super::*;
 
     #[test]
-    fn topic_ids_are_written_as_kafka_prints_them_and_read_in_either_form() {
-        // Kafka's Uuid.ONE_UUID, and one with both letters in which base64url differs.
+    fn topic_ids_round_trip_in_both_forms() {
+        // Kafka's Uuid.ONE_UUID, and an ID with both characters in which base64url differs from base64.
         for (id, text) in [(1, "AAAAAAAAAAAAAAAAAAAAAQ"), (0xfbff_fbff << 96, "-__7_wAAAAAAAAAAAAAAAA")] {
             let id = TopicId::from_u128(id);
             assert_eq!(topic_id_text(id), text);

@@ -1,4 +1,4 @@
-//! A set of offsets of one partition, small in memory and in the ledger whether it is one long range or scattered.
+//! A set of offsets in one partition. It is compact in memory and in the ledger, whether the offsets are contiguous or scattered.
 
 pub mod by_partition;
 
@@ -11,13 +11,13 @@ use serde::{Deserialize, Deserializer, Serialize, Serializer, de, ser};
 use std::fmt;
 use std::ops::RangeInclusive;
 
-/// Offsets from 0 up. Negative ones, which Kafka uses for "none" and "latest", are never members.
+/// A set of non-negative offsets. Negative values, which Kafka uses for "none" and "latest", are never members.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct OffsetSet(RoaringTreemap);
 
 impl Eq for OffsetSet {}
 
-/// Why a text is no list of offsets.
+/// An error in a textual list of offsets.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum ParseOffsets {
     #[error("\"{0}\" is neither an offset nor a range of offsets such as 0-9")]
@@ -31,12 +31,12 @@ impl OffsetSet {
         Self::default()
     }
 
-    /// Whether the offset was not there before. A negative offset is never added.
+    /// Returns whether the offset was newly added. A negative offset is never added.
     pub fn insert(&mut self, offset: i64) -> bool {
         u64::try_from(offset).is_ok_and(|offset| self.0.insert(offset))
     }
 
-    /// Adds `range`, and says how many of its offsets were not there before.
+    /// Adds `range` and returns how many offsets were newly added.
     pub fn insert_range(&mut self, range: RangeInclusive<i64>) -> u64 {
         let Ok(last) = u64::try_from(*range.end()) else { return 0 };
         let first = u64::try_from(*range.start()).unwrap_or(0);
@@ -67,18 +67,18 @@ impl OffsetSet {
         self.0.max().map(as_offset)
     }
 
-    /// The offsets, ascending.
+    /// Iterates in ascending order.
     pub fn iter(&self) -> impl Iterator<Item = i64> + '_ {
         self.0.iter().map(as_offset)
     }
 
-    /// The position of a member among all of them, from 0; none for an offset that is no member.
+    /// Returns the zero-based rank of an offset, or `None` if it is not a member.
     pub fn rank_of(&self, offset: i64) -> Option<u64> {
         let offset = u64::try_from(offset).ok()?;
         self.0.contains(offset).then(|| self.0.rank(offset) - 1)
     }
 
-    /// The member at that position, from 0.
+    /// Returns the member with the given zero-based rank.
     pub fn nth(&self, rank: u64) -> Option<i64> {
         self.0.select(rank).map(as_offset)
     }
@@ -91,13 +91,13 @@ impl OffsetSet {
         self.0 -= &other.0;
     }
 
-    /// The members from `from` up to, but without, `until`.
+    /// Returns the members in `from..until`.
     pub fn within(&self, from: i64, until: i64) -> Self {
-        let place = |offset: i64| u64::try_from(offset).unwrap_or(0);
-        // Cut from what is there: a set of the whole range could be far larger than this one.
+        let clamp = |offset: i64| u64::try_from(offset).unwrap_or(0);
+        // Trim a clone instead of intersecting, because a set of the whole range could be far larger than this one.
         let mut within = self.0.clone();
-        within.remove_range(..place(from));
-        within.remove_range(place(until)..);
+        within.remove_range(..clamp(from));
+        within.remove_range(clamp(until)..);
         Self(within)
     }
 
@@ -105,7 +105,7 @@ impl OffsetSet {
         self.0.is_disjoint(&other.0)
     }
 
-    /// Every longest run of consecutive members, ascending.
+    /// Iterates over the maximal runs of consecutive members, in ascending order.
     pub fn ranges(&self) -> impl Iterator<Item = RangeInclusive<i64>> + '_ {
         let mut offsets = self.iter().peekable();
         std::iter::from_fn(move || {
@@ -118,12 +118,12 @@ impl OffsetSet {
         })
     }
 
-    /// The whole set as text, such as `0-9,12`.
+    /// Formats the set as ranges, such as `0-9,12`.
     pub fn to_ranges(&self) -> String {
         self.ranges_within(usize::MAX).0
     }
 
-    /// As many of the first ranges as fit into `max_bytes`, and whether those are all.
+    /// Formats as many leading ranges as fit in `max_bytes`, and returns whether all of them did.
     pub fn ranges_within(&self, max_bytes: usize) -> (String, bool) {
         let mut text = String::new();
         for range in self.ranges() {
@@ -132,13 +132,15 @@ impl OffsetSet {
             if text.len() + comma + range.len() > max_bytes {
                 return (text, false);
             }
-            text.extend((comma == 1).then_some(','));
+            if comma == 1 {
+                text.push(',');
+            }
             text.push_str(&range);
         }
         (text, true)
     }
 
-    /// Reads what [`to_ranges`](Self::to_ranges) writes, in any order; spaces and the empty text are allowed.
+    /// Parses the output of [`to_ranges`](Self::to_ranges). Ranges may be in any order, and spaces and empty input are allowed.
     pub fn parse(text: &str) -> Result<Self, ParseOffsets> {
         let mut set = Self::new();
         for range in parse_ranges(text)? {
@@ -148,8 +150,7 @@ impl OffsetSet {
     }
 }
 
-/// Reads "0-9,12" without making a set of it: what a user asks for may reach from 0 to the largest offset there is, and a
-/// set of that would fill the memory.
+/// Parses "0-9,12" without building a set. User input may span all possible offsets, and such a set would exhaust memory.
 pub fn parse_ranges(text: &str) -> Result<Vec<RangeInclusive<i64>>, ParseOffsets> {
     text.split(',').map(str::trim).filter(|part| !part.is_empty()).map(parse_range).collect()
 }
@@ -166,8 +167,10 @@ fn parse_range(text: &str) -> Result<RangeInclusive<i64>, ParseOffsets> {
     let (first, last) = text.split_once('-').unwrap_or((text, text));
     let number = |digits: &str| {
         let digits = digits.trim();
-        let plain = digits.bytes().all(|b| b.is_ascii_digit());
-        digits.parse::<i64>().ok().filter(|_| plain).ok_or_else(|| ParseOffsets::ReadRange(text.to_owned()))
+        match digits.parse::<i64>() {
+            Ok(offset) if digits.bytes().all(|byte| byte.is_ascii_digit()) => Ok(offset),
+            _ => Err(ParseOffsets::ReadRange(text.to_owned())),
+        }
     };
     let range = number(first)?..=number(last)?;
     if range.is_empty() { Err(ParseOffsets::OrderRange(text.to_owned())) } else { Ok(range) }
@@ -185,7 +188,7 @@ impl FromIterator<i64> for OffsetSet {
     }
 }
 
-/// Base64 of the portable serialisation of Roaring bitmaps (64 bits), runs compressed.
+/// Serializes as base64 of the portable 64-bit Roaring format, with run compression.
 impl Serialize for OffsetSet {
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
         let mut compact = self.0.clone();
@@ -202,7 +205,7 @@ impl<'de> Deserialize<'de> for OffsetSet {
         let bytes = STANDARD.decode(text).map_err(de::Error::custom)?;
         let set = RoaringTreemap::deserialize_from(bytes.as_slice()).map_err(de::Error::custom)?;
         if set.max().is_some_and(|last| i64::try_from(last).is_err()) {
-            return Err(de::Error::custom("the set holds a number that is no offset"));
+            return Err(de::Error::custom("the set contains a number that is too large for an offset"));
         }
         Ok(Self(set))
     }

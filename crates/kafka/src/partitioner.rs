@@ -1,28 +1,28 @@
-//! Which partition a producer chooses for a key, so that a record sent by us lies where one sent by it would.
+//! The default partitioners of common clients, so that a replayed record lands in the partition its original producer would choose.
 
 use serde::{Deserialize, Serialize};
 
-/// Kafka's own seed and constants of murmur2 (`org.apache.kafka.common.utils.Utils`).
+/// The murmur2 seed and constants from `org.apache.kafka.common.utils.Utils`.
 const SEED: u32 = 0x9747_b28c;
 const MIX: u32 = 0x5bd1_e995;
 const SHIFT: u32 = 24;
 
-/// The default of a family of clients.
+/// The default key hash of a family of clients.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub enum KeyHash {
-    /// Java's.
+    /// Used by the Java client.
     #[default]
     Murmur2,
-    /// librdkafka's.
+    /// Used by librdkafka.
     Crc32,
-    /// Sarama's.
+    /// Used by Sarama.
     Fnv1a,
 }
 
 impl KeyHash {
     pub const ALL: [Self; 3] = [Self::Murmur2, Self::Crc32, Self::Fnv1a];
 
-    /// The number whose remainder is the partition.
+    /// Hashes a key. The partition is the hash modulo the partition count.
     pub fn of(self, key: &[u8]) -> u32 {
         match self {
             Self::Murmur2 => murmur2(key) & 0x7fff_ffff,
@@ -31,7 +31,7 @@ impl KeyHash {
         }
     }
 
-    /// The partition of a key, of `partitions`. An empty key is a key; a record without one is up to its sender.
+    /// Returns the partition for a key. An empty key is hashed like any other; the caller places records with a null key.
     pub fn partition(self, key: &[u8], partitions: i32) -> i32 {
         (self.of(key) % partitions.max(1).cast_unsigned()).cast_signed()
     }
@@ -55,7 +55,7 @@ fn murmur2(data: &[u8]) -> u32 {
         hash.wrapping_mul(MIX) ^ (word ^ (word >> SHIFT)).wrapping_mul(MIX)
     });
     if !rest.is_empty() {
-        let tail = rest.iter().enumerate().fold(0, |tail, (place, byte)| tail | u32::from(*byte) << (8 * place));
+        let tail = rest.iter().enumerate().fold(0, |tail, (index, byte)| tail | u32::from(*byte) << (8 * index));
         hash = (hash ^ tail).wrapping_mul(MIX);
     }
     hash = (hash ^ (hash >> 13)).wrapping_mul(MIX);
@@ -66,9 +66,9 @@ fn murmur2(data: &[u8]) -> u32 {
 mod tests {
     use super::*;
 
-    /// The table of Kafka's own test of its hash.
+    /// The vectors come from Kafka's own murmur2 test.
     #[test]
-    fn hashes_are_those_of_the_java_client() {
+    fn murmur2_matches_java_client() {
         let table: [(&[u8], i32); 6] = [
             (b"21", -973_932_308),
             (b"foobar", -790_332_482),

@@ -1,4 +1,4 @@
-//! A Kafka record as it is: null and empty told apart, headers in order, nothing assumed to be text.
+//! Kafka records, preserved exactly: null differs from empty, headers keep their order, and nothing is assumed to be text.
 
 mod batch;
 mod compress;
@@ -6,82 +6,80 @@ mod headers;
 mod varint;
 
 pub use batch::{BatchWriter, Producer};
-pub(crate) use compress::SNAPPY_BLOCKS;
+pub(crate) use compress::SNAPPY_MAGIC;
 pub use compress::{Codec, Compressed};
 pub use headers::{Header, Headers, HeadersWriter};
-pub(crate) use varint::Parts;
+pub(crate) use varint::VarintReader;
 
 use bytes::{Bytes, BytesMut};
-use varint::{bytes_size, number_size};
+use varint::{bytes_size, varint_size};
 
-/// What was read shares the memory of all that came with it: whoever keeps a record for longer keeps it [`detached`].
-///
-/// [`detached`]: Record::detached
+/// A fetched record shares the buffer of its whole fetch response. Call [`Record::detached`] before keeping it for long.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Record {
     pub partition: i32,
     pub offset: i64,
-    /// Milliseconds since the epoch; -1 where the record has none.
+    /// Milliseconds since the epoch, or -1 if the record has no timestamp.
     pub timestamp: i64,
     pub key: Option<Bytes>,
     pub value: Option<Bytes>,
     pub headers: Headers,
-    /// That of the batch it was read from.
+    /// The compression codec of the record batch that it was read from.
     pub codec: Option<Codec>,
 }
 
 impl Record {
-    /// The same at the end of the buffer. Records that are kept together may share one.
+    /// Copies the record to the end of `buffer`, which records with similar lifetimes can share.
     pub fn detached(self, buffer: &mut BytesMut) -> Self {
         let size = self.size();
         if buffer.capacity() < size {
-            *buffer = BytesMut::with_capacity(size.max(TOGETHER));
+            *buffer = BytesMut::with_capacity(size.max(SHARED_BUFFER_BYTES));
         }
-        let key = self.key.map(|key| take(buffer, &key));
-        let value = self.value.map(|value| take(buffer, &value));
+        let key = self.key.map(|key| copy_into(buffer, &key));
+        let value = self.value.map(|value| copy_into(buffer, &value));
         let headers = self.headers.detached(buffer);
         Self { key, value, headers, ..self }
     }
 
-    /// Bytes of key, value and headers.
+    /// The combined size of the key, value and headers.
     pub fn size(&self) -> usize {
         size(self.key.as_deref(), self.value.as_deref(), &self.headers)
     }
 
-    /// Bytes the record takes in an uncompressed batch.
+    /// The record's size in an uncompressed record batch.
     pub fn framed_size(&self) -> usize {
         framed_size(self.key.as_deref(), self.value.as_deref(), &self.headers)
     }
 
-    /// The value of the last header of that key, as consumers read it.
+    /// The value of the last header with this key, which is the one that consumers use.
     pub fn header(&self, key: &str) -> Option<&[u8]> {
         self.headers.iter().filter(|header| header.key == key.as_bytes()).last()?.value
     }
 }
 
-/// Bytes of small records that share their memory.
-const TOGETHER: usize = 64 << 10;
+/// The size of a buffer that small records share.
+const SHARED_BUFFER_BYTES: usize = 64 << 10;
 
-fn take(buffer: &mut BytesMut, bytes: &[u8]) -> Bytes {
+fn copy_into(buffer: &mut BytesMut, bytes: &[u8]) -> Bytes {
     buffer.extend_from_slice(bytes);
     buffer.split().freeze()
 }
 
-/// Bytes of key, value and headers.
+/// The combined size of a key, value and headers.
 pub fn size(key: Option<&[u8]>, value: Option<&[u8]>, headers: &Headers) -> usize {
     let bytes = |part: Option<&[u8]>| part.map_or(0, <[u8]>::len);
     bytes(key) + bytes(value) + headers.size()
 }
 
-/// Bytes of an uncompressed batch besides its records: what `max.message.bytes` of a topic counts is the batch a record comes
-/// in, at least one of its own (record format v2).
+/// The size of a v2 record batch header. A topic's `max.message.bytes` applies to the whole batch, so a record needs at least this
+/// much in addition to its own size.
 pub const BATCH_OVERHEAD: usize = 61;
 
-/// Bytes a record takes in an uncompressed batch, for which it is the first.
+/// A record's size as the first record of an uncompressed record batch.
 pub fn framed_size(key: Option<&[u8]>, value: Option<&[u8]>, headers: &Headers) -> usize {
-    // Attributes, and time and offset less those of the batch.
+    // The attributes, timestamp delta and offset delta take one byte each.
     let body = 3 + bytes_size(key) + bytes_size(value) + headers.framed_size();
-    number_size(body as i64) + body
+    varint_size(body as i64) + body
 }
 
 #[cfg(test)]
@@ -89,7 +87,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_records_size_in_a_batch_is_that_of_its_parts_and_their_lengths() {
+    fn framed_size_includes_length_prefixes() {
         assert_eq!(framed_size(None, None, &Headers::default()), 1 + 3 + 1 + 1 + 1);
         assert_eq!(framed_size(Some(b"k"), Some(&[0; 64]), &Headers::default()), 2 + 3 + 2 + (2 + 64) + 1);
         let header = Header::new("ab", None);

@@ -1,4 +1,4 @@
-//! How a Kafka cluster is reached.
+//! Settings for connecting to a Kafka cluster.
 
 pub(crate) mod slips;
 pub mod tls;
@@ -11,25 +11,25 @@ use parking_lot::{Mutex, MutexGuard};
 use std::hash::{Hash, Hasher};
 use std::sync::Arc;
 
-/// The name brokers show for us in their logs, quotas and group members.
+/// The client ID in broker logs, quotas and group member lists.
 const CLIENT_ID: &str = "redrive";
 
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct Settings {
-    /// `host:port`, several of them separated by commas. IPv6 addresses stand in brackets.
+    /// A comma-separated list of `host:port`, with IPv6 addresses in brackets.
     pub bootstrap_servers: String,
-    /// None: the listener speaks without TLS.
+    /// `None` for a listener without TLS.
     pub tls: Option<Tls>,
-    /// None: no user name, or that of the client certificate.
+    /// `None` if the client is anonymous or identified by its certificate.
     pub sasl: Option<Sasl>,
     pub client_id: String,
     pub heard: Heard,
 }
 
-/// What connections have heard of the cluster; clones share it. Nobody has set it, so that all are equal.
+/// What connections have learned about the cluster, shared between clones. It is not configuration, so all values compare equal.
 #[derive(Clone, Debug, Default)]
 pub struct Heard {
-    /// Where the brokers were last. Whoever connects anew may find the bootstrap servers down, and the others not.
+    /// The last seen broker addresses, which a new connection falls back to if the bootstrap servers are down.
     addresses: Arc<Mutex<Vec<Address>>>,
     pub throttles: Arc<Throttles>,
 }
@@ -52,7 +52,7 @@ impl Hash for Heard {
     fn hash<H: Hasher>(&self, _: &mut H) {}
 }
 
-/// What proves who we are, beside a client certificate.
+/// SASL authentication, which may be combined with a client certificate.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub enum Sasl {
     Password(Credentials),
@@ -75,7 +75,7 @@ pub enum Mechanism {
 }
 
 impl Mechanism {
-    /// As Kafka names it.
+    /// The mechanism's name in Kafka.
     pub fn name(self) -> &'static str {
         match self {
             Self::Plain => "PLAIN",
@@ -87,24 +87,29 @@ impl Mechanism {
 
 pub const OAUTHBEARER: &str = "OAUTHBEARER";
 
-const PLAIN_ENDPOINT: &str = "the client secret and the token travel in clear text, without TLS. Use https in spec.kafka.sasl.oauth.tokenEndpoint";
+const INSECURE_ENDPOINT_WARNING: &str = "the client secret and the token are sent in clear text, without TLS. Use https in spec.kafka.sasl.oauth.tokenEndpoint";
 
 impl Settings {
     pub fn plaintext(bootstrap: impl Into<String>) -> Self {
-        let (bootstrap_servers, client_id) = (bootstrap.into(), CLIENT_ID.into());
-        Self { bootstrap_servers, tls: None, sasl: None, client_id, heard: Heard::default() }
+        Self {
+            bootstrap_servers: bootstrap.into(),
+            tls: None,
+            sasl: None,
+            client_id: CLIENT_ID.into(),
+            heard: Heard::default(),
+        }
     }
 
-    /// What anybody on the network can read of the credentials, and the way out. SCRAM never sends its password.
+    /// Returns a warning with a remedy if credentials are sent unencrypted. SCRAM never sends the password.
     pub fn exposure(&self) -> Option<String> {
-        let what = match (self.sasl.as_ref()?, &self.tls) {
+        let secret = match (self.sasl.as_ref()?, &self.tls) {
             (Sasl::Password(Credentials { mechanism: Mechanism::Plain, .. }), None) => "password",
             (Sasl::Token(_), None) => "token",
-            (Sasl::Token(issuer), Some(_)) if !issuer.is_secure() => return Some(PLAIN_ENDPOINT.into()),
+            (Sasl::Token(issuer), Some(_)) if !issuer.is_secure() => return Some(INSECURE_ENDPOINT_WARNING.into()),
             _ => return None,
         };
         Some(format!(
-            "the {what} goes to Kafka in clear text, without TLS. Use a listener with TLS and set spec.kafka.tls: {{}} (tls: \
+            "the {secret} is sent to Kafka in clear text, without TLS. Use a listener with TLS and set spec.kafka.tls: {{}} (tls: \
              with nothing under it counts as absent), or securityProtocol SASL_SSL in a bindingSecret"
         ))
     }
@@ -123,7 +128,7 @@ mod tests {
     }
 
     #[test]
-    fn secrets_are_not_shown() {
+    fn debug_output_hides_secrets() {
         let shown = format!("{:?}", secured());
         assert!(!shown.contains("secret") && !shown.contains("private") && shown.contains("redrive"), "{shown}");
     }

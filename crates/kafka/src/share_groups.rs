@@ -1,4 +1,4 @@
-//! Groups: share groups with their members, offsets and lag (KIP-932, KIP-1226), and who else reads a topic.
+//! Admin requests for groups: share group members, offsets and lag (KIP-932, KIP-1226), and the other groups that read a topic.
 
 mod committed;
 pub(crate) mod group;
@@ -21,17 +21,17 @@ use super::admin::{Admin, AdminError, Refusal};
 use super::connection::{Call, Deadline, group_id};
 
 impl Admin {
-    /// None: there is no share group of that name, though there may be a group of another kind.
+    /// Describes share groups. `None` means that no share group has that ID, though a group of another kind may.
     pub async fn share_groups(
         &self,
         ids: &BTreeSet<String>,
     ) -> Result<BTreeMap<String, Option<ShareGroup>>, AdminError> {
-        let described = self.share_groups_each(ids).await?;
+        let described = self.share_group_results(ids).await?;
         described.into_iter().map(|(id, group)| Ok((id, group?))).collect()
     }
 
-    /// The same, where one that is refused leaves the others their answers.
-    pub(super) async fn share_groups_each(
+    /// Returns a result per group, so that one rejected group does not fail the others.
+    pub(super) async fn share_group_results(
         &self,
         ids: &BTreeSet<String>,
     ) -> Result<BTreeMap<String, Result<Option<ShareGroup>, AdminError>>, AdminError> {
@@ -51,52 +51,55 @@ impl Admin {
         let request = |ids: &[String]| {
             ShareGroupDescribeRequest::default().with_group_ids(ids.iter().map(|id| group_id(id)).collect())
         };
-        let split = |answer: ShareGroupDescribeResponse| {
-            by_group(answer.groups, |of| (&of.group_id, of.error_code, of.error_message.as_deref()))
+        let split = |response: ShareGroupDescribeResponse| {
+            by_group(response.groups, |group| (&group.group_id, group.error_code, group.error_message.as_deref()))
         };
-        self.ask_groups(ids, deadline, request, split).await
+        self.request_groups(ids, deadline, request, split).await
     }
 
-    /// As the connection's call, and every group is in the answer.
-    async fn ask_groups<C: Call, A>(
+    /// Sends a request to the groups' coordinators, and fails if a group is missing from the responses.
+    async fn request_groups<C: Call, A>(
         &self,
         ids: &BTreeSet<String>,
         deadline: Deadline,
         request: impl Fn(&[String]) -> C,
-        split: impl Fn(C::Answer) -> Vec<(String, Result<A, Refusal>)>,
+        split: impl Fn(C::Response) -> Vec<(String, Result<A, Refusal>)>,
     ) -> Result<BTreeMap<String, Result<A, Refusal>>, AdminError> {
-        let answers = self.connection.ask_coordinators(ids, deadline, request, split).await?;
-        match ids.iter().find(|id| !answers.contains_key(*id)) {
-            None => Ok(answers),
+        let responses = self.connection.request_coordinators(ids, deadline, request, split).await?;
+        match ids.iter().find(|id| !responses.contains_key(*id)) {
+            None => Ok(responses),
             Some(missing) => Err(AdminError::LeftOut { action: C::name(), what: format!("group {missing}") }),
         }
     }
 }
 
-/// The described groups of an answer, each by its id or with what stands in the way. `head`: id, error code and message of one.
+/// Splits a response into results by group ID. `head` extracts a group's ID, error code and error message.
 fn by_group<G>(
     groups: Vec<G>,
     head: impl Fn(&G) -> (&GroupId, i16, Option<&str>),
 ) -> Vec<(String, Result<G, Refusal>)> {
     let part = |group: G| {
         let (id, code, message) = head(&group);
-        let (id, refusal) = (id.to_string(), Refusal::from_code(code, message));
-        (id, refusal.map_or(Ok(group), Err))
+        let broker_error = Refusal::from_code(code, message);
+        let id = id.to_string();
+        (id, broker_error.map_or(Ok(group), Err))
     };
     groups.into_iter().map(part).collect()
 }
 
-/// None for a group that does not exist.
-fn unless_unknown<A>(group: &str, answer: Result<A, Refusal>) -> Result<Option<A>, AdminError> {
-    match answer {
-        Ok(answer) => Ok(Some(answer)),
-        Err(refusal) if refusal.is_unknown() => Ok(None),
-        Err(refusal) => Err(AdminError::refused(format!("describe group {group}"), right_to_see(group), refusal)),
+/// Returns `None` for a group that does not exist.
+fn unless_unknown<A>(group: &str, response: Result<A, Refusal>) -> Result<Option<A>, AdminError> {
+    match response {
+        Ok(response) => Ok(Some(response)),
+        Err(broker_error) if broker_error.is_unknown() => Ok(None),
+        Err(broker_error) => {
+            Err(AdminError::refused(format!("describe group {group}"), describe_acl(group), broker_error))
+        }
     }
 }
 
-/// Without Describe on a topic that a member reads a group is refused as a whole.
-fn right_to_see(group: &str) -> String {
+/// Kafka denies the whole group if the principal lacks Describe on any topic that a member reads.
+fn describe_acl(group: &str) -> String {
     format!("Describe on group {group} and on every topic that its members read")
 }
 

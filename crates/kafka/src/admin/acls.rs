@@ -1,22 +1,22 @@
-//! What the brokers' authorizer allows whom, as far as it is told by ACLs: super users have none.
+//! Reads ACLs. Super users need none, so their permissions are not visible here.
 
 use kafka_protocol::messages::describe_acls_response::{AclDescription, DescribeAclsResource};
 use kafka_protocol::messages::{DescribeAclsRequest, DescribeAclsResponse};
 
 use super::{Admin, AdminError, Refusal};
-use crate::connection::{Route, settled};
+use crate::connection::{Route, is_final_code};
 
-/// What it takes to see ACLs.
-const RIGHT: &str = "Describe on the cluster (kafka-acls.sh --bootstrap-server ... --add --allow-principal User:... --operation Describe --cluster)";
+/// The ACL that is required to read ACLs.
+const REQUIRED_ACL: &str = "Describe on the cluster (kafka-acls.sh --bootstrap-server ... --add --allow-principal User:... --operation Describe --cluster)";
 
-/// In filters, of operations, patterns and permissions.
+/// Matches any operation, pattern type or permission type in a filter.
 const ANY: i8 = 1;
 const CLUSTER: i8 = 4;
 const TOPIC: i8 = 2;
 const PREFIXED: i8 = 4;
 const ALLOW: i8 = 3;
 
-/// Operations of Kafka's ACLs, with Kafka's numbers for them. Only those that are asked about.
+/// The ACL operations that Redrive checks, with their protocol codes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum AclOperation {
     All = 2,
@@ -25,7 +25,7 @@ pub enum AclOperation {
     ClusterAction = 9,
 }
 
-/// The names an ACL is for.
+/// The resource names that an ACL applies to.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum AclPattern {
     Literal(String),
@@ -33,11 +33,11 @@ pub enum AclPattern {
 }
 
 impl AclPattern {
-    /// As the StandardAuthorizer has it: the literal `*` stands for every name.
+    /// Matches as the StandardAuthorizer does, where the literal `*` matches every name.
     pub fn covers(&self, name: &str) -> bool {
         match self {
-            Self::Literal(own) => own == name || own == "*",
-            Self::Prefixed(start) => name.starts_with(start),
+            Self::Literal(literal) => literal == name || literal == "*",
+            Self::Prefixed(prefix) => name.starts_with(prefix),
         }
     }
 }
@@ -49,20 +49,20 @@ pub struct Acl {
     pub principal: String,
     /// `*` for all.
     pub host: String,
-    /// None: another one.
+    /// `None` for an operation that [`AclOperation`] does not list.
     pub operation: Option<AclOperation>,
-    /// Otherwise it denies.
+    /// False for a deny rule.
     pub allows: bool,
 }
 
 impl Admin {
-    /// Every ACL on the cluster. `None`: one can't tell, as there is no authorizer, or it has no ACLs to show. This takes Describe
-    /// on the cluster.
+    /// Returns every ACL on the cluster resource, or `None` if there is no authorizer or it cannot list ACLs. Requires Describe on
+    /// the cluster.
     pub async fn cluster_acls(&self) -> Result<Option<Vec<Acl>>, AdminError> {
         self.acls(CLUSTER).await
     }
 
-    /// Every ACL on topics; `None` as in [`Self::cluster_acls`].
+    /// Like [`Self::cluster_acls`], for topics.
     pub async fn topic_acls(&self) -> Result<Option<Vec<Acl>>, AdminError> {
         self.acls(TOPIC).await
     }
@@ -76,13 +76,15 @@ impl Admin {
             .with_host_filter(None)
             .with_operation(ANY)
             .with_permission_type(ANY);
-        let is_final = |answer: &DescribeAclsResponse| settled(answer.error_code);
-        let answer = self.connection.ask_until(Route::Any, &request, self.deadline(), is_final).await?;
-        let refusal = Refusal::from_code(answer.error_code, answer.error_message.as_deref());
-        match refusal {
-            Some(refusal) if refusal.is_not_authorized() => Err(AdminError::refused("read its ACLs", RIGHT, refusal)),
+        let is_final = |response: &DescribeAclsResponse| is_final_code(response.error_code);
+        let response = self.connection.request_until(Route::Any, &request, self.deadline(), is_final).await?;
+        let broker_error = Refusal::from_code(response.error_code, response.error_message.as_deref());
+        match broker_error {
+            Some(broker_error) if broker_error.is_not_authorized() => {
+                Err(AdminError::refused("read its ACLs", REQUIRED_ACL, broker_error))
+            }
             Some(_) => Ok(None),
-            None => Ok(Some(answer.resources.iter().flat_map(read).collect())),
+            None => Ok(Some(response.resources.iter().flat_map(read).collect())),
         }
     }
 }
@@ -111,7 +113,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_pattern_covers_names_as_the_authorizer_has_it() {
+    fn patterns_match_like_standard_authorizer() {
         let (literal, prefixed) = (AclPattern::Literal, AclPattern::Prefixed);
         assert!(literal("dlq.a".into()).covers("dlq.a") && !literal("dlq.".into()).covers("dlq.a"));
         assert!(literal("*".into()).covers("dlq.a") && !prefixed("*".into()).covers("dlq.a"));

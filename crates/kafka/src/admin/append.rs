@@ -1,4 +1,4 @@
-//! Records appended outside of any transaction: for what is no part of a replay, and does no harm if it is there twice.
+//! Non-transactional writes, for records that are not part of a replay and for which duplicates are harmless.
 
 use bytes::Bytes;
 use kafka_protocol::messages::produce_request::{PartitionProduceData, TopicProduceData};
@@ -6,16 +6,16 @@ use kafka_protocol::messages::{ProduceRequest, ProduceResponse};
 use std::collections::BTreeMap;
 
 use super::error::right_to;
-use super::offsets::{Position, Steps, weigh_of_leader};
+use super::offsets::{Attempts, Position, classify_leader_result};
 use super::{Admin, AdminError, Refusal};
-use crate::connection::{Deadline, in_rounds, topic_name};
+use crate::connection::{Deadline, retry_pending, topic_name};
 use crate::record::{BatchWriter, Headers};
 use crate::{TopicId, TopicPartition};
 
-/// All replicas in sync have the records before they are acknowledged.
-pub(crate) const ALL_IN_SYNC: i16 = -1;
+/// The broker acknowledges a write once all in-sync replicas have it.
+pub(crate) const ACKS_ALL: i16 = -1;
 
-/// A record for one partition of a topic. The id keeps it away from a topic made anew under the name.
+/// A record to append to one partition. The topic ID prevents a write to a recreated topic.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Append {
     pub at: TopicPartition,
@@ -29,63 +29,70 @@ pub struct Append {
 type ByPartition<'a> = BTreeMap<TopicPartition, Vec<&'a Append>>;
 
 impl Admin {
-    /// One batch for each partition. What came of each record, in their order.
-    pub(super) async fn append_each(self, records: Vec<Append>) -> Vec<Result<(), AdminError>> {
+    /// Writes one record batch per partition and returns the results in the order of `records`.
+    pub(super) async fn bulk_append(self, records: Vec<Append>) -> Vec<Result<(), AdminError>> {
         let deadline = self.deadline();
         let mut batches = ByPartition::new();
-        records.iter().for_each(|record| batches.entry(record.at.clone()).or_default().push(record));
-        let request = |of: &[TopicPartition]| request(&batches, of, deadline);
-        let round = |open| self.ask_leaders(open, deadline, request, |answer| read(&batches, &answer));
-        let outcomes = in_rounds(batches.keys().cloned().collect(), deadline, round).await.map_err(AdminError::from);
-        let answer = |record: &Append| {
+        for record in &records {
+            batches.entry(record.at.clone()).or_default().push(record);
+        }
+        let request = |partitions: &[TopicPartition]| request(&batches, partitions, deadline);
+        let round = |pending| self.request_leaders(pending, deadline, request, |response| read(&batches, &response));
+        let outcomes =
+            retry_pending(batches.keys().cloned().collect(), deadline, round).await.map_err(AdminError::from);
+        let result = |record: &Append| {
             let action = || format!("write to {}", record.at);
             match outcomes.as_ref().map_err(Clone::clone)?.get(&record.at) {
                 Some(Ok(_)) => Ok(()),
-                Some(Err(refusal)) => {
-                    Err(AdminError::refused(action(), right_to("Write", "topic", &record.at.topic), refusal.clone()))
-                }
+                Some(Err(broker_error)) => Err(AdminError::refused(
+                    action(),
+                    right_to("Write", "topic", &record.at.topic),
+                    broker_error.clone(),
+                )),
                 None => Err(AdminError::LeftOut { action: action(), what: record.at.to_string() }),
             }
         };
-        records.iter().map(answer).collect()
+        records.iter().map(result).collect()
     }
 }
 
-fn request(batches: &ByPartition<'_>, of: &[TopicPartition], deadline: Deadline) -> ProduceRequest {
+fn request(batches: &ByPartition<'_>, partitions: &[TopicPartition], deadline: Deadline) -> ProduceRequest {
     let mut topics = Vec::new();
-    for at in of {
-        let records = batches.get(at).map(Vec::as_slice).unwrap_or_default();
-        let data = PartitionProduceData::default().with_index(at.partition).with_records(Some(batch(records)));
+    for tp in partitions {
+        let records = batches.get(tp).map(Vec::as_slice).unwrap_or_default();
+        let data = PartitionProduceData::default().with_index(tp.partition).with_records(Some(batch(records)));
         let id = records.first().map(|record| record.id).unwrap_or_default();
-        // Brokers go by the id where they know it (KIP-516), by the name before.
-        let topic = TopicProduceData::default().with_name(topic_name(&at.topic)).with_topic_id(id);
+        // Brokers use the topic ID if they support it (KIP-516), and the name otherwise.
+        let topic = TopicProduceData::default().with_name(topic_name(&tp.topic)).with_topic_id(id);
         topics.push(topic.with_partition_data(vec![data]));
     }
-    ProduceRequest::default().with_acks(ALL_IN_SYNC).with_timeout_ms(deadline.milliseconds()).with_topic_data(topics)
+    ProduceRequest::default().with_acks(ACKS_ALL).with_timeout_ms(deadline.milliseconds()).with_topic_data(topics)
 }
 
 fn batch(records: &[&Append]) -> Bytes {
     let time = records.first().map_or(-1, |record| record.timestamp);
     let mut batch = BatchWriter::new(time, None, 0);
-    records.iter().for_each(|record| batch.push(Some(&record.key), Some(&record.value), &Headers::default()));
+    for record in records {
+        batch.push(Some(&record.key), Some(&record.value), &Headers::default());
+    }
     batch.finish()
 }
 
-fn read(batches: &ByPartition<'_>, answer: &ProduceResponse) -> Steps {
-    let mut steps = Steps::new();
-    for topic in &answer.responses {
-        for read in &topic.partition_responses {
-            let is_meant = |at: &TopicPartition, of: &[&Append]| {
-                at.partition == read.index
-                    && (at.topic == topic.name.as_str() || of.iter().any(|record| record.id == topic.topic_id))
+fn read(batches: &ByPartition<'_>, response: &ProduceResponse) -> Attempts {
+    let mut attempts = Attempts::new();
+    for topic in &response.responses {
+        for partition in &topic.partition_responses {
+            let is_match = |tp: &TopicPartition, records: &[&Append]| {
+                tp.partition == partition.index
+                    && (tp.topic == topic.name.as_str() || records.iter().any(|record| record.id == topic.topic_id))
             };
-            let Some((at, _)) = batches.iter().find(|(at, of)| is_meant(at, of)) else { continue };
-            let refusal = Refusal::from_code(read.error_code, read.error_message.as_deref());
-            let position = Position { offset: read.base_offset, timestamp: -1 };
-            steps.push((at.clone(), weigh_of_leader(refusal.map_or(Ok(position), Err))));
+            let Some((tp, _)) = batches.iter().find(|(tp, records)| is_match(tp, records)) else { continue };
+            let broker_error = Refusal::from_code(partition.error_code, partition.error_message.as_deref());
+            let position = Position { offset: partition.base_offset, timestamp: -1 };
+            attempts.push((tp.clone(), classify_leader_result(broker_error.map_or(Ok(position), Err))));
         }
     }
-    steps
+    attempts
 }
 
 #[cfg(test)]
@@ -94,7 +101,7 @@ mod tests {
     use kafka_protocol::records::RecordBatchDecoder;
 
     #[test]
-    fn records_of_a_partition_go_in_one_batch() {
+    fn one_batch_per_partition() {
         let record = |key: &str| Append {
             at: TopicPartition::new("ledger", 0),
             id: TopicId::from_u128(1),
@@ -105,7 +112,7 @@ mod tests {
         let records = [record("a"), record("b"), record("c")];
         let mut bytes = batch(&records.iter().collect::<Vec<_>>());
         let read = RecordBatchDecoder::decode_all(&mut bytes).unwrap();
-        assert_eq!(read.len(), 1, "brokers refuse more than one");
+        assert_eq!(read.len(), 1, "brokers reject more than one batch per partition");
         let keys = read[0].records.iter().filter_map(|record| record.key.clone());
         assert_eq!(keys.collect::<Vec<_>>(), ["a", "b", "c"]);
     }

@@ -1,39 +1,39 @@
-//! The cluster as a whole: its brokers, the level of its features, what each broker is set to.
+//! Cluster-wide information: brokers, feature levels and broker configs.
 
 use futures::future::try_join_all;
 use kafka_protocol::messages::{ApiVersionsResponse, DescribeConfigsResponse, MetadataRequest, MetadataResponse};
 use std::collections::BTreeMap;
 
-use super::configs::{ConfigNames, Configs, Resource, all_settled, describe_request, read_result};
+use super::configs::{ConfigNames, Configs, Resource, all_final, describe_request, read_result};
 use super::{Admin, AdminError};
 use crate::connection::{ConnectionError, Deadline, Route, api_versions};
 
 const SHARE_VERSION: &str = "share.version";
-/// What it takes to read the brokers' settings.
-const RIGHT: &str = "DescribeConfigs on the cluster (kafka-acls.sh --bootstrap-server ... --add --allow-principal User:... --operation DescribeConfigs --cluster)";
+/// The ACL that is required to read broker configs.
+const REQUIRED_ACL: &str = "DescribeConfigs on the cluster (kafka-acls.sh --bootstrap-server ... --add --allow-principal User:... --operation DescribeConfigs --cluster)";
 
-/// The cluster as it is now.
+/// A snapshot of the cluster.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Cluster {
     pub id: String,
-    /// The numbers of the live ones, ascending; a broker the controller has fenced off is not among them.
+    /// The IDs of the live brokers, in ascending order. Fenced brokers are excluded.
     pub brokers: Vec<i32>,
-    /// Level of the finalized feature `share.version`; 0 where the cluster has none (KIP-584, KIP-932).
+    /// The finalized level of the `share.version` feature, or 0 if the cluster lacks it (KIP-584, KIP-932).
     pub share_version: i16,
 }
 
 impl Admin {
-    /// Asks every live broker, and fails naming the first that does not answer.
+    /// Queries every live broker. The error names the first broker that does not respond.
     pub async fn cluster(&self) -> Result<Cluster, AdminError> {
         let deadline = self.deadline();
         let metadata = self.brokers(deadline).await?;
         let brokers = read_brokers(&metadata);
-        let asked = brokers.iter().map(|broker| self.features(*broker, deadline));
-        let answers: BTreeMap<_, _> = try_join_all(asked).await?.into_iter().flatten().collect();
+        let requests = brokers.iter().map(|broker| self.features(*broker, deadline));
+        let responses: BTreeMap<_, _> = try_join_all(requests).await?.into_iter().flatten().collect();
         Ok(Cluster {
             id: metadata.cluster_id.map(|id| id.to_string()).unwrap_or_default(),
-            share_version: finalized_level(answers.values(), SHARE_VERSION),
-            brokers: answers.into_keys().collect(),
+            share_version: finalized_level(responses.values(), SHARE_VERSION),
+            brokers: responses.into_keys().collect(),
         })
     }
 
@@ -42,20 +42,20 @@ impl Admin {
         Ok(metadata.cluster_id.map(|id| id.to_string()).unwrap_or_default())
     }
 
-    /// Every broker is asked for its own values, as they may differ. No `names`: all settings.
+    /// Reads the named configs from every broker, because their values may differ.
     pub async fn broker_configs(&self, names: &[&str]) -> Result<BTreeMap<i32, Configs>, AdminError> {
         let deadline = self.deadline();
         let brokers = read_brokers(&self.brokers(deadline).await?);
-        let asked = brokers.iter().map(|broker| self.configs_of_broker(*broker, names, deadline));
-        Ok(try_join_all(asked).await?.into_iter().flatten().collect())
+        let requests = brokers.iter().map(|broker| self.configs_of_broker(*broker, names, deadline));
+        Ok(try_join_all(requests).await?.into_iter().flatten().collect())
     }
 
     pub(crate) async fn brokers(&self, deadline: Deadline) -> Result<MetadataResponse, ConnectionError> {
         let request = MetadataRequest::default().with_topics(Some(Vec::new())).with_allow_auto_topic_creation(false);
-        let has_brokers = |answer: &MetadataResponse| !answer.brokers.is_empty();
-        let answer = self.connection.ask_until(Route::Any, &request, deadline, has_brokers).await?;
-        self.connection.learn(&answer);
-        Ok(answer)
+        let has_brokers = |response: &MetadataResponse| !response.brokers.is_empty();
+        let response = self.connection.request_until(Route::Any, &request, deadline, has_brokers).await?;
+        self.connection.cache_brokers(&response);
+        Ok(response)
     }
 
     async fn features(
@@ -63,8 +63,9 @@ impl Admin {
         broker: i32,
         deadline: Deadline,
     ) -> Result<Option<(i32, ApiVersionsResponse)>, AdminError> {
-        let answer = unless_gone(self.connection.ask(Route::Broker(broker), &api_versions(), deadline).await);
-        Ok(answer.map_err(|error| of_broker(broker, error))?.map(|answer| (broker, answer)))
+        let response =
+            unless_broker_left(self.connection.request(Route::Broker(broker), &api_versions(), deadline).await);
+        Ok(response.map_err(|error| with_broker_id(broker, error))?.map(|response| (broker, response)))
     }
 
     async fn configs_of_broker(
@@ -73,24 +74,24 @@ impl Admin {
         names: &[&str],
         deadline: Deadline,
     ) -> Result<Option<(i32, Configs)>, AdminError> {
-        let action = || format!("read the settings of broker {broker}");
-        let asked = BTreeMap::from([(broker.to_string(), ConfigNames::only(names.iter().copied()))]);
-        let request = describe_request(Resource::Broker, &asked);
-        let answer = self.connection.ask_until(Route::Broker(broker), &request, deadline, all_settled).await;
-        let answer = unless_gone(answer).map_err(|error| of_broker(broker, error))?;
-        let Some(DescribeConfigsResponse { results, .. }) = answer else { return Ok(None) };
-        let left_out = || AdminError::LeftOut { action: action(), what: "its settings".into() };
-        let result = results.into_iter().next().ok_or_else(left_out)?;
+        let action = || format!("read the configs of broker {broker}");
+        let requests = BTreeMap::from([(broker.to_string(), ConfigNames::only(names.iter().copied()))]);
+        let request = describe_request(Resource::Broker, &requests);
+        let response = self.connection.request_until(Route::Broker(broker), &request, deadline, all_final).await;
+        let response = unless_broker_left(response).map_err(|error| with_broker_id(broker, error))?;
+        let Some(DescribeConfigsResponse { results, .. }) = response else { return Ok(None) };
+        let omitted = || AdminError::LeftOut { action: action(), what: "its configs".into() };
+        let result = results.into_iter().next().ok_or_else(omitted)?;
         let (_, configs) = read_result(Resource::Broker, result);
-        Ok(Some((broker, configs.map_err(|refusal| AdminError::refused(action(), RIGHT, refusal))?)))
+        Ok(Some((broker, configs.map_err(|broker_error| AdminError::refused(action(), REQUIRED_ACL, broker_error))?)))
     }
 }
 
-/// None of a broker that is not among the live ones any more, a moment after it was: the others are the cluster.
-pub(crate) fn unless_gone<A>(answer: Result<A, ConnectionError>) -> Result<Option<A>, ConnectionError> {
-    match answer {
-        Err(ConnectionError::FindBroker { .. }) => Ok(None),
-        answer => answer.map(Some),
+/// Returns `None` for a broker that has just left the cluster, so that callers continue with the remaining brokers.
+pub(crate) fn unless_broker_left<A>(response: Result<A, ConnectionError>) -> Result<Option<A>, ConnectionError> {
+    match response {
+        Err(ConnectionError::UnknownBroker { .. }) => Ok(None),
+        response => response.map(Some),
     }
 }
 
@@ -100,15 +101,16 @@ fn read_brokers(metadata: &MetadataResponse) -> Vec<i32> {
     brokers
 }
 
-/// The level of a feature by the broker that has heard the most: brokers learn of a change one after the other.
-fn finalized_level<'a>(answers: impl IntoIterator<Item = &'a ApiVersionsResponse>, feature: &str) -> i16 {
-    let newest = answers.into_iter().max_by_key(|answer| answer.finalized_features_epoch);
-    let found = newest.and_then(|answer| answer.finalized_features.iter().find(|known| known.name.as_str() == feature));
-    found.map_or(0, |known| known.max_version_level)
+/// Takes the level from the broker with the newest feature epoch, because changes reach brokers at different times.
+fn finalized_level<'a>(responses: impl IntoIterator<Item = &'a ApiVersionsResponse>, feature: &str) -> i16 {
+    let newest = responses.into_iter().max_by_key(|response| response.finalized_features_epoch);
+    let finalized = newest
+        .and_then(|response| response.finalized_features.iter().find(|finalized| finalized.name.as_str() == feature));
+    finalized.map_or(0, |finalized| finalized.max_version_level)
 }
 
-/// The broker's number goes with its address, which alone says little where all brokers share a host.
-fn of_broker(broker: i32, error: ConnectionError) -> AdminError {
+/// Adds the broker ID to the error, because the address alone says little when brokers share a host.
+fn with_broker_id(broker: i32, error: ConnectionError) -> AdminError {
     match AdminError::from(error) {
         AdminError::Unreachable { address, reason } if address != broker.to_string() => {
             AdminError::Unreachable { address: format!("{broker} at {address}"), reason }
@@ -123,7 +125,7 @@ mod tests {
     use kafka_protocol::messages::api_versions_response::FinalizedFeatureKey;
     use kafka_protocol::protocol::StrBytes;
 
-    fn answer(epoch: i64, level: i16) -> ApiVersionsResponse {
+    fn response(epoch: i64, level: i16) -> ApiVersionsResponse {
         let feature = FinalizedFeatureKey::default()
             .with_name(StrBytes::from_static_str(SHARE_VERSION))
             .with_max_version_level(level)
@@ -132,18 +134,18 @@ mod tests {
     }
 
     #[test]
-    fn the_broker_that_has_heard_the_most_tells_the_level() {
-        assert_eq!(finalized_level(&[answer(9, 1), answer(4, 2), answer(4, 2)], SHARE_VERSION), 1);
-        assert_eq!(finalized_level(&[answer(9, 1)], "kraft.version"), 0);
+    fn newest_epoch_determines_level() {
+        assert_eq!(finalized_level(&[response(9, 1), response(4, 2), response(4, 2)], SHARE_VERSION), 1);
+        assert_eq!(finalized_level(&[response(9, 1)], "kraft.version"), 0);
         assert_eq!(finalized_level(&[], SHARE_VERSION), 0);
     }
 
     #[test]
-    fn an_unreachable_broker_is_named_with_its_address() {
-        let lost = ConnectionError::ReachBroker { address: "a:1".into(), reason: "refused".into() };
-        assert_eq!(of_broker(2, lost).to_string(), "Kafka does not answer: broker 2 at a:1: refused");
-        let gone = of_broker(2, ConnectionError::FindBroker { id: 2 });
-        let told = "Kafka does not answer: broker 2: it is not among the cluster's live brokers";
-        assert_eq!(gone.to_string(), told);
+    fn error_names_broker_id_and_address() {
+        let error = ConnectionError::Unreachable { address: "a:1".into(), reason: "refused".into() };
+        assert_eq!(with_broker_id(2, error).to_string(), "Kafka is unreachable: broker 2 at a:1: refused");
+        let gone = with_broker_id(2, ConnectionError::UnknownBroker { id: 2 });
+        let expected = "Kafka is unreachable: broker 2: it is not among the cluster's live brokers";
+        assert_eq!(gone.to_string(), expected);
     }
 }

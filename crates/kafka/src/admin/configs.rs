@@ -1,4 +1,4 @@
-//! Settings of topics, groups and brokers, read and changed in bulk (KIP-339).
+//! Reads and changes topic, group and broker configs in bulk (KIP-339).
 
 use kafka_protocol::messages::describe_configs_request::DescribeConfigsResource;
 use kafka_protocol::messages::describe_configs_response::{DescribeConfigsResourceResult, DescribeConfigsResult};
@@ -11,14 +11,14 @@ use kafka_protocol::messages::{
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::{Admin, AdminError, Refusal};
-use crate::connection::{Route, settled, text};
+use crate::connection::{Route, is_final_code, text};
 
 const SET: i8 = 0;
 const DELETE: i8 = 1;
 
 type ByName = BTreeMap<String, Result<Configs, Refusal>>;
 
-/// What has settings, with Kafka's number for it.
+/// A config resource type, with its protocol code.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Resource {
     Topic = 2,
@@ -26,20 +26,20 @@ pub(super) enum Resource {
     Group = 32,
 }
 
-/// The settings of one topic, group or broker by name.
+/// The configs of one topic, group or broker, by name.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Configs(pub BTreeMap<String, ConfigEntry>);
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ConfigEntry {
-    /// None where the broker keeps it to itself, as it does with passwords.
+    /// `None` if the broker hides the value, as it does for passwords.
     pub value: Option<String>,
     /// The value is inherited: it is not set on the resource itself.
     pub is_default: bool,
     pub source: ConfigSource,
 }
 
-/// Where a value comes from, as DescribeConfigs tells it.
+/// The source of a value, as reported by DescribeConfigs.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum ConfigSource {
     Topic,
@@ -65,12 +65,12 @@ impl Configs {
         self.value(name).is_some_and(|value| value.eq_ignore_ascii_case("true"))
     }
 
-    /// None where the setting is absent or not a whole number.
+    /// Returns `None` if the config is absent or not an integer.
     pub fn number(&self, name: &str) -> Option<i64> {
         self.value(name)?.parse().ok()
     }
 
-    /// A topic's settings once these changes are made. What goes back to its default is not known, and left out.
+    /// Predicts a topic's configs after these changes. A config that is reset is omitted, because its default is unknown.
     pub fn after(mut self, changes: &[ConfigChange]) -> Self {
         let entry =
             |value: &str| ConfigEntry { value: Some(value.into()), is_default: false, source: ConfigSource::Topic };
@@ -84,7 +84,7 @@ impl Configs {
     }
 }
 
-/// Which settings of a resource are asked for: a topic has some forty, and mostly few of them matter.
+/// Selects the configs to read. A topic has about forty, and most callers need only a few.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum ConfigNames {
     All,
@@ -96,7 +96,6 @@ impl ConfigNames {
         Self::Only(names.into_iter().map(str::to_owned).collect())
     }
 
-    /// Those and the others.
     pub(super) fn and(self, others: Self) -> Self {
         match (self, others) {
             (Self::Only(some), Self::Only(others)) => Self::Only(some.into_iter().chain(others).collect()),
@@ -105,11 +104,11 @@ impl ConfigNames {
     }
 }
 
-/// One setting to be changed; the others of the resource stay as they are.
+/// A change to one config, which leaves the resource's other configs untouched.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ConfigChange {
     pub name: String,
-    /// None takes the resource's own value away, so that the default shows again.
+    /// `None` removes the resource's override, which restores the default.
     pub value: Option<String>,
 }
 
@@ -124,67 +123,69 @@ impl ConfigChange {
 }
 
 impl Admin {
-    /// In one call. Of a topic that does not exist: a refusal that [`Refusal::is_unknown`].
+    /// Reads all configs of the topics in one request. A missing topic gets a broker error for which `is_unknown` is true.
     pub async fn topic_configs(&self, names: &BTreeSet<String>) -> Result<ByName, AdminError> {
-        self.describe_configs(Resource::Topic, &of_each(names, &ConfigNames::All)).await
+        self.describe_configs(Resource::Topic, &for_each_resource(names, &ConfigNames::All)).await
     }
 
-    /// Some settings only.
+    /// Reads only the named configs of the topics.
     pub async fn topic_configs_named(&self, names: &BTreeSet<String>, keys: &[&str]) -> Result<ByName, AdminError> {
-        self.describe_configs(Resource::Topic, &of_each(names, &ConfigNames::only(keys.iter().copied()))).await
+        self.describe_configs(Resource::Topic, &for_each_resource(names, &ConfigNames::only(keys.iter().copied())))
+            .await
     }
 
-    /// In one call. A group need not exist to have settings.
+    /// Reads all configs of the groups in one request. A group can have configs without existing.
     pub async fn group_configs(&self, groups: &BTreeSet<String>) -> Result<ByName, AdminError> {
-        self.describe_configs(Resource::Group, &of_each(groups, &ConfigNames::All)).await
+        self.describe_configs(Resource::Group, &for_each_resource(groups, &ConfigNames::All)).await
     }
 
-    /// Some settings only.
+    /// Reads only the named configs of the groups.
     pub async fn group_configs_named(&self, groups: &BTreeSet<String>, keys: &[&str]) -> Result<ByName, AdminError> {
-        self.describe_configs(Resource::Group, &of_each(groups, &ConfigNames::only(keys.iter().copied()))).await
+        self.describe_configs(Resource::Group, &for_each_resource(groups, &ConfigNames::only(keys.iter().copied())))
+            .await
     }
 
-    /// The groups that have settings of their own, whether anybody has joined them yet or not (KIP-1142).
+    /// Lists the groups that have config overrides, even if they never had members (KIP-1142).
     pub async fn configured_groups(&self) -> Result<BTreeSet<String>, AdminError> {
         let request = ListConfigResourcesRequest::default().with_resource_types(vec![Resource::Group as i8]);
-        let is_final = |answer: &ListConfigResourcesResponse| settled(answer.error_code);
-        let answer = self.connection.ask_until(Route::Any, &request, self.deadline(), is_final).await?;
-        match Refusal::from_code(answer.error_code, None) {
-            None => Ok(answer.config_resources.iter().map(|group| group.resource_name.to_string()).collect()),
-            Some(refusal) => Err(AdminError::refused(
-                "list the groups that have settings",
+        let is_final = |response: &ListConfigResourcesResponse| is_final_code(response.error_code);
+        let response = self.connection.request_until(Route::Any, &request, self.deadline(), is_final).await?;
+        match Refusal::from_code(response.error_code, None) {
+            None => Ok(response.config_resources.iter().map(|group| group.resource_name.to_string()).collect()),
+            Some(broker_error) => Err(AdminError::refused(
+                "list the groups that have configs",
                 "DescribeConfigs on the cluster",
-                refusal,
+                broker_error,
             )),
         }
     }
 
-    /// Of each resource the settings that are asked for.
+    /// Reads the requested configs of each resource.
     pub(super) async fn describe_configs(
         &self,
         kind: Resource,
-        asked: &BTreeMap<String, ConfigNames>,
+        requested: &BTreeMap<String, ConfigNames>,
     ) -> Result<ByName, AdminError> {
-        if asked.is_empty() {
+        if requested.is_empty() {
             return Ok(BTreeMap::new());
         }
-        let request = describe_request(kind, asked);
-        let answer = self.connection.ask_until(Route::Any, &request, self.deadline(), all_settled).await?;
-        let mut read: ByName = answer.results.into_iter().map(|result| read_result(kind, result)).collect();
+        let request = describe_request(kind, requested);
+        let response = self.connection.request_until(Route::Any, &request, self.deadline(), all_final).await?;
+        let mut read: ByName = response.results.into_iter().map(|result| read_result(kind, result)).collect();
         let take = |name: &String| match read.remove(name) {
             Some(configs) => Ok((name.clone(), configs)),
-            None => Err(AdminError::LeftOut { action: "read settings".into(), what: name.clone() }),
+            None => Err(AdminError::LeftOut { action: "read configs".into(), what: name.clone() }),
         };
-        asked.keys().map(take).collect()
+        requested.keys().map(take).collect()
     }
 
-    /// Changes settings of some topics or groups, each named once; a group need not exist. What came of each is in the
-    /// answer. A broker asked right afterwards may answer the old value once. `only_try`: nothing is changed.
+    /// Changes or only validates the configs of topics or groups, and returns a result for each. A group need not exist. A read
+    /// immediately afterward may still return the old value.
     pub(super) async fn alter_configs(
         &self,
         kind: Resource,
         changes: &BTreeMap<String, Vec<ConfigChange>>,
-        only_try: bool,
+        validate_only: bool,
     ) -> Result<BTreeMap<String, Result<(), Refusal>>, AdminError> {
         let resource = |(name, changes): (&String, &Vec<ConfigChange>)| {
             AlterConfigsResource::default()
@@ -194,23 +195,23 @@ impl Admin {
         };
         let request = IncrementalAlterConfigsRequest::default()
             .with_resources(changes.iter().map(resource).collect())
-            .with_validate_only(only_try);
-        let answer = self
+            .with_validate_only(validate_only);
+        let response = self
             .connection
-            .ask_until(Route::Controller, &request, self.deadline(), |a| {
-                a.responses.iter().all(|r| settled(r.error_code))
+            .request_until(Route::Controller, &request, self.deadline(), |a| {
+                a.responses.iter().all(|r| is_final_code(r.error_code))
             })
             .await?;
         let result = |response: AlterConfigsResourceResponse| {
-            let refusal = Refusal::from_code(response.error_code, response.error_message.as_deref());
-            (response.resource_name.to_string(), refusal.map_or(Ok(()), Err))
+            let broker_error = Refusal::from_code(response.error_code, response.error_message.as_deref());
+            (response.resource_name.to_string(), broker_error.map_or(Ok(()), Err))
         };
-        Ok(answer.responses.into_iter().map(result).collect())
+        Ok(response.responses.into_iter().map(result).collect())
     }
 }
 
 impl Resource {
-    pub(super) fn word(self) -> &'static str {
+    pub(super) fn label(self) -> &'static str {
         match self {
             Self::Topic => "topic",
             Self::Broker => "broker",
@@ -218,8 +219,8 @@ impl Resource {
         }
     }
 
-    /// A value from there is set on the resource itself.
-    fn owns(self, source: ConfigSource) -> bool {
+    /// Whether a value from this source is set on the resource itself.
+    fn is_own_source(self, source: ConfigSource) -> bool {
         match self {
             Self::Topic => source == ConfigSource::Topic,
             Self::Group => source == ConfigSource::Group,
@@ -242,11 +243,11 @@ impl From<i8> for ConfigSource {
     }
 }
 
-fn of_each(resources: &BTreeSet<String>, names: &ConfigNames) -> BTreeMap<String, ConfigNames> {
+fn for_each_resource(resources: &BTreeSet<String>, names: &ConfigNames) -> BTreeMap<String, ConfigNames> {
     resources.iter().map(|resource| (resource.clone(), names.clone())).collect()
 }
 
-pub(super) fn describe_request(kind: Resource, asked: &BTreeMap<String, ConfigNames>) -> DescribeConfigsRequest {
+pub(super) fn describe_request(kind: Resource, requested: &BTreeMap<String, ConfigNames>) -> DescribeConfigsRequest {
     let keys = |names: &ConfigNames| match names {
         ConfigNames::All => None,
         ConfigNames::Only(names) => Some(names.iter().map(|name| text(name)).collect()),
@@ -257,23 +258,25 @@ pub(super) fn describe_request(kind: Resource, asked: &BTreeMap<String, ConfigNa
             .with_resource_name(text(name))
             .with_configuration_keys(keys(names))
     };
-    DescribeConfigsRequest::default().with_resources(asked.iter().map(resource).collect()).with_include_synonyms(false)
+    DescribeConfigsRequest::default()
+        .with_resources(requested.iter().map(resource).collect())
+        .with_include_synonyms(false)
 }
 
-pub(super) fn all_settled(answer: &DescribeConfigsResponse) -> bool {
-    answer.results.iter().all(|result| settled(result.error_code))
+pub(super) fn all_final(response: &DescribeConfigsResponse) -> bool {
+    response.results.iter().all(|result| is_final_code(result.error_code))
 }
 
 pub(super) fn read_result(kind: Resource, result: DescribeConfigsResult) -> (String, Result<Configs, Refusal>) {
-    let refusal = Refusal::from_code(result.error_code, result.error_message.as_deref());
+    let broker_error = Refusal::from_code(result.error_code, result.error_message.as_deref());
     let read = || Configs(result.configs.iter().map(|config| read_entry(kind, config)).collect());
-    (result.resource_name.to_string(), refusal.map_or_else(|| Ok(read()), Err))
+    (result.resource_name.to_string(), broker_error.map_or_else(|| Ok(read()), Err))
 }
 
 fn read_entry(kind: Resource, config: &DescribeConfigsResourceResult) -> (String, ConfigEntry) {
     let source = ConfigSource::from(config.config_source);
     let value = config.value.as_ref().map(ToString::to_string);
-    (config.name.to_string(), ConfigEntry { value, is_default: !kind.owns(source), source })
+    (config.name.to_string(), ConfigEntry { value, is_default: !kind.is_own_source(source), source })
 }
 
 fn alterable(change: &ConfigChange) -> AlterableConfig {
@@ -293,7 +296,7 @@ mod tests {
     }
 
     #[test]
-    fn a_value_is_default_unless_it_is_set_on_the_resource_itself() {
+    fn inherited_values_are_default() {
         assert!(!entry(Resource::Topic, 1).is_default);
         assert!(entry(Resource::Topic, 4).is_default);
         assert!(!entry(Resource::Group, 8).is_default);
@@ -304,7 +307,7 @@ mod tests {
     }
 
     #[test]
-    fn values_are_read_by_their_types() {
+    fn typed_accessors_parse_values() {
         let number = ConfigEntry { value: Some("42".into()), is_default: true, source: ConfigSource::Default };
         let configs = Configs([("on".into(), entry(Resource::Topic, 1)), ("n".into(), number)].into());
         assert!(configs.is_true("on") && !configs.is_true("n") && !configs.is_true("absent"));

@@ -1,4 +1,4 @@
-//! What can go wrong when a Kafka cluster is asked or changed, in sentences that name the broker or the resource.
+//! Errors from admin requests. Each message names the broker or the resource.
 
 use thiserror::Error;
 
@@ -10,9 +10,9 @@ const THROTTLING_QUOTA_EXCEEDED: i16 = 89;
 
 #[derive(Clone, Debug, Error)]
 pub enum AdminError {
-    #[error("Kafka does not answer: broker {address}: {reason}")]
+    #[error("Kafka is unreachable: broker {address}: {reason}")]
     Unreachable { address: String, reason: String },
-    #[error("Kafka does not take the credentials: broker {address}: {reason}")]
+    #[error("Kafka rejected the credentials: broker {address}: {reason}")]
     Authenticate { address: String, reason: String },
     #[error("the Kafka broker is not trusted: {address}: {reason}")]
     TrustBroker { address: String, reason: String },
@@ -24,18 +24,18 @@ pub enum AdminError {
     NotAuthorized { action: String, right: String, refusal: Refusal },
     #[error("topic {topic} already exists")]
     TopicExists { topic: String },
-    #[error("Kafka has not answered whether it created topic {topic}")]
+    #[error("Kafka has not confirmed whether it created topic {topic}")]
     AwaitCreation { topic: String },
     #[error("topic {topic} was created, but some of its partitions still have no leader")]
     AwaitLeaders { topic: String, id: TopicId },
-    #[error("Kafka refuses to {action}: {refusal}")]
+    #[error("Kafka refused to {action}: {refusal}")]
     Refused { action: String, refusal: Refusal },
-    #[error("Kafka left {what} out of its answer to {action}")]
+    #[error("Kafka omitted {what} from its response to {action}")]
     LeftOut { action: String, what: String },
 }
 
 impl AdminError {
-    /// The error for a refusal of `action`, a phrase that follows "refuses to". `right`: what it takes; see [`right_to`].
+    /// Wraps a broker error. `action` completes "refused to", and `right` describes the ACL that the action requires.
     pub fn refused(action: impl Into<String>, right: impl Into<String>, refusal: Refusal) -> Self {
         let action = action.into();
         if refusal.is_not_authorized() {
@@ -45,7 +45,7 @@ impl AdminError {
         }
     }
 
-    /// `Transient` covers [`Self::is_unreachable`] and retriable broker errors that outlasted the request's own retries.
+    /// `Transient` covers [`Self::is_unreachable`] and retriable broker errors that outlasted the deadline.
     pub fn kind(&self) -> ErrorKind {
         if self.refusal().is_some_and(Refusal::is_not_authorized) {
             ErrorKind::Denied
@@ -67,12 +67,12 @@ impl AdminError {
         matches!(self, Self::NotAuthorized { .. })
     }
 
-    /// The topic, partition or group that was named does not exist.
+    /// The topic, partition or group in the request does not exist.
     pub fn is_unknown(&self) -> bool {
         self.refusal().is_some_and(Refusal::is_unknown)
     }
 
-    /// No broker answered in time: nothing is known about what was asked, and a change may or may not have been made.
+    /// No broker responded in time, so a requested change may or may not have been applied.
     pub fn is_unreachable(&self) -> bool {
         matches!(
             self,
@@ -85,13 +85,13 @@ impl AdminError {
     }
 }
 
-/// The text as one word of a command: Kafka allows anything in the names of groups and users.
+/// Quotes text for a shell command, because Kafka allows any character in group and user names.
 pub fn shell_word(text: &str) -> String {
-    let is_plain = text.chars().all(|letter| letter.is_ascii_alphanumeric() || "._-".contains(letter));
+    let is_plain = text.chars().all(|c| c.is_ascii_alphanumeric() || "._-".contains(c));
     if is_plain { text.to_owned() } else { format!("'{}'", text.replace('\'', r"'\''")) }
 }
 
-/// An operation of Kafka's ACLs on a topic or group, with the command that grants it.
+/// Describes an ACL on a topic or group, with the command that grants it.
 pub fn right_to(operation: &str, kind: &str, name: &str) -> String {
     format!(
         "{operation} on {kind} {name} (kafka-acls.sh --bootstrap-server ... --add --allow-principal User:... --operation {operation} --{kind} {})",
@@ -102,18 +102,18 @@ pub fn right_to(operation: &str, kind: &str, name: &str) -> String {
 impl From<ConnectionError> for AdminError {
     fn from(error: ConnectionError) -> Self {
         match error {
-            ConnectionError::ReachBroker { address, reason } => Self::Unreachable { address, reason },
-            ConnectionError::Authenticate { address, reason } => Self::Authenticate { address, reason },
-            ConnectionError::TrustBroker { address, reason } => Self::TrustBroker { address, reason },
-            ConnectionError::GetToken(error) => Self::GetToken(error),
-            ConnectionError::FindBroker { id } => Self::Unreachable {
+            ConnectionError::Unreachable { address, reason } => Self::Unreachable { address, reason },
+            ConnectionError::AuthenticationFailed { address, reason } => Self::Authenticate { address, reason },
+            ConnectionError::UntrustedBroker { address, reason } => Self::TrustBroker { address, reason },
+            ConnectionError::Token(error) => Self::GetToken(error),
+            ConnectionError::UnknownBroker { id } => Self::Unreachable {
                 address: id.to_string(),
                 reason: "it is not among the cluster's live brokers".into(),
             },
-            ConnectionError::AwaitAnswer { .. } | ConnectionError::KeepConnection { .. } => {
+            ConnectionError::TimedOut { .. } | ConnectionError::Disconnected { .. } => {
                 Self::Unreachable { address: error.address().into(), reason: error.reason() }
             }
-            ConnectionError::AwaitQuota { .. } => Self::Refused {
+            ConnectionError::Throttled { .. } => Self::Refused {
                 action: "change topics for now".into(),
                 refusal: Refusal::new(THROTTLING_QUOTA_EXCEEDED, Some(&error.to_string())),
             },
@@ -127,11 +127,11 @@ mod tests {
     use super::*;
 
     #[test]
-    fn errors_say_what_was_refused() {
+    fn denial_names_action_and_acl() {
         let error = AdminError::refused("create topic t", right_to("Create", "topic", "t"), Refusal::new(29, None));
         assert!(error.is_not_authorized());
-        let told = "Kafka does not allow this principal to create topic t: TOPIC_AUTHORIZATION_FAILED. Grant it Create on topic t (kafka-acls.sh ";
-        assert!(error.to_string().starts_with(told), "{error}");
+        let expected = "Kafka does not allow this principal to create topic t: TOPIC_AUTHORIZATION_FAILED. Grant it Create on topic t (kafka-acls.sh ";
+        assert!(error.to_string().starts_with(expected), "{error}");
         assert!(error.to_string().ends_with(" --operation Create --topic t)"), "{error}");
     }
 }

@@ -1,7 +1,7 @@
-//! Single questions put together into bulk calls.
+//! Combines concurrent single requests into bulk calls.
 //!
-//! Objects are looked at independently of each other, and at about the same time: what one asks of Kafka goes along with
-//! what the others ask. Each gets its own answer, so that one that is refused is no other's trouble.
+//! Many objects are reconciled independently at about the same time, so their Kafka requests can share a call. Each request gets
+//! its own result, so that one rejection does not affect the others.
 
 use futures::future::{BoxFuture, join_all};
 use parking_lot::{Mutex, MutexGuard};
@@ -10,111 +10,113 @@ use std::time::Duration;
 use tokio::sync::oneshot;
 use tokio::time::timeout;
 
-/// How long the first question waits for others.
-const WINDOW: Duration = Duration::from_millis(3);
-/// The same for those that follow on a call for several: where many objects change one after the other, it is calls that cost.
+/// How long the first request waits for others to join its batch.
+const LINGER: Duration = Duration::from_millis(3);
+/// The pause after a batch of several requests. When many objects change in succession, the number of calls dominates the cost.
 const PAUSE: Duration = Duration::from_millis(100);
-/// And so much longer for each question of a call that changes the cluster: for each such call, every broker makes a new image of
-/// its metadata.
+/// The extra pause per request after a mutating call, because each such call makes every broker rebuild its metadata image.
 const PAUSE_PER_CHANGE: Duration = Duration::from_millis(10);
-const LONGEST_PAUSE: Duration = Duration::from_millis(700);
-/// How long a call keeps the next one waiting, so that one that hangs is not everybody's trouble.
-const PATIENCE: Duration = Duration::from_millis(500);
-/// As many go in one call, so that neither it nor its answer grows without bound.
-const MOST: usize = 1000;
+const MAX_PAUSE: Duration = Duration::from_millis(700);
+/// How long the next batch waits for a running call, so that a hanging call does not block all others.
+const MAX_CALL_WAIT: Duration = Duration::from_millis(500);
+/// Bounds the size of a call and its response.
+const MAX_BATCH_SIZE: usize = 1000;
 
-/// The questions of one kind to one cluster; clones share them.
-pub(super) struct Gather<Q, A, const CHANGES: bool = false>(Arc<Mutex<Waiting<Q, A>>>);
+/// Batches one kind of request to one cluster. Clones share the queue.
+pub(super) struct Batcher<Q, A, const MUTATES: bool = false>(Arc<Mutex<Pending<Q, A>>>);
 
-/// The same for calls that change the cluster's metadata.
-pub(super) type GatherChanges<Q, A> = Gather<Q, A, true>;
+/// A batcher for calls that change cluster metadata.
+pub(super) type MutationBatcher<Q, A> = Batcher<Q, A, true>;
 
-struct Waiting<Q, A> {
-    questions: Vec<(Q, oneshot::Sender<A>)>,
-    /// Whether somebody sees to them already.
-    attended: bool,
+struct Pending<Q, A> {
+    requests: Vec<(Q, oneshot::Sender<A>)>,
+    /// Whether a task is draining the queue.
+    has_worker: bool,
 }
 
-/// The answers, in the order of the questions.
-pub(super) type Answers<A> = BoxFuture<'static, Vec<A>>;
+/// The results of a call, in the order of its requests.
+pub(super) type BatchResults<A> = BoxFuture<'static, Vec<A>>;
 
-impl<Q: Send + 'static, A: Send + 'static, const CHANGES: bool> Gather<Q, A, CHANGES> {
-    /// Asks with the next call. None where the call broke down, or left the answer out.
-    pub(super) async fn ask(
+impl<Q: Send + 'static, A: Send + 'static, const MUTATES: bool> Batcher<Q, A, MUTATES> {
+    /// Adds the request to the next batch. Returns `None` if the call panics or omits the result.
+    pub(super) async fn submit(
         &self,
-        question: Q,
-        call: impl Fn(Vec<Q>) -> Answers<A> + Send + Sync + 'static,
+        request: Q,
+        call: impl Fn(Vec<Q>) -> BatchResults<A> + Send + Sync + 'static,
     ) -> Option<A> {
-        let (answer, answered) = oneshot::channel();
-        let begins = {
-            let mut waiting = self.waiting();
-            waiting.questions.push((question, answer));
-            !std::mem::replace(&mut waiting.attended, true)
+        let (sender, receiver) = oneshot::channel();
+        let needs_worker = {
+            let mut pending = self.pending();
+            pending.requests.push((request, sender));
+            !std::mem::replace(&mut pending.has_worker, true)
         };
-        if begins {
-            // A task of its own: whoever asked first may lose interest, and the others have not.
-            tokio::spawn(self.clone().attend(Arc::new(call)));
+        if needs_worker {
+            // Use a separate task, because the first caller may be dropped while others are still waiting.
+            tokio::spawn(self.clone().drain_queue(Arc::new(call)));
         }
-        answered.await.ok()
+        receiver.await.ok()
     }
 
-    async fn attend(self, call: Arc<impl Fn(Vec<Q>) -> Answers<A> + Send + Sync + 'static>) {
-        tokio::time::sleep(WINDOW).await;
+    async fn drain_queue(self, call: Arc<impl Fn(Vec<Q>) -> BatchResults<A> + Send + Sync + 'static>) {
+        tokio::time::sleep(LINGER).await;
         while let Some(next) = self.take() {
             let pause = Self::pause_after(next.len());
-            // On its own too: where it breaks down those who asked are told, and the others still attended to.
-            let answering = tokio::spawn(answer(next, call.clone()));
-            // What comes meanwhile goes in the next call; one that takes long is not waited for.
-            let _ = timeout(PATIENCE, answering).await;
+            // Use a separate task, so that a panic fails only this batch.
+            let running = tokio::spawn(run_batch(next, call.clone()));
+            // Requests that arrive meanwhile join the next batch, which does not wait long for a slow call.
+            let _ = timeout(MAX_CALL_WAIT, running).await;
             if let Some(pause) = pause {
                 tokio::time::sleep(pause).await;
             }
         }
     }
 
-    /// None after a single question, or a full call: neither gains by waiting.
-    fn pause_after(questions: usize) -> Option<Duration> {
-        let longer = if CHANGES { PAUSE_PER_CHANGE * questions as u32 } else { Duration::ZERO };
-        (2..MOST).contains(&questions).then(|| LONGEST_PAUSE.min(PAUSE + longer))
+    /// Returns `None` after a single request or a full batch, where waiting gains nothing.
+    fn pause_after(requests: usize) -> Option<Duration> {
+        let extra = if MUTATES { PAUSE_PER_CHANGE * requests as u32 } else { Duration::ZERO };
+        (2..MAX_BATCH_SIZE).contains(&requests).then(|| MAX_PAUSE.min(PAUSE + extra))
     }
 
-    /// The next questions; None, and nobody attends, where there are none.
+    /// Takes the next batch. If the queue is empty, records that the worker has stopped and returns `None`.
     fn take(&self) -> Option<Vec<(Q, oneshot::Sender<A>)>> {
-        let mut waiting = self.waiting();
-        waiting.attended = !waiting.questions.is_empty();
-        let most = waiting.questions.len().min(MOST);
-        waiting.attended.then(|| waiting.questions.drain(..most).collect())
+        let mut pending = self.pending();
+        pending.has_worker = !pending.requests.is_empty();
+        if !pending.has_worker {
+            return None;
+        }
+        let count = pending.requests.len().min(MAX_BATCH_SIZE);
+        Some(pending.requests.drain(..count).collect())
     }
 
-    fn waiting(&self) -> MutexGuard<'_, Waiting<Q, A>> {
+    fn pending(&self) -> MutexGuard<'_, Pending<Q, A>> {
         self.0.lock()
     }
 }
 
-/// Whoever has no right to ask any more, as another operator has the lease, has left: then nothing is asked, or tried again.
-async fn answer<Q, A>(asked: Vec<(Q, oneshot::Sender<A>)>, call: Arc<impl Fn(Vec<Q>) -> Answers<A>>) {
-    let still = asked.into_iter().filter(|(_, asker)| !asker.is_closed());
-    let (questions, mut askers): (Vec<_>, Vec<_>) = still.unzip();
-    if questions.is_empty() {
+/// Skips or cancels the call if its callers were dropped. That happens when the lease is lost, after which nothing may be sent.
+async fn run_batch<Q, A>(batch: Vec<(Q, oneshot::Sender<A>)>, call: Arc<impl Fn(Vec<Q>) -> BatchResults<A>>) {
+    let live = batch.into_iter().filter(|(_, caller)| !caller.is_closed());
+    let (requests, mut callers): (Vec<_>, Vec<_>) = live.unzip();
+    if requests.is_empty() {
         return;
     }
-    let answers = tokio::select! {
-        answers = call(questions) => answers,
-        _ = join_all(askers.iter_mut().map(oneshot::Sender::closed)) => return,
+    let results = tokio::select! {
+        results = call(requests) => results,
+        _ = join_all(callers.iter_mut().map(oneshot::Sender::closed)) => return,
     };
-    for (asker, answer) in askers.into_iter().zip(answers) {
-        // Whoever does not wait any more needs no answer.
-        let _ = asker.send(answer);
+    for (caller, result) in callers.into_iter().zip(results) {
+        // Sending fails only if the caller was dropped.
+        let _ = caller.send(result);
     }
 }
 
-impl<Q, A, const CHANGES: bool> Default for Gather<Q, A, CHANGES> {
+impl<Q, A, const MUTATES: bool> Default for Batcher<Q, A, MUTATES> {
     fn default() -> Self {
-        Self(Arc::new(Mutex::new(Waiting { questions: Vec::new(), attended: false })))
+        Self(Arc::new(Mutex::new(Pending { requests: Vec::new(), has_worker: false })))
     }
 }
 
-impl<Q, A, const CHANGES: bool> Clone for Gather<Q, A, CHANGES> {
+impl<Q, A, const MUTATES: bool> Clone for Batcher<Q, A, MUTATES> {
     fn clone(&self) -> Self {
         Self(self.0.clone())
     }
@@ -127,51 +129,51 @@ mod tests {
 
     type Calls = Arc<Mutex<Vec<usize>>>;
 
-    fn doubling(calls: &Calls) -> impl Fn(Vec<usize>) -> Answers<usize> + Send + Sync + 'static {
+    fn doubling(calls: &Calls) -> impl Fn(Vec<usize>) -> BatchResults<usize> + Send + Sync + 'static {
         let calls = calls.clone();
-        move |questions| {
-            calls.lock().push(questions.len());
-            async move { questions.into_iter().map(|question| 2 * question).collect() }.boxed()
+        move |requests| {
+            calls.lock().push(requests.len());
+            async move { requests.into_iter().map(|request| 2 * request).collect() }.boxed()
         }
     }
 
     #[tokio::test]
-    async fn what_is_asked_together_goes_in_few_calls_and_each_gets_its_own_answer() {
-        let (gather, calls) = (Gather::<_, _>::default(), Calls::default());
-        let answers = join_all((0..2500).map(|question| gather.ask(question, doubling(&calls)))).await;
-        assert_eq!(answers, (0..2500).map(|question| Some(2 * question)).collect::<Vec<_>>());
-        assert_eq!(*calls.lock(), [MOST, MOST, 500]);
-        assert_eq!(gather.ask(7, doubling(&calls)).await, Some(14), "and again later");
+    async fn batches_concurrent_requests() {
+        let (batcher, calls) = (Batcher::<_, _>::default(), Calls::default());
+        let results = join_all((0..2500).map(|request| batcher.submit(request, doubling(&calls)))).await;
+        assert_eq!(results, (0..2500).map(|request| Some(2 * request)).collect::<Vec<_>>());
+        assert_eq!(*calls.lock(), [MAX_BATCH_SIZE, MAX_BATCH_SIZE, 500]);
+        assert_eq!(batcher.submit(7, doubling(&calls)).await, Some(14), "a later request also works");
     }
 
     #[tokio::test]
-    async fn a_call_that_breaks_down_leaves_nobody_waiting() {
-        let gather = Gather::<u8, u8>::default();
-        assert_eq!(gather.ask(1, |_| async { panic!("as the test wants it") }.boxed()).await, None);
-        assert_eq!(gather.ask(2, |_| async { vec![3] }.boxed()).await, Some(3));
-        assert_eq!(gather.ask(2, |_| async { vec![] }.boxed()).await, None);
+    async fn failed_call_releases_callers() {
+        let batcher = Batcher::<u8, u8>::default();
+        assert_eq!(batcher.submit(1, |_| async { panic!("deliberate panic") }.boxed()).await, None);
+        assert_eq!(batcher.submit(2, |_| async { vec![3] }.boxed()).await, Some(3));
+        assert_eq!(batcher.submit(2, |_| async { vec![] }.boxed()).await, None);
     }
 
     #[tokio::test]
-    async fn who_loses_interest_does_not_stop_the_others() {
-        let (gather, calls) = (Gather::<_, _>::default(), Calls::default());
-        let mut first = Box::pin(gather.ask(1, doubling(&calls)));
-        let second = gather.ask(2, doubling(&calls));
+    async fn dropped_caller_does_not_cancel_others() {
+        let (batcher, calls) = (Batcher::<_, _>::default(), Calls::default());
+        let mut first = Box::pin(batcher.submit(1, doubling(&calls)));
+        let second = batcher.submit(2, doubling(&calls));
         assert!(futures::poll!(&mut first).is_pending());
         drop(first);
         assert_eq!(second.await, Some(4));
     }
 
     #[tokio::test]
-    async fn a_call_that_hangs_does_not_hold_up_the_next() {
-        let hanging = |questions: Vec<u8>| match questions[..] {
+    async fn hanging_call_does_not_block_next() {
+        let hanging = |requests: Vec<u8>| match requests[..] {
             [1] => futures::future::pending().boxed(),
-            _ => async { questions }.boxed(),
+            _ => async { requests }.boxed(),
         };
-        let gather = Gather::<_, _>::default();
-        let mut hangs = Box::pin(gather.ask(1, hanging));
-        assert!(timeout(10 * WINDOW, &mut hangs).await.is_err());
-        assert_eq!(gather.ask(2, hanging).await, Some(2));
+        let batcher = Batcher::<_, _>::default();
+        let mut hangs = Box::pin(batcher.submit(1, hanging));
+        assert!(timeout(10 * LINGER, &mut hangs).await.is_err());
+        assert_eq!(batcher.submit(2, hanging).await, Some(2));
         assert!(futures::poll!(&mut hangs).is_pending());
     }
 }

@@ -1,4 +1,4 @@
-//! Offsets of partitions' logs, asked of their leaders.
+//! Looks up log offsets at partition leaders.
 
 use futures::future::join_all;
 use kafka_protocol::messages::list_offsets_request::{ListOffsetsPartition, ListOffsetsTopic};
@@ -8,39 +8,39 @@ use kafka_protocol::messages::{BrokerId, ListOffsetsRequest, ListOffsetsResponse
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 
 use super::{Admin, AdminError, Refusal};
-use crate::connection::{Call, ConnectionError, Deadline, Route, Step, all_failed, in_rounds, topic_name};
+use crate::connection::{Attempt, Call, ConnectionError, Deadline, Route, all_failed, retry_pending, topic_name};
 use crate::{Isolation, TopicPartition};
 
 const UNKNOWN_TOPIC_OR_PARTITION: i16 = 3;
 const LEADER_NOT_AVAILABLE: i16 = 5;
 
-/// Of one partition.
+/// The result for one partition.
 pub(crate) type Outcome = Result<Position, Refusal>;
-pub(crate) type Steps = Vec<(TopicPartition, Step<Outcome>)>;
+pub(crate) type Attempts = Vec<(TopicPartition, Attempt<Outcome>)>;
 
-/// Which offset of a partition is wanted.
+/// Selects an offset in a partition.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum OffsetSpec {
-    /// The log start: the first offset retention and deletion have left.
+    /// The log start offset, the first that retention and deletion have left.
     Earliest,
-    /// Behind the last record: the high watermark, or for read_committed the last stable offset.
+    /// The offset after the last record: the high watermark, or the last stable offset under read_committed.
     Latest,
-    /// The first record at or after this time, in milliseconds since the epoch; -1 where there is none.
+    /// The first record at or after this time, in milliseconds since the epoch. The offset is -1 if there is none.
     AtTime(i64),
-    /// The record with the highest timestamp; -1 where there is none (KIP-734).
+    /// The record with the highest timestamp (KIP-734). The offset is -1 if there is none.
     Newest,
 }
 
-/// A place in a partition's log.
+/// An offset in a partition's log, with its timestamp.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Position {
     pub offset: i64,
-    /// Of the record there, in milliseconds since the epoch; -1 where no record was looked for or found.
+    /// The record's timestamp in milliseconds since the epoch, or -1 if no record was searched for or found.
     pub timestamp: i64,
 }
 
 impl OffsetSpec {
-    /// As ListOffsets has it: times that cannot be stand for the two ends.
+    /// The ListOffsets timestamp, in which negative values have special meanings.
     fn timestamp(self) -> i64 {
         match self {
             Self::Earliest => -2,
@@ -52,29 +52,29 @@ impl OffsetSpec {
 }
 
 impl Admin {
-    /// One request for each leader. Partitions that are refused, or have no leader by the deadline, carry a refusal.
+    /// Sends one request per leader. A partition that is rejected, or has no leader by the deadline, gets a broker error.
     pub async fn offsets(
         &self,
-        of: &BTreeSet<TopicPartition>,
+        partitions: &BTreeSet<TopicPartition>,
         spec: OffsetSpec,
         isolation: Isolation,
     ) -> Result<BTreeMap<TopicPartition, Result<i64, Refusal>>, AdminError> {
-        let positions = self.positions(of, spec, isolation).await?;
+        let positions = self.positions(partitions, spec, isolation).await?;
         let offset = |outcome: Outcome| outcome.map(|position| position.offset);
         Ok(positions.into_iter().map(|(partition, outcome)| (partition, offset(outcome))).collect())
     }
 
-    /// The same with the time of the record found.
+    /// Like [`Self::offsets`], but also returns each record's timestamp.
     pub async fn positions(
         &self,
-        of: &BTreeSet<TopicPartition>,
+        partitions: &BTreeSet<TopicPartition>,
         spec: OffsetSpec,
         isolation: Isolation,
     ) -> Result<BTreeMap<TopicPartition, Outcome>, AdminError> {
         let deadline = self.deadline();
-        let round = |open| self.offsets_round(open, spec, isolation, deadline);
-        let offsets = in_rounds(of.clone(), deadline, round).await?;
-        match of.iter().find(|partition| !offsets.contains_key(partition)) {
+        let round = |pending| self.offsets_round(pending, spec, isolation, deadline);
+        let offsets = retry_pending(partitions.clone(), deadline, round).await?;
+        match partitions.iter().find(|partition| !offsets.contains_key(partition)) {
             None => Ok(offsets),
             Some(missing) => Err(AdminError::LeftOut { action: "read offsets".into(), what: missing.to_string() }),
         }
@@ -82,92 +82,96 @@ impl Admin {
 
     async fn offsets_round(
         &self,
-        open: BTreeSet<TopicPartition>,
+        pending: BTreeSet<TopicPartition>,
         spec: OffsetSpec,
         isolation: Isolation,
         deadline: Deadline,
-    ) -> Steps {
-        self.ask_leaders(open, deadline, |of| offsets_request(of, spec, isolation), read_offsets).await
+    ) -> Attempts {
+        self.request_leaders(pending, deadline, |partitions| offsets_request(partitions, spec, isolation), read_offsets)
+            .await
     }
 
-    /// One round of requests, one to each broker that leads some of the partitions.
-    pub(super) async fn ask_leaders<C: Call>(
+    /// Sends one request to each broker that leads some of the partitions.
+    pub(super) async fn request_leaders<C: Call>(
         &self,
-        open: BTreeSet<TopicPartition>,
+        pending: BTreeSet<TopicPartition>,
         deadline: Deadline,
         request: impl Fn(&[TopicPartition]) -> C,
-        read: impl Fn(C::Answer) -> Steps,
-    ) -> Steps {
-        let (by_leader, mut steps) = match self.by_leader(&open, deadline).await {
-            Ok(found) => found,
-            Err(error) => return all_failed(open, &error),
+        read: impl Fn(C::Response) -> Attempts,
+    ) -> Attempts {
+        let (by_leader, mut attempts) = match self.by_leader(&pending, deadline).await {
+            Ok(grouped) => grouped,
+            Err(error) => return all_failed(pending, &error),
         };
         let (request, read) = (&request, &read);
-        let asked = by_leader.into_iter().map(|(leader, of)| async move {
-            match self.connection.attempt(Route::Broker(leader), &request(&of), deadline).await {
-                Ok(answer) => read(answer),
+        let requests = by_leader.into_iter().map(|(leader, partitions)| async move {
+            match self.connection.attempt(Route::Broker(leader), &request(&partitions), deadline).await {
+                Ok(response) => read(response),
                 Err(error) => {
-                    self.connection.forget_brokers();
-                    all_failed(of, &error)
+                    self.connection.invalidate_brokers();
+                    all_failed(partitions, &error)
                 }
             }
         });
-        steps.extend(join_all(asked).await.into_iter().flatten());
-        let is_wrong = |step: &Step<Outcome>| !matches!(step, Step::Done(Ok(_)));
-        steps.iter().filter(|(_, step)| is_wrong(step)).for_each(|(at, _)| self.connection.forget_leader(at));
-        steps
+        attempts.extend(join_all(requests).await.into_iter().flatten());
+        for (tp, attempt) in &attempts {
+            if !matches!(attempt, Attempt::Done(Ok(_))) {
+                self.connection.invalidate_leader(tp);
+            }
+        }
+        attempts
     }
 
-    /// The partitions by the broker that leads them, and what came of those that have none. Kafka is asked only about those of
-    /// which nothing was heard yet.
+    /// Returns the partitions by leader, and the errors of those without one. Fetches metadata only for uncached partitions.
     pub(crate) async fn by_leader(
         &self,
-        open: &BTreeSet<TopicPartition>,
+        pending: &BTreeSet<TopicPartition>,
         deadline: Deadline,
-    ) -> Result<(BTreeMap<i32, Vec<TopicPartition>>, Steps), ConnectionError> {
-        let (mut by_leader, mut steps) = (BTreeMap::<i32, Vec<_>>::new(), Steps::new());
+    ) -> Result<(BTreeMap<i32, Vec<TopicPartition>>, Attempts), ConnectionError> {
+        let mut by_leader = BTreeMap::<i32, Vec<_>>::new();
+        let mut attempts = Attempts::new();
         let mut unknown = Vec::new();
-        for partition in open {
+        for partition in pending {
             match self.connection.leader_of(partition) {
                 Some(leader) => by_leader.entry(leader).or_default().push(partition.clone()),
                 None => unknown.push(partition),
             }
         }
         if unknown.is_empty() {
-            return Ok((by_leader, steps));
+            return Ok((by_leader, attempts));
         }
         let names: BTreeSet<String> = unknown.iter().map(|partition| partition.topic.clone()).collect();
-        let answer = self.metadata_of(&names, deadline).await?;
+        let response = self.metadata_of(&names, deadline).await?;
         let topics: HashMap<&str, _> =
-            answer.topics.iter().filter_map(|t| Some((t.name.as_ref()?.as_str(), t))).collect();
+            response.topics.iter().filter_map(|t| Some((t.name.as_ref()?.as_str(), t))).collect();
         for partition in unknown {
             match leader(topics.get(partition.topic.as_str()).copied(), partition.partition) {
                 Ok(leader) => by_leader.entry(leader).or_default().push(partition.clone()),
-                Err(refusal) => steps.push((partition.clone(), weigh(Err(refusal)))),
+                Err(broker_error) => attempts.push((partition.clone(), classify(Err(broker_error)))),
             }
         }
-        Ok((by_leader, steps))
+        Ok((by_leader, attempts))
     }
 }
 
 fn leader(topic: Option<&MetadataResponseTopic>, partition: i32) -> Result<i32, Refusal> {
     let unknown = || Refusal::new(UNKNOWN_TOPIC_OR_PARTITION, None);
     let topic = topic.ok_or_else(unknown)?;
-    match topic.partitions.iter().find(|found| found.partition_index == partition) {
-        Some(found) if found.leader_id.0 >= 0 => Ok(found.leader_id.0),
+    match topic.partitions.iter().find(|metadata| metadata.partition_index == partition) {
+        Some(metadata) if metadata.leader_id.0 >= 0 => Ok(metadata.leader_id.0),
         Some(_) => Err(Refusal::new(LEADER_NOT_AVAILABLE, None)),
         None => Err(Refusal::from_code(topic.error_code, None).unwrap_or_else(unknown)),
     }
 }
 
-fn offsets_request(of: &[TopicPartition], spec: OffsetSpec, isolation: Isolation) -> ListOffsetsRequest {
+fn offsets_request(partitions: &[TopicPartition], spec: OffsetSpec, isolation: Isolation) -> ListOffsetsRequest {
     let mut topics = BTreeMap::<&str, Vec<ListOffsetsPartition>>::new();
-    for partition in of {
-        let wanted = ListOffsetsPartition::default()
+    for partition in partitions {
+        let requested = ListOffsetsPartition::default()
             .with_partition_index(partition.partition)
             .with_current_leader_epoch(-1)
             .with_timestamp(spec.timestamp());
-        topics.entry(&partition.topic).or_default().push(wanted);
+        topics.entry(&partition.topic).or_default().push(requested);
     }
     let topic =
         |(name, partitions)| ListOffsetsTopic::default().with_name(topic_name(name)).with_partitions(partitions);
@@ -177,33 +181,36 @@ fn offsets_request(of: &[TopicPartition], spec: OffsetSpec, isolation: Isolation
         .with_topics(topics.into_iter().map(topic).collect())
 }
 
-fn read_offsets(answer: ListOffsetsResponse) -> Steps {
-    let mut steps = Steps::new();
-    for topic in &answer.topics {
-        let named =
-            |read: &ListOffsetsPartitionResponse| TopicPartition::new(topic.name.as_str(), read.partition_index);
-        steps.extend(topic.partitions.iter().map(|read| (named(read), weigh_of_leader(read_offset(read)))));
+fn read_offsets(response: ListOffsetsResponse) -> Attempts {
+    let mut attempts = Attempts::new();
+    for topic in &response.topics {
+        let named = |partition: &ListOffsetsPartitionResponse| {
+            TopicPartition::new(topic.name.as_str(), partition.partition_index)
+        };
+        attempts.extend(
+            topic.partitions.iter().map(|partition| (named(partition), classify_leader_result(read_offset(partition)))),
+        );
     }
-    steps
+    attempts
 }
 
-/// Who leads the partition is asked anew then, and that answer counts.
-pub(super) fn weigh_of_leader(outcome: Outcome) -> Step<Outcome> {
+/// Also retries an unknown partition: the retry looks up the leader again, and that metadata is authoritative.
+pub(super) fn classify_leader_result(outcome: Outcome) -> Attempt<Outcome> {
     match outcome {
-        Err(refusal) if refusal.is_passing_at_leader() => Step::Again(Err(refusal)),
-        outcome => Step::Done(outcome),
+        Err(broker_error) if broker_error.is_passing_at_leader() => Attempt::Retry(Err(broker_error)),
+        outcome => Attempt::Done(outcome),
     }
 }
 
-fn read_offset(read: &ListOffsetsPartitionResponse) -> Outcome {
-    Refusal::from_code(read.error_code, None)
-        .map_or(Ok(Position { offset: read.offset, timestamp: read.timestamp }), Err)
+fn read_offset(partition: &ListOffsetsPartitionResponse) -> Outcome {
+    Refusal::from_code(partition.error_code, None)
+        .map_or(Ok(Position { offset: partition.offset, timestamp: partition.timestamp }), Err)
 }
 
-fn weigh(outcome: Outcome) -> Step<Outcome> {
+fn classify(outcome: Outcome) -> Attempt<Outcome> {
     match outcome {
-        Err(refusal) if refusal.is_passing() => Step::Again(Err(refusal)),
-        outcome => Step::Done(outcome),
+        Err(broker_error) if broker_error.is_passing() => Attempt::Retry(Err(broker_error)),
+        outcome => Attempt::Done(outcome),
     }
 }
 
@@ -213,9 +220,9 @@ mod tests {
     use kafka_protocol::messages::metadata_response::MetadataResponsePartition;
 
     #[test]
-    fn partitions_of_a_topic_go_in_one_request() {
-        let of = [TopicPartition::new("a", 0), TopicPartition::new("b", 1), TopicPartition::new("a", 2)];
-        let request = offsets_request(&of, OffsetSpec::Earliest, Isolation::ReadCommitted);
+    fn request_groups_partitions_by_topic() {
+        let partitions = [TopicPartition::new("a", 0), TopicPartition::new("b", 1), TopicPartition::new("a", 2)];
+        let request = offsets_request(&partitions, OffsetSpec::Earliest, Isolation::ReadCommitted);
         assert_eq!(request.isolation_level, 1);
         let sizes: Vec<_> = request.topics.iter().map(|t| (t.name.to_string(), t.partitions.len())).collect();
         assert_eq!(sizes, [("a".into(), 2), ("b".into(), 1)]);
@@ -223,23 +230,23 @@ mod tests {
     }
 
     #[test]
-    fn partitions_without_a_leader_say_why() {
+    fn missing_leader_reports_cause() {
         let topic = |code| MetadataResponseTopic::default().with_error_code(code);
-        let led = |id: i32| MetadataResponsePartition::default().with_leader_id(BrokerId(id));
-        let code = |topic: MetadataResponseTopic| leader(Some(&topic), 0).map_err(|refusal| refusal.code);
+        let led_by = |id: i32| MetadataResponsePartition::default().with_leader_id(BrokerId(id));
+        let code = |topic: MetadataResponseTopic| leader(Some(&topic), 0).map_err(|broker_error| broker_error.code);
         assert_eq!(code(topic(29)), Err(29));
         assert_eq!(code(topic(0)), Err(UNKNOWN_TOPIC_OR_PARTITION));
-        assert_eq!(code(topic(0).with_partitions(vec![led(-1)])), Err(LEADER_NOT_AVAILABLE));
-        assert_eq!(code(topic(0).with_partitions(vec![led(3)])), Ok(3));
-        assert!(leader(None, 0).is_err_and(|refusal| refusal.is_unknown()));
+        assert_eq!(code(topic(0).with_partitions(vec![led_by(-1)])), Err(LEADER_NOT_AVAILABLE));
+        assert_eq!(code(topic(0).with_partitions(vec![led_by(3)])), Ok(3));
+        assert!(leader(None, 0).is_err_and(|broker_error| broker_error.is_unknown()));
     }
 
     #[test]
-    fn an_election_is_waited_for_and_an_unknown_partition_is_not() {
-        assert!(matches!(weigh(Err(Refusal::new(6, None))), Step::Again(_)));
-        assert!(matches!(weigh(Err(Refusal::new(3, None))), Step::Done(_)));
-        assert!(matches!(weigh_of_leader(Err(Refusal::new(3, None))), Step::Again(_)));
-        let here = Position { offset: 7, timestamp: -1 };
-        assert!(matches!(weigh(Ok(here)), Step::Done(Ok(found)) if found == here));
+    fn retries_election_but_not_unknown_partition() {
+        assert!(matches!(classify(Err(Refusal::new(6, None))), Attempt::Retry(_)));
+        assert!(matches!(classify(Err(Refusal::new(3, None))), Attempt::Done(_)));
+        assert!(matches!(classify_leader_result(Err(Refusal::new(3, None))), Attempt::Retry(_)));
+        let expected = Position { offset: 7, timestamp: -1 };
+        assert!(matches!(classify(Ok(expected)), Attempt::Done(Ok(position)) if position == expected));
     }
 }

@@ -1,4 +1,4 @@
-//! What is asked about, or done to, a single topic or group: it goes in one call with what is asked of others meanwhile.
+//! Calls for a single topic or group. Concurrent calls of the same kind are batched into one bulk request.
 
 use futures::FutureExt;
 use futures::future::BoxFuture;
@@ -10,7 +10,7 @@ use std::time::Duration;
 use super::append::Append;
 use super::configs::Resource;
 use super::error::right_to;
-use super::gather::{Gather, GatherChanges};
+use super::gather::{Batcher, MutationBatcher};
 use super::offsets::Outcome;
 use super::topics::Creations;
 use super::{Admin, AdminError, ConfigChange, ConfigNames, Configs, NewTopic, OffsetSpec, Refusal, TopicLookup};
@@ -18,190 +18,205 @@ use crate::share_groups::Reader;
 use crate::share_groups::group::ShareGroup;
 use crate::{Isolation, TopicId, TopicPartition, config};
 
-/// A partition without a leader is not waited for here: it would keep the others' answers waiting.
-const ELECTION: Duration = Duration::from_secs(2);
+/// The wait for a leaderless partition is short, because it delays all other results in the batch.
+const ELECTION_TIMEOUT: Duration = Duration::from_secs(2);
 
 const POLICY_VIOLATION: i16 = 44;
 
-type Readable = Result<Configs, Refusal>;
+type ConfigsResult = Result<Configs, Refusal>;
 type Positions = BTreeMap<TopicPartition, Outcome>;
-type GatherPositions = Gather<(BTreeSet<TopicPartition>, OffsetSpec), Result<Positions, AdminError>>;
+type PositionsBatcher = Batcher<(BTreeSet<TopicPartition>, OffsetSpec), Result<Positions, AdminError>>;
 
-/// By the kind of question.
+/// One batcher for each kind of request.
 #[derive(Clone, Default)]
-pub(super) struct Gathers {
-    topics: Gather<String, Result<TopicLookup, AdminError>>,
-    topic_configs: Gather<(String, ConfigNames), Result<Readable, AdminError>>,
-    group_configs: Gather<(String, ConfigNames), Result<Readable, AdminError>>,
-    groups: Gather<String, Result<Option<ShareGroup>, AdminError>>,
-    ends: GatherPositions,
-    searches: GatherPositions,
-    creations: GatherChanges<NewTopic, Result<TopicId, AdminError>>,
-    topic_changes: GatherChanges<Change, Result<(), AdminError>>,
-    group_changes: GatherChanges<Change, Result<(), AdminError>>,
-    group_trials: Gather<Change, Result<(), AdminError>>,
-    deletions: GatherChanges<TopicId, Result<(), AdminError>>,
-    appends: Gather<Append, Result<(), AdminError>>,
-    targets: Gather<(), Result<Targets, AdminError>>,
-    readers: Gather<BTreeSet<String>, Result<Vec<Reader>, AdminError>>,
+pub(super) struct Batchers {
+    topics: Batcher<String, Result<TopicLookup, AdminError>>,
+    topic_configs: Batcher<(String, ConfigNames), Result<ConfigsResult, AdminError>>,
+    group_configs: Batcher<(String, ConfigNames), Result<ConfigsResult, AdminError>>,
+    groups: Batcher<String, Result<Option<ShareGroup>, AdminError>>,
+    log_bounds: PositionsBatcher,
+    searches: PositionsBatcher,
+    creations: MutationBatcher<NewTopic, Result<TopicId, AdminError>>,
+    topic_changes: MutationBatcher<Change, Result<(), AdminError>>,
+    group_changes: MutationBatcher<Change, Result<(), AdminError>>,
+    group_dry_runs: Batcher<Change, Result<(), AdminError>>,
+    deletions: MutationBatcher<TopicId, Result<(), AdminError>>,
+    appends: Batcher<Append, Result<(), AdminError>>,
+    targets: Batcher<(), Result<Targets, AdminError>>,
+    readers: Batcher<BTreeSet<String>, Result<Vec<Reader>, AdminError>>,
 }
 
-/// By group, where its dead letters go.
+/// The dead-letter topic of each group.
 pub type Targets = Arc<BTreeMap<String, Result<Option<String>, Refusal>>>;
 
-/// Settings of one topic or group.
+/// The name of a topic or group, and the changes to its configs.
 type Change = (String, Vec<ConfigChange>);
 
-impl fmt::Debug for Gathers {
+impl fmt::Debug for Batchers {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str("Gathers")
+        f.write_str("Batchers")
     }
 }
 
 impl Admin {
-    /// As [`Admin::topics`].
+    /// The batched form of [`Admin::topics`].
     pub async fn topic(&self, name: &str) -> Result<TopicLookup, AdminError> {
         let call = async |admin: Admin, names: Vec<String>| {
-            let answers = admin.topics_each(&set(&names)).await;
-            each(names, answers, |answers, name| answers.get(name).cloned().unwrap_or_else(|| Err(left_out(name))))
+            let results = admin.topic_results(&set(&names)).await;
+            split_results(names, results, |results, name| {
+                results.get(name).cloned().unwrap_or_else(|| Err(omitted(name)))
+            })
         };
-        self.gathered(&self.gathers.topics, name.into(), call).await
+        self.batched(&self.batchers.topics, name.into(), call).await
     }
 
-    /// As [`Admin::topic_configs`]. The answer may hold further ones.
-    pub async fn topic_config(&self, topic: &str, names: ConfigNames) -> Result<Readable, AdminError> {
-        let call = |admin: Admin, asked| admin.configs_each(Resource::Topic, asked);
-        self.gathered(&self.gathers.topic_configs, (topic.into(), names), call).await
+    /// The batched form of [`Admin::topic_configs`]. The result may contain more configs than requested.
+    pub async fn topic_config(&self, topic: &str, names: ConfigNames) -> Result<ConfigsResult, AdminError> {
+        let call = |admin: Admin, requests| admin.bulk_configs(Resource::Topic, requests);
+        self.batched(&self.batchers.topic_configs, (topic.into(), names), call).await
     }
 
-    /// As [`Admin::group_configs`]. The answer may hold further ones.
-    pub async fn group_config(&self, group: &str, names: ConfigNames) -> Result<Readable, AdminError> {
-        let call = |admin: Admin, asked| admin.configs_each(Resource::Group, asked);
-        self.gathered(&self.gathers.group_configs, (group.into(), names), call).await
+    /// The batched form of [`Admin::group_configs`]. The result may contain more configs than requested.
+    pub async fn group_config(&self, group: &str, names: ConfigNames) -> Result<ConfigsResult, AdminError> {
+        let call = |admin: Admin, requests| admin.bulk_configs(Resource::Group, requests);
+        self.batched(&self.batchers.group_configs, (group.into(), names), call).await
     }
 
-    /// Kafka takes each resource once in a call: with what all want to know of it.
-    async fn configs_each(
+    /// Kafka accepts each resource only once per request, so this merges the config names that callers want for it.
+    async fn bulk_configs(
         self,
         kind: Resource,
-        asked: Vec<(String, ConfigNames)>,
-    ) -> Vec<Result<Readable, AdminError>> {
-        let mut together = BTreeMap::<String, ConfigNames>::new();
-        for (name, names) in &asked {
-            let all = match together.remove(name) {
+        requests: Vec<(String, ConfigNames)>,
+    ) -> Vec<Result<ConfigsResult, AdminError>> {
+        let mut merged = BTreeMap::<String, ConfigNames>::new();
+        for (name, names) in &requests {
+            let all = match merged.remove(name) {
                 Some(others) => others.and(names.clone()),
                 None => names.clone(),
             };
-            together.insert(name.clone(), all);
+            merged.insert(name.clone(), all);
         }
-        let answers = self.describe_configs(kind, &together).await;
-        let names = asked.into_iter().map(|(name, _)| name).collect();
-        each(names, answers, |answers, name| answers.get(name).cloned().ok_or_else(|| left_out(name)))
+        let results = self.describe_configs(kind, &merged).await;
+        let names = requests.into_iter().map(|(name, _)| name).collect();
+        split_results(names, results, |results, name| results.get(name).cloned().ok_or_else(|| omitted(name)))
     }
 
-    /// As [`Admin::share_groups`].
+    /// The batched form of [`Admin::share_groups`].
     pub async fn share_group(&self, id: &str) -> Result<Option<ShareGroup>, AdminError> {
         let call = async |admin: Admin, ids: Vec<String>| {
-            let answers = admin.share_groups_each(&set(&ids)).await;
-            each(ids, answers, |answers, id| answers.get(id).cloned().unwrap_or_else(|| Err(left_out(id))))
+            let results = admin.share_group_results(&set(&ids)).await;
+            split_results(ids, results, |results, id| results.get(id).cloned().unwrap_or_else(|| Err(omitted(id))))
         };
-        self.gathered(&self.gathers.groups, id.into(), call).await
+        self.batched(&self.batchers.groups, id.into(), call).await
     }
 
-    /// As [`Admin::positions`], of all records. For the ends of a log, a partition without a leader carries a refusal soon. A search by
-    /// time can take a broker seconds, so it goes apart and has all the time of a call.
-    pub async fn positions_of(&self, of: BTreeSet<TopicPartition>, spec: OffsetSpec) -> Result<Positions, AdminError> {
-        let (gather, patience) = match spec {
-            OffsetSpec::Earliest | OffsetSpec::Latest => (&self.gathers.ends, ELECTION.min(self.timeout)),
-            OffsetSpec::AtTime(_) | OffsetSpec::Newest => (&self.gathers.searches, self.timeout),
+    /// The batched form of [`Admin::positions`], including uncommitted records. Log start and end lookups fail quickly for a
+    /// leaderless partition. Searches by time can take seconds, so they are batched separately and get the full timeout.
+    pub async fn positions_of(
+        &self,
+        partitions: BTreeSet<TopicPartition>,
+        spec: OffsetSpec,
+    ) -> Result<Positions, AdminError> {
+        let (batcher, timeout) = match spec {
+            OffsetSpec::Earliest | OffsetSpec::Latest => {
+                (&self.batchers.log_bounds, ELECTION_TIMEOUT.min(self.timeout))
+            }
+            OffsetSpec::AtTime(_) | OffsetSpec::Newest => (&self.batchers.searches, self.timeout),
         };
-        self.gathered(gather, (of, spec), move |admin, asked| admin.with_timeout(patience).positions_each(asked)).await
+        self.batched(batcher, (partitions, spec), move |admin, requests| {
+            admin.with_timeout(timeout).bulk_positions(requests)
+        })
+        .await
     }
 
-    async fn positions_each(
+    async fn bulk_positions(
         self,
-        asked: Vec<(BTreeSet<TopicPartition>, OffsetSpec)>,
+        requests: Vec<(BTreeSet<TopicPartition>, OffsetSpec)>,
     ) -> Vec<Result<Positions, AdminError>> {
         let mut by_spec = BTreeMap::<OffsetSpec, BTreeSet<TopicPartition>>::new();
-        for (of, spec) in &asked {
-            by_spec.entry(*spec).or_default().extend(of.iter().cloned());
+        for (partitions, spec) in &requests {
+            by_spec.entry(*spec).or_default().extend(partitions.iter().cloned());
         }
-        let mut found = BTreeMap::new();
-        for (spec, of) in by_spec {
-            found.insert(spec, self.positions(&of, spec, Isolation::ReadUncommitted).await);
+        let mut positions = BTreeMap::new();
+        for (spec, partitions) in by_spec {
+            positions.insert(spec, self.positions(&partitions, spec, Isolation::ReadUncommitted).await);
         }
-        let answer = |(of, spec): (BTreeSet<TopicPartition>, OffsetSpec)| {
-            let found = found.get(&spec).ok_or_else(|| left_out("offsets"))?.as_ref().map_err(Clone::clone)?;
-            let own = |at: TopicPartition| found.get(&at).map(|outcome| (at.clone(), outcome.clone()));
-            Ok(of.into_iter().filter_map(own).collect())
+        let result = |(partitions, spec): (BTreeSet<TopicPartition>, OffsetSpec)| {
+            let positions = positions.get(&spec).ok_or_else(|| omitted("offsets"))?.as_ref().map_err(Clone::clone)?;
+            let select = |tp: TopicPartition| positions.get(&tp).map(|outcome| (tp.clone(), outcome.clone()));
+            Ok(partitions.into_iter().filter_map(select).collect())
         };
-        asked.into_iter().map(answer).collect()
+        requests.into_iter().map(result).collect()
     }
 
-    /// As [`Admin::create_topics`].
+    /// The batched form of [`Admin::create_topics`].
     pub async fn create_topic(&self, new: &NewTopic) -> Result<TopicId, AdminError> {
-        self.gathered(&self.gathers.creations, new.clone(), |admin, asked| admin.create_each(asked)).await
+        self.batched(&self.batchers.creations, new.clone(), |admin, requests| admin.bulk_create(requests)).await
     }
 
-    /// Kafka refuses a call for more than 10,000 partitions together, however few each topic has.
-    fn create_apart(&self, mut new: BTreeMap<String, NewTopic>) -> BoxFuture<'_, Creations> {
+    /// Splits the request in half if Kafka rejects it as a whole, which it does above 10,000 partitions in total.
+    fn create_splitting(&self, mut new: BTreeMap<String, NewTopic>) -> BoxFuture<'_, Creations> {
         async move {
-            let made = self.create_topics(&new).await;
-            let refusal =
-                |made: &Result<TopicId, AdminError>| made.as_ref().err()?.refusal().map(|refusal| refusal.code);
-            let are_too_many = new.len() > 1 && made.values().all(|one| refusal(one) == Some(POLICY_VIOLATION));
-            let Some(half) = new.keys().nth(new.len() / 2).cloned().filter(|_| are_too_many) else { return made };
-            let others = new.split_off(&half);
-            let mut made = self.create_apart(new).await;
-            made.extend(self.create_apart(others).await);
-            made
+            let created = self.create_topics(&new).await;
+            let error_code =
+                |result: &Result<TopicId, AdminError>| result.as_ref().err()?.refusal().map(|error| error.code);
+            let is_too_large =
+                new.len() > 1 && created.values().all(|result| error_code(result) == Some(POLICY_VIOLATION));
+            if !is_too_large {
+                return created;
+            }
+            let Some(middle) = new.keys().nth(new.len() / 2).cloned() else { return created };
+            let second_half = new.split_off(&middle);
+            let mut created = self.create_splitting(new).await;
+            created.extend(self.create_splitting(second_half).await);
+            created
         }
         .boxed()
     }
 
-    /// Of several of one name the first is made, and the others hear that it exists, or why it does not.
-    async fn create_each(self, asked: Vec<NewTopic>) -> Vec<Result<TopicId, AdminError>> {
+    /// If several callers request the same name, the first creates the topic. The others get `TopicExists` or the first one's error.
+    async fn bulk_create(self, requests: Vec<NewTopic>) -> Vec<Result<TopicId, AdminError>> {
         let mut new = BTreeMap::new();
-        for topic in &asked {
+        for topic in &requests {
             new.entry(topic.name.clone()).or_insert_with(|| topic.clone());
         }
-        let mut made = self.create_apart(new).await;
-        let answer = |topic: NewTopic| match made.remove(&topic.name) {
+        let mut created = self.create_splitting(new).await;
+        let result = |topic: NewTopic| match created.remove(&topic.name) {
             Some(Ok(id)) => Ok(id),
             Some(Err(error)) => {
-                made.insert(topic.name, Err(error.clone()));
+                created.insert(topic.name, Err(error.clone()));
                 Err(error)
             }
             None => Err(AdminError::TopicExists { topic: topic.name }),
         };
-        asked.into_iter().map(answer).collect()
+        requests.into_iter().map(result).collect()
     }
 
-    /// Deletes the topic with that id: one made anew under its name stays. Fails with an error that [`AdminError::is_unknown`] where there
-    /// is none.
+    /// Deletes a topic by ID, so that a recreated topic with the same name is safe. If the topic does not exist, the error satisfies
+    /// [`AdminError::is_unknown`].
     pub async fn delete_topic_of(&self, id: TopicId) -> Result<(), AdminError> {
-        self.gathered(&self.gathers.deletions, id, |admin, ids| admin.delete_each(ids)).await
+        self.batched(&self.batchers.deletions, id, |admin, ids| admin.bulk_delete(ids)).await
     }
 
-    /// Where the dead letters go of each group that has settings, whether anybody has joined it or not. As it is after the
-    /// question, however many ask at once.
+    /// Returns the dead-letter topic of every group that has configs, even if it never had members. Concurrent callers share a
+    /// request, but the result is never older than the call.
     pub async fn dead_letter_topics(&self) -> Result<Targets, AdminError> {
-        let call = async |admin: Admin, asked: Vec<()>| {
+        let call = async |admin: Admin, requests: Vec<()>| {
             let targets = admin.find_dead_letter_topics().await.map(Arc::new);
-            asked.iter().map(|()| targets.clone()).collect()
+            requests.iter().map(|()| targets.clone()).collect()
         };
-        self.gathered(&self.gathers.targets, (), call).await
+        self.batched(&self.batchers.targets, (), call).await
     }
 
-    /// The groups of any kind that have offsets in one of the topics, or members that read it; also groups that are empty
-    /// now. Groups the principal may not describe are not seen. Of streams groups the offsets are seen, not the members, and so
-    /// of groups with a member that reads a topic the principal may not describe.
+    /// Returns the groups of any kind, including empty ones, that have offsets in or members reading one of the topics. Groups that
+    /// the principal may not describe are omitted. Only offsets, not members, are visible for streams groups and for groups with a
+    /// member that reads a topic the principal may not describe.
     pub async fn readers(&self, topics: &BTreeSet<String>) -> Result<Vec<Reader>, AdminError> {
-        let call = async |admin: Admin, asked: Vec<BTreeSet<String>>| match admin.readers_of_each(&asked).await {
+        let call = async |admin: Admin, requests: Vec<BTreeSet<String>>| match admin.bulk_readers(&requests).await {
             Ok(readers) => readers.into_iter().map(Ok).collect(),
-            Err(error) => vec![Err(error); asked.len()],
+            Err(error) => vec![Err(error); requests.len()],
         };
-        self.gathered(&self.gathers.readers, topics.clone(), call).await
+        self.batched(&self.batchers.readers, topics.clone(), call).await
     }
 
     async fn find_dead_letter_topics(&self) -> Result<BTreeMap<String, Result<Option<String>, Refusal>>, AdminError> {
@@ -211,46 +226,46 @@ impl Admin {
         Ok(configs.into_iter().map(|(group, configs)| (group, configs.map(target))).collect())
     }
 
-    /// Changes some settings of a topic. A broker asked right afterwards may answer the old value once.
+    /// Changes some configs of a topic. A read immediately afterward may still return the old value.
     pub async fn alter_topic_config(&self, topic: &str, changes: &[ConfigChange]) -> Result<(), AdminError> {
-        self.alter(Resource::Topic, &self.gathers.topic_changes, topic, changes, false).await
+        self.alter(Resource::Topic, &self.batchers.topic_changes, topic, changes, false).await
     }
 
-    /// As [`Self::alter_topic_config`], for a group; it need not exist.
+    /// Like [`Self::alter_topic_config`], for a group. The group need not exist.
     pub async fn alter_group_config(&self, group: &str, changes: &[ConfigChange]) -> Result<(), AdminError> {
-        self.alter(Resource::Group, &self.gathers.group_changes, group, changes, false).await
+        self.alter(Resource::Group, &self.batchers.group_changes, group, changes, false).await
     }
 
-    /// What [`Self::alter_group_config`] would be refused with. Nothing is changed.
+    /// Validates the changes without applying them, and returns the error that [`Self::alter_group_config`] would get.
     pub async fn try_group_config(&self, group: &str, changes: &[ConfigChange]) -> Result<Option<Refusal>, AdminError> {
-        verdict(self.alter(Resource::Group, &self.gathers.group_trials, group, changes, true).await)
+        dry_run_result(self.alter(Resource::Group, &self.batchers.group_dry_runs, group, changes, true).await)
     }
 
-    /// Appends a record; all replicas in sync have it then. Where an answer was lost it may be there twice.
+    /// Appends a record with `acks=all`. A lost response may cause a duplicate.
     pub async fn append(&self, record: Append) -> Result<(), AdminError> {
-        self.gathered(&self.gathers.appends, record, |admin, records| admin.append_each(records)).await
+        self.batched(&self.batchers.appends, record, |admin, records| admin.bulk_append(records)).await
     }
 
-    async fn alter<const CHANGES: bool>(
+    async fn alter<const MUTATES: bool>(
         &self,
         kind: Resource,
-        gather: &Gather<Change, Result<(), AdminError>, CHANGES>,
+        batcher: &Batcher<Change, Result<(), AdminError>, MUTATES>,
         name: &str,
         changes: &[ConfigChange],
-        only_try: bool,
+        validate_only: bool,
     ) -> Result<(), AdminError> {
         if changes.is_empty() {
             return Ok(());
         }
-        let question = (name.into(), changes.to_vec());
-        self.gathered(gather, question, move |admin, asked| admin.alter_each(kind, asked, only_try)).await
+        let request = (name.into(), changes.to_vec());
+        self.batched(batcher, request, move |admin, requests| admin.bulk_alter(kind, requests, validate_only)).await
     }
 
-    /// The answer that a call for all who ask at this time has for `question`.
-    async fn gathered<Q, A, F, const CHANGES: bool>(
+    /// Submits `request` to the next batch and returns its result.
+    async fn batched<Q, A, F, const MUTATES: bool>(
         &self,
-        gather: &Gather<Q, Result<A, AdminError>, CHANGES>,
-        question: Q,
+        batcher: &Batcher<Q, Result<A, AdminError>, MUTATES>,
+        request: Q,
         call: impl Fn(Admin, Vec<Q>) -> F + Send + Sync + 'static,
     ) -> Result<A, AdminError>
     where
@@ -259,27 +274,32 @@ impl Admin {
         F: Future<Output = Vec<Result<A, AdminError>>> + Send + 'static,
     {
         let admin = self.clone();
-        let call = move |asked| call(admin.clone(), asked).boxed();
-        gather.ask(question, call).await.unwrap_or_else(|| Err(left_out("what was asked")))
+        let call = move |requests| call(admin.clone(), requests).boxed();
+        batcher.submit(request, call).await.unwrap_or_else(|| Err(omitted("the requested item")))
     }
 
-    /// Kafka takes each name once in a call: what comes for a name again goes in a further one.
-    async fn alter_each(self, kind: Resource, asked: Vec<Change>, only_try: bool) -> Vec<Result<(), AdminError>> {
-        let mut answers: Vec<Option<Result<(), AdminError>>> = vec![None; asked.len()];
-        while answers.iter().any(Option::is_none) {
-            let mut places = BTreeMap::new();
-            for (place, (name, _)) in asked.iter().enumerate().filter(|(place, _)| answers[*place].is_none()) {
-                places.entry(name.clone()).or_insert(place);
+    /// Kafka accepts each name only once per request, so repeated names go in follow-up requests.
+    async fn bulk_alter(
+        self,
+        kind: Resource,
+        requests: Vec<Change>,
+        validate_only: bool,
+    ) -> Vec<Result<(), AdminError>> {
+        let mut results: Vec<Option<Result<(), AdminError>>> = vec![None; requests.len()];
+        while results.iter().any(Option::is_none) {
+            let mut indexes = BTreeMap::new();
+            for (index, (name, _)) in requests.iter().enumerate().filter(|(index, _)| results[*index].is_none()) {
+                indexes.entry(name.clone()).or_insert(index);
             }
-            let changes = places.iter().map(|(name, place)| (name.clone(), asked[*place].1.clone())).collect();
-            let outcome = self.alter_configs(kind, &changes, only_try).await;
-            for (name, place) in places {
-                let action = || format!("change settings of {} {name}", kind.word());
-                answers[place] = Some(match &outcome {
+            let changes = indexes.iter().map(|(name, index)| (name.clone(), requests[*index].1.clone())).collect();
+            let outcome = self.alter_configs(kind, &changes, validate_only).await;
+            for (name, index) in indexes {
+                let action = || format!("change the configs of {} {name}", kind.label());
+                results[index] = Some(match &outcome {
                     Ok(results) => match results.get(&name) {
                         Some(result) => {
-                            let right = || right_to("AlterConfigs", kind.word(), &name);
-                            result.clone().map_err(|refusal| AdminError::refused(action(), right(), refusal))
+                            let acl = || right_to("AlterConfigs", kind.label(), &name);
+                            result.clone().map_err(|broker_error| AdminError::refused(action(), acl(), broker_error))
                         }
                         None => Err(AdminError::LeftOut { action: action(), what: name.clone() }),
                     },
@@ -287,16 +307,16 @@ impl Admin {
                 });
             }
         }
-        answers.into_iter().flatten().collect()
+        results.into_iter().flatten().collect()
     }
 }
 
-/// What a trial says of the change. That Kafka can take none at present says nothing of it.
-fn verdict(tried: Result<(), AdminError>) -> Result<Option<Refusal>, AdminError> {
-    match tried {
+/// Interprets a dry run. A retriable error says nothing about the change, so it is returned as a failure of the dry run.
+fn dry_run_result(result: Result<(), AdminError>) -> Result<Option<Refusal>, AdminError> {
+    match result {
         Ok(()) => Ok(None),
         Err(error) => match error.refusal() {
-            Some(refusal) if !refusal.is_passing() => Ok(Some(refusal.clone())),
+            Some(broker_error) if !broker_error.is_passing() => Ok(Some(broker_error.clone())),
             _ => Err(error),
         },
     }
@@ -306,18 +326,18 @@ fn set(names: &[String]) -> BTreeSet<String> {
     names.iter().cloned().collect()
 }
 
-/// The answer for each name; where the call failed, that it did.
-fn each<B, A>(
+/// Extracts each name's result from a bulk result. If the bulk request failed, every name gets its error.
+fn split_results<B, A>(
     names: Vec<String>,
-    answers: Result<B, AdminError>,
+    results: Result<B, AdminError>,
     take: impl Fn(&B, &str) -> Result<A, AdminError>,
 ) -> Vec<Result<A, AdminError>> {
-    let of = |name: String| answers.as_ref().map_err(Clone::clone).and_then(|answers| take(answers, &name));
-    names.into_iter().map(of).collect()
+    let result = |name: String| results.as_ref().map_err(Clone::clone).and_then(|results| take(results, &name));
+    names.into_iter().map(result).collect()
 }
 
-fn left_out(what: &str) -> AdminError {
-    AdminError::LeftOut { action: "a call for many".into(), what: what.into() }
+fn omitted(what: &str) -> AdminError {
+    AdminError::LeftOut { action: "a bulk request".into(), what: what.into() }
 }
 
 #[cfg(test)]
@@ -325,14 +345,15 @@ mod tests {
     use super::*;
 
     #[test]
-    fn only_a_refusal_that_lasts_is_a_verdict_on_the_change() {
-        let tried = |code| verdict(Err(AdminError::refused("change settings", "it", Refusal::new(code, None))));
+    fn dry_run_ignores_retriable_errors() {
+        let dry_run =
+            |code| dry_run_result(Err(AdminError::refused("change settings", "it", Refusal::new(code, None))));
         for (code, name) in [(40, "INVALID_CONFIG"), (30, "GROUP_AUTHORIZATION_FAILED")] {
-            assert_eq!(tried(code).unwrap().unwrap().name(), name);
+            assert_eq!(dry_run(code).unwrap().unwrap().name(), name);
         }
         for (code, name) in [(7, "REQUEST_TIMED_OUT"), (41, "NOT_CONTROLLER")] {
-            assert!(tried(code).unwrap_err().to_string().contains(name));
+            assert!(dry_run(code).unwrap_err().to_string().contains(name));
         }
-        assert_eq!(verdict(Ok(())).unwrap(), None);
+        assert_eq!(dry_run_result(Ok(())).unwrap(), None);
     }
 }

@@ -1,12 +1,12 @@
-//! The time a call has, and the growing pauses between its attempts.
+//! Request deadlines.
 
 use std::time::Duration;
 use tokio::time::{Instant, sleep};
 
-const FIRST_PAUSE: Duration = Duration::from_millis(50);
+const INITIAL_BACKOFF: Duration = Duration::from_millis(50);
 const LONGEST_PAUSE: Duration = Duration::from_secs(1);
-/// An attempt with less time than this is not worth making: what it failed with would only be its own haste.
-const SHORTEST_ATTEMPT: Duration = Duration::from_secs(1);
+/// An attempt with less time than this would probably fail only because of its short timeout.
+const MIN_ATTEMPT_TIME: Duration = Duration::from_secs(1);
 
 /// When a call gives up.
 #[derive(Clone, Copy, Debug)]
@@ -21,9 +21,9 @@ impl Deadline {
         self.0.saturating_duration_since(Instant::now())
     }
 
-    /// The same in milliseconds, as requests tell brokers how long they may take.
+    /// The remaining time, for a request's `timeout_ms` field.
     pub fn milliseconds(self) -> i32 {
-        i32::try_from(self.remaining().max(SHORTEST_ATTEMPT).as_millis()).unwrap_or(i32::MAX)
+        i32::try_from(self.remaining().max(MIN_ATTEMPT_TIME).as_millis()).unwrap_or(i32::MAX)
     }
 
     /// This deadline, or `time` from now if that is earlier.
@@ -36,9 +36,9 @@ impl Deadline {
         Self(self.0.max(Instant::now() + time))
     }
 
-    /// Half of the time that is left: what one attempt may take where another broker could do it as well.
+    /// Halves the remaining time, which leaves room to retry on another broker.
     pub fn half(self) -> Self {
-        self.sooner((self.remaining() / 2).max(SHORTEST_ATTEMPT))
+        self.sooner((self.remaining() / 2).max(MIN_ATTEMPT_TIME))
     }
 }
 
@@ -54,7 +54,7 @@ pub struct Pauses(Duration);
 
 impl Default for Pauses {
     fn default() -> Self {
-        Self(FIRST_PAUSE)
+        Self(INITIAL_BACKOFF)
     }
 }
 
@@ -66,7 +66,7 @@ impl Pauses {
 
     /// Waits. False, without waiting, where not enough time for another attempt would be left.
     pub async fn pause(&mut self, deadline: Deadline) -> bool {
-        let fits = self.0 + SHORTEST_ATTEMPT <= deadline.remaining();
+        let fits = self.0 + MIN_ATTEMPT_TIME <= deadline.remaining();
         if fits {
             sleep(self.0).await;
             self.0 = (self.0 * 2).min(LONGEST_PAUSE);

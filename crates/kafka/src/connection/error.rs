@@ -1,4 +1,4 @@
-//! What can go wrong between us and one broker.
+//! Errors in communicating with one broker.
 
 use crate::oauth::TokenError;
 use std::time::Duration;
@@ -7,76 +7,76 @@ use thiserror::Error;
 #[derive(Clone, Debug, PartialEq, Eq, Error)]
 pub enum ConnectionError {
     #[error("\"{server}\" in the bootstrap servers is not host:port, with a port from 1 to 65535")]
-    ParseBootstrap { server: String },
-    #[error("no bootstrap server is given")]
-    FindBootstrap,
+    InvalidBootstrapServer { server: String },
+    #[error("no bootstrap server is configured")]
+    NoBootstrapServers,
     #[error("the cluster has no live broker {id}")]
-    FindBroker { id: i32 },
+    UnknownBroker { id: i32 },
     #[error("Kafka broker {address} cannot be reached: {reason}")]
-    ReachBroker { address: String, reason: String },
-    #[error("Kafka broker {address} did not answer {api} within {}", seconds(.after))]
-    AwaitAnswer { address: String, api: String, after: Duration },
+    Unreachable { address: String, reason: String },
+    #[error("Kafka broker {address} did not respond to {api} within {}", seconds(.after))]
+    TimedOut { address: String, api: String, after: Duration },
     #[error("{api} is throttled by a quota: wait, or raise controller_mutation_rate of this user")]
-    AwaitQuota { api: String },
+    Throttled { api: String },
     #[error("the connection to Kafka broker {address} broke: {reason}")]
-    KeepConnection { address: String, reason: String },
+    Disconnected { address: String, reason: String },
     #[error(
-        "Kafka broker {address} speaks {api} in versions {offered}, and {known} is needed; Kafka 4.2 or later is required"
+        "Kafka broker {address} supports {offered} of {api}, but version {required} is needed; Kafka 4.2 or later is required"
     )]
-    AgreeVersion { address: String, api: String, offered: String, known: String },
-    #[error("Kafka broker {address} sent an answer to {api} that cannot be read: {reason}")]
-    ReadAnswer { address: String, api: String, reason: String },
-    #[error("Kafka broker {address} does not take the credentials: {reason}")]
-    Authenticate { address: String, reason: String },
+    UnsupportedVersion { address: String, api: String, offered: String, required: String },
+    #[error("Kafka broker {address} sent a malformed {api} response: {reason}")]
+    MalformedResponse { address: String, api: String, reason: String },
+    #[error("Kafka broker {address} rejected the credentials: {reason}")]
+    AuthenticationFailed { address: String, reason: String },
     #[error("Kafka broker {address} is not trusted: {reason}")]
-    TrustBroker { address: String, reason: String },
+    UntrustedBroker { address: String, reason: String },
     #[error(transparent)]
-    GetToken(#[from] TokenError),
-    #[error("the request {api} cannot be written: {reason}")]
-    WriteRequest { api: String, reason: String },
+    Token(#[from] TokenError),
+    #[error("cannot encode the {api} request: {reason}")]
+    EncodeFailed { api: String, reason: String },
 }
 
 impl ConnectionError {
-    /// Another attempt, maybe on a new connection or at another broker, may well succeed.
+    /// Whether a retry, possibly on a new connection or another broker, may succeed.
     pub fn is_passing(&self) -> bool {
         matches!(
             self,
-            Self::FindBroker { .. } | Self::ReachBroker { .. } | Self::AwaitAnswer { .. } | Self::KeepConnection { .. }
+            Self::UnknownBroker { .. } | Self::Unreachable { .. } | Self::TimedOut { .. } | Self::Disconnected { .. }
         )
     }
 
-    /// The request may have been carried out all the same.
-    pub fn may_be_heard(&self) -> bool {
-        matches!(self, Self::AwaitAnswer { .. } | Self::KeepConnection { .. } | Self::ReadAnswer { .. })
+    /// Whether the broker may have executed the request despite the error.
+    pub fn may_have_executed(&self) -> bool {
+        matches!(self, Self::TimedOut { .. } | Self::Disconnected { .. } | Self::MalformedResponse { .. })
     }
 
-    /// `host:port` of the broker it is about; empty where it is about none.
+    /// The broker's `host:port`, or an empty string if the error concerns no particular broker.
     pub fn address(&self) -> &str {
         match self {
-            Self::ReachBroker { address, .. }
-            | Self::AwaitAnswer { address, .. }
-            | Self::KeepConnection { address, .. }
-            | Self::Authenticate { address, .. }
-            | Self::TrustBroker { address, .. }
-            | Self::AgreeVersion { address, .. }
-            | Self::ReadAnswer { address, .. } => address,
-            Self::ParseBootstrap { .. }
-            | Self::FindBootstrap
-            | Self::FindBroker { .. }
-            | Self::AwaitQuota { .. }
-            | Self::GetToken(_)
-            | Self::WriteRequest { .. } => "",
+            Self::Unreachable { address, .. }
+            | Self::TimedOut { address, .. }
+            | Self::Disconnected { address, .. }
+            | Self::AuthenticationFailed { address, .. }
+            | Self::UntrustedBroker { address, .. }
+            | Self::UnsupportedVersion { address, .. }
+            | Self::MalformedResponse { address, .. } => address,
+            Self::InvalidBootstrapServer { .. }
+            | Self::NoBootstrapServers
+            | Self::UnknownBroker { .. }
+            | Self::Throttled { .. }
+            | Self::Token(_)
+            | Self::EncodeFailed { .. } => "",
         }
     }
 
-    /// Why, without the address.
+    /// The message without the address.
     pub fn reason(&self) -> String {
         match self {
-            Self::ReachBroker { reason, .. } | Self::Authenticate { reason, .. } | Self::TrustBroker { reason, .. } => {
-                reason.clone()
-            }
-            Self::KeepConnection { reason, .. } => format!("the connection broke: {reason}"),
-            Self::AwaitAnswer { api, after, .. } => format!("no answer to {api} within {}", seconds(after)),
+            Self::Unreachable { reason, .. }
+            | Self::AuthenticationFailed { reason, .. }
+            | Self::UntrustedBroker { reason, .. } => reason.clone(),
+            Self::Disconnected { reason, .. } => format!("the connection broke: {reason}"),
+            Self::TimedOut { api, after, .. } => format!("no response to {api} within {}", seconds(after)),
             other => other.to_string(),
         }
     }

@@ -1,4 +1,4 @@
-//! Bulk calls to the coordinators of groups.
+//! Bulk requests to group coordinators.
 
 use futures::future::join_all;
 use kafka_protocol::messages::FindCoordinatorRequest;
@@ -6,115 +6,121 @@ use kafka_protocol::messages::find_coordinator_response::Coordinator;
 use kafka_protocol::protocol::StrBytes;
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::{Call, Connection, ConnectionError, Deadline, Refusal, Route, Step, all_failed, in_rounds};
+use super::{Attempt, Call, Connection, ConnectionError, Deadline, Refusal, Route, all_failed, retry_pending};
 
-/// The key type that asks for a group's coordinator.
-const GROUP: i8 = 0;
-/// Groups named in one request, so that neither it nor its answer grows without bound.
-const GROUPS_AT_ONCE: usize = 500;
+/// The FindCoordinator key type for groups.
+const GROUP_KEY_TYPE: i8 = 0;
+/// Bounds the size of a request and its response.
+const MAX_GROUPS_PER_REQUEST: usize = 500;
 
-type Refusable<A> = Result<A, Refusal>;
+type GroupResult<A> = Result<A, Refusal>;
 
 impl Connection {
-    /// Asks the coordinators of all `groups`, several groups in a request. `split` takes an answer apart by group.
-    pub async fn ask_coordinators<C: Call, A>(
+    /// Sends bulk requests to the coordinators of `groups`. `split` breaks a response into per-group results.
+    pub async fn request_coordinators<C: Call, A>(
         &self,
         groups: &BTreeSet<String>,
         deadline: Deadline,
         request: impl Fn(&[String]) -> C,
-        split: impl Fn(C::Answer) -> Vec<(String, Refusable<A>)>,
-    ) -> Result<BTreeMap<String, Refusable<A>>, ConnectionError> {
+        split: impl Fn(C::Response) -> Vec<(String, GroupResult<A>)>,
+    ) -> Result<BTreeMap<String, GroupResult<A>>, ConnectionError> {
         let (request, split) = (&request, &split);
-        let round = |open: BTreeSet<String>| async move {
-            let (by_broker, mut steps) = self.coordinators(open, deadline).await;
+        let round = |pending: BTreeSet<String>| async move {
+            let (by_broker, mut attempts) = self.coordinators(pending, deadline).await;
             let requests = by_broker.iter().flat_map(|(broker, groups)| {
                 groups
-                    .chunks(GROUPS_AT_ONCE)
-                    .map(|groups| self.ask_coordinator(*broker, groups, deadline, request, split))
+                    .chunks(MAX_GROUPS_PER_REQUEST)
+                    .map(|groups| self.request_coordinator(*broker, groups, deadline, request, split))
             });
-            steps.extend(join_all(requests).await.into_iter().flatten());
-            steps
+            attempts.extend(join_all(requests).await.into_iter().flatten());
+            attempts
         };
-        in_rounds(groups.clone(), deadline, round).await
+        retry_pending(groups.clone(), deadline, round).await
     }
 
-    async fn ask_coordinator<C: Call, A>(
+    async fn request_coordinator<C: Call, A>(
         &self,
         broker: i32,
         groups: &[String],
         deadline: Deadline,
         request: impl Fn(&[String]) -> C,
-        split: impl Fn(C::Answer) -> Vec<(String, Refusable<A>)>,
-    ) -> Vec<(String, Step<Refusable<A>>)> {
+        split: impl Fn(C::Response) -> Vec<(String, GroupResult<A>)>,
+    ) -> Vec<(String, Attempt<GroupResult<A>>)> {
         match self.attempt(Route::Broker(broker), &request(groups), deadline).await {
-            Ok(answer) => split(answer).into_iter().map(|(group, outcome)| self.weigh(group, outcome)).collect(),
+            Ok(response) => split(response).into_iter().map(|(group, outcome)| self.classify(group, outcome)).collect(),
             Err(error) => {
-                self.forget_brokers();
-                self.forget_coordinators(groups);
+                self.invalidate_brokers();
+                self.invalidate_coordinators(groups);
                 all_failed(groups.iter().cloned(), &error)
             }
         }
     }
 
-    fn weigh<A>(&self, group: String, outcome: Refusable<A>) -> (String, Step<Refusable<A>>) {
+    fn classify<A>(&self, group: String, outcome: GroupResult<A>) -> (String, Attempt<GroupResult<A>>) {
         match outcome {
-            Err(refusal) if refusal.is_passing() => {
-                self.forget_coordinators(std::slice::from_ref(&group));
-                (group, Step::Again(Err(refusal)))
+            Err(broker_error) if broker_error.is_passing() => {
+                self.invalidate_coordinators(std::slice::from_ref(&group));
+                (group, Attempt::Retry(Err(broker_error)))
             }
-            outcome => (group, Step::Done(outcome)),
+            outcome => (group, Attempt::Done(outcome)),
         }
     }
 
-    /// The groups by coordinator, and what came of those for which none could be found.
+    /// Returns the groups by coordinator, and the errors of the groups whose coordinator was not found.
     async fn coordinators<A>(
         &self,
         groups: BTreeSet<String>,
         deadline: Deadline,
-    ) -> (BTreeMap<i32, Vec<String>>, Vec<(String, Step<Refusable<A>>)>) {
+    ) -> (BTreeMap<i32, Vec<String>>, Vec<(String, Attempt<GroupResult<A>>)>) {
         let unknown: Vec<String> = {
-            let known = self.known();
-            groups.iter().filter(|group| !known.coordinators.contains_key(*group)).cloned().collect()
+            let cache = self.cache();
+            groups.iter().filter(|group| !cache.coordinators.contains_key(*group)).cloned().collect()
         };
-        let mut steps = Vec::new();
-        for asked in unknown.chunks(GROUPS_AT_ONCE) {
-            steps.extend(self.find_coordinators(asked, deadline).await);
+        let mut attempts = Vec::new();
+        for chunk in unknown.chunks(MAX_GROUPS_PER_REQUEST) {
+            attempts.extend(self.find_coordinators(chunk, deadline).await);
         }
         let mut by_broker = BTreeMap::<i32, Vec<String>>::new();
-        let known = self.known();
+        let cache = self.cache();
         for group in groups {
-            if let Some(broker) = known.coordinators.get(&group) {
+            if let Some(broker) = cache.coordinators.get(&group) {
                 by_broker.entry(*broker).or_default().push(group);
             }
         }
-        (by_broker, steps)
+        (by_broker, attempts)
     }
 
-    async fn find_coordinators<A>(&self, groups: &[String], deadline: Deadline) -> Vec<(String, Step<Refusable<A>>)> {
+    async fn find_coordinators<A>(
+        &self,
+        groups: &[String],
+        deadline: Deadline,
+    ) -> Vec<(String, Attempt<GroupResult<A>>)> {
         let keys = groups.iter().map(|group| StrBytes::from_string(group.clone())).collect();
-        let request = FindCoordinatorRequest::default().with_key_type(GROUP).with_coordinator_keys(keys);
+        let request = FindCoordinatorRequest::default().with_key_type(GROUP_KEY_TYPE).with_coordinator_keys(keys);
         match self.attempt(Route::Any, &request, deadline).await {
-            Ok(answer) => answer.coordinators.iter().filter_map(|found| self.note_coordinator(found)).collect(),
+            Ok(response) => {
+                response.coordinators.iter().filter_map(|coordinator| self.cache_coordinator(coordinator)).collect()
+            }
             Err(error) => all_failed(groups.iter().cloned(), &error),
         }
     }
 
-    /// Remembers a coordinator, or says why there is none.
-    fn note_coordinator<A>(&self, found: &Coordinator) -> Option<(String, Step<Refusable<A>>)> {
-        let group = found.key.to_string();
-        match Refusal::from_code(found.error_code, found.error_message.as_deref()) {
+    /// Caches the coordinator, or returns the error that the broker reported for it.
+    fn cache_coordinator<A>(&self, coordinator: &Coordinator) -> Option<(String, Attempt<GroupResult<A>>)> {
+        let group = coordinator.key.to_string();
+        match Refusal::from_code(coordinator.error_code, coordinator.error_message.as_deref()) {
             None => {
-                self.known().coordinators.insert(group, found.node_id.0);
+                self.cache().coordinators.insert(group, coordinator.node_id.0);
                 None
             }
-            Some(refusal) => Some(self.weigh(group, Err(refusal))),
+            Some(broker_error) => Some(self.classify(group, Err(broker_error))),
         }
     }
 
-    fn forget_coordinators(&self, groups: &[String]) {
-        let mut known = self.known();
+    fn invalidate_coordinators(&self, groups: &[String]) {
+        let mut cache = self.cache();
         for group in groups {
-            known.coordinators.remove(group);
+            cache.coordinators.remove(group);
         }
     }
 }

@@ -1,51 +1,53 @@
-//! A buffer that survives a broker, or something else on its port, that answers garbage.
+//! A buffer that validates lengths, so that a garbage response cannot exhaust memory.
 //!
-//! kafka-protocol reserves room for as many elements as an array claims to have before it reads the first one, so that
-//! five bad bytes can ask for hundreds of gigabytes and end the process. Every length, count and size of a flexible
-//! message is an unsigned varint (KIP-482) and stands for at least as many bytes, or one less: so no varint may exceed
-//! what is left of the answer by more than one. The varints show as runs of single bytes, which is where they are checked.
-//! Numbers of tagged fields are varints too, and have no such bound: small values pass anyway, as they can do no harm.
+//! kafka-protocol allocates an array's claimed length before it reads the first element, so five bad bytes can request hundreds
+//! of gigabytes and abort the process. In a flexible message, every length, count and size is an unsigned varint (KIP-482) that
+//! implies at least its value minus one in bytes. A varint may therefore exceed the remaining length by at most one. The decoder
+//! reads varints as runs of single bytes, which is where this buffer checks them. Tag numbers are also varints but have no such
+//! bound, so small values, which are harmless, always pass.
 
 use bytes::{Buf, Bytes, TryGetError};
 use kafka_protocol::protocol::buf::ByteBuf;
 use std::ops::Range;
 
-/// Up to here a varint passes whatever is left.
-const HARMLESS: u64 = 0x7f;
-/// Varints of this many continued bytes are beyond any answer that fits a frame.
-const MOST_CONTINUED: u32 = 4;
+/// Varints up to this value pass regardless of the remaining length.
+const MAX_UNCHECKED: u64 = 0x7f;
+/// A varint with this many continuation bytes exceeds the size of any frame.
+const MAX_CONTINUATION_BYTES: u32 = 4;
 
-pub struct Guarded {
+pub struct CheckedBuf {
     bytes: Bytes,
-    /// The varint being read: its value so far, and how many of its bytes were read.
+    /// The partial value of the varint being read, and the number of its bytes read so far.
     value: u64,
-    read: u32,
+    bytes_read: u32,
 }
 
-impl Guarded {
+impl CheckedBuf {
     pub fn new(bytes: Bytes) -> Self {
-        Self { bytes, value: 0, read: 0 }
+        Self { bytes, value: 0, bytes_read: 0 }
     }
 
     fn check(&mut self, byte: u8) -> Result<(), TryGetError> {
-        self.value |= u64::from(byte & 0x7f) << (7 * self.read);
-        self.read += 1;
-        let ends = byte < 0x80;
+        self.value |= u64::from(byte & 0x7f) << (7 * self.bytes_read);
+        self.bytes_read += 1;
+        let is_last = byte < 0x80;
         let available = self.bytes.len();
-        let fits = self.value <= HARMLESS.max(available as u64 + 1) && (ends || self.read < MOST_CONTINUED);
+        let fits = self.value <= MAX_UNCHECKED.max(available as u64 + 1)
+            && (is_last || self.bytes_read < MAX_CONTINUATION_BYTES);
         let requested = usize::try_from(self.value).unwrap_or(usize::MAX);
-        if ends || !fits {
-            self.forget();
+        if is_last || !fits {
+            self.reset_varint();
         }
         if fits { Ok(()) } else { Err(TryGetError { requested, available }) }
     }
 
-    fn forget(&mut self) {
-        (self.value, self.read) = (0, 0);
+    fn reset_varint(&mut self) {
+        self.value = 0;
+        self.bytes_read = 0;
     }
 }
 
-impl Buf for Guarded {
+impl Buf for CheckedBuf {
     fn remaining(&self) -> usize {
         self.bytes.len()
     }
@@ -55,7 +57,7 @@ impl Buf for Guarded {
     }
 
     fn advance(&mut self, count: usize) {
-        self.forget();
+        self.reset_varint();
         self.bytes.advance(count);
     }
 
@@ -66,13 +68,13 @@ impl Buf for Guarded {
     }
 }
 
-impl ByteBuf for Guarded {
+impl ByteBuf for CheckedBuf {
     fn peek_bytes(&mut self, range: Range<usize>) -> Bytes {
         self.bytes.slice(range)
     }
 
     fn get_bytes(&mut self, size: usize) -> Bytes {
-        self.forget();
+        self.reset_varint();
         self.bytes.split_to(size)
     }
 }
@@ -83,17 +85,17 @@ mod tests {
     use kafka_protocol::messages::MetadataResponse;
     use kafka_protocol::protocol::Decodable;
 
-    fn guarded(bytes: &[u8]) -> Guarded {
-        Guarded::new(Bytes::copy_from_slice(bytes))
+    fn guarded(bytes: &[u8]) -> CheckedBuf {
+        CheckedBuf::new(Bytes::copy_from_slice(bytes))
     }
 
-    fn read_varint(buffer: &mut Guarded) -> Result<(), TryGetError> {
+    fn read_varint(buffer: &mut CheckedBuf) -> Result<(), TryGetError> {
         while buffer.try_get_u8()? >= 0x80 {}
         Ok(())
     }
 
     #[test]
-    fn lengths_up_to_the_rest_and_one_pass() {
+    fn length_may_exceed_remainder_by_one() {
         let mut long = vec![0x81, 0x02]; // 257
         long.resize(2 + 256, 0);
         assert!(read_varint(&mut guarded(&long)).is_ok());
@@ -102,18 +104,18 @@ mod tests {
     }
 
     #[test]
-    fn numbers_of_tagged_fields_pass_at_the_end_of_an_answer() {
+    fn trailing_tag_numbers_pass() {
         assert!(read_varint(&mut guarded(&[100, 0])).is_ok());
     }
 
     #[test]
-    fn endless_varints_fail_even_behind_a_bad_boolean() {
+    fn overlong_varints_fail() {
         assert!(read_varint(&mut guarded(&[0x80, 0x80, 0x80, 0x80, 0x80, 0x01])).is_err());
         assert!(read_varint(&mut guarded(&[0xff; 64])).is_err());
     }
 
     #[test]
-    fn other_reads_begin_a_new_varint() {
+    fn other_reads_reset_the_varint() {
         let mut buffer = guarded(&[1, 0, 0, 0, 9, 2, 0]);
         assert_eq!(buffer.try_get_u8(), Ok(1));
         assert_eq!(buffer.try_get_i32(), Ok(9));
@@ -121,8 +123,8 @@ mod tests {
     }
 
     #[test]
-    fn an_array_that_claims_four_billion_elements_is_an_error() {
-        let mut answer = guarded(&[0, 0, 0, 0, 0xff, 0xff, 0xff, 0xff, 0x0f, 0, 0, 0]);
-        assert!(MetadataResponse::decode(&mut answer, 12).is_err());
+    fn huge_array_length_is_an_error() {
+        let mut response = guarded(&[0, 0, 0, 0, 0xff, 0xff, 0xff, 0xff, 0x0f, 0, 0, 0]);
+        assert!(MetadataResponse::decode(&mut response, 12).is_err());
     }
 }

@@ -1,8 +1,7 @@
-//! One connection to one broker. Requests go out as they come, several at a time; answers find their callers by
-//! correlation id.
+//! One connection to one broker. Requests are pipelined, and responses are matched to callers by correlation ID.
 //!
-//! One task owns the stream and alone reads and writes it, frame by frame. A caller only holds the end of a channel, so
-//! that dropping its future leaves the stream as it is: an answer nobody waits for is read and forgotten.
+//! A single task owns the stream and reads and writes whole frames. Callers only hold a channel, so dropping a caller's future
+//! cannot corrupt the stream: its response is read and discarded.
 
 use bytes::{Bytes, BytesMut};
 use kafka_protocol::messages::{ApiKey, ApiVersionsRequest, ApiVersionsResponse};
@@ -17,82 +16,85 @@ use tokio::sync::{mpsc, oneshot};
 use tokio::time::{sleep, timeout_at};
 use tokio_rustls::rustls;
 
-use super::call::{Call, FIRST_VERSION, frame, read_answer};
-use super::frame::{MOST_AT_FIRST, MOST_RECORDS, read_frame};
+use super::call::{API_VERSIONS_VERSION, Call, frame, read_response};
+use super::frame::{MAX_FETCH_RESPONSE_BYTES, MAX_HANDSHAKE_RESPONSE_BYTES, read_frame};
 use super::open_error::OpenError;
-use super::sasl::Proof;
+use super::sasl::Credential;
 use super::throttle::{self, Throttle, Throttles};
 use super::transport::{Address, Transport, open};
 use super::{ConnectionError, Deadline, sasl, tls};
 use crate::settings::{Sasl, Settings};
 
-/// The same for answers without records.
-const MOST_FACTS: u64 = 32 << 20;
-/// Requests that may wait for the stream before a caller has to.
-const QUEUE: usize = 64;
-/// How long a broker may take to accept a connection and say what it speaks.
+/// The size limit for responses other than Fetch.
+const MAX_RESPONSE_BYTES: u64 = 32 << 20;
+/// How many requests can be queued for the stream before callers block.
+const QUEUE_CAPACITY: usize = 64;
+/// How long connection setup may take, including version negotiation.
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(5);
-/// The answer to ApiVersions of a broker that does not know the version asked for.
+/// The error code of a broker that does not support the requested ApiVersions version.
 const UNSUPPORTED_VERSION: i16 = 35;
 
-const WANTS_CERTIFICATE: &str = "this listener wants a client certificate: set spec.kafka.tls.clientSecret (in a bindingSecret, \
+const CERTIFICATE_REQUIRED: &str = "this listener requires a client certificate: set spec.kafka.tls.clientSecret (in a bindingSecret, \
     ssl.keystore.crt and ssl.keystore.key)";
 
-type Answered = oneshot::Sender<Bytes>;
-/// What was asked, and in which version, by correlation id.
-type Unanswered = HashMap<i32, (ApiKey, i16, Answered)>;
-type Waiting = Mutex<Unanswered>;
+type ResponseSender = oneshot::Sender<Bytes>;
+/// The API, version and caller of each request in flight, by correlation ID.
+type InFlight = Mutex<HashMap<i32, (ApiKey, i16, ResponseSender)>>;
 
 struct Request {
     api: ApiKey,
     version: i16,
     body: BytesMut,
-    answered: Answered,
+    respond_to: ResponseSender,
 }
 
 #[derive(Debug)]
-pub struct Link {
+pub struct BrokerConnection {
     address: Address,
-    /// The versions the broker speaks, first and last, by API key.
+    /// The lowest and highest version that the broker supports, by API key.
     versions: BTreeMap<i16, (i16, i16)>,
     requests: mpsc::Sender<Request>,
-    /// Requests without an answer yet, also those whose callers are gone.
-    waiting: Arc<Waiting>,
-    /// The broker reads nothing from this connection until it is over.
+    /// Includes requests whose callers have been dropped.
+    in_flight: Arc<InFlight>,
+    /// The broker reads nothing from this connection while it is throttled.
     throttle: Arc<Throttle>,
-    /// Why it ended, once it has.
-    ended: Arc<OnceLock<String>>,
-    /// When the broker wants to hear again who we are (KIP-368): a new connection says so.
-    old_from: Option<Instant>,
+    /// Set when the connection closes.
+    close_reason: Arc<OnceLock<String>>,
+    /// When to replace the connection, shortly before its SASL session expires (KIP-368).
+    expires_at: Option<Instant>,
 }
 
-impl Link {
-    /// Connects and agrees on versions, within the connect time-out and the deadline.
-    pub async fn open(address: &Address, settings: &Settings, deadline: Deadline) -> Result<Link, ConnectionError> {
-        let proof = match &settings.sasl {
-            Some(sasl) => Some(Proof::find(sasl).await?),
+impl BrokerConnection {
+    /// Connects, negotiates versions and authenticates, within both the connect timeout and the deadline.
+    pub async fn open(
+        address: &Address,
+        settings: &Settings,
+        deadline: Deadline,
+    ) -> Result<BrokerConnection, ConnectionError> {
+        let credential = match &settings.sasl {
+            Some(sasl) => Some(Credential::resolve(sasl).await?),
             None => None,
         };
         let deadline = deadline.sooner(CONNECT_TIMEOUT);
-        let began = Instant::now();
+        let started = Instant::now();
         let opening = async {
             let mut stream =
-                open(address, settings.tls.as_ref()).await.map_err(|error| failed(address, settings, error))?;
-            let versions = agree_on_versions(&mut stream, address, settings).await?;
-            let lifetime = match &proof {
-                Some(proof) => sasl::authenticate(&mut stream, address, &settings.client_id, proof).await?,
+                open(address, settings.tls.as_ref()).await.map_err(|error| open_failed(address, settings, error))?;
+            let versions = negotiate_versions(&mut stream, address, settings).await?;
+            let lifetime = match &credential {
+                Some(credential) => sasl::authenticate(&mut stream, address, &settings.client_id, credential).await?,
                 None => None,
             };
-            let old_from = lifetime.map(|lifetime| began + lifetime.mul_f64(0.8));
-            Ok(Self { old_from, ..Self::start(address, settings, stream, versions) })
+            let expires_at = lifetime.map(|lifetime| started + lifetime.mul_f64(0.8));
+            Ok(Self { expires_at, ..Self::start(address, settings, stream, versions) })
         };
         match timeout_at(deadline.into(), opening).await {
-            Ok(Err(refused @ ConnectionError::Authenticate { .. })) => {
-                forget_token(settings).await;
-                Err(refused)
+            Ok(Err(error @ ConnectionError::AuthenticationFailed { .. })) => {
+                invalidate_token(settings).await;
+                Err(error)
             }
             Ok(opened) => opened,
-            Err(_) => Err(too_slow(address)),
+            Err(_) => Err(connect_timed_out(address)),
         }
     }
 
@@ -101,207 +103,222 @@ impl Link {
         settings: &Settings,
         stream: Box<dyn Transport>,
         versions: BTreeMap<i16, (i16, i16)>,
-    ) -> Link {
-        let (requests, queue) = mpsc::channel(QUEUE);
-        let ended = Arc::new(OnceLock::new());
-        let waiting = Arc::new(Waiting::default());
+    ) -> BrokerConnection {
+        let (requests, queue) = mpsc::channel(QUEUE_CAPACITY);
+        let close_reason = Arc::new(OnceLock::new());
+        let in_flight = Arc::new(InFlight::default());
         let throttle = Arc::new(Throttle::default());
-        tokio::spawn(serve(stream, queue, settings.clone(), waiting.clone(), throttle.clone(), ended.clone()));
-        Link { address: address.clone(), versions, requests, waiting, throttle, ended, old_from: None }
+        tokio::spawn(serve(stream, queue, settings.clone(), in_flight.clone(), throttle.clone(), close_reason.clone()));
+        BrokerConnection {
+            address: address.clone(),
+            versions,
+            requests,
+            in_flight,
+            throttle,
+            close_reason,
+            expires_at: None,
+        }
     }
 
-    /// For how long the broker still reads nothing from it.
-    pub fn muted(&self) -> Duration {
+    /// How much longer the broker will throttle this connection.
+    pub fn throttle_time(&self) -> Duration {
         self.throttle.remaining()
     }
 
-    pub fn unanswered(&self) -> usize {
-        locked(&self.waiting).len()
+    pub fn in_flight_count(&self) -> usize {
+        self.in_flight.lock().len()
     }
 
     pub fn is_open(&self) -> bool {
-        !self.requests.is_closed() && self.old_from.is_none_or(|old| Instant::now() < old)
+        !self.requests.is_closed() && self.expires_at.is_none_or(|expires_at| Instant::now() < expires_at)
     }
 
-    /// Sends one request and waits for its answer. Nothing is sent any more once the caller is gone. Throttle times do not
-    /// count as silence: they put the deadline off.
-    pub async fn ask<C: Call>(&self, call: &C, deadline: Deadline) -> Result<C::Answer, ConnectionError> {
-        let version = self.agreed_version::<C>()?;
+    /// Sends one request and waits for its response. A queued request is not sent if its caller is dropped. Throttle times extend
+    /// the deadline.
+    pub async fn request<C: Call>(&self, call: &C, deadline: Deadline) -> Result<C::Response, ConnectionError> {
+        let version = self.negotiated_version::<C>()?;
         let mut body = BytesMut::new();
-        call.write(&mut body, version).map_err(|reason| ConnectionError::WriteRequest { api: C::name(), reason })?;
-        let began = Instant::now();
+        call.write(&mut body, version).map_err(|reason| ConnectionError::EncodeFailed { api: C::name(), reason })?;
+        let started = Instant::now();
         let mut exchange = std::pin::pin!(self.exchange(C::API, version, body));
-        let answer = loop {
+        let response = loop {
             let until = self.throttle.extend(deadline.into());
             match timeout_at(until, &mut exchange).await {
-                Ok(answer) => break answer?,
+                Ok(response) => break response?,
                 Err(_) if self.throttle.extend(until) > until => {}
-                Err(_) => return Err(self.no_answer::<C>(began.elapsed())),
+                Err(_) => return Err(self.timed_out::<C>(started.elapsed())),
             }
         };
-        read_answer::<C>(answer, version).map_err(|reason| self.unreadable::<C>(reason))
+        read_response::<C>(response, version).map_err(|reason| self.malformed::<C>(reason))
     }
 
     async fn exchange(&self, api: ApiKey, version: i16, body: BytesMut) -> Result<Bytes, ConnectionError> {
-        let (answered, answer) = oneshot::channel();
-        let request = Request { api, version, body, answered };
+        let (respond_to, response) = oneshot::channel();
+        let request = Request { api, version, body, respond_to };
         self.requests.send(request).await.map_err(|_| self.broken())?;
-        answer.await.map_err(|_| self.broken())
+        response.await.map_err(|_| self.broken())
     }
 
-    fn agreed_version<C: Call>(&self) -> Result<i16, ConnectionError> {
+    fn negotiated_version<C: Call>(&self) -> Result<i16, ConnectionError> {
         let offered = self.versions.get(&(C::API as i16)).copied();
-        agree(offered, C::VERSIONS).ok_or_else(|| ConnectionError::AgreeVersion {
+        common_version(offered, C::VERSIONS).ok_or_else(|| ConnectionError::UnsupportedVersion {
             address: self.address.to_string(),
             api: C::name(),
             offered: offered.map_or("no version".into(), |(first, last)| format!("versions {first} to {last}")),
-            known: format!("{} to {}", C::VERSIONS.0, C::VERSIONS.1),
+            required: format!("{} to {}", C::VERSIONS.0, C::VERSIONS.1),
         })
     }
 
     fn broken(&self) -> ConnectionError {
-        let reason = self.ended.get().cloned().unwrap_or_else(|| "it was closed".into());
-        ConnectionError::KeepConnection { address: self.address.to_string(), reason }
+        let reason = self.close_reason.get().cloned().unwrap_or_else(|| "it was closed".into());
+        ConnectionError::Disconnected { address: self.address.to_string(), reason }
     }
 
-    fn no_answer<C: Call>(&self, after: Duration) -> ConnectionError {
-        ConnectionError::AwaitAnswer { address: self.address.to_string(), api: C::name(), after }
+    fn timed_out<C: Call>(&self, after: Duration) -> ConnectionError {
+        ConnectionError::TimedOut { address: self.address.to_string(), api: C::name(), after }
     }
 
-    fn unreadable<C: Call>(&self, reason: String) -> ConnectionError {
-        ConnectionError::ReadAnswer { address: self.address.to_string(), api: C::name(), reason }
+    fn malformed<C: Call>(&self, reason: String) -> ConnectionError {
+        ConnectionError::MalformedResponse { address: self.address.to_string(), api: C::name(), reason }
     }
 }
 
-/// Without the time it took, which is another one at each attempt.
-pub fn too_slow(address: &Address) -> ConnectionError {
-    ConnectionError::ReachBroker { address: address.to_string(), reason: "it takes too long to connect".into() }
+/// The message omits the elapsed time, so that it is the same for every attempt.
+pub fn connect_timed_out(address: &Address) -> ConnectionError {
+    ConnectionError::Unreachable { address: address.to_string(), reason: "connecting timed out".into() }
 }
 
-/// A token may have been taken back before its time.
-async fn forget_token(settings: &Settings) {
+/// Discards the cached token, which may have been revoked before its expiry.
+async fn invalidate_token(settings: &Settings) {
     if let Some(Sasl::Token(issuer)) = &settings.sasl {
         issuer.forget().await;
     }
 }
 
-fn failed(address: &Address, settings: &Settings, error: OpenError) -> ConnectionError {
-    let (address, reason) = (address.to_string(), error.to_string());
+fn open_failed(address: &Address, settings: &Settings, error: OpenError) -> ConnectionError {
+    let address = address.to_string();
+    let reason = error.to_string();
     match error {
-        OpenError::Connect(_) => ConnectionError::ReachBroker { address, reason },
-        OpenError::Trust(_) => ConnectionError::TrustBroker { address, reason },
-        OpenError::ShowCertificate(_) if settings.tls.as_ref().is_some_and(|tls| tls.identity.is_none()) => {
-            ConnectionError::Authenticate { address, reason: WANTS_CERTIFICATE.into() }
+        OpenError::Connect(_) => ConnectionError::Unreachable { address, reason },
+        OpenError::Untrusted(_) => ConnectionError::UntrustedBroker { address, reason },
+        OpenError::ClientCertificateRejected(_) if settings.tls.as_ref().is_some_and(|tls| tls.identity.is_none()) => {
+            ConnectionError::AuthenticationFailed { address, reason: CERTIFICATE_REQUIRED.into() }
         }
-        OpenError::BeTrusted(_) | OpenError::ShowCertificate(_) => ConnectionError::Authenticate { address, reason },
+        OpenError::HandshakeRejected(_) | OpenError::ClientCertificateRejected(_) => {
+            ConnectionError::AuthenticationFailed { address, reason }
+        }
     }
 }
 
-/// The first exchange broke: a broker that wants a client certificate says so only here.
-fn broken_at_first(address: &Address, settings: &Settings, error: io::Error) -> ConnectionError {
+/// A broker that requires a client certificate reports it only when the first request fails.
+fn first_request_failed(address: &Address, settings: &Settings, error: io::Error) -> ConnectionError {
     let alert = matches!(tls::rustls_error(&error), Some(rustls::Error::AlertReceived(_)));
-    failed(address, settings, if alert { tls::explain(error) } else { OpenError::Connect(error) })
+    open_failed(address, settings, if alert { tls::explain(error) } else { OpenError::Connect(error) })
 }
 
-/// The highest version both sides know.
-fn agree(offered: Option<(i16, i16)>, known: (i16, i16)) -> Option<i16> {
+/// The highest version that both sides support.
+fn common_version(offered: Option<(i16, i16)>, supported: (i16, i16)) -> Option<i16> {
     let (first, last) = offered?;
-    let version = last.min(known.1);
-    (version >= first.max(known.0)).then_some(version)
+    let version = last.min(supported.1);
+    (version >= first.max(supported.0)).then_some(version)
 }
 
-/// The first exchange of a connection, before any other request.
-async fn agree_on_versions(
+/// Sends ApiVersions, which must be the first request on a connection.
+async fn negotiate_versions(
     stream: &mut Box<dyn Transport>,
     address: &Address,
     settings: &Settings,
 ) -> Result<BTreeMap<i16, (i16, i16)>, ConnectionError> {
     let api = ApiVersionsRequest::name();
-    let unreadable =
-        |reason: String| ConnectionError::ReadAnswer { address: address.to_string(), api: api.clone(), reason };
-    let broken = |error: io::Error| broken_at_first(address, settings, error);
+    let malformed =
+        |reason: String| ConnectionError::MalformedResponse { address: address.to_string(), api: api.clone(), reason };
+    let broken = |error: io::Error| first_request_failed(address, settings, error);
     let request = versions_request(&settings.client_id)
-        .map_err(|reason| ConnectionError::WriteRequest { api: api.clone(), reason })?;
+        .map_err(|reason| ConnectionError::EncodeFailed { api: api.clone(), reason })?;
     stream.write_all(&request).await.map_err(broken)?;
     stream.flush().await.map_err(broken)?;
-    let (_, answer) = read_frame(stream, |_| MOST_AT_FIRST).await.map_err(broken)?;
-    if answer.starts_with(&UNSUPPORTED_VERSION.to_be_bytes()) {
-        return Err(ConnectionError::AgreeVersion {
+    let (_, response) = read_frame(stream, |_| MAX_HANDSHAKE_RESPONSE_BYTES).await.map_err(broken)?;
+    if response.starts_with(&UNSUPPORTED_VERSION.to_be_bytes()) {
+        return Err(ConnectionError::UnsupportedVersion {
             address: address.to_string(),
             api,
             offered: "a version older than Kafka 2.4's".into(),
-            known: FIRST_VERSION.to_string(),
+            required: API_VERSIONS_VERSION.to_string(),
         });
     }
-    settings.heard.throttles.asking.note(throttle::time_in(&answer, ApiKey::ApiVersions, FIRST_VERSION));
-    let answer = read_answer::<ApiVersionsRequest>(answer, FIRST_VERSION).map_err(unreadable)?;
-    spoken(&answer).map_err(unreadable)
+    settings.heard.throttles.asking.record(throttle::throttle_time_of(
+        &response,
+        ApiKey::ApiVersions,
+        API_VERSIONS_VERSION,
+    ));
+    let response = read_response::<ApiVersionsRequest>(response, API_VERSIONS_VERSION).map_err(malformed)?;
+    supported_versions(&response).map_err(malformed)
 }
 
-fn spoken(answer: &ApiVersionsResponse) -> Result<BTreeMap<i16, (i16, i16)>, String> {
-    match answer.error_code {
-        0 => Ok(answer.api_keys.iter().map(|api| (api.api_key, (api.min_version, api.max_version))).collect()),
-        code => Err(format!("it carries error {code}")),
+fn supported_versions(response: &ApiVersionsResponse) -> Result<BTreeMap<i16, (i16, i16)>, String> {
+    match response.error_code {
+        0 => Ok(response.api_keys.iter().map(|api| (api.api_key, (api.min_version, api.max_version))).collect()),
+        code => Err(format!("it has error code {code}")),
     }
 }
 
 fn versions_request(client_id: &str) -> Result<BytesMut, String> {
     let mut body = BytesMut::new();
-    api_versions().write(&mut body, FIRST_VERSION)?;
-    frame(ApiVersionsRequest::API as i16, FIRST_VERSION, 0, client_id, &body)
+    api_versions().write(&mut body, API_VERSIONS_VERSION)?;
+    frame(ApiVersionsRequest::API as i16, API_VERSIONS_VERSION, 0, client_id, &body)
 }
 
-/// Says who we are, as KIP-511 wants it.
+/// Builds an ApiVersions request that identifies the client software (KIP-511).
 pub fn api_versions() -> ApiVersionsRequest {
     ApiVersionsRequest::default()
         .with_client_software_name(StrBytes::from_static_str("redrive"))
         .with_client_software_version(StrBytes::from_static_str(env!("CARGO_PKG_VERSION")))
 }
 
-/// Owns the stream until it breaks or the last user of the link is gone, then lets all waiting callers know, by dropping what they wait for.
+/// Owns the stream until it fails or the connection is dropped, then wakes all waiting callers by closing their channels.
 async fn serve(
     stream: Box<dyn Transport>,
     mut queue: mpsc::Receiver<Request>,
     settings: Settings,
-    waiting: Arc<Waiting>,
+    in_flight: Arc<InFlight>,
     throttle: Arc<Throttle>,
-    ended: Arc<OnceLock<String>>,
+    close_reason: Arc<OnceLock<String>>,
 ) {
     let (reading, writing) = tokio::io::split(stream);
     let reason = tokio::select! {
-        reason = write_requests(writing, &mut queue, &settings.client_id, &waiting, &throttle) => reason,
-        reason = read_answers(reading, &waiting, &throttle, &settings.heard.throttles) => reason,
+        reason = write_requests(writing, &mut queue, &settings.client_id, &in_flight, &throttle) => reason,
+        reason = read_responses(reading, &in_flight, &throttle, &settings.heard.throttles) => reason,
     };
-    // The reason first: callers look for it as soon as their channel closes.
-    if let Err(unused) = ended.set(reason) {
-        tracing::debug!(reason = unused, "a connection to Kafka ended twice");
+    // Set the reason first, because callers read it as soon as their channel closes.
+    if let Err(unused) = close_reason.set(reason) {
+        tracing::debug!(reason = unused, "a connection to Kafka was closed twice");
     }
-    locked(&waiting).clear();
+    in_flight.lock().clear();
 }
 
-/// Ends with the reason why no more can be written.
+/// Writes requests until that fails, and returns the reason.
 async fn write_requests(
     mut stream: impl AsyncWrite + Unpin,
     queue: &mut mpsc::Receiver<Request>,
     client_id: &str,
-    waiting: &Waiting,
+    in_flight: &InFlight,
     throttle: &Throttle,
 ) -> String {
-    let mut correlation = 0_i32;
+    let mut correlation_id = 0_i32;
     while let Some(request) = queue.recv().await {
-        let muted = throttle.remaining();
-        if !muted.is_zero() {
-            sleep(muted).await;
+        let throttle_time = throttle.remaining();
+        if !throttle_time.is_zero() {
+            sleep(throttle_time).await;
         }
-        if request.answered.is_closed() {
+        if request.respond_to.is_closed() {
             continue;
         }
-        correlation = correlation.wrapping_add(1);
-        let framed = match frame(request.api as i16, request.version, correlation, client_id, &request.body) {
+        correlation_id = correlation_id.wrapping_add(1);
+        let framed = match frame(request.api as i16, request.version, correlation_id, client_id, &request.body) {
             Ok(framed) => framed,
             Err(reason) => return reason,
         };
-        locked(waiting).insert(correlation, (request.api, request.version, request.answered));
+        in_flight.lock().insert(correlation_id, (request.api, request.version, request.respond_to));
         if let Err(error) = stream.write_all(&framed).await {
             return error.to_string();
         }
@@ -309,36 +326,32 @@ async fn write_requests(
             return error.to_string();
         }
     }
-    "nobody uses it any more".into()
+    "it is no longer in use".into()
 }
 
-/// Ends with the reason why no more can be read.
-async fn read_answers(
+/// Reads responses until that fails, and returns the reason.
+async fn read_responses(
     mut stream: impl AsyncRead + Unpin,
-    waiting: &Waiting,
-    own: &Throttle,
-    all: &Throttles,
+    in_flight: &InFlight,
+    connection_throttle: &Throttle,
+    cluster_throttles: &Throttles,
 ) -> String {
-    let most = |correlation| match locked(waiting).get(&correlation) {
-        Some((ApiKey::Fetch, ..)) => MOST_RECORDS,
-        _ => MOST_FACTS,
+    let max_size = |correlation_id| match in_flight.lock().get(&correlation_id) {
+        Some((ApiKey::Fetch, ..)) => MAX_FETCH_RESPONSE_BYTES,
+        _ => MAX_RESPONSE_BYTES,
     };
     loop {
-        let (correlation, answer) = match read_frame(&mut stream, most).await {
+        let (correlation_id, response) = match read_frame(&mut stream, max_size).await {
             Ok(read) => read,
             Err(error) => return error.to_string(),
         };
-        let Some((api, version, answered)) = locked(waiting).remove(&correlation) else {
-            return format!("an answer came to request {correlation}, which was never made");
+        let Some((api, version, respond_to)) = in_flight.lock().remove(&correlation_id) else {
+            return format!("received a response with unknown correlation ID {correlation_id}");
         };
-        let time = throttle::time_in(&answer, api, version);
-        own.note(time);
-        all.note(api, time);
-        // The caller may have gone meanwhile; its answer then goes too.
-        drop(answered.send(answer));
+        let time = throttle::throttle_time_of(&response, api, version);
+        connection_throttle.record(time);
+        cluster_throttles.record(api, time);
+        // Sending fails if the caller was dropped, which discards the response.
+        drop(respond_to.send(response));
     }
-}
-
-fn locked(waiting: &Waiting) -> parking_lot::MutexGuard<'_, Unanswered> {
-    waiting.lock()
 }

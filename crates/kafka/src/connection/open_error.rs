@@ -1,4 +1,4 @@
-//! Why no stream to a broker could be opened.
+//! Errors from opening a TCP or TLS stream.
 
 use std::io;
 
@@ -6,13 +6,13 @@ use std::io;
 pub enum OpenError {
     #[error("{0}")]
     Connect(#[from] io::Error),
-    /// Whatever the broker is, it has not shown that it is the right one.
+    /// The server's identity could not be verified.
     #[error("{0}")]
-    Trust(String),
-    /// The broker does not take what we have shown.
+    Untrusted(String),
+    /// The server aborted the TLS handshake.
     #[error("{0}")]
-    BeTrusted(String),
-    /// The same where it says that it is about the client certificate.
+    HandshakeRejected(String),
+    /// The server aborted the handshake because the client certificate is missing or untrusted.
     #[error("{0}")]
-    ShowCertificate(String),
+    ClientCertificateRejected(String),
 }

@@ -1,4 +1,4 @@
-//! The open links by address and lane: made when first needed, made anew when broken.
+//! Broker connections by address and traffic class. They are opened on first use and reopened after a failure.
 
 use parking_lot::{Mutex, MutexGuard};
 use std::collections::BTreeMap;
@@ -6,7 +6,7 @@ use std::sync::Arc;
 use std::time::Duration;
 use tokio::time::{Instant, timeout_at};
 
-use super::link::{Link, too_slow};
+use super::link::{BrokerConnection, connect_timed_out};
 use super::transport::Address;
 use super::{Call, ConnectionError, Deadline, throttle};
 use crate::settings::Settings;
@@ -14,45 +14,48 @@ use crate::settings::Settings;
 #[derive(Debug)]
 pub struct Pool {
     settings: Settings,
-    slots: Mutex<BTreeMap<(Address, Lane), Arc<Slot>>>,
+    slots: Mutex<BTreeMap<(Address, TrafficClass), Arc<Slot>>>,
 }
 
-/// One of several connections to the same broker.
+/// Selects one of several connections to the same broker, so that slow or throttled requests do not block others.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub struct Lane(u8);
+pub struct TrafficClass(u8);
 
-impl Lane {
-    /// For all that is answered soon.
-    pub const USUAL: Self = Self(0);
-    /// For calls that may stall.
-    pub const SIDE: [Self; 2] = [Self(1), Self(2)];
-    /// For calls with quotas of their own, whose throttle times are not to hold up all others.
-    const WRITING: Self = Self(3);
-    pub const MUTATING: Self = Self(4);
-    /// A broker works on one request of a connection at a time, and these take long.
-    const SEARCHING: Self = Self(5);
+impl TrafficClass {
+    /// Requests that complete quickly.
+    pub const GENERAL: Self = Self(0);
+    /// Requests that may stall and are then repeated on the other connection.
+    pub const HEDGED: [Self; 2] = [Self(1), Self(2)];
+    /// Produce requests and topic mutations have their own quotas, whose throttle times must not delay other requests.
+    const PRODUCE: Self = Self(3);
+    pub const MUTATION: Self = Self(4);
+    /// Log searches are slow, and a broker handles one request per connection at a time.
+    const LOG_SEARCH: Self = Self(5);
 
     pub fn of<C: Call>(call: &C) -> Self {
-        match (C::WRITES_BESIDE, throttle::is_mutation(C::API)) {
-            (true, _) => Self::WRITING,
-            (_, true) => Self::MUTATING,
-            _ if call.searches_log() => Self::SEARCHING,
-            _ => Self::USUAL,
+        if C::USES_PRODUCE_CONNECTION {
+            Self::PRODUCE
+        } else if throttle::is_mutation(C::API) {
+            Self::MUTATION
+        } else if call.searches_log() {
+            Self::LOG_SEARCH
+        } else {
+            Self::GENERAL
         }
     }
 }
 
 #[derive(Debug, Default)]
 struct Slot {
-    /// Held while connecting, so that a broker gets one connection however many callers want it.
+    /// Held while connecting, so that concurrent callers share one connection.
     opening: tokio::sync::Mutex<()>,
     state: Mutex<State>,
 }
 
 #[derive(Debug, Default)]
 struct State {
-    link: Option<Arc<Link>>,
-    /// The last attempt's failure, as long as none has succeeded since.
+    broker: Option<Arc<BrokerConnection>>,
+    /// The most recent failure. A successful connect clears it.
     failure: Option<(Instant, ConnectionError)>,
 }
 
@@ -61,23 +64,29 @@ impl Pool {
         Self { settings, slots: Mutex::default() }
     }
 
-    /// The link to a broker. Callers who wait for the same attempt to connect share its failure.
-    pub async fn link(&self, address: &Address, lane: Lane, deadline: Deadline) -> Result<Arc<Link>, ConnectionError> {
-        let slot = self.slot(address, lane);
-        if let Some(link) = slot.open_link() {
-            return Ok(link);
+    /// Returns the connection, opening it if necessary. Callers that wait for the same connect attempt share its failure.
+    pub async fn broker(
+        &self,
+        address: &Address,
+        class: TrafficClass,
+        deadline: Deadline,
+    ) -> Result<Arc<BrokerConnection>, ConnectionError> {
+        let slot = self.slot(address, class);
+        if let Some(broker) = slot.open_broker() {
+            return Ok(broker);
         }
-        let asked = Instant::now();
-        let _opening = timeout_at(deadline.into(), slot.opening.lock()).await.map_err(|_| too_slow(address))?;
-        if let Some(link) = slot.open_link() {
-            return Ok(link);
+        let requested_at = Instant::now();
+        let _opening =
+            timeout_at(deadline.into(), slot.opening.lock()).await.map_err(|_| connect_timed_out(address))?;
+        if let Some(broker) = slot.open_broker() {
+            return Ok(broker);
         }
-        if let Some(failure) = slot.failure_since(asked) {
+        if let Some(failure) = slot.failure_since(requested_at) {
             return Err(failure);
         }
-        // On the heap, as it is rare and large: every call to Kafka would be as large otherwise.
-        match Box::pin(Link::open(address, &self.settings, deadline)).await {
-            Ok(link) => Ok(slot.put(link)),
+        // Boxed because this future is large and rarely needed. Inline, it would enlarge every request's future.
+        match Box::pin(BrokerConnection::open(address, &self.settings, deadline)).await {
+            Ok(broker) => Ok(slot.put(broker)),
             Err(error) => {
                 slot.state().failure = Some((Instant::now(), error.clone()));
                 Err(error)
@@ -85,56 +94,63 @@ impl Pool {
         }
     }
 
-    /// Takes a link out of use after a failure on it. Calls under way on it may still end well.
-    pub fn discard(&self, address: &Address, lane: Lane, link: &Arc<Link>, error: &ConnectionError) {
-        let slot = self.slot(address, lane);
+    /// Retires a connection after a failure. Requests in flight on it may still succeed.
+    pub fn discard(
+        &self,
+        address: &Address,
+        class: TrafficClass,
+        broker: &Arc<BrokerConnection>,
+        error: &ConnectionError,
+    ) {
+        let slot = self.slot(address, class);
         let mut state = slot.state();
         state.failure = Some((Instant::now(), error.clone()));
-        if state.link.as_ref().is_some_and(|held| Arc::ptr_eq(held, link)) {
-            state.link = None;
+        if state.broker.as_ref().is_some_and(|current| Arc::ptr_eq(current, broker)) {
+            state.broker = None;
         }
     }
 
-    pub fn close_muted(&self, longer_than: Duration) {
+    pub fn close_throttled(&self, longer_than: Duration) {
         for slot in self.slots.lock().values() {
-            slot.state().link.take_if(|link| link.muted() > longer_than);
+            slot.state().broker.take_if(|broker| broker.throttle_time() > longer_than);
         }
     }
 
-    /// The address to try first: one without a failure before those with one, an open link before one yet to be made.
-    pub fn most_promising(&self, addresses: impl Iterator<Item = Address>) -> Option<Address> {
+    /// Picks the address to try first, preferring one without a failure, then one with an open connection.
+    pub fn best_address(&self, addresses: impl Iterator<Item = Address>) -> Option<Address> {
         let ranked = addresses.map(|address| {
-            let slot = self.slot(&address, Lane::USUAL);
+            let slot = self.slot(&address, TrafficClass::GENERAL);
             let failed = slot.state().failure.as_ref().map(|(at, _)| *at);
-            ((failed, slot.open_link().is_none()), address)
+            ((failed, slot.open_broker().is_none()), address)
         });
-        // The first of equals, which min_by_key gives: bootstrap servers are tried in the order they were written.
+        // min_by_key returns the first of equals, so bootstrap servers are tried in their configured order.
         ranked.min_by_key(|(rank, _)| *rank).map(|(_, address)| address)
     }
 
-    /// Why the last attempt at an address failed, if none has succeeded since.
+    /// The most recent failure at an address, unless a connect has succeeded since.
     pub fn failure(&self, address: &Address) -> Option<ConnectionError> {
-        let slot = self.slot(address, Lane::USUAL);
+        let slot = self.slot(address, TrafficClass::GENERAL);
         let failure = slot.state().failure.clone();
         failure.map(|(_, error)| error)
     }
 
-    /// Whether the last attempt at an address failed, and not longer ago than that.
+    /// Whether the last attempt at an address failed less than `time` ago.
     pub fn has_failed_within(&self, address: &Address, time: Duration) -> bool {
-        let slot = self.slot(address, Lane::USUAL);
+        let slot = self.slot(address, TrafficClass::GENERAL);
         slot.state().failure.as_ref().is_some_and(|(at, _)| at.elapsed() < time)
     }
 
-    /// The side lanes, the one with fewer requests unanswered first.
-    pub fn side_lanes(&self, address: &Address) -> [Lane; 2] {
-        let mut lanes = Lane::SIDE;
-        lanes.sort_by_key(|lane| self.slot(address, *lane).open_link().map_or(0, |link| link.unanswered()));
-        lanes
+    /// The two hedged classes, starting with the one that has fewer requests in flight.
+    pub fn hedged_classes(&self, address: &Address) -> [TrafficClass; 2] {
+        let mut classes = TrafficClass::HEDGED;
+        classes
+            .sort_by_key(|class| self.slot(address, *class).open_broker().map_or(0, |broker| broker.in_flight_count()));
+        classes
     }
 
-    fn slot(&self, address: &Address, lane: Lane) -> Arc<Slot> {
+    fn slot(&self, address: &Address, class: TrafficClass) -> Arc<Slot> {
         let mut slots = self.slots.lock();
-        Arc::clone(slots.entry((address.clone(), lane)).or_default())
+        Arc::clone(slots.entry((address.clone(), class)).or_default())
     }
 }
 
@@ -143,18 +159,18 @@ impl Slot {
         self.state.lock()
     }
 
-    fn open_link(&self) -> Option<Arc<Link>> {
-        self.state().link.clone().filter(|link| link.is_open())
+    fn open_broker(&self) -> Option<Arc<BrokerConnection>> {
+        self.state().broker.clone().filter(|broker| broker.is_open())
     }
 
-    fn failure_since(&self, asked: Instant) -> Option<ConnectionError> {
+    fn failure_since(&self, requested_at: Instant) -> Option<ConnectionError> {
         let state = self.state();
-        state.failure.as_ref().filter(|(at, _)| *at >= asked).map(|(_, error)| error.clone())
+        state.failure.as_ref().filter(|(at, _)| *at >= requested_at).map(|(_, error)| error.clone())
     }
 
-    fn put(&self, link: Link) -> Arc<Link> {
-        let link = Arc::new(link);
-        *self.state() = State { link: Some(Arc::clone(&link)), failure: None };
-        link
+    fn put(&self, broker: BrokerConnection) -> Arc<BrokerConnection> {
+        let broker = Arc::new(broker);
+        *self.state() = State { broker: Some(Arc::clone(&broker)), failure: None };
+        broker
     }
 }

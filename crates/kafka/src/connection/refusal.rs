@@ -1,14 +1,14 @@
-//! The error codes in a broker's answers, told apart and named.
+//! Names and classifies the error codes in broker responses.
 
 use kafka_protocol::ResponseError;
 use std::fmt;
 
-/// A broker's own error for one topic, partition, group or setting of a request.
+/// The error that a broker returned for one topic, partition, group or config in a request.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Refusal {
     /// Kafka's error code; see the protocol guide's table.
     pub code: i16,
-    /// The broker's explanation; empty where it gave none.
+    /// The broker's explanation, which may be empty.
     pub message: String,
 }
 
@@ -22,24 +22,24 @@ impl Refusal {
         (code != 0).then(|| Self::new(code, message))
     }
 
-    /// The error's name as Kafka's documentation has it, such as `GROUP_ID_NOT_FOUND`.
+    /// The error's name in Kafka's documentation, such as `GROUP_ID_NOT_FOUND`.
     pub fn name(&self) -> String {
         match self.error() {
             None => "NONE".into(),
             Some(ResponseError::Unknown(code)) => format!("error {code}"),
-            Some(error) => screaming(&error.to_string()),
+            Some(error) => screaming_snake_case(&error.to_string()),
         }
     }
 
     pub fn is_not_authorized(&self) -> bool {
         use ResponseError::*;
-        let refused = [
+        let denials = [
             TopicAuthorizationFailed,
             GroupAuthorizationFailed,
             ClusterAuthorizationFailed,
             TransactionalIdAuthorizationFailed,
         ];
-        self.error().is_some_and(|error| refused.contains(&error))
+        self.error().is_some_and(|error| denials.contains(&error))
     }
 
     /// The topic, partition or group does not exist.
@@ -49,18 +49,17 @@ impl Refusal {
         self.error().is_some_and(|error| unknown.contains(&error))
     }
 
-    /// Whether another round may bring something else of a partition's leader: one that does not know the partition may have led
-    /// it once, or not have heard of it yet.
+    /// Whether the error is retriable when it comes from a partition leader. An unknown partition counts, because the broker may be
+    /// a former leader or have stale metadata.
     pub fn is_passing_at_leader(&self) -> bool {
         self.is_passing() || self.is_unknown()
     }
 
-    /// A state that passes by itself, such as an election. A topic that is unknown is not counted: whoever asks for it
-    /// wants to hear so.
+    /// Whether the error is transient, as during an election. An unknown topic does not count, because callers need that result.
     pub fn is_passing(&self) -> bool {
-        // A transaction before is still being ended; kafka-protocol does not count it.
-        let passes = |error: ResponseError| error.is_retriable() || error == ResponseError::ConcurrentTransactions;
-        self.error().is_some_and(passes) && !self.is_unknown()
+        // kafka-protocol does not count CONCURRENT_TRANSACTIONS, which only means that the previous transaction is still completing.
+        let retriable = |error: ResponseError| error.is_retriable() || error == ResponseError::ConcurrentTransactions;
+        self.error().is_some_and(retriable) && !self.is_unknown()
     }
 
     fn error(&self) -> Option<ResponseError> {
@@ -68,8 +67,8 @@ impl Refusal {
     }
 }
 
-/// The code is success, or an error that does not pass by itself.
-pub fn settled(code: i16) -> bool {
+/// Whether the code is success or a non-retriable error.
+pub fn is_final_code(code: i16) -> bool {
     !Refusal::new(code, None).is_passing()
 }
 
@@ -82,14 +81,14 @@ impl fmt::Display for Refusal {
     }
 }
 
-/// `GroupIdNotFound` as `GROUP_ID_NOT_FOUND`.
-fn screaming(camel: &str) -> String {
+/// Converts `GroupIdNotFound` to `GROUP_ID_NOT_FOUND`.
+fn screaming_snake_case(camel: &str) -> String {
     let mut name = String::with_capacity(camel.len() + 4);
-    for (at, letter) in camel.chars().enumerate() {
-        if at > 0 && letter.is_uppercase() {
+    for (index, c) in camel.chars().enumerate() {
+        if index > 0 && c.is_uppercase() {
             name.push('_');
         }
-        name.extend(letter.to_uppercase());
+        name.extend(c.to_uppercase());
     }
     name
 }
@@ -99,7 +98,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn refusals_carry_the_names_of_kafkas_documentation() {
+    fn names_match_kafka_documentation() {
         let named = |code| Refusal::new(code, None).to_string();
         assert_eq!(named(69), "GROUP_ID_NOT_FOUND");
         assert_eq!(named(36), "TOPIC_ALREADY_EXISTS");
@@ -108,7 +107,7 @@ mod tests {
     }
 
     #[test]
-    fn refusals_are_told_apart() {
+    fn classifies_error_codes() {
         assert!([29, 30, 31, 53].iter().all(|&code| Refusal::new(code, None).is_not_authorized()));
         assert!([3, 69, 100].iter().all(|&code| Refusal::new(code, None).is_unknown()));
         assert!([5, 6, 7, 14, 15, 16, 41, 51].iter().all(|&code| Refusal::new(code, None).is_passing()));

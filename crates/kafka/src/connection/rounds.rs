@@ -1,41 +1,41 @@
-//! Bulk calls whose items end at different times: those that are not final yet are asked again, the others are kept.
+//! Retries for bulk requests: each round repeats only the items that have no final result yet.
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::deadline::Pauses;
 use super::{ConnectionError, Deadline};
 
-/// What one round brought for one item.
+/// The result of one round for one item.
 #[derive(Debug)]
-pub enum Step<A> {
+pub enum Attempt<A> {
     Done(A),
-    /// A state that passes; given as the answer if it has not by the deadline.
-    Again(A),
-    /// Nothing could be heard.
+    /// A retriable broker error, which becomes the item's result if it persists until the deadline.
+    Retry(A),
+    /// No response arrived.
     Failed(ConnectionError),
 }
 
-/// What a round brought that had no answer.
-pub fn all_failed<K, A>(items: impl IntoIterator<Item = K>, error: &ConnectionError) -> Vec<(K, Step<A>)> {
-    items.into_iter().map(|item| (item, Step::Failed(error.clone()))).collect()
+/// Marks every item of a request that got no response as failed.
+pub fn all_failed<K, A>(items: impl IntoIterator<Item = K>, error: &ConnectionError) -> Vec<(K, Attempt<A>)> {
+    items.into_iter().map(|item| (item, Attempt::Failed(error.clone()))).collect()
 }
 
-/// Calls `round` with the items still open until there are none. Items a broker never names in its answers are missing
-/// from the result once the deadline has passed.
-pub async fn in_rounds<K, A, F>(
+/// Calls `round` with the pending items until none remain. An item that no response mentions by the deadline is missing from the
+/// result.
+pub async fn retry_pending<K, A, F>(
     items: BTreeSet<K>,
     deadline: Deadline,
     round: impl FnMut(BTreeSet<K>) -> F,
 ) -> Result<BTreeMap<K, A>, ConnectionError>
 where
     K: Ord + Clone,
-    F: Future<Output = Vec<(K, Step<A>)>>,
+    F: Future<Output = Vec<(K, Attempt<A>)>>,
 {
-    in_rounds_after(Pauses::default(), items, deadline, round).await
+    retry_pending_with(Pauses::default(), items, deadline, round).await
 }
 
-/// The same with pauses of another length between the rounds.
-pub async fn in_rounds_after<K, A, F>(
+/// Like [`retry_pending`], with a custom backoff between rounds.
+pub async fn retry_pending_with<K, A, F>(
     mut pauses: Pauses,
     items: BTreeSet<K>,
     deadline: Deadline,
@@ -43,24 +43,24 @@ pub async fn in_rounds_after<K, A, F>(
 ) -> Result<BTreeMap<K, A>, ConnectionError>
 where
     K: Ord + Clone,
-    F: Future<Output = Vec<(K, Step<A>)>>,
+    F: Future<Output = Vec<(K, Attempt<A>)>>,
 {
-    let mut open = items;
+    let mut pending = items;
     let mut done = BTreeMap::new();
-    while !open.is_empty() {
-        let mut passing = Vec::new();
+    while !pending.is_empty() {
+        let mut retriable = Vec::new();
         let mut failure = None;
-        for (item, step) in round(open.clone()).await {
-            match step {
-                Step::Done(answer) if open.remove(&item) => drop(done.insert(item, answer)),
-                Step::Again(answer) => passing.push((item, answer)),
-                Step::Failed(error) if !error.is_passing() => return Err(error),
-                Step::Failed(error) => failure = Some(error),
-                Step::Done(_) => {}
+        for (item, attempt) in round(pending.clone()).await {
+            match attempt {
+                Attempt::Done(result) if pending.remove(&item) => drop(done.insert(item, result)),
+                Attempt::Retry(result) => retriable.push((item, result)),
+                Attempt::Failed(error) if !error.is_passing() => return Err(error),
+                Attempt::Failed(error) => failure = Some(error),
+                Attempt::Done(_) => {}
             }
         }
-        if !open.is_empty() && !pauses.pause(deadline).await {
-            done.extend(passing);
+        if !pending.is_empty() && !pauses.pause(deadline).await {
+            done.extend(retriable);
             return failure.map_or(Ok(done), Err);
         }
     }
@@ -77,39 +77,42 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn only_open_items_are_asked_again() {
-        let mut asked = Vec::new();
-        let answers = in_rounds(items(), Deadline::within(Duration::from_secs(10)), |open| {
-            let steps = open.iter().map(|&item| match item == 1 || asked.len() == 2 {
-                true => (item, Step::Done("done")),
-                false => (item, Step::Again("again")),
+    async fn retries_only_pending_items() {
+        let mut rounds = Vec::new();
+        let results = retry_pending(items(), Deadline::within(Duration::from_secs(10)), |pending| {
+            let attempts = pending.iter().map(|&item| {
+                if item == 1 || rounds.len() == 2 {
+                    (item, Attempt::Done("done"))
+                } else {
+                    (item, Attempt::Retry("again"))
+                }
             });
-            let steps: Vec<_> = steps.collect();
-            asked.push(open);
-            async { steps }
+            let attempts: Vec<_> = attempts.collect();
+            rounds.push(pending);
+            async { attempts }
         });
-        assert_eq!(answers.await, Ok([(1, "done"), (2, "done")].into()));
-        assert_eq!(asked, [items(), [2].into(), [2].into()]);
+        assert_eq!(results.await, Ok([(1, "done"), (2, "done")].into()));
+        assert_eq!(rounds, [items(), [2].into(), [2].into()]);
     }
 
     #[tokio::test]
-    async fn the_last_answer_is_given_at_the_deadline() {
-        let answers = in_rounds(items(), Deadline::within(Duration::from_millis(1200)), |open| async {
-            open.into_iter().map(|item| (item, Step::Again(item))).collect()
+    async fn returns_last_result_at_deadline() {
+        let results = retry_pending(items(), Deadline::within(Duration::from_millis(1200)), |pending| async {
+            pending.into_iter().map(|item| (item, Attempt::Retry(item))).collect()
         });
-        assert_eq!(answers.await, Ok([(1, 1), (2, 2)].into()));
+        assert_eq!(results.await, Ok([(1, 1), (2, 2)].into()));
     }
 
     #[tokio::test]
-    async fn a_broker_never_heard_of_is_the_error_at_the_deadline() {
-        let lost = || ConnectionError::ReachBroker { address: "a:1".into(), reason: "refused".into() };
-        let answers = in_rounds(items(), Deadline::within(Duration::from_millis(1200)), |open| {
-            let steps = open.into_iter().map(|item| match item {
-                1 => (item, Step::Done(())),
-                _ => (item, Step::Failed(lost())),
+    async fn unreachable_broker_fails_at_deadline() {
+        let unreachable = || ConnectionError::Unreachable { address: "a:1".into(), reason: "refused".into() };
+        let results = retry_pending(items(), Deadline::within(Duration::from_millis(1200)), |pending| {
+            let attempts = pending.into_iter().map(|item| match item {
+                1 => (item, Attempt::Done(())),
+                _ => (item, Attempt::Failed(unreachable())),
             });
-            std::future::ready(steps.collect())
+            std::future::ready(attempts.collect())
         });
-        assert_eq!(answers.await, Err(lost()));
+        assert_eq!(results.await, Err(unreachable()));
     }
 }

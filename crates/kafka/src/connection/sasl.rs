@@ -1,4 +1,4 @@
-//! Proving who we are on a connection that was just opened: SaslHandshake, then the mechanism's messages.
+//! Authenticates a new connection: SaslHandshake, then the mechanism's messages.
 
 use bytes::{BufMut, Bytes, BytesMut};
 use kafka_protocol::messages::{ApiKey, SaslAuthenticateRequest, SaslAuthenticateResponse};
@@ -6,26 +6,26 @@ use std::time::Duration;
 use tokio::io::AsyncWriteExt;
 
 use super::ConnectionError;
-use super::call::{Call, frame, read_answer};
-use super::frame::{MOST_AT_FIRST, read_frame};
-use super::scram::{First, Hash};
+use super::call::{Call, frame, read_response};
+use super::frame::{MAX_HANDSHAKE_RESPONSE_BYTES, read_frame};
+use super::scram::{ClientFirst, Hash};
 use super::transport::{Address, Transport};
 use crate::oauth::Token;
 use crate::settings::{Credentials, Mechanism, OAUTHBEARER, Sasl, slips};
 
-/// The only version of SaslHandshake that is followed by SaslAuthenticate. It is older than flexible versions (KIP-482).
+/// The only SaslHandshake version that is followed by SaslAuthenticate. It predates flexible versions (KIP-482).
 const HANDSHAKE_VERSION: i16 = 1;
 const AUTHENTICATE_VERSION: i16 = 2;
 
-/// What is shown to a broker.
-pub enum Proof<'s> {
+/// The credentials to present to a broker.
+pub enum Credential<'s> {
     Password(&'s Credentials),
     Token(Token),
 }
 
-impl<'s> Proof<'s> {
-    /// Asks for a token where one is needed.
-    pub async fn find(sasl: &'s Sasl) -> Result<Self, ConnectionError> {
+impl<'s> Credential<'s> {
+    /// Fetches a token if the mechanism needs one.
+    pub async fn resolve(sasl: &'s Sasl) -> Result<Self, ConnectionError> {
         match sasl {
             Sasl::Password(credentials) => Ok(Self::Password(credentials)),
             Sasl::Token(issuer) => Ok(Self::Token(issuer.token().await?)),
@@ -34,24 +34,24 @@ impl<'s> Proof<'s> {
 
     fn mechanism(&self) -> &'static str {
         match self {
-            Self::Password(of) => of.mechanism.name(),
+            Self::Password(credentials) => credentials.mechanism.name(),
             Self::Token(_) => OAUTHBEARER,
         }
     }
 }
 
-/// For how long the broker takes it on this connection; None: for good (KIP-368).
+/// Returns the session lifetime, or `None` if the session never expires (KIP-368).
 pub async fn authenticate(
     stream: &mut Box<dyn Transport>,
     address: &Address,
     client_id: &str,
-    proof: &Proof<'_>,
+    credential: &Credential<'_>,
 ) -> Result<Option<Duration>, ConnectionError> {
     let mut exchange = Exchange { stream, address, client_id, lifetime: None };
-    exchange.agree(proof.mechanism()).await?;
-    match proof {
-        Proof::Token(token) => exchange.bearer(token).await,
-        Proof::Password(of) => exchange.password(of).await,
+    exchange.negotiate(credential.mechanism()).await?;
+    match credential {
+        Credential::Token(token) => exchange.bearer(token).await,
+        Credential::Password(credentials) => exchange.password(credentials).await,
     }?;
     Ok(exchange.lifetime)
 }
@@ -60,118 +60,119 @@ struct Exchange<'a> {
     stream: &'a mut Box<dyn Transport>,
     address: &'a Address,
     client_id: &'a str,
-    /// As the broker's last answer tells it.
+    /// The session lifetime from the broker's last response.
     lifetime: Option<Duration>,
 }
 
 impl Exchange<'_> {
-    async fn agree(&mut self, mechanism: &str) -> Result<(), ConnectionError> {
-        let answer = self.ask(&handshake(self.client_id, mechanism)).await?;
-        let (code, offered) = read_handshake(&answer).ok_or_else(|| self.broken("an answer that can't be read"))?;
+    async fn negotiate(&mut self, mechanism: &str) -> Result<(), ConnectionError> {
+        let response = self.round_trip(&handshake(self.client_id, mechanism)).await?;
+        let (code, offered) = read_handshake(&response).ok_or_else(|| self.failed("the response is malformed"))?;
         if code == 0 {
             return Ok(());
         }
-        Err(self.refused(match offered.is_empty() {
-            true => {
-                "this listener wants no SASL: leave out spec.kafka.sasl, or name the port of another listener".into()
-            }
-            false => format!(
-                "this listener does not offer {mechanism}, but {} (spec.kafka.sasl.mechanism)",
-                offered.join(", ")
-            ),
-        }))
+        let reason = if offered.is_empty() {
+            "this listener does not use SASL: remove spec.kafka.sasl, or use the port of another listener".into()
+        } else {
+            format!("this listener does not offer {mechanism}, only {} (spec.kafka.sasl.mechanism)", offered.join(", "))
+        };
+        Err(self.rejected(reason))
     }
 
-    async fn password(&mut self, of: &Credentials) -> Result<(), ConnectionError> {
-        let mut outcome = match of.mechanism {
-            Mechanism::Plain => self.plain(of).await,
-            Mechanism::ScramSha256 => self.scram(of, Hash::Sha256).await,
-            Mechanism::ScramSha512 => self.scram(of, Hash::Sha512).await,
+    async fn password(&mut self, credentials: &Credentials) -> Result<(), ConnectionError> {
+        let mut outcome = match credentials.mechanism {
+            Mechanism::Plain => self.plain(credentials).await,
+            Mechanism::ScramSha256 => self.scram(credentials, Hash::Sha256).await,
+            Mechanism::ScramSha512 => self.scram(credentials, Hash::Sha512).await,
         };
-        if let Err(ConnectionError::Authenticate { reason, .. }) = &mut outcome {
-            reason.push_str(&slips::of([("user name", &of.username), ("password", of.password.reveal())]));
+        if let Err(ConnectionError::AuthenticationFailed { reason, .. }) = &mut outcome {
+            reason.push_str(&slips::describe([
+                ("user name", &credentials.username),
+                ("password", credentials.password.reveal()),
+            ]));
         }
         outcome
     }
 
-    async fn plain(&mut self, of: &Credentials) -> Result<(), ConnectionError> {
-        let message = format!("\0{}\0{}", of.username, of.password.reveal());
+    async fn plain(&mut self, credentials: &Credentials) -> Result<(), ConnectionError> {
+        let message = format!("\0{}\0{}", credentials.username, credentials.password.reveal());
         self.send(message.into_bytes()).await.map(drop)
     }
 
-    /// RFC 7628. What is wrong comes as an answer of its own, which the client has to confirm before it is refused.
+    /// The broker sends error details as a challenge, which the client must acknowledge before it is rejected (RFC 7628).
     async fn bearer(&mut self, token: &Token) -> Result<(), ConnectionError> {
         let message = format!("n,,\x01auth=Bearer {}\x01\x01", token.value.reveal());
-        let trouble = self.send(message.into_bytes()).await?;
-        if trouble.is_empty() {
+        let details = self.send(message.into_bytes()).await?;
+        if details.is_empty() {
             return Ok(());
         }
-        let trouble = String::from_utf8_lossy(&trouble).into_owned();
+        let details = String::from_utf8_lossy(&details).into_owned();
         match self.send(b"\x01".to_vec()).await {
-            Err(lost) if lost.is_passing() => Err(lost),
-            _ => Err(self.refused(format!("it does not take the token: {trouble}"))),
+            Err(error) if error.is_passing() => Err(error),
+            _ => Err(self.rejected(format!("it rejected the token: {details}"))),
         }
     }
 
-    async fn scram(&mut self, of: &Credentials, hash: Hash) -> Result<(), ConnectionError> {
-        let first = First::new(hash, &of.username, uuid::Uuid::new_v4().simple().to_string());
+    async fn scram(&mut self, credentials: &Credentials, hash: Hash) -> Result<(), ConnectionError> {
+        let first = ClientFirst::new(hash, &credentials.username, uuid::Uuid::new_v4().simple().to_string());
         let challenge = self.send(first.message().into_bytes()).await?;
-        let last = first.answer(&challenge, of.password.reveal()).map_err(|error| self.distrusted(error))?;
-        let answer = self.send(last.message.clone().into_bytes()).await?;
-        last.check(&answer).map_err(|error| self.distrusted(error))
+        let last = first.respond(&challenge, credentials.password.reveal()).map_err(|error| self.untrusted(error))?;
+        let response = self.send(last.message.clone().into_bytes()).await?;
+        last.check(&response).map_err(|error| self.untrusted(error))
     }
 
-    /// One message of the mechanism and the broker's answer to it.
+    /// Sends one message of the mechanism and returns the broker's response.
     async fn send(&mut self, message: Vec<u8>) -> Result<Bytes, ConnectionError> {
         let request = SaslAuthenticateRequest::default().with_auth_bytes(message.into());
         let mut body = BytesMut::new();
-        request.write(&mut body, AUTHENTICATE_VERSION).map_err(|reason| self.broken(&reason))?;
+        request.write(&mut body, AUTHENTICATE_VERSION).map_err(|reason| self.failed(&reason))?;
         let framed = frame(SaslAuthenticateRequest::API as i16, AUTHENTICATE_VERSION, 0, self.client_id, &body);
-        let answer = self.ask(&framed.map_err(|reason| self.broken(&reason))?).await?;
-        let answer: SaslAuthenticateResponse = read_answer::<SaslAuthenticateRequest>(answer, AUTHENTICATE_VERSION)
-            .map_err(|reason| self.broken(&reason))?;
-        match answer.error_code {
+        let response = self.round_trip(&framed.map_err(|reason| self.failed(&reason))?).await?;
+        let response: SaslAuthenticateResponse =
+            read_response::<SaslAuthenticateRequest>(response, AUTHENTICATE_VERSION)
+                .map_err(|reason| self.failed(&reason))?;
+        match response.error_code {
             0 => {
-                let lifetime = u64::try_from(answer.session_lifetime_ms).unwrap_or(0);
+                let lifetime = u64::try_from(response.session_lifetime_ms).unwrap_or(0);
                 self.lifetime = (lifetime > 0).then(|| Duration::from_millis(lifetime));
-                Ok(answer.auth_bytes)
+                Ok(response.auth_bytes)
             }
             code => {
                 let reason =
-                    answer.error_message.map_or_else(|| format!("error {code}"), |message| message.to_string());
-                Err(self.refused(reason))
+                    response.error_message.map_or_else(|| format!("error {code}"), |message| message.to_string());
+                Err(self.rejected(reason))
             }
         }
     }
 
-    async fn ask(&mut self, framed: &[u8]) -> Result<Bytes, ConnectionError> {
-        let broken = |error: std::io::Error| ConnectionError::ReachBroker {
+    async fn round_trip(&mut self, framed: &[u8]) -> Result<Bytes, ConnectionError> {
+        let failed = |error: std::io::Error| ConnectionError::Unreachable {
             address: self.address.to_string(),
             reason: format!("while authenticating: {error}"),
         };
-        self.stream.write_all(framed).await.map_err(broken)?;
-        self.stream.flush().await.map_err(broken)?;
-        let (_, answer) = read_frame(self.stream, |_| MOST_AT_FIRST).await.map_err(broken)?;
-        Ok(answer)
+        self.stream.write_all(framed).await.map_err(failed)?;
+        self.stream.flush().await.map_err(failed)?;
+        let (_, response) = read_frame(self.stream, |_| MAX_HANDSHAKE_RESPONSE_BYTES).await.map_err(failed)?;
+        Ok(response)
     }
 
-    fn refused(&self, reason: String) -> ConnectionError {
-        ConnectionError::Authenticate { address: self.address.to_string(), reason }
+    fn rejected(&self, reason: String) -> ConnectionError {
+        ConnectionError::AuthenticationFailed { address: self.address.to_string(), reason }
     }
 
-    fn distrusted(&self, error: impl ToString) -> ConnectionError {
-        ConnectionError::TrustBroker { address: self.address.to_string(), reason: error.to_string() }
+    fn untrusted(&self, error: impl ToString) -> ConnectionError {
+        ConnectionError::UntrustedBroker { address: self.address.to_string(), reason: error.to_string() }
     }
 
-    fn broken(&self, reason: &str) -> ConnectionError {
-        ConnectionError::ReachBroker {
+    fn failed(&self, reason: &str) -> ConnectionError {
+        ConnectionError::Unreachable {
             address: self.address.to_string(),
             reason: format!("while authenticating: {reason}"),
         }
     }
 }
 
-/// With its size in front and version 1 of the request header, which is not flexible.
+/// Frames a SaslHandshake request, which uses the non-flexible version 1 request header.
 fn handshake(client_id: &str, mechanism: &str) -> BytesMut {
     let mut out = BytesMut::new();
     let size = 2 + 2 + 4 + 2 + client_id.len() + 2 + mechanism.len();
@@ -186,9 +187,9 @@ fn handshake(client_id: &str, mechanism: &str) -> BytesMut {
     out
 }
 
-/// The error code, and the mechanisms that the listener offers.
-fn read_handshake(answer: &[u8]) -> Option<(i16, Vec<String>)> {
-    let (code, rest) = answer.split_first_chunk::<2>()?;
+/// Returns the error code and the mechanisms that the listener offers.
+fn read_handshake(response: &[u8]) -> Option<(i16, Vec<String>)> {
+    let (code, rest) = response.split_first_chunk::<2>()?;
     let (count, mut rest) = rest.split_first_chunk::<4>()?;
     let mut offered = Vec::new();
     for _ in 0..i32::from_be_bytes(*count).clamp(0, 100) {
@@ -205,17 +206,17 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_handshake_names_the_mechanism() {
+    fn handshake_names_mechanism() {
         let framed = handshake("me", "PLAIN");
         assert_eq!(&framed[..], b"\0\0\0\x13\0\x11\0\x01\0\0\0\0\0\x02me\0\x05PLAIN");
     }
 
     #[test]
-    fn its_answer_tells_what_is_offered() {
-        let answer = b"\0\x21\0\0\0\x02\0\x05PLAIN\0\x01X";
-        assert_eq!(read_handshake(answer), Some((33, vec!["PLAIN".into(), "X".into()])));
-        for cut in 0..answer.len() {
-            assert_eq!(read_handshake(&answer[..cut]), None, "{cut}");
+    fn handshake_response_lists_mechanisms() {
+        let response = b"\0\x21\0\0\0\x02\0\x05PLAIN\0\x01X";
+        assert_eq!(read_handshake(response), Some((33, vec!["PLAIN".into(), "X".into()])));
+        for cut in 0..response.len() {
+            assert_eq!(read_handshake(&response[..cut]), None, "{cut}");
         }
     }
 }

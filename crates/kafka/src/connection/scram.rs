@@ -1,4 +1,4 @@
-//! SCRAM (RFC 5802, RFC 7677) as clients speak it, without channel binding. Pure but for the nonce, which is given.
+//! The client side of SCRAM (RFC 5802, RFC 7677), without channel binding. The caller supplies the nonce, so this is pure.
 
 use base64::Engine;
 use base64::prelude::BASE64_STANDARD;
@@ -7,21 +7,21 @@ use hmac::{Hmac, KeyInit, Mac};
 use sha2::digest::Digest;
 use sha2::{Sha256, Sha512};
 
-/// Kafka's own limits, and against a server that would keep us busy.
+/// The minimum is Kafka's. The maximum stops a server from making the client burn CPU.
 const ITERATIONS: std::ops::RangeInclusive<u32> = 4096..=1_000_000;
-/// "n,,": no channel binding, no other name to act as.
+/// The GS2 header: no channel binding and no authorization identity.
 const HEADER: &str = "n,,";
 
 #[derive(Debug, PartialEq, Eq, thiserror::Error)]
 pub enum ScramError {
-    #[error("it asks for something that is not SCRAM")]
-    ReadChallenge,
-    #[error("no key can be made of the password")]
-    MakeKey,
-    #[error("it asks for {0} iterations")]
-    AcceptIterations(u32),
-    #[error("it does not know the password itself: somebody else answers in the broker's name")]
-    TrustServer,
+    #[error("its SCRAM challenge is malformed")]
+    InvalidChallenge,
+    #[error("cannot derive a key from the password")]
+    KeyDerivationFailed,
+    #[error("it requests {0} SCRAM iterations, which is out of range")]
+    InvalidIterations(u32),
+    #[error("it failed to prove that it knows the password, so another server may be impersonating the broker")]
+    InvalidServerSignature,
 }
 
 #[derive(Clone, Copy, Debug)]
@@ -30,20 +30,20 @@ pub enum Hash {
     Sha512,
 }
 
-/// The first message, and what the second is made with.
-pub struct First {
+/// The client-first message and the state needed to compute the client-final message.
+pub struct ClientFirst {
     hash: Hash,
     nonce: String,
     bare: String,
 }
 
-/// The second message, and what proves that the server knows the password too.
-pub struct Final {
+/// The client-final message and the expected server signature.
+pub struct ClientFinal {
     pub message: String,
     signature: Vec<u8>,
 }
 
-impl First {
+impl ClientFirst {
     pub fn new(hash: Hash, username: &str, nonce: String) -> Self {
         let username = username.replace('=', "=3D").replace(',', "=2C");
         Self { hash, bare: format!("n={username},r={nonce}"), nonce }
@@ -53,63 +53,65 @@ impl First {
         format!("{HEADER}{}", self.bare)
     }
 
-    /// The answer to what the server sent.
-    pub fn answer(&self, challenge: &[u8], password: &str) -> Result<Final, ScramError> {
-        let challenge = std::str::from_utf8(challenge).map_err(|_| ScramError::ReadChallenge)?;
+    /// Computes the client-final message for the server's challenge.
+    pub fn respond(&self, challenge: &[u8], password: &str) -> Result<ClientFinal, ScramError> {
+        let challenge = std::str::from_utf8(challenge).map_err(|_| ScramError::InvalidChallenge)?;
         let field = |name: &str| challenge.split(',').find_map(|part| part.strip_prefix(name));
         let (nonce, salt, iterations) = match (field("r="), field("s="), field("i=")) {
             (Some(nonce), Some(salt), Some(iterations)) if nonce.starts_with(&self.nonce) => (nonce, salt, iterations),
-            _ => return Err(ScramError::ReadChallenge),
+            _ => return Err(ScramError::InvalidChallenge),
         };
-        let salt = BASE64_STANDARD.decode(salt).map_err(|_| ScramError::ReadChallenge)?;
-        let iterations: u32 = iterations.parse().map_err(|_| ScramError::ReadChallenge)?;
+        let salt = BASE64_STANDARD.decode(salt).map_err(|_| ScramError::InvalidChallenge)?;
+        let iterations: u32 = iterations.parse().map_err(|_| ScramError::InvalidChallenge)?;
         if !ITERATIONS.contains(&iterations) {
-            return Err(ScramError::AcceptIterations(iterations));
+            return Err(ScramError::InvalidIterations(iterations));
         }
-        let unproven = format!("c={},r={nonce}", BASE64_STANDARD.encode(HEADER));
-        let all = format!("{},{challenge},{unproven}", self.bare);
-        let salted = Salted { password: password.as_bytes(), salt: &salt, iterations };
+        let without_proof = format!("c={},r={nonce}", BASE64_STANDARD.encode(HEADER));
+        let auth_message = format!("{},{challenge},{without_proof}", self.bare);
+        let salted = SaltedPassword { password: password.as_bytes(), salt: &salt, iterations };
         let (proof, signature) = match self.hash {
-            Hash::Sha256 => salted.prove::<Hmac<Sha256>, Sha256>(all.as_bytes())?,
-            Hash::Sha512 => salted.prove::<Hmac<Sha512>, Sha512>(all.as_bytes())?,
+            Hash::Sha256 => salted.prove::<Hmac<Sha256>, Sha256>(auth_message.as_bytes())?,
+            Hash::Sha512 => salted.prove::<Hmac<Sha512>, Sha512>(auth_message.as_bytes())?,
         };
-        Ok(Final { message: format!("{unproven},p={}", BASE64_STANDARD.encode(proof)), signature })
+        Ok(ClientFinal { message: format!("{without_proof},p={}", BASE64_STANDARD.encode(proof)), signature })
     }
 }
 
-impl Final {
-    pub fn check(&self, answer: &[u8]) -> Result<(), ScramError> {
-        let told = std::str::from_utf8(answer).ok().and_then(|answer| answer.split(',').next()?.strip_prefix("v="));
-        let told = told.and_then(|signature| BASE64_STANDARD.decode(signature).ok());
-        if told.as_ref() == Some(&self.signature) { Ok(()) } else { Err(ScramError::TrustServer) }
+impl ClientFinal {
+    pub fn check(&self, response: &[u8]) -> Result<(), ScramError> {
+        let received =
+            std::str::from_utf8(response).ok().and_then(|response| response.split(',').next()?.strip_prefix("v="));
+        let received = received.and_then(|signature| BASE64_STANDARD.decode(signature).ok());
+        if received.as_ref() == Some(&self.signature) { Ok(()) } else { Err(ScramError::InvalidServerSignature) }
     }
 }
 
-struct Salted<'a> {
+struct SaltedPassword<'a> {
     password: &'a [u8],
     salt: &'a [u8],
     iterations: u32,
 }
 
-impl Salted<'_> {
-    /// The client's proof and the server's signature of all messages.
-    fn prove<M, H>(&self, all: &[u8]) -> Result<(Vec<u8>, Vec<u8>), ScramError>
+impl SaltedPassword<'_> {
+    /// Computes the client proof and the server signature.
+    fn prove<M, H>(&self, auth_message: &[u8]) -> Result<(Vec<u8>, Vec<u8>), ScramError>
     where
         M: Mac + KeyInit + Update + FixedOutput + Clone + Sync,
         H: Digest,
     {
         let mut salted = vec![0; <H as Digest>::output_size()];
-        pbkdf2::pbkdf2::<M>(self.password, self.salt, self.iterations, &mut salted).map_err(|_| ScramError::MakeKey)?;
+        pbkdf2::pbkdf2::<M>(self.password, self.salt, self.iterations, &mut salted)
+            .map_err(|_| ScramError::KeyDerivationFailed)?;
         let client = sign::<M>(&salted, b"Client Key")?;
-        let signature = sign::<M>(&H::digest(&client), all)?;
+        let signature = sign::<M>(&H::digest(&client), auth_message)?;
         let proof = client.iter().zip(signature).map(|(key, signature)| key ^ signature).collect();
         let server = sign::<M>(&salted, b"Server Key")?;
-        Ok((proof, sign::<M>(&server, all)?))
+        Ok((proof, sign::<M>(&server, auth_message)?))
     }
 }
 
 fn sign<M: Mac + KeyInit>(key: &[u8], text: &[u8]) -> Result<Vec<u8>, ScramError> {
-    let mac = <M as KeyInit>::new_from_slice(key).map_err(|_| ScramError::MakeKey)?;
+    let mac = <M as KeyInit>::new_from_slice(key).map_err(|_| ScramError::KeyDerivationFailed)?;
     Ok(mac.chain_update(text).finalize().into_bytes().to_vec())
 }
 
@@ -117,37 +119,44 @@ fn sign<M: Mac + KeyInit>(key: &[u8], text: &[u8]) -> Result<Vec<u8>, ScramError
 mod tests {
     use super::*;
 
-    /// The exchange of RFC 7677.
-    fn first() -> First {
-        First::new(Hash::Sha256, "user", "rOprNGfwEbeRWgbNEkqO".into())
+    /// The example exchange from RFC 7677.
+    fn first() -> ClientFirst {
+        ClientFirst::new(Hash::Sha256, "user", "rOprNGfwEbeRWgbNEkqO".into())
     }
 
     const CHALLENGE: &str = "r=rOprNGfwEbeRWgbNEkqO%hvYDpWUa2RaTCAfuxFIlj)hNlF$k0,s=W22ZaJ0SNY7soEsUEjb6gQ==,i=4096";
 
     #[test]
-    fn the_example_of_the_rfc_comes_out() {
+    fn matches_rfc_example() {
         assert_eq!(first().message(), "n,,n=user,r=rOprNGfwEbeRWgbNEkqO");
-        let answer = first().answer(CHALLENGE.as_bytes(), "pencil").unwrap();
+        let response = first().respond(CHALLENGE.as_bytes(), "pencil").unwrap();
         let expected = "c=biws,r=rOprNGfwEbeRWgbNEkqO%hvYDpWUa2RaTCAfuxFIlj)hNlF$k0,p=dHzbZapWIk4jUhN+Ute9ytag9zjfMHgsqmmiz7AndVQ=";
-        assert_eq!(answer.message, expected);
-        assert_eq!(answer.check(b"v=6rriTRBi23WpRR/wtup+mMhUZUn/dB5nLTJRsjl95G4="), Ok(()));
-        assert_eq!(answer.check(b"v=6rriTRBi23WpRR/wtup+mMhUZUn/dB5nLTJRsjl95G5="), Err(ScramError::TrustServer));
-        assert_eq!(answer.check(b"e=invalid-proof"), Err(ScramError::TrustServer));
+        assert_eq!(response.message, expected);
+        assert_eq!(response.check(b"v=6rriTRBi23WpRR/wtup+mMhUZUn/dB5nLTJRsjl95G4="), Ok(()));
+        assert_eq!(
+            response.check(b"v=6rriTRBi23WpRR/wtup+mMhUZUn/dB5nLTJRsjl95G5="),
+            Err(ScramError::InvalidServerSignature)
+        );
+        assert_eq!(response.check(b"e=invalid-proof"), Err(ScramError::InvalidServerSignature));
     }
 
     #[test]
-    fn what_is_not_scram_is_refused() {
+    fn invalid_challenge_is_rejected() {
         for challenge in
             ["", "r=other,s=AA==,i=4096", "r=rOprNGfwEbeRWgbNEkqO,s=?,i=4096", "r=rOprNGfwEbeRWgbNEkqO,s=AA==,i=x"]
         {
-            assert_eq!(first().answer(challenge.as_bytes(), "x").err(), Some(ScramError::ReadChallenge), "{challenge}");
+            assert_eq!(
+                first().respond(challenge.as_bytes(), "x").err(),
+                Some(ScramError::InvalidChallenge),
+                "{challenge}"
+            );
         }
         let few = b"r=rOprNGfwEbeRWgbNEkqO1,s=AA==,i=1";
-        assert_eq!(first().answer(few, "x").err(), Some(ScramError::AcceptIterations(1)));
+        assert_eq!(first().respond(few, "x").err(), Some(ScramError::InvalidIterations(1)));
     }
 
     #[test]
     fn names_are_escaped() {
-        assert_eq!(First::new(Hash::Sha512, "a=b,c", "n".into()).message(), "n,,n=a=3Db=2Cc,r=n");
+        assert_eq!(ClientFirst::new(Hash::Sha512, "a=b,c", "n".into()).message(), "n,,n=a=3Db=2Cc,r=n");
     }
 }

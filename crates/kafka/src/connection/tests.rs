@@ -1,4 +1,4 @@
-//! The connection against a broker that misbehaves by plan.
+//! Tests the connection against a fake broker with scripted faults.
 
 use futures::FutureExt;
 use kafka_protocol::messages::metadata_response::MetadataResponseBroker;
@@ -16,7 +16,7 @@ use super::*;
 const API_VERSIONS: [u8; 2] = [0, 18];
 const LIST_GROUPS: [u8; 2] = [0, 16];
 
-/// One connection as the broker sees it.
+/// The broker's side of one connection.
 struct Peer(TcpStream);
 
 impl Peer {
@@ -29,38 +29,38 @@ impl Peer {
     }
 
     async fn send(&mut self, bytes: &[u8]) {
-        // The client may be gone already, which is what some tests are about.
+        // Some tests deliberately disconnect the client first.
         drop(self.0.write_all(bytes).await);
     }
 
-    async fn frame(&mut self, correlation: i32, body: &[u8]) {
+    async fn frame(&mut self, correlation_id: i32, body: &[u8]) {
         let size = i32::try_from(4 + body.len()).unwrap();
-        self.send(&[&size.to_be_bytes(), &correlation.to_be_bytes(), body].concat()).await;
+        self.send(&[&size.to_be_bytes(), &correlation_id.to_be_bytes(), body].concat()).await;
     }
 
-    /// Answers the first request of a connection: ListGroups in version 5 is all this broker knows.
-    async fn greet(&mut self) {
-        if let Some(correlation) = self.request().await {
-            let spoken = [&LIST_GROUPS[..], &[0, 5, 0, 5, 0], &API_VERSIONS, &[0, 0, 0, 3, 0]].concat();
-            self.frame(correlation, &[&[0, 0, 3], &spoken[..], &[0, 0, 0, 0, 0]].concat()).await;
+    /// Responds to ApiVersions. The only other API that this broker supports is ListGroups version 5.
+    async fn negotiate(&mut self) {
+        if let Some(correlation_id) = self.request().await {
+            let supported = [&LIST_GROUPS[..], &[0, 5, 0, 5, 0], &API_VERSIONS, &[0, 0, 0, 3, 0]].concat();
+            self.frame(correlation_id, &[&[0, 0, 3], &supported[..], &[0, 0, 0, 0, 0]].concat()).await;
         }
     }
 
-    /// An empty list of groups with this error code.
-    async fn answer(&mut self, correlation: i32, code: i16) {
+    /// Responds with an empty group list and the given error code.
+    async fn response(&mut self, correlation_id: i32, code: i16) {
         let [high, low] = code.to_be_bytes();
-        self.frame(correlation, &[0, 0, 0, 0, 0, high, low, 1, 0]).await;
+        self.frame(correlation_id, &[0, 0, 0, 0, 0, high, low, 1, 0]).await;
     }
 }
 
-struct Fake {
+struct FakeBroker {
     connection: Connection,
     address: String,
     connections: Arc<AtomicUsize>,
 }
 
-/// A broker that serves each connection with `serve`, which is given the connection's number.
-async fn fake<F>(serve: impl Fn(usize, Peer) -> F + Send + Sync + 'static) -> Fake
+/// Starts a broker that calls `serve` with the number and stream of each connection.
+async fn fake<F>(serve: impl Fn(usize, Peer) -> F + Send + Sync + 'static) -> FakeBroker
 where
     F: Future<Output = ()> + Send + 'static,
 {
@@ -73,183 +73,183 @@ where
             tokio::spawn(serve(counted.fetch_add(1, Ordering::SeqCst), Peer(stream)));
         }
     });
-    Fake { connection: Connection::new(&Settings::plaintext(&address)), address, connections }
+    FakeBroker { connection: Connection::new(&Settings::plaintext(&address)), address, connections }
 }
 
-impl Fake {
-    async fn ask_within(&self, time: Duration) -> Result<ListGroupsResponse, ConnectionError> {
-        self.connection.ask(Route::Any, &ListGroupsRequest::default(), Deadline::within(time)).await
+impl FakeBroker {
+    async fn request_within(&self, time: Duration) -> Result<ListGroupsResponse, ConnectionError> {
+        self.connection.request(Route::Any, &ListGroupsRequest::default(), Deadline::within(time)).await
     }
 
-    async fn ask(&self) -> Result<ListGroupsResponse, ConnectionError> {
-        self.ask_within(Duration::from_secs(10)).await
+    async fn request(&self) -> Result<ListGroupsResponse, ConnectionError> {
+        self.request_within(Duration::from_secs(10)).await
     }
 }
 
 #[tokio::test]
-async fn answers_find_their_callers_in_any_order() {
+async fn out_of_order_responses_reach_their_callers() {
     let fake = fake(|_, mut peer| async move {
-        peer.greet().await;
+        peer.negotiate().await;
         let (first, second) = (peer.request().await.unwrap(), peer.request().await.unwrap());
-        peer.answer(second, 2).await;
-        peer.answer(first, 1).await;
+        peer.response(second, 2).await;
+        peer.response(first, 1).await;
     })
     .await;
-    let (first, second) = tokio::join!(fake.ask(), fake.ask());
+    let (first, second) = tokio::join!(fake.request(), fake.request());
     assert_eq!((first.unwrap().error_code, second.unwrap().error_code), (1, 2));
     assert_eq!(fake.connections.load(Ordering::SeqCst), 1);
 }
 
 #[tokio::test]
-async fn a_caller_that_goes_leaves_the_stream_in_step() {
-    let asked = Arc::new(Notify::new());
-    let seen = Arc::clone(&asked);
+async fn dropped_caller_keeps_connection_usable() {
+    let received = Arc::new(Notify::new());
+    let seen = Arc::clone(&received);
     let fake = fake(move |_, mut peer| {
         let seen = Arc::clone(&seen);
         async move {
-            peer.greet().await;
+            peer.negotiate().await;
             let abandoned = peer.request().await.unwrap();
             seen.notify_one();
             let kept = peer.request().await.unwrap();
-            peer.answer(abandoned, 1).await;
-            peer.answer(kept, 2).await;
+            peer.response(abandoned, 1).await;
+            peer.response(kept, 2).await;
         }
     })
     .await;
     tokio::select! {
-        _ = fake.ask() => panic!("nothing was answered yet"),
-        () = asked.notified() => {}
+        _ = fake.request() => panic!("the broker has not responded yet"),
+        () = received.notified() => {}
     }
-    assert_eq!(fake.ask().await.unwrap().error_code, 2);
+    assert_eq!(fake.request().await.unwrap().error_code, 2);
     assert_eq!(fake.connections.load(Ordering::SeqCst), 1);
 }
 
 #[tokio::test]
-async fn a_connection_that_breaks_in_an_answer_is_made_anew() {
+async fn reconnects_after_truncated_response() {
     let fake = fake(|number, mut peer| async move {
-        peer.greet().await;
-        let correlation = peer.request().await.unwrap();
+        peer.negotiate().await;
+        let correlation_id = peer.request().await.unwrap();
         match number {
             0 => peer.send(&[0, 0, 0, 100, 0, 0]).await,
-            _ => peer.answer(correlation, 0).await,
+            _ => peer.response(correlation_id, 0).await,
         }
     })
     .await;
-    assert!(fake.ask().await.is_ok());
+    assert!(fake.request().await.is_ok());
     assert_eq!(fake.connections.load(Ordering::SeqCst), 2);
 }
 
 #[tokio::test]
-async fn a_broker_that_says_nothing_is_named_at_the_deadline() {
+async fn timeout_names_the_broker() {
     let fake = fake(|_, mut peer| async move {
-        peer.greet().await;
+        peer.negotiate().await;
         while peer.request().await.is_some() {}
     })
     .await;
-    let began = Instant::now();
-    let error = fake.ask_within(Duration::from_millis(1500)).await.unwrap_err();
-    assert!(began.elapsed() < Duration::from_secs(2));
-    assert!(matches!(error, ConnectionError::AwaitAnswer { .. }) && error.address() == fake.address, "{error}");
+    let started = Instant::now();
+    let error = fake.request_within(Duration::from_millis(1500)).await.unwrap_err();
+    assert!(started.elapsed() < Duration::from_secs(2));
+    assert!(matches!(error, ConnectionError::TimedOut { .. }) && error.address() == fake.address, "{error}");
 }
 
 #[tokio::test]
-async fn brokers_that_were_heard_of_are_asked_while_the_bootstrap_server_is_down() {
+async fn falls_back_to_last_seen_brokers() {
     let fake = fake(|_, mut peer| async move {
-        peer.greet().await;
-        let correlation = peer.request().await.unwrap();
-        peer.answer(correlation, 0).await;
+        peer.negotiate().await;
+        let correlation_id = peer.request().await.unwrap();
+        peer.response(correlation_id, 0).await;
     })
     .await;
     let Address { host, port } = Address::parse_list(&fake.address).unwrap().remove(0);
     let broker = MetadataResponseBroker::default().with_host(text(&host)).with_port(port.into());
     let settings = Settings::plaintext("127.0.0.1:1");
     let old = Connection::new(&settings);
-    old.learn(&MetadataResponse::default().with_brokers(vec![broker]));
-    old.learn(&MetadataResponse::default());
+    old.cache_brokers(&MetadataResponse::default().with_brokers(vec![broker]));
+    old.cache_brokers(&MetadataResponse::default());
     for connection in [old, Connection::new(&settings)] {
         let deadline = Deadline::within(Duration::from_secs(10));
-        assert!(connection.ask(Route::Any, &ListGroupsRequest::default(), deadline).await.is_ok());
+        assert!(connection.request(Route::Any, &ListGroupsRequest::default(), deadline).await.is_ok());
     }
 }
 
 #[tokio::test]
-async fn of_servers_that_all_refuse_the_same_one_is_told_whichever_was_asked() {
+async fn error_names_first_bootstrap_server() {
     let connection = Connection::new(&Settings::plaintext("127.0.0.1:1,127.0.0.1:2"));
     for _ in 0..3 {
-        // Enough for one attempt, and each goes to the other server.
+        // This allows one attempt, and successive attempts alternate between the servers.
         let deadline = Deadline::within(Duration::from_millis(500));
-        let error = connection.ask(Route::Any, &ListGroupsRequest::default(), deadline).await.unwrap_err();
+        let error = connection.request(Route::Any, &ListGroupsRequest::default(), deadline).await.unwrap_err();
         assert_eq!(error.address(), "127.0.0.1:1");
     }
 }
 
 #[tokio::test]
-async fn a_port_that_speaks_something_else_is_an_error() {
+async fn non_kafka_port_is_an_error() {
     let fake = fake(|_, mut peer| async move { peer.send(b"HTTP/1.1 400 Bad Request\r\n\r\n").await }).await;
-    let error = fake.ask_within(Duration::from_millis(1500)).await.unwrap_err();
-    assert_eq!(error.reason(), "what it sends is not Kafka's protocol");
+    let error = fake.request_within(Duration::from_millis(1500)).await.unwrap_err();
+    assert_eq!(error.reason(), "the response is not in Kafka's protocol");
     assert_eq!(error.address(), fake.address);
 }
 
 #[tokio::test]
-async fn an_answer_that_cannot_be_read_is_an_error_at_once() {
+async fn malformed_response_is_not_retried() {
     let fake = fake(|_, mut peer| async move {
-        peer.greet().await;
-        let correlation = peer.request().await.unwrap();
-        peer.frame(correlation, &[0, 0, 0, 0, 0, 0, 0, 0xff, 0xff, 0xff, 0xff, 0x0f]).await;
+        peer.negotiate().await;
+        let correlation_id = peer.request().await.unwrap();
+        peer.frame(correlation_id, &[0, 0, 0, 0, 0, 0, 0, 0xff, 0xff, 0xff, 0xff, 0x0f]).await;
     })
     .await;
-    let error = fake.ask().await.unwrap_err();
-    assert!(matches!(error, ConnectionError::ReadAnswer { .. }), "{error}");
+    let error = fake.request().await.unwrap_err();
+    assert!(matches!(error, ConnectionError::MalformedResponse { .. }), "{error}");
 }
 
 #[tokio::test]
-async fn an_answer_nobody_asked_for_ends_the_connection() {
+async fn unknown_correlation_id_closes_connection() {
     let fake = fake(|number, mut peer| async move {
-        peer.greet().await;
-        let correlation = peer.request().await.unwrap();
-        peer.answer(if number == 0 { correlation + 7 } else { correlation }, 0).await;
+        peer.negotiate().await;
+        let correlation_id = peer.request().await.unwrap();
+        peer.response(if number == 0 { correlation_id + 7 } else { correlation_id }, 0).await;
         peer.request().await;
     })
     .await;
-    assert!(fake.ask().await.is_ok());
+    assert!(fake.request().await.is_ok());
     assert_eq!(fake.connections.load(Ordering::SeqCst), 2);
 }
 
 #[tokio::test]
-async fn a_state_that_passes_is_asked_again_until_it_has() {
+async fn retries_retriable_error_codes() {
     let fake = fake(|_, mut peer| async move {
-        peer.greet().await;
+        peer.negotiate().await;
         for code in [15, 14, 0] {
-            let correlation = peer.request().await.unwrap();
-            peer.answer(correlation, code).await;
+            let correlation_id = peer.request().await.unwrap();
+            peer.response(correlation_id, code).await;
         }
     })
     .await;
     let deadline = Deadline::within(Duration::from_secs(10));
-    let is_final = |answer: &ListGroupsResponse| settled(answer.error_code);
-    let answer = fake.connection.ask_until(Route::Any, &ListGroupsRequest::default(), deadline, is_final).await;
-    assert_eq!(answer.unwrap().error_code, 0);
+    let is_final = |response: &ListGroupsResponse| is_final_code(response.error_code);
+    let response = fake.connection.request_until(Route::Any, &ListGroupsRequest::default(), deadline, is_final).await;
+    assert_eq!(response.unwrap().error_code, 0);
 }
 
 #[tokio::test]
-async fn a_request_whose_caller_has_gone_is_not_sent() {
+async fn dropped_request_is_not_sent() {
     let requests = Arc::new(Mutex::new(0));
     let counted = Arc::clone(&requests);
     let fake = fake(move |_, mut peer| {
         let counted = Arc::clone(&counted);
         async move {
-            peer.greet().await;
-            while let Some(correlation) = peer.request().await {
+            peer.negotiate().await;
+            while let Some(correlation_id) = peer.request().await {
                 *counted.lock().unwrap() += 1;
-                peer.answer(correlation, 0).await;
+                peer.response(correlation_id, 0).await;
             }
         }
     })
     .await;
-    fake.ask().await.unwrap();
-    // On this test's one thread the writer cannot run before the caller is dropped.
-    assert!(fake.ask().now_or_never().is_none());
-    fake.ask().await.unwrap();
+    fake.request().await.unwrap();
+    // The test is single-threaded, so the writer task cannot run before the caller is dropped.
+    assert!(fake.request().now_or_never().is_none());
+    fake.request().await.unwrap();
     assert_eq!(*requests.lock().unwrap(), 2);
 }

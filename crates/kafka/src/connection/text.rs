@@ -1,4 +1,4 @@
-//! Our strings as kafka-protocol's.
+//! Conversions to the string types of kafka-protocol.
 
 use kafka_protocol::messages::{GroupId, TopicName};
 use kafka_protocol::protocol::StrBytes;

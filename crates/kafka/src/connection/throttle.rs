@@ -1,7 +1,7 @@
-//! Quotas (KIP-219): a broker answers at once, names a throttle time, and reads nothing from that connection until it is over.
+//! Quota throttling (KIP-219). A broker responds immediately with a throttle time, then ignores the connection for that long.
 
-use super::call::read_answer;
-use super::{Fields, Guarded};
+use super::call::read_response;
+use super::{CheckedBuf, FieldReader};
 use crate::admin::Admin;
 use bytes::Bytes;
 use kafka_protocol::messages::{ApiKey, ApiVersionsRequest, ProduceRequest};
@@ -9,17 +9,17 @@ use parking_lot::{Mutex, MutexGuard};
 use std::time::Duration;
 use tokio::time::Instant;
 
-/// What a broker has for its answer once a throttle time is over.
-pub(super) const GRACE: Duration = Duration::from_secs(5);
-/// No throttle time is waited for any longer: the quota may have been raised by then.
-const LONGEST: Duration = Duration::from_secs(300);
+/// How long a broker gets to respond after a throttle time ends.
+pub(super) const GRACE_PERIOD: Duration = Duration::from_secs(5);
+/// Caps the wait for a throttle time, because the quota may have been raised in the meantime.
+const MAX_THROTTLE: Duration = Duration::from_secs(300);
 
-/// Until when brokers hold us back.
+/// Tracks when the current throttle time ends.
 #[derive(Debug, Default)]
 pub struct Throttle(Mutex<Option<Instant>>);
 
 impl Throttle {
-    pub(super) fn note(&self, time: Duration) {
+    pub(super) fn record(&self, time: Duration) {
         if !time.is_zero() {
             let mut until = self.until();
             *until = (*until).max(Some(Instant::now() + time));
@@ -30,14 +30,14 @@ impl Throttle {
         self.until().map_or(Duration::ZERO, |until| until.saturating_duration_since(Instant::now()))
     }
 
-    /// Whether it lasts, or has only just ended.
+    /// Whether the throttle is active or ended within the grace period.
     pub fn is_recent(&self) -> bool {
-        self.until().is_some_and(|until| Instant::now() < until + GRACE)
+        self.until().is_some_and(|until| Instant::now() < until + GRACE_PERIOD)
     }
 
-    /// The deadline of an answer that has to wait for the throttle time.
+    /// Extends a response deadline past the throttle time.
     pub(super) fn extend(&self, deadline: Instant) -> Instant {
-        self.until().map_or(deadline, |until| deadline.max(until + GRACE))
+        self.until().map_or(deadline, |until| deadline.max(until + GRACE_PERIOD))
     }
 
     fn until(&self) -> MutexGuard<'_, Option<Instant>> {
@@ -45,7 +45,7 @@ impl Throttle {
     }
 }
 
-/// The throttle times of all connections of the same settings, by what was asked. A broker does not say which quota it is.
+/// The throttles of all connections that share settings, by request type. Brokers do not report which quota was exceeded.
 #[derive(Debug, Default)]
 pub struct Throttles {
     pub writing: Throttle,
@@ -54,19 +54,19 @@ pub struct Throttles {
 }
 
 impl Throttles {
-    pub(super) fn note(&self, api: ApiKey, time: Duration) {
+    pub(super) fn record(&self, api: ApiKey, time: Duration) {
         match api {
-            ApiKey::Produce => self.writing.note(time),
-            ApiKey::Fetch => self.reading.note(time),
-            // It holds up nothing but the next of its kind, which tells so itself.
+            ApiKey::Produce => self.writing.record(time),
+            ApiKey::Fetch => self.reading.record(time),
+            // A mutation quota delays only the next mutation, which reports the throttle itself.
             _ if is_mutation(api) => {}
-            _ => self.asking.note(time),
+            _ => self.asking.record(time),
         }
     }
 }
 
 impl Admin {
-    /// Whether a quota slows its calls down at present.
+    /// Whether a quota is currently throttling admin requests.
     pub fn is_throttled(&self) -> bool {
         self.connection.0.heard.throttles.asking.is_recent()
     }
@@ -77,18 +77,22 @@ pub(super) fn is_mutation(api: ApiKey) -> bool {
     matches!(api, ApiKey::CreateTopics | ApiKey::CreatePartitions | ApiKey::DeleteTopics)
 }
 
-/// The throttle time in an answer. It is the first field of all but two. What can't be read is its caller's to tell.
-pub(super) fn time_in(answer: &Bytes, api: ApiKey, version: i16) -> Duration {
-    let answer = answer.clone();
+/// Reads a response's throttle time, which is the first field in all but two APIs. The request's caller reports decoding errors.
+pub(super) fn throttle_time_of(response: &Bytes, api: ApiKey, version: i16) -> Duration {
+    let response = response.clone();
     let millis = match api {
-        ApiKey::Produce => read_answer::<ProduceRequest>(answer, version).ok().map(|of| of.throttle_time_ms),
-        ApiKey::ApiVersions => read_answer::<ApiVersionsRequest>(answer, version).ok().map(|of| of.throttle_time_ms),
-        _ => first_field(&mut Fields(&mut Guarded::new(answer))),
+        ApiKey::Produce => {
+            read_response::<ProduceRequest>(response, version).ok().map(|decoded| decoded.throttle_time_ms)
+        }
+        ApiKey::ApiVersions => {
+            read_response::<ApiVersionsRequest>(response, version).ok().map(|decoded| decoded.throttle_time_ms)
+        }
+        _ => first_field(&mut FieldReader(&mut CheckedBuf::new(response))),
     };
-    Duration::from_millis(millis.and_then(|millis| millis.try_into().ok()).unwrap_or(0)).min(LONGEST)
+    Duration::from_millis(millis.and_then(|millis| millis.try_into().ok()).unwrap_or(0)).min(MAX_THROTTLE)
 }
 
-fn first_field(fields: &mut Fields) -> Option<i32> {
+fn first_field(fields: &mut FieldReader) -> Option<i32> {
     fields.tags().ok()?;
     fields.i32().ok()
 }

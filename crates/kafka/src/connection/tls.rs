@@ -1,4 +1,4 @@
-//! TLS as the wire client speaks it: by rustls, which the Kubernetes client brings along.
+//! TLS client configuration and error messages. It uses rustls, which the Kubernetes client already depends on.
 
 mod pem;
 mod trust;
@@ -10,64 +10,66 @@ use tokio_rustls::rustls::pki_types::UnixTime;
 use tokio_rustls::rustls::sign::{CertifiedKey, SingleCertAndKey};
 use tokio_rustls::rustls::{self, AlertDescription, CertificateError, ClientConfig};
 
-use self::trust::Trust;
+use self::trust::Verifier;
 use super::open_error::OpenError;
 use crate::settings::{Identity, Tls};
 
 const ALGORITHMS: &str = "RSA from 2048 bits, ECDSA on P-256, P-384 or P-521, or Ed25519";
 
-/// What is wrong with a file, in words that follow its name. Says nothing of what it holds.
+/// A problem with a PEM file. The message continues a sentence that starts with the file's name, and never quotes its content.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum TlsError {
-    #[error("holds no certificate in PEM: {0}")]
+    #[error("contains no PEM certificate: {0}")]
     FindCertificate(&'static str),
-    #[error("holds a certificate that is damaged or cut off; copy it anew")]
+    #[error("contains a damaged or truncated certificate; copy it again")]
     ReadCertificate,
-    #[error("holds no private key in PEM: {0}")]
+    #[error("contains no PEM private key: {0}")]
     FindKey(&'static str),
-    #[error("holds a private key{0} that can't be used; it has to be {ALGORITHMS}")]
+    #[error("contains an unsupported private key{0}; it must be {ALGORITHMS}")]
     UseKey(&'static str),
-    #[error("holds a private key that belongs to none of the certificates beside it; take both from the same issue")]
+    #[error("contains a private key that matches none of its certificates; use a key and certificate issued together")]
     MatchKey,
-    #[error("is not set, and the system has no root certificates; name a Secret with the CA there")]
+    #[error("is not set, and the system has no root certificates; set it to a Secret with the CA")]
     FindRoots,
 }
 
-/// Whether it can be used at all; what a broker says to it is seen when it is asked.
+/// Checks that the CA is usable. Only connecting shows whether it signed a broker's certificate.
 pub fn check_ca(pem: &str) -> Result<(), TlsError> {
-    Trust::new(&Tls { ca: Some(pem.into()), ..Tls::default() }).map(drop)
+    Verifier::new(&Tls { ca: Some(pem.into()), ..Tls::default() }).map(drop)
 }
 
 pub fn check_system_roots() -> Result<(), TlsError> {
-    Trust::new(&Tls::default()).map(drop)
+    Verifier::new(&Tls::default()).map(drop)
 }
 
 pub fn check_identity(identity: &Identity) -> Result<(), TlsError> {
-    shown(identity).map(drop)
+    certified_key(identity).map(drop)
 }
 
 pub fn config(tls: &Tls) -> Result<Arc<ClientConfig>, String> {
-    let trust = Trust::new(tls).map_err(|error| format!("the CA {error}"))?;
-    let shown = tls.identity.as_ref().map(shown).transpose().map_err(|error| format!("the client's Secret {error}"))?;
+    let verifier = Verifier::new(tls).map_err(|error| format!("the CA {error}"))?;
+    let client_key = tls.identity.as_ref().map(certified_key).transpose();
+    let client_key = client_key.map_err(|error| format!("the client's Secret {error}"))?;
     let builder = ClientConfig::builder_with_provider(Arc::new(aws_lc_rs::default_provider()))
         .with_safe_default_protocol_versions()
         .map_err(|error| error.to_string())?
         .dangerous()
-        .with_custom_certificate_verifier(Arc::new(trust));
-    Ok(Arc::new(match shown {
-        Some(shown) => builder.with_client_cert_resolver(Arc::new(SingleCertAndKey::from(shown))),
+        .with_custom_certificate_verifier(Arc::new(verifier));
+    Ok(Arc::new(match client_key {
+        Some(client_key) => builder.with_client_cert_resolver(Arc::new(SingleCertAndKey::from(client_key))),
         None => builder.with_no_client_auth(),
     }))
 }
 
-/// The key's own certificate comes first, wherever the file has it.
-fn shown(identity: &Identity) -> Result<CertifiedKey, TlsError> {
-    let (mut chain, key) = (pem::certificates(&identity.certificates)?, pem::key(identity.key.reveal())?);
+/// Puts the certificate that matches the key first, wherever it is in the file.
+fn certified_key(identity: &Identity) -> Result<CertifiedKey, TlsError> {
+    let mut chain = pem::certificates(&identity.certificates)?;
+    let key = pem::key(identity.key.reveal())?;
     let key = aws_lc_rs::sign::any_supported_type(&key).map_err(|_| TlsError::UseKey(on_curve(key.secret_der())))?;
     let public = key.public_key().ok_or(TlsError::MatchKey)?.to_vec();
-    // By its bytes: rustls reads no certificate of version 1, which openssl makes and brokers take.
-    let own = chain.iter().position(|certificate| contains(certificate, &public)).ok_or(TlsError::MatchKey)?;
-    chain[..=own].reverse();
+    // Search the raw bytes, because rustls cannot parse X.509 version 1, which openssl produces and brokers accept.
+    let leaf = chain.iter().position(|certificate| contains(certificate, &public)).ok_or(TlsError::MatchKey)?;
+    chain[..=leaf].reverse();
     Ok(CertifiedKey::new(chain, key))
 }
 
@@ -75,7 +77,7 @@ fn contains(bytes: &[u8], part: &[u8]) -> bool {
     bytes.windows(part.len()).any(|window| window == part)
 }
 
-/// Names a curve that rustls lacks, by its object identifier.
+/// Names a curve that rustls does not support, if the DER contains its object identifier.
 fn on_curve(der: &[u8]) -> &'static str {
     let curves: [(&[u8], _); 4] = [
         (b"\x06\x05\x2b\x81\x04\x00\x0a", " on the curve secp256k1"),
@@ -86,19 +88,21 @@ fn on_curve(der: &[u8]) -> &'static str {
     curves.into_iter().find(|(id, _)| contains(der, id)).map_or("", |(_, name)| name)
 }
 
-const NO_TLS: &str = "it does not speak TLS there; it may be a plaintext listener";
+const NO_TLS: &str = "it does not use TLS on this port; it may be a plaintext listener";
 
-/// Tells a broker that is not trusted from one that does not trust us, and both from one that can't be reached.
+/// Distinguishes an untrusted server, a server that rejects the client, and a network failure.
 pub fn explain(error: io::Error) -> OpenError {
     match rustls_error(&error) {
-        Some(rustls::Error::InvalidCertificate(why)) => {
-            OpenError::Trust(format!("its certificate is not trusted ({})", doubt(why)))
+        Some(rustls::Error::InvalidCertificate(cause)) => {
+            OpenError::Untrusted(format!("its certificate is not trusted ({})", describe(cause)))
         }
         Some(rustls::Error::AlertReceived(
             alert @ (AlertDescription::BadCertificate | AlertDescription::CertificateRequired),
-        )) => OpenError::ShowCertificate(format!("it wants a client certificate of a CA that it trusts ({alert:?})")),
+        )) => OpenError::ClientCertificateRejected(format!(
+            "it requires a client certificate from a CA that it trusts ({alert:?})"
+        )),
         Some(rustls::Error::AlertReceived(alert)) => {
-            OpenError::BeTrusted(format!("it ends the TLS handshake ({alert:?})"))
+            OpenError::HandshakeRejected(format!("it aborted the TLS handshake ({alert:?})"))
         }
         Some(rustls::Error::InvalidMessage(_)) => OpenError::Connect(io::Error::other(NO_TLS)),
         Some(other) => OpenError::Connect(io::Error::other(other.to_string())),
@@ -107,40 +111,42 @@ pub fn explain(error: io::Error) -> OpenError {
     }
 }
 
-/// What is wrong with a certificate. Of one that is out of its time rustls tells the present time too, which is never the same.
-fn doubt(why: &CertificateError) -> String {
-    match why {
-        CertificateError::ExpiredContext { not_after, .. } => format!("it expired at {}", time(*not_after)),
-        CertificateError::NotValidYetContext { not_before, .. } => format!("it is valid from {}", time(*not_before)),
-        CertificateError::UnknownIssuer => "no CA that is trusted has signed it".into(),
+/// Describes a certificate error. rustls includes the current time in validity errors, which would change the message on every retry.
+fn describe(cause: &CertificateError) -> String {
+    match cause {
+        CertificateError::ExpiredContext { not_after, .. } => format!("it expired at {}", timestamp(*not_after)),
+        CertificateError::NotValidYetContext { not_before, .. } => {
+            format!("it is valid from {}", timestamp(*not_before))
+        }
+        CertificateError::UnknownIssuer => "no trusted CA has signed it".into(),
         CertificateError::NotValidForNameContext { expected, .. } => {
-            format!("its subjectAltName does not have {}; the common name does not count", expected.to_str())
+            format!("its subjectAltName does not include {}; the common name is ignored", expected.to_str())
         }
         CertificateError::UnsupportedSignatureAlgorithmContext { signature_algorithm_id: id, .. }
         | CertificateError::UnsupportedSignatureAlgorithmForPublicKeyContext { public_key_algorithm_id: id, .. } => {
             format!(
-                "its signature{} can't be checked; it has to be by {ALGORITHMS}, with SHA-256 or more",
+                "its signature{} cannot be verified; it must use {ALGORITHMS}, with SHA-256 or stronger",
                 on_curve(id)
             )
         }
-        other => match trust::cause(other) {
+        other => match trust::webpki_error(other) {
             Some(webpki::Error::CaUsedAsEndEntity) => {
-                "it is a CA's certificate, and not itself among those that are trusted".into()
+                "it is a CA certificate and is not itself in the trust store".into()
             }
             Some(webpki::Error::UnsupportedCertVersion) => {
-                "it is of X.509 version 1; issue it with a subjectAltName".into()
+                "it is X.509 version 1; reissue it with a subjectAltName".into()
             }
             _ => other.to_string(),
         },
     }
 }
 
-fn time(of: UnixTime) -> jiff::Timestamp {
-    let told = i64::try_from(of.as_secs()).ok().and_then(|seconds| jiff::Timestamp::from_second(seconds).ok());
-    told.unwrap_or(jiff::Timestamp::MAX)
+fn timestamp(time: UnixTime) -> jiff::Timestamp {
+    let seconds = i64::try_from(time.as_secs()).unwrap_or(i64::MAX);
+    jiff::Timestamp::from_second(seconds).unwrap_or(jiff::Timestamp::MAX)
 }
 
-/// What TLS has to say of a stream that broke.
+/// Extracts the TLS error, if any, from a stream's I/O error.
 pub fn rustls_error(error: &io::Error) -> Option<&rustls::Error> {
     error.get_ref().and_then(|inner| inner.downcast_ref::<rustls::Error>())
 }
@@ -152,9 +158,9 @@ mod tests {
     use std::time::Duration;
 
     #[test]
-    fn what_is_told_of_a_certificate_out_of_its_time_stays_the_same() {
+    fn validity_errors_omit_current_time() {
         let at = |seconds| UnixTime::since_unix_epoch(Duration::from_secs(seconds));
-        let told = |why| explain(io::Error::other(rustls::Error::InvalidCertificate(why))).to_string();
+        let message = |cause| explain(io::Error::other(rustls::Error::InvalidCertificate(cause))).to_string();
         let (time, new_year) = (at(1_777_777_777), at(1_767_225_600));
         let table = [
             (CertificateError::ExpiredContext { time, not_after: new_year }, "it expired at 2026-01-01T00:00:00Z"),
@@ -162,15 +168,15 @@ mod tests {
                 CertificateError::NotValidYetContext { time, not_before: new_year },
                 "it is valid from 2026-01-01T00:00:00Z",
             ),
-            (CertificateError::UnknownIssuer, "no CA that is trusted has signed it"),
+            (CertificateError::UnknownIssuer, "no trusted CA has signed it"),
         ];
-        for (why, words) in table {
-            assert_eq!(told(why), format!("its certificate is not trusted ({words})"));
+        for (cause, expected) in table {
+            assert_eq!(message(cause), format!("its certificate is not trusted ({expected})"));
         }
     }
 
     #[test]
-    fn what_is_no_certificate_is_told_without_showing_it() {
+    fn invalid_certificates_are_rejected() {
         assert!(matches!(check_ca("my password"), Err(TlsError::FindCertificate(_))));
         let broken = "-----BEGIN CERTIFICATE-----\nAAAA\n-----END CERTIFICATE-----\n";
         assert_eq!(check_ca(broken), Err(TlsError::ReadCertificate));

@@ -1,4 +1,4 @@
-//! One question to a token endpoint and its answer, over the same transport as Kafka's brokers.
+//! Sends one HTTP request to a token endpoint, over the transport that broker connections use.
 
 use crate::connection::{Address, OpenError, open};
 use crate::settings::Tls;
@@ -11,27 +11,27 @@ use hyper::{Request, StatusCode, Uri, client::conn::http1};
 use hyper_util::rt::TokioIo;
 use std::fmt;
 
-/// More than any token has.
-const LARGEST_ANSWER: usize = 256 << 10;
+/// Larger than any real token response.
+const MAX_RESPONSE_BYTES: usize = 256 << 10;
 
-/// The address of what gives tokens: https, or http where the network is trusted.
+/// A token endpoint URL: https, or http on a trusted network.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct Endpoint(Uri);
 
-/// Why there is no answer.
+/// A failure to get a response from the endpoint.
 #[derive(Debug)]
 pub enum EndpointError {
-    Reach(String),
-    Trust(String),
+    Unreachable(String),
+    Untrusted(String),
 }
 
 impl Endpoint {
-    /// None if it is no http or https address with a host, or holds credentials.
+    /// Returns `None` unless the URL is http or https, has a host and contains no credentials.
     pub fn parse(url: &str) -> Option<Self> {
         let uri: Uri = url.parse().ok()?;
         let has_host = uri.host().is_some_and(|host| !host.is_empty());
-        let is_plain = uri.authority().is_some_and(|authority| !authority.as_str().contains('@'));
-        (matches!(uri.scheme_str(), Some("http" | "https")) && has_host && is_plain).then_some(Self(uri))
+        let has_no_credentials = uri.authority().is_some_and(|authority| !authority.as_str().contains('@'));
+        (matches!(uri.scheme_str(), Some("http" | "https")) && has_host && has_no_credentials).then_some(Self(uri))
     }
 
     pub fn is_secure(&self) -> bool {
@@ -43,31 +43,32 @@ impl Endpoint {
         Address::new(host, self.0.port_u16().unwrap_or(if self.is_secure() { 443 } else { 80 }))
     }
 
-    /// Posts a form with the client's credentials, as RFC 6749 (section 2.3.1) asks every server to take them.
+    /// Posts a form with HTTP Basic authentication, which every server must support (RFC 6749, section 2.3.1).
     pub(super) async fn post(
         &self,
         tls: &Tls,
         credentials: &str,
         form: &[(&str, &str)],
     ) -> Result<(StatusCode, Bytes), EndpointError> {
-        let stream = open(&self.address(), self.is_secure().then_some(tls)).await.map_err(unopened)?;
-        let (mut sender, connection) = http1::handshake(TokioIo::new(stream)).await.map_err(broken)?;
+        let stream = open(&self.address(), self.is_secure().then_some(tls)).await.map_err(open_failed)?;
+        let (mut sender, connection) = http1::handshake(TokioIo::new(stream)).await.map_err(http_failed)?;
         let request = self.request(credentials, form)?;
-        let asking = async {
-            let answer = sender.send_request(request).await.map_err(broken)?;
-            let status = answer.status();
-            let body = Limited::new(answer.into_body(), LARGEST_ANSWER).collect().await;
-            let body = body.map_err(|error| EndpointError::Reach(format!("its answer broke off: {error}")))?;
+        let exchange = async {
+            let response = sender.send_request(request).await.map_err(http_failed)?;
+            let status = response.status();
+            let body = Limited::new(response.into_body(), MAX_RESPONSE_BYTES).collect().await;
+            let body =
+                body.map_err(|error| EndpointError::Unreachable(format!("cannot read its response: {error}")))?;
             Ok((status, body.to_bytes()))
         };
-        tokio::pin!(asking);
+        tokio::pin!(exchange);
         tokio::select! {
-            // First, as the connection may end with the answer already there.
+            // Poll the response first, because the connection may close after it has arrived.
             biased;
-            answer = &mut asking => answer,
+            response = &mut exchange => response,
             ended = connection => match ended {
-                Ok(()) => asking.await,
-                Err(error) => Err(broken(error)),
+                Ok(()) => exchange.await,
+                Err(error) => Err(http_failed(error)),
             },
         }
     }
@@ -81,7 +82,7 @@ impl Endpoint {
             .header(AUTHORIZATION, format!("Basic {credentials}"))
             .header(CONTENT_TYPE, "application/x-www-form-urlencoded")
             .header(ACCEPT, "application/json");
-        request.body(Full::from(body)).map_err(|error| EndpointError::Reach(error.to_string()))
+        request.body(Full::from(body)).map_err(|error| EndpointError::Unreachable(error.to_string()))
     }
 }
 
@@ -91,28 +92,30 @@ impl fmt::Display for Endpoint {
     }
 }
 
-/// Id and secret for HTTP Basic: encoded as RFC 6749 wants them, and, where that differs, as they are. Kafka's own client sends
-/// them so, and some servers take nothing else.
-pub(super) fn spellings(id: &str, secret: &str) -> Vec<String> {
-    let mut spellings = vec![format!("{}:{}", encoded(id), encoded(secret)), format!("{id}:{secret}")];
-    spellings.dedup();
-    spellings
+/// Returns `id:secret` URL-encoded, as RFC 6749 requires, and then unencoded if that differs. Kafka's own client sends the unencoded
+/// form, and some servers accept nothing else.
+pub(super) fn credential_encodings(id: &str, secret: &str) -> Vec<String> {
+    let mut encodings = vec![format!("{}:{}", encoded(id), encoded(secret)), format!("{id}:{secret}")];
+    encodings.dedup();
+    encodings
 }
 
 fn encoded(text: &str) -> String {
     form_urlencoded::byte_serialize(text.as_bytes()).collect()
 }
 
-fn unopened(error: OpenError) -> EndpointError {
+fn open_failed(error: OpenError) -> EndpointError {
     match error {
-        OpenError::Connect(error) => EndpointError::Reach(error.to_string()),
-        OpenError::Trust(reason) => EndpointError::Trust(reason),
-        OpenError::BeTrusted(reason) | OpenError::ShowCertificate(reason) => EndpointError::Reach(reason),
+        OpenError::Connect(error) => EndpointError::Unreachable(error.to_string()),
+        OpenError::Untrusted(reason) => EndpointError::Untrusted(reason),
+        OpenError::HandshakeRejected(reason) | OpenError::ClientCertificateRejected(reason) => {
+            EndpointError::Unreachable(reason)
+        }
     }
 }
 
-fn broken(error: hyper::Error) -> EndpointError {
-    EndpointError::Reach(format!("the exchange broke: {error}"))
+fn http_failed(error: hyper::Error) -> EndpointError {
+    EndpointError::Unreachable(format!("the HTTP request failed: {error}"))
 }
 
 #[cfg(test)]
@@ -120,22 +123,22 @@ mod tests {
     use super::*;
 
     #[test]
-    fn an_endpoint_is_an_http_or_https_address_without_credentials() {
+    fn accepts_only_http_urls_without_credentials() {
         let address = |url: &str| Endpoint::parse(url).map(|endpoint| endpoint.address().to_string());
         assert_eq!(address("https://sso.example/realms/kafka/token"), Some("sso.example:443".into()));
         assert_eq!(address("http://sso:8080/token?tenant=a"), Some("sso:8080".into()));
         assert_eq!(address("https://[::1]:8443/token"), Some("[::1]:8443".into()));
         for url in
-            ["", "sso.example/token", "ftp://sso.example", "https://", "https://me:geheim@sso.example", "https:///x"]
+            ["", "sso.example/token", "ftp://sso.example", "https://", "https://me:secret@sso.example", "https:///x"]
         {
             assert_eq!(Endpoint::parse(url), None, "{url}");
         }
     }
 
     #[test]
-    fn credentials_are_encoded_before_they_are_joined() {
+    fn credentials_are_url_encoded() {
         let endpoint = Endpoint::parse("https://sso.example/token").unwrap();
-        let request = endpoint.request(&spellings("a:b", "ä c")[0], &[("scope", "x y")]).unwrap();
+        let request = endpoint.request(&credential_encodings("a:b", "ä c")[0], &[("scope", "x y")]).unwrap();
         let header = request.headers()[AUTHORIZATION].to_str().unwrap().strip_prefix("Basic ").unwrap();
         assert_eq!(BASE64_STANDARD.decode(header).unwrap(), b"a%3Ab:%C3%A4+c");
     }

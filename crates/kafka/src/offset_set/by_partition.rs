@@ -1,4 +1,4 @@
-//! Offsets of several partitions, joined, cut and counted as one.
+//! Set operations on the offsets of several partitions.
 
 use super::OffsetSet;
 use std::collections::BTreeMap;
@@ -6,10 +6,10 @@ use std::collections::BTreeMap;
 /// Offsets by partition.
 pub type PartitionSets = BTreeMap<i32, OffsetSet>;
 
-/// From partitions, each with one offset.
-pub fn of(places: impl IntoIterator<Item = (i32, i64)>) -> PartitionSets {
+/// Builds the sets from `(partition, offset)` pairs.
+pub fn of(offsets: impl IntoIterator<Item = (i32, i64)>) -> PartitionSets {
     let mut sets = PartitionSets::new();
-    for (partition, offset) in places {
+    for (partition, offset) in offsets {
         sets.entry(partition).or_default().insert(offset);
     }
     sets
@@ -25,14 +25,14 @@ pub fn add(to: &mut PartitionSets, more: &PartitionSets) {
     }
 }
 
-/// Partitions of which nothing is left go, too.
-pub fn subtract(from: &mut PartitionSets, gone: &PartitionSets) {
-    for (partition, set) in gone {
-        if let Some(left) = from.get_mut(partition) {
-            left.subtract(set);
+/// Also removes partitions that become empty.
+pub fn subtract(from: &mut PartitionSets, removed: &PartitionSets) {
+    for (partition, set) in removed {
+        if let Some(remaining) = from.get_mut(partition) {
+            remaining.subtract(set);
         }
     }
-    from.retain(|_, left| !left.is_empty());
+    from.retain(|_, remaining| !remaining.is_empty());
 }
 
 pub fn count<P>(sets: &BTreeMap<P, OffsetSet>) -> u64 {
@@ -44,7 +44,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn what_is_taken_away_leaves_no_empty_partition() {
+    fn subtract_drops_empty_partitions() {
         let mut sets = of([(0, 5), (0, 6), (1, 5), (2, 1)]);
         subtract(&mut sets, &of([(0, 5), (1, 5), (3, 1)]));
         assert_eq!(sets, of([(0, 6), (2, 1)]));

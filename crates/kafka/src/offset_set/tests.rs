@@ -3,31 +3,31 @@ use proptest::collection::{btree_set, vec};
 use proptest::prelude::*;
 use std::collections::BTreeSet;
 
-/// Offsets near each other, so that runs arise, some around the border of Roaring's 32-bit halves.
+/// Generates clustered offsets, so that runs form. Some straddle the boundary between Roaring's 32-bit halves.
 fn offsets() -> impl Strategy<Value = BTreeSet<i64>> {
     let near = prop_oneof![0..200i64, (1i64 << 32) - 40..(1i64 << 32) + 40, Just(i64::MAX)];
     btree_set(near, 0..120)
 }
 
-fn set(of: &BTreeSet<i64>) -> OffsetSet {
-    of.iter().copied().collect()
+fn set(members: &BTreeSet<i64>) -> OffsetSet {
+    members.iter().copied().collect()
 }
 
 #[test]
-fn ranges_have_a_short_text() {
+fn formats_as_ranges() {
     let offsets = OffsetSet::from_iter([0, 1, 2, 3, 4, 5, 6, 7, 8, 9, 12]);
     assert_eq!(offsets.to_ranges(), "0-9,12");
     assert_eq!(OffsetSet::new().to_ranges(), "");
 }
 
 #[test]
-fn a_text_in_any_order_is_read() {
+fn parses_ranges_in_any_order() {
     assert_eq!(OffsetSet::parse(" 12, 3-4 ,0-3,,").map(|set| set.to_ranges()), Ok("0-4,12".into()));
     assert_eq!(OffsetSet::parse(""), Ok(OffsetSet::new()));
 }
 
 #[test]
-fn a_bad_text_is_named() {
+fn parse_error_names_bad_range() {
     for bad in ["a", "1-", "-1", "1-2-3", "+1", "99999999999999999999"] {
         assert_eq!(OffsetSet::parse(&format!("5,{bad}")), Err(ParseOffsets::ReadRange(bad.into())));
     }
@@ -43,7 +43,7 @@ fn negative_offsets_are_never_members() {
 }
 
 #[test]
-fn long_ranges_serialise_to_a_few_bytes() {
+fn long_ranges_serialize_compactly() {
     let mut long = OffsetSet::new();
     long.insert_range(5..=1_000_000);
     let text = serde_json::to_string(&long).unwrap();
@@ -52,7 +52,7 @@ fn long_ranges_serialise_to_a_few_bytes() {
 }
 
 #[test]
-fn nonsense_is_not_read_as_a_set() {
+fn invalid_serialization_is_rejected() {
     for bad in ["\"%\"", "\"AAAA\"", "\"AQAAAAAAAAA=\"", "7"] {
         assert!(serde_json::from_str::<OffsetSet>(bad).is_err(), "{bad}");
     }
@@ -60,27 +60,27 @@ fn nonsense_is_not_read_as_a_set() {
 
 proptest! {
     #[test]
-    fn it_is_a_set(members in offsets(), probes in vec(0..250i64, 20)) {
-        let ours = set(&members);
-        prop_assert_eq!(ours.len(), members.len() as u64);
-        prop_assert_eq!(ours.is_empty(), members.is_empty());
-        prop_assert_eq!(ours.iter().collect::<Vec<_>>(), members.iter().copied().collect::<Vec<_>>());
-        prop_assert_eq!((ours.first(), ours.last()), (members.first().copied(), members.last().copied()));
+    fn behaves_like_btree_set(members in offsets(), probes in vec(0..250i64, 20)) {
+        let actual = set(&members);
+        prop_assert_eq!(actual.len(), members.len() as u64);
+        prop_assert_eq!(actual.is_empty(), members.is_empty());
+        prop_assert_eq!(actual.iter().collect::<Vec<_>>(), members.iter().copied().collect::<Vec<_>>());
+        prop_assert_eq!((actual.first(), actual.last()), (members.first().copied(), members.last().copied()));
         for probe in probes {
-            prop_assert_eq!(ours.contains(probe), members.contains(&probe));
+            prop_assert_eq!(actual.contains(probe), members.contains(&probe));
             let rank = members.iter().position(|&member| member == probe).map(|rank| rank as u64);
-            prop_assert_eq!(ours.rank_of(probe), rank);
+            prop_assert_eq!(actual.rank_of(probe), rank);
         }
     }
 
     #[test]
-    fn ranks_and_members_answer_to_each_other(members in offsets()) {
-        let ours = set(&members);
+    fn nth_is_inverse_of_rank(members in offsets()) {
+        let actual = set(&members);
         for (rank, &member) in members.iter().enumerate() {
-            prop_assert_eq!(ours.nth(rank as u64), Some(member));
-            prop_assert_eq!(ours.rank_of(member), Some(rank as u64));
+            prop_assert_eq!(actual.nth(rank as u64), Some(member));
+            prop_assert_eq!(actual.rank_of(member), Some(rank as u64));
         }
-        prop_assert_eq!(ours.nth(members.len() as u64), None);
+        prop_assert_eq!(actual.nth(members.len() as u64), None);
     }
 
     #[test]
@@ -94,18 +94,18 @@ proptest! {
     }
 
     #[test]
-    fn texts_and_ledger_values_are_read_back(members in offsets()) {
-        let ours = set(&members);
-        prop_assert_eq!(OffsetSet::parse(&ours.to_ranges()).unwrap(), ours.clone());
-        let json = serde_json::to_string(&ours).unwrap();
-        prop_assert_eq!(serde_json::from_str::<OffsetSet>(&json).unwrap(), ours);
+    fn text_and_json_round_trip(members in offsets()) {
+        let actual = set(&members);
+        prop_assert_eq!(OffsetSet::parse(&actual.to_ranges()).unwrap(), actual.clone());
+        let json = serde_json::to_string(&actual).unwrap();
+        prop_assert_eq!(serde_json::from_str::<OffsetSet>(&json).unwrap(), actual);
     }
 
     #[test]
-    fn a_short_text_is_the_start_of_the_long_one(members in offsets(), max in 0..200usize) {
-        let ours = set(&members);
-        let (text, complete) = ours.ranges_within(max);
-        let whole = ours.to_ranges();
+    fn truncated_text_is_a_prefix(members in offsets(), max in 0..200usize) {
+        let actual = set(&members);
+        let (text, complete) = actual.ranges_within(max);
+        let whole = actual.to_ranges();
         prop_assert!(text.len() <= max && whole.starts_with(&text));
         prop_assert_eq!(complete, text == whole);
         prop_assert!(OffsetSet::parse(&text).unwrap().iter().all(|offset| members.contains(&offset)));

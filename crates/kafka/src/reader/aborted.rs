@@ -1,28 +1,28 @@
-//! Which batches readers of committed records do not see. A broker gives them all the same, with a list of the transactions that
-//! were aborted (KIP-98).
+//! Filters out aborted transactions for read_committed. Brokers return their record batches anyway, along with a list of the
+//! aborted transactions (KIP-98).
 
 use super::batch::Batch;
 use super::batch_error::BatchError;
 use std::collections::BTreeSet;
 
-/// The aborted transactions of one answer, as its batches are gone through in order.
-pub(super) struct Aborted {
-    /// First offset and producer of those not come to yet, the next one last.
-    ahead: Vec<(i64, i64)>,
-    /// Producers of those that are open here.
+/// Tracks the aborted transactions of one fetch response while its batches are visited in order.
+pub(super) struct AbortedTransactions {
+    /// The first offset and producer ID of each transaction not reached yet, in descending order.
+    upcoming: Vec<(i64, i64)>,
+    /// The producers with an aborted transaction open at the current position.
     open: BTreeSet<i64>,
 }
 
-impl Aborted {
-    /// `transactions`: first offset and producer of each.
+impl AbortedTransactions {
+    /// Takes the first offset and producer ID of each aborted transaction.
     pub(super) fn new(mut transactions: Vec<(i64, i64)>) -> Self {
         transactions.sort_unstable_by(|a, b| b.cmp(a));
-        Self { ahead: transactions, open: BTreeSet::new() }
+        Self { upcoming: transactions, open: BTreeSet::new() }
     }
 
-    /// Whether the next batch is of an aborted transaction.
+    /// Whether the batch belongs to an aborted transaction. Must be called for every batch, in order.
     pub(super) fn hides(&mut self, batch: &Batch) -> Result<bool, BatchError> {
-        while let Some((_, producer)) = self.ahead.pop_if(|(first, _)| *first <= batch.last) {
+        while let Some((_, producer)) = self.upcoming.pop_if(|(first, _)| *first <= batch.last) {
             self.open.insert(producer);
         }
         if batch.is_control() {
@@ -35,11 +35,11 @@ impl Aborted {
     }
 }
 
-/// The key of an end of a transaction is a version and a type, of which 0 is an abort.
+/// A transaction marker's key is a version and a type. Type 0 is an abort.
 fn is_abort(batch: &Batch) -> Result<bool, BatchError> {
     let mut aborts = false;
-    let note = |record: crate::record::Record| aborts = record.key.is_some_and(|key| key.ends_with(&[0, 0]));
-    batch.read(0, |_| true, note)?;
+    let check = |record: crate::record::Record| aborts = record.key.is_some_and(|key| key.ends_with(&[0, 0]));
+    batch.read(0, |_| true, check)?;
     Ok(aborts)
 }
 
@@ -52,28 +52,29 @@ mod tests {
 
     fn batch(offset: i64, producer: i64, transactional: bool) -> Batch {
         let written = written(offset, producer, transactional);
-        Batch::cut(&mut log(&[written], Compression::None)).expect("a batch").expect("all of it")
+        Batch::split_first(&mut log(&[written], Compression::None)).expect("a batch").expect("all of it")
     }
 
-    /// The end of a transaction: 0 aborts it, 1 commits it.
-    fn end(offset: i64, producer: i64, of: u8) -> Batch {
+    /// Builds a transaction marker: type 0 aborts and type 1 commits.
+    fn marker(offset: i64, producer: i64, marker_type: u8) -> Batch {
         let mut written = written(offset, producer, true);
-        (written.control, written.key) = (true, Some(Bytes::copy_from_slice(&[0, 0, 0, of])));
-        Batch::cut(&mut log(&[written], Compression::None)).expect("a batch").expect("all of it")
+        written.control = true;
+        written.key = Some(Bytes::copy_from_slice(&[0, 0, 0, marker_type]));
+        Batch::split_first(&mut log(&[written], Compression::None)).expect("a batch").expect("all of it")
     }
 
     #[test]
-    fn batches_of_aborted_transactions_are_hidden_up_to_their_ends() {
-        // One that began before what was fetched, and two of the same producer.
-        let mut aborted = Aborted::new(vec![(5, 1), (2, 7), (12, 1)]);
+    fn hides_aborted_batches_until_marker() {
+        // One transaction began before the fetched range, and the other two share a producer.
+        let mut aborted = AbortedTransactions::new(vec![(5, 1), (2, 7), (12, 1)]);
         let mut hides = |batch: Batch| aborted.hides(&batch).expect("no garbage");
-        assert!(!hides(batch(4, 1, true)), "of a transaction before it");
+        assert!(!hides(batch(4, 1, true)), "belongs to an earlier transaction");
         assert!(hides(batch(5, 1, true)));
         assert!(hides(batch(6, 7, true)));
         assert!(!hides(batch(7, 2, true)) && !hides(batch(8, 1, false)));
-        assert!(!hides(end(9, 1, 0)));
+        assert!(!hides(marker(9, 1, 0)));
         assert!(!hides(batch(10, 1, true)), "committed in between");
-        assert!(!hides(end(11, 1, 1)));
+        assert!(!hides(marker(11, 1, 1)));
         assert!(hides(batch(12, 1, true)) && hides(batch(13, 7, true)));
     }
 }

@@ -1,46 +1,50 @@
-//! All partitions through one channel, as the brokers send them.
+//! Interleaves partitions in the order in which their fetch responses arrive.
 
-use super::lane::{Lane, Piece};
-use super::{Batch, ReadError, feed};
+use super::lane::{Chunk, PartitionReader};
+use super::{Output, ReadError, prefetch};
 use crate::record::Record;
 use tokio::sync::mpsc;
 
-/// Pieces read ahead, beside the one that each partition has on its way.
-const AHEAD: usize = 2;
+/// The number of prefetched chunks, in addition to the one that each partition has in flight.
+const PREFETCH_CHUNKS: usize = 2;
 
 pub(super) struct ByPartition {
-    pieces: mpsc::Receiver<Result<Piece, ReadError>>,
-    piece: Option<Piece>,
+    chunks: mpsc::Receiver<Result<Chunk, ReadError>>,
+    chunk: Option<Chunk>,
 }
 
 impl ByPartition {
-    pub(super) fn start(lanes: impl Iterator<Item = Lane>) -> Self {
-        let (sender, pieces) = mpsc::channel(AHEAD);
-        lanes.for_each(|lane| drop(tokio::spawn(feed(lane, sender.clone()))));
-        Self { pieces, piece: None }
+    pub(super) fn start(readers: impl Iterator<Item = PartitionReader>) -> Self {
+        let (sender, chunks) = mpsc::channel(PREFETCH_CHUNKS);
+        for reader in readers {
+            tokio::spawn(prefetch(reader, sender.clone()));
+        }
+        Self { chunks, chunk: None }
     }
 
     pub(super) async fn next_batch(&mut self) -> Option<Result<Vec<Record>, ReadError>> {
         loop {
-            if let Some(records) = self.records_of_piece().transpose() {
+            if let Some(records) = self.drain_chunk().transpose() {
                 return Some(records);
             }
-            match self.pieces.recv().await? {
-                Ok(piece) => self.piece = Some(piece),
+            match self.chunks.recv().await? {
+                Ok(chunk) => self.chunk = Some(chunk),
                 Err(error) => return Some(Err(error)),
             }
         }
     }
 
-    /// None once there are no more in the piece at hand.
-    fn records_of_piece(&mut self) -> Result<Option<Vec<Record>>, ReadError> {
-        let mut batch = Batch::default();
-        while let Some(piece) = self.piece.as_mut().filter(|_| !batch.is_full()) {
-            match piece.next_records() {
+    /// Returns `None` when the current chunk is exhausted.
+    fn drain_chunk(&mut self) -> Result<Option<Vec<Record>>, ReadError> {
+        let mut batch = Output::default();
+        while !batch.is_full()
+            && let Some(chunk) = &mut self.chunk
+        {
+            match chunk.next_records() {
                 Some(records) => records?.into_iter().for_each(|record| batch.add(record)),
-                None => self.piece = None,
+                None => self.chunk = None,
             }
         }
-        Ok(Some(batch.records).filter(|records| !records.is_empty()))
+        Ok(if batch.records.is_empty() { None } else { Some(batch.records) })
     }
 }

@@ -1,50 +1,52 @@
-//! Takes records out of their compression, up to a size: a few bytes can stand for gigabytes.
+//! Decompresses records up to a size limit, because a few bytes can expand to gigabytes.
 
 use super::batch_error::BatchError;
 use super::limit;
-use crate::record::SNAPPY_BLOCKS;
+use crate::record::SNAPPY_MAGIC;
 use bytes::Bytes;
 use std::io::{self, Read};
 
 pub(super) fn decompress(codec: u16, bytes: Bytes) -> Result<Bytes, BatchError> {
-    let packed = &bytes[..];
+    let compressed = &bytes[..];
     match codec {
         0 => Ok(bytes),
-        1 => unpack(Ok(flate2::read::GzDecoder::new(packed))),
-        2 => snappy(packed),
-        3 => unpack(lz4::Decoder::new(packed)),
-        4 => unpack(zstd::Decoder::new(packed)),
-        other => Err(BatchError::KnowCodec(other)),
+        1 => read_limited(Ok(flate2::read::GzDecoder::new(compressed))),
+        2 => snappy(compressed),
+        3 => read_limited(lz4::Decoder::new(compressed)),
+        4 => read_limited(zstd::Decoder::new(compressed)),
+        other => Err(BatchError::UnknownCodec(other)),
     }
 }
 
-fn unpack(from: io::Result<impl Read>) -> Result<Bytes, BatchError> {
+fn read_limited(decoder: io::Result<impl Read>) -> Result<Bytes, BatchError> {
     let mut plain = Vec::new();
-    let read = from.and_then(|from| from.take(limit::unpacked() as u64 + 1).read_to_end(&mut plain));
-    match read.map_err(|error| BatchError::Decompress(error.to_string()))? {
-        size if size > limit::unpacked() => Err(BatchError::BoundSize),
+    let read =
+        decoder.and_then(|decoder| decoder.take(limit::max_decompressed_bytes() as u64 + 1).read_to_end(&mut plain));
+    match read.map_err(|error| BatchError::DecompressionFailed(error.to_string()))? {
+        size if size > limit::max_decompressed_bytes() => Err(BatchError::TooLarge),
         _ => Ok(plain.into()),
     }
 }
 
-/// Each block says its size first.
-fn snappy(packed: &[u8]) -> Result<Bytes, BatchError> {
-    let failed = |error: snap::Error| BatchError::Decompress(error.to_string());
+/// Each block declares its decompressed size, which is checked before allocating.
+fn snappy(compressed: &[u8]) -> Result<Bytes, BatchError> {
+    let failed = |error: snap::Error| BatchError::DecompressionFailed(error.to_string());
     let mut plain = Vec::new();
-    for block in blocks(packed).ok_or(BatchError::ReadLength)? {
-        if plain.len() + snap::raw::decompress_len(block).map_err(failed)? > limit::unpacked() {
-            return Err(BatchError::BoundSize);
+    for block in blocks(compressed).ok_or(BatchError::InvalidLength)? {
+        if plain.len() + snap::raw::decompress_len(block).map_err(failed)? > limit::max_decompressed_bytes() {
+            return Err(BatchError::TooLarge);
         }
         plain.extend(snap::raw::Decoder::new().decompress_vec(block).map_err(failed)?);
     }
     Ok(plain.into())
 }
 
-fn blocks(packed: &[u8]) -> Option<Vec<&[u8]>> {
-    if !packed.starts_with(SNAPPY_BLOCKS) {
-        return Some(vec![packed]);
+fn blocks(compressed: &[u8]) -> Option<Vec<&[u8]>> {
+    if !compressed.starts_with(SNAPPY_MAGIC) {
+        return Some(vec![compressed]);
     }
-    let (mut rest, mut blocks) = (packed.get(SNAPPY_BLOCKS.len() + 8..)?, Vec::new());
+    let mut rest = compressed.get(SNAPPY_MAGIC.len() + 8..)?;
+    let mut blocks = Vec::new();
     while let Some((size, more)) = rest.split_first_chunk::<4>() {
         let (block, after) = more.split_at_checked(u32::from_be_bytes(*size) as usize)?;
         blocks.push(block);
@@ -59,15 +61,15 @@ mod tests {
     use std::io::Write;
 
     #[test]
-    fn what_grows_beyond_measure_is_refused() {
-        let zeros = vec![0; limit::unpacked() + 1];
+    fn oversized_output_is_rejected() {
+        let zeros = vec![0; limit::max_decompressed_bytes() + 1];
         let zstd = zstd::encode_all(&zeros[..], 1).expect("compressed");
         let mut gzip = flate2::write::GzEncoder::new(Vec::new(), flate2::Compression::fast());
         gzip.write_all(&zeros).expect("compressed");
         let snappy = snap::raw::Encoder::new().compress_vec(&zeros).expect("compressed");
-        for (codec, packed) in [(1, gzip.finish().expect("compressed")), (2, snappy), (4, zstd)] {
-            assert_eq!(decompress(codec, packed.into()), Err(BatchError::BoundSize), "{codec}");
+        for (codec, compressed) in [(1, gzip.finish().expect("compressed")), (2, snappy), (4, zstd)] {
+            assert_eq!(decompress(codec, compressed.into()), Err(BatchError::TooLarge), "{codec}");
         }
-        assert_eq!(decompress(7, Bytes::new()), Err(BatchError::KnowCodec(7)));
+        assert_eq!(decompress(7, Bytes::new()), Err(BatchError::UnknownCodec(7)));
     }
 }

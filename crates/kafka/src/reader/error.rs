@@ -1,31 +1,30 @@
-//! What can stand in the way of reading records.
+//! Errors from reading records.
 
 use super::batch_error::BatchError;
 use crate::admin::{AdminError, Refusal};
 use crate::{Coordinates, ErrorKind};
 use std::time::Duration;
 
-/// Why records could not be read.
 #[derive(Debug, thiserror::Error)]
 pub enum ReadError {
-    #[error("could not read on at {at}: offset {} is not in the partition, so records were deleted meanwhile", at.offset)]
+    #[error("could not continue reading at {at}: offset {} is out of range, so records were deleted during the read", at.offset)]
     FindOffset { at: Coordinates },
-    #[error("could not read on at {at}: the topic or partition does not exist any more, or was made anew")]
+    #[error("could not continue reading at {at}: the topic or partition no longer exists or was recreated")]
     FindTopic { at: Coordinates },
-    #[error("could not read at {at}: the operator may not read the topic {}", at.topic)]
+    #[error("could not read at {at}: the operator is not authorized to read topic {}", at.topic)]
     Authorize { at: Coordinates },
     #[error("could not read at {at}: {refusal}")]
     ReadPartition { at: Coordinates, refusal: Refusal },
-    #[error("could not read the batch of records at {at}: {source}")]
+    #[error("could not read the record batch at {at}: {source}")]
     ReadBatch { at: Coordinates, source: BatchError },
-    #[error("could not ask for the first and last offset of {at}: {source}")]
+    #[error("could not get the start and end offsets of {at}: {source}")]
     AskOffsets { at: Coordinates, source: AdminError },
     #[error(
-        "reading at {at} is throttled by a quota that lets no batch through; raise consumer_byte_rate or request_percentage of this user"
+        "reading at {at} is throttled by a quota too low for one record batch; raise consumer_byte_rate or request_percentage of this user"
     )]
     AwaitQuota { at: Coordinates },
-    #[error("nothing came from {at} on for {} s{}", waited.as_secs(), fault.as_ref().map(|fault| format!(": {fault}")).unwrap_or_default())]
-    AwaitRecords { at: Coordinates, waited: Duration, fault: Option<String> },
+    #[error("no records arrived from {at} for {} s{}", waited.as_secs(), cause.as_ref().map(|cause| format!(": {cause}")).unwrap_or_default())]
+    AwaitRecords { at: Coordinates, waited: Duration, cause: Option<String> },
 }
 
 impl ReadError {
@@ -40,7 +39,7 @@ impl ReadError {
         }
     }
 
-    /// Whether the brokers did not answer, or have no leader for the partition, rather than refused.
+    /// Whether the read timed out, or failed on an offset lookup or a broker error that has no variant of its own.
     pub fn is_unreachable(&self) -> bool {
         matches!(self, Self::AwaitRecords { .. } | Self::AskOffsets { .. } | Self::ReadPartition { .. })
     }

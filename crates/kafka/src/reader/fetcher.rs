@@ -1,8 +1,8 @@
-//! Single records by their coordinates, as many at a time as are wanted.
+//! Fetches any number of individual records by their coordinates.
 
 use super::cursor::Cursor;
-use super::lane::{Lane, Manner, Outside};
-use super::source::Source;
+use super::lane::{OutOfRangePolicy, PartitionReader, ReadOptions};
+use super::source::LogClient;
 use super::{PATIENCE, ReadError};
 use crate::record::Record;
 use crate::settings::Settings;
@@ -14,57 +14,58 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use tokio::sync::Notify;
 
-/// Partitions that are read at the same time.
-const AT_ONCE: usize = 8;
-const MANNER: Manner = Manner { outside: Outside::IsEmpty, most: 1 << 20, patience: PATIENCE };
+const MAX_CONCURRENT_PARTITIONS: usize = 8;
+const OPTIONS: ReadOptions =
+    ReadOptions { out_of_range: OutOfRangePolicy::Skip, max_bytes: 1 << 20, idle_timeout: PATIENCE };
 
-/// Looks up records at exact coordinates, whatever their batches' codec. It knows topics by their ids: one that was made anew since
-/// it was first asked for is an error.
+/// Looks up records at exact coordinates, in any compression codec. Topics are pinned by ID, so reading one that was recreated since
+/// its first lookup is an error.
 pub struct Fetcher {
     settings: Settings,
-    source: Arc<Source>,
+    source: Arc<LogClient>,
 }
 
-/// What was found where. Many records are of few topics, so that none is kept under a name of its own.
+/// Fetched records by coordinates. They are grouped by topic, so that each topic name is stored only once.
 #[derive(Clone, Debug)]
-pub struct Fetched<T>(BTreeMap<String, BTreeMap<i32, Places<T>>>);
+pub struct Fetched<T>(BTreeMap<String, BTreeMap<i32, Slots<T>>>);
 
-/// Offsets in ascending order, with what is there until it is taken.
-type Places<T> = Vec<(i64, Option<T>)>;
+/// Offsets in ascending order, each with its record until that is taken.
+type Slots<T> = Vec<(i64, Option<T>)>;
 
 impl Fetcher {
-    /// Sees aborted records too: a share group that reads uncommitted records may have rejected one.
+    /// Creates a fetcher that also sees aborted records, because a share group with read_uncommitted may have rejected one.
     pub fn new(settings: &Settings) -> Self {
-        Self::of(settings, Isolation::ReadUncommitted)
+        Self::with_isolation(settings, Isolation::ReadUncommitted)
     }
 
-    /// Sees committed records only. To be asked for offsets below the last stable one: beyond it, it waits for the end of
-    /// open transactions.
+    /// Creates a fetcher that sees only committed records. Offsets at or above the last stable offset wait for open transactions.
     pub fn of_committed(settings: &Settings) -> Self {
-        Self::of(settings, Isolation::ReadCommitted)
+        Self::with_isolation(settings, Isolation::ReadCommitted)
     }
 
-    fn of(settings: &Settings, isolation: Isolation) -> Self {
-        Self { settings: settings.clone(), source: Arc::new(Source::new(settings, isolation)) }
+    fn with_isolation(settings: &Settings, isolation: Isolation) -> Self {
+        Self { settings: settings.clone(), source: Arc::new(LogClient::new(settings, isolation)) }
     }
 
-    /// From now on by this connection.
+    /// Switches to new connection settings, keeping the pinned topic IDs.
     pub fn reopen(&mut self, settings: &Settings) {
         if self.settings != *settings {
-            (self.settings, self.source) = (settings.clone(), Arc::new(self.source.by(settings)));
+            self.source = Arc::new(self.source.with_settings(settings));
+            self.settings = settings.clone();
         }
     }
 
-    /// The same as long as they take no more than about `most` bytes together. None where they do: then nothing is kept of them.
+    /// Like [`Self::fetch`], but discards everything and returns `None` once the records exceed about `max_bytes` in total.
     pub async fn fetch_within<'w>(
         &self,
         wanted: impl IntoIterator<Item = &'w Coordinates>,
-        most: usize,
+        max_bytes: usize,
     ) -> Result<Option<Fetched<Record>>, ReadError> {
-        let (taken, full) = (AtomicUsize::new(0), Notify::new());
-        let make = |record: Record, memory: &mut BytesMut| {
+        let total_bytes = AtomicUsize::new(0);
+        let full = Notify::new();
+        let extract = |record: Record, memory: &mut BytesMut| {
             let size = record.size();
-            if taken.fetch_add(size, Ordering::Relaxed) + size > most {
+            if total_bytes.fetch_add(size, Ordering::Relaxed) + size > max_bytes {
                 full.notify_one();
             }
             record.detached(memory)
@@ -72,14 +73,14 @@ impl Fetcher {
         tokio::select! {
             biased;
             () = full.notified() => Ok(None),
-            found = self.fetch_as(wanted, make) => found.map(Some),
+            fetched = self.fetch_as(wanted, extract) => fetched.map(Some),
         }
     }
 
-    /// The records at those coordinates. Where the answer has none there is none: a marker's offset, one that was compacted
-    /// or deleted, or one past the end. A topic or partition that does not exist is an error.
+    /// Fetches the records at the given coordinates. The result has no entry for a transaction marker or for an offset that was
+    /// compacted, deleted or is past the end. A missing topic or partition is an error.
     ///
-    /// Memory: the records asked for, and a few MiB.
+    /// Uses a few MiB of memory in addition to the requested records.
     pub async fn fetch<'w>(
         &self,
         wanted: impl IntoIterator<Item = &'w Coordinates>,
@@ -87,26 +88,25 @@ impl Fetcher {
         self.fetch_as(wanted, Record::detached).await
     }
 
-    /// The same with what `make` takes of each record, for those who need to keep less than all of it. It may put bytes into the
-    /// memory it is given.
+    /// Like [`Self::fetch`], but keeps only what `extract` returns for each record. `extract` may copy bytes into the shared buffer.
     pub async fn fetch_as<'w, T: Send>(
         &self,
         wanted: impl IntoIterator<Item = &'w Coordinates>,
-        make: impl Fn(Record, &mut BytesMut) -> T + Sync,
+        extract: impl Fn(Record, &mut BytesMut) -> T + Sync,
     ) -> Result<Fetched<T>, ReadError> {
-        let make = &make;
-        let lanes = by_partition(wanted).into_iter().map(|((topic, partition), cursor)| {
-            let lane = Lane::new(&self.source, topic, partition, cursor, MANNER);
-            async move { Ok((topic, partition, read(lane, make).await?)) }.boxed()
+        let extract = &extract;
+        let readers = by_partition(wanted).into_iter().map(|((topic, partition), cursor)| {
+            let reader = PartitionReader::new(&self.source, topic, partition, cursor, OPTIONS);
+            async move { Ok((topic, partition, read(reader, extract).await?)) }.boxed()
         });
-        // The futures are made first: the compiler does not follow the lifetimes through the stream otherwise.
-        let lanes: Vec<_> = lanes.collect();
-        let mut found = Fetched::default();
-        let mut done = stream::iter(lanes).buffer_unordered(AT_ONCE);
+        // Collect the futures first, because the compiler cannot infer their lifetimes through the stream.
+        let readers: Vec<_> = readers.collect();
+        let mut fetched = Fetched::default();
+        let mut done = stream::iter(readers).buffer_unordered(MAX_CONCURRENT_PARTITIONS);
         while let Some((topic, partition, records)) = done.try_next().await? {
-            found.0.entry(topic.to_owned()).or_default().insert(partition, records);
+            fetched.0.entry(topic.to_owned()).or_default().insert(partition, records);
         }
-        Ok(found)
+        Ok(fetched)
     }
 }
 
@@ -116,18 +116,23 @@ fn by_partition<'w>(wanted: impl IntoIterator<Item = &'w Coordinates>) -> BTreeM
         let span = Span { partition: *partition, from: *offset, until: offset + 1 };
         spans.entry(topic).or_default().push(span);
     }
-    let cursors = |(topic, spans)| Cursor::by_partition(spans).into_iter().map(move |(id, of)| ((topic, id), of));
+    let cursors =
+        |(topic, spans)| Cursor::by_partition(spans).into_iter().map(move |(id, cursor)| ((topic, id), cursor));
     spans.into_iter().flat_map(cursors).collect()
 }
 
-async fn read<T>(mut lane: Lane, make: &(impl Fn(Record, &mut BytesMut) -> T + Sync)) -> Result<Places<T>, ReadError> {
-    let (mut found, mut memory) = (Vec::new(), BytesMut::new());
-    while let Some(mut piece) = lane.next().await? {
-        while let Some(records) = piece.next_records() {
-            found.extend(records?.into_iter().map(|record| (record.offset, Some(make(record, &mut memory)))));
+async fn read<T>(
+    mut reader: PartitionReader,
+    extract: &(impl Fn(Record, &mut BytesMut) -> T + Sync),
+) -> Result<Slots<T>, ReadError> {
+    let mut fetched = Vec::new();
+    let mut memory = BytesMut::new();
+    while let Some(mut chunk) = reader.next().await? {
+        while let Some(records) = chunk.next_records() {
+            fetched.extend(records?.into_iter().map(|record| (record.offset, Some(extract(record, &mut memory)))));
         }
     }
-    Ok(found)
+    Ok(fetched)
 }
 
 impl<T> Default for Fetched<T> {
@@ -139,29 +144,31 @@ impl<T> Default for Fetched<T> {
 impl<T> Fetched<T> {
     pub fn get(&self, at: &Coordinates) -> Option<&T> {
         let records = self.0.get(&at.topic)?.get(&at.partition)?;
-        records[place(records, at)?].1.as_ref()
+        records[index_of(records, at)?].1.as_ref()
     }
 
-    /// Takes it out.
+    /// Removes and returns the record.
     pub fn take(&mut self, at: &Coordinates) -> Option<T> {
         let records = self.0.get_mut(&at.topic)?.get_mut(&at.partition)?;
-        let place = place(records, at)?;
-        records[place].1.take()
+        let index = index_of(records, at)?;
+        records[index].1.take()
     }
 
-    /// In the order of topics, partitions and offsets.
+    /// Iterates in order of topic, partition and offset.
     pub fn iter(&self) -> impl Iterator<Item = (Coordinates, &T)> {
-        let partitions =
-            self.0.iter().flat_map(|(topic, of)| of.iter().map(move |(id, records)| (topic, *id, records)));
+        let partitions = self
+            .0
+            .iter()
+            .flat_map(|(topic, partitions)| partitions.iter().map(move |(id, records)| (topic, *id, records)));
         partitions.flat_map(|(topic, partition, records)| {
-            let there = records.iter().filter_map(|(offset, record)| Some((*offset, record.as_ref()?)));
-            there.map(move |(offset, record)| (Coordinates::new(topic, partition, offset), record))
+            let present = records.iter().filter_map(|(offset, record)| Some((*offset, record.as_ref()?)));
+            present.map(move |(offset, record)| (Coordinates::new(topic, partition, offset), record))
         })
     }
 }
 
-fn place<T>(records: &[(i64, T)], at: &Coordinates) -> Option<usize> {
-    // After an outage the offsets follow each other.
+fn index_of<T>(records: &[(i64, T)], at: &Coordinates) -> Option<usize> {
+    // After an outage, dead letters have consecutive offsets, so try direct indexing first.
     let guess = usize::try_from(at.offset - records.first()?.0).ok()?;
     if records.get(guess).is_some_and(|(offset, _)| *offset == at.offset) {
         return Some(guess);
@@ -171,11 +178,13 @@ fn place<T>(records: &[(i64, T)], at: &Coordinates) -> Option<usize> {
 
 impl<T> FromIterator<(Coordinates, T)> for Fetched<T> {
     fn from_iter<I: IntoIterator<Item = (Coordinates, T)>>(records: I) -> Self {
-        let mut found = Self::default();
+        let mut fetched = Self::default();
         for (Coordinates { topic, partition, offset }, record) in records {
-            found.0.entry(topic).or_default().entry(partition).or_default().push((offset, Some(record)));
+            fetched.0.entry(topic).or_default().entry(partition).or_default().push((offset, Some(record)));
         }
-        found.0.values_mut().flat_map(BTreeMap::values_mut).for_each(|of| of.sort_by_key(|(offset, _)| *offset));
-        found
+        for records in fetched.0.values_mut().flat_map(BTreeMap::values_mut) {
+            records.sort_by_key(|(offset, _)| *offset);
+        }
+        fetched
     }
 }

@@ -1,11 +1,11 @@
-//! One partition on its way: its log piece by piece, and the patience with its leader.
+//! Reads one partition chunk by chunk, with retries and an idle timeout.
 
 use super::ReadError;
-use super::aborted::Aborted;
+use super::aborted::AbortedTransactions;
 use super::batch::Batch;
 use super::batch_error::BatchError;
-use super::cursor::{Cursor, Wanted};
-use super::source::{Given, Source, Trouble, Want};
+use super::cursor::{Cursor, OffsetRanges};
+use super::source::{FetchError, FetchLimits, LogClient, LogData};
 use crate::Coordinates;
 use crate::record::Record;
 use std::collections::VecDeque;
@@ -13,178 +13,203 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 use tokio::time::sleep;
 
-/// Between two tries. There is nothing to wait on but time: mostly an election is on.
-const PAUSE: Duration = Duration::from_millis(100);
-/// How long brokers may take to hear of a new topic.
-const HEARD_OF_WITHIN: Duration = Duration::from_secs(3);
-/// As many bytes are read through rather than jumped: a jump costs another request.
+/// The delay between fetch attempts. The usual cause is a leader election, which has to be polled.
+const RETRY_DELAY: Duration = Duration::from_millis(100);
+/// How long a new topic's metadata may take to reach all brokers.
+const METADATA_PROPAGATION_TIMEOUT: Duration = Duration::from_secs(3);
+/// Gaps up to this size are read through, because skipping one costs another request.
 const GAP_BYTES: i64 = 128 << 10;
-/// The least that is asked for at a time.
-const LEAST: usize = 16 << 10;
-/// How large a record is taken to be before any was seen.
-const FIRST_GUESS: i64 = 1000;
-/// How long a quota may let nothing through. A batch that is larger than some ten seconds of it never comes.
-const THROTTLED_PATIENCE: Duration = Duration::from_secs(120);
+const MIN_FETCH_BYTES: usize = 16 << 10;
+/// The assumed record size until a record has been seen.
+const INITIAL_BYTES_PER_OFFSET: i64 = 1000;
+/// The idle timeout while throttled. A record batch that is larger than about ten seconds' worth of the quota never arrives.
+const THROTTLED_IDLE_TIMEOUT: Duration = Duration::from_secs(120);
 
-/// What to make of offsets that are not in the log.
+/// How to treat requested offsets that are outside the log.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Outside {
-    /// Those to come are waited for; one that was deleted is an error.
-    Matters,
-    /// There is no record, and that is all.
-    IsEmpty,
+pub(super) enum OutOfRangePolicy {
+    /// Wait for future offsets, and fail on deleted ones.
+    Strict,
+    /// Treat them as having no record.
+    Skip,
 }
 
-/// How a partition is read.
 #[derive(Clone, Copy)]
-pub(super) struct Manner {
-    pub outside: Outside,
-    /// Bytes of one piece.
-    pub most: usize,
-    /// How long nothing may come while something is still to come.
-    pub patience: Duration,
+pub(super) struct ReadOptions {
+    pub out_of_range: OutOfRangePolicy,
+    /// The size limit of one chunk.
+    pub max_bytes: usize,
+    /// How long the read may make no progress.
+    pub idle_timeout: Duration,
 }
 
-pub(super) struct Lane {
-    source: Arc<Source>,
+pub(super) struct PartitionReader {
+    source: Arc<LogClient>,
     topic: String,
     partition: i32,
     cursor: Cursor,
-    manner: Manner,
-    /// Bytes from one offset to the next, as last seen.
-    each: i64,
+    options: ReadOptions,
+    /// The average size per offset in the last fetch.
+    bytes_per_offset: i64,
 }
 
-/// Batches of one partition with something wanted in them.
-pub(super) struct Piece {
+/// The record batches from one fetch that contain wanted offsets.
+pub(super) struct Chunk {
     topic: String,
     partition: i32,
-    wanted: Wanted,
-    /// What lies below it was given before.
+    wanted: OffsetRanges,
+    /// Offsets below this were returned in an earlier chunk.
     from: i64,
     batches: VecDeque<Batch>,
 }
 
-/// For how long nothing has come, and why.
-struct Silence {
+/// Tracks how long the read has made no progress, and why.
+struct Stall {
     since: Instant,
-    fault: Option<String>,
-    /// Answers that a quota has left empty.
+    cause: Option<String>,
+    /// The number of responses that were empty because of a quota.
     throttled: u32,
 }
 
-impl Lane {
-    pub(super) fn new(source: &Arc<Source>, topic: &str, partition: i32, cursor: Cursor, manner: Manner) -> Self {
-        Self { source: Arc::clone(source), topic: topic.into(), partition, cursor, manner, each: FIRST_GUESS }
+impl PartitionReader {
+    pub(super) fn new(
+        source: &Arc<LogClient>,
+        topic: &str,
+        partition: i32,
+        cursor: Cursor,
+        options: ReadOptions,
+    ) -> Self {
+        Self {
+            source: Arc::clone(source),
+            topic: topic.into(),
+            partition,
+            cursor,
+            options,
+            bytes_per_offset: INITIAL_BYTES_PER_OFFSET,
+        }
     }
 
     fn at(&self) -> Coordinates {
         Coordinates::new(&self.topic, self.partition, self.cursor.position())
     }
 
-    /// The next piece; none once all that is wanted was there. Not to be dropped before it has ended, or a piece is lost.
-    pub(super) async fn next(&mut self) -> Result<Option<Piece>, ReadError> {
-        let mut silence = Silence { since: Instant::now(), fault: None, throttled: 0 };
+    /// Returns the next chunk, or `None` once all wanted offsets are read. This is not cancel safe: dropping it can lose a chunk.
+    pub(super) async fn next(&mut self) -> Result<Option<Chunk>, ReadError> {
+        let mut stall = Stall { since: Instant::now(), cause: None, throttled: 0 };
         while !self.cursor.is_done() {
             let at = self.at();
-            match self.source.fetch(&at, self.want(silence.throttled)).await {
-                Ok(given) => {
-                    let end = given.end;
-                    let piece = self.take(given).map_err(|source| ReadError::ReadBatch { at: self.at(), source })?;
-                    if piece.is_some() {
-                        return Ok(piece);
+            match self.source.fetch(&at, self.fetch_limits(stall.throttled)).await {
+                Ok(data) => {
+                    let end = data.end;
+                    let chunk = self.to_chunk(data).map_err(|source| ReadError::ReadBatch { at: self.at(), source })?;
+                    if chunk.is_some() {
+                        return Ok(chunk);
                     }
                     if self.cursor.position() > at.offset {
-                        (silence.since, silence.throttled) = (Instant::now(), 0);
-                    } else if self.manner.outside == Outside::IsEmpty && at.offset >= end {
-                        self.look_outside(&at).await?;
+                        stall.since = Instant::now();
+                        stall.throttled = 0;
+                    } else if self.options.out_of_range == OutOfRangePolicy::Skip && at.offset >= end {
+                        self.skip_out_of_range(&at).await?;
                     }
                 }
-                Err(Trouble::OutOfRange) if self.manner.outside == Outside::IsEmpty => self.look_outside(&at).await?,
-                Err(trouble) => silence.bear(trouble, &at).await?,
+                Err(FetchError::OutOfRange) if self.options.out_of_range == OutOfRangePolicy::Skip => {
+                    self.skip_out_of_range(&at).await?
+                }
+                Err(error) => stall.wait_or_fail(error, &at).await?,
             }
-            silence.check(self.manner.patience, at)?;
+            stall.check(self.options.idle_timeout, at)?;
         }
         Ok(None)
     }
 
-    /// Half as much for each answer that was `throttled`: a quota gives all that is asked for, or nothing.
-    fn want(&self, throttled: u32) -> Want {
-        let most = i64::try_from(self.manner.most).unwrap_or(i64::MAX) / self.each;
-        let near = self.cursor.ahead(GAP_BYTES / self.each, most.max(1));
-        // Batches are fetched whole, and not all records are of the same size.
-        let bytes = usize::try_from(near * self.each * 5 / 4).unwrap_or(self.manner.most);
-        let bytes = bytes.min(self.manner.most).checked_shr(throttled).unwrap_or(0);
-        let wait = if self.manner.outside == Outside::Matters { PAUSE } else { Duration::ZERO };
-        Want { most: bytes.clamp(LEAST.min(self.manner.most), self.manner.most), wait }
+    /// Halves the fetch size for each throttled response, because a quota allows either the whole fetch or nothing.
+    fn fetch_limits(&self, throttled: u32) -> FetchLimits {
+        let max_offsets = i64::try_from(self.options.max_bytes).unwrap_or(i64::MAX) / self.bytes_per_offset;
+        let offsets = self.cursor.fetch_length(GAP_BYTES / self.bytes_per_offset, max_offsets.max(1));
+        // Add a quarter, because batches are fetched whole and record sizes vary.
+        let bytes = usize::try_from(offsets * self.bytes_per_offset * 5 / 4).unwrap_or(self.options.max_bytes);
+        let bytes = bytes.min(self.options.max_bytes).checked_shr(throttled).unwrap_or(0);
+        let wait = if self.options.out_of_range == OutOfRangePolicy::Strict { RETRY_DELAY } else { Duration::ZERO };
+        FetchLimits {
+            max_bytes: bytes.clamp(MIN_FETCH_BYTES.min(self.options.max_bytes), self.options.max_bytes),
+            wait,
+        }
     }
 
-    fn take(&mut self, given: Given) -> Result<Option<Piece>, BatchError> {
-        let Given { mut log, aborted, .. } = given;
-        let (from, bytes) = (self.cursor.position(), log.len());
-        let mut aborted = Aborted::new(aborted);
+    fn to_chunk(&mut self, data: LogData) -> Result<Option<Chunk>, BatchError> {
+        let LogData { mut log, aborted, .. } = data;
+        let from = self.cursor.position();
+        let bytes = log.len();
+        let mut aborted = AbortedTransactions::new(aborted);
         let mut batches = VecDeque::new();
-        while let Some(batch) = Batch::cut(&mut log)? {
+        while let Some(batch) = Batch::split_first(&mut log)? {
             let is_hidden = aborted.hides(&batch)? || batch.is_control();
-            self.cursor.reach(batch.last + 1);
+            self.cursor.advance_to(batch.last + 1);
             if !is_hidden && self.cursor.wanted().has_any(batch.base.max(from), batch.last) {
                 batches.push_back(batch);
             }
         }
         if let Some(batch) = batches.back() {
             let offsets = (batch.last + 1 - from).max(1);
-            self.each = (i64::try_from(bytes).unwrap_or(i64::MAX) / offsets).clamp(1, GAP_BYTES);
+            self.bytes_per_offset = (i64::try_from(bytes).unwrap_or(i64::MAX) / offsets).clamp(1, GAP_BYTES);
         }
-        let (topic, wanted) = (self.topic.clone(), self.cursor.wanted().clone());
-        let piece = Piece { topic, partition: self.partition, wanted, from, batches };
-        Ok(Some(piece).filter(|piece| !piece.batches.is_empty()))
+        if batches.is_empty() {
+            return Ok(None);
+        }
+        let wanted = self.cursor.wanted().clone();
+        Ok(Some(Chunk { topic: self.topic.clone(), partition: self.partition, wanted, from, batches }))
     }
 
-    /// Below the log start everything is gone; past the end nothing ever was. A leader that was just elected may not know its end
-    /// yet, but does not answer this question before it does.
-    async fn look_outside(&mut self, at: &Coordinates) -> Result<(), ReadError> {
-        let (start, end) = self.source.ends(at).await?;
-        self.cursor.reach(if at.offset >= end { i64::MAX } else { start });
+    /// Skips offsets below the log start or past its end. A newly elected leader may not know its end offset yet, but it does not
+    /// respond to ListOffsets until it does.
+    async fn skip_out_of_range(&mut self, at: &Coordinates) -> Result<(), ReadError> {
+        let (start, end) = self.source.log_bounds(at).await?;
+        self.cursor.advance_to(if at.offset >= end { i64::MAX } else { start });
         Ok(())
     }
 }
 
-impl Piece {
-    /// The records of the next batch; none after the last.
+impl Chunk {
+    /// Decodes the next record batch, or returns `None` after the last.
     pub(super) fn next_records(&mut self) -> Option<Result<Vec<Record>, ReadError>> {
         let batch = self.batches.pop_front()?;
         let mut records = Vec::new();
-        let wants = |offset| offset >= self.from && self.wanted.contains(offset);
-        let read = batch.read(self.partition, wants, |record| records.push(record));
+        let is_wanted = |offset| offset >= self.from && self.wanted.contains(offset);
+        let read = batch.read(self.partition, is_wanted, |record| records.push(record));
         let at = || Coordinates::new(&self.topic, self.partition, batch.base);
         Some(read.map(|()| records).map_err(|source| ReadError::ReadBatch { at: at(), source }))
     }
 }
 
-impl Silence {
-    /// Waits where another try may help.
-    async fn bear(&mut self, trouble: Trouble, at: &Coordinates) -> Result<(), ReadError> {
-        match trouble {
-            Trouble::Lasting(error) => return Err(error),
-            Trouble::OutOfRange => return Err(ReadError::FindOffset { at: at.clone() }),
-            Trouble::Missing if self.since.elapsed() >= HEARD_OF_WITHIN => {
+impl Stall {
+    /// Sleeps if a retry may help, and otherwise returns the error.
+    async fn wait_or_fail(&mut self, error: FetchError, at: &Coordinates) -> Result<(), ReadError> {
+        match error {
+            FetchError::Terminal(error) => return Err(error),
+            FetchError::OutOfRange => return Err(ReadError::FindOffset { at: at.clone() }),
+            FetchError::Missing if self.since.elapsed() >= METADATA_PROPAGATION_TIMEOUT => {
                 return Err(ReadError::FindTopic { at: at.clone() });
             }
-            Trouble::Missing => {}
-            Trouble::Throttled => (self.throttled, self.fault) = (self.throttled + 1, None),
-            Trouble::Passing(why) => self.fault = Some(why),
+            FetchError::Missing => {}
+            FetchError::Throttled => {
+                self.throttled += 1;
+                self.cause = None;
+            }
+            FetchError::Transient(cause) => self.cause = Some(cause),
         }
-        sleep(PAUSE).await;
+        sleep(RETRY_DELAY).await;
         Ok(())
     }
 
-    fn check(&self, patience: Duration, at: Coordinates) -> Result<(), ReadError> {
+    fn check(&self, idle_timeout: Duration, at: Coordinates) -> Result<(), ReadError> {
         let waited = self.since.elapsed();
-        let patience = if self.throttled > 0 { patience.max(THROTTLED_PATIENCE) } else { patience };
-        match waited < patience {
-            true => Ok(()),
-            false if self.throttled > 0 && self.fault.is_none() => Err(ReadError::AwaitQuota { at }),
-            false => Err(ReadError::AwaitRecords { at, waited, fault: self.fault.clone() }),
+        let idle_timeout = if self.throttled > 0 { idle_timeout.max(THROTTLED_IDLE_TIMEOUT) } else { idle_timeout };
+        if waited < idle_timeout {
+            Ok(())
+        } else if self.throttled > 0 && self.cause.is_none() {
+            Err(ReadError::AwaitQuota { at })
+        } else {
+            Err(ReadError::AwaitRecords { at, waited, cause: self.cause.clone() })
         }
     }
 }

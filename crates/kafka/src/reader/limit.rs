@@ -1,22 +1,22 @@
-//! What a batch may unpack to. It guards the memory of the process, so there is one limit for all clusters and readers.
+//! The limit on a record batch's decompressed size. It protects the process's memory, so all clusters and readers share it.
 
 use std::sync::atomic::{AtomicU16, Ordering};
 
-/// Brokers take batches of 1 MiB by default, and few real ones pack thirty-fold.
+/// Brokers accept 1 MiB batches by default, and real data rarely compresses thirtyfold.
 pub const DEFAULT_UNPACKED_MIB: u16 = 32;
 
-static UNPACKED_MIB: AtomicU16 = AtomicU16::new(DEFAULT_UNPACKED_MIB);
+static MAX_DECOMPRESSED_MIB: AtomicU16 = AtomicU16::new(DEFAULT_UNPACKED_MIB);
 
 pub fn limit_unpacked(mebibytes: u16) {
-    UNPACKED_MIB.store(mebibytes, Ordering::Relaxed);
+    MAX_DECOMPRESSED_MIB.store(mebibytes, Ordering::Relaxed);
 }
 
-/// Bytes of the records of a compressed batch.
-pub(super) fn unpacked() -> usize {
-    usize::from(UNPACKED_MIB.load(Ordering::Relaxed)) << 20
+/// The limit on a batch's decompressed records.
+pub(super) fn max_decompressed_bytes() -> usize {
+    usize::from(MAX_DECOMPRESSED_MIB.load(Ordering::Relaxed)) << 20
 }
 
-/// Bytes of the structures that stand for a batch's records and headers.
-pub(super) fn structures() -> usize {
-    2 * unpacked()
+/// The limit on the in-memory structures for a batch's records and headers.
+pub(super) fn max_decoded_bytes() -> usize {
+    2 * max_decompressed_bytes()
 }

@@ -1,5 +1,5 @@
-//! Reading records: whole spans as a stream, or single ones by their coordinates. Never as a member of a group, so nothing
-//! is left behind in the cluster.
+//! Reads records, either as a stream over offset spans or individually by coordinates. It never joins a group, so it leaves no state
+//! in the cluster.
 
 mod aborted;
 mod batch;
@@ -25,28 +25,28 @@ use crate::{Isolation, Span};
 use by_partition::ByPartition;
 use by_time::ByTime;
 use cursor::Cursor;
-use lane::{Lane, Manner, Outside, Piece};
-use source::Source;
+use lane::{Chunk, OutOfRangePolicy, PartitionReader, ReadOptions};
+use source::LogClient;
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::sync::mpsc;
 
-/// In which order records of several partitions come. Within a partition it is always that of their offsets.
+/// How records of different partitions are interleaved. Each partition is always in offset order.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Order {
-    /// As the brokers send them: partitions take turns by the piece. The fastest.
+    /// Partitions alternate in chunks as fetch responses arrive. This is the fastest order.
     ByPartition,
-    /// By time stamp: of the partitions' next records always the oldest one.
+    /// Always yields the oldest of the partitions' next records.
     ByTime,
 }
 
-/// How long nothing may come from a partition while something is still to come.
+/// How long a partition may make no progress before the read fails.
 pub const PATIENCE: Duration = Duration::from_secs(20);
-/// Records and bytes that are given at a time; a single batch of the log may have more.
+/// Soft limits on the records returned at a time. A single record batch may exceed them.
 const BATCH_RECORDS: usize = 4096;
 const BATCH_BYTES: usize = 1 << 20;
 
-/// A stream of records in bounded memory: tens of MiB, whatever the length of the spans and the number of partitions.
+/// A stream of records. It uses tens of MiB, regardless of the span lengths and the number of partitions.
 pub struct Reader {
     records: Records,
     failed: bool,
@@ -58,37 +58,40 @@ enum Records {
 }
 
 impl Reader {
-    /// Starts to read `spans` of `topic`. Offsets without a record, as of transaction markers and compacted ones, are
-    /// passed over; a span that starts below the log start is an error, as are a topic that vanishes or is made anew, and
-    /// brokers that send nothing for [`PATIENCE`].
+    /// Starts reading `spans` of `topic`, and must be called within a tokio runtime. Offsets without a record, such as transaction
+    /// markers and compacted offsets, are skipped. The read fails if a span starts below the log start, if the topic is deleted or
+    /// recreated, or if a partition makes no progress for [`IDLE_TIMEOUT`].
     ///
-    /// Under [`Isolation::ReadCommitted`] a span's end waits for transactions that are still open. To be called within a tokio
-    /// runtime.
+    /// Under [`Isolation::ReadCommitted`], reaching a span's end waits for open transactions.
     pub fn open(settings: &Settings, topic: &str, spans: Vec<Span>, isolation: Isolation, order: Order) -> Self {
         Self::open_patiently(settings, topic, spans, isolation, order, PATIENCE)
     }
 
-    /// The same with another patience.
+    /// Like [`Self::open`], with a custom idle timeout.
     pub fn open_patiently(
         settings: &Settings,
         topic: &str,
         spans: Vec<Span>,
         isolation: Isolation,
         order: Order,
-        patience: Duration,
+        idle_timeout: Duration,
     ) -> Self {
-        let (source, cursors) = (Arc::new(Source::new(settings, isolation)), Cursor::by_partition(spans));
-        let manner = Manner { outside: Outside::Matters, most: piece_size(cursors.len()), patience };
-        let lanes = cursors.into_iter().map(|(partition, cursor)| Lane::new(&source, topic, partition, cursor, manner));
+        let source = Arc::new(LogClient::new(settings, isolation));
+        let cursors = Cursor::by_partition(spans);
+        let options =
+            ReadOptions { out_of_range: OutOfRangePolicy::Strict, max_bytes: chunk_size(cursors.len()), idle_timeout };
+        let readers = cursors
+            .into_iter()
+            .map(|(partition, cursor)| PartitionReader::new(&source, topic, partition, cursor, options));
         let records = match order {
-            Order::ByPartition => Records::ByPartition(ByPartition::start(lanes)),
-            Order::ByTime => Records::ByTime(ByTime::start(lanes)),
+            Order::ByPartition => Records::ByPartition(ByPartition::start(readers)),
+            Order::ByTime => Records::ByTime(ByTime::start(readers)),
         };
         Self { records, failed: false }
     }
 
-    /// The next records, some at least; none after the last, and after an error. May be dropped at any time: nothing is lost.
-    /// They share their memory; see [`Record`].
+    /// Returns at least one record, or `None` at the end and after an error. This is cancel safe. The records share memory; see
+    /// [`Record`].
     pub async fn next_batch(&mut self) -> Option<Result<Vec<Record>, ReadError>> {
         if self.failed {
             return None;
@@ -102,36 +105,36 @@ impl Reader {
     }
 }
 
-/// Bytes asked for at a time, so that all partitions together stay within some MiB as long as there are not too many.
-fn piece_size(partitions: usize) -> usize {
+/// The fetch size per partition, which keeps the total at a few MiB unless there are very many partitions.
+fn chunk_size(partitions: usize) -> usize {
     ((4 << 20) / partitions.max(1)).clamp(32 << 10, 1 << 20)
 }
 
-type Pieces = mpsc::Sender<Result<Piece, ReadError>>;
+type ChunkSender = mpsc::Sender<Result<Chunk, ReadError>>;
 
-/// Reads ahead by as many pieces as there is room for. Ends when all is read, it failed, or nobody wants the rest.
-async fn feed(mut lane: Lane, pieces: Pieces) {
+/// Prefetches chunks while the channel has room. Stops at the end, after an error, or when the receiver is dropped.
+async fn prefetch(mut reader: PartitionReader, chunks: ChunkSender) {
     loop {
         let next = tokio::select! {
-            next = lane.next() => next.transpose(),
-            () = pieces.closed() => None,
+            next = reader.next() => next.transpose(),
+            () = chunks.closed() => None,
         };
-        let Some(piece) = next else { return };
-        let is_last = piece.is_err();
-        if pieces.send(piece).await.is_err() || is_last {
+        let Some(chunk) = next else { return };
+        let is_last = chunk.is_err();
+        if chunks.send(chunk).await.is_err() || is_last {
             return;
         }
     }
 }
 
-/// Records on their way out.
+/// Collects the records to return from one call.
 #[derive(Default)]
-struct Batch {
+struct Output {
     records: Vec<Record>,
     bytes: usize,
 }
 
-impl Batch {
+impl Output {
     fn add(&mut self, record: Record) {
         self.bytes += record.size();
         self.records.push(record);

@@ -1,16 +1,16 @@
-//! Compresses a record that its topic would not take as it is.
+//! Compresses a record that would otherwise exceed its topic's size limit.
 
 use super::{BATCH_OVERHEAD, BatchWriter, Headers};
 use bytes::Bytes;
 use std::io::{self, Write};
 
-/// Snappy as Java writes it begins so, with two version numbers after it, and then has blocks with their sizes before them.
-pub(crate) const SNAPPY_BLOCKS: &[u8] = b"\x82SNAPPY\0";
+/// The magic bytes of Java's snappy framing. Two version numbers follow, then length-prefixed blocks.
+pub(crate) const SNAPPY_MAGIC: &[u8] = b"\x82SNAPPY\0";
 
-/// Above the defaults of producers, which makes room for the headers of a replay.
+/// Higher than producers' defaults, which makes room for the headers that a replay adds.
 const LEVEL: u8 = 9;
 
-/// How a batch is compressed, by its number in the batch's attributes.
+/// A compression codec, with its code in the record batch attributes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Codec {
     Gzip = 1,
@@ -19,7 +19,7 @@ pub enum Codec {
     Zstd = 4,
 }
 
-/// One record, ready for a batch of its own.
+/// A compressed record, which needs its own record batch.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Compressed {
     pub codec: Codec,
@@ -27,32 +27,32 @@ pub struct Compressed {
 }
 
 impl Compressed {
-    /// As the record `was`, since its consumers can read that. Where that is more than `room` bytes, gzip is tried too: every
-    /// client knows it.
+    /// Compresses with the `original` codec, which the record's consumers can read. If the result exceeds `max_bytes`, also tries
+    /// gzip, which every client supports.
     pub fn of(
         key: Option<&[u8]>,
         value: Option<&[u8]>,
         headers: &Headers,
-        was: Option<Codec>,
-        room: usize,
+        original: Option<Codec>,
+        max_bytes: usize,
     ) -> io::Result<Self> {
         let mut writer = BatchWriter::new(0, None, 0);
         writer.push(key, value, headers);
         let plain = writer.finish().slice(BATCH_OVERHEAD..);
-        let by = |codec: Codec| codec.compress(&plain).map(|bytes| Self { codec, bytes: bytes.into() });
-        let first = by(was.unwrap_or(Codec::Gzip))?;
-        if first.bytes.len() <= room || first.codec == Codec::Gzip {
+        let compress_with = |codec: Codec| codec.compress(&plain).map(|bytes| Self { codec, bytes: bytes.into() });
+        let first = compress_with(original.unwrap_or(Codec::Gzip))?;
+        if first.bytes.len() <= max_bytes || first.codec == Codec::Gzip {
             return Ok(first);
         }
-        Ok(std::cmp::min_by_key(first, by(Codec::Gzip)?, |one| one.bytes.len()))
+        Ok(std::cmp::min_by_key(first, compress_with(Codec::Gzip)?, |candidate| candidate.bytes.len()))
     }
 }
 
 impl Codec {
     const ALL: [Self; 4] = [Self::Gzip, Self::Snappy, Self::Lz4, Self::Zstd];
 
-    pub(crate) fn numbered(number: u16) -> Option<Self> {
-        Self::ALL.into_iter().find(|codec| *codec as u16 == number)
+    pub(crate) fn from_code(code: u16) -> Option<Self> {
+        Self::ALL.into_iter().find(|codec| *codec as u16 == code)
     }
 
     fn compress(self, plain: &[u8]) -> io::Result<Vec<u8>> {
@@ -72,7 +72,7 @@ fn gzip(plain: &[u8]) -> io::Result<Vec<u8>> {
 }
 
 fn snappy(plain: &[u8]) -> io::Result<Vec<u8>> {
-    let mut out = [SNAPPY_BLOCKS, &1_u32.to_be_bytes(), &1_u32.to_be_bytes()].concat();
+    let mut out = [SNAPPY_MAGIC, &1_u32.to_be_bytes(), &1_u32.to_be_bytes()].concat();
     for block in plain.chunks(64 << 10) {
         let block = snap::raw::Encoder::new().compress_vec(block)?;
         out.extend((block.len() as u32).to_be_bytes());
@@ -81,7 +81,7 @@ fn snappy(plain: &[u8]) -> io::Result<Vec<u8>> {
     Ok(out)
 }
 
-/// Kafka reads no blocks that depend on each other.
+/// Kafka cannot read dependent LZ4 blocks.
 fn lz4(plain: &[u8]) -> io::Result<Vec<u8>> {
     let mut out = lz4::EncoderBuilder::new()
         .level(LEVEL.into())
@@ -100,11 +100,12 @@ mod tests {
     use kafka_protocol::records::RecordBatchDecoder;
 
     #[test]
-    fn another_implementation_reads_a_record_in_the_codec_that_it_had() {
+    fn keeps_original_codec_if_it_fits() {
         let value = b"order ".repeat(30_000);
-        for was in Codec::ALL.map(Some).into_iter().chain([None]) {
-            let compressed = Compressed::of(None, Some(&value), &Headers::default(), was, 20_000).expect("compressed");
-            assert_eq!(compressed.codec, was.unwrap_or(Codec::Gzip));
+        for original in Codec::ALL.map(Some).into_iter().chain([None]) {
+            let compressed =
+                Compressed::of(None, Some(&value), &Headers::default(), original, 20_000).expect("compressed");
+            assert_eq!(compressed.codec, original.unwrap_or(Codec::Gzip));
             let mut writer = BatchWriter::new(5, None, 0);
             writer.put_compressed(&compressed);
             let read = RecordBatchDecoder::decode(&mut writer.finish()).expect("a batch").records;

@@ -1,11 +1,11 @@
-//! A record's headers, kept as they are on the wire. A replayed record has a dozen: one by one they would cost more time and
-//! memory than a small record itself.
+//! Record headers, kept in their wire encoding. A replayed record has about a dozen, and allocating each separately would cost more
+//! time and memory than a small record itself.
 
-use super::varint::{Parts, bytes_size, number_size, put_bytes, put_number};
-use super::{TOGETHER, take};
+use super::varint::{VarintReader, bytes_size, put_bytes, put_varint, varint_size};
+use super::{SHARED_BUFFER_BYTES, copy_into};
 use bytes::{Bytes, BytesMut};
 
-/// Kafka calls keys strings, yet nothing stops a producer from writing other bytes.
+/// Kafka defines keys as strings, but a producer can write any bytes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Header<'h> {
     pub key: &'h [u8],
@@ -17,38 +17,39 @@ impl<'h> Header<'h> {
         Self { key: key.as_bytes(), value }
     }
 
-    /// Bytes it takes in a record.
+    /// The header's encoded size.
     pub fn framed_size(self) -> usize {
         bytes_size(Some(self.key)) + bytes_size(self.value)
     }
 
     #[inline]
-    fn read(parts: &mut Parts<'h>) -> Option<Self> {
-        Some(Self { key: parts.bytes()?, value: parts.nullable()? })
+    fn read(reader: &mut VarintReader<'h>) -> Option<Self> {
+        Some(Self { key: reader.bytes()?, value: reader.nullable()? })
     }
 }
 
-/// In their order. A key may be there more than once.
+/// An ordered list of headers, in which keys may repeat.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Headers {
     count: usize,
-    /// Exactly `count` whole headers.
+    /// Holds exactly `count` complete headers.
     bytes: Bytes,
 }
 
 impl Headers {
-    /// From `parts`, which lie in `memory` and go on sharing it. None where they are malformed.
-    pub(crate) fn read(mut parts: Parts<'_>, memory: &Bytes) -> Option<Self> {
-        let (count, all) = (usize::try_from(parts.number()?).ok()?, parts.0);
+    /// Reads headers without copying. `reader` must point into `memory`. Returns `None` if they are malformed.
+    pub(crate) fn read(mut reader: VarintReader<'_>, memory: &Bytes) -> Option<Self> {
+        let count = usize::try_from(reader.varint()?).ok()?;
+        let all = reader.0;
         for _ in 0..count {
-            Header::read(&mut parts)?;
+            Header::read(&mut reader)?;
         }
-        Some(Self { count, bytes: memory.slice_ref(&all[..all.len() - parts.0.len()]) })
+        Some(Self { count, bytes: memory.slice_ref(&all[..all.len() - reader.0.len()]) })
     }
 
     pub fn iter(&self) -> impl Iterator<Item = Header<'_>> {
-        let mut parts = Parts(&self.bytes);
-        std::iter::from_fn(move || Header::read(&mut parts))
+        let mut reader = VarintReader(&self.bytes);
+        std::iter::from_fn(move || Header::read(&mut reader))
     }
 
     pub(crate) fn count(&self) -> usize {
@@ -59,30 +60,32 @@ impl Headers {
         self.bytes.len()
     }
 
-    /// With their number.
+    /// The encoded size, including the header count.
     pub(super) fn framed_size(&self) -> usize {
-        number_size(self.count as i64) + self.size()
+        varint_size(self.count as i64) + self.size()
     }
 
     pub(super) fn put(&self, out: &mut BytesMut) {
-        put_number(out, self.count as i64);
+        put_varint(out, self.count as i64);
         out.extend_from_slice(&self.bytes);
     }
 
     pub(super) fn detached(&self, buffer: &mut BytesMut) -> Self {
-        Self { count: self.count, bytes: take(buffer, &self.bytes) }
+        Self { count: self.count, bytes: copy_into(buffer, &self.bytes) }
     }
 }
 
 impl<'h> FromIterator<Header<'h>> for Headers {
     fn from_iter<I: IntoIterator<Item = Header<'h>>>(headers: I) -> Self {
         let mut writer = HeadersWriter { count: 0, out: BytesMut::new() };
-        headers.into_iter().for_each(|header| writer.push(header));
+        for header in headers {
+            writer.push(header);
+        }
         writer.take()
     }
 }
 
-/// Writes the headers of one record after the other, into memory that they share.
+/// Encodes the headers of successive records into a shared buffer.
 pub struct HeadersWriter {
     count: usize,
     out: BytesMut,
@@ -90,8 +93,8 @@ pub struct HeadersWriter {
 
 impl Default for HeadersWriter {
     fn default() -> Self {
-        // When it is used up, the next one is as large.
-        Self { count: 0, out: BytesMut::with_capacity(TOGETHER) }
+        // When the buffer is used up, BytesMut allocates another of the same capacity.
+        Self { count: 0, out: BytesMut::with_capacity(SHARED_BUFFER_BYTES) }
     }
 }
 
@@ -107,7 +110,7 @@ impl HeadersWriter {
         self.count += headers.count;
     }
 
-    /// Those written since the last time.
+    /// Returns the headers written since the last call.
     pub fn take(&mut self) -> Headers {
         Headers { count: std::mem::take(&mut self.count), bytes: self.out.split().freeze() }
     }
@@ -120,17 +123,17 @@ mod tests {
     use proptest::prelude::*;
 
     fn read(bytes: &Bytes) -> Option<Headers> {
-        Headers::read(Parts(bytes), bytes)
+        Headers::read(VarintReader(bytes), bytes)
     }
 
     proptest! {
         #[test]
-        fn headers_are_read_whole_or_not_at_all(pairs in vec(any::<(Vec<u8>, Option<Vec<u8>>)>(), 0..6)) {
+        fn round_trips_and_rejects_truncation(pairs in vec(any::<(Vec<u8>, Option<Vec<u8>>)>(), 0..6)) {
             let all: Vec<_> = pairs.iter().map(|(key, value)| Header { key, value: value.as_deref() }).collect();
             let (headers, mut out) = (Headers::from_iter(all.clone()), BytesMut::new());
             prop_assert_eq!(headers.iter().collect::<Vec<_>>(), all);
             headers.put(&mut out);
-            // What follows them is none of theirs, though it looks like a header.
+            // Trailing bytes must be ignored even though they look like a header.
             out.extend_from_slice(&[0, 0]);
             let out = out.freeze();
             prop_assert!((0..headers.framed_size()).all(|cut| read(&out.slice(..cut)).is_none()));
@@ -139,7 +142,7 @@ mod tests {
     }
 
     #[test]
-    fn a_null_key_and_a_negative_count_are_refused() {
+    fn null_key_and_negative_count_are_rejected() {
         assert_eq!(read(&Bytes::from_static(&[2, 1, 0])), None);
         assert_eq!(read(&Bytes::from_static(&[1])), None);
     }

@@ -1,7 +1,7 @@
-//! The broker that knows of a transactional id who owns it, and which partitions its open transaction has.
+//! Requests to the transaction coordinator, which tracks a transactional ID's producer and the partitions of its open transaction.
 
 use super::error::Trouble;
-use super::{FIRST_PAUSE, TRANSACTION_TIMEOUT};
+use super::{INITIAL_BACKOFF, TRANSACTION_TIMEOUT};
 use crate::TopicPartition;
 use crate::admin::Refusal;
 use crate::connection::{Call, Connection, ConnectionError, Deadline, Pauses, Route, topic_name};
@@ -15,9 +15,9 @@ use kafka_protocol::protocol::StrBytes;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-/// The key type that asks for a transactional id's coordinator.
-const TRANSACTION: i8 = 1;
-/// It still ends the transaction before: that takes some milliseconds.
+/// The FindCoordinator key type for transactional IDs.
+const TRANSACTION_KEY_TYPE: i8 = 1;
+/// The coordinator is still completing the previous transaction, which takes a few milliseconds.
 const CONCURRENT_TRANSACTIONS: i16 = 51;
 const OPERATION_NOT_ATTEMPTED: i16 = 55;
 
@@ -25,8 +25,8 @@ pub(super) struct Coordinator {
     connection: Connection,
     id: StrBytes,
     broker: Option<i32>,
-    /// A request had no answer, and may still arrive.
-    has_lost_answer: bool,
+    /// Whether a request got no response and may still reach the coordinator.
+    has_lost_response: bool,
 }
 
 impl Coordinator {
@@ -35,7 +35,7 @@ impl Coordinator {
             connection,
             id: StrBytes::from_string(transactional_id.to_owned()),
             broker: None,
-            has_lost_answer: false,
+            has_lost_response: false,
         }
     }
 
@@ -43,32 +43,35 @@ impl Coordinator {
         self.id.clone().into()
     }
 
-    /// Cuts off whoever had the id, and aborts what it had open.
-    pub(super) async fn own(&mut self, deadline: Deadline) -> Result<Producer, Trouble> {
+    /// Fences the ID's previous producer and aborts its open transaction.
+    pub(super) async fn init_producer(&mut self, deadline: Deadline) -> Result<Producer, Trouble> {
         self.begin_epoch(Producer { id: -1, epoch: -1 }, deadline).await
     }
 
-    /// The same producer with another epoch, unless it was cut off: nothing that was asked for before counts any more.
-    pub(super) async fn begin_epoch(&mut self, of: Producer, deadline: Deadline) -> Result<Producer, Trouble> {
+    /// Bumps the producer's epoch, which invalidates all its earlier requests. Fails if the producer was fenced.
+    pub(super) async fn begin_epoch(&mut self, producer: Producer, deadline: Deadline) -> Result<Producer, Trouble> {
         let timeout = i32::try_from(TRANSACTION_TIMEOUT.as_millis()).unwrap_or(i32::MAX);
         let request = InitProducerIdRequest::default()
             .with_transactional_id(Some(self.id()))
             .with_transaction_timeout_ms(timeout)
-            .with_producer_id(ProducerId(of.id))
-            .with_producer_epoch(of.epoch);
-        let answer = self.ask(&request, deadline, |answer| Refusal::from_code(answer.error_code, None)).await?;
-        Ok(Producer { id: answer.producer_id.0, epoch: answer.producer_epoch })
+            .with_producer_id(ProducerId(producer.id))
+            .with_producer_epoch(producer.epoch);
+        let response =
+            self.request(&request, deadline, |response| Refusal::from_code(response.error_code, None)).await?;
+        Ok(Producer { id: response.producer_id.0, epoch: response.producer_epoch })
     }
 
-    /// Has to be done before anything is written to the partitions. Fails with the one that is refused.
-    pub(super) async fn extend(
+    /// Registers partitions with the transaction, which must precede any write to them. An error names the rejected partition.
+    pub(super) async fn add_partitions(
         &mut self,
         producer: Producer,
-        by: &BTreeSet<Arc<TopicPartition>>,
+        partitions: &BTreeSet<Arc<TopicPartition>>,
         deadline: Deadline,
     ) -> Result<(), (Option<TopicPartition>, Trouble)> {
         let mut topics: BTreeMap<&str, Vec<i32>> = BTreeMap::new();
-        by.iter().for_each(|at| topics.entry(&at.topic).or_default().push(at.partition));
+        for tp in partitions {
+            topics.entry(&tp.topic).or_default().push(tp.partition);
+        }
         let topic = |(name, partitions)| {
             AddPartitionsToTxnTopic::default().with_name(topic_name(name)).with_partitions(partitions)
         };
@@ -77,90 +80,91 @@ impl Coordinator {
             .with_v3_and_below_producer_id(ProducerId(producer.id))
             .with_v3_and_below_producer_epoch(producer.epoch)
             .with_v3_and_below_topics(topics.into_iter().map(topic).collect());
-        let mut refused = None;
-        let refusal = |answer: &AddPartitionsToTxnResponse| {
-            let (at, refusal) = find_refusal(answer).unzip();
-            refused = at;
-            refusal
+        let mut rejected = None;
+        let error_of = |response: &AddPartitionsToTxnResponse| {
+            let (tp, broker_error) = find_partition_error(response).unzip();
+            rejected = tp;
+            broker_error
         };
-        let answer = self.ask(&request, deadline, refusal).await;
-        answer.map(drop).map_err(|trouble| (refused, trouble))
+        let response = self.request(&request, deadline, error_of).await;
+        response.map(drop).map_err(|trouble| (rejected, trouble))
     }
 
-    /// May be asked again after its answer was lost: a transaction that is committed already is none that failed. Whether such a
-    /// request may still arrive: it would commit the next transaction of the same epoch (KIP-890).
+    /// Commits the transaction, which is idempotent and retried after a lost response. Returns whether an earlier attempt may still
+    /// arrive, in which case it would commit the next transaction of the same epoch (KIP-890).
     pub(super) async fn commit(&mut self, producer: Producer, deadline: Deadline) -> Result<bool, Trouble> {
-        self.has_lost_answer = false;
+        self.has_lost_response = false;
         let request = EndTxnRequest::default()
             .with_transactional_id(self.id())
             .with_producer_id(ProducerId(producer.id))
             .with_producer_epoch(producer.epoch)
             .with_committed(true);
-        self.ask(&request, deadline, |answer| Refusal::from_code(answer.error_code, None)).await?;
-        Ok(self.has_lost_answer)
+        self.request(&request, deadline, |response| Refusal::from_code(response.error_code, None)).await?;
+        Ok(self.has_lost_response)
     }
 
-    /// Asks until there is an answer that stays, or the time is over.
-    async fn ask<C: Call>(
+    /// Retries until the request succeeds, fails with a non-retriable error, or reaches the deadline.
+    async fn request<C: Call>(
         &mut self,
         call: &C,
         deadline: Deadline,
-        mut refusal: impl FnMut(&C::Answer) -> Option<Refusal>,
-    ) -> Result<C::Answer, Trouble> {
-        let mut pauses = Pauses::beginning_with(FIRST_PAUSE);
+        mut error_of: impl FnMut(&C::Response) -> Option<Refusal>,
+    ) -> Result<C::Response, Trouble> {
+        let mut pauses = Pauses::beginning_with(INITIAL_BACKOFF);
         loop {
             let trouble = match self.attempt(call, deadline).await {
-                Ok(answer) => match refusal(&answer) {
-                    None => return Ok(answer),
-                    Some(refusal) => Trouble::Refusal(refusal),
+                Ok(response) => match error_of(&response) {
+                    None => return Ok(response),
+                    Some(broker_error) => Trouble::Refusal(broker_error),
                 },
                 Err(trouble) => trouble,
             };
-            let passes = match &trouble {
-                // A topic may be one that this broker has not heard of yet.
-                Trouble::Refusal(refusal) => refusal.is_passing() || refusal.is_unknown(),
+            let is_retriable = match &trouble {
+                // An unknown topic may only mean that the coordinator's metadata is stale.
+                Trouble::Refusal(broker_error) => broker_error.is_passing() || broker_error.is_unknown(),
                 Trouble::Connection(error) => error.is_passing(),
             };
-            if !passes || !pauses.pause(deadline).await {
+            if !is_retriable || !pauses.pause(deadline).await {
                 return Err(trouble);
             }
-            if !matches!(&trouble, Trouble::Refusal(refusal) if refusal.code == CONCURRENT_TRANSACTIONS) {
+            if !matches!(&trouble, Trouble::Refusal(broker_error) if broker_error.code == CONCURRENT_TRANSACTIONS) {
                 self.broker = None;
-                self.connection.forget_brokers();
+                self.connection.invalidate_brokers();
             }
         }
     }
 
-    async fn attempt<C: Call>(&mut self, call: &C, deadline: Deadline) -> Result<C::Answer, Trouble> {
+    async fn attempt<C: Call>(&mut self, call: &C, deadline: Deadline) -> Result<C::Response, Trouble> {
         let broker = match self.broker {
             Some(broker) => broker,
             None => self.find(deadline).await?,
         };
         self.broker = Some(broker);
-        let answer = self.connection.attempt(Route::Broker(broker), call, deadline).await;
-        self.has_lost_answer |= answer.is_err();
-        answer.map_err(Trouble::Connection)
+        let response = self.connection.attempt(Route::Broker(broker), call, deadline).await;
+        self.has_lost_response |= response.is_err();
+        response.map_err(Trouble::Connection)
     }
 
     async fn find(&self, deadline: Deadline) -> Result<i32, Trouble> {
-        let request =
-            FindCoordinatorRequest::default().with_key_type(TRANSACTION).with_coordinator_keys(vec![self.id.clone()]);
-        let answer = self.connection.attempt(Route::Any, &request, deadline).await.map_err(Trouble::Connection)?;
-        let Some(found) = answer.coordinators.first() else {
-            return Err(Trouble::Connection(ConnectionError::FindBroker { id: -1 }));
+        let request = FindCoordinatorRequest::default()
+            .with_key_type(TRANSACTION_KEY_TYPE)
+            .with_coordinator_keys(vec![self.id.clone()]);
+        let response = self.connection.attempt(Route::Any, &request, deadline).await.map_err(Trouble::Connection)?;
+        let Some(coordinator) = response.coordinators.first() else {
+            return Err(Trouble::Connection(ConnectionError::UnknownBroker { id: -1 }));
         };
-        let refusal = Refusal::from_code(found.error_code, found.error_message.as_deref());
-        refusal.map_or(Ok(found.node_id.0), |refusal| Err(Trouble::Refusal(refusal)))
+        let broker_error = Refusal::from_code(coordinator.error_code, coordinator.error_message.as_deref());
+        broker_error.map_or(Ok(coordinator.node_id.0), |broker_error| Err(Trouble::Refusal(broker_error)))
     }
 }
 
-/// One partition that is refused has the others not attempted.
-fn find_refusal(answer: &AddPartitionsToTxnResponse) -> Option<(TopicPartition, Refusal)> {
-    let refused = answer.results_by_topic_v3_and_below.iter().flat_map(|topic| {
-        topic.results_by_partition.iter().filter_map(|of| {
-            let at = TopicPartition::new(topic.name.as_str(), of.partition_index);
-            Some((at, Refusal::from_code(of.partition_error_code, None)?))
+/// When one partition is rejected, the others report OPERATION_NOT_ATTEMPTED. This prefers the real error.
+fn find_partition_error(response: &AddPartitionsToTxnResponse) -> Option<(TopicPartition, Refusal)> {
+    let errors = response.results_by_topic_v3_and_below.iter().flat_map(|topic| {
+        topic.results_by_partition.iter().filter_map(|result| {
+            let tp = TopicPartition::new(topic.name.as_str(), result.partition_index);
+            Some((tp, Refusal::from_code(result.partition_error_code, None)?))
         })
     });
-    refused.min_by_key(|(_, refusal)| refusal.code == OPERATION_NOT_ATTEMPTED)
+    errors.min_by_key(|(_, broker_error)| broker_error.code == OPERATION_NOT_ATTEMPTED)
 }

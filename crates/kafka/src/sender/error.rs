@@ -1,38 +1,38 @@
-//! Why records could not be sent, and what is to be made of it.
+//! Errors from sending records, and their classification.
 
 use crate::admin::Refusal;
 use crate::connection::ConnectionError;
 use crate::{ErrorKind, TopicPartition};
 use std::fmt;
 
-/// Why a transaction did not come to its end. Only the next owner can tell whether anything of it was committed.
+/// A failed transaction. Only the next owner of the transactional ID can determine whether it was committed.
 #[derive(Debug, thiserror::Error)]
 pub enum SendError {
     #[error("could not take over the transactional id {transactional_id}: {trouble}")]
     Own { transactional_id: String, trouble: Trouble },
-    /// Also where the coordinator has given a transaction up that took longer than it may.
+    /// Also returned when the coordinator has aborted a transaction that timed out.
     #[error(
         "another process has taken over the transactional id {transactional_id}, or the transaction took too long: {refusal}"
     )]
     Fenced { transactional_id: String, refusal: Refusal },
-    #[error("the transaction can't be begun: {trouble}")]
+    #[error("could not begin the transaction: {trouble}")]
     Extend { trouble: Trouble },
-    /// A record or its target was refused: sending the same again would be refused again. Brokers refuse whole batches, and do
-    /// not always say which record is to blame; then `index` is that of the batch's first. Who has to know looks beforehand
-    /// for what brokers refuse: records above the topic's `max.message.bytes`, and null keys in compacted topics.
-    #[error("record {index} of the transaction was refused by {target}: {refusal}")]
+    /// A record or its target was rejected, and a retry would be rejected too. Brokers reject whole record batches and do not always
+    /// identify the offending record, in which case `index` is the batch's first record. Callers that need the exact record must
+    /// check beforehand for records above the topic's `max.message.bytes` and for null keys in compacted topics.
+    #[error("record {index} of the transaction was rejected by {target}: {refusal}")]
     Refuse { index: usize, target: TopicPartition, refusal: Refusal },
     #[error("records for {target} were not acknowledged: {trouble}")]
     Acknowledge { target: TopicPartition, trouble: Trouble },
     #[error("records for {target} were acknowledged without an offset")]
     Locate { target: TopicPartition },
-    #[error("whether the transaction was committed is unknown: {trouble}")]
+    #[error("the outcome of the transaction commit is unknown: {trouble}")]
     Commit { trouble: Trouble },
-    #[error("the task that sends ended too early")]
+    #[error("the sender task ended unexpectedly")]
     EndTask,
 }
 
-/// What stands in the way of a request.
+/// The cause of a failed request.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Trouble {
     Connection(ConnectionError),
@@ -48,14 +48,14 @@ impl fmt::Display for Trouble {
     }
 }
 
-/// What a broker has against a record.
+/// Why a broker permanently rejected a record.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Refused {
-    /// The record itself: it is too large, or not as the topic wants records. Others may be taken.
+    /// The record is too large or invalid for the topic. Other records may be accepted.
     Record,
-    /// There is no such topic or partition any more.
+    /// The topic or partition no longer exists.
     Topic,
-    /// We may not write there.
+    /// The principal may not write to the topic.
     Permission,
     Other,
 }
@@ -73,15 +73,15 @@ impl SendError {
         }
     }
 
-    /// What a target has against what was to be sent there, where it will not take it however often it is tried.
+    /// Returns the reason if the target rejected a record permanently.
     pub fn refusal(&self) -> Option<Refused> {
         match self {
-            Self::Refuse { refusal, .. } => what_refused(refusal),
+            Self::Refuse { refusal, .. } => classify_rejection(refusal),
             _ => None,
         }
     }
 
-    /// Whether we have no right to the transactional id.
+    /// Returns the transactional ID if the principal is not authorized to use it.
     pub fn lacks_id(&self) -> Option<&str> {
         const TRANSACTIONAL_ID_AUTHORIZATION_FAILED: i16 = 53;
         match self {
@@ -94,8 +94,8 @@ impl SendError {
         }
     }
 
-    /// Once a producer is fenced, that is the cause of all else that fails.
-    pub(super) fn blamed(self, transactional_id: &str) -> Self {
+    /// Converts any error that was caused by fencing to [`Self::Fenced`].
+    pub(super) fn detect_fencing(self, transactional_id: &str) -> Self {
         let refusal = match &self {
             Self::Refuse { refusal, .. } => refusal,
             Self::Own { trouble: Trouble::Refusal(refusal), .. }
@@ -117,8 +117,8 @@ fn is_fencing(refusal: &Refusal) -> bool {
     [INVALID_PRODUCER_EPOCH, PRODUCER_FENCED].contains(&refusal.code)
 }
 
-/// None: it may be taken at another time, or from another producer.
-pub(super) fn what_refused(refusal: &Refusal) -> Option<Refused> {
+/// Returns `None` if a later attempt or another producer may succeed.
+pub(super) fn classify_rejection(refusal: &Refusal) -> Option<Refused> {
     const CORRUPT_MESSAGE: i16 = 2;
     const MESSAGE_TOO_LARGE: i16 = 10;
     const INVALID_TOPIC_EXCEPTION: i16 = 17;

@@ -1,14 +1,15 @@
-//! Batches on their way to the leaders of their partitions.
+//! Writes record batches to their partition leaders.
 //!
-//! There is never more than one of a partition on its way, and one that has to be sent again keeps its sequence number: so it can
-//! neither be there twice nor come after the next one. A topic that was made anew knows no sequence number, so its id is
-//! compared before each repeat.
+//! Each partition has at most one batch in flight, and a retried batch keeps its sequence number, so it can be neither duplicated
+//! nor reordered. A recreated topic has no sequence state, so the topic ID is checked before each retry.
 
-use super::FIRST_PAUSE;
+use super::INITIAL_BACKOFF;
 use super::error::Trouble;
 use super::queue::Batches;
-use crate::admin::{ALL_IN_SYNC, Admin, Refusal};
-use crate::connection::{Call, Deadline, Guarded, Pauses, Route, Step, all_failed, in_rounds_after, topic_name};
+use crate::admin::{ACKS_ALL, Admin, Refusal};
+use crate::connection::{
+    Attempt, Call, CheckedBuf, Deadline, Pauses, Route, all_failed, retry_pending_with, topic_name,
+};
 use crate::settings::Settings;
 use crate::{TopicId, TopicPartition};
 use bytes::BytesMut;
@@ -20,157 +21,170 @@ use parking_lot::Mutex;
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-/// Connections to each broker, which works on one request of a connection at a time.
-const WAYS: usize = 3;
-/// An open transaction waits for no longer throttle time: it holds up readers, and brokers would abort it. What ends it goes over a
-/// new connection, and the time is waited for before the next slice.
-const LONGEST_THROTTLE: Duration = Duration::from_secs(1);
+/// Several connections let writes overlap, because a broker handles one request per connection at a time.
+const CONNECTIONS_PER_BROKER: usize = 3;
+/// An open transaction does not wait out a longer throttle time, because it blocks readers and could time out. It finishes on a new
+/// connection instead, and the caller waits before the next transaction.
+const MAX_THROTTLE_WAIT: Duration = Duration::from_secs(1);
 
-/// The offset of a batch's first record, or what the leader has against it.
+/// A record batch's base offset, or the leader's error.
 pub(super) type Outcome = Result<i64, Rejected>;
 pub(super) type Outcomes = BTreeMap<TopicPartition, Outcome>;
-type Steps = Vec<(TopicPartition, Step<Outcome>)>;
+type Attempts = Vec<(TopicPartition, Attempt<Outcome>)>;
 
 #[derive(Clone, Debug)]
 pub(super) struct Rejected {
-    pub refusal: Refusal,
-    /// The record to blame, by its place in the batch; 0 where the leader does not say.
+    pub broker_error: Refusal,
+    /// The offending record's index in the batch, or 0 if the leader does not report it.
     pub record: usize,
 }
 
 pub(super) struct Leaders {
-    ways: [Admin; WAYS],
-    /// Of the topics as they were first written to.
+    clients: [Admin; CONNECTIONS_PER_BROKER],
+    /// The ID that each topic had at the first write to it.
     topic_ids: Mutex<BTreeMap<String, TopicId>>,
 }
 
 impl Leaders {
     pub(super) fn new(settings: &Settings) -> Self {
-        Self { ways: std::array::from_fn(|_| Admin::connect(settings)), topic_ids: Mutex::default() }
+        Self { clients: std::array::from_fn(|_| Admin::connect(settings)), topic_ids: Mutex::default() }
     }
 
-    /// Sends each batch until its leader has taken or refused it, or the time is over.
+    /// Retries each batch until its leader accepts or rejects it, or the deadline passes.
     pub(super) async fn write(
         &self,
         id: &TransactionalId,
         batches: &Batches,
         deadline: Deadline,
     ) -> Result<Outcomes, Trouble> {
-        let round = |open| self.round(id, batches, open, deadline);
-        let all = batches.keys().map(|at| TopicPartition::clone(at)).collect();
-        // A leader may still be writing down the end of the transaction before, which takes some milliseconds.
-        let pauses = Pauses::beginning_with(FIRST_PAUSE);
-        in_rounds_after(pauses, all, deadline, round).await.map_err(Trouble::Connection)
+        let round = |pending| self.round(id, batches, pending, deadline);
+        let all = batches.keys().map(|tp| TopicPartition::clone(tp)).collect();
+        // A leader may need a few milliseconds to write the previous transaction's marker.
+        let pauses = Pauses::beginning_with(INITIAL_BACKOFF);
+        retry_pending_with(pauses, all, deadline, round).await.map_err(Trouble::Connection)
     }
 
     async fn round(
         &self,
         id: &TransactionalId,
         batches: &Batches,
-        open: BTreeSet<TopicPartition>,
+        pending: BTreeSet<TopicPartition>,
         deadline: Deadline,
-    ) -> Steps {
-        self.ways.iter().for_each(|way| way.connection.close_muted(LONGEST_THROTTLE));
-        let finder = &self.ways[0];
-        let (mut by_leader, without) = match finder.by_leader(&open, deadline).await {
-            Ok(found) => found,
-            Err(error) => return all_failed(open, &error),
+    ) -> Attempts {
+        for client in &self.clients {
+            client.connection.close_throttled(MAX_THROTTLE_WAIT);
+        }
+        let metadata_client = &self.clients[0];
+        let (mut by_leader, leaderless) = match metadata_client.by_leader(&pending, deadline).await {
+            Ok(grouped) => grouped,
+            Err(error) => return all_failed(pending, &error),
         };
-        let mut steps = self.refuse_replaced(&mut by_leader);
-        let asked = by_way(by_leader).into_iter().map(|((leader, way), of)| async move {
-            let (request, connection) = (request(id, batches, &of, deadline), &self.ways[way].connection);
+        let mut attempts = self.reject_recreated(&mut by_leader);
+        let requests = by_connection(by_leader).into_iter().map(|((leader, client), partitions)| async move {
+            let request = request(id, batches, &partitions, deadline);
+            let connection = &self.clients[client].connection;
             match connection.attempt(Route::Broker(leader), &request, deadline).await {
-                Ok(answer) => read(&answer),
+                Ok(response) => read(&response),
                 Err(error) => {
-                    connection.forget_brokers();
-                    all_failed(of, &error)
+                    connection.invalidate_brokers();
+                    all_failed(partitions, &error)
                 }
             }
         });
-        let refused = |(at, step)| match step {
-            Step::Done(Err(refusal)) | Step::Again(Err(refusal)) => Some((at, weigh(refusal, 0))),
+        let rejected = |(tp, attempt)| match attempt {
+            Attempt::Done(Err(broker_error)) | Attempt::Retry(Err(broker_error)) => {
+                Some((tp, classify(broker_error, 0)))
+            }
             _ => None,
         };
-        steps.extend(without.into_iter().filter_map(refused));
-        steps.extend(join_all(asked).await.into_iter().flatten());
-        let open = steps.iter().filter(|(_, step)| !matches!(step, Step::Done(_)));
-        open.for_each(|(at, _)| finder.connection.forget_leader(at));
-        steps
-    }
-
-    /// Takes out the partitions whose topic has another id by now. Leaders are looked up anew before each repeat, and ids with them.
-    fn refuse_replaced(&self, by_leader: &mut BTreeMap<i32, Vec<TopicPartition>>) -> Steps {
-        let mut ids = self.topic_ids.lock();
-        let mut is_replaced = |at: &mut TopicPartition| {
-            let now = self.ways[0].connection.topic_id_of(at);
-            now.is_some_and(|now| *ids.entry(at.topic.clone()).or_insert(now) != now)
-        };
-        let (rejected, mut steps) =
-            (Rejected { refusal: Refusal::new(UnknownTopicId.code(), None), record: 0 }, Steps::new());
-        for partitions in by_leader.values_mut() {
-            steps.extend(partitions.extract_if(.., &mut is_replaced).map(|at| (at, Step::Done(Err(rejected.clone())))));
+        attempts.extend(leaderless.into_iter().filter_map(rejected));
+        attempts.extend(join_all(requests).await.into_iter().flatten());
+        for (tp, attempt) in &attempts {
+            if !matches!(attempt, Attempt::Done(_)) {
+                metadata_client.connection.invalidate_leader(tp);
+            }
         }
-        steps
+        attempts
+    }
+
+    /// Removes and rejects the partitions of recreated topics. Each retry looks up leaders again, which also refreshes topic IDs.
+    fn reject_recreated(&self, by_leader: &mut BTreeMap<i32, Vec<TopicPartition>>) -> Attempts {
+        let mut ids = self.topic_ids.lock();
+        let mut is_recreated = |tp: &mut TopicPartition| {
+            let current_id = self.clients[0].connection.topic_id_of(tp);
+            current_id.is_some_and(|current_id| *ids.entry(tp.topic.clone()).or_insert(current_id) != current_id)
+        };
+        let rejected = Rejected { broker_error: Refusal::new(UnknownTopicId.code(), None), record: 0 };
+        let mut attempts = Attempts::new();
+        for partitions in by_leader.values_mut() {
+            attempts.extend(
+                partitions.extract_if(.., &mut is_recreated).map(|tp| (tp, Attempt::Done(Err(rejected.clone())))),
+            );
+        }
+        attempts
     }
 }
 
-fn by_way(by_leader: BTreeMap<i32, Vec<TopicPartition>>) -> BTreeMap<(i32, usize), Vec<TopicPartition>> {
-    let mut by_way = BTreeMap::<_, Vec<_>>::new();
-    for (leader, at) in by_leader.into_iter().flat_map(|(leader, of)| of.into_iter().map(move |at| (leader, at))) {
-        by_way.entry((leader, at.partition as usize % WAYS)).or_default().push(at);
+fn by_connection(by_leader: BTreeMap<i32, Vec<TopicPartition>>) -> BTreeMap<(i32, usize), Vec<TopicPartition>> {
+    let mut by_connection = BTreeMap::<_, Vec<_>>::new();
+    for (leader, partitions) in by_leader {
+        for tp in partitions {
+            by_connection.entry((leader, tp.partition as usize % CONNECTIONS_PER_BROKER)).or_default().push(tp);
+        }
     }
-    by_way
+    by_connection
 }
 
-/// In the last version in which the coordinator is told of partitions beforehand (before KIP-890's second part): every cluster takes
-/// that, whatever its transaction.version is.
+/// Produce, limited to the versions in which the client registers partitions with the coordinator (before part 2 of KIP-890). Every
+/// cluster accepts these, regardless of transaction.version.
 struct Produce(ProduceRequest);
 
 impl Call for Produce {
-    type Answer = ProduceResponse;
+    type Response = ProduceResponse;
     const API: ApiKey = ApiKey::Produce;
     const VERSIONS: (i16, i16) = (9, 11);
-    const WRITES_BESIDE: bool = false;
+    const USES_PRODUCE_CONNECTION: bool = false;
 
     fn write(&self, out: &mut BytesMut, version: i16) -> Result<(), String> {
         self.0.write(out, version)
     }
 
-    fn read(answer: &mut Guarded, version: i16) -> Result<Self::Answer, String> {
-        ProduceRequest::read(answer, version)
+    fn read(response: &mut CheckedBuf, version: i16) -> Result<Self::Response, String> {
+        ProduceRequest::read(response, version)
     }
 }
 
-fn request(id: &TransactionalId, batches: &Batches, of: &[TopicPartition], deadline: Deadline) -> Produce {
+fn request(id: &TransactionalId, batches: &Batches, partitions: &[TopicPartition], deadline: Deadline) -> Produce {
     let mut topics: BTreeMap<&str, Vec<PartitionProduceData>> = BTreeMap::new();
-    for at in of {
+    for tp in partitions {
         let data = PartitionProduceData::default()
-            .with_index(at.partition)
-            .with_records(batches.get(at).map(|batch| batch.bytes.clone()));
-        topics.entry(&at.topic).or_default().push(data);
+            .with_index(tp.partition)
+            .with_records(batches.get(tp).map(|batch| batch.bytes.clone()));
+        topics.entry(&tp.topic).or_default().push(data);
     }
     let topic = |(name, data)| TopicProduceData::default().with_name(topic_name(name)).with_partition_data(data);
-    let request = ProduceRequest::default().with_transactional_id(Some(id.clone())).with_acks(ALL_IN_SYNC);
+    let request = ProduceRequest::default().with_transactional_id(Some(id.clone())).with_acks(ACKS_ALL);
     Produce(request.with_timeout_ms(deadline.milliseconds()).with_topic_data(topics.into_iter().map(topic).collect()))
 }
 
-fn read(answer: &ProduceResponse) -> Steps {
-    let mut steps = Steps::new();
-    for topic in &answer.responses {
-        for read in &topic.partition_responses {
-            let to_blame = read.record_errors.first();
-            let said = to_blame.and_then(|record| record.batch_index_error_message.as_deref());
-            let refusal = Refusal::from_code(read.error_code, said.or(read.error_message.as_deref()));
-            let record = to_blame.and_then(|record| usize::try_from(record.batch_index).ok()).unwrap_or(0);
-            let step = refusal.map_or(Step::Done(Ok(read.base_offset)), |refusal| weigh(refusal, record));
-            steps.push((TopicPartition::new(topic.name.as_str(), read.index), step));
+fn read(response: &ProduceResponse) -> Attempts {
+    let mut attempts = Attempts::new();
+    for topic in &response.responses {
+        for partition in &topic.partition_responses {
+            let offender = partition.record_errors.first();
+            let message = offender.and_then(|record| record.batch_index_error_message.as_deref());
+            let broker_error = Refusal::from_code(partition.error_code, message.or(partition.error_message.as_deref()));
+            let record = offender.and_then(|record| usize::try_from(record.batch_index).ok()).unwrap_or(0);
+            let attempt = broker_error
+                .map_or(Attempt::Done(Ok(partition.base_offset)), |broker_error| classify(broker_error, record));
+            attempts.push((TopicPartition::new(topic.name.as_str(), partition.index), attempt));
         }
     }
-    steps
+    attempts
 }
 
-fn weigh(refusal: Refusal, record: usize) -> Step<Outcome> {
-    let passes = refusal.is_passing_at_leader();
-    let rejected = Err(Rejected { refusal, record });
-    if passes { Step::Again(rejected) } else { Step::Done(rejected) }
+fn classify(broker_error: Refusal, record: usize) -> Attempt<Outcome> {
+    let is_retriable = broker_error.is_passing_at_leader();
+    let rejected = Err(Rejected { broker_error, record });
+    if is_retriable { Attempt::Retry(rejected) } else { Attempt::Done(rejected) }
 }

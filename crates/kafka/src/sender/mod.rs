@@ -1,13 +1,13 @@
-//! Sending: whole slices in one transaction each, by a producer of which there is only one at a time.
+//! A transactional producer that sends each batch of records in one transaction.
 //!
-//! Owning a transactional id cuts off every earlier owner: the brokers refuse whatever of it still arrives, and abort what it
-//! had open. That fencing is what keeps a record from being sent twice; everything here serves it:
+//! Taking over a transactional ID fences every earlier producer: brokers reject its late requests and abort its open transaction.
+//! Fencing is what prevents duplicates, and these rules preserve it:
 //!
-//! - After any failure the sender is gone. It never asks for an abort (that would let the producer live on), and no record is ever
-//!   handed to it again. The next owner's start aborts what is open.
-//! - A batch that is sent again, as its answer was lost or its leader moved, carries the producer's epoch and the same sequence
-//!   numbers, so that it can neither be there twice nor land after the fencing.
-//! - Nothing leaves the process for a sender that is dropped, but a request that is half written.
+//! - Any failure consumes the sender, so it never gets another record. It never requests an abort, which would keep the producer
+//!   alive. The next owner aborts the open transaction when it starts.
+//! - A record batch that is retried after a lost response or a leader change keeps its epoch and sequence numbers, so it can neither
+//!   be duplicated nor land after fencing.
+//! - A dropped sender sends nothing more, except the rest of a partly written request.
 
 mod coordinator;
 mod error;
@@ -17,7 +17,7 @@ mod queue;
 pub use error::{Refused, SendError, Trouble};
 
 use self::coordinator::Coordinator;
-use self::error::what_refused;
+use self::error::classify_rejection;
 use self::leaders::{Leaders, Outcomes, Rejected};
 use self::queue::{Batches, Queue, Sequences};
 use super::TopicPartition;
@@ -30,17 +30,17 @@ use std::sync::Arc;
 use std::time::Duration;
 use tokio::task::JoinSet;
 
-/// A record to be sent to a partition of the sender's choice.
+/// A record to send to a specific partition.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Outgoing {
-    /// Shared, as many go to the same one.
+    /// Shared, because many records go to the same partition.
     pub to: Arc<TopicPartition>,
     pub key: Option<Bytes>,
     pub value: Option<Bytes>,
     pub headers: Headers,
-    /// Milliseconds since the epoch. Absent: when it is sent.
+    /// Milliseconds since the epoch. `None` uses the time of sending.
     pub timestamp: Option<i64>,
-    /// What is sent in place of key, value and headers. Boxed, as few have it.
+    /// If set, this is sent instead of the key, value and headers. It is boxed because few records have it.
     pub compressed: Option<Box<Compressed>>,
 }
 
@@ -49,7 +49,7 @@ impl Outgoing {
         Self { to, key, value, headers: Headers::default(), timestamp: None, compressed: None }
     }
 
-    /// Bytes of a batch that holds this record alone.
+    /// The size of a record batch that contains only this record.
     pub fn batch_bytes(&self) -> usize {
         BATCH_OVERHEAD + self.compressed.as_ref().map_or_else(|| self.framed_size(), |record| record.bytes.len())
     }
@@ -58,109 +58,114 @@ impl Outgoing {
         framed_size(self.key.as_deref(), self.value.as_deref(), &self.headers)
     }
 
-    /// Bytes of key, value and headers.
+    /// The combined size of the key, value and headers.
     pub fn size(&self) -> usize {
         size(self.key.as_deref(), self.value.as_deref(), &self.headers)
     }
 }
 
-/// Where the broker put a record.
+/// Where the broker wrote a record.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Acknowledged {
-    /// Which of the records it is.
+    /// The record's index in the list that was sent.
     pub place: usize,
     pub to: Arc<TopicPartition>,
     pub offset: i64,
 }
 
-/// After this long the broker aborts an open transaction of an owner that went silent.
+/// The broker aborts a transaction that stays open for this long.
 pub const TRANSACTION_TIMEOUT: Duration = Duration::from_secs(20);
-/// How long the brokers may take to acknowledge a slice. Below the transaction's time, so that there is some left to commit.
-const ACKNOWLEDGE_WITHIN: Duration = Duration::from_secs(12);
-/// With less of that time left a slice is cut short.
-const TIME_TO_END: Duration = Duration::from_secs(8);
-/// A topic may allow less than a mebibyte, and a batch is refused as a whole: so batches stay well below.
-const CAREFUL_BATCH: usize = 128 << 10;
-/// Where it is known what the topics take: larger ones cost brokers less for each record.
-const LARGEST_BATCH: usize = 512 << 10;
-/// How long `own` and a commit may take.
-const COORDINATE_WITHIN: Duration = Duration::from_secs(15);
+/// The time for brokers to acknowledge a transaction's records. It is below the transaction timeout, which leaves time to commit.
+const ACK_TIMEOUT: Duration = Duration::from_secs(12);
+/// A transaction is cut short when less than this remains of [`ACK_TIMEOUT`].
+const CUT_SHORT_MARGIN: Duration = Duration::from_secs(8);
+/// The record batch size when the topic's limit is unknown. That limit may be below 1 MiB, and brokers reject a batch as a whole.
+const DEFAULT_BATCH_BYTES: usize = 128 << 10;
+/// Caps the record batch size when the topic's limit is known. Larger batches cost brokers less per record.
+const MAX_BATCH_BYTES: usize = 512 << 10;
+/// The timeout for taking over the transactional ID and for a commit.
+const COORDINATOR_TIMEOUT: Duration = Duration::from_secs(15);
 
-/// Before asking again: what brokers still have to do for the transaction before takes them no longer.
-const FIRST_PAUSE: Duration = Duration::from_millis(2);
+/// The first retry delay is short, because brokers need only milliseconds to complete the previous transaction.
+const INITIAL_BACKOFF: Duration = Duration::from_millis(2);
 
 type Partitions = BTreeSet<Arc<TopicPartition>>;
 
-/// The owner of a transactional id.
+/// The current owner of a transactional ID.
 pub struct Sender {
     coordinator: Coordinator,
     leaders: Leaders,
     producer: Producer,
     sequences: Sequences,
-    largest_batch: usize,
+    max_batch_bytes: usize,
     transactional_id: String,
-    /// A request to commit the last transaction may still arrive.
+    /// Whether an earlier attempt to commit the last transaction may still reach the coordinator.
     has_stray_commit: bool,
-    /// Where the last transaction's closing records went. The next one names these partitions with its first, which saves the
-    /// coordinator a write.
-    closed_in: Partitions,
-    /// What makes it cut slices short. None: it sends them whole.
-    yields_to: Option<Arc<Throttles>>,
+    /// The partitions of the last transaction's closing records. The next transaction registers them together with its first
+    /// partitions, which saves the coordinator a write.
+    closing_partitions: Partitions,
+    /// The throttles that cut a transaction short. With `None`, all records are always sent.
+    throttles: Option<Arc<Throttles>>,
 }
 
 impl Sender {
-    /// Takes the transactional id over: cuts off whoever had it and aborts its open transaction.
+    /// Takes over the transactional ID, which fences its previous owner and aborts that owner's open transaction.
     ///
     /// # Errors
-    /// [`SendError::Own`] if the coordinator does not answer in 15 s or refuses.
+    /// Fails if the coordinator rejects the request or does not respond within 15 s.
     pub async fn own(settings: &Settings, transactional_id: &str) -> Result<Self, SendError> {
-        Ok(Self { yields_to: None, ..Self::own_for(settings, transactional_id, CAREFUL_BATCH).await? })
+        Ok(Self { throttles: None, ..Self::own_for(settings, transactional_id, DEFAULT_BATCH_BYTES).await? })
     }
 
-    /// The same for topics of which it is known how large a batch they take, in bytes: a broker refuses a batch as a whole,
-    /// so no batch of several records is larger than `largest_batch`.
+    /// Takes over the transactional ID for topics with a known size limit. Brokers reject a record batch as a whole, so no batch of
+    /// several records exceeds `max_batch_bytes`.
     ///
-    /// This sender cuts a slice short when brokers throttle it or are slow: it commits what is written by then, the first records
-    /// of each partition. The others are not acknowledged and have not left the process. Its user waits for the throttle time.
-    pub async fn own_for(settings: &Settings, transactional_id: &str, largest_batch: usize) -> Result<Self, SendError> {
+    /// This sender cuts a transaction short when brokers throttle it or are slow, and commits the leading records of each partition
+    /// that are already written. The rest are neither sent nor acknowledged. The caller must wait out the throttle time.
+    pub async fn own_for(
+        settings: &Settings,
+        transactional_id: &str,
+        max_batch_bytes: usize,
+    ) -> Result<Self, SendError> {
         let mut coordinator = Coordinator::new(Connection::new(settings), transactional_id);
         let transactional_id = transactional_id.to_owned();
-        let producer = match coordinator.own(Deadline::within(COORDINATE_WITHIN)).await {
+        let producer = match coordinator.init_producer(Deadline::within(COORDINATOR_TIMEOUT)).await {
             Ok(producer) => producer,
             Err(trouble) => return Err(SendError::Own { transactional_id, trouble }),
         };
-        let (leaders, sequences) = (Leaders::new(settings), Sequences::default());
-        let largest_batch = largest_batch.clamp(1, LARGEST_BATCH);
+        let leaders = Leaders::new(settings);
+        let sequences = Sequences::default();
+        let max_batch_bytes = max_batch_bytes.clamp(1, MAX_BATCH_BYTES);
         Ok(Self {
             coordinator,
             leaders,
             producer,
             sequences,
-            largest_batch,
+            max_batch_bytes,
             transactional_id,
             has_stray_commit: false,
-            closed_in: Partitions::new(),
-            yields_to: Some(settings.heard.throttles.clone()),
+            closing_partitions: Partitions::new(),
+            throttles: Some(settings.heard.throttles.clone()),
         })
     }
 
-    /// One transaction: sends `records`, waits for every acknowledgement, gives them to `closing` in the same order, sends the
-    /// records it makes of them, and commits.
+    /// Runs one transaction: sends `records`, passes their acknowledgments in order to `closing`, sends the records that `closing`
+    /// returns, and commits.
     ///
-    /// Gives the sender back with the acknowledgements of both. After an error it is gone: whether anything was committed is
-    /// for the next owner to find out, and the records must not be sent before it has. If the future is dropped, the
-    /// transaction is not committed unless the commit is already under way.
+    /// Returns the sender and both lists of acknowledgments. An error consumes the sender, and the records must not be resent until
+    /// the next owner has determined whether they were committed. Dropping the future prevents the commit unless it is already
+    /// in flight.
     pub async fn transact(
         mut self,
         records: Vec<Outgoing>,
         closing: impl FnOnce(&[Acknowledged]) -> Vec<Outgoing> + Send + 'static,
     ) -> Result<(Self, Vec<Acknowledged>, Vec<Acknowledged>), SendError> {
-        // A task of its own, so that the caller's can make the next slice meanwhile; it ends when this future is dropped.
+        // A separate task lets the caller prepare the next batch meanwhile. The JoinSet aborts it if this future is dropped.
         let mut task = JoinSet::new();
         task.spawn(async move {
             match self.run(&records, closing).await {
                 Ok((sent, closed)) => Ok((self, sent, closed)),
-                Err(error) => Err(error.blamed(&self.transactional_id)),
+                Err(error) => Err(error.detect_fencing(&self.transactional_id)),
             }
         });
         task.join_next().await.and_then(Result::ok).unwrap_or(Err(SendError::EndTask))
@@ -171,56 +176,63 @@ impl Sender {
         records: &[Outgoing],
         closing: impl FnOnce(&[Acknowledged]) -> Vec<Outgoing>,
     ) -> Result<(Vec<Acknowledged>, Vec<Acknowledged>), SendError> {
-        // One deadline for both rounds, so that they stay within the transaction's own time.
-        let (deadline, mut extent) = (Deadline::within(ACKNOWLEDGE_WITHIN), BTreeSet::new());
+        // Both sends share one deadline, so that together they stay within the transaction timeout.
+        let deadline = Deadline::within(ACK_TIMEOUT);
+        let mut registered = BTreeSet::new();
         if self.has_stray_commit {
             let begun = self.coordinator.begin_epoch(self.producer, deadline).await;
             self.producer = begun.map_err(|trouble| SendError::Extend { trouble })?;
-            // Each epoch counts from 0.
-            (self.sequences, self.has_stray_commit) = (Sequences::default(), false);
+            // Sequence numbers restart at 0 in each epoch.
+            self.sequences = Sequences::default();
+            self.has_stray_commit = false;
         }
-        let throttles = self.yields_to.clone();
-        let is_held_up = |by: &Throttles| !by.writing.remaining().is_zero() || deadline.remaining() < TIME_TO_END;
-        let sent = self.send(records, &mut extent, deadline, || throttles.as_deref().is_some_and(is_held_up)).await?;
-        let closed = self.send(&closing(&sent), &mut extent, deadline, || false).await?;
-        self.closed_in = closed.iter().map(|record| record.to.clone()).collect();
-        if !extent.is_empty() {
-            // Here a task that nobody waits for any more ends; it would not before it has written the request to commit.
+        let throttles = self.throttles.clone();
+        let is_delayed =
+            |throttles: &Throttles| !throttles.writing.remaining().is_zero() || deadline.remaining() < CUT_SHORT_MARGIN;
+        let sent =
+            self.send(records, &mut registered, deadline, || throttles.as_deref().is_some_and(is_delayed)).await?;
+        let closed = self.send(&closing(&sent), &mut registered, deadline, || false).await?;
+        self.closing_partitions = closed.iter().map(|record| record.to.clone()).collect();
+        if !registered.is_empty() {
+            // Yield so that an aborted task stops here. Its next chance would be after it has written the commit request.
             tokio::task::yield_now().await;
-            let committed = self.coordinator.commit(self.producer, Deadline::within(COORDINATE_WITHIN)).await;
+            let committed = self.coordinator.commit(self.producer, Deadline::within(COORDINATOR_TIMEOUT)).await;
             self.has_stray_commit = committed.map_err(|trouble| SendError::Commit { trouble })?;
         }
         Ok((sent, closed))
     }
 
-    /// `extent`: the partitions that the open transaction has already.
+    /// `registered` holds the partitions that are already part of the open transaction.
     async fn send(
         &mut self,
         records: &[Outgoing],
-        extent: &mut Partitions,
+        registered: &mut Partitions,
         deadline: Deadline,
-        must_end: impl Fn() -> bool,
+        should_cut_short: impl Fn() -> bool,
     ) -> Result<Vec<Acknowledged>, SendError> {
         let mut queue = Queue::new(records);
-        let mut new: Partitions = queue.partitions().filter(|at| !extent.contains(*at)).cloned().collect();
+        let mut new: Partitions = queue.partitions().filter(|tp| !registered.contains(*tp)).cloned().collect();
         if !new.is_empty() {
-            new.append(&mut self.closed_in);
-            let extended = self.coordinator.extend(self.producer, &new, deadline).await;
-            extended.map_err(|(at, trouble)| not_extended(&queue, at, trouble))?;
-            extent.extend(new);
+            new.append(&mut self.closing_partitions);
+            let added = self.coordinator.add_partitions(self.producer, &new, deadline).await;
+            added.map_err(|(tp, trouble)| add_partitions_failed(&queue, tp, trouble))?;
+            registered.extend(new);
         }
-        let (id, producer, largest) = (self.coordinator.id(), self.producer, self.largest_batch);
-        let (leaders, sequences) = (&self.leaders, &mut self.sequences);
-        let mut batches = queue.next_batches(producer, sequences, largest, now());
+        let id = self.coordinator.id();
+        let producer = self.producer;
+        let max_bytes = self.max_batch_bytes;
+        let leaders = &self.leaders;
+        let sequences = &mut self.sequences;
+        let mut batches = queue.next_batches(producer, sequences, max_bytes, now());
         while !batches.is_empty() {
-            // The next ones are made while brokers take these.
-            let prepare = async { queue.next_batches(producer, sequences, largest, now()) };
+            // Encode the next record batches while brokers write the current ones.
+            let prepare = async { queue.next_batches(producer, sequences, max_bytes, now()) };
             let (outcomes, next) = tokio::join!(leaders.write(&id, &batches, deadline), prepare);
-            take(&mut queue, &batches, outcomes)?;
+            record_outcomes(&mut queue, &batches, outcomes)?;
             batches = next;
-            if must_end() {
+            if should_cut_short() {
                 queue.cut_short(&batches, sequences);
-                batches = queue.next_batches(producer, sequences, largest, now());
+                batches = queue.next_batches(producer, sequences, max_bytes, now());
             }
         }
         Ok(queue.finish())
@@ -231,31 +243,39 @@ fn now() -> i64 {
     jiff::Timestamp::now().as_millisecond()
 }
 
-/// A partition that is refused is so for all records that should go there.
-fn not_extended(queue: &Queue<'_>, at: Option<TopicPartition>, trouble: Trouble) -> SendError {
-    match (at, trouble) {
-        (Some(target), Trouble::Refusal(refusal)) if what_refused(&refusal).is_some() => {
-            SendError::Refuse { index: queue.first_of(&target), target, refusal }
+/// Attributes a rejected partition to the first record that is addressed to it.
+fn add_partitions_failed(queue: &Queue<'_>, tp: Option<TopicPartition>, trouble: Trouble) -> SendError {
+    match (tp, trouble) {
+        (Some(target), Trouble::Refusal(broker_error)) if classify_rejection(&broker_error).is_some() => {
+            SendError::Refuse { index: queue.first_index_of(&target), target, refusal: broker_error }
         }
         (_, trouble) => SendError::Extend { trouble },
     }
 }
 
-/// Notes where batches are, or says why one is nowhere.
-fn take(queue: &mut Queue<'_>, batches: &Batches, outcomes: Result<Outcomes, Trouble>) -> Result<(), SendError> {
-    let acknowledge = |target: &TopicPartition, trouble| SendError::Acknowledge { target: target.clone(), trouble };
+/// Records the offsets of acknowledged record batches, or returns the first failure.
+fn record_outcomes(
+    queue: &mut Queue<'_>,
+    batches: &Batches,
+    outcomes: Result<Outcomes, Trouble>,
+) -> Result<(), SendError> {
+    let not_acknowledged =
+        |target: &TopicPartition, trouble| SendError::Acknowledge { target: target.clone(), trouble };
     let first = batches.keys().next();
-    let mut outcomes = outcomes.map_err(|trouble| first.map_or(SendError::EndTask, |at| acknowledge(at, trouble)))?;
-    for (at, batch) in batches {
-        match outcomes.remove(&**at) {
-            Some(Ok(offset)) if offset >= 0 => queue.acknowledge(at, batch, offset),
-            Some(Err(Rejected { refusal, record })) if what_refused(&refusal).is_some() => {
-                let (index, target) = (queue.place_of(at, batch, record), TopicPartition::clone(at));
-                return Err(SendError::Refuse { index, target, refusal });
+    let mut outcomes =
+        outcomes.map_err(|trouble| first.map_or(SendError::EndTask, |tp| not_acknowledged(tp, trouble)))?;
+    for (tp, batch) in batches {
+        match outcomes.remove(&**tp) {
+            Some(Ok(offset)) if offset >= 0 => queue.acknowledge(tp, batch, offset),
+            Some(Err(Rejected { broker_error, record })) if classify_rejection(&broker_error).is_some() => {
+                let index = queue.index_of(tp, batch, record);
+                return Err(SendError::Refuse { index, target: TopicPartition::clone(tp), refusal: broker_error });
             }
-            Some(Err(Rejected { refusal, .. })) => return Err(acknowledge(at, Trouble::Refusal(refusal))),
-            // The broker has the batch already, but does not say where; or it left it out of its answers.
-            Some(Ok(_)) | None => return Err(SendError::Locate { target: TopicPartition::clone(at) }),
+            Some(Err(Rejected { broker_error, .. })) => {
+                return Err(not_acknowledged(tp, Trouble::Refusal(broker_error)));
+            }
+            // The broker either treated the batch as a duplicate without reporting its offset, or omitted it from the response.
+            Some(Ok(_)) | None => return Err(SendError::Locate { target: TopicPartition::clone(tp) }),
         }
     }
     Ok(())

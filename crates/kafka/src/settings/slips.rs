@@ -1,26 +1,26 @@
-//! What is odd about credentials that were refused. Each may be meant, so none is mended, and no value is ever shown.
+//! Hints about likely mistakes in rejected credentials. Values are never corrected, because they may be intended, and never shown.
 
 use base64::Engine;
 use base64::prelude::BASE64_STANDARD;
 
-/// Sentences to follow a refusal, for values by their names.
-pub fn of(values: [(&str, &str); 2]) -> String {
-    values.into_iter().filter_map(|(name, value)| Some(format!(". The {name} {}", slip(value)?))).collect()
+/// Returns sentences to append to an authentication error, given pairs of label and value.
+pub fn describe(values: [(&str, &str); 2]) -> String {
+    values.into_iter().filter_map(|(name, value)| Some(format!(". The {name} {}", hint(value)?))).collect()
 }
 
-fn slip(value: &str) -> Option<&'static str> {
+fn hint(value: &str) -> Option<&'static str> {
     const QUOTES: [char; 6] = ['"', '\'', '“', '”', '‘', '’'];
-    let slips = [
+    let hints = [
         (value.ends_with(char::is_whitespace), "ends in a space"),
         (value.starts_with(char::is_whitespace), "begins with a space"),
-        (value.starts_with(QUOTES) && value.ends_with(QUOTES), "stands in quotes, which count as part of it"),
-        (value.contains(['\u{a0}', '\u{200b}', '\u{feff}']), "has an invisible character in it"),
+        (value.starts_with(QUOTES) && value.ends_with(QUOTES), "is in quotes, which count as part of it"),
+        (value.contains(['\u{a0}', '\u{200b}', '\u{feff}']), "contains an invisible character"),
         (is_encoded_text(value), "looks like base64: it may have been encoded twice"),
     ];
-    slips.into_iter().find_map(|(is_so, slip)| is_so.then_some(slip))
+    hints.into_iter().find_map(|(applies, hint)| applies.then_some(hint))
 }
 
-/// A random password may be base64 too, but hardly that of text.
+/// A random password may be valid base64, but it is unlikely to decode to text.
 fn is_encoded_text(value: &str) -> bool {
     let is_text = |byte: &u8| byte.is_ascii_graphic() || byte.is_ascii_whitespace();
     BASE64_STANDARD.decode(value).is_ok_and(|bytes| bytes.len() > 3 && bytes.iter().all(is_text))

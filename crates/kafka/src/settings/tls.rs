@@ -1,8 +1,8 @@
-//! TLS as it is set, and what must not be seen.
+//! TLS settings.
 
 use std::fmt;
 
-/// What must not be seen in a log, an event or a status.
+/// A secret that must not appear in a log, Event or status.
 #[derive(Clone, PartialEq, Eq, Hash)]
 pub struct Hidden(String);
 
@@ -24,15 +24,15 @@ impl fmt::Debug for Hidden {
 
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
 pub struct Tls {
-    /// Certificates in PEM, one after the other. None: the system's roots.
+    /// Concatenated PEM certificates. `None` uses the system roots.
     pub ca: Option<String>,
-    /// Whether the system's roots are trusted beside `ca`.
+    /// Whether the system roots are trusted in addition to `ca`.
     pub with_system_roots: bool,
-    /// What is shown to the broker. None: nothing.
+    /// The client certificate, for mutual TLS.
     pub identity: Option<Identity>,
 }
 
-/// A client certificate, with those that lead to its root, and its private key, in PEM.
+/// A client certificate chain and its private key, in PEM.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct Identity {
     pub certificates: String,

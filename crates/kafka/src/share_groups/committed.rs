@@ -1,28 +1,28 @@
-//! The offsets consumer groups have committed.
+//! Reads the committed offsets of consumer groups.
 
 use kafka_protocol::messages::offset_fetch_request::OffsetFetchRequestGroup;
 use kafka_protocol::messages::offset_fetch_response::OffsetFetchResponseGroup;
 use kafka_protocol::messages::{OffsetFetchRequest, OffsetFetchResponse};
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::right_to_see;
+use super::describe_acl;
 use crate::TopicPartition;
 use crate::admin::{Admin, AdminError, Refusal};
 use crate::connection::{Deadline, group_id};
 
-/// Stands for a group that is not asked by one of its members.
+/// The member epoch of a request that does not come from a group member.
 const NO_EPOCH: i32 = -1;
 
 pub(super) type Committed = BTreeMap<TopicPartition, i64>;
 
 impl Admin {
-    /// Of a consumer, classic or streams group. A group that does not exist has none.
+    /// Returns the offsets of a consumer, classic or streams group. A group that does not exist has none.
     pub async fn consumer_group_offsets(&self, group: &str) -> Result<BTreeMap<TopicPartition, i64>, AdminError> {
         let mut committed = self.committed_within(&BTreeSet::from([group.into()]), self.deadline()).await?;
         committed.remove(group).unwrap_or_else(|| Ok(Committed::new()))
     }
 
-    /// The same of several groups, in common calls.
+    /// The bulk form of [`Self::consumer_group_offsets`].
     pub async fn consumer_groups_offsets(
         &self,
         groups: &BTreeSet<String>,
@@ -30,21 +30,22 @@ impl Admin {
         self.committed_within(groups, self.deadline()).await
     }
 
-    /// Groups that do not exist are left out.
+    /// Omits groups that do not exist.
     pub(super) async fn committed_within(
         &self,
         groups: &BTreeSet<String>,
         deadline: Deadline,
     ) -> Result<BTreeMap<String, Result<Committed, AdminError>>, AdminError> {
-        let split = |answer: OffsetFetchResponse| answer.groups.into_iter().map(read_group).collect();
-        let answers = self.ask_groups(groups, deadline, request, split).await?;
-        let known = answers.into_iter().filter(|(_, answer)| !answer.as_ref().is_err_and(Refusal::is_unknown));
-        let told = known.map(|(group, answer)| {
+        let split = |response: OffsetFetchResponse| response.groups.into_iter().map(read_group).collect();
+        let responses = self.request_groups(groups, deadline, request, split).await?;
+        let existing = responses.into_iter().filter(|(_, response)| !response.as_ref().is_err_and(Refusal::is_unknown));
+        let results = existing.map(|(group, response)| {
             let action = || format!("read the offsets of group {group}");
-            let committed = answer.map_err(|refusal| AdminError::refused(action(), right_to_see(&group), refusal));
+            let committed =
+                response.map_err(|broker_error| AdminError::refused(action(), describe_acl(&group), broker_error));
             (group, committed)
         });
-        Ok(told.collect())
+        Ok(results.collect())
     }
 }
 
@@ -58,15 +59,15 @@ fn request(groups: &[String]) -> OffsetFetchRequest {
 
 fn read_group(group: OffsetFetchResponseGroup) -> (String, Result<Committed, Refusal>) {
     let id = group.group_id.to_string();
-    if let Some(refusal) = Refusal::from_code(group.error_code, None) {
-        return (id, Err(refusal));
+    if let Some(broker_error) = Refusal::from_code(group.error_code, None) {
+        return (id, Err(broker_error));
     }
     let mut committed = Committed::new();
     for topic in &group.topics {
         for partition in topic.partitions.iter().filter(|partition| partition.error_code == 0) {
             if partition.committed_offset >= 0 {
-                let at = TopicPartition::new(topic.name.as_str(), partition.partition_index);
-                committed.insert(at, partition.committed_offset);
+                let tp = TopicPartition::new(topic.name.as_str(), partition.partition_index);
+                committed.insert(tp, partition.committed_offset);
             }
         }
     }

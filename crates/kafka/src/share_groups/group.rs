@@ -4,7 +4,7 @@ use crate::TopicPartition;
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ShareGroup {
-    /// Rises with every member that comes or goes.
+    /// Increases whenever a member joins or leaves.
     pub epoch: i32,
     pub members: Vec<Member>,
 }

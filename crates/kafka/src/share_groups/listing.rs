@@ -1,14 +1,14 @@
-//! All groups of the cluster, of whichever kind.
+//! Lists the cluster's groups of every kind.
 
 use futures::future::try_join_all;
 use kafka_protocol::messages::list_groups_response::ListedGroup;
 use kafka_protocol::messages::{ListGroupsRequest, ListGroupsResponse};
 use std::collections::BTreeMap;
 
-use crate::admin::{Admin, AdminError, Refusal, unless_gone};
-use crate::connection::{Deadline, Route, settled};
+use crate::admin::{Admin, AdminError, Refusal, unless_broker_left};
+use crate::connection::{Deadline, Route, is_final_code};
 
-/// What kind a group is of (KIP-848, KIP-932, KIP-1071).
+/// A group's type (KIP-848, KIP-932, KIP-1071).
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum GroupKind {
     Share,
@@ -18,7 +18,7 @@ pub enum GroupKind {
     Other,
 }
 
-/// A group as the cluster's list has it.
+/// An entry in a ListGroups response.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Listed {
     pub id: String,
@@ -26,52 +26,52 @@ pub struct Listed {
 }
 
 impl GroupKind {
-    fn named(name: &str) -> Self {
+    fn from_name(name: &str) -> Self {
         let kinds = [
             ("share", Self::Share),
             ("consumer", Self::Consumer),
             ("classic", Self::Classic),
             ("streams", Self::Streams),
         ];
-        let found = kinds.into_iter().find(|(known, _)| known.eq_ignore_ascii_case(name));
-        found.map_or(Self::Other, |(_, kind)| kind)
+        let matching = kinds.into_iter().find(|(kind_name, _)| kind_name.eq_ignore_ascii_case(name));
+        matching.map_or(Self::Other, |(_, kind)| kind)
     }
 }
 
 impl Admin {
-    /// All groups the principal may describe, in the order of their names. Every live broker is asked, as each lists only
-    /// the groups it coordinates.
+    /// Lists all groups that the principal may describe, sorted by ID. Queries every live broker, because each lists only the
+    /// groups that it coordinates.
     pub async fn groups(&self) -> Result<Vec<Listed>, AdminError> {
         self.groups_within(self.deadline()).await
     }
 
     pub(super) async fn groups_within(&self, deadline: Deadline) -> Result<Vec<Listed>, AdminError> {
         let metadata = self.brokers(deadline).await?;
-        let asked = metadata.brokers.iter().map(|broker| self.groups_of_broker(broker.node_id.0, deadline));
-        let listed = try_join_all(asked).await?.into_iter().flatten();
-        // A group that moves between two answers is in both.
-        let once: BTreeMap<String, Listed> = listed.map(|group| (group.id.clone(), group)).collect();
-        Ok(once.into_values().collect())
+        let requests = metadata.brokers.iter().map(|broker| self.groups_of_broker(broker.node_id.0, deadline));
+        let listed = try_join_all(requests).await?.into_iter().flatten();
+        // A group whose coordinator moves during the listing appears in two responses.
+        let unique: BTreeMap<String, Listed> = listed.map(|group| (group.id.clone(), group)).collect();
+        Ok(unique.into_values().collect())
     }
 
     async fn groups_of_broker(&self, broker: i32, deadline: Deadline) -> Result<Vec<Listed>, AdminError> {
-        let is_final = |answer: &ListGroupsResponse| settled(answer.error_code);
+        let is_final = |response: &ListGroupsResponse| is_final_code(response.error_code);
         let request = ListGroupsRequest::default();
-        let answer = self.connection.ask_until(Route::Broker(broker), &request, deadline, is_final).await;
-        let Some(answer) = unless_gone(answer)? else { return Ok(Vec::new()) };
-        match Refusal::from_code(answer.error_code, None) {
-            None => Ok(answer.groups.iter().map(read_listed).collect()),
-            Some(refusal) => Err(AdminError::refused(
+        let response = self.connection.request_until(Route::Broker(broker), &request, deadline, is_final).await;
+        let Some(response) = unless_broker_left(response)? else { return Ok(Vec::new()) };
+        match Refusal::from_code(response.error_code, None) {
+            None => Ok(response.groups.iter().map(read_listed).collect()),
+            Some(broker_error) => Err(AdminError::refused(
                 format!("list the groups of broker {broker}"),
                 "Describe on the cluster",
-                refusal,
+                broker_error,
             )),
         }
     }
 }
 
 fn read_listed(group: &ListedGroup) -> Listed {
-    Listed { id: group.group_id.to_string(), kind: GroupKind::named(&group.group_type) }
+    Listed { id: group.group_id.to_string(), kind: GroupKind::from_name(&group.group_type) }
 }
 
 #[cfg(test)]
@@ -79,9 +79,9 @@ mod tests {
     use super::*;
 
     #[test]
-    fn kinds_are_read_in_any_case() {
-        assert_eq!(GroupKind::named("Share"), GroupKind::Share);
-        assert_eq!(GroupKind::named("classic"), GroupKind::Classic);
-        assert_eq!(GroupKind::named(""), GroupKind::Other);
+    fn kind_is_case_insensitive() {
+        assert_eq!(GroupKind::from_name("Share"), GroupKind::Share);
+        assert_eq!(GroupKind::from_name("classic"), GroupKind::Classic);
+        assert_eq!(GroupKind::from_name(""), GroupKind::Other);
     }
 }

@@ -1,4 +1,4 @@
-//! How many members a group has and which topics they read, for each kind of group that brokers describe.
+//! Counts a group's members and finds the topics they read, for each group type that brokers can describe.
 
 use bytes::Bytes;
 use kafka_protocol::messages::consumer_group_describe_response::DescribedGroup as Consumer;
@@ -11,25 +11,24 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use super::{GroupKind, by_group, unless_unknown};
 use crate::admin::{Admin, AdminError, Refusal};
-use crate::connection::{Deadline, FieldError, Fields, Guarded, group_id};
+use crate::connection::{CheckedBuf, Deadline, FieldError, FieldReader, group_id};
 
-/// The protocol type of classic groups whose members are consumers; others, such as Connect's, assign other things.
+/// The protocol type of classic consumer groups. Other types, such as Kafka Connect's, do not assign partitions.
 const CONSUMER_PROTOCOL: &str = "consumer";
 
-/// What is known of a group's members.
+/// A summary of a group's members.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(super) struct Members {
     pub count: usize,
-    /// Subscribed to or assigned.
+    /// The topics that members subscribe to or are assigned.
     pub topics: BTreeSet<String>,
 }
 
-/// Groups that have gone meanwhile are left out. Kafka refuses to describe a group also for a topic that one of its members reads.
+/// Omits groups that no longer exist. Kafka also denies a group if the principal may not describe a topic that a member reads.
 type ByGroup = BTreeMap<String, Result<Members, AdminError>>;
 
 impl Admin {
-    /// How many members a consumer or classic group has. None where that can't be asked, as of streams groups; a group that
-    /// does not exist has none.
+    /// Counts a group's members, which is 0 if it does not exist. Returns `None` for unsupported types, such as streams groups.
     pub async fn group_size(&self, group: &str, kind: GroupKind) -> Result<Option<usize>, AdminError> {
         let (groups, deadline) = (BTreeSet::from([group.to_owned()]), self.deadline());
         let mut members = match kind {
@@ -49,7 +48,7 @@ impl Admin {
         groups: &BTreeSet<String>,
         deadline: Deadline,
     ) -> Result<ByGroup, AdminError> {
-        Ok(present(self.describe_share_groups(groups, deadline).await?, read_share))
+        Ok(existing_groups(self.describe_share_groups(groups, deadline).await?, read_share))
     }
 
     pub(super) async fn consumer_members(
@@ -60,8 +59,8 @@ impl Admin {
         let request = |ids: &[String]| {
             ConsumerGroupDescribeRequest::default().with_group_ids(ids.iter().map(|id| group_id(id)).collect())
         };
-        let split = |answer: ConsumerGroupDescribeResponse| {
-            by_group(answer.groups, |of| (&of.group_id, of.error_code, of.error_message.as_deref()))
+        let split = |response: ConsumerGroupDescribeResponse| {
+            by_group(response.groups, |group| (&group.group_id, group.error_code, group.error_message.as_deref()))
         };
         let read = |group: Consumer| {
             let subscribed = group.members.iter().flat_map(|member| member.subscribed_topic_names.iter());
@@ -69,7 +68,7 @@ impl Admin {
             let topics = subscribed.chain(assigned.map(|topic| &topic.topic_name));
             Members { count: group.members.len(), topics: topics.map(|name| name.to_string()).collect() }
         };
-        Ok(present(self.ask_groups(groups, deadline, request, split).await?, read))
+        Ok(existing_groups(self.request_groups(groups, deadline, request, split).await?, read))
     }
 
     pub(super) async fn classic_members(
@@ -79,14 +78,14 @@ impl Admin {
     ) -> Result<ByGroup, AdminError> {
         let request =
             |ids: &[String]| DescribeGroupsRequest::default().with_groups(ids.iter().map(|id| group_id(id)).collect());
-        let split = |answer: DescribeGroupsResponse| {
-            by_group(answer.groups, |of| (&of.group_id, of.error_code, of.error_message.as_deref()))
+        let split = |response: DescribeGroupsResponse| {
+            by_group(response.groups, |group| (&group.group_id, group.error_code, group.error_message.as_deref()))
         };
-        Ok(present(self.ask_groups(groups, deadline, request, split).await?, read_classic))
+        Ok(existing_groups(self.request_groups(groups, deadline, request, split).await?, read_classic))
     }
 }
 
-fn present<G>(described: BTreeMap<String, Result<G, Refusal>>, read: impl Fn(G) -> Members) -> ByGroup {
+fn existing_groups<G>(described: BTreeMap<String, Result<G, Refusal>>, read: impl Fn(G) -> Members) -> ByGroup {
     let members = |(id, group): (String, _)| {
         let group = unless_unknown(&id, group).transpose()?;
         Some((id, group.map(&read)))
@@ -109,13 +108,13 @@ fn read_classic(group: Classic) -> Members {
     members
 }
 
-/// What a classic member says of itself is made by its client: what cannot be read there names no topic.
+/// Clients encode a classic member's metadata themselves, so malformed metadata is ignored.
 fn topics_of_member(member: &DescribedGroupMember) -> Vec<String> {
-    let read = |what, bytes: &Bytes, read: fn(&mut Fields) -> Result<Vec<String>, FieldError>| {
+    let read = |what, bytes: &Bytes, read: fn(&mut FieldReader) -> Result<Vec<String>, FieldError>| {
         if bytes.is_empty() {
             return Vec::new();
         }
-        read(&mut Fields(&mut Guarded::new(bytes.clone()))).unwrap_or_else(|error| {
+        read(&mut FieldReader(&mut CheckedBuf::new(bytes.clone()))).unwrap_or_else(|error| {
             tracing::debug!(member = %member.member_id, %error, "cannot read the {what} of a group member");
             Vec::new()
         })
@@ -125,18 +124,18 @@ fn topics_of_member(member: &DescribedGroupMember) -> Vec<String> {
     topics
 }
 
-/// ConsumerProtocolSubscription: version, topics, and more that does not matter here.
-fn read_subscription(fields: &mut Fields) -> Result<Vec<String>, FieldError> {
+/// Decodes the start of a ConsumerProtocolSubscription: its version and topics.
+fn read_subscription(fields: &mut FieldReader) -> Result<Vec<String>, FieldError> {
     let _version = fields.i16()?;
-    fields.old_array(Fields::old_text)
+    fields.legacy_array(FieldReader::legacy_string)
 }
 
-/// ConsumerProtocolAssignment: version, partitions by topic, and more.
-fn read_assignment(fields: &mut Fields) -> Result<Vec<String>, FieldError> {
+/// Decodes the start of a ConsumerProtocolAssignment: its version and partitions by topic.
+fn read_assignment(fields: &mut FieldReader) -> Result<Vec<String>, FieldError> {
     let _version = fields.i16()?;
-    fields.old_array(|fields| {
-        let topic = fields.old_text()?;
-        let _partitions = fields.old_array(Fields::i32)?;
+    fields.legacy_array(|fields| {
+        let topic = fields.legacy_string()?;
+        let _partitions = fields.legacy_array(FieldReader::i32)?;
         Ok(topic)
     })
 }
@@ -159,13 +158,13 @@ mod tests {
     }
 
     #[test]
-    fn classic_consumers_read_what_they_subscribed_to_and_were_assigned() {
+    fn classic_topics_include_subscription_and_assignment() {
         let members = classic("consumer", SUBSCRIPTION, ASSIGNMENT);
         assert_eq!(members, Members { count: 1, topics: ["a", "b", "c"].map(String::from).into() });
     }
 
     #[test]
-    fn other_protocols_and_garbage_name_no_topic() {
+    fn other_protocols_and_garbage_are_ignored() {
         assert!(classic("connect", SUBSCRIPTION, ASSIGNMENT).topics.is_empty());
         assert!(classic("consumer", b"", b"\0\x01\x7f\xff\xff\xff").topics.is_empty());
         assert_eq!(classic("consumer", b"\xff", ASSIGNMENT).topics.len(), 1);

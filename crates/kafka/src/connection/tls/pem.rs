@@ -1,4 +1,4 @@
-//! PEM as editors, templates and `cat` leave it. What rustls says of a file shows bytes of it, so that is never passed on.
+//! Parses PEM, tolerating damage from editors, templates and `cat`. Errors from rustls quote the input, so they are never exposed.
 
 use super::TlsError;
 use tokio_rustls::rustls::pki_types::pem::PemObject;
@@ -6,45 +6,48 @@ use tokio_rustls::rustls::pki_types::{CertificateDer, PrivateKeyDer};
 
 const DASHES: &str = "-----";
 
-/// By what a file has in it, why it is not what is wanted.
-const CAUSES: [(&str, &str); 6] = [
-    ("LS0tLS1CRUdJT", "it is in base64 twice; decode it once with base64 -d"),
+/// Markers of common mistakes, each with a hint.
+const HINTS: [(&str, &str); 6] = [
+    ("LS0tLS1CRUdJT", "it is base64-encoded twice; decode it once with base64 -d"),
     ("BEGIN PKCS7", "it is PKCS#7; convert it with openssl pkcs7 -print_certs -in FILE"),
-    ("BEGIN TRUSTED CERTIFICATE", "it is in OpenSSL's own form; convert it with openssl x509 -in FILE"),
-    ("CERTIFICATE REQUEST", "it is a request for a certificate; have a CA sign it"),
-    ("—", "an editor has changed its dashes; copy it anew"),
-    ("–", "an editor has changed its dashes; copy it anew"),
+    ("BEGIN TRUSTED CERTIFICATE", "it is in OpenSSL's own format; convert it with openssl x509 -in FILE"),
+    ("CERTIFICATE REQUEST", "it is a certificate signing request; have a CA sign it"),
+    ("—", "an editor has changed its dashes; copy it again"),
+    ("–", "an editor has changed its dashes; copy it again"),
 ];
 
-/// One at least.
+/// Returns at least one certificate.
 pub fn certificates(text: &str) -> Result<Vec<CertificateDer<'static>>, TlsError> {
-    let text = tidy(text);
-    let found: Result<Vec<_>, _> = CertificateDer::pem_slice_iter(text.as_bytes()).collect();
-    let found = found.map_err(|_| TlsError::ReadCertificate)?;
-    match found.is_empty() {
-        true => Err(TlsError::FindCertificate(cause(&text).unwrap_or("it has no line -----BEGIN CERTIFICATE-----"))),
-        false => Ok(found),
+    let text = normalize(text);
+    let parsed: Result<Vec<_>, _> = CertificateDer::pem_slice_iter(text.as_bytes()).collect();
+    let parsed = parsed.map_err(|_| TlsError::ReadCertificate)?;
+    if parsed.is_empty() {
+        return Err(TlsError::FindCertificate(hint(&text).unwrap_or("it has no line -----BEGIN CERTIFICATE-----")));
     }
+    Ok(parsed)
 }
 
 pub fn key(text: &str) -> Result<PrivateKeyDer<'static>, TlsError> {
     if text.contains("BEGIN ENCRYPTED") || text.contains("4,ENCRYPTED") {
-        return Err(TlsError::FindKey("it is protected by a password; take that off with openssl pkey -in FILE"));
+        return Err(TlsError::FindKey("it is password-protected; decrypt it with openssl pkey -in FILE"));
     }
-    let missing = || TlsError::FindKey(cause(text).unwrap_or("it has no whole block -----BEGIN PRIVATE KEY-----"));
-    PrivateKeyDer::from_pem_slice(tidy(text).as_bytes()).map_err(|_| missing())
+    let missing = || TlsError::FindKey(hint(text).unwrap_or("it has no complete -----BEGIN PRIVATE KEY----- block"));
+    PrivateKeyDer::from_pem_slice(normalize(text).as_bytes()).map_err(|_| missing())
 }
 
-fn cause(text: &str) -> Option<&'static str> {
-    CAUSES.into_iter().find(|(sign, _)| text.contains(sign)).map(|(_, cause)| cause)
+fn hint(text: &str) -> Option<&'static str> {
+    HINTS.into_iter().find(|(marker, _)| text.contains(marker)).map(|(_, hint)| hint)
 }
 
-/// Gives each BEGIN and END a line of its own, and takes all space out from between them.
-fn tidy(text: &str) -> String {
+/// Puts each BEGIN and END marker on its own line and removes all whitespace between the markers.
+fn normalize(text: &str) -> String {
     let text = text.replace("\\n", "\n").replace("\\r", "\n").replace('\u{a0}', " ");
-    let line = |part: &str| match part.starts_with("BEGIN ") || part.starts_with("END ") {
-        true => format!("{DASHES}{part}{DASHES}\n"),
-        false => part.split_whitespace().chain(["\n"]).collect(),
+    let line = |part: &str| {
+        if part.starts_with("BEGIN ") || part.starts_with("END ") {
+            format!("{DASHES}{part}{DASHES}\n")
+        } else {
+            part.split_whitespace().chain(["\n"]).collect()
+        }
     };
     text.split(DASHES).map(line).collect()
 }
@@ -61,16 +64,16 @@ mod tests {
         #![proptest_config(ProptestConfig { rng_seed: RngSeed::Fixed(1), ..ProptestConfig::default() })]
 
         #[test]
-        fn no_certificate_is_dropped_however_lines_end_and_files_are_joined(
+        fn any_line_ending_keeps_all_certificates(
             all in prop::collection::vec(prop::collection::vec(any::<u8>(), 3..90), 1..4),
             end in prop::sample::select(vec!["\n", "\r\n", "\r", " ", "\\n", "\n    ", ""]),
-            joint in prop::sample::select(vec!["", "\n", "\u{feff}", "\nsubject=CN=a\n-------\n"]),
+            separator in prop::sample::select(vec!["", "\n", "\u{feff}", "\nsubject=CN=a\n-------\n"]),
         ) {
             let file = |der: &Vec<u8>| {
                 let text = BASE64_STANDARD.encode(der);
                 ["-----BEGIN CERTIFICATE-----", &text[..3], &text[3..], "-----END CERTIFICATE-----"].join(end)
             };
-            let read = certificates(&all.iter().map(file).collect::<Vec<_>>().join(joint)).unwrap();
+            let read = certificates(&all.iter().map(file).collect::<Vec<_>>().join(separator)).unwrap();
             prop_assert_eq!(read.iter().map(|der| der.to_vec()).collect::<Vec<_>>(), all);
         }
     }

@@ -1,4 +1,4 @@
-//! Whom a connection trusts: whoever a trusted CA has signed for, and, as Java does, whoever shows a trusted certificate itself.
+//! Verifies server certificates. Like Java, it accepts one that is in the trust store itself, as well as one signed by a trusted CA.
 
 use super::{TlsError, pem};
 use crate::settings::Tls;
@@ -11,52 +11,53 @@ use tokio_rustls::rustls::server::ParsedCertificate;
 use tokio_rustls::rustls::{CertificateError, DigitallySignedStruct, Error, RootCertStore, SignatureScheme};
 
 #[derive(Debug)]
-pub struct Trust {
-    usual: Arc<WebPkiServerVerifier>,
-    given: Vec<CertificateDer<'static>>,
+pub struct Verifier {
+    standard: Arc<WebPkiServerVerifier>,
+    trusted: Vec<CertificateDer<'static>>,
 }
 
-impl Trust {
+impl Verifier {
     pub fn new(tls: &Tls) -> Result<Self, TlsError> {
-        let given = tls.ca.as_deref().map(pem::certificates).transpose()?.unwrap_or_default();
+        let trusted = tls.ca.as_deref().map(pem::certificates).transpose()?.unwrap_or_default();
         let mut roots = RootCertStore::empty();
-        for certificate in &given {
+        for certificate in &trusted {
             roots.add(certificate.clone()).map_err(|_| TlsError::ReadCertificate)?;
         }
         if tls.ca.is_none() || tls.with_system_roots {
             roots.add_parsable_certificates(rustls_native_certs::load_native_certs().certs);
         }
-        let usual = WebPkiServerVerifier::builder_with_provider(roots.into(), aws_lc_rs::default_provider().into());
-        Ok(Self { usual: usual.build().map_err(|_| TlsError::FindRoots)?, given })
+        let standard = WebPkiServerVerifier::builder_with_provider(roots.into(), aws_lc_rs::default_provider().into());
+        Ok(Self { standard: standard.build().map_err(|_| TlsError::FindRoots)?, trusted })
     }
 }
 
-/// What rustls has no name of its own for.
-pub fn cause(why: &CertificateError) -> Option<&webpki::Error> {
-    let CertificateError::Other(other) = why else { return None };
+/// Extracts a webpki error for which rustls has no variant.
+pub fn webpki_error(error: &CertificateError) -> Option<&webpki::Error> {
+    let CertificateError::Other(other) = error else { return None };
     other.0.downcast_ref()
 }
 
-/// Either is found only after the certificate's time has been checked.
-fn is_about_its_issuer(why: &CertificateError) -> bool {
-    *why == CertificateError::UnknownIssuer || matches!(cause(why), Some(webpki::Error::CaUsedAsEndEntity))
+/// webpki reports both errors only after it has checked the validity period.
+fn is_issuer_error(error: &CertificateError) -> bool {
+    *error == CertificateError::UnknownIssuer || matches!(webpki_error(error), Some(webpki::Error::CaUsedAsEndEntity))
 }
 
-impl ServerCertVerifier for Trust {
+impl ServerCertVerifier for Verifier {
     fn verify_server_cert(
         &self,
-        shown: &CertificateDer<'_>,
+        presented: &CertificateDer<'_>,
         intermediates: &[CertificateDer<'_>],
         name: &ServerName<'_>,
         ocsp: &[u8],
         now: UnixTime,
     ) -> Result<ServerCertVerified, Error> {
-        let is_given = || self.given.iter().any(|given| given[..] == shown[..]);
-        match self.usual.verify_server_cert(shown, intermediates, name, ocsp, now) {
-            Err(Error::InvalidCertificate(why)) if is_about_its_issuer(&why) && is_given() => {
-                verify_server_name(&ParsedCertificate::try_from(shown)?, name).map(|()| ServerCertVerified::assertion())
+        let is_trusted = || self.trusted.iter().any(|trusted| trusted[..] == presented[..]);
+        match self.standard.verify_server_cert(presented, intermediates, name, ocsp, now) {
+            Err(Error::InvalidCertificate(error)) if is_issuer_error(&error) && is_trusted() => {
+                verify_server_name(&ParsedCertificate::try_from(presented)?, name)
+                    .map(|()| ServerCertVerified::assertion())
             }
-            verdict => verdict,
+            result => result,
         }
     }
 
@@ -66,7 +67,7 @@ impl ServerCertVerifier for Trust {
         certificate: &CertificateDer<'_>,
         signature: &DigitallySignedStruct,
     ) -> Result<HandshakeSignatureValid, Error> {
-        self.usual.verify_tls12_signature(message, certificate, signature)
+        self.standard.verify_tls12_signature(message, certificate, signature)
     }
 
     fn verify_tls13_signature(
@@ -75,10 +76,10 @@ impl ServerCertVerifier for Trust {
         certificate: &CertificateDer<'_>,
         signature: &DigitallySignedStruct,
     ) -> Result<HandshakeSignatureValid, Error> {
-        self.usual.verify_tls13_signature(message, certificate, signature)
+        self.standard.verify_tls13_signature(message, certificate, signature)
     }
 
     fn supported_verify_schemes(&self) -> Vec<SignatureScheme> {
-        self.usual.supported_verify_schemes()
+        self.standard.supported_verify_schemes()
     }
 }
