@@ -2,20 +2,20 @@
 
 mod acls;
 mod append;
+mod batched;
+mod batcher;
 mod cluster;
 mod configs;
 mod error;
-mod gather;
 mod lookups;
 mod offsets;
-mod singles;
+pub mod share_groups;
 mod topics;
 
 pub use acls::{Acl, AclOperation, AclPattern};
 pub(super) use append::ACKS_ALL;
 pub use append::Append;
 pub use cluster::Cluster;
-pub(super) use cluster::unless_broker_left;
 pub use configs::{ConfigChange, ConfigEntry, ConfigNames, ConfigSource, Configs};
 pub use error::AdminError;
 pub use error::{right_to, shell_word};
@@ -27,7 +27,7 @@ pub use super::connection::Refusal;
 
 use std::time::Duration;
 
-use self::singles::Batchers;
+use self::batched::Batchers;
 use super::connection::{Connection, Deadline};
 use super::settings::Settings;
 
@@ -57,11 +57,16 @@ impl Admin {
         Admin { timeout, batchers: Batchers::default(), ..self.clone() }
     }
 
-    pub(super) fn timeout(&self) -> Duration {
+    /// Whether a quota is currently throttling admin requests.
+    pub fn is_throttled(&self) -> bool {
+        self.connection.is_throttled()
+    }
+
+    fn timeout(&self) -> Duration {
         self.timeout
     }
 
-    pub(super) fn deadline(&self) -> Deadline {
+    fn deadline(&self) -> Deadline {
         Deadline::within(self.timeout)
     }
 }

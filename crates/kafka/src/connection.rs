@@ -3,47 +3,43 @@
 //! A request goes to any broker, the controller, a given broker or a group coordinator. Broken connections, elections and
 //! coordinator moves are retried until the request's deadline.
 
+mod bootstrap;
+mod broker;
+mod broker_error;
 mod call;
+mod checked_buf;
+mod coordinators;
 mod deadline;
 mod error;
-mod fields;
+mod field_reader;
 mod frame;
-mod groups;
-mod guarded;
 mod leaders;
-mod link;
-mod open_error;
 mod pool;
-mod refusal;
-mod rounds;
+mod retry;
 mod sasl;
 mod scram;
 mod text;
-mod throttle;
-mod tls;
-mod transport;
+mod throttle_time;
 
 #[cfg(test)]
 mod tests;
 
+pub use crate::throttle::{Throttle, Throttles};
+pub use crate::transport::tls::{TlsError, check_ca, check_identity, check_system_roots};
+#[cfg(feature = "simulation")]
+pub use crate::transport::{NETWORK, Transport};
+pub use broker_error::Refusal;
 pub use deadline::Deadline;
 pub use error::ConnectionError;
-pub use refusal::Refusal;
-pub use throttle::{Throttle, Throttles};
-pub use tls::{TlsError, check_ca, check_identity, check_system_roots};
-#[cfg(feature = "simulation")]
-pub use transport::{NETWORK, Transport};
 
+pub(super) use broker::api_versions;
+pub(super) use broker_error::is_final_code;
 pub(super) use call::Call;
+pub(super) use checked_buf::CheckedBuf;
 pub(super) use deadline::Pauses;
-pub(super) use fields::{FieldError, FieldReader};
-pub(super) use guarded::CheckedBuf;
-pub(super) use link::api_versions;
-pub(super) use open_error::OpenError;
-pub(super) use refusal::is_final_code;
-pub(super) use rounds::{Attempt, all_failed, retry_pending, retry_pending_with};
+pub(super) use field_reader::{FieldError, FieldReader};
+pub(super) use retry::{Attempt, all_failed, retry_pending, retry_pending_with};
 pub(super) use text::{group_id, text, topic_name};
-pub(super) use transport::{Address, open};
 
 use kafka_protocol::messages::{MetadataRequest, MetadataResponse};
 use parking_lot::{Mutex, MutexGuard};
@@ -54,8 +50,9 @@ use std::sync::Arc;
 use std::time::Duration;
 use tokio::time::timeout;
 
-use super::settings::{Heard, Settings};
-use super::{TopicId, TopicPartition};
+use crate::settings::{Heard, Settings};
+use crate::transport::Address;
+use crate::{TopicId, TopicPartition, throttle};
 
 /// How long a request that may stall waits before it is also sent on a second connection.
 const HEDGE_DELAY: Duration = Duration::from_millis(500);
@@ -98,7 +95,7 @@ struct MetadataCache {
 impl Connection {
     /// Connects lazily. The first request reports invalid bootstrap servers.
     pub fn new(settings: &Settings) -> Self {
-        let bootstrap = Address::parse_list(&settings.bootstrap_servers);
+        let bootstrap = bootstrap::parse_servers(&settings.bootstrap_servers);
         let pool = Pool::new(settings.clone());
         Self(Arc::new(Shared { bootstrap, heard: settings.heard.clone(), pool, cache: Mutex::default() }))
     }
@@ -188,8 +185,7 @@ impl Connection {
     ) -> Result<C::Response, ConnectionError> {
         let pool = &self.0.pool;
         // In an operation with several requests, the throttle times of earlier ones may have used up the deadline.
-        let is_throttled = self.0.heard.throttles.asking.is_recent();
-        let deadline = if is_throttled { deadline.later(throttle::GRACE_PERIOD) } else { deadline };
+        let deadline = if self.is_throttled() { deadline.later(throttle::GRACE_PERIOD) } else { deadline };
         let broker = pool.broker(address, class, deadline).await?;
         // A mutation quota can throttle for minutes, so fail instead of blocking the caller.
         if class == TrafficClass::MUTATION && broker.throttle_time() > deadline.remaining() {
@@ -257,6 +253,11 @@ impl Connection {
             *self.0.heard.addresses() = cache.brokers.values().cloned().collect();
         }
         cache.controller = Some(response.controller_id.0).filter(|id| *id >= 0);
+    }
+
+    /// Whether a quota is throttling requests other than Produce and Fetch.
+    pub fn is_throttled(&self) -> bool {
+        self.0.heard.throttles.asking.is_recent()
     }
 
     /// Closes the connections that will stay throttled for more than `longer_than`.

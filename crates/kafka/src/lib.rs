@@ -1,18 +1,30 @@
 //! A Kafka client. It knows nothing about Kubernetes.
+//!
+//! Each layer uses only those below it:
+//!
+//! 1. [`reader`] and [`sender`] fetch and produce records.
+//! 2. [`admin`] reads and changes topics, configs and groups.
+//! 3. [`connection`] routes, authenticates and retries requests.
+//! 4. [`settings`] and [`oauth`] describe a cluster and its credentials.
+//! 5. `transport` opens TCP and TLS streams, and [`record`] encodes records.
 
 pub mod admin;
 pub mod config;
 pub mod connection;
+mod credential_hints;
 mod error_kind;
 pub mod oauth;
 pub mod offset_set;
 pub mod partitioner;
 pub mod reader;
 pub mod record;
+mod secret;
 pub mod sender;
 pub mod settings;
-pub mod share_groups;
+mod throttle;
+mod transport;
 
+pub use admin::share_groups;
 pub use error_kind::ErrorKind;
 
 use base64::Engine;

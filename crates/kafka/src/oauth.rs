@@ -7,8 +7,9 @@ mod endpoint;
 
 pub use endpoint::{Endpoint, EndpointError};
 
-use super::settings::slips;
-use super::settings::tls::{Hidden, Tls};
+use crate::credential_hints;
+use crate::secret::Hidden;
+use crate::transport::tls::Tls;
 use serde::Deserialize;
 use std::hash::{Hash, Hasher};
 use std::sync::Arc;
@@ -170,7 +171,7 @@ impl Issuer {
 
     fn rejected(&self, reason: String) -> TokenError {
         let secret = self.request.client_secret.reveal();
-        let reason = reason + &slips::describe([("client id", &self.client_id), ("client secret", secret)]);
+        let reason = reason + &credential_hints::describe([("client id", &self.client_id), ("client secret", secret)]);
         TokenError::BeTrusted { endpoint: self.request.endpoint.to_string(), client: self.client_id.clone(), reason }
     }
 

@@ -7,7 +7,6 @@ mod varint;
 
 pub use batch::{BatchWriter, Producer};
 pub(crate) use compress::SNAPPY_MAGIC;
-pub use compress::{Codec, Compressed};
 pub use headers::{Header, Headers, HeadersWriter};
 pub(crate) use varint::VarintReader;
 
@@ -55,6 +54,22 @@ impl Record {
     pub fn header(&self, key: &str) -> Option<&[u8]> {
         self.headers.iter().filter(|header| header.key == key.as_bytes()).last()?.value
     }
+}
+
+/// A compression codec, with its code in the record batch attributes.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Codec {
+    Gzip = 1,
+    Snappy = 2,
+    Lz4 = 3,
+    Zstd = 4,
+}
+
+/// A compressed record, which needs its own record batch.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Compressed {
+    pub codec: Codec,
+    pub bytes: Bytes,
 }
 
 /// The size of a buffer that small records share.

@@ -1,12 +1,11 @@
 //! Settings for connecting to a Kafka cluster.
 
-pub(crate) mod slips;
-pub mod tls;
+pub use crate::secret::Hidden;
+pub use crate::transport::tls::{Identity, Tls};
 
-pub use tls::{Hidden, Identity, Tls};
-
-use super::connection::{Address, Throttles};
-use super::oauth::Issuer;
+use crate::oauth::Issuer;
+use crate::throttle::Throttles;
+use crate::transport::Address;
 use parking_lot::{Mutex, MutexGuard};
 use std::hash::{Hash, Hasher};
 use std::sync::Arc;

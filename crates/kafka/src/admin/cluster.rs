@@ -50,7 +50,7 @@ impl Admin {
         Ok(try_join_all(requests).await?.into_iter().flatten().collect())
     }
 
-    pub(crate) async fn brokers(&self, deadline: Deadline) -> Result<MetadataResponse, ConnectionError> {
+    pub(super) async fn brokers(&self, deadline: Deadline) -> Result<MetadataResponse, ConnectionError> {
         let request = MetadataRequest::default().with_topics(Some(Vec::new())).with_allow_auto_topic_creation(false);
         let has_brokers = |response: &MetadataResponse| !response.brokers.is_empty();
         let response = self.connection.request_until(Route::Any, &request, deadline, has_brokers).await?;
@@ -88,7 +88,7 @@ impl Admin {
 }
 
 /// Returns `None` for a broker that has just left the cluster, so that callers continue with the remaining brokers.
-pub(crate) fn unless_broker_left<A>(response: Result<A, ConnectionError>) -> Result<Option<A>, ConnectionError> {
+pub(super) fn unless_broker_left<A>(response: Result<A, ConnectionError>) -> Result<Option<A>, ConnectionError> {
     match response {
         Err(ConnectionError::UnknownBroker { .. }) => Ok(None),
         response => response.map(Some),

@@ -5,8 +5,8 @@ use bytes::{BufMut, Bytes, BytesMut};
 use kafka_protocol::messages::*;
 use kafka_protocol::protocol::{Decodable, Encodable, Message};
 
-use super::fields::FieldReader;
-use super::guarded::CheckedBuf;
+use super::checked_buf::CheckedBuf;
+use super::field_reader::FieldReader;
 
 /// The ApiVersions version that opens a connection. Kafka has supported it since 2.4.
 pub const API_VERSIONS_VERSION: i16 = 3;

@@ -6,10 +6,11 @@ use std::sync::Arc;
 use std::time::Duration;
 use tokio::time::{Instant, timeout_at};
 
-use super::link::{BrokerConnection, connect_timed_out};
-use super::transport::Address;
-use super::{Call, ConnectionError, Deadline, throttle};
+use super::broker::{BrokerConnection, connect_timed_out};
+use super::{Call, ConnectionError, Deadline};
 use crate::settings::Settings;
+use crate::throttle;
+use crate::transport::Address;
 
 #[derive(Debug)]
 pub struct Pool {

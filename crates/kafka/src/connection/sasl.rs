@@ -9,9 +9,10 @@ use super::ConnectionError;
 use super::call::{Call, frame, read_response};
 use super::frame::{MAX_HANDSHAKE_RESPONSE_BYTES, read_frame};
 use super::scram::{ClientFirst, Hash};
-use super::transport::{Address, Transport};
+use crate::credential_hints;
 use crate::oauth::Token;
-use crate::settings::{Credentials, Mechanism, OAUTHBEARER, Sasl, slips};
+use crate::settings::{Credentials, Mechanism, OAUTHBEARER, Sasl};
+use crate::transport::{Address, Transport};
 
 /// The only SaslHandshake version that is followed by SaslAuthenticate. It predates flexible versions (KIP-482).
 const HANDSHAKE_VERSION: i16 = 1;
@@ -86,7 +87,7 @@ impl Exchange<'_> {
             Mechanism::ScramSha512 => self.scram(credentials, Hash::Sha512).await,
         };
         if let Err(ConnectionError::AuthenticationFailed { reason, .. }) = &mut outcome {
-            reason.push_str(&slips::describe([
+            reason.push_str(&credential_hints::describe([
                 ("user name", &credentials.username),
                 ("password", credentials.password.reveal()),
             ]));

@@ -160,7 +160,7 @@ async fn falls_back_to_last_seen_brokers() {
         peer.response(correlation_id, 0).await;
     })
     .await;
-    let Address { host, port } = Address::parse_list(&fake.address).unwrap().remove(0);
+    let Address { host, port } = bootstrap::parse_servers(&fake.address).unwrap().remove(0);
     let broker = MetadataResponseBroker::default().with_host(text(&host)).with_port(port.into());
     let settings = Settings::plaintext("127.0.0.1:1");
     let old = Connection::new(&settings);

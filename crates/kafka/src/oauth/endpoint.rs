@@ -1,7 +1,7 @@
 //! Sends one HTTP request to a token endpoint, over the transport that broker connections use.
 
-use crate::connection::{Address, OpenError, open};
-use crate::settings::Tls;
+use crate::transport::tls::Tls;
+use crate::transport::{Address, OpenError, open};
 use base64::Engine;
 use base64::prelude::BASE64_STANDARD;
 use bytes::Bytes;

@@ -1,6 +1,6 @@
 //! Interleaves partitions in the order in which their fetch responses arrive.
 
-use super::lane::{Chunk, PartitionReader};
+use super::partition::{Chunk, PartitionReader};
 use super::{Output, ReadError, prefetch};
 use crate::record::Record;
 use tokio::sync::mpsc;

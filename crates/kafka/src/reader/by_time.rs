@@ -1,6 +1,6 @@
 //! Merges partitions by the timestamp of each one's next record, oldest first.
 
-use super::lane::{Chunk, PartitionReader};
+use super::partition::{Chunk, PartitionReader};
 use super::{Output, ReadError, prefetch};
 use crate::record::Record;
 use std::cmp::Reverse;

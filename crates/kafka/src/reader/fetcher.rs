@@ -1,8 +1,8 @@
 //! Fetches any number of individual records by their coordinates.
 
 use super::cursor::Cursor;
-use super::lane::{OutOfRangePolicy, PartitionReader, ReadOptions};
-use super::source::LogClient;
+use super::log_client::LogClient;
+use super::partition::{OutOfRangePolicy, PartitionReader, ReadOptions};
 use super::{PATIENCE, ReadError};
 use crate::record::Record;
 use crate::settings::Settings;

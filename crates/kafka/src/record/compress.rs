@@ -1,7 +1,6 @@
 //! Compresses a record that would otherwise exceed its topic's size limit.
 
-use super::{BATCH_OVERHEAD, BatchWriter, Headers};
-use bytes::Bytes;
+use super::{BATCH_OVERHEAD, BatchWriter, Codec, Compressed, Headers};
 use std::io::{self, Write};
 
 /// The magic bytes of Java's snappy framing. Two version numbers follow, then length-prefixed blocks.
@@ -9,22 +8,6 @@ pub(crate) const SNAPPY_MAGIC: &[u8] = b"\x82SNAPPY\0";
 
 /// Higher than producers' defaults, which makes room for the headers that a replay adds.
 const LEVEL: u8 = 9;
-
-/// A compression codec, with its code in the record batch attributes.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Codec {
-    Gzip = 1,
-    Snappy = 2,
-    Lz4 = 3,
-    Zstd = 4,
-}
-
-/// A compressed record, which needs its own record batch.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Compressed {
-    pub codec: Codec,
-    pub bytes: Bytes,
-}
 
 impl Compressed {
     /// Compresses with the `original` codec, which the record's consumers can read. If the result exceeds `max_bytes`, also tries

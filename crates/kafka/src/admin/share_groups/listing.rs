@@ -5,7 +5,8 @@ use kafka_protocol::messages::list_groups_response::ListedGroup;
 use kafka_protocol::messages::{ListGroupsRequest, ListGroupsResponse};
 use std::collections::BTreeMap;
 
-use crate::admin::{Admin, AdminError, Refusal, unless_broker_left};
+use crate::admin::cluster::unless_broker_left;
+use crate::admin::{Admin, AdminError, Refusal};
 use crate::connection::{Deadline, Route, is_final_code};
 
 /// A group's type (KIP-848, KIP-932, KIP-1071).

@@ -1,7 +1,10 @@
 //! TLS client configuration and error messages. It uses rustls, which the Kubernetes client already depends on.
 
+mod config;
 mod pem;
-mod trust;
+mod verifier;
+
+pub use config::{Identity, Tls};
 
 use std::io;
 use std::sync::Arc;
@@ -10,9 +13,8 @@ use tokio_rustls::rustls::pki_types::UnixTime;
 use tokio_rustls::rustls::sign::{CertifiedKey, SingleCertAndKey};
 use tokio_rustls::rustls::{self, AlertDescription, CertificateError, ClientConfig};
 
-use self::trust::Verifier;
-use super::open_error::OpenError;
-use crate::settings::{Identity, Tls};
+use self::verifier::Verifier;
+use super::error::OpenError;
 
 const ALGORITHMS: &str = "RSA from 2048 bits, ECDSA on P-256, P-384 or P-521, or Ed25519";
 
@@ -46,7 +48,7 @@ pub fn check_identity(identity: &Identity) -> Result<(), TlsError> {
     certified_key(identity).map(drop)
 }
 
-pub fn config(tls: &Tls) -> Result<Arc<ClientConfig>, String> {
+pub fn client_config(tls: &Tls) -> Result<Arc<ClientConfig>, String> {
     let verifier = Verifier::new(tls).map_err(|error| format!("the CA {error}"))?;
     let client_key = tls.identity.as_ref().map(certified_key).transpose();
     let client_key = client_key.map_err(|error| format!("the client's Secret {error}"))?;
@@ -129,7 +131,7 @@ fn describe(cause: &CertificateError) -> String {
                 on_curve(id)
             )
         }
-        other => match trust::webpki_error(other) {
+        other => match verifier::webpki_error(other) {
             Some(webpki::Error::CaUsedAsEndEntity) => {
                 "it is a CA certificate and is not itself in the trust store".into()
             }
@@ -154,7 +156,7 @@ pub fn rustls_error(error: &io::Error) -> Option<&rustls::Error> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::settings::Hidden;
+    use crate::secret::Hidden;
     use std::time::Duration;
 
     #[test]

@@ -1,7 +1,6 @@
 //! Verifies server certificates. Like Java, it accepts one that is in the trust store itself, as well as one signed by a trusted CA.
 
-use super::{TlsError, pem};
-use crate::settings::Tls;
+use super::{Tls, TlsError, pem};
 use std::sync::Arc;
 use tokio_rustls::rustls::client::danger::{HandshakeSignatureValid, ServerCertVerified, ServerCertVerifier};
 use tokio_rustls::rustls::client::{WebPkiServerVerifier, verify_server_name};

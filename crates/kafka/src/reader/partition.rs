@@ -5,7 +5,7 @@ use super::aborted::AbortedTransactions;
 use super::batch::Batch;
 use super::batch_error::BatchError;
 use super::cursor::{Cursor, OffsetRanges};
-use super::source::{FetchError, FetchLimits, LogClient, LogData};
+use super::log_client::{FetchError, FetchLimits, LogClient, LogData};
 use crate::Coordinates;
 use crate::record::Record;
 use std::collections::VecDeque;

@@ -1,7 +1,7 @@
 //! Admin requests for groups: share group members, offsets and lag (KIP-932, KIP-1226), and the other groups that read a topic.
 
 mod committed;
-pub(crate) mod group;
+mod group;
 mod listing;
 mod members;
 mod offsets;
@@ -16,9 +16,9 @@ use kafka_protocol::messages::share_group_describe_response as described;
 use kafka_protocol::messages::{GroupId, ShareGroupDescribeRequest, ShareGroupDescribeResponse};
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::TopicPartition;
-use super::admin::{Admin, AdminError, Refusal};
-use super::connection::{Call, Deadline, group_id};
+use super::{Admin, AdminError, Refusal};
+use crate::TopicPartition;
+use crate::connection::{Call, Deadline, group_id};
 
 impl Admin {
     /// Describes share groups. `None` means that no share group has that ID, though a group of another kind may.

@@ -25,7 +25,10 @@ type ResultsByGroup<A> = BTreeMap<String, Result<A, AdminError>>;
 
 impl Admin {
     /// Finds the readers of each set of topics. This has to query every group, regardless of the topics.
-    pub(crate) async fn bulk_readers(&self, topic_sets: &[BTreeSet<String>]) -> Result<Vec<Vec<Reader>>, AdminError> {
+    pub(in crate::admin) async fn bulk_readers(
+        &self,
+        topic_sets: &[BTreeSet<String>],
+    ) -> Result<Vec<Vec<Reader>>, AdminError> {
         let deadline = self.deadline();
         let listed = self.groups_within(deadline).await?;
         let of_kinds = |kinds: &[GroupKind]| names(&listed, kinds);

@@ -18,12 +18,12 @@ use tokio_rustls::rustls;
 
 use super::call::{API_VERSIONS_VERSION, Call, frame, read_response};
 use super::frame::{MAX_FETCH_RESPONSE_BYTES, MAX_HANDSHAKE_RESPONSE_BYTES, read_frame};
-use super::open_error::OpenError;
 use super::sasl::Credential;
-use super::throttle::{self, Throttle, Throttles};
-use super::transport::{Address, Transport, open};
-use super::{ConnectionError, Deadline, sasl, tls};
+use super::throttle_time::throttle_time_of;
+use super::{ConnectionError, Deadline, sasl};
 use crate::settings::{Sasl, Settings};
+use crate::throttle::{Throttle, Throttles};
+use crate::transport::{Address, OpenError, Transport, open, tls};
 
 /// The size limit for responses other than Fetch.
 const MAX_RESPONSE_BYTES: u64 = 32 << 20;
@@ -246,11 +246,7 @@ async fn negotiate_versions(
             required: API_VERSIONS_VERSION.to_string(),
         });
     }
-    settings.heard.throttles.asking.record(throttle::throttle_time_of(
-        &response,
-        ApiKey::ApiVersions,
-        API_VERSIONS_VERSION,
-    ));
+    settings.heard.throttles.asking.record(throttle_time_of(&response, ApiKey::ApiVersions, API_VERSIONS_VERSION));
     let response = read_response::<ApiVersionsRequest>(response, API_VERSIONS_VERSION).map_err(malformed)?;
     supported_versions(&response).map_err(malformed)
 }
@@ -348,7 +344,7 @@ async fn read_responses(
         let Some((api, version, respond_to)) = in_flight.lock().remove(&correlation_id) else {
             return format!("received a response with unknown correlation ID {correlation_id}");
         };
-        let time = throttle::throttle_time_of(&response, api, version);
+        let time = throttle_time_of(&response, api, version);
         connection_throttle.record(time);
         cluster_throttles.record(api, time);
         // Sending fails if the caller was dropped, which discards the response.

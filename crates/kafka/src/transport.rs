@@ -1,5 +1,10 @@
 //! Opens a byte stream to a broker or token endpoint, over plain TCP or TLS.
 
+mod error;
+pub mod tls;
+
+pub use error::OpenError;
+
 use futures::StreamExt;
 use futures::stream::FuturesUnordered;
 use std::fmt;
@@ -11,9 +16,7 @@ use tokio::time::timeout;
 use tokio_rustls::TlsConnector;
 use tokio_rustls::rustls::pki_types::ServerName;
 
-use super::open_error::OpenError;
-use super::{ConnectionError, tls};
-use crate::settings::Tls;
+use self::tls::Tls;
 
 /// The delay before a host's next IP address is tried in parallel.
 const HEAD_START: Duration = Duration::from_millis(250);
@@ -28,27 +31,6 @@ pub struct Address {
 impl Address {
     pub fn new(host: impl Into<String>, port: u16) -> Self {
         Self { host: host.into(), port }
-    }
-
-    /// Parses `host:port,host:port`, with IPv6 addresses in brackets. Like Kafka's client, it allows whitespace between entries and
-    /// ignores a listener name prefix.
-    pub fn parse_list(servers: &str) -> Result<Vec<Address>, ConnectionError> {
-        let entries = servers.split(|c: char| c == ',' || c.is_whitespace()).filter(|server| !server.is_empty());
-        let addresses = entries.map(Self::parse).collect::<Result<Vec<_>, _>>()?;
-        if addresses.is_empty() { Err(ConnectionError::NoBootstrapServers) } else { Ok(addresses) }
-    }
-
-    fn parse(server: &str) -> Result<Address, ConnectionError> {
-        let invalid = || ConnectionError::InvalidBootstrapServer { server: server.into() };
-        let address = server.split_once("://").map_or(server, |(_, address)| address);
-        let (host, port) = address.rsplit_once(':').ok_or_else(invalid)?;
-        let port = port.parse().map_err(|_| invalid())?;
-        let host = match host.strip_prefix('[') {
-            Some(bracketed) => bracketed.strip_suffix(']').ok_or_else(invalid)?,
-            None if host.contains(':') => return Err(invalid()),
-            None => host,
-        };
-        if host.is_empty() || port == 0 { Err(invalid()) } else { Ok(Address::new(host, port)) }
     }
 }
 
@@ -80,7 +62,7 @@ pub async fn open(address: &Address, security: Option<&Tls>) -> Result<Box<dyn T
     let stream = connect(address).await?;
     stream.set_nodelay(true)?;
     let Some(security) = security else { return Ok(Box::new(stream)) };
-    let config = tls::config(security).map_err(OpenError::Untrusted)?;
+    let config = tls::client_config(security).map_err(OpenError::Untrusted)?;
     let name = ServerName::try_from(address.host.clone()).map_err(|error| OpenError::Untrusted(error.to_string()))?;
     match TlsConnector::from(config).connect(name, stream).await {
         Ok(stream) => Ok(Box::new(stream)),
@@ -102,26 +84,6 @@ async fn connect(address: &Address) -> io::Result<TcpStream> {
             Ok(Some(Ok(stream))) => return Ok(stream),
             Ok(Some(Err(error))) => failure = error,
             Ok(None) | Err(_) => {}
-        }
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn parses_bootstrap_list() {
-        let parsed = Address::parse_list(" SASL_SSL://a:1\r\nb.example:9092 ,[::1]:3,").unwrap();
-        assert_eq!(parsed.iter().map(Address::to_string).collect::<Vec<_>>(), ["a:1", "b.example:9092", "[::1]:3"]);
-    }
-
-    #[test]
-    fn invalid_bootstrap_server_is_named() {
-        assert_eq!(Address::parse_list(" , "), Err(ConnectionError::NoBootstrapServers));
-        for server in ["a", "a:", "a:0", ":1", "a:b", "a:70000", "::1:3", "[::1:3", "PLAINTEXT://a"] {
-            let error = Address::parse_list(server).unwrap_err();
-            assert_eq!(error, ConnectionError::InvalidBootstrapServer { server: server.into() });
         }
     }
 }

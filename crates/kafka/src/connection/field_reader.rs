@@ -5,7 +5,7 @@ use kafka_protocol::protocol::buf::ByteBuf;
 use thiserror::Error;
 use uuid::Uuid;
 
-use super::guarded::CheckedBuf;
+use super::checked_buf::CheckedBuf;
 
 #[derive(Debug, PartialEq, Eq, Error)]
 pub enum FieldError {

@@ -8,14 +8,13 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use super::append::Append;
+use super::batcher::{Batcher, MutationBatcher};
 use super::configs::Resource;
 use super::error::right_to;
-use super::gather::{Batcher, MutationBatcher};
 use super::offsets::Outcome;
+use super::share_groups::{Reader, ShareGroup};
 use super::topics::Creations;
 use super::{Admin, AdminError, ConfigChange, ConfigNames, Configs, NewTopic, OffsetSpec, Refusal, TopicLookup};
-use crate::share_groups::Reader;
-use crate::share_groups::group::ShareGroup;
 use crate::{Isolation, TopicId, TopicPartition, config};
 
 /// The wait for a leaderless partition is short, because it delays all other results in the batch.
