@@ -3,6 +3,7 @@
 //! A request goes to any broker, the controller, a given broker or a group coordinator. Broken connections, elections and
 //! coordinator moves are retried until the request's deadline.
 
+mod backoff;
 mod bootstrap;
 mod broker;
 mod broker_error;
@@ -32,11 +33,11 @@ pub use broker_error::Refusal;
 pub use deadline::Deadline;
 pub use error::ConnectionError;
 
+pub(super) use backoff::Backoff;
 pub(super) use broker::api_versions;
 pub(super) use broker_error::is_final_code;
 pub(super) use call::Call;
 pub(super) use checked_buf::CheckedBuf;
-pub(super) use deadline::Pauses;
 pub(super) use field_reader::{FieldError, FieldReader};
 pub(super) use retry::{Attempt, all_failed, retry_pending, retry_pending_with};
 pub(super) use text::{group_id, text, topic_name};
@@ -118,7 +119,7 @@ impl Connection {
         deadline: Deadline,
         is_final: impl Fn(&C::Response) -> bool,
     ) -> Result<C::Response, ConnectionError> {
-        let mut pauses = Pauses::default();
+        let mut backoff = Backoff::default();
         loop {
             let outcome = self.attempt(route, call, deadline).await;
             let is_done = match &outcome {
@@ -127,7 +128,7 @@ impl Connection {
                 Err(ConnectionError::UnknownBroker { .. }) => true,
                 Err(error) => !error.is_passing(),
             };
-            if is_done || !pauses.pause(deadline).await {
+            if is_done || !backoff.wait(deadline).await {
                 return outcome.map_err(|error| if route == Route::Any { self.stable_error(error) } else { error });
             }
             self.invalidate_brokers();

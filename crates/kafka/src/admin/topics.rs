@@ -13,7 +13,9 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use super::error::right_to;
 use super::{Admin, AdminError, Refusal, TopicLookup};
-use crate::connection::{Attempt, Deadline, Pauses, Route, all_failed, is_final_code, retry_pending, text, topic_name};
+use crate::connection::{
+    Attempt, Backoff, Deadline, Route, all_failed, is_final_code, retry_pending, text, topic_name,
+};
 use crate::{TopicId, topic_id_text};
 
 const TOPIC_ALREADY_EXISTS: i16 = 36;
@@ -129,7 +131,7 @@ impl Admin {
     async fn await_leaders(&self, mut created: Creations, deadline: Deadline) -> Creations {
         let mut pending: BTreeMap<String, TopicId> =
             created.iter().filter_map(|(name, created)| Some((name.clone(), *created.as_ref().ok()?))).collect();
-        let mut pauses = Pauses::default();
+        let mut backoff = Backoff::default();
         while !pending.is_empty() {
             // A failed lookup is retried by the next iteration.
             let topics = self.topics_within(&pending.keys().cloned().collect(), deadline).await.unwrap_or_default();
@@ -138,7 +140,7 @@ impl Admin {
                 // A different ID belongs to an earlier or later topic of the same name.
                 topic.id != *id || topic.partitions.iter().any(|partition| partition.leader.is_none())
             });
-            if !pending.is_empty() && !pauses.pause(deadline).await {
+            if !pending.is_empty() && !backoff.wait(deadline).await {
                 let leaderless =
                     |(topic, id): (String, TopicId)| (topic.clone(), Err(AdminError::AwaitLeaders { topic, id }));
                 created.extend(pending.into_iter().map(leaderless));

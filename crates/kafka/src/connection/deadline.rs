@@ -1,12 +1,10 @@
 //! Request deadlines.
 
 use std::time::Duration;
-use tokio::time::{Instant, sleep};
+use tokio::time::Instant;
 
-const INITIAL_BACKOFF: Duration = Duration::from_millis(50);
-const LONGEST_PAUSE: Duration = Duration::from_secs(1);
 /// An attempt with less time than this would probably fail only because of its short timeout.
-const MIN_ATTEMPT_TIME: Duration = Duration::from_secs(1);
+pub(super) const MIN_ATTEMPT_TIME: Duration = Duration::from_secs(1);
 
 /// When a call gives up.
 #[derive(Clone, Copy, Debug)]
@@ -45,32 +43,5 @@ impl Deadline {
 impl From<Deadline> for Instant {
     fn from(deadline: Deadline) -> Self {
         deadline.0
-    }
-}
-
-/// Pauses between attempts, each twice as long as the one before.
-#[derive(Debug)]
-pub struct Pauses(Duration);
-
-impl Default for Pauses {
-    fn default() -> Self {
-        Self(INITIAL_BACKOFF)
-    }
-}
-
-impl Pauses {
-    /// For what takes less time than usual.
-    pub fn beginning_with(pause: Duration) -> Self {
-        Self(pause)
-    }
-
-    /// Waits. False, without waiting, where not enough time for another attempt would be left.
-    pub async fn pause(&mut self, deadline: Deadline) -> bool {
-        let fits = self.0 + MIN_ATTEMPT_TIME <= deadline.remaining();
-        if fits {
-            sleep(self.0).await;
-            self.0 = (self.0 * 2).min(LONGEST_PAUSE);
-        }
-        fits
     }
 }

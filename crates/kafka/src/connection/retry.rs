@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::deadline::Pauses;
+use super::backoff::Backoff;
 use super::{ConnectionError, Deadline};
 
 /// The result of one round for one item.
@@ -31,12 +31,12 @@ where
     K: Ord + Clone,
     F: Future<Output = Vec<(K, Attempt<A>)>>,
 {
-    retry_pending_with(Pauses::default(), items, deadline, round).await
+    retry_pending_with(Backoff::default(), items, deadline, round).await
 }
 
 /// Like [`retry_pending`], with a custom backoff between rounds.
 pub async fn retry_pending_with<K, A, F>(
-    mut pauses: Pauses,
+    mut backoff: Backoff,
     items: BTreeSet<K>,
     deadline: Deadline,
     mut round: impl FnMut(BTreeSet<K>) -> F,
@@ -59,7 +59,7 @@ where
                 Attempt::Done(_) => {}
             }
         }
-        if !pending.is_empty() && !pauses.pause(deadline).await {
+        if !pending.is_empty() && !backoff.wait(deadline).await {
             done.extend(retriable);
             return failure.map_or(Ok(done), Err);
         }

@@ -4,7 +4,7 @@ use super::error::Trouble;
 use super::{INITIAL_BACKOFF, TRANSACTION_TIMEOUT};
 use crate::TopicPartition;
 use crate::admin::Refusal;
-use crate::connection::{Call, Connection, ConnectionError, Deadline, Pauses, Route, topic_name};
+use crate::connection::{Backoff, Call, Connection, ConnectionError, Deadline, Route, topic_name};
 use crate::record::Producer;
 use kafka_protocol::messages::add_partitions_to_txn_request::AddPartitionsToTxnTopic;
 use kafka_protocol::messages::{
@@ -110,7 +110,7 @@ impl Coordinator {
         deadline: Deadline,
         mut error_of: impl FnMut(&C::Response) -> Option<Refusal>,
     ) -> Result<C::Response, Trouble> {
-        let mut pauses = Pauses::beginning_with(INITIAL_BACKOFF);
+        let mut backoff = Backoff::starting_at(INITIAL_BACKOFF);
         loop {
             let trouble = match self.attempt(call, deadline).await {
                 Ok(response) => match error_of(&response) {
@@ -124,7 +124,7 @@ impl Coordinator {
                 Trouble::Refusal(broker_error) => broker_error.is_passing() || broker_error.is_unknown(),
                 Trouble::Connection(error) => error.is_passing(),
             };
-            if !is_retriable || !pauses.pause(deadline).await {
+            if !is_retriable || !backoff.wait(deadline).await {
                 return Err(trouble);
             }
             if !matches!(&trouble, Trouble::Refusal(broker_error) if broker_error.code == CONCURRENT_TRANSACTIONS) {

@@ -8,7 +8,7 @@ use super::error::Trouble;
 use super::queue::Batches;
 use crate::admin::{ACKS_ALL, Admin, Refusal};
 use crate::connection::{
-    Attempt, Call, CheckedBuf, Deadline, Pauses, Route, all_failed, retry_pending_with, topic_name,
+    Attempt, Backoff, Call, CheckedBuf, Deadline, Route, all_failed, retry_pending_with, topic_name,
 };
 use crate::settings::Settings;
 use crate::{TopicId, TopicPartition};
@@ -60,8 +60,8 @@ impl Leaders {
         let round = |pending| self.round(id, batches, pending, deadline);
         let all = batches.keys().map(|tp| TopicPartition::clone(tp)).collect();
         // A leader may need a few milliseconds to write the previous transaction's marker.
-        let pauses = Pauses::beginning_with(INITIAL_BACKOFF);
-        retry_pending_with(pauses, all, deadline, round).await.map_err(Trouble::Connection)
+        let backoff = Backoff::starting_at(INITIAL_BACKOFF);
+        retry_pending_with(backoff, all, deadline, round).await.map_err(Trouble::Connection)
     }
 
     async fn round(
