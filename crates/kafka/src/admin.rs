@@ -1,4 +1,5 @@
-//! Admin requests for brokers, features, topics, configs, offsets and groups. They are sent in bulk where Kafka allows it.
+//! Admin requests for brokers, features, topics, configs, offsets and groups. They are sent in bulk where Kafka allows
+//! it.
 
 mod acls;
 mod append;
@@ -36,8 +37,8 @@ const TIMEOUT: Duration = Duration::from_secs(10);
 
 /// A cheaply cloned admin client. Clones share their connections and metadata cache.
 ///
-/// Every call completes within the timeout and may be dropped at any time. A change whose response is lost is retried, so every
-/// change is expressed in a way that is safe to repeat.
+/// Every call completes within the timeout and may be dropped at any time. A change whose response is lost is retried,
+/// so every change is expressed in a way that is safe to repeat.
 #[derive(Clone, Debug)]
 pub struct Admin {
     pub(super) connection: Connection,

@@ -1,7 +1,7 @@
 //! Sends requests to a Kafka cluster, using tokio and the messages of kafka-protocol.
 //!
-//! A request goes to any broker, the controller, a given broker or a group coordinator. Broken connections, elections and
-//! coordinator moves are retried until the request's deadline.
+//! A request goes to any broker, the controller, a given broker or a group coordinator. Broken connections, elections
+//! and coordinator moves are retried until the request's deadline.
 
 mod backoff;
 mod bootstrap;
@@ -51,7 +51,7 @@ use std::sync::Arc;
 use std::time::Duration;
 use tokio::time::timeout;
 
-use crate::settings::{Heard, Settings};
+use crate::settings::{ClusterState, Settings};
 use crate::transport::Address;
 use crate::{TopicId, TopicPartition, throttle};
 
@@ -77,7 +77,7 @@ pub struct Connection(Arc<Shared>);
 #[derive(Debug)]
 struct Shared {
     bootstrap: Result<Vec<Address>, ConnectionError>,
-    heard: Heard,
+    cluster_state: ClusterState,
     pool: Pool,
     cache: Mutex<MetadataCache>,
 }
@@ -98,7 +98,7 @@ impl Connection {
     pub fn new(settings: &Settings) -> Self {
         let bootstrap = bootstrap::parse_servers(&settings.bootstrap_servers);
         let pool = Pool::new(settings.clone());
-        Self(Arc::new(Shared { bootstrap, heard: settings.heard.clone(), pool, cache: Mutex::default() }))
+        Self(Arc::new(Shared { bootstrap, cluster_state: settings.heard.clone(), pool, cache: Mutex::default() }))
     }
 
     /// Retries until a response arrives or the deadline passes.
@@ -111,7 +111,8 @@ impl Connection {
         self.request_until(route, call, deadline, |_| true).await
     }
 
-    /// Like [`Self::request`], but also retries while `is_final` rejects the response. Returns the last response at the deadline.
+    /// Like [`Self::request`], but also retries while `is_final` rejects the response. Returns the last response at the
+    /// deadline.
     pub async fn request_until<C: Call>(
         &self,
         route: Route,
@@ -126,7 +127,7 @@ impl Connection {
                 Ok(response) => is_final(response),
                 // The broker list was just refreshed, so a broker that is missing from it is gone.
                 Err(ConnectionError::UnknownBroker { .. }) => true,
-                Err(error) => !error.is_passing(),
+                Err(error) => !error.is_retriable(),
             };
             if is_done || !backoff.wait(deadline).await {
                 return outcome.map_err(|error| if route == Route::Any { self.stable_error(error) } else { error });
@@ -135,14 +136,15 @@ impl Connection {
         }
     }
 
-    /// If several bootstrap servers fail the same way, reports the first one, regardless of which was tried last. This keeps the
-    /// status message for an unreachable cluster stable between reconciles.
+    /// If several bootstrap servers fail the same way, reports the first one, regardless of which was tried last. This
+    /// keeps the status message for an unreachable cluster stable between reconciles.
     fn stable_error(&self, error: ConnectionError) -> ConnectionError {
         let mut failures = self.0.bootstrap.iter().flatten().filter_map(|server| self.0.pool.failure(server));
         failures.find(|failure| discriminant(failure) == discriminant(&error)).unwrap_or(error)
     }
 
-    /// Sends the request once. If a retry could go to another broker, a hanging broker gets only half of the remaining time.
+    /// Sends the request once. If a retry could go to another broker, a hanging broker gets only half of the remaining
+    /// time.
     pub async fn attempt<C: Call>(
         &self,
         route: Route,
@@ -154,7 +156,7 @@ impl Connection {
         if C::MAY_STALL {
             self.attempt_hedged(&address, call, attempt_deadline).await
         } else {
-            self.attempt_at(&address, TrafficClass::of(call), call, attempt_deadline).await
+            self.attempt_at(&address, TrafficClass::for_call(call), call, attempt_deadline).await
         }
     }
 
@@ -224,7 +226,7 @@ impl Connection {
     fn any_address(&self) -> Result<Address, ConnectionError> {
         let bootstrap = self.0.bootstrap.as_ref().map_err(Clone::clone)?;
         let cache = self.cache();
-        let last_seen = self.0.heard.addresses();
+        let last_seen = self.0.cluster_state.addresses();
         let candidates = cache.brokers.values().chain(bootstrap);
         // Previously seen addresses are a last resort, because they may belong to another cluster by now.
         let bootstrap_is_down =
@@ -251,14 +253,14 @@ impl Connection {
         cache.brokers = brokers.collect();
         // The list is briefly empty when all brokers restart at once.
         if !cache.brokers.is_empty() {
-            *self.0.heard.addresses() = cache.brokers.values().cloned().collect();
+            *self.0.cluster_state.addresses() = cache.brokers.values().cloned().collect();
         }
         cache.controller = Some(response.controller_id.0).filter(|id| *id >= 0);
     }
 
     /// Whether a quota is throttling requests other than Produce and Fetch.
     pub fn is_throttled(&self) -> bool {
-        self.0.heard.throttles.asking.is_recent()
+        self.0.cluster_state.throttles.asking.is_recent()
     }
 
     /// Closes the connections that will stay throttled for more than `longer_than`.

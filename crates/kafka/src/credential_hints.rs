@@ -1,4 +1,5 @@
-//! Hints about likely mistakes in rejected credentials. Values are never corrected, because they may be intended, and never shown.
+//! Hints about likely mistakes in rejected credentials. Values are never corrected, because they may be intended, and
+//! never shown.
 
 use base64::Engine;
 use base64::prelude::BASE64_STANDARD;

@@ -1,7 +1,7 @@
 //! Fetches tokens for SASL OAUTHBEARER (KIP-255) with the client credentials grant (RFC 6749, section 4.4).
 //!
-//! Connections with the same settings share one token. It is refreshed near the end of its lifetime and used until it expires if
-//! the refresh fails. Tokens are kept only in memory and never logged.
+//! Connections with the same settings share one token. It is refreshed near the end of its lifetime and used until it
+//! expires if the refresh fails. Tokens are kept only in memory and never logged.
 
 mod endpoint;
 
@@ -63,7 +63,8 @@ pub struct Issuer {
 struct TokenCache {
     token: Option<Token>,
     failure: Option<(Instant, TokenError)>,
-    /// The index of the credential encoding that worked. It is remembered because servers lock out clients that keep failing.
+    /// The index of the credential encoding that worked. It is remembered because servers lock out clients that keep
+    /// failing.
     encoding: usize,
 }
 
@@ -101,15 +102,16 @@ impl Issuer {
     /// Returns the cached token, refreshing it near the end of its lifetime. Concurrent callers share one request.
     ///
     /// # Errors
-    /// Fails if no valid token is cached and the endpoint does not respond within 5 s, is not trusted, rejects the client, or
-    /// returns an invalid response.
+    /// Fails if no valid token is cached and the endpoint does not respond within 5 s, is not trusted, rejects the
+    /// client, or returns an invalid response.
     pub async fn token(&self) -> Result<Token, TokenError> {
         let requested_at = Instant::now();
         let mut cache = self.cache.lock().await;
         if let Some(token) = cache.token.as_ref().filter(|token| Instant::now() < token.refresh_at) {
             return Ok(token.clone());
         }
-        // Share a failure that occurred while waiting for the lock, so that queued callers do not each wait for a timeout.
+        // Share a failure that occurred while waiting for the lock, so that queued callers do not each wait for a
+        // timeout.
         if let Some((_, error)) = cache.failure.as_ref().filter(|(at, _)| *at > requested_at) {
             return Err(error.clone());
         }
@@ -118,7 +120,7 @@ impl Issuer {
     }
 
     /// Discards the cached token after a broker rejects it.
-    pub async fn forget(&self) {
+    pub async fn invalidate(&self) {
         self.cache.lock().await.token = None;
     }
 

@@ -1,4 +1,5 @@
-//! A set of offsets in one partition. It is compact in memory and in the ledger, whether the offsets are contiguous or scattered.
+//! A set of offsets in one partition. It is compact in memory and in the ledger, whether the offsets are contiguous or
+//! scattered.
 
 pub mod by_partition;
 
@@ -21,9 +22,9 @@ impl Eq for OffsetSet {}
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum ParseOffsets {
     #[error("\"{0}\" is neither an offset nor a range of offsets such as 0-9")]
-    ReadRange(String),
+    InvalidRange(String),
     #[error("the range \"{0}\" ends before it starts")]
-    OrderRange(String),
+    ReversedRange(String),
 }
 
 impl OffsetSet {
@@ -140,7 +141,8 @@ impl OffsetSet {
         (text, true)
     }
 
-    /// Parses the output of [`to_ranges`](Self::to_ranges). Ranges may be in any order, and spaces and empty input are allowed.
+    /// Parses the output of [`to_ranges`](Self::to_ranges). Ranges may be in any order, and spaces and empty input are
+    /// allowed.
     pub fn parse(text: &str) -> Result<Self, ParseOffsets> {
         let mut set = Self::new();
         for range in parse_ranges(text)? {
@@ -150,7 +152,8 @@ impl OffsetSet {
     }
 }
 
-/// Parses "0-9,12" without building a set. User input may span all possible offsets, and such a set would exhaust memory.
+/// Parses "0-9,12" without building a set. User input may span all possible offsets, and such a set would exhaust
+/// memory.
 pub fn parse_ranges(text: &str) -> Result<Vec<RangeInclusive<i64>>, ParseOffsets> {
     text.split(',').map(str::trim).filter(|part| !part.is_empty()).map(parse_range).collect()
 }
@@ -169,11 +172,11 @@ fn parse_range(text: &str) -> Result<RangeInclusive<i64>, ParseOffsets> {
         let digits = digits.trim();
         match digits.parse::<i64>() {
             Ok(offset) if digits.bytes().all(|byte| byte.is_ascii_digit()) => Ok(offset),
-            _ => Err(ParseOffsets::ReadRange(text.to_owned())),
+            _ => Err(ParseOffsets::InvalidRange(text.to_owned())),
         }
     };
     let range = number(first)?..=number(last)?;
-    if range.is_empty() { Err(ParseOffsets::OrderRange(text.to_owned())) } else { Ok(range) }
+    if range.is_empty() { Err(ParseOffsets::ReversedRange(text.to_owned())) } else { Ok(range) }
 }
 
 impl fmt::Display for OffsetSet {

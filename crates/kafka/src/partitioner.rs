@@ -1,4 +1,5 @@
-//! The default partitioners of common clients, so that a replayed record lands in the partition its original producer would choose.
+//! The default partitioners of common clients, so that a replayed record lands in the partition its original producer
+//! would choose.
 
 use serde::{Deserialize, Serialize};
 
@@ -31,7 +32,8 @@ impl KeyHash {
         }
     }
 
-    /// Returns the partition for a key. An empty key is hashed like any other; the caller places records with a null key.
+    /// Returns the partition for a key. An empty key is hashed like any other; the caller places records with a null
+    /// key.
     pub fn partition(self, key: &[u8], partitions: i32) -> i32 {
         (self.of(key) % partitions.max(1).cast_unsigned()).cast_signed()
     }

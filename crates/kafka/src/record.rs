@@ -1,4 +1,5 @@
-//! Kafka records, preserved exactly: null differs from empty, headers keep their order, and nothing is assumed to be text.
+//! Kafka records, preserved exactly: null differs from empty, headers keep their order, and nothing is assumed to be
+//! text.
 
 mod batch;
 mod compress;
@@ -13,7 +14,8 @@ pub(crate) use varint::VarintReader;
 use bytes::{Bytes, BytesMut};
 use varint::{bytes_size, varint_size};
 
-/// A fetched record shares the buffer of its whole fetch response. Call [`Record::detached`] before keeping it for long.
+/// A fetched record shares the buffer of its whole fetch response. Call [`Record::detached`] before keeping it for
+/// long.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Record {
     pub partition: i32,
@@ -86,8 +88,8 @@ pub fn size(key: Option<&[u8]>, value: Option<&[u8]>, headers: &Headers) -> usiz
     bytes(key) + bytes(value) + headers.size()
 }
 
-/// The size of a v2 record batch header. A topic's `max.message.bytes` applies to the whole batch, so a record needs at least this
-/// much in addition to its own size.
+/// The size of a v2 record batch header. A topic's `max.message.bytes` applies to the whole batch, so a record needs at
+/// least this much in addition to its own size.
 pub const BATCH_OVERHEAD: usize = 61;
 
 /// A record's size as the first record of an uncompressed record batch.

@@ -22,32 +22,33 @@ pub struct Settings {
     /// `None` if the client is anonymous or identified by its certificate.
     pub sasl: Option<Sasl>,
     pub client_id: String,
-    pub heard: Heard,
+    pub heard: ClusterState,
 }
 
-/// What connections have learned about the cluster, shared between clones. It is not configuration, so all values compare equal.
+/// What connections have learned about the cluster, shared between clones. It is not configuration, so all values
+/// compare equal.
 #[derive(Clone, Debug, Default)]
-pub struct Heard {
+pub struct ClusterState {
     /// The last seen broker addresses, which a new connection falls back to if the bootstrap servers are down.
     addresses: Arc<Mutex<Vec<Address>>>,
     pub throttles: Arc<Throttles>,
 }
 
-impl Heard {
+impl ClusterState {
     pub(super) fn addresses(&self) -> MutexGuard<'_, Vec<Address>> {
         self.addresses.lock()
     }
 }
 
-impl PartialEq for Heard {
+impl PartialEq for ClusterState {
     fn eq(&self, _: &Self) -> bool {
         true
     }
 }
 
-impl Eq for Heard {}
+impl Eq for ClusterState {}
 
-impl Hash for Heard {
+impl Hash for ClusterState {
     fn hash<H: Hasher>(&self, _: &mut H) {}
 }
 
@@ -95,7 +96,7 @@ impl Settings {
             tls: None,
             sasl: None,
             client_id: CLIENT_ID.into(),
-            heard: Heard::default(),
+            heard: ClusterState::default(),
         }
     }
 

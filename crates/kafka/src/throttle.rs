@@ -1,4 +1,5 @@
-//! Quota throttling (KIP-219). A broker responds immediately with a throttle time, then ignores the connection for that long.
+//! Quota throttling (KIP-219). A broker responds immediately with a throttle time, then ignores the connection for that
+//! long.
 
 use kafka_protocol::messages::ApiKey;
 use parking_lot::{Mutex, MutexGuard};
@@ -39,7 +40,8 @@ impl Throttle {
     }
 }
 
-/// The throttles of all connections that share settings, by request type. Brokers do not report which quota was exceeded.
+/// The throttles of all connections that share settings, by request type. Brokers do not report which quota was
+/// exceeded.
 #[derive(Debug, Default)]
 pub struct Throttles {
     pub writing: Throttle,
@@ -59,7 +61,7 @@ impl Throttles {
     }
 }
 
-/// Whether `controller_mutation_rate` counts it (KIP-599).
+/// Whether `controller_mutation_rate` applies to this API (KIP-599).
 pub(crate) fn is_mutation(api: ApiKey) -> bool {
     matches!(api, ApiKey::CreateTopics | ApiKey::CreatePartitions | ApiKey::DeleteTopics)
 }

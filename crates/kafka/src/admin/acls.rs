@@ -56,8 +56,8 @@ pub struct Acl {
 }
 
 impl Admin {
-    /// Returns every ACL on the cluster resource, or `None` if there is no authorizer or it cannot list ACLs. Requires Describe on
-    /// the cluster.
+    /// Returns every ACL on the cluster resource, or `None` if there is no authorizer or it cannot list ACLs. Requires
+    /// Describe on the cluster.
     pub async fn cluster_acls(&self) -> Result<Option<Vec<Acl>>, AdminError> {
         self.acls(CLUSTER).await
     }

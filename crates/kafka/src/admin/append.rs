@@ -49,7 +49,7 @@ impl Admin {
                     right_to("Write", "topic", &record.at.topic),
                     broker_error.clone(),
                 )),
-                None => Err(AdminError::LeftOut { action: action(), what: record.at.to_string() }),
+                None => Err(AdminError::IncompleteResponse { action: action(), what: record.at.to_string() }),
             }
         };
         records.iter().map(result).collect()

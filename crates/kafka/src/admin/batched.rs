@@ -41,12 +41,12 @@ pub(super) struct Batchers {
     group_dry_runs: Batcher<Change, Result<(), AdminError>>,
     deletions: MutationBatcher<TopicId, Result<(), AdminError>>,
     appends: Batcher<Append, Result<(), AdminError>>,
-    targets: Batcher<(), Result<Targets, AdminError>>,
+    targets: Batcher<(), Result<DeadLetterTopics, AdminError>>,
     readers: Batcher<BTreeSet<String>, Result<Vec<Reader>, AdminError>>,
 }
 
 /// The dead-letter topic of each group.
-pub type Targets = Arc<BTreeMap<String, Result<Option<String>, Refusal>>>;
+pub type DeadLetterTopics = Arc<BTreeMap<String, Result<Option<String>, Refusal>>>;
 
 /// The name of a topic or group, and the changes to its configs.
 type Change = (String, Vec<ConfigChange>);
@@ -109,8 +109,9 @@ impl Admin {
         self.batched(&self.batchers.groups, id.into(), call).await
     }
 
-    /// The batched form of [`Admin::positions`], including uncommitted records. Log start and end lookups fail quickly for a
-    /// leaderless partition. Searches by time can take seconds, so they are batched separately and get the full timeout.
+    /// The batched form of [`Admin::positions`], including uncommitted records. Log start and end lookups fail quickly
+    /// for a leaderless partition. Searches by time can take seconds, so they are batched separately and get the full
+    /// timeout.
     pub async fn positions_of(
         &self,
         partitions: BTreeSet<TopicPartition>,
@@ -173,7 +174,8 @@ impl Admin {
         .boxed()
     }
 
-    /// If several callers request the same name, the first creates the topic. The others get `TopicExists` or the first one's error.
+    /// If several callers request the same name, the first creates the topic. The others get `TopicExists` or the first
+    /// one's error.
     async fn bulk_create(self, requests: Vec<NewTopic>) -> Vec<Result<TopicId, AdminError>> {
         let mut new = BTreeMap::new();
         for topic in &requests {
@@ -191,15 +193,15 @@ impl Admin {
         requests.into_iter().map(result).collect()
     }
 
-    /// Deletes a topic by ID, so that a recreated topic with the same name is safe. If the topic does not exist, the error satisfies
-    /// [`AdminError::is_unknown`].
+    /// Deletes a topic by ID, so that a recreated topic with the same name is safe. If the topic does not exist, the
+    /// error satisfies [`AdminError::is_unknown`].
     pub async fn delete_topic_of(&self, id: TopicId) -> Result<(), AdminError> {
         self.batched(&self.batchers.deletions, id, |admin, ids| admin.bulk_delete(ids)).await
     }
 
-    /// Returns the dead-letter topic of every group that has configs, even if it never had members. Concurrent callers share a
-    /// request, but the result is never older than the call.
-    pub async fn dead_letter_topics(&self) -> Result<Targets, AdminError> {
+    /// Returns the dead-letter topic of every group that has configs, even if it never had members. Concurrent callers
+    /// share a request, but the result is never older than the call.
+    pub async fn dead_letter_topics(&self) -> Result<DeadLetterTopics, AdminError> {
         let call = async |admin: Admin, requests: Vec<()>| {
             let targets = admin.find_dead_letter_topics().await.map(Arc::new);
             requests.iter().map(|()| targets.clone()).collect()
@@ -207,9 +209,9 @@ impl Admin {
         self.batched(&self.batchers.targets, (), call).await
     }
 
-    /// Returns the groups of any kind, including empty ones, that have offsets in or members reading one of the topics. Groups that
-    /// the principal may not describe are omitted. Only offsets, not members, are visible for streams groups and for groups with a
-    /// member that reads a topic the principal may not describe.
+    /// Returns the groups of any kind, including empty ones, that have offsets in or members reading one of the topics.
+    /// Groups that the principal may not describe are omitted. Only offsets, not members, are visible for streams
+    /// groups and for groups with a member that reads a topic the principal may not describe.
     pub async fn readers(&self, topics: &BTreeSet<String>) -> Result<Vec<Reader>, AdminError> {
         let call = async |admin: Admin, requests: Vec<BTreeSet<String>>| match admin.bulk_readers(&requests).await {
             Ok(readers) => readers.into_iter().map(Ok).collect(),
@@ -300,7 +302,7 @@ impl Admin {
                             let acl = || right_to("AlterConfigs", kind.label(), &name);
                             result.clone().map_err(|broker_error| AdminError::refused(action(), acl(), broker_error))
                         }
-                        None => Err(AdminError::LeftOut { action: action(), what: name.clone() }),
+                        None => Err(AdminError::IncompleteResponse { action: action(), what: name.clone() }),
                     },
                     Err(error) => Err(error.clone()),
                 });
@@ -310,7 +312,8 @@ impl Admin {
     }
 }
 
-/// Interprets a dry run. A retriable error says nothing about the change, so it is returned as a failure of the dry run.
+/// Interprets a dry run. A retriable error says nothing about the change, so it is returned as a failure of the dry
+/// run.
 fn dry_run_result(result: Result<(), AdminError>) -> Result<Option<Refusal>, AdminError> {
     match result {
         Ok(()) => Ok(None),
@@ -336,7 +339,7 @@ fn split_results<B, A>(
 }
 
 fn omitted(what: &str) -> AdminError {
-    AdminError::LeftOut { action: "a bulk request".into(), what: what.into() }
+    AdminError::IncompleteResponse { action: "a bulk request".into(), what: what.into() }
 }
 
 #[cfg(test)]

@@ -1,7 +1,7 @@
 //! Combines concurrent single requests into bulk calls.
 //!
-//! Many objects are reconciled independently at about the same time, so their Kafka requests can share a call. Each request gets
-//! its own result, so that one rejection does not affect the others.
+//! Many objects are reconciled independently at about the same time, so their Kafka requests can share a call. Each
+//! request gets its own result, so that one rejection does not affect the others.
 
 use futures::future::{BoxFuture, join_all};
 use parking_lot::{Mutex, MutexGuard};
@@ -12,9 +12,11 @@ use tokio::time::timeout;
 
 /// How long the first request waits for others to join its batch.
 const LINGER: Duration = Duration::from_millis(3);
-/// The pause after a batch of several requests. When many objects change in succession, the number of calls dominates the cost.
+/// The pause after a batch of several requests. When many objects change in succession, the number of calls dominates
+/// the cost.
 const PAUSE: Duration = Duration::from_millis(100);
-/// The extra pause per request after a mutating call, because each such call makes every broker rebuild its metadata image.
+/// The extra pause per request after a mutating call, because each such call makes every broker rebuild its metadata
+/// image.
 const PAUSE_PER_CHANGE: Duration = Duration::from_millis(10);
 const MAX_PAUSE: Duration = Duration::from_millis(700);
 /// How long the next batch waits for a running call, so that a hanging call does not block all others.
@@ -93,7 +95,8 @@ impl<Q: Send + 'static, A: Send + 'static, const MUTATES: bool> Batcher<Q, A, MU
     }
 }
 
-/// Skips or cancels the call if its callers were dropped. That happens when the lease is lost, after which nothing may be sent.
+/// Skips or cancels the call if its callers were dropped. That happens when the lease is lost, after which nothing may
+/// be sent.
 async fn run_batch<Q, A>(batch: Vec<(Q, oneshot::Sender<A>)>, call: Arc<impl Fn(Vec<Q>) -> BatchResults<A>>) {
     let live = batch.into_iter().filter(|(_, caller)| !caller.is_closed());
     let (requests, mut callers): (Vec<_>, Vec<_>) = live.unzip();

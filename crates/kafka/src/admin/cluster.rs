@@ -42,7 +42,7 @@ impl Admin {
         Ok(metadata.cluster_id.map(|id| id.to_string()).unwrap_or_default())
     }
 
-    /// Reads the named configs from every broker, because their values may differ.
+    /// Reads the named configs, or all if `names` is empty, from every broker, because their values may differ.
     pub async fn broker_configs(&self, names: &[&str]) -> Result<BTreeMap<i32, Configs>, AdminError> {
         let deadline = self.deadline();
         let brokers = read_brokers(&self.brokers(deadline).await?);
@@ -80,7 +80,7 @@ impl Admin {
         let response = self.connection.request_until(Route::Broker(broker), &request, deadline, all_final).await;
         let response = unless_broker_left(response).map_err(|error| with_broker_id(broker, error))?;
         let Some(DescribeConfigsResponse { results, .. }) = response else { return Ok(None) };
-        let omitted = || AdminError::LeftOut { action: action(), what: "its configs".into() };
+        let omitted = || AdminError::IncompleteResponse { action: action(), what: "its configs".into() };
         let result = results.into_iter().next().ok_or_else(omitted)?;
         let (_, configs) = read_result(Resource::Broker, result);
         Ok(Some((broker, configs.map_err(|broker_error| AdminError::refused(action(), REQUIRED_ACL, broker_error))?)))

@@ -70,7 +70,8 @@ impl Configs {
         self.value(name)?.parse().ok()
     }
 
-    /// Predicts a topic's configs after these changes. A config that is reset is omitted, because its default is unknown.
+    /// Predicts a topic's configs after these changes. A config that is reset is omitted, because its default is
+    /// unknown.
     pub fn after(mut self, changes: &[ConfigChange]) -> Self {
         let entry =
             |value: &str| ConfigEntry { value: Some(value.into()), is_default: false, source: ConfigSource::Topic };
@@ -123,7 +124,8 @@ impl ConfigChange {
 }
 
 impl Admin {
-    /// Reads all configs of the topics in one request. A missing topic gets a broker error for which `is_unknown` is true.
+    /// Reads all configs of the topics in one request. A missing topic gets a broker error for which `is_unknown` is
+    /// true.
     pub async fn topic_configs(&self, names: &BTreeSet<String>) -> Result<ByName, AdminError> {
         self.describe_configs(Resource::Topic, &for_each_resource(names, &ConfigNames::All)).await
     }
@@ -174,13 +176,13 @@ impl Admin {
         let mut read: ByName = response.results.into_iter().map(|result| read_result(kind, result)).collect();
         let take = |name: &String| match read.remove(name) {
             Some(configs) => Ok((name.clone(), configs)),
-            None => Err(AdminError::LeftOut { action: "read configs".into(), what: name.clone() }),
+            None => Err(AdminError::IncompleteResponse { action: "read configs".into(), what: name.clone() }),
         };
         requested.keys().map(take).collect()
     }
 
-    /// Changes or only validates the configs of topics or groups, and returns a result for each. A group need not exist. A read
-    /// immediately afterward may still return the old value.
+    /// Changes or only validates the configs of topics or groups, and returns a result for each. A group need not
+    /// exist. A read immediately afterward may still return the old value.
     pub(super) async fn alter_configs(
         &self,
         kind: Resource,

@@ -31,7 +31,7 @@ pub enum AdminError {
     #[error("Kafka refused to {action}: {refusal}")]
     Refused { action: String, refusal: Refusal },
     #[error("Kafka omitted {what} from its response to {action}")]
-    LeftOut { action: String, what: String },
+    IncompleteResponse { action: String, what: String },
 }
 
 impl AdminError {

@@ -59,8 +59,8 @@ impl Topic {
 }
 
 impl Partition {
-    /// Whether the partition rejects `acks=all` writes, which include dead letters. Kafka caps `min.insync.replicas` at the number
-    /// of replicas.
+    /// Whether the partition rejects `acks=all` writes, which include dead letters. Kafka caps `min.insync.replicas` at
+    /// the number of replicas.
     pub fn is_below(&self, min_in_sync: usize) -> bool {
         self.isr.len() < min_in_sync.min(self.replicas.len())
     }
@@ -82,8 +82,8 @@ impl Operations {
 }
 
 impl Admin {
-    /// Looks up all topics in one request, with a result for every name. A topic that was just created may be reported as missing
-    /// until its metadata reaches the broker.
+    /// Looks up all topics in one request, with a result for every name. A topic that was just created may be reported
+    /// as missing until its metadata reaches the broker.
     pub async fn topics(&self, names: &BTreeSet<String>) -> Result<BTreeMap<String, TopicLookup>, AdminError> {
         self.topics_within(names, self.deadline()).await
     }
@@ -147,7 +147,7 @@ impl Admin {
 type Lookups = BTreeMap<String, Result<TopicLookup, AdminError>>;
 
 fn omitted(topic: &str) -> AdminError {
-    AdminError::LeftOut { action: "look up topics".into(), what: format!("topic {topic}") }
+    AdminError::IncompleteResponse { action: "look up topics".into(), what: format!("topic {topic}") }
 }
 
 fn to_lookup(name: &str, topic: MetadataResponseTopic) -> Result<TopicLookup, AdminError> {

@@ -52,7 +52,8 @@ impl OffsetSpec {
 }
 
 impl Admin {
-    /// Sends one request per leader. A partition that is rejected, or has no leader by the deadline, gets a broker error.
+    /// Sends one request per leader. A partition that is rejected, or has no leader by the deadline, gets a broker
+    /// error.
     pub async fn offsets(
         &self,
         partitions: &BTreeSet<TopicPartition>,
@@ -76,7 +77,9 @@ impl Admin {
         let offsets = retry_pending(partitions.clone(), deadline, round).await?;
         match partitions.iter().find(|partition| !offsets.contains_key(partition)) {
             None => Ok(offsets),
-            Some(missing) => Err(AdminError::LeftOut { action: "read offsets".into(), what: missing.to_string() }),
+            Some(missing) => {
+                Err(AdminError::IncompleteResponse { action: "read offsets".into(), what: missing.to_string() })
+            }
         }
     }
 
@@ -122,7 +125,8 @@ impl Admin {
         attempts
     }
 
-    /// Returns the partitions by leader, and the errors of those without one. Fetches metadata only for uncached partitions.
+    /// Returns the partitions by leader, and the errors of those without one. Fetches metadata only for uncached
+    /// partitions.
     pub(crate) async fn by_leader(
         &self,
         pending: &BTreeSet<TopicPartition>,

@@ -1,4 +1,5 @@
-//! Admin requests for groups: share group members, offsets and lag (KIP-932, KIP-1226), and the other groups that read a topic.
+//! Admin requests for groups: share group members, offsets and lag (KIP-932, KIP-1226), and the other groups that read
+//! a topic.
 
 mod committed;
 mod group;
@@ -8,7 +9,7 @@ mod offsets;
 mod readers;
 
 pub use group::{Member, ShareGroup};
-pub use listing::{GroupKind, Listed};
+pub use listing::{GroupKind, GroupListing};
 pub use offsets::{ShareOffset, ShareOffsets};
 pub use readers::Reader;
 
@@ -68,7 +69,9 @@ impl Admin {
         let responses = self.connection.request_coordinators(ids, deadline, request, split).await?;
         match ids.iter().find(|id| !responses.contains_key(*id)) {
             None => Ok(responses),
-            Some(missing) => Err(AdminError::LeftOut { action: C::name(), what: format!("group {missing}") }),
+            Some(missing) => {
+                Err(AdminError::IncompleteResponse { action: C::name(), what: format!("group {missing}") })
+            }
         }
     }
 }

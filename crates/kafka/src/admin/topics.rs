@@ -39,8 +39,8 @@ pub type Creations = BTreeMap<String, Result<TopicId, AdminError>>;
 impl Admin {
     /// Creates topics and waits until all their partitions have leaders. Returns a result per topic.
     ///
-    /// A topic that already existed is an error. A topic that exists after a lost response counts as created by that request; if
-    /// its ID cannot be looked up yet, the error says that the creation is unconfirmed.
+    /// A topic that already existed is an error. A topic that exists after a lost response counts as created by that
+    /// request; if its ID cannot be looked up yet, the error says that the creation is unconfirmed.
     pub async fn create_topics(&self, new: &BTreeMap<String, NewTopic>) -> Creations {
         let deadline = self.deadline();
         let maybe_created = Mutex::default();
@@ -265,5 +265,5 @@ fn creatable(new: &NewTopic) -> CreatableTopic {
 }
 
 fn omitted(action: String, topic: &str) -> AdminError {
-    AdminError::LeftOut { action, what: format!("topic {topic}") }
+    AdminError::IncompleteResponse { action, what: format!("topic {topic}") }
 }

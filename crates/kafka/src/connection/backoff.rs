@@ -24,7 +24,8 @@ impl Backoff {
         Self(ExponentialBuilder::new().with_min_delay(delay).with_max_delay(MAX_DELAY).without_max_times().build())
     }
 
-    /// Sleeps for the next delay. Returns false without sleeping if that would leave too little time for another attempt.
+    /// Sleeps for the next delay. Returns false without sleeping if that would leave too little time for another
+    /// attempt.
     pub async fn wait(&mut self, deadline: Deadline) -> bool {
         let delay = self.next_delay();
         if delay + MIN_ATTEMPT_TIME > deadline.remaining() {
@@ -34,7 +35,8 @@ impl Backoff {
         true
     }
 
-    /// Rounds to milliseconds, because backon multiplies in `f32` and tokio would round the stray nanoseconds up to a whole tick.
+    /// Rounds to milliseconds, because backon multiplies in `f32` and tokio would round the stray nanoseconds up to a
+    /// whole tick.
     fn next_delay(&mut self) -> Duration {
         let delay = self.0.next().unwrap_or(MAX_DELAY);
         Duration::from_millis((delay.as_secs_f64() * 1000.0).round() as u64)

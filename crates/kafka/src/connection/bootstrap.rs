@@ -3,8 +3,8 @@
 use super::ConnectionError;
 use crate::transport::Address;
 
-/// Parses `host:port,host:port`, with IPv6 addresses in brackets. Like Kafka's client, it allows whitespace between entries and
-/// ignores a listener name prefix.
+/// Parses `host:port,host:port`, with IPv6 addresses in brackets. Like Kafka's client, it allows whitespace between
+/// entries and ignores a listener name prefix.
 pub fn parse_servers(servers: &str) -> Result<Vec<Address>, ConnectionError> {
     let entries = servers.split(|c: char| c == ',' || c.is_whitespace()).filter(|server| !server.is_empty());
     let addresses = entries.map(parse_server).collect::<Result<Vec<_>, _>>()?;

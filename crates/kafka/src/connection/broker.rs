@@ -1,7 +1,7 @@
 //! One connection to one broker. Requests are pipelined, and responses are matched to callers by correlation ID.
 //!
-//! A single task owns the stream and reads and writes whole frames. Callers only hold a channel, so dropping a caller's future
-//! cannot corrupt the stream: its response is read and discarded.
+//! A single task owns the stream and reads and writes whole frames. Callers only hold a channel, so dropping a caller's
+//! future cannot corrupt the stream: its response is read and discarded.
 
 use bytes::{Bytes, BytesMut};
 use kafka_protocol::messages::{ApiKey, ApiVersionsRequest, ApiVersionsResponse};
@@ -133,8 +133,8 @@ impl BrokerConnection {
         !self.requests.is_closed() && self.expires_at.is_none_or(|expires_at| Instant::now() < expires_at)
     }
 
-    /// Sends one request and waits for its response. A queued request is not sent if its caller is dropped. Throttle times extend
-    /// the deadline.
+    /// Sends one request and waits for its response. A queued request is not sent if its caller is dropped. Throttle
+    /// times extend the deadline.
     pub async fn request<C: Call>(&self, call: &C, deadline: Deadline) -> Result<C::Response, ConnectionError> {
         let version = self.negotiated_version::<C>()?;
         let mut body = BytesMut::new();
@@ -191,7 +191,7 @@ pub fn connect_timed_out(address: &Address) -> ConnectionError {
 /// Discards the cached token, which may have been revoked before its expiry.
 async fn invalidate_token(settings: &Settings) {
     if let Some(Sasl::Token(issuer)) = &settings.sasl {
-        issuer.forget().await;
+        issuer.invalidate().await;
     }
 }
 
@@ -271,7 +271,8 @@ pub fn api_versions() -> ApiVersionsRequest {
         .with_client_software_version(StrBytes::from_static_str(env!("CARGO_PKG_VERSION")))
 }
 
-/// Owns the stream until it fails or the connection is dropped, then wakes all waiting callers by closing their channels.
+/// Owns the stream until it fails or the connection is dropped, then wakes all waiting callers by closing their
+/// channels.
 async fn serve(
     stream: Box<dyn Transport>,
     mut queue: mpsc::Receiver<Request>,

@@ -17,7 +17,7 @@ impl Refusal {
         Self { code, message: message.unwrap_or_default().into() }
     }
 
-    /// None for code 0, which is success.
+    /// Returns `None` for code 0, which is success.
     pub(crate) fn from_code(code: i16, message: Option<&str>) -> Option<Self> {
         (code != 0).then(|| Self::new(code, message))
     }
@@ -49,15 +49,17 @@ impl Refusal {
         self.error().is_some_and(|error| unknown.contains(&error))
     }
 
-    /// Whether the error is retriable when it comes from a partition leader. An unknown partition counts, because the broker may be
-    /// a former leader or have stale metadata.
+    /// Whether the error is retriable when it comes from a partition leader. An unknown partition counts, because the
+    /// broker may be a former leader or have stale metadata.
     pub fn is_passing_at_leader(&self) -> bool {
         self.is_passing() || self.is_unknown()
     }
 
-    /// Whether the error is transient, as during an election. An unknown topic does not count, because callers need that result.
+    /// Whether the error is transient, as during an election. An unknown topic does not count, because callers need
+    /// that result.
     pub fn is_passing(&self) -> bool {
-        // kafka-protocol does not count CONCURRENT_TRANSACTIONS, which only means that the previous transaction is still completing.
+        // kafka-protocol does not count CONCURRENT_TRANSACTIONS, which only means that the previous transaction is
+        // still completing.
         let retriable = |error: ResponseError| error.is_retriable() || error == ResponseError::ConcurrentTransactions;
         self.error().is_some_and(retriable) && !self.is_unknown()
     }

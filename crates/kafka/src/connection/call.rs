@@ -1,5 +1,5 @@
-//! Encodes requests and decodes responses. Only flexible versions (KIP-482) are used: every Kafka release with share groups
-//! supports them, and their lengths can be validated before use (see [`CheckedBuf`]).
+//! Encodes requests and decodes responses. Only flexible versions (KIP-482) are used: every Kafka release with share
+//! groups supports them, and their lengths can be validated before use (see [`CheckedBuf`]).
 
 use bytes::{BufMut, Bytes, BytesMut};
 use kafka_protocol::messages::*;
@@ -17,8 +17,9 @@ pub trait Call: Send + Sync {
     const API: ApiKey;
     /// The lowest and highest versions for which this client supports both the request and the response.
     const VERSIONS: (i16, i16);
-    /// Whether brokers sometimes stall on this request. A broker handles one request per connection at a time, so such requests use
-    /// dedicated connections and are hedged on a second one when slow. Only read-only requests may set this.
+    /// Whether brokers sometimes stall on this request. A broker handles one request per connection at a time, so such
+    /// requests use dedicated connections and are hedged on a second one when slow. Only read-only requests may set
+    /// this.
     const MAY_STALL: bool = false;
     /// Whether this request needs the separate produce connection, because a produce quota mutes a whole connection.
     const USES_PRODUCE_CONNECTION: bool = matches!(Self::API, ApiKey::Produce);
@@ -37,8 +38,8 @@ pub trait Call: Send + Sync {
     }
 }
 
-/// Implements [`Call`] for a kafka-protocol request, given its response, its first flexible version and, if later versions change
-/// the semantics, the last version to use.
+/// Implements [`Call`] for a kafka-protocol request, given its response, its first flexible version and, if later
+/// versions change the semantics, the last version to use.
 macro_rules! calls {
     ($($api:ident: $request:ty => $response:ty, from $first:literal$( to $last:literal)?$(, searches if $searches:path)?;)*) => {$(
         impl Call for $request {
@@ -78,8 +79,8 @@ calls! {
     DeleteTopics: DeleteTopicsRequest => DeleteTopicsResponse, from 6;
     ListConfigResources: ListConfigResourcesRequest => ListConfigResourcesResponse, from 1;
     Produce: ProduceRequest => ProduceResponse, from 9;
-    // In these versions the client registers partitions with the coordinator, and an epoch spans several transactions. Every
-    // cluster accepts them, regardless of transaction.version (KIP-890).
+    // In these versions the client registers partitions with the coordinator, and an epoch spans several transactions.
+    // Every cluster accepts them, regardless of transaction.version (KIP-890).
     InitProducerId: InitProducerIdRequest => InitProducerIdResponse, from 2 to 4;
     AddPartitionsToTxn: AddPartitionsToTxnRequest => AddPartitionsToTxnResponse, from 3 to 3;
     EndTxn: EndTxnRequest => EndTxnResponse, from 3 to 4;

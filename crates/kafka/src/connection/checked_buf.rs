@@ -1,10 +1,10 @@
 //! A buffer that validates lengths, so that a garbage response cannot exhaust memory.
 //!
-//! kafka-protocol allocates an array's claimed length before it reads the first element, so five bad bytes can request hundreds
-//! of gigabytes and abort the process. In a flexible message, every length, count and size is an unsigned varint (KIP-482) that
-//! implies at least its value minus one in bytes. A varint may therefore exceed the remaining length by at most one. The decoder
-//! reads varints as runs of single bytes, which is where this buffer checks them. Tag numbers are also varints but have no such
-//! bound, so small values, which are harmless, always pass.
+//! kafka-protocol allocates an array's claimed length before it reads the first element, so five bad bytes can request
+//! hundreds of gigabytes and abort the process. In a flexible message, every length, count and size is an unsigned
+//! varint (KIP-482) that implies at least its value minus one in bytes. A varint may therefore exceed the remaining
+//! length by at most one. The decoder reads varints as runs of single bytes, which is where this buffer checks them.
+//! Tag numbers are also varints but have no such bound, so small values, which are harmless, always pass.
 
 use bytes::{Buf, Bytes, TryGetError};
 use kafka_protocol::protocol::buf::ByteBuf;
@@ -85,7 +85,7 @@ mod tests {
     use kafka_protocol::messages::MetadataResponse;
     use kafka_protocol::protocol::Decodable;
 
-    fn guarded(bytes: &[u8]) -> CheckedBuf {
+    fn checked(bytes: &[u8]) -> CheckedBuf {
         CheckedBuf::new(Bytes::copy_from_slice(bytes))
     }
 
@@ -98,25 +98,25 @@ mod tests {
     fn length_may_exceed_remainder_by_one() {
         let mut long = vec![0x81, 0x02]; // 257
         long.resize(2 + 256, 0);
-        assert!(read_varint(&mut guarded(&long)).is_ok());
+        assert!(read_varint(&mut checked(&long)).is_ok());
         long.pop();
-        assert!(read_varint(&mut guarded(&long)).is_err());
+        assert!(read_varint(&mut checked(&long)).is_err());
     }
 
     #[test]
     fn trailing_tag_numbers_pass() {
-        assert!(read_varint(&mut guarded(&[100, 0])).is_ok());
+        assert!(read_varint(&mut checked(&[100, 0])).is_ok());
     }
 
     #[test]
     fn overlong_varints_fail() {
-        assert!(read_varint(&mut guarded(&[0x80, 0x80, 0x80, 0x80, 0x80, 0x01])).is_err());
-        assert!(read_varint(&mut guarded(&[0xff; 64])).is_err());
+        assert!(read_varint(&mut checked(&[0x80, 0x80, 0x80, 0x80, 0x80, 0x01])).is_err());
+        assert!(read_varint(&mut checked(&[0xff; 64])).is_err());
     }
 
     #[test]
     fn other_reads_reset_the_varint() {
-        let mut buffer = guarded(&[1, 0, 0, 0, 9, 2, 0]);
+        let mut buffer = checked(&[1, 0, 0, 0, 9, 2, 0]);
         assert_eq!(buffer.try_get_u8(), Ok(1));
         assert_eq!(buffer.try_get_i32(), Ok(9));
         assert_eq!(buffer.try_get_u8(), Ok(2));
@@ -124,7 +124,7 @@ mod tests {
 
     #[test]
     fn huge_array_length_is_an_error() {
-        let mut response = guarded(&[0, 0, 0, 0, 0xff, 0xff, 0xff, 0xff, 0x0f, 0, 0, 0]);
+        let mut response = checked(&[0, 0, 0, 0, 0xff, 0xff, 0xff, 0xff, 0x0f, 0, 0, 0]);
         assert!(MetadataResponse::decode(&mut response, 12).is_err());
     }
 }

@@ -38,7 +38,7 @@ pub enum ConnectionError {
 
 impl ConnectionError {
     /// Whether a retry, possibly on a new connection or another broker, may succeed.
-    pub fn is_passing(&self) -> bool {
+    pub fn is_retriable(&self) -> bool {
         matches!(
             self,
             Self::UnknownBroker { .. } | Self::Unreachable { .. } | Self::TimedOut { .. } | Self::Disconnected { .. }

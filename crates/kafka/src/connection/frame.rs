@@ -4,8 +4,8 @@ use bytes::Bytes;
 use std::io;
 use tokio::io::{AsyncRead, AsyncReadExt};
 
-/// Larger responses are treated as garbage. A fetch returns a whole record batch regardless of the requested size, and brokers
-/// accept requests of up to 100 MiB by default.
+/// Larger responses are treated as garbage. A fetch returns a whole record batch regardless of the requested size, and
+/// brokers accept requests of up to 100 MiB by default.
 pub const MAX_FETCH_RESPONSE_BYTES: u64 = 128 << 20;
 
 /// The limit during connection setup, when the peer may not be a broker at all.
@@ -14,8 +14,8 @@ pub const MAX_HANDSHAKE_RESPONSE_BYTES: u64 = 1 << 20;
 /// The most that is allocated for a response before its bytes arrive.
 const MAX_INITIAL_CAPACITY: u64 = 1 << 20;
 
-/// Reads one response and returns its correlation ID and remaining bytes. `max_size` gives the limit for a correlation ID. Memory
-/// grows with the bytes received, not with the claimed size.
+/// Reads one response and returns its correlation ID and remaining bytes. `max_size` gives the limit for a correlation
+/// ID. Memory grows with the bytes received, not with the claimed size.
 pub async fn read_frame(
     stream: &mut (impl AsyncRead + Unpin),
     max_size: impl Fn(i32) -> u64,

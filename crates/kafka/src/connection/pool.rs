@@ -33,7 +33,7 @@ impl TrafficClass {
     /// Log searches are slow, and a broker handles one request per connection at a time.
     const LOG_SEARCH: Self = Self(5);
 
-    pub fn of<C: Call>(call: &C) -> Self {
+    pub fn for_call<C: Call>(call: &C) -> Self {
         if C::USES_PRODUCE_CONNECTION {
             Self::PRODUCE
         } else if throttle::is_mutation(C::API) {
@@ -65,7 +65,8 @@ impl Pool {
         Self { settings, slots: Mutex::default() }
     }
 
-    /// Returns the connection, opening it if necessary. Callers that wait for the same connect attempt share its failure.
+    /// Returns the connection, opening it if necessary. Callers that wait for the same connect attempt share its
+    /// failure.
     pub async fn broker(
         &self,
         address: &Address,

@@ -20,8 +20,8 @@ pub fn all_failed<K, A>(items: impl IntoIterator<Item = K>, error: &ConnectionEr
     items.into_iter().map(|item| (item, Attempt::Failed(error.clone()))).collect()
 }
 
-/// Calls `round` with the pending items until none remain. An item that no response mentions by the deadline is missing from the
-/// result.
+/// Calls `round` with the pending items until none remain. An item that no response mentions by the deadline is missing
+/// from the result.
 pub async fn retry_pending<K, A, F>(
     items: BTreeSet<K>,
     deadline: Deadline,
@@ -54,7 +54,7 @@ where
             match attempt {
                 Attempt::Done(result) if pending.remove(&item) => drop(done.insert(item, result)),
                 Attempt::Retry(result) => retriable.push((item, result)),
-                Attempt::Failed(error) if !error.is_passing() => return Err(error),
+                Attempt::Failed(error) if !error.is_retriable() => return Err(error),
                 Attempt::Failed(error) => failure = Some(error),
                 Attempt::Done(_) => {}
             }

@@ -100,7 +100,8 @@ impl Exchange<'_> {
         self.send(message.into_bytes()).await.map(drop)
     }
 
-    /// The broker sends error details as a challenge, which the client must acknowledge before it is rejected (RFC 7628).
+    /// The broker sends error details as a challenge, which the client must acknowledge before it is rejected (RFC
+    /// 7628).
     async fn bearer(&mut self, token: &Token) -> Result<(), ConnectionError> {
         let message = format!("n,,\x01auth=Bearer {}\x01\x01", token.value.reveal());
         let details = self.send(message.into_bytes()).await?;
@@ -109,7 +110,7 @@ impl Exchange<'_> {
         }
         let details = String::from_utf8_lossy(&details).into_owned();
         match self.send(b"\x01".to_vec()).await {
-            Err(error) if error.is_passing() => Err(error),
+            Err(error) if error.is_retriable() => Err(error),
             _ => Err(self.rejected(format!("it rejected the token: {details}"))),
         }
     }

@@ -1,4 +1,5 @@
-//! The client side of SCRAM (RFC 5802, RFC 7677), without channel binding. The caller supplies the nonce, so this is pure.
+//! The client side of SCRAM (RFC 5802, RFC 7677), without channel binding. The caller supplies the nonce, so this is
+//! pure.
 
 use base64::Engine;
 use base64::prelude::BASE64_STANDARD;

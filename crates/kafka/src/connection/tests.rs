@@ -20,7 +20,7 @@ const LIST_GROUPS: [u8; 2] = [0, 16];
 struct Peer(TcpStream);
 
 impl Peer {
-    /// The correlation id of the next request, or None when the client is gone.
+    /// Returns the correlation ID of the next request, or `None` if the client has disconnected.
     async fn request(&mut self) -> Option<i32> {
         let size = self.0.read_i32().await.ok()?;
         let mut request = vec![0; usize::try_from(size).unwrap()];
@@ -163,10 +163,10 @@ async fn falls_back_to_last_seen_brokers() {
     let Address { host, port } = bootstrap::parse_servers(&fake.address).unwrap().remove(0);
     let broker = MetadataResponseBroker::default().with_host(text(&host)).with_port(port.into());
     let settings = Settings::plaintext("127.0.0.1:1");
-    let old = Connection::new(&settings);
-    old.cache_brokers(&MetadataResponse::default().with_brokers(vec![broker]));
-    old.cache_brokers(&MetadataResponse::default());
-    for connection in [old, Connection::new(&settings)] {
+    let existing = Connection::new(&settings);
+    existing.cache_brokers(&MetadataResponse::default().with_brokers(vec![broker]));
+    existing.cache_brokers(&MetadataResponse::default());
+    for connection in [existing, Connection::new(&settings)] {
         let deadline = Deadline::within(Duration::from_secs(10));
         assert!(connection.request(Route::Any, &ListGroupsRequest::default(), deadline).await.is_ok());
     }

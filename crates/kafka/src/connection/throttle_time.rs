@@ -9,7 +9,8 @@ use std::time::Duration;
 /// Caps the wait for a throttle time, because the quota may have been raised in the meantime.
 const MAX_THROTTLE: Duration = Duration::from_secs(300);
 
-/// Reads a response's throttle time, which is the first field in all but two APIs. The request's caller reports decoding errors.
+/// Reads a response's throttle time, which is the first field in all but two APIs. The request's caller reports
+/// decoding errors.
 pub(super) fn throttle_time_of(response: &Bytes, api: ApiKey, version: i16) -> Duration {
     let response = response.clone();
     let millis = match api {

@@ -92,8 +92,8 @@ impl fmt::Display for Endpoint {
     }
 }
 
-/// Returns `id:secret` URL-encoded, as RFC 6749 requires, and then unencoded if that differs. Kafka's own client sends the unencoded
-/// form, and some servers accept nothing else.
+/// Returns `id:secret` URL-encoded, as RFC 6749 requires, and then unencoded if that differs. Kafka's own client sends
+/// the unencoded form, and some servers accept nothing else.
 pub(super) fn credential_encodings(id: &str, secret: &str) -> Vec<String> {
     let mut encodings = vec![format!("{}:{}", encoded(id), encoded(secret)), format!("{id}:{secret}")];
     encodings.dedup();

@@ -1,5 +1,5 @@
-//! Filters out aborted transactions for read_committed. Brokers return their record batches anyway, along with a list of the
-//! aborted transactions (KIP-98).
+//! Filters out aborted transactions for read_committed. Brokers return their record batches anyway, along with a list
+//! of the aborted transactions (KIP-98).
 
 use super::batch::Batch;
 use super::batch_error::BatchError;

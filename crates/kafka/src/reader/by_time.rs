@@ -10,7 +10,8 @@ use tokio::sync::mpsc::error::TryRecvError;
 
 pub(super) struct ByTime {
     inputs: Vec<Input>,
-    /// The timestamp and index of each input's next record. Ties go by partition order, so that a repeated read gives the same order.
+    /// The timestamp and index of each input's next record. Ties go by partition order, so that a repeated read gives
+    /// the same order.
     heads: BinaryHeap<Reverse<(i64, usize)>>,
     /// The inputs whose next record is not in `heads` yet.
     pending: Vec<usize>,
@@ -55,7 +56,8 @@ impl ByTime {
         if batch.records.is_empty() { self.error.take().map(Err) } else { Some(Ok(batch.records)) }
     }
 
-    /// Returns whether every input's next record is known. Without `may_wait` it never blocks, so merged records are not held back.
+    /// Returns whether every input's next record is known. Without `may_wait` it never blocks, so merged records are
+    /// not held back.
     async fn fill_heads(&mut self, may_wait: bool) -> bool {
         while let Some(index) = self.pending.last().copied() {
             match self.inputs[index].head(may_wait).await {

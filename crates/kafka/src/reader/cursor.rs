@@ -77,7 +77,8 @@ impl Cursor {
         self.position = self.wanted.after(reached).map_or(reached, |range| range.0.max(reached));
     }
 
-    /// Returns how many offsets to fetch in one request: at most `max_offsets`, and not across more than `max_gap` unwanted ones.
+    /// Returns how many offsets to fetch in one request: at most `max_offsets`, and not across more than `max_gap`
+    /// unwanted ones.
     pub(super) fn fetch_length(&self, max_gap: i64, max_offsets: i64) -> i64 {
         let next = self.wanted.0.partition_point(|range| range.1 <= self.position);
         let mut until = self.position;

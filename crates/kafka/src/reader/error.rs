@@ -16,19 +16,20 @@ pub enum ReadError {
     #[error("could not read at {at}: {refusal}")]
     ReadPartition { at: Coordinates, refusal: Refusal },
     #[error("could not read the record batch at {at}: {source}")]
-    ReadBatch { at: Coordinates, source: BatchError },
+    InvalidBatch { at: Coordinates, source: BatchError },
     #[error("could not get the start and end offsets of {at}: {source}")]
     AskOffsets { at: Coordinates, source: AdminError },
     #[error(
         "reading at {at} is throttled by a quota too low for one record batch; raise consumer_byte_rate or request_percentage of this user"
     )]
-    AwaitQuota { at: Coordinates },
+    Throttled { at: Coordinates },
     #[error("no records arrived from {at} for {} s{}", waited.as_secs(), cause.as_ref().map(|cause| format!(": {cause}")).unwrap_or_default())]
     AwaitRecords { at: Coordinates, waited: Duration, cause: Option<String> },
 }
 
 impl ReadError {
-    /// `Transient` is [`Self::is_unreachable`], except that the two overlap on authorization errors, which are `Denied`.
+    /// `Transient` is [`Self::is_unreachable`], except that the two overlap on authorization errors, which are
+    /// `Denied`.
     pub fn kind(&self) -> ErrorKind {
         match self {
             Self::Authorize { .. } => ErrorKind::Denied,

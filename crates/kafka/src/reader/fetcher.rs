@@ -3,7 +3,7 @@
 use super::cursor::Cursor;
 use super::log_client::LogClient;
 use super::partition::{OutOfRangePolicy, PartitionReader, ReadOptions};
-use super::{PATIENCE, ReadError};
+use super::{IDLE_TIMEOUT, ReadError};
 use crate::record::Record;
 use crate::settings::Settings;
 use crate::{Coordinates, Isolation, Span};
@@ -16,13 +16,13 @@ use tokio::sync::Notify;
 
 const MAX_CONCURRENT_PARTITIONS: usize = 8;
 const OPTIONS: ReadOptions =
-    ReadOptions { out_of_range: OutOfRangePolicy::Skip, max_bytes: 1 << 20, idle_timeout: PATIENCE };
+    ReadOptions { out_of_range: OutOfRangePolicy::Skip, max_bytes: 1 << 20, idle_timeout: IDLE_TIMEOUT };
 
-/// Looks up records at exact coordinates, in any compression codec. Topics are pinned by ID, so reading one that was recreated since
-/// its first lookup is an error.
+/// Looks up records at exact coordinates, in any compression codec. Topics are pinned by ID, so reading one that was
+/// recreated since its first lookup is an error.
 pub struct Fetcher {
     settings: Settings,
-    source: Arc<LogClient>,
+    client: Arc<LogClient>,
 }
 
 /// Fetched records by coordinates. They are grouped by topic, so that each topic name is stored only once.
@@ -33,29 +33,32 @@ pub struct Fetched<T>(BTreeMap<String, BTreeMap<i32, Slots<T>>>);
 type Slots<T> = Vec<(i64, Option<T>)>;
 
 impl Fetcher {
-    /// Creates a fetcher that also sees aborted records, because a share group with read_uncommitted may have rejected one.
+    /// Creates a fetcher that also sees aborted records, because a share group with read_uncommitted may have rejected
+    /// one.
     pub fn new(settings: &Settings) -> Self {
         Self::with_isolation(settings, Isolation::ReadUncommitted)
     }
 
-    /// Creates a fetcher that sees only committed records. Offsets at or above the last stable offset wait for open transactions.
+    /// Creates a fetcher that sees only committed records. Offsets at or above the last stable offset wait for open
+    /// transactions.
     pub fn of_committed(settings: &Settings) -> Self {
         Self::with_isolation(settings, Isolation::ReadCommitted)
     }
 
     fn with_isolation(settings: &Settings, isolation: Isolation) -> Self {
-        Self { settings: settings.clone(), source: Arc::new(LogClient::new(settings, isolation)) }
+        Self { settings: settings.clone(), client: Arc::new(LogClient::new(settings, isolation)) }
     }
 
     /// Switches to new connection settings, keeping the pinned topic IDs.
     pub fn reopen(&mut self, settings: &Settings) {
         if self.settings != *settings {
-            self.source = Arc::new(self.source.with_settings(settings));
+            self.client = Arc::new(self.client.with_settings(settings));
             self.settings = settings.clone();
         }
     }
 
-    /// Like [`Self::fetch`], but discards everything and returns `None` once the records exceed about `max_bytes` in total.
+    /// Like [`Self::fetch`], but discards everything and returns `None` once the records exceed about `max_bytes` in
+    /// total.
     pub async fn fetch_within<'w>(
         &self,
         wanted: impl IntoIterator<Item = &'w Coordinates>,
@@ -77,8 +80,8 @@ impl Fetcher {
         }
     }
 
-    /// Fetches the records at the given coordinates. The result has no entry for a transaction marker or for an offset that was
-    /// compacted, deleted or is past the end. A missing topic or partition is an error.
+    /// Fetches the records at the given coordinates. The result has no entry for a transaction marker or for an offset
+    /// that was compacted, deleted or is past the end. A missing topic or partition is an error.
     ///
     /// Uses a few MiB of memory in addition to the requested records.
     pub async fn fetch<'w>(
@@ -88,7 +91,8 @@ impl Fetcher {
         self.fetch_as(wanted, Record::detached).await
     }
 
-    /// Like [`Self::fetch`], but keeps only what `extract` returns for each record. `extract` may copy bytes into the shared buffer.
+    /// Like [`Self::fetch`], but keeps only what `extract` returns for each record. `extract` may copy bytes into the
+    /// shared buffer.
     pub async fn fetch_as<'w, T: Send>(
         &self,
         wanted: impl IntoIterator<Item = &'w Coordinates>,
@@ -96,7 +100,7 @@ impl Fetcher {
     ) -> Result<Fetched<T>, ReadError> {
         let extract = &extract;
         let readers = by_partition(wanted).into_iter().map(|((topic, partition), cursor)| {
-            let reader = PartitionReader::new(&self.source, topic, partition, cursor, OPTIONS);
+            let reader = PartitionReader::new(&self.client, topic, partition, cursor, OPTIONS);
             async move { Ok((topic, partition, read(reader, extract).await?)) }.boxed()
         });
         // Collect the futures first, because the compiler cannot infer their lifetimes through the stream.

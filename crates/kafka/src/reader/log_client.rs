@@ -1,4 +1,5 @@
-//! Sends Fetch requests to partition leaders. Topics are pinned by ID, so a recreated topic is never read in place of the original.
+//! Sends Fetch requests to partition leaders. Topics are pinned by ID, so a recreated topic is never read in place of
+//! the original.
 
 use super::ReadError;
 use crate::admin::{Admin, OffsetSpec, Refusal, Topic, TopicLookup};
@@ -150,7 +151,8 @@ impl LogClient {
         }
     }
 
-    /// Returns a partition's start and end offsets, including uncommitted records. Waits until a new leader knows its end offset.
+    /// Returns a partition's start and end offsets, including uncommitted records. Waits until a new leader knows its
+    /// end offset.
     pub(super) async fn log_bounds(&self, at: &Coordinates) -> Result<(i64, i64), ReadError> {
         let partition = BTreeSet::from([at.topic_partition()]);
         // Callers use this to confirm that offsets are missing, which a deposed leader could confirm wrongly.

@@ -1,5 +1,5 @@
-//! Reads records, either as a stream over offset spans or individually by coordinates. It never joins a group, so it leaves no state
-//! in the cluster.
+//! Reads records, either as a stream over offset spans or individually by coordinates. It never joins a group, so it
+//! leaves no state in the cluster.
 
 mod aborted;
 mod batch;
@@ -41,7 +41,7 @@ pub enum Order {
 }
 
 /// How long a partition may make no progress before the read fails.
-pub const PATIENCE: Duration = Duration::from_secs(20);
+pub const IDLE_TIMEOUT: Duration = Duration::from_secs(20);
 /// Soft limits on the records returned at a time. A single record batch may exceed them.
 const BATCH_RECORDS: usize = 4096;
 const BATCH_BYTES: usize = 1 << 20;
@@ -58,13 +58,13 @@ enum Records {
 }
 
 impl Reader {
-    /// Starts reading `spans` of `topic`, and must be called within a tokio runtime. Offsets without a record, such as transaction
-    /// markers and compacted offsets, are skipped. The read fails if a span starts below the log start, if the topic is deleted or
-    /// recreated, or if a partition makes no progress for [`IDLE_TIMEOUT`].
+    /// Starts reading `spans` of `topic`, and must be called within a tokio runtime. Offsets without a record, such as
+    /// transaction markers and compacted offsets, are skipped. The read fails if a span starts below the log start, if
+    /// the topic is deleted or recreated, or if a partition makes no progress for [`IDLE_TIMEOUT`].
     ///
     /// Under [`Isolation::ReadCommitted`], reaching a span's end waits for open transactions.
     pub fn open(settings: &Settings, topic: &str, spans: Vec<Span>, isolation: Isolation, order: Order) -> Self {
-        Self::open_patiently(settings, topic, spans, isolation, order, PATIENCE)
+        Self::open_patiently(settings, topic, spans, isolation, order, IDLE_TIMEOUT)
     }
 
     /// Like [`Self::open`], with a custom idle timeout.
@@ -76,13 +76,13 @@ impl Reader {
         order: Order,
         idle_timeout: Duration,
     ) -> Self {
-        let source = Arc::new(LogClient::new(settings, isolation));
+        let client = Arc::new(LogClient::new(settings, isolation));
         let cursors = Cursor::by_partition(spans);
         let options =
             ReadOptions { out_of_range: OutOfRangePolicy::Strict, max_bytes: chunk_size(cursors.len()), idle_timeout };
         let readers = cursors
             .into_iter()
-            .map(|(partition, cursor)| PartitionReader::new(&source, topic, partition, cursor, options));
+            .map(|(partition, cursor)| PartitionReader::new(&client, topic, partition, cursor, options));
         let records = match order {
             Order::ByPartition => Records::ByPartition(ByPartition::start(readers)),
             Order::ByTime => Records::ByTime(ByTime::start(readers)),
@@ -90,8 +90,8 @@ impl Reader {
         Self { records, failed: false }
     }
 
-    /// Returns at least one record, or `None` at the end and after an error. This is cancel safe. The records share memory; see
-    /// [`Record`].
+    /// Returns at least one record, or `None` at the end and after an error. This is cancel safe. The records share
+    /// memory; see [`Record`].
     pub async fn next_batch(&mut self) -> Option<Result<Vec<Record>, ReadError>> {
         if self.failed {
             return None;

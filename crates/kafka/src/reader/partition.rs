@@ -22,7 +22,8 @@ const GAP_BYTES: i64 = 128 << 10;
 const MIN_FETCH_BYTES: usize = 16 << 10;
 /// The assumed record size until a record has been seen.
 const INITIAL_BYTES_PER_OFFSET: i64 = 1000;
-/// The idle timeout while throttled. A record batch that is larger than about ten seconds' worth of the quota never arrives.
+/// The idle timeout while throttled. A record batch that is larger than about ten seconds' worth of the quota never
+/// arrives.
 const THROTTLED_IDLE_TIMEOUT: Duration = Duration::from_secs(120);
 
 /// How to treat requested offsets that are outside the log.
@@ -44,7 +45,7 @@ pub(super) struct ReadOptions {
 }
 
 pub(super) struct PartitionReader {
-    source: Arc<LogClient>,
+    client: Arc<LogClient>,
     topic: String,
     partition: i32,
     cursor: Cursor,
@@ -73,14 +74,14 @@ struct Stall {
 
 impl PartitionReader {
     pub(super) fn new(
-        source: &Arc<LogClient>,
+        client: &Arc<LogClient>,
         topic: &str,
         partition: i32,
         cursor: Cursor,
         options: ReadOptions,
     ) -> Self {
         Self {
-            source: Arc::clone(source),
+            client: Arc::clone(client),
             topic: topic.into(),
             partition,
             cursor,
@@ -93,15 +94,17 @@ impl PartitionReader {
         Coordinates::new(&self.topic, self.partition, self.cursor.position())
     }
 
-    /// Returns the next chunk, or `None` once all wanted offsets are read. This is not cancel safe: dropping it can lose a chunk.
+    /// Returns the next chunk, or `None` once all wanted offsets are read. This is not cancel safe: dropping it can
+    /// lose a chunk.
     pub(super) async fn next(&mut self) -> Result<Option<Chunk>, ReadError> {
         let mut stall = Stall { since: Instant::now(), cause: None, throttled: 0 };
         while !self.cursor.is_done() {
             let at = self.at();
-            match self.source.fetch(&at, self.fetch_limits(stall.throttled)).await {
+            match self.client.fetch(&at, self.fetch_limits(stall.throttled)).await {
                 Ok(data) => {
                     let end = data.end;
-                    let chunk = self.to_chunk(data).map_err(|source| ReadError::ReadBatch { at: self.at(), source })?;
+                    let chunk =
+                        self.build_chunk(data).map_err(|source| ReadError::InvalidBatch { at: self.at(), source })?;
                     if chunk.is_some() {
                         return Ok(chunk);
                     }
@@ -136,7 +139,7 @@ impl PartitionReader {
         }
     }
 
-    fn to_chunk(&mut self, data: LogData) -> Result<Option<Chunk>, BatchError> {
+    fn build_chunk(&mut self, data: LogData) -> Result<Option<Chunk>, BatchError> {
         let LogData { mut log, aborted, .. } = data;
         let from = self.cursor.position();
         let bytes = log.len();
@@ -160,10 +163,10 @@ impl PartitionReader {
         Ok(Some(Chunk { topic: self.topic.clone(), partition: self.partition, wanted, from, batches }))
     }
 
-    /// Skips offsets below the log start or past its end. A newly elected leader may not know its end offset yet, but it does not
-    /// respond to ListOffsets until it does.
+    /// Skips offsets below the log start or past its end. A newly elected leader may not know its end offset yet, but
+    /// it does not respond to ListOffsets until it does.
     async fn skip_out_of_range(&mut self, at: &Coordinates) -> Result<(), ReadError> {
-        let (start, end) = self.source.log_bounds(at).await?;
+        let (start, end) = self.client.log_bounds(at).await?;
         self.cursor.advance_to(if at.offset >= end { i64::MAX } else { start });
         Ok(())
     }
@@ -177,7 +180,7 @@ impl Chunk {
         let is_wanted = |offset| offset >= self.from && self.wanted.contains(offset);
         let read = batch.read(self.partition, is_wanted, |record| records.push(record));
         let at = || Coordinates::new(&self.topic, self.partition, batch.base);
-        Some(read.map(|()| records).map_err(|source| ReadError::ReadBatch { at: at(), source }))
+        Some(read.map(|()| records).map_err(|source| ReadError::InvalidBatch { at: at(), source }))
     }
 }
 
@@ -207,7 +210,7 @@ impl Stall {
         if waited < idle_timeout {
             Ok(())
         } else if self.throttled > 0 && self.cause.is_none() {
-            Err(ReadError::AwaitQuota { at })
+            Err(ReadError::Throttled { at })
         } else {
             Err(ReadError::AwaitRecords { at, waited, cause: self.cause.clone() })
         }

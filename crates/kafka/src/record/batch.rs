@@ -6,8 +6,8 @@ use bytes::{BufMut, Bytes, BytesMut};
 
 const MAGIC: u8 = 2;
 const TRANSACTIONAL: u16 = 1 << 4;
-// These are byte positions in the batch header. The length field counts the bytes after it, and the checksum covers everything from
-// the attributes onward.
+// These are byte positions in the batch header. The length field counts the bytes after it, and the checksum covers
+// everything from the attributes onward.
 const LENGTH_END: usize = 12;
 const CHECKSUM: usize = 17;
 const ATTRIBUTES: usize = 21;
@@ -32,8 +32,8 @@ pub struct BatchWriter {
 }
 
 impl BatchWriter {
-    /// `time` is the first record's timestamp in milliseconds since the epoch, and `sequence` is its sequence number. Without a
-    /// producer, the batch is not transactional.
+    /// `time` is the first record's timestamp in milliseconds since the epoch, and `sequence` is its sequence number.
+    /// Without a producer, the batch is not transactional.
     pub fn new(time: i64, producer: Option<Producer>, sequence: i32) -> Self {
         let mut out = BytesMut::with_capacity(BATCH_OVERHEAD);
         let no_producer = Producer { id: -1, epoch: -1 };

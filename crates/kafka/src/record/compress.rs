@@ -10,8 +10,8 @@ pub(crate) const SNAPPY_MAGIC: &[u8] = b"\x82SNAPPY\0";
 const LEVEL: u8 = 9;
 
 impl Compressed {
-    /// Compresses with the `original` codec, which the record's consumers can read. If the result exceeds `max_bytes`, also tries
-    /// gzip, which every client supports.
+    /// Compresses with the `original` codec, which the record's consumers can read. If the result exceeds `max_bytes`,
+    /// also tries gzip, which every client supports.
     pub fn of(
         key: Option<&[u8]>,
         value: Option<&[u8]>,

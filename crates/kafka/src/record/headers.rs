@@ -1,5 +1,5 @@
-//! Record headers, kept in their wire encoding. A replayed record has about a dozen, and allocating each separately would cost more
-//! time and memory than a small record itself.
+//! Record headers, kept in their wire encoding. A replayed record has about a dozen, and allocating each separately
+//! would cost more time and memory than a small record itself.
 
 use super::varint::{VarintReader, bytes_size, put_bytes, put_varint, varint_size};
 use super::{SHARED_BUFFER_BYTES, copy_into};

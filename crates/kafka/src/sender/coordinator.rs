@@ -1,6 +1,7 @@
-//! Requests to the transaction coordinator, which tracks a transactional ID's producer and the partitions of its open transaction.
+//! Requests to the transaction coordinator, which tracks a transactional ID's producer and the partitions of its open
+//! transaction.
 
-use super::error::Trouble;
+use super::error::RequestError;
 use super::{INITIAL_BACKOFF, TRANSACTION_TIMEOUT};
 use crate::TopicPartition;
 use crate::admin::Refusal;
@@ -44,12 +45,16 @@ impl Coordinator {
     }
 
     /// Fences the ID's previous producer and aborts its open transaction.
-    pub(super) async fn init_producer(&mut self, deadline: Deadline) -> Result<Producer, Trouble> {
+    pub(super) async fn init_producer(&mut self, deadline: Deadline) -> Result<Producer, RequestError> {
         self.begin_epoch(Producer { id: -1, epoch: -1 }, deadline).await
     }
 
     /// Bumps the producer's epoch, which invalidates all its earlier requests. Fails if the producer was fenced.
-    pub(super) async fn begin_epoch(&mut self, producer: Producer, deadline: Deadline) -> Result<Producer, Trouble> {
+    pub(super) async fn begin_epoch(
+        &mut self,
+        producer: Producer,
+        deadline: Deadline,
+    ) -> Result<Producer, RequestError> {
         let timeout = i32::try_from(TRANSACTION_TIMEOUT.as_millis()).unwrap_or(i32::MAX);
         let request = InitProducerIdRequest::default()
             .with_transactional_id(Some(self.id()))
@@ -61,13 +66,14 @@ impl Coordinator {
         Ok(Producer { id: response.producer_id.0, epoch: response.producer_epoch })
     }
 
-    /// Registers partitions with the transaction, which must precede any write to them. An error names the rejected partition.
+    /// Registers partitions with the transaction, which must precede any write to them. An error names the rejected
+    /// partition.
     pub(super) async fn add_partitions(
         &mut self,
         producer: Producer,
         partitions: &BTreeSet<Arc<TopicPartition>>,
         deadline: Deadline,
-    ) -> Result<(), (Option<TopicPartition>, Trouble)> {
+    ) -> Result<(), (Option<TopicPartition>, RequestError)> {
         let mut topics: BTreeMap<&str, Vec<i32>> = BTreeMap::new();
         for tp in partitions {
             topics.entry(&tp.topic).or_default().push(tp.partition);
@@ -87,12 +93,12 @@ impl Coordinator {
             broker_error
         };
         let response = self.request(&request, deadline, error_of).await;
-        response.map(drop).map_err(|trouble| (rejected, trouble))
+        response.map(drop).map_err(|cause| (rejected, cause))
     }
 
-    /// Commits the transaction, which is idempotent and retried after a lost response. Returns whether an earlier attempt may still
-    /// arrive, in which case it would commit the next transaction of the same epoch (KIP-890).
-    pub(super) async fn commit(&mut self, producer: Producer, deadline: Deadline) -> Result<bool, Trouble> {
+    /// Commits the transaction, which is idempotent and retried after a lost response. Returns whether an earlier
+    /// attempt may still arrive, in which case it would commit the next transaction of the same epoch (KIP-890).
+    pub(super) async fn commit(&mut self, producer: Producer, deadline: Deadline) -> Result<bool, RequestError> {
         self.has_lost_response = false;
         let request = EndTxnRequest::default()
             .with_transactional_id(self.id())
@@ -109,32 +115,32 @@ impl Coordinator {
         call: &C,
         deadline: Deadline,
         mut error_of: impl FnMut(&C::Response) -> Option<Refusal>,
-    ) -> Result<C::Response, Trouble> {
+    ) -> Result<C::Response, RequestError> {
         let mut backoff = Backoff::starting_at(INITIAL_BACKOFF);
         loop {
-            let trouble = match self.attempt(call, deadline).await {
+            let cause = match self.attempt(call, deadline).await {
                 Ok(response) => match error_of(&response) {
                     None => return Ok(response),
-                    Some(broker_error) => Trouble::Refusal(broker_error),
+                    Some(broker_error) => RequestError::Broker(broker_error),
                 },
-                Err(trouble) => trouble,
+                Err(cause) => cause,
             };
-            let is_retriable = match &trouble {
+            let is_retriable = match &cause {
                 // An unknown topic may only mean that the coordinator's metadata is stale.
-                Trouble::Refusal(broker_error) => broker_error.is_passing() || broker_error.is_unknown(),
-                Trouble::Connection(error) => error.is_passing(),
+                RequestError::Broker(broker_error) => broker_error.is_passing() || broker_error.is_unknown(),
+                RequestError::Connection(error) => error.is_retriable(),
             };
             if !is_retriable || !backoff.wait(deadline).await {
-                return Err(trouble);
+                return Err(cause);
             }
-            if !matches!(&trouble, Trouble::Refusal(broker_error) if broker_error.code == CONCURRENT_TRANSACTIONS) {
+            if !matches!(&cause, RequestError::Broker(broker_error) if broker_error.code == CONCURRENT_TRANSACTIONS) {
                 self.broker = None;
                 self.connection.invalidate_brokers();
             }
         }
     }
 
-    async fn attempt<C: Call>(&mut self, call: &C, deadline: Deadline) -> Result<C::Response, Trouble> {
+    async fn attempt<C: Call>(&mut self, call: &C, deadline: Deadline) -> Result<C::Response, RequestError> {
         let broker = match self.broker {
             Some(broker) => broker,
             None => self.find(deadline).await?,
@@ -142,19 +148,20 @@ impl Coordinator {
         self.broker = Some(broker);
         let response = self.connection.attempt(Route::Broker(broker), call, deadline).await;
         self.has_lost_response |= response.is_err();
-        response.map_err(Trouble::Connection)
+        response.map_err(RequestError::Connection)
     }
 
-    async fn find(&self, deadline: Deadline) -> Result<i32, Trouble> {
+    async fn find(&self, deadline: Deadline) -> Result<i32, RequestError> {
         let request = FindCoordinatorRequest::default()
             .with_key_type(TRANSACTION_KEY_TYPE)
             .with_coordinator_keys(vec![self.id.clone()]);
-        let response = self.connection.attempt(Route::Any, &request, deadline).await.map_err(Trouble::Connection)?;
+        let response =
+            self.connection.attempt(Route::Any, &request, deadline).await.map_err(RequestError::Connection)?;
         let Some(coordinator) = response.coordinators.first() else {
-            return Err(Trouble::Connection(ConnectionError::UnknownBroker { id: -1 }));
+            return Err(RequestError::Connection(ConnectionError::UnknownBroker { id: -1 }));
         };
         let broker_error = Refusal::from_code(coordinator.error_code, coordinator.error_message.as_deref());
-        broker_error.map_or(Ok(coordinator.node_id.0), |broker_error| Err(Trouble::Refusal(broker_error)))
+        broker_error.map_or(Ok(coordinator.node_id.0), |broker_error| Err(RequestError::Broker(broker_error)))
     }
 }
 

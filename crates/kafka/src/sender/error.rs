@@ -8,42 +8,43 @@ use std::fmt;
 /// A failed transaction. Only the next owner of the transactional ID can determine whether it was committed.
 #[derive(Debug, thiserror::Error)]
 pub enum SendError {
-    #[error("could not take over the transactional id {transactional_id}: {trouble}")]
-    Own { transactional_id: String, trouble: Trouble },
+    #[error("could not take over the transactional id {transactional_id}: {cause}")]
+    InitFailed { transactional_id: String, cause: RequestError },
     /// Also returned when the coordinator has aborted a transaction that timed out.
     #[error(
         "another process has taken over the transactional id {transactional_id}, or the transaction took too long: {refusal}"
     )]
     Fenced { transactional_id: String, refusal: Refusal },
-    #[error("could not begin the transaction: {trouble}")]
-    Extend { trouble: Trouble },
-    /// A record or its target was rejected, and a retry would be rejected too. Brokers reject whole record batches and do not always
-    /// identify the offending record, in which case `index` is the batch's first record. Callers that need the exact record must
-    /// check beforehand for records above the topic's `max.message.bytes` and for null keys in compacted topics.
+    #[error("could not begin the transaction: {cause}")]
+    BeginFailed { cause: RequestError },
+    /// A record or its target was rejected, and a retry would be rejected too. Brokers reject whole record batches and
+    /// do not always identify the offending record, in which case `index` is the batch's first record. Callers that
+    /// need the exact record must check beforehand for records above the topic's `max.message.bytes` and for null keys
+    /// in compacted topics.
     #[error("record {index} of the transaction was rejected by {target}: {refusal}")]
     Refuse { index: usize, target: TopicPartition, refusal: Refusal },
-    #[error("records for {target} were not acknowledged: {trouble}")]
-    Acknowledge { target: TopicPartition, trouble: Trouble },
+    #[error("records for {target} were not acknowledged: {cause}")]
+    NotAcknowledged { target: TopicPartition, cause: RequestError },
     #[error("records for {target} were acknowledged without an offset")]
-    Locate { target: TopicPartition },
-    #[error("the outcome of the transaction commit is unknown: {trouble}")]
-    Commit { trouble: Trouble },
+    MissingOffset { target: TopicPartition },
+    #[error("the outcome of the transaction commit is unknown: {cause}")]
+    CommitUnknown { cause: RequestError },
     #[error("the sender task ended unexpectedly")]
-    EndTask,
+    TaskEnded,
 }
 
 /// The cause of a failed request.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Trouble {
+pub enum RequestError {
     Connection(ConnectionError),
-    Refusal(Refusal),
+    Broker(Refusal),
 }
 
-impl fmt::Display for Trouble {
+impl fmt::Display for RequestError {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::Connection(error) => error.fmt(f),
-            Self::Refusal(refusal) => refusal.fmt(f),
+            Self::Broker(refusal) => refusal.fmt(f),
         }
     }
 }
@@ -61,7 +62,8 @@ pub enum Refused {
 }
 
 impl SendError {
-    /// Only a rejected record or target is `Terminal`. After a `Transient` error, fencing included, a new sender may succeed.
+    /// Only a rejected record or target is `Terminal`. After a `Transient` error, fencing included, a new sender may
+    /// succeed.
     pub fn kind(&self) -> ErrorKind {
         if self.lacks_id().is_some() {
             return ErrorKind::Denied;
@@ -85,7 +87,7 @@ impl SendError {
     pub fn lacks_id(&self) -> Option<&str> {
         const TRANSACTIONAL_ID_AUTHORIZATION_FAILED: i16 = 53;
         match self {
-            Self::Own { transactional_id, trouble: Trouble::Refusal(refusal) }
+            Self::InitFailed { transactional_id, cause: RequestError::Broker(refusal) }
                 if refusal.code == TRANSACTIONAL_ID_AUTHORIZATION_FAILED =>
             {
                 Some(transactional_id)
@@ -98,10 +100,10 @@ impl SendError {
     pub(super) fn detect_fencing(self, transactional_id: &str) -> Self {
         let refusal = match &self {
             Self::Refuse { refusal, .. } => refusal,
-            Self::Own { trouble: Trouble::Refusal(refusal), .. }
-            | Self::Extend { trouble: Trouble::Refusal(refusal) }
-            | Self::Acknowledge { trouble: Trouble::Refusal(refusal), .. }
-            | Self::Commit { trouble: Trouble::Refusal(refusal) } => refusal,
+            Self::InitFailed { cause: RequestError::Broker(refusal), .. }
+            | Self::BeginFailed { cause: RequestError::Broker(refusal) }
+            | Self::NotAcknowledged { cause: RequestError::Broker(refusal), .. }
+            | Self::CommitUnknown { cause: RequestError::Broker(refusal) } => refusal,
             _ => return self,
         };
         if !is_fencing(refusal) {

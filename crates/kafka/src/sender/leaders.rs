@@ -1,10 +1,10 @@
 //! Writes record batches to their partition leaders.
 //!
-//! Each partition has at most one batch in flight, and a retried batch keeps its sequence number, so it can be neither duplicated
-//! nor reordered. A recreated topic has no sequence state, so the topic ID is checked before each retry.
+//! Each partition has at most one batch in flight, and a retried batch keeps its sequence number, so it can be neither
+//! duplicated nor reordered. A recreated topic has no sequence state, so the topic ID is checked before each retry.
 
 use super::INITIAL_BACKOFF;
-use super::error::Trouble;
+use super::error::RequestError;
 use super::queue::Batches;
 use crate::admin::{ACKS_ALL, Admin, Refusal};
 use crate::connection::{
@@ -23,8 +23,8 @@ use std::time::Duration;
 
 /// Several connections let writes overlap, because a broker handles one request per connection at a time.
 const CONNECTIONS_PER_BROKER: usize = 3;
-/// An open transaction does not wait out a longer throttle time, because it blocks readers and could time out. It finishes on a new
-/// connection instead, and the caller waits before the next transaction.
+/// An open transaction does not wait out a longer throttle time, because it blocks readers and could time out. It
+/// finishes on a new connection instead, and the caller waits before the next transaction.
 const MAX_THROTTLE_WAIT: Duration = Duration::from_secs(1);
 
 /// A record batch's base offset, or the leader's error.
@@ -56,12 +56,12 @@ impl Leaders {
         id: &TransactionalId,
         batches: &Batches,
         deadline: Deadline,
-    ) -> Result<Outcomes, Trouble> {
+    ) -> Result<Outcomes, RequestError> {
         let round = |pending| self.round(id, batches, pending, deadline);
         let all = batches.keys().map(|tp| TopicPartition::clone(tp)).collect();
         // A leader may need a few milliseconds to write the previous transaction's marker.
         let backoff = Backoff::starting_at(INITIAL_BACKOFF);
-        retry_pending_with(backoff, all, deadline, round).await.map_err(Trouble::Connection)
+        retry_pending_with(backoff, all, deadline, round).await.map_err(RequestError::Connection)
     }
 
     async fn round(
@@ -107,7 +107,8 @@ impl Leaders {
         attempts
     }
 
-    /// Removes and rejects the partitions of recreated topics. Each retry looks up leaders again, which also refreshes topic IDs.
+    /// Removes and rejects the partitions of recreated topics. Each retry looks up leaders again, which also refreshes
+    /// topic IDs.
     fn reject_recreated(&self, by_leader: &mut BTreeMap<i32, Vec<TopicPartition>>) -> Attempts {
         let mut ids = self.topic_ids.lock();
         let mut is_recreated = |tp: &mut TopicPartition| {
@@ -135,8 +136,8 @@ fn by_connection(by_leader: BTreeMap<i32, Vec<TopicPartition>>) -> BTreeMap<(i32
     by_connection
 }
 
-/// Produce, limited to the versions in which the client registers partitions with the coordinator (before part 2 of KIP-890). Every
-/// cluster accepts these, regardless of transaction.version.
+/// Produce, limited to the versions in which the client registers partitions with the coordinator (before part 2 of
+/// KIP-890). Every cluster accepts these, regardless of transaction.version.
 struct Produce(ProduceRequest);
 
 impl Call for Produce {

@@ -1,12 +1,12 @@
 //! A transactional producer that sends each batch of records in one transaction.
 //!
-//! Taking over a transactional ID fences every earlier producer: brokers reject its late requests and abort its open transaction.
-//! Fencing is what prevents duplicates, and these rules preserve it:
+//! Taking over a transactional ID fences every earlier producer: brokers reject its late requests and abort its open
+//! transaction. Fencing is what prevents duplicates, and these rules preserve it:
 //!
-//! - Any failure consumes the sender, so it never gets another record. It never requests an abort, which would keep the producer
-//!   alive. The next owner aborts the open transaction when it starts.
-//! - A record batch that is retried after a lost response or a leader change keeps its epoch and sequence numbers, so it can neither
-//!   be duplicated nor land after fencing.
+//! - Any failure consumes the sender, so it never gets another record. It never requests an abort, which would keep the
+//!   producer alive. The next owner aborts the open transaction when it starts.
+//! - A record batch that is retried after a lost response or a leader change keeps its epoch and sequence numbers, so
+//!   it can neither be duplicated nor land after fencing.
 //! - A dropped sender sends nothing more, except the rest of a partly written request.
 
 mod coordinator;
@@ -14,7 +14,7 @@ mod error;
 mod leaders;
 mod queue;
 
-pub use error::{Refused, SendError, Trouble};
+pub use error::{Refused, RequestError, SendError};
 
 use self::coordinator::Coordinator;
 use self::error::classify_rejection;
@@ -75,11 +75,13 @@ pub struct Acknowledged {
 
 /// The broker aborts a transaction that stays open for this long.
 pub const TRANSACTION_TIMEOUT: Duration = Duration::from_secs(20);
-/// The time for brokers to acknowledge a transaction's records. It is below the transaction timeout, which leaves time to commit.
+/// The time for brokers to acknowledge a transaction's records. It is below the transaction timeout, which leaves time
+/// to commit.
 const ACK_TIMEOUT: Duration = Duration::from_secs(12);
 /// A transaction is cut short when less than this remains of [`ACK_TIMEOUT`].
 const CUT_SHORT_MARGIN: Duration = Duration::from_secs(8);
-/// The record batch size when the topic's limit is unknown. That limit may be below 1 MiB, and brokers reject a batch as a whole.
+/// The record batch size when the topic's limit is unknown. That limit may be below 1 MiB, and brokers reject a batch
+/// as a whole.
 const DEFAULT_BATCH_BYTES: usize = 128 << 10;
 /// Caps the record batch size when the topic's limit is known. Larger batches cost brokers less per record.
 const MAX_BATCH_BYTES: usize = 512 << 10;
@@ -101,8 +103,8 @@ pub struct Sender {
     transactional_id: String,
     /// Whether an earlier attempt to commit the last transaction may still reach the coordinator.
     has_stray_commit: bool,
-    /// The partitions of the last transaction's closing records. The next transaction registers them together with its first
-    /// partitions, which saves the coordinator a write.
+    /// The partitions of the last transaction's closing records. The next transaction registers them together with its
+    /// first partitions, which saves the coordinator a write.
     closing_partitions: Partitions,
     /// The throttles that cut a transaction short. With `None`, all records are always sent.
     throttles: Option<Arc<Throttles>>,
@@ -117,11 +119,12 @@ impl Sender {
         Ok(Self { throttles: None, ..Self::own_for(settings, transactional_id, DEFAULT_BATCH_BYTES).await? })
     }
 
-    /// Takes over the transactional ID for topics with a known size limit. Brokers reject a record batch as a whole, so no batch of
-    /// several records exceeds `max_batch_bytes`.
+    /// Takes over the transactional ID for topics with a known size limit. Brokers reject a record batch as a whole, so
+    /// no batch of several records exceeds `max_batch_bytes`.
     ///
-    /// This sender cuts a transaction short when brokers throttle it or are slow, and commits the leading records of each partition
-    /// that are already written. The rest are neither sent nor acknowledged. The caller must wait out the throttle time.
+    /// This sender cuts a transaction short when brokers throttle it or are slow, and commits the leading records of
+    /// each partition that are already written. The rest are neither sent nor acknowledged. The caller must wait out
+    /// the throttle time.
     pub async fn own_for(
         settings: &Settings,
         transactional_id: &str,
@@ -131,7 +134,7 @@ impl Sender {
         let transactional_id = transactional_id.to_owned();
         let producer = match coordinator.init_producer(Deadline::within(COORDINATOR_TIMEOUT)).await {
             Ok(producer) => producer,
-            Err(trouble) => return Err(SendError::Own { transactional_id, trouble }),
+            Err(cause) => return Err(SendError::InitFailed { transactional_id, cause }),
         };
         let leaders = Leaders::new(settings);
         let sequences = Sequences::default();
@@ -149,18 +152,19 @@ impl Sender {
         })
     }
 
-    /// Runs one transaction: sends `records`, passes their acknowledgments in order to `closing`, sends the records that `closing`
-    /// returns, and commits.
+    /// Runs one transaction: sends `records`, passes their acknowledgments in order to `closing`, sends the records
+    /// that `closing` returns, and commits.
     ///
-    /// Returns the sender and both lists of acknowledgments. An error consumes the sender, and the records must not be resent until
-    /// the next owner has determined whether they were committed. Dropping the future prevents the commit unless it is already
-    /// in flight.
+    /// Returns the sender and both lists of acknowledgments. An error consumes the sender, and the records must not be
+    /// resent until the next owner has determined whether they were committed. Dropping the future prevents the commit
+    /// unless it is already in flight.
     pub async fn transact(
         mut self,
         records: Vec<Outgoing>,
         closing: impl FnOnce(&[Acknowledged]) -> Vec<Outgoing> + Send + 'static,
     ) -> Result<(Self, Vec<Acknowledged>, Vec<Acknowledged>), SendError> {
-        // A separate task lets the caller prepare the next batch meanwhile. The JoinSet aborts it if this future is dropped.
+        // A separate task lets the caller prepare the next batch meanwhile. The JoinSet aborts it if this future is
+        // dropped.
         let mut task = JoinSet::new();
         task.spawn(async move {
             match self.run(&records, closing).await {
@@ -168,7 +172,7 @@ impl Sender {
                 Err(error) => Err(error.detect_fencing(&self.transactional_id)),
             }
         });
-        task.join_next().await.and_then(Result::ok).unwrap_or(Err(SendError::EndTask))
+        task.join_next().await.and_then(Result::ok).unwrap_or(Err(SendError::TaskEnded))
     }
 
     async fn run(
@@ -180,8 +184,8 @@ impl Sender {
         let deadline = Deadline::within(ACK_TIMEOUT);
         let mut registered = BTreeSet::new();
         if self.has_stray_commit {
-            let begun = self.coordinator.begin_epoch(self.producer, deadline).await;
-            self.producer = begun.map_err(|trouble| SendError::Extend { trouble })?;
+            let new_producer = self.coordinator.begin_epoch(self.producer, deadline).await;
+            self.producer = new_producer.map_err(|cause| SendError::BeginFailed { cause })?;
             // Sequence numbers restart at 0 in each epoch.
             self.sequences = Sequences::default();
             self.has_stray_commit = false;
@@ -194,10 +198,11 @@ impl Sender {
         let closed = self.send(&closing(&sent), &mut registered, deadline, || false).await?;
         self.closing_partitions = closed.iter().map(|record| record.to.clone()).collect();
         if !registered.is_empty() {
-            // Yield so that an aborted task stops here. Its next chance would be after it has written the commit request.
+            // Yield so that an aborted task stops here. Its next chance would be after it has written the commit
+            // request.
             tokio::task::yield_now().await;
             let committed = self.coordinator.commit(self.producer, Deadline::within(COORDINATOR_TIMEOUT)).await;
-            self.has_stray_commit = committed.map_err(|trouble| SendError::Commit { trouble })?;
+            self.has_stray_commit = committed.map_err(|cause| SendError::CommitUnknown { cause })?;
         }
         Ok((sent, closed))
     }
@@ -215,7 +220,7 @@ impl Sender {
         if !new.is_empty() {
             new.append(&mut self.closing_partitions);
             let added = self.coordinator.add_partitions(self.producer, &new, deadline).await;
-            added.map_err(|(tp, trouble)| add_partitions_failed(&queue, tp, trouble))?;
+            added.map_err(|(tp, cause)| add_partitions_failed(&queue, tp, cause))?;
             registered.extend(new);
         }
         let id = self.coordinator.id();
@@ -244,12 +249,12 @@ fn now() -> i64 {
 }
 
 /// Attributes a rejected partition to the first record that is addressed to it.
-fn add_partitions_failed(queue: &Queue<'_>, tp: Option<TopicPartition>, trouble: Trouble) -> SendError {
-    match (tp, trouble) {
-        (Some(target), Trouble::Refusal(broker_error)) if classify_rejection(&broker_error).is_some() => {
+fn add_partitions_failed(queue: &Queue<'_>, tp: Option<TopicPartition>, cause: RequestError) -> SendError {
+    match (tp, cause) {
+        (Some(target), RequestError::Broker(broker_error)) if classify_rejection(&broker_error).is_some() => {
             SendError::Refuse { index: queue.first_index_of(&target), target, refusal: broker_error }
         }
-        (_, trouble) => SendError::Extend { trouble },
+        (_, cause) => SendError::BeginFailed { cause },
     }
 }
 
@@ -257,13 +262,13 @@ fn add_partitions_failed(queue: &Queue<'_>, tp: Option<TopicPartition>, trouble:
 fn record_outcomes(
     queue: &mut Queue<'_>,
     batches: &Batches,
-    outcomes: Result<Outcomes, Trouble>,
+    outcomes: Result<Outcomes, RequestError>,
 ) -> Result<(), SendError> {
     let not_acknowledged =
-        |target: &TopicPartition, trouble| SendError::Acknowledge { target: target.clone(), trouble };
+        |target: &TopicPartition, cause| SendError::NotAcknowledged { target: target.clone(), cause };
     let first = batches.keys().next();
     let mut outcomes =
-        outcomes.map_err(|trouble| first.map_or(SendError::EndTask, |tp| not_acknowledged(tp, trouble)))?;
+        outcomes.map_err(|cause| first.map_or(SendError::TaskEnded, |tp| not_acknowledged(tp, cause)))?;
     for (tp, batch) in batches {
         match outcomes.remove(&**tp) {
             Some(Ok(offset)) if offset >= 0 => queue.acknowledge(tp, batch, offset),
@@ -272,10 +277,11 @@ fn record_outcomes(
                 return Err(SendError::Refuse { index, target: TopicPartition::clone(tp), refusal: broker_error });
             }
             Some(Err(Rejected { broker_error, .. })) => {
-                return Err(not_acknowledged(tp, Trouble::Refusal(broker_error)));
+                return Err(not_acknowledged(tp, RequestError::Broker(broker_error)));
             }
-            // The broker either treated the batch as a duplicate without reporting its offset, or omitted it from the response.
-            Some(Ok(_)) | None => return Err(SendError::Locate { target: TopicPartition::clone(tp) }),
+            // The broker either treated the batch as a duplicate without reporting its offset, or omitted it from the
+            // response.
+            Some(Ok(_)) | None => return Err(SendError::MissingOffset { target: TopicPartition::clone(tp) }),
         }
     }
     Ok(())

@@ -11,11 +11,12 @@ use std::sync::Arc;
 /// Limits the bytes in flight across all partitions, because brokers limit the request size.
 const MAX_IN_FLIGHT_BYTES: usize = 16 << 20;
 
-/// The most that a record can grow when it is not first in its batch, through its offset delta, timestamp delta and length.
+/// The most that a record can grow when it is not first in its batch, through its offset delta, timestamp delta and
+/// length.
 const MAX_DELTA_BYTES: usize = 13;
 
-/// With this many records for one partition, the last gets its own record batch. Share consumers fetch whole batches, and Kafka's
-/// console consumer stalls when a fetch ends just before a transaction marker.
+/// With this many records for one partition, the last gets its own record batch. Share consumers fetch whole batches,
+/// and Kafka's console consumer stalls when a fetch ends just before a transaction marker.
 const SEPARATE_LAST_THRESHOLD: usize = 100;
 
 /// The producer's next sequence number for each partition, which brokers use to discard duplicates.
@@ -102,8 +103,8 @@ impl<'r> Queue<'r> {
         self.partitions.keys()
     }
 
-    /// Encodes the next record batch of each partition. `now` is in milliseconds since the epoch. No batch of several records exceeds
-    /// `max_bytes`, because brokers reject a batch as a whole.
+    /// Encodes the next record batch of each partition. `now` is in milliseconds since the epoch. No batch of several
+    /// records exceeds `max_bytes`, because brokers reject a batch as a whole.
     pub(super) fn next_batches(
         &mut self,
         producer: Producer,
@@ -117,8 +118,8 @@ impl<'r> Queue<'r> {
             if size >= MAX_IN_FLIGHT_BYTES {
                 break;
             }
-            let first_time = pending.next(self.records).timestamp.unwrap_or(now);
-            let mut writer = BatchWriter::new(first_time, Some(producer), sequences.next(tp));
+            let base_timestamp = pending.next(self.records).timestamp.unwrap_or(now);
+            let mut writer = BatchWriter::new(base_timestamp, Some(producer), sequences.next(tp));
             pending.fill(&mut writer, self.records, max_bytes, now);
             let records = pending.taken..pending.taken + writer.count() as usize;
             pending.taken = records.end;
@@ -129,7 +130,8 @@ impl<'r> Queue<'r> {
         batches
     }
 
-    /// Undoes `unsent`, the most recently encoded batches, and drops all pending records except a final one that needs its own batch.
+    /// Undoes `unsent`, the most recently encoded batches, and drops all pending records except a final one that needs
+    /// its own batch.
     pub(super) fn cut_short(&mut self, unsent: &Batches, sequences: &mut Sequences) {
         for (tp, pending) in &mut self.partitions {
             if let Some(batch) = unsent.get(tp) {

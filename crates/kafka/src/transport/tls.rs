@@ -18,7 +18,8 @@ use super::error::OpenError;
 
 const ALGORITHMS: &str = "RSA from 2048 bits, ECDSA on P-256, P-384 or P-521, or Ed25519";
 
-/// A problem with a PEM file. The message continues a sentence that starts with the file's name, and never quotes its content.
+/// A problem with a PEM file. The message continues a sentence that starts with the file's name, and never quotes its
+/// content.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum TlsError {
     #[error("contains no PEM certificate: {0}")]
@@ -26,13 +27,13 @@ pub enum TlsError {
     #[error("contains a damaged or truncated certificate; copy it again")]
     ReadCertificate,
     #[error("contains no PEM private key: {0}")]
-    FindKey(&'static str),
+    NoKey(&'static str),
     #[error("contains an unsupported private key{0}; it must be {ALGORITHMS}")]
-    UseKey(&'static str),
+    UnsupportedKey(&'static str),
     #[error("contains a private key that matches none of its certificates; use a key and certificate issued together")]
-    MatchKey,
+    KeyMismatch,
     #[error("is not set, and the system has no root certificates; set it to a Secret with the CA")]
-    FindRoots,
+    NoRoots,
 }
 
 /// Checks that the CA is usable. Only connecting shows whether it signed a broker's certificate.
@@ -67,10 +68,11 @@ pub fn client_config(tls: &Tls) -> Result<Arc<ClientConfig>, String> {
 fn certified_key(identity: &Identity) -> Result<CertifiedKey, TlsError> {
     let mut chain = pem::certificates(&identity.certificates)?;
     let key = pem::key(identity.key.reveal())?;
-    let key = aws_lc_rs::sign::any_supported_type(&key).map_err(|_| TlsError::UseKey(on_curve(key.secret_der())))?;
-    let public = key.public_key().ok_or(TlsError::MatchKey)?.to_vec();
+    let key =
+        aws_lc_rs::sign::any_supported_type(&key).map_err(|_| TlsError::UnsupportedKey(on_curve(key.secret_der())))?;
+    let public = key.public_key().ok_or(TlsError::KeyMismatch)?.to_vec();
     // Search the raw bytes, because rustls cannot parse X.509 version 1, which openssl produces and brokers accept.
-    let leaf = chain.iter().position(|certificate| contains(certificate, &public)).ok_or(TlsError::MatchKey)?;
+    let leaf = chain.iter().position(|certificate| contains(certificate, &public)).ok_or(TlsError::KeyMismatch)?;
     chain[..=leaf].reverse();
     Ok(CertifiedKey::new(chain, key))
 }
@@ -113,7 +115,8 @@ pub fn explain(error: io::Error) -> OpenError {
     }
 }
 
-/// Describes a certificate error. rustls includes the current time in validity errors, which would change the message on every retry.
+/// Describes a certificate error. rustls includes the current time in validity errors, which would change the message
+/// on every retry.
 fn describe(cause: &CertificateError) -> String {
     match cause {
         CertificateError::ExpiredContext { not_after, .. } => format!("it expired at {}", timestamp(*not_after)),

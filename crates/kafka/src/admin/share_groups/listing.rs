@@ -21,7 +21,7 @@ pub enum GroupKind {
 
 /// An entry in a ListGroups response.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Listed {
+pub struct GroupListing {
     pub id: String,
     pub kind: GroupKind,
 }
@@ -40,22 +40,22 @@ impl GroupKind {
 }
 
 impl Admin {
-    /// Lists all groups that the principal may describe, sorted by ID. Queries every live broker, because each lists only the
-    /// groups that it coordinates.
-    pub async fn groups(&self) -> Result<Vec<Listed>, AdminError> {
+    /// Lists all groups that the principal may describe, sorted by ID. Queries every live broker, because each lists
+    /// only the groups that it coordinates.
+    pub async fn groups(&self) -> Result<Vec<GroupListing>, AdminError> {
         self.groups_within(self.deadline()).await
     }
 
-    pub(super) async fn groups_within(&self, deadline: Deadline) -> Result<Vec<Listed>, AdminError> {
+    pub(super) async fn groups_within(&self, deadline: Deadline) -> Result<Vec<GroupListing>, AdminError> {
         let metadata = self.brokers(deadline).await?;
         let requests = metadata.brokers.iter().map(|broker| self.groups_of_broker(broker.node_id.0, deadline));
         let listed = try_join_all(requests).await?.into_iter().flatten();
         // A group whose coordinator moves during the listing appears in two responses.
-        let unique: BTreeMap<String, Listed> = listed.map(|group| (group.id.clone(), group)).collect();
+        let unique: BTreeMap<String, GroupListing> = listed.map(|group| (group.id.clone(), group)).collect();
         Ok(unique.into_values().collect())
     }
 
-    async fn groups_of_broker(&self, broker: i32, deadline: Deadline) -> Result<Vec<Listed>, AdminError> {
+    async fn groups_of_broker(&self, broker: i32, deadline: Deadline) -> Result<Vec<GroupListing>, AdminError> {
         let is_final = |response: &ListGroupsResponse| is_final_code(response.error_code);
         let request = ListGroupsRequest::default();
         let response = self.connection.request_until(Route::Broker(broker), &request, deadline, is_final).await;
@@ -71,8 +71,8 @@ impl Admin {
     }
 }
 
-fn read_listed(group: &ListedGroup) -> Listed {
-    Listed { id: group.group_id.to_string(), kind: GroupKind::from_name(&group.group_type) }
+fn read_listed(group: &ListedGroup) -> GroupListing {
+    GroupListing { id: group.group_id.to_string(), kind: GroupKind::from_name(&group.group_type) }
 }
 
 #[cfg(test)]

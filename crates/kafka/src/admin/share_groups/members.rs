@@ -24,11 +24,13 @@ pub(super) struct Members {
     pub topics: BTreeSet<String>,
 }
 
-/// Omits groups that no longer exist. Kafka also denies a group if the principal may not describe a topic that a member reads.
+/// Omits groups that no longer exist. Kafka also denies a group if the principal may not describe a topic that a member
+/// reads.
 type ByGroup = BTreeMap<String, Result<Members, AdminError>>;
 
 impl Admin {
-    /// Counts a group's members, which is 0 if it does not exist. Returns `None` for unsupported types, such as streams groups.
+    /// Counts a group's members, which is 0 if it does not exist. Returns `None` for unsupported types, such as streams
+    /// groups.
     pub async fn group_size(&self, group: &str, kind: GroupKind) -> Result<Option<usize>, AdminError> {
         let (groups, deadline) = (BTreeSet::from([group.to_owned()]), self.deadline());
         let mut members = match kind {

@@ -1,4 +1,5 @@
-//! Reads share group offsets and lag. kafka-protocol lacks version 1 of DescribeShareGroupOffsets, so it is decoded here.
+//! Reads share group offsets and lag. kafka-protocol lacks version 1 of DescribeShareGroupOffsets, so it is decoded
+//! here.
 
 use bytes::BytesMut;
 use kafka_protocol::messages::describe_share_group_offsets_request::{
@@ -20,7 +21,8 @@ const WITH_LAG: i16 = 1;
 /// A share group's progress in one partition.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct ShareOffset {
-    /// The start offset, or `None` if the group has not started the partition. It trails by one state write, indefinitely when idle.
+    /// The start offset, or `None` if the group has not started the partition. It trails by one state write,
+    /// indefinitely when idle.
     pub start: Option<i64>,
     /// The number of records that are neither settled nor archived, or `None` if the broker does not know.
     pub lag: Option<i64>,
@@ -32,8 +34,9 @@ pub type ShareOffsets = BTreeMap<TopicPartition, ShareOffset>;
 type RequestedPartitions = BTreeMap<String, Option<BTreeSet<TopicPartition>>>;
 
 impl Admin {
-    /// Reads a share group's offsets. A group that does not exist has none. Without `partitions`, the broker returns all offsets and
-    /// silently omits topics that the principal may not describe. Naming such a topic in `partitions` is an error.
+    /// Reads a share group's offsets. A group that does not exist has none. Without `partitions`, the broker returns
+    /// all offsets and silently omits topics that the principal may not describe. Naming such a topic in `partitions`
+    /// is an error.
     pub async fn share_group_offsets(
         &self,
         group: &str,
@@ -48,12 +51,12 @@ impl Admin {
             Some(offsets) => {
                 offsets.map_err(|broker_error| AdminError::refused(action(), describe_acl(group), broker_error))
             }
-            None => Err(AdminError::LeftOut { action: action(), what: "the group".into() }),
+            None => Err(AdminError::IncompleteResponse { action: action(), what: "the group".into() }),
         }
     }
 
-    /// Returns the topics in which each group has offsets, including partitions that are currently leaderless. Groups are queried
-    /// one at a time, because concurrent requests stall the coordinator (see `MAY_STALL`).
+    /// Returns the topics in which each group has offsets, including partitions that are currently leaderless. Groups
+    /// are queried one at a time, because concurrent requests stall the coordinator (see `MAY_STALL`).
     pub(super) async fn share_topics_within(
         &self,
         groups: &BTreeSet<String>,
@@ -114,9 +117,9 @@ impl Call for DescribeOffsets {
     type Response = Vec<GroupOffsets>;
     const API: ApiKey = ApiKey::DescribeShareGroupOffsets;
     const VERSIONS: (i16, i16) = (0, WITH_LAG);
-    /// To compute lag, the coordinator looks up log end offsets. Kafka 4.4.0 drops such a lookup if it arrives while another is about
-    /// to be sent, and retries it after two seconds or more. Each partition also costs one read of the group's state, and the
-    /// coordinator performs these sequentially, at a few thousand per second.
+    /// To compute lag, the coordinator looks up log end offsets. Kafka 4.4.0 drops such a lookup if it arrives while
+    /// another is about to be sent, and retries it after two seconds or more. Each partition also costs one read of the
+    /// group's state, and the coordinator performs these sequentially, at a few thousand per second.
     const MAY_STALL: bool = true;
 
     fn write(&self, out: &mut BytesMut, _version: i16) -> Result<(), String> {
@@ -210,7 +213,7 @@ mod tests {
     use bytes::{BufMut, Bytes};
     use proptest::prelude::*;
 
-    /// One partition of an answer, as Kafka 4.4's schema has it.
+    /// Encodes one partition of a response, following Kafka 4.4's schema.
     fn partition(out: &mut BytesMut, version: i16, index: i32, start: i64, lag: i64, code: i16) {
         out.put_i32(index);
         out.put_i64(start);

@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::members::{Members, read_share};
-use super::{GroupKind, Listed, describe_acl};
+use super::{GroupKind, GroupListing, describe_acl};
 use crate::TopicPartition;
 use crate::admin::{Admin, AdminError};
 use crate::connection::Deadline;
@@ -48,14 +48,16 @@ impl Admin {
         Ok(topic_sets.iter().map(|topics| select(listed.clone(), &members, &offset_topics, topics)).collect())
     }
 
-    /// Returns the topics that each share group's members read. Omits groups that do not exist or that the principal may not describe.
+    /// Returns the topics that each share group's members read. Omits groups that do not exist or that the principal
+    /// may not describe.
     pub async fn share_group_topics(&self, groups: &BTreeSet<String>) -> Result<TopicsByGroup, AdminError> {
         let described = self.describe_share_groups(groups, self.deadline()).await?;
         let topics = |(id, group): (String, Result<_, _>)| Some((id, read_share(group.ok()?).topics));
         Ok(described.into_iter().filter_map(topics).collect())
     }
 
-    /// Returns the topics in which a share group has offsets, even unreadable ones. A group that does not exist has none.
+    /// Returns the topics in which a share group has offsets, even unreadable ones. A group that does not exist has
+    /// none.
     pub async fn share_group_places(&self, group: &str) -> Result<BTreeSet<String>, AdminError> {
         let mut offset_topics = self.share_offset_topics(&BTreeSet::from([group.into()])).await?;
         offset_topics.remove(group).unwrap_or_else(|| Ok(BTreeSet::new()))
@@ -96,7 +98,7 @@ fn visible<A>(
     seen.map(|(group, result)| Ok((group, result?))).collect()
 }
 
-fn names(listed: &[Listed], kinds: &[GroupKind]) -> BTreeSet<String> {
+fn names(listed: &[GroupListing], kinds: &[GroupKind]) -> BTreeSet<String> {
     listed.iter().filter(|group| kinds.contains(&group.kind)).map(|group| group.id.clone()).collect()
 }
 
@@ -105,12 +107,12 @@ fn topics_of<'a>(partitions: impl Iterator<Item = &'a TopicPartition>) -> BTreeS
 }
 
 fn select(
-    listed: Vec<Listed>,
+    listed: Vec<GroupListing>,
     members: &BTreeMap<String, Members>,
     offset_topics: &TopicsByGroup,
     topics: &BTreeSet<String>,
 ) -> Vec<Reader> {
-    let reader = |group: Listed| {
+    let reader = |group: GroupListing| {
         let members = members.get(&group.id);
         let read = members.into_iter().flat_map(|members| &members.topics);
         let read = read.chain(offset_topics.get(&group.id).into_iter().flatten());
@@ -132,8 +134,8 @@ mod tests {
         names.iter().map(|name| name.to_string()).collect()
     }
 
-    fn listed(id: &str, kind: GroupKind) -> Listed {
-        Listed { id: id.into(), kind }
+    fn listed(id: &str, kind: GroupKind) -> GroupListing {
+        GroupListing { id: id.into(), kind }
     }
 
     #[test]

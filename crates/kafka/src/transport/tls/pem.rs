@@ -1,4 +1,5 @@
-//! Parses PEM, tolerating damage from editors, templates and `cat`. Errors from rustls quote the input, so they are never exposed.
+//! Parses PEM, tolerating damage from editors, templates and `cat`. Errors from rustls quote the input, so they are
+//! never exposed.
 
 use super::TlsError;
 use tokio_rustls::rustls::pki_types::pem::PemObject;
@@ -29,9 +30,9 @@ pub fn certificates(text: &str) -> Result<Vec<CertificateDer<'static>>, TlsError
 
 pub fn key(text: &str) -> Result<PrivateKeyDer<'static>, TlsError> {
     if text.contains("BEGIN ENCRYPTED") || text.contains("4,ENCRYPTED") {
-        return Err(TlsError::FindKey("it is password-protected; decrypt it with openssl pkey -in FILE"));
+        return Err(TlsError::NoKey("it is password-protected; decrypt it with openssl pkey -in FILE"));
     }
-    let missing = || TlsError::FindKey(hint(text).unwrap_or("it has no complete -----BEGIN PRIVATE KEY----- block"));
+    let missing = || TlsError::NoKey(hint(text).unwrap_or("it has no complete -----BEGIN PRIVATE KEY----- block"));
     PrivateKeyDer::from_pem_slice(normalize(text).as_bytes()).map_err(|_| missing())
 }
 

@@ -1,4 +1,5 @@
-//! Verifies server certificates. Like Java, it accepts one that is in the trust store itself, as well as one signed by a trusted CA.
+//! Verifies server certificates. Like Java, it accepts one that is in the trust store itself, as well as one signed by
+//! a trusted CA.
 
 use super::{Tls, TlsError, pem};
 use std::sync::Arc;
@@ -26,7 +27,7 @@ impl Verifier {
             roots.add_parsable_certificates(rustls_native_certs::load_native_certs().certs);
         }
         let standard = WebPkiServerVerifier::builder_with_provider(roots.into(), aws_lc_rs::default_provider().into());
-        Ok(Self { standard: standard.build().map_err(|_| TlsError::FindRoots)?, trusted })
+        Ok(Self { standard: standard.build().map_err(|_| TlsError::NoRoots)?, trusted })
     }
 }
 
