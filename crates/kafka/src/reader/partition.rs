@@ -1,0 +1,218 @@
+//! Reads one partition chunk by chunk, with retries and an idle timeout.
+
+use super::ReadError;
+use super::aborted::AbortedTransactions;
+use super::batch::Batch;
+use super::batch_error::BatchError;
+use super::cursor::{Cursor, OffsetRanges};
+use super::log_client::{FetchError, FetchLimits, LogClient, LogData};
+use crate::Coordinates;
+use crate::record::Record;
+use std::collections::VecDeque;
+use std::sync::Arc;
+use std::time::{Duration, Instant};
+use tokio::time::sleep;
+
+/// The delay between fetch attempts. The usual cause is a leader election, which has to be polled.
+const RETRY_DELAY: Duration = Duration::from_millis(100);
+/// How long a new topic's metadata may take to reach all brokers.
+const METADATA_PROPAGATION_TIMEOUT: Duration = Duration::from_secs(3);
+/// Gaps up to this size are read through, because skipping one costs another request.
+const GAP_BYTES: i64 = 128 << 10;
+const MIN_FETCH_BYTES: usize = 16 << 10;
+/// The assumed record size until a record has been seen.
+const INITIAL_BYTES_PER_OFFSET: i64 = 1000;
+/// The idle timeout while throttled. A record batch that is larger than about ten seconds' worth of the quota never
+/// arrives.
+const THROTTLED_IDLE_TIMEOUT: Duration = Duration::from_secs(120);
+
+/// How to treat requested offsets that are outside the log.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum OutOfRangePolicy {
+    /// Wait for future offsets, and fail on deleted ones.
+    Strict,
+    /// Treat them as having no record.
+    Skip,
+}
+
+#[derive(Clone, Copy)]
+pub(super) struct ReadOptions {
+    pub out_of_range: OutOfRangePolicy,
+    /// The size limit of one chunk.
+    pub max_bytes: usize,
+    /// How long the read may make no progress.
+    pub idle_timeout: Duration,
+}
+
+pub(super) struct PartitionReader {
+    client: Arc<LogClient>,
+    topic: String,
+    partition: i32,
+    cursor: Cursor,
+    options: ReadOptions,
+    /// The average size per offset in the last fetch.
+    bytes_per_offset: i64,
+}
+
+/// The record batches from one fetch that contain wanted offsets.
+pub(super) struct Chunk {
+    topic: String,
+    partition: i32,
+    wanted: OffsetRanges,
+    /// Offsets below this were returned in an earlier chunk.
+    from: i64,
+    batches: VecDeque<Batch>,
+}
+
+/// Tracks how long the read has made no progress, and why.
+struct Stall {
+    since: Instant,
+    cause: Option<String>,
+    /// The number of responses that were empty because of a quota.
+    throttled: u32,
+}
+
+impl PartitionReader {
+    pub(super) fn new(
+        client: &Arc<LogClient>,
+        topic: &str,
+        partition: i32,
+        cursor: Cursor,
+        options: ReadOptions,
+    ) -> Self {
+        Self {
+            client: Arc::clone(client),
+            topic: topic.into(),
+            partition,
+            cursor,
+            options,
+            bytes_per_offset: INITIAL_BYTES_PER_OFFSET,
+        }
+    }
+
+    fn at(&self) -> Coordinates {
+        Coordinates::new(&self.topic, self.partition, self.cursor.position())
+    }
+
+    /// Returns the next chunk, or `None` once all wanted offsets are read. This is not cancel safe: dropping it can
+    /// lose a chunk.
+    pub(super) async fn next(&mut self) -> Result<Option<Chunk>, ReadError> {
+        let mut stall = Stall { since: Instant::now(), cause: None, throttled: 0 };
+        while !self.cursor.is_done() {
+            let at = self.at();
+            match self.client.fetch(&at, self.fetch_limits(stall.throttled)).await {
+                Ok(data) => {
+                    let end = data.end;
+                    let chunk =
+                        self.build_chunk(data).map_err(|source| ReadError::InvalidBatch { at: self.at(), source })?;
+                    if chunk.is_some() {
+                        return Ok(chunk);
+                    }
+                    if self.cursor.position() > at.offset {
+                        stall.since = Instant::now();
+                        stall.throttled = 0;
+                    } else if self.options.out_of_range == OutOfRangePolicy::Skip && at.offset >= end {
+                        self.skip_out_of_range(&at).await?;
+                    }
+                }
+                Err(FetchError::OutOfRange) if self.options.out_of_range == OutOfRangePolicy::Skip => {
+                    self.skip_out_of_range(&at).await?
+                }
+                Err(error) => stall.wait_or_fail(error, &at).await?,
+            }
+            stall.check(self.options.idle_timeout, at)?;
+        }
+        Ok(None)
+    }
+
+    /// Halves the fetch size for each throttled response, because a quota allows either the whole fetch or nothing.
+    fn fetch_limits(&self, throttled: u32) -> FetchLimits {
+        let max_offsets = i64::try_from(self.options.max_bytes).unwrap_or(i64::MAX) / self.bytes_per_offset;
+        let offsets = self.cursor.fetch_length(GAP_BYTES / self.bytes_per_offset, max_offsets.max(1));
+        // Add a quarter, because batches are fetched whole and record sizes vary.
+        let bytes = usize::try_from(offsets * self.bytes_per_offset * 5 / 4).unwrap_or(self.options.max_bytes);
+        let bytes = bytes.min(self.options.max_bytes).checked_shr(throttled).unwrap_or(0);
+        let wait = if self.options.out_of_range == OutOfRangePolicy::Strict { RETRY_DELAY } else { Duration::ZERO };
+        FetchLimits {
+            max_bytes: bytes.clamp(MIN_FETCH_BYTES.min(self.options.max_bytes), self.options.max_bytes),
+            wait,
+        }
+    }
+
+    fn build_chunk(&mut self, data: LogData) -> Result<Option<Chunk>, BatchError> {
+        let LogData { mut log, aborted, .. } = data;
+        let from = self.cursor.position();
+        let bytes = log.len();
+        let mut aborted = AbortedTransactions::new(aborted);
+        let mut batches = VecDeque::new();
+        while let Some(batch) = Batch::split_first(&mut log)? {
+            let is_hidden = aborted.hides(&batch)? || batch.is_control();
+            self.cursor.advance_to(batch.last + 1);
+            if !is_hidden && self.cursor.wanted().has_any(batch.base.max(from), batch.last) {
+                batches.push_back(batch);
+            }
+        }
+        if let Some(batch) = batches.back() {
+            let offsets = (batch.last + 1 - from).max(1);
+            self.bytes_per_offset = (i64::try_from(bytes).unwrap_or(i64::MAX) / offsets).clamp(1, GAP_BYTES);
+        }
+        if batches.is_empty() {
+            return Ok(None);
+        }
+        let wanted = self.cursor.wanted().clone();
+        Ok(Some(Chunk { topic: self.topic.clone(), partition: self.partition, wanted, from, batches }))
+    }
+
+    /// Skips offsets below the log start or past its end. A newly elected leader may not know its end offset yet, but
+    /// it does not respond to ListOffsets until it does.
+    async fn skip_out_of_range(&mut self, at: &Coordinates) -> Result<(), ReadError> {
+        let (start, end) = self.client.log_bounds(at).await?;
+        self.cursor.advance_to(if at.offset >= end { i64::MAX } else { start });
+        Ok(())
+    }
+}
+
+impl Chunk {
+    /// Decodes the next record batch, or returns `None` after the last.
+    pub(super) fn next_records(&mut self) -> Option<Result<Vec<Record>, ReadError>> {
+        let batch = self.batches.pop_front()?;
+        let mut records = Vec::new();
+        let is_wanted = |offset| offset >= self.from && self.wanted.contains(offset);
+        let read = batch.read(self.partition, is_wanted, |record| records.push(record));
+        let at = || Coordinates::new(&self.topic, self.partition, batch.base);
+        Some(read.map(|()| records).map_err(|source| ReadError::InvalidBatch { at: at(), source }))
+    }
+}
+
+impl Stall {
+    /// Sleeps if a retry may help, and otherwise returns the error.
+    async fn wait_or_fail(&mut self, error: FetchError, at: &Coordinates) -> Result<(), ReadError> {
+        match error {
+            FetchError::Terminal(error) => return Err(error),
+            FetchError::OutOfRange => return Err(ReadError::FindOffset { at: at.clone() }),
+            FetchError::Missing if self.since.elapsed() >= METADATA_PROPAGATION_TIMEOUT => {
+                return Err(ReadError::FindTopic { at: at.clone() });
+            }
+            FetchError::Missing => {}
+            FetchError::Throttled => {
+                self.throttled += 1;
+                self.cause = None;
+            }
+            FetchError::Transient(cause) => self.cause = Some(cause),
+        }
+        sleep(RETRY_DELAY).await;
+        Ok(())
+    }
+
+    fn check(&self, idle_timeout: Duration, at: Coordinates) -> Result<(), ReadError> {
+        let waited = self.since.elapsed();
+        let idle_timeout = if self.throttled > 0 { idle_timeout.max(THROTTLED_IDLE_TIMEOUT) } else { idle_timeout };
+        if waited < idle_timeout {
+            Ok(())
+        } else if self.throttled > 0 && self.cause.is_none() {
+            Err(ReadError::Throttled { at })
+        } else {
+            Err(ReadError::AwaitRecords { at, waited, cause: self.cause.clone() })
+        }
+    }
+}
