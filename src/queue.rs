@@ -4,3 +4,74 @@ pub mod corrections;
 pub mod internal_topics;
 pub mod location;
 pub mod loss;
+
+use self::location::{Place, Services, Source, Way};
+use crate::api::{ACCEPT_LEDGER, ShareGroupDLQ, SourceStatus};
+use crate::kafka::TopicId;
+use crate::kafka::admin::Admin;
+use crate::kafka::settings::Settings;
+use crate::ledger::Ledger;
+use kube::ResourceExt;
+use std::sync::Arc;
+
+/// A queue resolved to a Kafka connection, a topic and a group.
+#[derive(Clone)]
+pub struct Queue {
+    pub admin: Admin,
+    pub settings: Settings,
+    pub connector: Source,
+    /// Empty if the topic is missing and its name is unknown.
+    pub dead_letter_topic: String,
+    pub group: String,
+    /// The Kafka cluster ID, or empty if it is not known yet.
+    pub cluster: String,
+    /// The recorded IDs of the topics that the group reads.
+    pub sources: Vec<SourceStatus>,
+    /// The ledger's topic ID when it was last seen.
+    pub recorded_ledger_id: Option<String>,
+    /// The topic ID of a ledger that a user has accepted despite lost entries.
+    pub accepted_ledger_id: Option<String>,
+    /// Whether a DLQReplay reports sent or dismissed messages, so that an empty ledger means data loss. Only the replay
+    /// controller knows this.
+    pub expects_ledger_entries: bool,
+}
+
+impl Queue {
+    /// Resolves a ShareGroupDLQ, given the connection settings for its `spec.kafka`. Returns `None` if it has no status yet.
+    pub fn resolve(
+        dlq: &ShareGroupDLQ,
+        dead_letter_topic: String,
+        settings: Settings,
+        services: Services,
+    ) -> Option<Self> {
+        let status = dlq.status.as_ref()?;
+        let broker = status.broker.as_ref();
+        Some(Self {
+            admin: services.clusters.admin(&settings),
+            settings,
+            connector: Source {
+                context: Arc::new(services),
+                namespace: dlq.namespace().unwrap_or_default(),
+                way: Way::new(dlq.spec.kafka.clone()),
+            },
+            dead_letter_topic,
+            group: dlq.spec.group_id.clone(),
+            cluster: broker.and_then(|broker| broker.cluster_id.clone()).unwrap_or_default(),
+            sources: status.sources.clone(),
+            recorded_ledger_id: broker.and_then(|broker| broker.ledger_topic_id.clone()),
+            accepted_ledger_id: dlq.annotations().get(ACCEPT_LEDGER).cloned(),
+            expects_ledger_entries: false,
+        })
+    }
+
+    /// Binds the queue to a ledger and to one incarnation of its dead-letter topic.
+    pub fn bind(&self, ledger: Ledger, dead_letter_topic: TopicId) -> Place {
+        Place {
+            admin: self.admin.clone(),
+            settings: self.settings.clone(),
+            source: self.connector.clone(),
+            ledger,
+            dead_letter_topic,
+        }
+    }
+}

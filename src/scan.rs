@@ -9,6 +9,8 @@ pub mod prepare;
 pub mod record_summary;
 pub mod resolve;
 pub mod result;
+#[cfg(test)]
+pub mod samples;
 pub mod scanner;
 pub mod scope;
 pub mod select;

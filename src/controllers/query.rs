@@ -1,9 +1,9 @@
-//! The DLQQuery controller. It reads Kafka, changes nothing there, and keeps nothing from one page to the next.
+//! The DLQQuery controller. It only reads from Kafka, and keeps no state between pages.
 //!
-//! - `controller`: an object from its creation to its deletion; `limits`: whose turn it is; `report`: its status
-//! - `messages`, `message`, `groups`, `activity`, `sent`: one question each
-//! - `scan`: the selected dead letters in order, from a `cursor` on
-//! - `queue`: what all questions begin with; `page`: what all end in
+//! - `controller` reconciles an object, `limits` decides when it may run, and `status` builds its status.
+//! - `messages`, `message`, `groups`, `activity` and `sent` each answer one type of query.
+//! - Every query starts from a `snapshot` of the queue and returns a `page`.
+//! - `ordered_scan` yields the selected dead letters in time order, starting at a `cursor`.
 
 mod activity;
 pub mod controller;
@@ -13,17 +13,17 @@ mod groups;
 mod limits;
 mod message;
 mod messages;
+mod ordered_scan;
 mod page;
-mod queue;
-mod report;
 mod returned;
-mod scan;
 mod sent;
+mod snapshot;
+mod status;
 
 use crate::api::Time;
 use jiff::Timestamp;
 
-/// Of milliseconds since the epoch. A record may carry any number: one that is no time becomes the epoch.
+/// Converts milliseconds since the epoch. A record may carry any number, and an invalid one becomes the epoch.
 fn time(millis: i64) -> Time {
     Time(Timestamp::from_millisecond(millis.max(0)).unwrap_or_default())
 }

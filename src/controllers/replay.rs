@@ -1,13 +1,11 @@
-//! The DLQReplay controller, in five rooms. Each knows those below it only:
+//! The DLQReplay controller. Each module depends only on those listed after it:
 //!
-//! - `controller`: what happens to an object, from its first preview to its deletion
-//! - `start`: from a preview to the job of a run
-//! - `preview`: what a replay would do; `status`: what an object's status says
-//! - `run`: one replay under way
-//! - `messages`: which dead letters are meant, and what is sent for one
+//! - `controller` reconciles an object, from its first preview to its deletion.
+//! - `start` verifies a preview and turns it into a job for the engine.
+//! - `preview` determines what a replay would do, and `status` builds the object's status.
 
 pub mod controller;
-pub(crate) mod preview;
+mod preview;
 mod start;
 mod status;
 
@@ -17,5 +15,5 @@ use kube::core::DeserializeGuard;
 /// The controller's name in metrics.
 const CONTROLLER: &str = "dlqreplay";
 
-/// An object as the API server has it, which may be one that this version can't read.
+/// A DLQReplay as stored by the API server, which this version may be unable to parse.
 type Guarded = DeserializeGuard<DLQReplay>;

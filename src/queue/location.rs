@@ -1,15 +1,24 @@
-//! Where a dead-letter topic and its ledger are, and what leads there.
+//! A queue bound to its ledger and topic ID, with a Kafka connection that follows changes to the spec and credentials.
 
 use crate::api::Kafka;
-use crate::controllers::context::Context;
+use crate::connect::{Clusters, Connections};
+use crate::engine::ownership::registry::Ownerships;
 use crate::kafka::TopicId;
 use crate::kafka::admin::Admin;
 use crate::kafka::settings::Settings;
-use crate::ledger::{History, Ledger, LedgerError};
+use crate::ledger::{Histories, History, Ledger, LedgerError};
 use parking_lot::Mutex;
 use std::sync::Arc;
 
-/// Where a dead-letter topic and its ledger are.
+/// The operator-wide pools and caches through which a queue is reached.
+pub struct Services {
+    pub connections: Connections,
+    pub clusters: Clusters,
+    pub histories: Histories,
+    pub ownerships: Ownerships,
+}
+
+/// A connection to one dead-letter topic, identified by its ID, and to its ledger.
 #[derive(Clone)]
 pub struct Place {
     pub admin: Admin,
@@ -20,37 +29,41 @@ pub struct Place {
 }
 
 impl Place {
-    /// What the ledger says now.
+    /// Reads the topic's current history from the ledger.
     pub async fn history(&self) -> Result<Arc<History>, LedgerError> {
         self.source.context.histories.read(&self.ledger, &self.admin, &self.settings, self.dead_letter_topic).await
     }
 
-    /// Takes up what the connection is now. Whether it is another one.
+    /// Switches to the latest connection settings. Returns whether they changed.
     pub fn renew(&mut self) -> bool {
-        let Some((settings, admin)) = self.source.now().filter(|(now, _)| *now != self.settings) else { return false };
-        (self.settings, self.admin) = (settings, admin);
+        let Some((settings, admin)) = self.source.current() else { return false };
+        if settings == self.settings {
+            return false;
+        }
+        self.settings = settings;
+        self.admin = admin;
         true
     }
 }
 
-/// Where the connection comes from: the credentials may change while a replay runs.
+/// Provides the current connection of a queue, whose credentials may change while a replay runs.
 #[derive(Clone)]
 pub struct Source {
-    pub context: Arc<Context>,
+    pub context: Arc<Services>,
     pub namespace: String,
     pub way: Way,
 }
 
 impl Source {
-    /// As the ShareGroupDLQ was last looked at; None before it was.
-    pub fn now(&self) -> Option<(Settings, Admin)> {
-        let settings = self.context.connections.known(&self.namespace, &self.way.now())?;
+    /// The connection as of the queue's last reconcile, or `None` before the first one.
+    fn current(&self) -> Option<(Settings, Admin)> {
+        let settings = self.context.connections.known(&self.namespace, &self.way.get())?;
         let admin = self.context.clusters.admin(&settings);
         Some((settings, admin))
     }
 }
 
-/// `spec.kafka` of the ShareGroupDLQ, which may change too; clones share it.
+/// The queue's `spec.kafka`, which may also change while a replay runs. Clones share it.
 #[derive(Clone, Default)]
 pub struct Way(Arc<Mutex<Kafka>>);
 
@@ -59,15 +72,15 @@ impl Way {
         Self(Arc::new(Mutex::new(kafka)))
     }
 
-    /// From now on it is this one, to the same cluster.
+    /// Replaces the spec. The new one must point at the same cluster.
     pub fn turn(&self, kafka: &Kafka) {
-        let mut known = self.0.lock();
-        if *known != *kafka {
-            *known = kafka.clone();
+        let mut current = self.0.lock();
+        if *current != *kafka {
+            *current = kafka.clone();
         }
     }
 
-    fn now(&self) -> Kafka {
+    fn get(&self) -> Kafka {
         self.0.lock().clone()
     }
 }

@@ -1,4 +1,4 @@
-//! What the ledger knows of earlier replays, asked for each dead letter. Pure.
+//! Classifies a dead letter by what the ledger records about earlier replays. Pure.
 
 use super::resolve::CLOCKS;
 use super::result::Earlier;
@@ -11,155 +11,177 @@ use crate::ledger::{History, Replayed, Sighting, Taken};
 use std::collections::BTreeMap;
 
 pub struct Past {
-    /// Without what was sent to or from topics that are others today.
+    /// Excludes what was sent to or from topics that have since been recreated.
     index: Replayed,
-    left_out: PartitionSets,
-    identities: Identities,
+    recreations: Recreations,
 }
 
-/// Until and since when topics were certainly others, and what they are, in milliseconds since the epoch.
+/// What is certain about when topics were recreated. Times are milliseconds since the epoch.
 #[derive(Debug, Default)]
-struct Identities {
-    others_until: BTreeMap<String, i64>,
-    same_since: BTreeMap<String, i64>,
+struct Recreations {
+    /// For each recreated topic, the last time it was seen with an old ID.
+    old_id_until: BTreeMap<String, i64>,
+    /// For each topic, the first time it was seen with its current ID.
+    current_id_since: BTreeMap<String, i64>,
 }
 
-impl Identities {
-    /// From what replays have recorded, and from what the ShareGroupDLQ has seen.
-    fn new(history: &History, sources: &[SourceStatus], current: &BTreeMap<String, TopicId>) -> Self {
-        let (others_until, same_since) = (history.made_anew(current), BTreeMap::new());
-        let mut known = Self { others_until, same_since };
+impl Recreations {
+    /// Combines the topic IDs that replays recorded with those in the queue's status.
+    fn new(history: &History, sources: &[SourceStatus], current_ids: &BTreeMap<String, TopicId>) -> Self {
+        let mut old_id_until = history.made_anew(current_ids);
+        let mut current_id_since = BTreeMap::new();
         for source in sources {
-            let Some(id) = current.get(&source.topic) else { continue };
-            let since = source.since.0.as_millisecond();
-            let is_same = parse_topic_id(&source.id).as_ref() == Some(id);
-            let other_until = match is_same {
-                true => source.other_until.as_ref().map(|until| until.0.as_millisecond()),
-                // Made anew since the last look: until the next one tells when, nothing counts as of this one.
-                false => Some(i64::MAX),
+            let Some(id) = current_ids.get(&source.topic) else { continue };
+            let until = if parse_topic_id(&source.id).as_ref() == Some(id) {
+                current_id_since.insert(source.topic.clone(), source.since.0.as_millisecond());
+                source.other_until.as_ref().map(|until| until.0.as_millisecond())
+            } else {
+                // The topic was recreated after the queue's last reconcile. Until the next one records when, every dead
+                // letter counts as coming from the old topic.
+                Some(i64::MAX)
             };
-            if let Some(until) = other_until {
-                let last = known.others_until.entry(source.topic.clone()).or_insert(until);
-                *last = until.max(*last);
-            }
-            if is_same {
-                known.same_since.insert(source.topic.clone(), since);
+            if let Some(until) = until {
+                let latest = old_id_until.entry(source.topic.clone()).or_insert(until);
+                *latest = until.max(*latest);
             }
         }
-        known
+        Self { old_id_until, current_id_since }
     }
 }
 
 impl Past {
-    /// `current`: ids of the topics that the history and the ShareGroupDLQ name, as far as they exist.
-    pub fn new(at: &Scope<'_>, history: &History, current: &BTreeMap<String, TopicId>) -> Self {
-        let index = history.index_of_current(at.group, at.target, current);
-        let mut identities = Identities::new(history, at.sources, current);
-        identities.same_since.extend(at.trusted.iter().map(|topic| (topic.clone(), i64::MIN)));
-        Self { index, left_out: at.left_out.clone(), identities }
+    /// `current_ids` holds the ID of each existing topic that the history or the queue names.
+    pub fn new(scope: &Scope<'_>, history: &History, current_ids: &BTreeMap<String, TopicId>) -> Self {
+        let index = history.index_of_current(scope.group, scope.target(), current_ids);
+        let mut recreations = Recreations::new(history, scope.sources, current_ids);
+        recreations.current_id_since.extend(scope.trusted_sources.iter().map(|topic| (topic.clone(), i64::MIN)));
+        Self { index, recreations }
     }
 
-    /// Whether this very dead letter was sent to the target or dismissed by a replay, whatever has become of its source topic.
-    pub fn earlier(&self, letter: &DeadLetter) -> Option<Earlier> {
-        let (partition, offset) = (letter.partition, letter.offset);
-        let handled = || self.index.was_handled(partition, offset).map(dismissed);
-        let Some(taken) = self.index.was_taken(partition, offset).map(earlier) else { return handled() };
-        match by_partition::contains(self.cut_off(), partition, offset) && self.index.was_sent(&letter.source).is_none()
-        {
-            true => Some(uncertain(handled().unwrap_or(taken))),
-            false => Some(taken),
+    /// The replay that sent this dead letter to the target or dismissed it, even if its source topic was recreated since.
+    pub fn earlier(&self, dead_letter: &DeadLetter) -> Option<Earlier> {
+        let (partition, offset) = (dead_letter.partition, dead_letter.offset);
+        let dismissal = || self.index.was_handled(partition, offset).map(dismissed);
+        let Some(sent) = self.index.was_taken(partition, offset).map(earlier) else { return dismissal() };
+        if by_partition::contains(self.cut_off(), partition, offset) && self.index.was_sent(&dead_letter.source).is_none() {
+            return Some(uncertain(dismissal().unwrap_or(sent)));
         }
+        Some(sent)
     }
 
-    /// The dead letters that only readers of uncommitted records can have got.
+    /// The dead letters of interrupted transactions, which only `read_uncommitted` consumers can have received.
     pub fn cut_off(&self) -> &PartitionSets {
         self.index.cut_off()
     }
 
-    /// Whether its message was, as a message may have two dead letters. For a message of the source topic as it is today.
-    pub fn earlier_of_message(&self, letter: &DeadLetter) -> Option<Earlier> {
-        let source = &letter.source;
-        let handled = || self.index.was_dismissed(source).map(dismissed);
-        let cut_off = || self.index.was_uncertain(source).map(|seen| uncertain(handled().unwrap_or(earlier(seen))));
-        self.index.was_sent(source).map(earlier).or_else(cut_off).or_else(handled)
+    /// The replay that sent or dismissed the message through any of its dead letters. Only valid for a message of the
+    /// current source topic.
+    pub fn earlier_of_message(&self, dead_letter: &DeadLetter) -> Option<Earlier> {
+        let source = &dead_letter.source;
+        let dismissal = || self.index.was_dismissed(source).map(dismissed);
+        if let Some(sent) = self.index.was_sent(source) {
+            return Some(earlier(sent));
+        }
+        match self.index.was_uncertain(source) {
+            Some(interrupted) => Some(uncertain(dismissal().unwrap_or(earlier(interrupted)))),
+            None => dismissal(),
+        }
     }
 
-    /// The same for a message of a topic that was made anew since. `took_it`: whether a replay did, as far as copies tell. Where
-    /// they don't, only one that came after the dead letter counts.
+    /// The replay that sent or dismissed a message whose source topic has since been recreated.
+    ///
+    /// `has_message` answers from fingerprints whether a replay handled the message. If it cannot tell, only a replay that
+    /// ran after the dead letter was written counts.
     pub fn earlier_of_replaced(
         &self,
-        letter: &DeadLetter,
-        took_it: impl Fn(&Taken<'_>) -> Option<bool>,
+        dead_letter: &DeadLetter,
+        has_message: impl Fn(&Taken<'_>) -> Option<bool>,
     ) -> Option<Earlier> {
-        let counts = |taken: &Taken<'_>| took_it(taken).unwrap_or(taken.by.at >= letter.timestamp);
-        let last = self.taken_of_remade(letter).filter(counts).max_by_key(|taken| (!taken.dismissed, taken.by.at))?;
+        let counts = |taken: &Taken<'_>| has_message(taken).unwrap_or(taken.by.at >= dead_letter.timestamp);
+        let last =
+            self.taken_of_remade(dead_letter).filter(counts).max_by_key(|taken| (!taken.dismissed, taken.by.at))?;
         Some(Earlier { dismissed: last.dismissed, ..earlier(last.by.clone()) })
     }
 
-    /// The replays that come into question for that.
-    pub fn taken_of_remade(&self, letter: &DeadLetter) -> impl Iterator<Item = Taken<'_>> {
-        self.index.taken_of_remade(letter)
+    /// The replays that handled a message at the same coordinates in an earlier topic of that name.
+    pub fn taken_of_remade(&self, dead_letter: &DeadLetter) -> impl Iterator<Item = Taken<'_>> {
+        self.index.taken_of_remade(dead_letter)
     }
 
-    /// The dead letter of the same message that was replayed to another topic than the target, before it came back as this one: its
-    /// partition and offset.
-    pub fn origin(&self, letter: &DeadLetter) -> Option<(i32, i64)> {
-        self.index.origin_of(&letter.source)
+    /// If the message returned from a replay to a topic other than the target, the partition and offset of the dead letter
+    /// that was replayed.
+    pub fn origin(&self, dead_letter: &DeadLetter) -> Option<(i32, i64)> {
+        self.index.origin_of(&dead_letter.source)
     }
 
-    /// Whether that dead letter was sent to the target.
+    /// The replay that sent the given origin to the target.
     pub fn earlier_of_origin(&self, (partition, offset): (i32, i64)) -> Option<Earlier> {
         self.index.was_taken(partition, offset).map(earlier)
     }
 
-    /// Whether some messages may have two dead letters in that way.
+    /// Whether any message may have an origin, and so two dead letters.
     pub fn has_origins(&self) -> bool {
         self.index.has_origins()
     }
 
-    /// The replay after which the message came back as this dead letter.
-    pub fn came_back(&self, letter: &DeadLetter) -> Option<Earlier> {
-        let back = self.index.came_back_from(&letter.source).filter(|_| !self.index.is_before_copy(letter))?;
-        Some(Earlier { came_back: true, ..earlier(back) })
+    /// The replay after which the message returned as this dead letter.
+    pub fn came_back(&self, dead_letter: &DeadLetter) -> Option<Earlier> {
+        let replay = self.index.came_back_from(&dead_letter.source)?;
+        if self.index.is_before_copy(dead_letter) {
+            return None;
+        }
+        Some(Earlier { came_back: true, ..earlier(replay) })
     }
 
-    /// Whether it names a place where that replay has sent to, also in a topic that was made anew since.
-    pub fn may_have_come_back(&self, letter: &DeadLetter, uid: &str) -> bool {
-        self.came_back(letter).is_some_and(|from| from.uid == uid)
-            || self.index.lost_copies_at(letter).any(|by| *by.uid == *uid)
+    /// Whether the dead letter names an offset that the replay wrote, even in a topic that has since been recreated.
+    pub fn may_have_come_back(&self, dead_letter: &DeadLetter, uid: &str) -> bool {
+        self.came_back(dead_letter).is_some_and(|from| from.uid == uid)
+            || self.index.lost_copies_at(dead_letter).any(|by| *by.uid == *uid)
     }
 
-    /// How often the message was replayed before and came back.
-    pub fn attempts(&self, letter: &DeadLetter) -> u32 {
-        self.index.attempt_of(&letter.source)
+    /// How many times the message was replayed and returned.
+    pub fn attempts(&self, dead_letter: &DeadLetter) -> u32 {
+        self.index.attempt_of(&dead_letter.source)
     }
 
-    pub fn is_in_doubt(&self, letter: &DeadLetter) -> bool {
-        let (partition, offset) = (letter.partition, letter.offset);
-        self.index.is_in_doubt(partition, offset) || by_partition::contains(&self.left_out, partition, offset)
+    /// Whether a replay began to send the dead letter and the outcome is not known yet.
+    pub fn is_in_doubt(&self, dead_letter: &DeadLetter) -> bool {
+        self.index.is_in_doubt(dead_letter.partition, dead_letter.offset)
     }
 
-    /// Whether the dead letter is from before its source topic was made anew.
-    pub fn is_source_other(&self, letter: &DeadLetter) -> bool {
-        self.identities.others_until.get(&letter.source.topic).is_some_and(|until| letter.timestamp <= *until)
-            || self.index.is_before_copy(letter)
+    /// Whether the source topic is known to have been recreated after the dead letter was written.
+    pub fn is_source_other(&self, dead_letter: &DeadLetter) -> bool {
+        self.recreations
+            .old_id_until
+            .get(&dead_letter.source.topic)
+            .is_some_and(|until| dead_letter.timestamp <= *until)
+            || self.index.is_before_copy(dead_letter)
     }
 
-    /// Whether its source topic certainly is what it was then.
-    pub fn is_source_same(&self, letter: &DeadLetter) -> bool {
-        self.identities.same_since.get(&letter.source.topic).is_some_and(|since| letter.timestamp >= since + CLOCKS)
+    /// Whether the source topic is known not to have been recreated since the dead letter was written.
+    pub fn is_source_same(&self, dead_letter: &DeadLetter) -> bool {
+        self.recreations
+            .current_id_since
+            .get(&dead_letter.source.topic)
+            .is_some_and(|since| dead_letter.timestamp >= since + CLOCKS)
     }
 }
 
-fn earlier(seen: Sighting) -> Earlier {
-    let (replay, uid) = (seen.replay.to_string(), seen.uid.to_string());
-    Earlier { at: seen.at, replay, uid, dismissed: false, came_back: false, uncertain: false }
+fn earlier(replay: Sighting) -> Earlier {
+    Earlier {
+        at: replay.at,
+        replay: replay.replay.to_string(),
+        uid: replay.uid.to_string(),
+        dismissed: false,
+        came_back: false,
+        uncertain: false,
+    }
 }
 
-fn dismissed(seen: Sighting) -> Earlier {
-    Earlier { dismissed: true, ..earlier(seen) }
+fn dismissed(replay: Sighting) -> Earlier {
+    Earlier { dismissed: true, ..earlier(replay) }
 }
 
-fn uncertain(earlier: Earlier) -> Earlier {
-    Earlier { uncertain: true, ..earlier }
+fn uncertain(prior: Earlier) -> Earlier {
+    Earlier { uncertain: true, ..prior }
 }

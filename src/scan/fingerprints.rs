@@ -1,7 +1,7 @@
-//! Which messages earlier replays have sent or dismissed of source topics that were made anew.
+//! Identifies the messages that earlier replays sent or dismissed from source topics that have since been recreated.
 //!
-//! The ledger knows them by their offsets, and two old topics of one name can have had different messages at the same offset.
-//! The copies in their dead letters tell them apart. They are read only where a dead letter raises the question.
+//! The ledger knows messages by offset, and two earlier topics of one name can have held different messages at the same
+//! offset. The payloads embedded in their dead letters distinguish them. Those are only read when a dead letter is ambiguous.
 
 use super::format;
 use super::identity::Messages;
@@ -16,63 +16,65 @@ use bytes::BytesMut;
 use std::collections::HashMap;
 use std::sync::Arc;
 
-/// Dead letters that are read at a time.
-const BATCH: usize = 10_000;
+/// Dead letters per fetch.
+const FETCH_SIZE: usize = 10_000;
 
-/// By the replay's uid.
+/// The fingerprints of the messages that each replay handled, by replay UID.
 #[derive(Default)]
-pub struct TakenCopies(HashMap<Arc<str>, Copies>);
+pub struct TakenCopies(HashMap<Arc<str>, ReplayFingerprints>);
 
 #[derive(Default)]
-struct Copies {
+struct ReplayFingerprints {
     messages: Messages,
-    /// Retention has taken dead letters, and any message may have been among them.
-    are_some_gone: bool,
+    /// Retention has deleted some of the dead letters, so any message may have been among them.
+    is_incomplete: bool,
 }
 
 impl TakenCopies {
-    /// Reads the dead letters that a replay has taken, once.
-    pub async fn read(&mut self, at: &Scope<'_>, taken: Taken<'_>) -> Result<(), ObserveError> {
+    /// Reads the dead letters that a replay sent or dismissed, unless they were read before.
+    pub async fn read(&mut self, scope: &Scope<'_>, taken: Taken<'_>) -> Result<(), ObserveError> {
         if !self.0.contains_key(&taken.by.uid) {
-            self.0.insert(taken.by.uid.clone(), copies(at, taken.letters).await?);
+            self.0.insert(taken.by.uid.clone(), read_fingerprints(scope, taken.letters).await?);
         }
         Ok(())
     }
 
-    /// Whether the replay has taken this message. None where that can't be told.
-    pub fn has(&self, taken: &Taken<'_>, source: &Coordinates, copy: &Fingerprint) -> Option<bool> {
-        let Copies { messages, are_some_gone } = self.0.get(&taken.by.uid)?;
-        let is_there = messages.has(source, Payload::Copy, Some(copy));
-        let may_be_hidden = *are_some_gone || messages.has(source, Payload::Unavailable, None);
-        (is_there || !may_be_hidden).then_some(is_there)
+    /// Whether the replay handled this message, or `None` if that cannot be determined.
+    pub fn has(&self, taken: &Taken<'_>, source: &Coordinates, fingerprint: &Fingerprint) -> Option<bool> {
+        let ReplayFingerprints { messages, is_incomplete } = self.0.get(&taken.by.uid)?;
+        let is_present = messages.has(source, Payload::Copy, Some(fingerprint));
+        let may_be_hidden = *is_incomplete || messages.has(source, Payload::Unavailable, None);
+        (is_present || !may_be_hidden).then_some(is_present)
     }
 }
 
-async fn copies(at: &Scope<'_>, letters: &PartitionSets) -> Result<Copies, ObserveError> {
-    let (fetcher, mut copies) = (Fetcher::new(at.settings), Copies::default());
-    for (partition, offsets) in letters {
-        let mut places = offsets.iter().map(|offset| Coordinates::new(at.dead_letter_topic, *partition, offset));
-        for _ in 0..offsets.len().div_ceil(BATCH as u64) {
-            let batch: Vec<_> = places.by_ref().take(BATCH).collect();
-            let mut found = fetcher.fetch_as(&batch, message).await?;
-            batch.iter().for_each(|place| copies.add(found.take(place).flatten()));
+async fn read_fingerprints(scope: &Scope<'_>, dead_letters: &PartitionSets) -> Result<ReplayFingerprints, ObserveError> {
+    let fetcher = Fetcher::new(scope.settings);
+    let mut fingerprints = ReplayFingerprints::default();
+    for (partition, offsets) in dead_letters {
+        let mut coordinates =
+            offsets.iter().map(|offset| Coordinates::new(scope.dead_letter_topic, *partition, offset));
+        for _ in 0..offsets.len().div_ceil(FETCH_SIZE as u64) {
+            let batch: Vec<_> = coordinates.by_ref().take(FETCH_SIZE).collect();
+            let mut fetched = fetcher.fetch_as(&batch, identify).await?;
+            batch.iter().for_each(|at| fingerprints.add(fetched.take(at).flatten()));
         }
     }
-    Ok(copies)
+    Ok(fingerprints)
 }
 
-impl Copies {
+impl ReplayFingerprints {
     fn add(&mut self, message: Option<(Coordinates, Option<Fingerprint>)>) {
-        self.are_some_gone |= message.is_none();
-        if let Some((source, copy)) = message {
-            let payload = if copy.is_some() { Payload::Copy } else { Payload::Unavailable };
-            self.messages.add(&source, payload, copy.as_ref());
+        self.is_incomplete |= message.is_none();
+        if let Some((source, fingerprint)) = message {
+            let payload = if fingerprint.is_some() { Payload::Copy } else { Payload::Unavailable };
+            self.messages.add(&source, payload, fingerprint.as_ref());
         }
     }
 }
 
-/// Where the message of a dead letter was, and its copy if it holds one.
-fn message(record: Record, _: &mut BytesMut) -> Option<(Coordinates, Option<Fingerprint>)> {
-    let letter = format::read(&record).ok()?;
-    Some((letter.source, letter.has_copy.then(|| fingerprint(&record))))
+/// The source coordinates of a dead letter, and the fingerprint of its embedded payload if it has one.
+fn identify(record: Record, _: &mut BytesMut) -> Option<(Coordinates, Option<Fingerprint>)> {
+    let dead_letter = format::read(&record).ok()?;
+    Some((dead_letter.source, dead_letter.has_copy.then(|| fingerprint(&record))))
 }

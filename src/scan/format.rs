@@ -1,6 +1,6 @@
-//! What a dead letter of a share group says of the record it stands for (KIP-1191).
+//! Parses the context headers of a share group's dead letter (KIP-1191).
 //!
-//! The broker writes six headers, all UTF-8 text, numbers in decimal. It copies none of the original's own headers.
+//! The broker writes six headers, all UTF-8 text, with numbers in decimal. It copies none of the original record's headers.
 
 use crate::kafka::Coordinates;
 use crate::kafka::record::Record;
@@ -13,39 +13,39 @@ const OFFSET: &str = "__dlq.errors.offset";
 const GROUP: &str = "__dlq.errors.group";
 const DELIVERY_COUNT: &str = "__dlq.errors.delivery.count";
 const MESSAGE: &str = "__dlq.errors.message";
-/// Named by the KIP's text, written by no broker up to 4.4; read where a later one does.
+/// The KIP names these two headers, but no broker up to 4.4 writes them. They are read in case a later one does.
 const EXCEPTION_CLASS: &str = "__dlq.errors.exception.class.name";
 const EXCEPTION_MESSAGE: &str = "__dlq.errors.exception.message";
 
 const REJECTED: &str = "Offset rejected by client.";
 const DELIVERY_LIMIT: &str = "Offset delivery count exceeded the threshold.";
 
-/// Bytes of a dead letter's context headers that are held in memory. A broker writes about 200, beside the names of topic and group.
+/// Limits the bytes of context headers held per dead letter. A broker writes about 200, plus the topic and group names.
 pub const MOST_CONTEXT: usize = 4 << 10;
-/// Bytes that an error quotes of a header.
-const QUOTED: usize = 40;
+/// Limits the bytes of a header value that an error message quotes.
+const MAX_QUOTED_BYTES: usize = 40;
 
-/// Why a record of a dead-letter topic is no dead letter that can be read.
+/// Why a record in a dead-letter topic cannot be parsed as a dead letter.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum NotADeadLetter {
-    #[error("the record has no header {0}, or it is null")]
+    #[error("header {0} is missing or null")]
     FindHeader(&'static str),
-    #[error("the header {0} is not UTF-8 text")]
+    #[error("header {0} is not valid UTF-8")]
     DecodeHeader(&'static str),
-    #[error("the header {0} is empty")]
+    #[error("header {0} is empty")]
     FillHeader(&'static str),
-    #[error("the header {TOPIC} is no name that a topic can have")]
+    #[error("header {TOPIC} is not a valid topic name")]
     NameTopic,
-    #[error("the header {header} should be a number from 0 up, but is \"{value}\"")]
+    #[error("header {header} must be a non-negative integer, but is \"{value}\"")]
     ParseNumber { header: &'static str, value: String },
 }
 
-/// The longest name of a topic.
-const LONGEST_NAME: usize = 249;
+/// Kafka's limit on the length of a topic name.
+pub(super) const MAX_TOPIC_NAME_BYTES: usize = 249;
 
-/// Reads the headers of a record of a dead-letter topic. Anyone may write to such a topic, so nothing about them is assumed.
+/// Parses a record of a dead-letter topic. Any producer may write to that topic, so the headers are untrusted.
 pub fn read(record: &Record) -> Result<DeadLetter, NotADeadLetter> {
-    let headers = &Known::of(record);
+    let headers = &ContextHeaders::new(record);
     let source = Coordinates {
         topic: topic(headers)?,
         partition: required(number(headers, PARTITION)?, PARTITION)?,
@@ -65,47 +65,47 @@ pub fn read(record: &Record) -> Result<DeadLetter, NotADeadLetter> {
     })
 }
 
-/// The last value of each header that is read, found in one pass.
-struct Known<'r>([Option<&'r [u8]>; 8]);
+/// The last value of each context header, collected in one pass.
+struct ContextHeaders<'r>([Option<&'r [u8]>; 8]);
 
-impl<'r> Known<'r> {
-    fn of(record: &'r Record) -> Self {
+impl<'r> ContextHeaders<'r> {
+    fn new(record: &'r Record) -> Self {
         let mut values = [None; 8];
         for header in record.headers.iter() {
-            if let Some(place) = Self::place(header.key) {
-                values[place] = header.value;
+            if let Some(index) = Self::index(header.key) {
+                values[index] = header.value;
             }
         }
         Self(values)
     }
 
     fn get(&self, header: &str) -> Option<&'r [u8]> {
-        self.0[Self::place(header.as_bytes())?]
+        self.0[Self::index(header.as_bytes())?]
     }
 
-    fn place(key: &[u8]) -> Option<usize> {
+    fn index(key: &[u8]) -> Option<usize> {
         let all = [TOPIC, PARTITION, OFFSET, GROUP, DELIVERY_COUNT, MESSAGE, EXCEPTION_MESSAGE, EXCEPTION_CLASS];
-        all.iter().position(|known| known.as_bytes() == key)
+        all.iter().position(|name| name.as_bytes() == key)
     }
 }
 
-/// With the broker's own words. Nearly all are one of two.
-fn cause(headers: &Known<'_>) -> Result<(Cause, Cow<'static, str>), NotADeadLetter> {
+/// Returns the cause and the broker's error text. Nearly every dead letter has one of two texts, which are not allocated.
+fn cause(headers: &ContextHeaders<'_>) -> Result<(Cause, Cow<'static, str>), NotADeadLetter> {
     Ok(match message(headers)? {
         REJECTED => (Cause::Rejected, REJECTED.into()),
         DELIVERY_LIMIT => (Cause::DeliveryLimit, DELIVERY_LIMIT.into()),
-        other => (Cause::Other, cut(other, MOST_CONTEXT).into()),
+        other => (Cause::Other, truncate(other, MOST_CONTEXT).into()),
     })
 }
 
-fn cut(text: &str, most: usize) -> String {
-    match text.char_indices().find(|(at, _)| *at >= most) {
+fn truncate(text: &str, max_bytes: usize) -> String {
+    match text.char_indices().find(|(index, _)| *index >= max_bytes) {
         Some((end, _)) => format!("{}…", &text[..end]),
         None => text.to_owned(),
     }
 }
 
-fn message<'r>(headers: &Known<'r>) -> Result<&'r str, NotADeadLetter> {
+fn message<'r>(headers: &ContextHeaders<'r>) -> Result<&'r str, NotADeadLetter> {
     for header in [MESSAGE, EXCEPTION_MESSAGE, EXCEPTION_CLASS] {
         if let Some(text) = text(headers, header)? {
             return Ok(text);
@@ -114,35 +114,37 @@ fn message<'r>(headers: &Known<'r>) -> Result<&'r str, NotADeadLetter> {
     Ok("")
 }
 
-fn text<'r>(headers: &Known<'r>, header: &'static str) -> Result<Option<&'r str>, NotADeadLetter> {
+fn text<'r>(headers: &ContextHeaders<'r>, header: &'static str) -> Result<Option<&'r str>, NotADeadLetter> {
     let bytes = headers.get(header);
     bytes.map(str::from_utf8).transpose().map_err(|_| NotADeadLetter::DecodeHeader(header))
 }
 
-fn name(headers: &Known<'_>, header: &'static str) -> Result<String, NotADeadLetter> {
+fn name(headers: &ContextHeaders<'_>, header: &'static str) -> Result<String, NotADeadLetter> {
     let name = required(text(headers, header)?, header)?;
     if name.is_empty() { Err(NotADeadLetter::FillHeader(header)) } else { Ok(name.to_owned()) }
 }
 
-/// A name that no topic can have was not written by a broker.
-fn topic(headers: &Known<'_>) -> Result<String, NotADeadLetter> {
+/// Rejects an invalid topic name, because no broker can have written it.
+fn topic(headers: &ContextHeaders<'_>) -> Result<String, NotADeadLetter> {
     let name = name(headers, TOPIC)?;
-    let legal = |byte: u8| byte.is_ascii_alphanumeric() || b"._-".contains(&byte);
-    let named = name.len() <= LONGEST_NAME && name.bytes().all(legal);
-    if named { Ok(name) } else { Err(NotADeadLetter::NameTopic) }
+    let is_legal = |byte: u8| byte.is_ascii_alphanumeric() || b"._-".contains(&byte);
+    let is_valid = name.len() <= MAX_TOPIC_NAME_BYTES && name.bytes().all(is_legal);
+    if is_valid { Ok(name) } else { Err(NotADeadLetter::NameTopic) }
 }
 
-fn number<N>(headers: &Known<'_>, header: &'static str) -> Result<Option<N>, NotADeadLetter>
+fn number<N>(headers: &ContextHeaders<'_>, header: &'static str) -> Result<Option<N>, NotADeadLetter>
 where
     N: std::str::FromStr + PartialOrd + Default,
 {
     let Some(digits) = text(headers, header)? else { return Ok(None) };
-    let number = digits.parse().ok().filter(|number: &N| *number >= N::default());
-    number.map(Some).ok_or_else(|| NotADeadLetter::ParseNumber { header, value: cut(digits, QUOTED) })
+    match digits.parse::<N>() {
+        Ok(number) if number >= N::default() => Ok(Some(number)),
+        _ => Err(NotADeadLetter::ParseNumber { header, value: truncate(digits, MAX_QUOTED_BYTES) }),
+    }
 }
 
-fn required<T>(found: Option<T>, header: &'static str) -> Result<T, NotADeadLetter> {
-    found.ok_or(NotADeadLetter::FindHeader(header))
+fn required<T>(value: Option<T>, header: &'static str) -> Result<T, NotADeadLetter> {
+    value.ok_or(NotADeadLetter::FindHeader(header))
 }
 
 #[cfg(test)]
@@ -152,7 +154,7 @@ mod tests {
     use bytes::Bytes;
     use proptest::prelude::*;
 
-    fn letter() -> Record {
+    fn dead_letter() -> Record {
         let headers = [
             (TOPIC, "orders"),
             (PARTITION, "3"),
@@ -174,21 +176,24 @@ mod tests {
     }
 
     fn without(key: &str) -> Record {
-        Record { headers: letter().headers.iter().filter(|header| header.key != key.as_bytes()).collect(), ..letter() }
+        Record {
+            headers: dead_letter().headers.iter().filter(|header| header.key != key.as_bytes()).collect(),
+            ..dead_letter()
+        }
     }
 
     fn add(record: Record, key: &str, value: Option<&[u8]>) -> Record {
         Record { headers: record.headers.iter().chain([Header::new(key, value)]).collect(), ..record }
     }
 
-    /// The last header of a key counts.
+    /// Appends a header, which overrides an earlier one with the same key.
     fn with(key: &str, value: Option<&[u8]>) -> Record {
-        add(letter(), key, value)
+        add(dead_letter(), key, value)
     }
 
     #[test]
-    fn a_dead_letter_names_its_message() {
-        let read = read(&letter()).unwrap();
+    fn parses_all_headers() {
+        let read = read(&dead_letter()).unwrap();
         let expected = DeadLetter {
             partition: 1,
             offset: 7,
@@ -204,7 +209,7 @@ mod tests {
     }
 
     #[test]
-    fn the_broker_s_words_decide_the_cause() {
+    fn error_text_determines_cause() {
         let cause = |text: &str| read(&with(MESSAGE, Some(text.as_bytes()))).unwrap().cause;
         assert_eq!(cause("Offset rejected by client."), Cause::Rejected);
         assert_eq!(cause("Offset delivery count exceeded the threshold."), Cause::DeliveryLimit);
@@ -212,7 +217,7 @@ mod tests {
     }
 
     #[test]
-    fn exception_headers_stand_in_for_the_message() {
+    fn falls_back_to_exception_headers() {
         let record = without(MESSAGE);
         assert_eq!(read(&record).unwrap().message, "");
         let record = add(record, EXCEPTION_CLASS, Some(b"a.B"));
@@ -223,14 +228,14 @@ mod tests {
     }
 
     #[test]
-    fn an_empty_value_is_a_copy_and_a_null_one_is_none() {
-        let mut record = letter();
+    fn empty_value_counts_as_embedded_payload() {
+        let mut record = dead_letter();
         record.value = Some(Bytes::new());
         assert!(read(&record).unwrap().has_copy);
     }
 
     #[test]
-    fn each_malformed_header_is_named() {
+    fn error_names_malformed_header() {
         for header in [TOPIC, PARTITION, OFFSET, GROUP] {
             let record = without(header);
             assert_eq!(read(&record), Err(NotADeadLetter::FindHeader(header)));
@@ -251,7 +256,7 @@ mod tests {
     }
 
     #[test]
-    fn only_the_start_of_a_huge_header_is_held() {
+    fn huge_header_is_truncated() {
         let huge = "€".repeat(100_000);
         assert_eq!(read(&with(MESSAGE, Some(huge.as_bytes()))).unwrap().message, "€".repeat(1366) + "…");
         let expected = NotADeadLetter::ParseNumber { header: OFFSET, value: "€".repeat(14) + "…" };
@@ -259,20 +264,20 @@ mod tests {
     }
 
     #[test]
-    fn a_missing_delivery_count_is_unknown() {
+    fn delivery_count_is_optional() {
         assert_eq!(read(&with(DELIVERY_COUNT, None)).unwrap().deliveries, None);
     }
 
     proptest! {
         #[test]
-        fn any_bytes_are_read_or_refused(header in 0..6usize, value in proptest::option::of(proptest::collection::vec(any::<u8>(), 0..30))) {
+        fn arbitrary_header_bytes_do_not_panic(header in 0..6usize, value in proptest::option::of(proptest::collection::vec(any::<u8>(), 0..30))) {
             let headers = [TOPIC, PARTITION, OFFSET, GROUP, DELIVERY_COUNT, MESSAGE];
             let _ = read(&with(headers[header], value.as_deref()));
         }
     }
 
     #[test]
-    fn a_source_that_no_topic_can_be_called_is_refused() {
+    fn rejects_invalid_topic_name() {
         for name in ["x".repeat(250).as_str(), "or ders", "orders/1", "b\u{e4}r"] {
             let record = with(TOPIC, Some(name.as_bytes()));
             assert_eq!(read(&record), Err(NotADeadLetter::NameTopic), "{name}");

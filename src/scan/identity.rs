@@ -1,37 +1,39 @@
-//! Which messages a pass has seen, by where their records are. Pure.
+//! A compact set of messages, used to detect several dead letters of the same message. Pure.
 //!
-//! A topic that was made anew counts its offsets from 0 again, so two messages can have been at the same place. The one that is
-//! there is one; of those that are not, the copy tells which one it is.
+//! A recreated topic restarts its offsets at 0, so two messages can have had the same coordinates. A message that is still
+//! in the topic is identified by its coordinates. The others are distinguished by the fingerprint of their embedded payload.
 
 use super::resolve::{Fingerprint, Payload};
 use super::result::Sources;
 use crate::kafka::{Coordinates, TopicPartition};
 use std::collections::{HashMap, HashSet};
 
-/// The low bits of an offset, which share a word with the copy's fingerprint. That leaves it 52: two copies that are taken for one
-/// are a message that is never sent.
+/// The low bits of an offset share a 64-bit word with the fingerprint. That leaves 52 bits for the fingerprint, which must
+/// be enough: a collision means that a message is never sent.
 const LOW_BITS: u32 = 12;
 
 #[derive(Clone, Debug, Default)]
 pub struct Messages {
-    places: HashMap<Payload, Sources>,
-    /// By partition and the high bits of the offset.
-    copies: HashMap<(TopicPartition, i64), HashSet<u64>>,
+    offsets: HashMap<Payload, Sources>,
+    /// Keyed by partition and the high bits of the offset.
+    fingerprints: HashMap<(TopicPartition, i64), HashSet<u64>>,
 }
 
 impl Messages {
-    /// Whether the message was not seen before.
-    pub fn add(&mut self, source: &Coordinates, payload: Payload, copy: Option<&Fingerprint>) -> bool {
-        if let Some(copy) = copy {
-            return self.copies.entry(block(source)).or_default().insert(word(source, copy));
+    /// Adds a message and returns whether it is new.
+    pub fn add(&mut self, source: &Coordinates, payload: Payload, fingerprint: Option<&Fingerprint>) -> bool {
+        if let Some(fingerprint) = fingerprint {
+            return self.fingerprints.entry(block(source)).or_default().insert(pack(source, fingerprint));
         }
-        self.places.entry(payload).or_default().entry(source.topic_partition()).or_default().insert(source.offset)
+        self.offsets.entry(payload).or_default().entry(source.topic_partition()).or_default().insert(source.offset)
     }
 
-    pub fn has(&self, source: &Coordinates, payload: Payload, copy: Option<&Fingerprint>) -> bool {
-        let offsets = || self.places.get(&payload)?.get(&source.topic_partition());
-        match copy {
-            Some(copy) => self.copies.get(&block(source)).is_some_and(|words| words.contains(&word(source, copy))),
+    pub fn has(&self, source: &Coordinates, payload: Payload, fingerprint: Option<&Fingerprint>) -> bool {
+        let offsets = || self.offsets.get(&payload)?.get(&source.topic_partition());
+        match fingerprint {
+            Some(fingerprint) => {
+                self.fingerprints.get(&block(source)).is_some_and(|words| words.contains(&pack(source, fingerprint)))
+            }
             None => offsets().is_some_and(|offsets| offsets.contains(source.offset)),
         }
     }
@@ -41,8 +43,8 @@ fn block(source: &Coordinates) -> (TopicPartition, i64) {
     (source.topic_partition(), source.offset >> LOW_BITS)
 }
 
-fn word(source: &Coordinates, copy: &Fingerprint) -> u64 {
-    let content = u64::from_le_bytes(std::array::from_fn(|at| copy[at]));
+fn pack(source: &Coordinates, fingerprint: &Fingerprint) -> u64 {
+    let content = u64::from_le_bytes(std::array::from_fn(|index| fingerprint[index]));
     (content << LOW_BITS) | (source.offset.cast_unsigned() % (1 << LOW_BITS))
 }
 
@@ -52,16 +54,17 @@ mod tests {
     use sha2::{Digest, Sha256};
 
     #[test]
-    fn each_copy_at_each_offset_is_a_message_of_its_own() {
+    fn distinguishes_fingerprints_at_the_same_offset() {
         let mut seen = Messages::default();
         for offset in [0, 1, 4095, 4096, 1 << 51, i64::MAX] {
             let source = Coordinates::new("orders", 0, offset);
             for content in 0..1000_u32 {
-                let copy: Fingerprint = Sha256::digest(content.to_be_bytes()).into();
-                assert!(!seen.has(&source, Payload::Copy, Some(&copy)), "{content} at {offset}");
-                assert!(seen.add(&source, Payload::Copy, Some(&copy)));
+                let fingerprint: Fingerprint = Sha256::digest(content.to_be_bytes()).into();
+                assert!(!seen.has(&source, Payload::Copy, Some(&fingerprint)), "{content} at {offset}");
+                assert!(seen.add(&source, Payload::Copy, Some(&fingerprint)));
                 assert!(
-                    seen.has(&source, Payload::Copy, Some(&copy)) && !seen.add(&source, Payload::Copy, Some(&copy))
+                    seen.has(&source, Payload::Copy, Some(&fingerprint))
+                        && !seen.add(&source, Payload::Copy, Some(&fingerprint))
                 );
             }
         }

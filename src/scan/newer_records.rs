@@ -1,5 +1,6 @@
-//! Whether newer records have the keys of selected messages: replaying an older state after a newer one may undo it.
-//! Only in compacted topics: elsewhere a key is mostly a customer or a device, and always has newer records.
+//! Finds selected messages whose key has a newer record, because replaying an old state after a newer one may undo it.
+//!
+//! Only compacted topics are checked. Elsewhere a key usually names a customer or a device and always has newer records.
 
 use crate::kafka::reader::{Order, Reader};
 use crate::kafka::settings::Settings;
@@ -10,21 +11,21 @@ use crate::scan::scope::ObserveError;
 use crate::scan::topics::TopicFacts;
 use std::collections::{BTreeMap, BTreeSet};
 
-/// More records than this are not looked through: a preview is to be had in seconds.
-const MOST: i64 = 200_000;
+/// Limits the records that are read, so that a preview finishes in seconds.
+const MAX_RECORDS: i64 = 200_000;
 
-/// How many selected keys have a newer record in their source partition that is not itself selected; none where that is
-/// too much to look for. Only of messages that go back to where they came from: `targets` are the topics that all go to.
+/// Counts the selected keys that have a newer, unselected record in their source partition. Returns `None` if there were
+/// too many records or keys to tell. Only messages that go back to their source topic count; `targets` lists all target topics.
 pub async fn count(
     settings: &Settings,
     topics: &BTreeMap<String, TopicFacts>,
-    survey: &Survey,
+    scan: &Survey,
     targets: &BTreeSet<String>,
 ) -> Result<Option<u64>, ObserveError> {
-    if survey.keys.overflowed {
+    if scan.keys.overflowed {
         return Ok(None);
     }
-    let (spans, are_all) = shortest(spans(topics, survey, targets));
+    let (spans, is_complete) = within_budget(spans(topics, scan, targets));
     let mut newer: BTreeSet<(TopicPartition, Key)> = BTreeSet::new();
     for (topic, spans) in spans {
         let mut reader = Reader::open(settings, &topic, spans, Isolation::ReadUncommitted, Order::ByPartition);
@@ -32,47 +33,54 @@ pub async fn count(
             for record in batch? {
                 let partition = TopicPartition::new(&topic, record.partition);
                 let Some(key) = Key::of(&record) else { continue };
-                let older = survey.keys.of(&partition).and_then(|keys| keys.get(&key));
+                let older = scan.keys.of(&partition).and_then(|keys| keys.get(&key));
                 if older.is_some_and(|offset| *offset < record.offset) {
                     newer.insert((partition, key));
                 }
             }
         }
     }
-    Ok(Some(newer.len() as u64).filter(|count| are_all || *count > 0))
+    if newer.is_empty() && !is_complete {
+        return Ok(None);
+    }
+    Ok(Some(newer.len() as u64))
 }
 
-/// As many of them as can be looked through, and whether these are all: one old message is not to hide the newer records of others.
-fn shortest(spans: BTreeMap<String, Vec<Span>>) -> (BTreeMap<String, Vec<Span>>, bool) {
+/// Keeps the shortest spans that fit `MAX_RECORDS`, and returns whether that is all of them. Shortest first, so that one
+/// old message cannot hide the newer records of the others.
+fn within_budget(spans: BTreeMap<String, Vec<Span>>) -> (BTreeMap<String, Vec<Span>>, bool) {
     let length = |span: &Span| span.until - span.from;
     let mut all: Vec<_> =
         spans.into_iter().flat_map(|(topic, spans)| spans.into_iter().map(move |span| (topic.clone(), span))).collect();
     all.sort_by_key(|(_, span)| length(span));
-    let (mut few, mut records, count) = (BTreeMap::<_, Vec<_>>::new(), 0, all.len());
-    let fits = |(_, span): &(String, Span)| {
-        records += length(span);
-        records <= MOST
-    };
-    all.into_iter().take_while(fits).for_each(|(topic, span)| few.entry(topic).or_default().push(span));
-    let are_all = few.values().map(Vec::len).sum::<usize>() == count;
-    (few, are_all)
+    let mut kept = BTreeMap::<_, Vec<_>>::new();
+    let mut records = 0;
+    for (topic, span) in all {
+        records += length(&span);
+        if records > MAX_RECORDS {
+            return (kept, false);
+        }
+        kept.entry(topic).or_default().push(span);
+    }
+    (kept, true)
 }
 
-/// From the oldest of the keys' newest offsets to the end. The keys of copies are known also where the topic may not be read.
+/// The spans to search: in each partition, from the oldest tracked offset to the log end. Unreadable topics are skipped;
+/// their keys can still be known from embedded payloads.
 pub fn spans(
     topics: &BTreeMap<String, TopicFacts>,
-    survey: &Survey,
+    scan: &Survey,
     targets: &BTreeSet<String>,
 ) -> BTreeMap<String, Vec<Span>> {
     let mut spans: BTreeMap<String, Vec<Span>> = BTreeMap::new();
-    for partition in survey.keys.partitions().filter(|partition| targets.contains(&partition.topic)) {
-        let facts = topics.get(&partition.topic).filter(|facts| facts.is_readable() && facts.is_compacted());
-        let extent = facts.and_then(|facts| facts.extents.get(&partition.partition));
-        let oldest = survey.keys.of(partition).and_then(|keys| keys.values().min());
-        if let (Some(extent), Some(oldest)) = (extent, oldest) {
-            let from = (oldest + 1).max(extent.start);
-            if from < extent.end {
-                let span = Span { partition: partition.partition, from, until: extent.end };
+    for partition in scan.keys.partitions().filter(|partition| targets.contains(&partition.topic)) {
+        let info = topics.get(&partition.topic).filter(|info| info.is_readable() && info.is_compacted());
+        let range = info.and_then(|info| info.extents.get(&partition.partition));
+        let oldest = scan.keys.of(partition).and_then(|keys| keys.values().min());
+        if let (Some(range), Some(oldest)) = (range, oldest) {
+            let from = (oldest + 1).max(range.start);
+            if from < range.end {
+                let span = Span { partition: partition.partition, from, until: range.end };
                 spans.entry(partition.topic.clone()).or_default().push(span);
             }
         }
@@ -85,12 +93,17 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_partition_that_is_too_long_is_left_out_and_the_others_are_not() {
+    fn skips_only_the_oversized_partition() {
         let span = |partition, until| Span { partition, from: 0, until };
-        let spans =
-            BTreeMap::from([("a".to_owned(), vec![span(0, MOST), span(1, 5)]), ("b".to_owned(), vec![span(0, 7)])]);
-        let (few, are_all) = shortest(spans);
-        assert_eq!((few["a"].as_slice(), few["b"].as_slice(), are_all), (&[span(1, 5)][..], &[span(0, 7)][..], false));
-        assert!(shortest(few).1);
+        let spans = BTreeMap::from([
+            ("a".to_owned(), vec![span(0, MAX_RECORDS), span(1, 5)]),
+            ("b".to_owned(), vec![span(0, 7)]),
+        ]);
+        let (kept, is_complete) = within_budget(spans);
+        assert_eq!(
+            (kept["a"].as_slice(), kept["b"].as_slice(), is_complete),
+            (&[span(1, 5)][..], &[span(0, 7)][..], false)
+        );
+        assert!(within_budget(kept).1);
     }
 }

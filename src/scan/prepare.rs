@@ -1,5 +1,11 @@
-//! The record a dead letter is replayed as: the original, byte for byte, with a few headers that say where it was. Pure.
+//! Builds the record that a replay sends, and checks it against the limits of the target topic. Pure.
+//!
+//! The record is the original, byte for byte, plus a few provenance headers. A preview keeps no records, so it checks the
+//! same [`TargetLimits`] with an upper bound for the size of those headers.
 
+mod limits;
+
+pub use self::limits::{TargetLimits, Unfit};
 use super::selected::Letter;
 use crate::kafka::TopicPartition;
 use crate::kafka::record::{BATCH_OVERHEAD, Header, HeadersWriter, Record};
@@ -7,9 +13,9 @@ use crate::kafka::sender::Outgoing;
 use std::fmt::{self, Write};
 use std::sync::Arc;
 
-/// All headers Redrive adds begin so. A record that is replayed again gets new ones in their place.
+/// The prefix of every header that Redrive adds. Replaying a record again replaces these headers.
 pub const OURS: &[u8] = b"redrive.";
-/// The context headers the broker writes into a dead letter begin so (KIP-1191).
+/// The prefix of the context headers that the broker writes into a dead letter (KIP-1191).
 pub const ERRORS: &[u8] = b"__dlq.errors.";
 
 pub const REPLAYED_FROM: &str = "redrive.replayed_from";
@@ -18,15 +24,15 @@ pub const REPLAY: &str = "redrive.replay";
 pub const ATTEMPT: &str = "redrive.attempt";
 pub const ORIGINAL_TIMESTAMP: &str = "redrive.original_timestamp";
 
-/// Makes records of messages. What they get is written into common memory, so that it costs no more than its bytes.
+/// Builds replayed records. Their headers share one buffer, which avoids an allocation per record.
 pub struct RecordBuilder<'p> {
     provenance: &'p Provenance,
     headers: HeadersWriter,
-    /// The value that is being written.
+    /// A reused buffer for formatting header values.
     text: String,
 }
 
-/// What is the same for all messages of one replay.
+/// The header values that all records of one replay share.
 #[derive(Clone, Debug)]
 pub struct Provenance {
     /// Name of the dead-letter topic.
@@ -40,35 +46,35 @@ impl<'p> RecordBuilder<'p> {
         Self { provenance, headers: HeadersWriter::default(), text: String::new() }
     }
 
-    /// The message as the source topic still has it.
-    pub fn of_original(&mut self, letter: &Letter, original: Record, to: Arc<TopicPartition>) -> Outgoing {
+    /// Builds the record from the original in the source topic.
+    pub fn of_original(&mut self, dead_letter: &Letter, original: Record, to: Arc<TopicPartition>) -> Outgoing {
         let timestamp = original.timestamp;
-        let replaced =
-            |key: &[u8]| key.starts_with(ERRORS) && letter.error_headers.iter().any(|header| header.key == key);
-        self.make(letter, original, Some(timestamp), to, |key| !key.starts_with(OURS) && !replaced(key))
+        let is_overridden =
+            |key: &[u8]| key.starts_with(ERRORS) && dead_letter.error_headers.iter().any(|header| header.key == key);
+        self.build(dead_letter, original, Some(timestamp), to, |key| !key.starts_with(OURS) && !is_overridden(key))
     }
 
-    /// The message as the dead letter holds it: the broker copies key and value, and no header (kafka-facts), so that every
-    /// context header in it is the broker's.
-    pub fn of_copy(&mut self, letter: &Letter, copy: Record, to: Arc<TopicPartition>) -> Outgoing {
-        self.make(letter, copy, None, to, |key| !key.starts_with(OURS) && !key.starts_with(ERRORS))
+    /// Builds the record from the dead letter itself. The broker embeds the key and value but no headers, so every context
+    /// header in `embedded` is the broker's.
+    pub fn of_copy(&mut self, dead_letter: &Letter, embedded: Record, to: Arc<TopicPartition>) -> Outgoing {
+        self.build(dead_letter, embedded, None, to, |key| !key.starts_with(OURS) && !key.starts_with(ERRORS))
     }
 
-    fn make(
+    fn build(
         &mut self,
-        letter: &Letter,
+        dead_letter: &Letter,
         record: Record,
         timestamp: Option<i64>,
         to: Arc<TopicPartition>,
         keep: impl Fn(&[u8]) -> bool,
     ) -> Outgoing {
         record.headers.iter().filter(|header| keep(header.key)).for_each(|header| self.headers.push(header));
-        self.headers.append(&letter.error_headers);
+        self.headers.append(&dead_letter.error_headers);
         let Provenance { dead_letter_topic, replay } = self.provenance;
-        self.add(REPLAYED_FROM, format_args!("{}", letter.source));
-        self.add(DEAD_LETTER, format_args!("{dead_letter_topic}-{}@{}", letter.partition, letter.offset));
+        self.add(REPLAYED_FROM, format_args!("{}", dead_letter.source));
+        self.add(DEAD_LETTER, format_args!("{dead_letter_topic}-{}@{}", dead_letter.partition, dead_letter.offset));
         self.add(REPLAY, format_args!("{replay}"));
-        self.add(ATTEMPT, format_args!("{}", letter.attempt));
+        self.add(ATTEMPT, format_args!("{}", dead_letter.attempt));
         if let Some(time @ 0..) = timestamp {
             self.add(ORIGINAL_TIMESTAMP, format_args!("{time}"));
         }
@@ -77,24 +83,24 @@ impl<'p> RecordBuilder<'p> {
 
     fn add(&mut self, key: &str, value: fmt::Arguments<'_>) {
         self.text.clear();
-        // Memory grows as needed, so that writing to it does not fail.
+        // Writing to a `String` cannot fail.
         let _ = self.text.write_fmt(value);
         self.headers.push(Header::new(key, Some(self.text.as_bytes())));
     }
 }
 
 /// The context headers of a dead letter.
-pub fn context(letter: &Record) -> impl Iterator<Item = Header<'_>> {
-    letter.headers.iter().filter(|header| header.key.starts_with(ERRORS))
+pub fn context(dead_letter: &Record) -> impl Iterator<Item = Header<'_>> {
+    dead_letter.headers.iter().filter(|header| header.key.starts_with(ERRORS))
 }
 
-/// Bytes by which a record sent alone in a batch is larger than it was among others, at most: the batch's own, and our
-/// headers with names of these lengths in them.
-pub fn most_added(names: [usize; 3]) -> usize {
+/// An upper bound on how much a replay grows a record that is sent alone: the record batch overhead plus the provenance
+/// headers. `name_lengths` are those of the dead-letter topic, the source topic and the replay.
+pub fn most_added(name_lengths: [usize; 3]) -> usize {
     const KEYS: [&str; 5] = [REPLAYED_FROM, DEAD_LETTER, REPLAY, ATTEMPT, ORIGINAL_TIMESTAMP];
-    /// Partition and offset twice, the replay's uid, an attempt and a time, and the lengths of five headers.
+    /// Covers two partitions and offsets, the replay's UID, the attempt, a timestamp and the length fields of five headers.
     const NUMBERS: usize = 200;
-    let text: usize = KEYS.iter().map(|key| key.len()).chain(names).sum();
+    let text: usize = KEYS.iter().map(|key| key.len()).chain(name_lengths).sum();
     BATCH_OVERHEAD + NUMBERS + text
 }
 
@@ -105,7 +111,7 @@ mod tests {
     use crate::ledger::dead_letter::Cause;
     use bytes::Bytes;
 
-    fn letter() -> Letter {
+    fn dead_letter() -> Letter {
         Letter {
             partition: 1,
             offset: 9,
@@ -138,16 +144,23 @@ mod tests {
     }
 
     #[test]
-    fn an_original_keeps_its_bytes_and_order_and_gets_new_provenance() {
-        let own = vec![
+    fn original_keeps_its_headers_and_gets_new_provenance() {
+        let original_headers = vec![
             Header::new("a", Some(b"1")),
             Header::new("a", None),
             Header::new("redrive.attempt", Some(b"1")),
             Header::new("__dlq.errors.topic", Some(b"somebody else's")),
             Header::new("b", Some(&[0xff])),
         ];
-        let sent = RecordBuilder::new(&provenance()).of_original(&letter(), record(own.clone()), to("orders"));
-        assert_eq!(sent.headers.iter().take(4).collect::<Vec<_>>(), [own[0], own[1], own[3], own[4]]);
+        let sent = RecordBuilder::new(&provenance()).of_original(
+            &dead_letter(),
+            record(original_headers.clone()),
+            to("orders"),
+        );
+        assert_eq!(
+            sent.headers.iter().take(4).collect::<Vec<_>>(),
+            [original_headers[0], original_headers[1], original_headers[3], original_headers[4]]
+        );
         assert_eq!((sent.key.clone(), sent.value.clone()), (None, Some(Bytes::new())));
         let expected = [
             ("redrive.replayed_from", "orders-2@77"),
@@ -161,22 +174,23 @@ mod tests {
     }
 
     #[test]
-    fn a_copy_is_sent_without_the_brokers_context_headers() {
+    fn embedded_payload_drops_context_headers() {
         let copied = record(vec![
             Header::new("__dlq.errors.topic", Some(b"orders")),
             Header::new("__dlq.errors.offset", Some(b"77")),
         ]);
-        let sent = RecordBuilder::new(&provenance()).of_copy(&letter(), copied, to("orders"));
+        let sent = RecordBuilder::new(&provenance()).of_copy(&dead_letter(), copied, to("orders"));
         let keys: Vec<_> = text(&sent).into_iter().map(|(key, _)| key).collect();
-        assert_eq!(keys, [REPLAYED_FROM, DEAD_LETTER, REPLAY, ATTEMPT], "the original's time is not known");
+        assert_eq!(keys, [REPLAYED_FROM, DEAD_LETTER, REPLAY, ATTEMPT], "the original timestamp is unknown");
     }
 
     #[test]
-    fn the_dead_letters_context_headers_take_the_place_of_the_originals_where_they_are_kept() {
-        let mut letter = letter();
-        letter.error_headers = [Header::new("__dlq.errors.topic", Some(b"orders"))].into_iter().collect();
-        let own = vec![Header::new("__dlq.errors.topic", Some(b"somebody else's")), Header::new("a", None)];
-        let sent = RecordBuilder::new(&provenance()).of_original(&letter, record(own), to("scratch"));
+    fn forwarded_context_headers_override_original_ones() {
+        let mut dead_letter = dead_letter();
+        dead_letter.error_headers = [Header::new("__dlq.errors.topic", Some(b"orders"))].into_iter().collect();
+        let original_headers =
+            vec![Header::new("__dlq.errors.topic", Some(b"somebody else's")), Header::new("a", None)];
+        let sent = RecordBuilder::new(&provenance()).of_original(&dead_letter, record(original_headers), to("scratch"));
         let expected = [("a".to_string(), None), ("__dlq.errors.topic".to_string(), Some("orders".to_string()))];
         assert_eq!(text(&sent)[..2], expected);
     }

@@ -1,52 +1,57 @@
-//! What a preview keeps of a record, however large that is. Pure.
+//! The fixed-size summary that a scan keeps of a record, however large the record is. Pure.
 
+use super::prepare::TargetLimits;
 use super::resolve::RecordFacts;
 use super::select::Filter;
-use super::topics::TopicFacts;
-use crate::kafka::config;
 use crate::kafka::partitioner::KeyHash;
 use crate::kafka::record::{Compressed, Record};
 
 #[derive(Clone, Copy)]
 pub struct Glimpse {
     pub facts: RecordFacts,
-    /// The part of the selection that its content does not match.
+    /// The first content filter that the record does not match.
     pub miss: Option<Filter>,
-    /// Of its key, in the order of [`KeyHash::ALL`], where that may matter.
+    /// The key's hashes in the order of [`KeyHash::ALL`], if they were requested.
     pub hashes: Option<[u32; 3]>,
-    /// Its size once compressed, where it may not fit otherwise.
+    /// The compressed size, computed only if the record may not fit uncompressed.
     compressed: Option<usize>,
 }
 
-/// What is worth working out.
+/// Selects the expensive parts of a summary that are worth computing.
 #[derive(Clone, Copy)]
 pub struct Wanted {
-    /// Whether there are copies to compare records with.
+    /// Set if there are embedded payloads to compare records with.
     pub fingerprint: bool,
     pub hashes: bool,
-    /// Bytes of a record that every target takes as it is.
+    /// The largest record that every target accepts uncompressed.
     pub room: usize,
 }
 
 impl Glimpse {
-    pub fn of(record: &Record, miss: Option<Filter>, wanted: Wanted) -> Self {
-        let facts = RecordFacts::of(record, wanted.fingerprint);
-        let hashes = record.key.as_ref().filter(|_| wanted.hashes).map(|key| KeyHash::ALL.map(|hash| hash.of(key)));
-        let compressed = (facts.size > wanted.room && miss.is_none()).then(|| compressed_size(record, wanted.room));
-        Self { facts, miss, hashes, compressed: compressed.flatten() }
+    pub fn of(record: &Record, miss: Option<Filter>, options: Wanted) -> Self {
+        let facts = RecordFacts::of(record, options.fingerprint);
+        let hashes = match &record.key {
+            Some(key) if options.hashes => Some(KeyHash::ALL.map(|hash| hash.of(key))),
+            _ => None,
+        };
+        let may_not_fit = facts.size > options.room && miss.is_none();
+        let compressed = if may_not_fit { compressed_size(record, options.room) } else { None };
+        Self { facts, miss, hashes, compressed }
     }
 
-    /// Whether the target takes it with so many bytes more.
-    pub fn fits(&self, target: &TopicFacts, added: usize) -> bool {
-        let compressed = self.compressed.filter(|_| target.value(config::COMPRESSION) != Some("uncompressed"));
-        let size = compressed.unwrap_or(usize::MAX).min(self.facts.size);
-        target.most_bytes().is_none_or(|most| (size + added) as u64 <= most)
+    /// Whether the target accepts the record after a replay has added `overhead` bytes.
+    pub fn fits(&self, target: &TargetLimits, overhead: usize) -> bool {
+        let size = match self.compressed {
+            Some(compressed) if target.keeps_compression => compressed.min(self.facts.size),
+            _ => self.facts.size,
+        };
+        target.fits(size + overhead)
     }
 }
 
-fn compressed_size(record: &Record, room: usize) -> Option<usize> {
-    Compressed::of(record.key.as_deref(), record.value.as_deref(), &record.headers, record.codec, room)
-        .inspect_err(|error| tracing::warn!(%error, "a record can't be compressed, and counts with its whole size"))
+fn compressed_size(record: &Record, max_bytes: usize) -> Option<usize> {
+    Compressed::of(record.key.as_deref(), record.value.as_deref(), &record.headers, record.codec, max_bytes)
+        .inspect_err(|error| tracing::warn!(%error, "cannot compress a record; using its uncompressed size"))
         .ok()
         .map(|compressed| compressed.bytes.len())
 }

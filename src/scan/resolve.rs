@@ -1,21 +1,21 @@
-//! Whether the record at a dead letter's source coordinates is the message it stands for, and what is sent if not. Pure.
+//! Decides whether a message is sent from its original record or from the payload embedded in its dead letter. Pure.
 //!
-//! A topic that is deleted and made anew under its name counts its offsets from 0 again: then other records are where the
-//! messages were. What tells them apart is the copy in the dead letter, the topic's id, which ledger and ShareGroupDLQ know of
-//! earlier times, and where these say nothing the time: a message is older than its dead letter, unless a clock is wrong.
+//! A recreated topic restarts its offsets at 0, so the source coordinates of a dead letter may hold a different record. Three
+//! things detect that: the embedded payload, the topic IDs that the ledger and the queue recorded earlier, and, failing
+//! those, timestamps: a message is older than its dead letter unless a clock is wrong.
 
 use crate::kafka::record::Record;
 use crate::runtime::Millis;
 use sha2::{Digest, Sha256};
 use std::hash::{DefaultHasher, Hash, Hasher};
 
-/// By this much the clocks of producers, brokers and this operator may differ, in milliseconds.
+/// The tolerated difference between the clocks of producers, brokers and the operator, in milliseconds.
 pub const CLOCKS: Millis = 10_000;
 
-/// Tells keys and values apart without holding them.
+/// A hash that identifies a key and value without holding them in memory.
 pub type Fingerprint = [u8; 32];
 
-/// Of key and value; null and empty are told apart.
+/// Hashes the key and value. Null and empty hash differently.
 pub fn fingerprint(record: &Record) -> Fingerprint {
     let mut hash = Sha256::new();
     for part in [&record.key, &record.value] {
@@ -26,19 +26,19 @@ pub fn fingerprint(record: &Record) -> Fingerprint {
     hash.finalize().into()
 }
 
-/// What of a record in the source topic is of interest before it is sent.
+/// What a scan needs to know about a record before it is sent.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct RecordFacts {
-    /// Milliseconds since the epoch; -1 where the record has none.
+    /// Milliseconds since the epoch, or -1 if the record has no timestamp.
     pub timestamp: Millis,
-    /// Bytes it takes in a batch.
+    /// The record's size in a record batch.
     pub size: usize,
-    /// Absent where there is nothing to compare it with.
+    /// `None` if there is no embedded payload to compare it with.
     pub content: Option<Fingerprint>,
     pub key: Option<Key>,
 }
 
-/// Stands for a key, where keeping it would take too much memory.
+/// A hash of a record key, because keeping the keys would take too much memory.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Key(u64);
 
@@ -54,72 +54,90 @@ impl Key {
 }
 
 impl RecordFacts {
-    /// `compare`: whether there are copies to compare it with.
-    pub fn of(record: &Record, compare: bool) -> Self {
+    pub fn of(record: &Record, with_fingerprint: bool) -> Self {
         Self {
             timestamp: record.timestamp,
             size: record.framed_size(),
-            content: compare.then(|| fingerprint(record)),
+            content: with_fingerprint.then(|| fingerprint(record)),
             key: Key::of(record),
         }
     }
 }
 
-/// Where the record of a message is to be had.
+/// Where the content of a message can be read from.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub enum Payload {
-    /// In the source topic, as it was.
+    /// The source topic still has the original record.
     Original,
-    /// Only in the dead letter: key and value, no headers.
+    /// Only the key and value embedded in the dead letter are left, without headers.
     Copy,
     Unavailable,
 }
 
-/// A dead letter, as far as it tells which record is its message.
+/// The evidence in and about a dead letter that identifies its original record.
 #[derive(Clone, Copy, Debug)]
 pub struct LetterFacts {
     /// When it was dead-lettered, in milliseconds since the epoch.
     pub at: Millis,
-    /// The copy of key and value, if it holds one.
-    pub copy: Option<Fingerprint>,
-    /// Whether it is known that the source topic was made anew since, or never had this offset.
+    /// The fingerprint of the embedded payload, if there is one.
+    pub embedded: Option<Fingerprint>,
+    /// The source topic is known to have been recreated since, or never had this offset.
     pub source_is_other: bool,
-    /// Whether it is known not to be.
+    /// The source topic is known not to have been recreated since.
     pub source_is_same: bool,
 }
 
-/// Where the message is, and whether another record is in its place.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Found {
     pub payload: Payload,
+    /// The source coordinates no longer refer to this message.
     pub replaced: bool,
 }
 
-pub fn find(claim: LetterFacts, there: Option<&RecordFacts>, now: Millis) -> Found {
-    let is_other = |record: &RecordFacts| match claim.copy {
-        Some(copy) => Some(copy) != record.content,
-        None => !claim.source_is_same && is_newer(record.timestamp, claim.at, now),
-    };
-    let replaced = claim.source_is_other || there.is_some_and(is_other);
-    let payload = match (there.filter(|_| !replaced), claim.copy) {
-        (Some(_), _) => Payload::Original,
-        (None, Some(_)) => Payload::Copy,
-        (None, None) => Payload::Unavailable,
+/// What is at a dead letter's source coordinates.
+#[derive(Clone, Copy, Debug)]
+pub enum SourceRecord {
+    Missing,
+    /// The fingerprint is only needed if the dead letter embeds a payload.
+    Present(Option<Fingerprint>),
+}
+
+/// Chooses between the original record and the embedded payload. A scan and a running replay both decide with this function.
+///
+/// `known_replaced` is set if evidence other than the content shows that the coordinates refer to a different message.
+pub fn choose_payload(embedded: Option<Fingerprint>, source: SourceRecord, known_replaced: bool) -> Found {
+    let differs = matches!(source, SourceRecord::Present(content) if embedded.is_some() && content != embedded);
+    let replaced = known_replaced || differs;
+    let payload = if matches!(source, SourceRecord::Present(_)) && !replaced {
+        Payload::Original
+    } else if embedded.is_some() {
+        Payload::Copy
+    } else {
+        Payload::Unavailable
     };
     Found { payload, replaced }
 }
 
-/// Whether a record is newer than the dead letter that names it. A time that cannot be tells nothing but a wrong clock.
+/// Resolves a dead letter during a scan, given the record at its source coordinates. Timestamps count as evidence only if
+/// neither an embedded payload nor topic IDs settle the question.
+pub fn find(dead_letter: LetterFacts, record: Option<&RecordFacts>, now: Millis) -> Found {
+    let needs_timestamps = dead_letter.embedded.is_none() && !dead_letter.source_is_same;
+    let is_too_new = needs_timestamps && record.is_some_and(|record| is_newer(record.timestamp, dead_letter.at, now));
+    let source = record.map_or(SourceRecord::Missing, |record| SourceRecord::Present(record.content));
+    choose_payload(dead_letter.embedded, source, dead_letter.source_is_other || is_too_new)
+}
+
+/// Whether a record is newer than the dead letter that names it. An impossible timestamp only shows that a clock is wrong.
 fn is_newer(record: Millis, dead_letter: Millis, now: Millis) -> bool {
     record > dead_letter.saturating_add(CLOCKS) && !is_implausible(record, now) && !is_too_early(dead_letter)
 }
 
-/// Whether a dead letter's time is before 2020, when no broker wrote any.
+/// Whether a dead letter's timestamp is before 2020, when no broker wrote dead letters.
 pub fn is_too_early(dead_letter: Millis) -> bool {
     dead_letter < 1_577_836_800_000
 }
 
-/// Whether a time is later than it can be.
+/// Whether a timestamp is in the future by more than the tolerated clock skew.
 pub fn is_implausible(time: Millis, now: Millis) -> bool {
     time > now + CLOCKS
 }
@@ -146,41 +164,53 @@ mod tests {
         RecordFacts::of(&record, true)
     }
 
-    fn claim(copy: Option<&str>) -> LetterFacts {
+    fn dead_letter(embedded: Option<&str>) -> LetterFacts {
         LetterFacts {
             at: START + 500_000,
-            copy: copy.and_then(|value| record(0, value).content),
+            embedded: embedded.and_then(|value| record(0, value).content),
             source_is_other: false,
             source_is_same: false,
         }
     }
 
     #[test]
-    fn the_original_is_sent_unless_another_record_is_in_its_place() {
+    fn prefers_original_unless_replaced() {
         use Payload::{Copy, Original, Unavailable};
         let rows = [
-            (claim(None), Some(record(499_000, "a")), Original, false),
-            (claim(None), Some(record(505_000, "a")), Original, false),
-            (claim(None), Some(record(511_000, "a")), Unavailable, true),
-            (claim(None), Some(record(2_000_000, "a")), Original, false),
-            (LetterFacts { at: 5, ..claim(None) }, Some(record(499_000, "a")), Original, false),
-            (claim(None), None, Unavailable, false),
-            (claim(Some("a")), Some(record(499_000, "a")), Original, false),
-            (claim(Some("a")), Some(record(499_000, "b")), Copy, true),
-            (claim(Some("a")), Some(record(511_000, "a")), Original, false),
-            (claim(Some("a")), None, Copy, false),
-            (LetterFacts { source_is_same: true, ..claim(None) }, Some(record(511_000, "a")), Original, false),
-            (LetterFacts { source_is_same: true, ..claim(Some("a")) }, Some(record(511_000, "b")), Copy, true),
-            (LetterFacts { source_is_other: true, ..claim(None) }, Some(record(499_000, "a")), Unavailable, true),
-            (LetterFacts { source_is_other: true, ..claim(Some("a")) }, None, Copy, true),
+            (dead_letter(None), Some(record(499_000, "a")), Original, false),
+            (dead_letter(None), Some(record(505_000, "a")), Original, false),
+            (dead_letter(None), Some(record(511_000, "a")), Unavailable, true),
+            (dead_letter(None), Some(record(2_000_000, "a")), Original, false),
+            (LetterFacts { at: 5, ..dead_letter(None) }, Some(record(499_000, "a")), Original, false),
+            (dead_letter(None), None, Unavailable, false),
+            (dead_letter(Some("a")), Some(record(499_000, "a")), Original, false),
+            (dead_letter(Some("a")), Some(record(499_000, "b")), Copy, true),
+            (dead_letter(Some("a")), Some(record(511_000, "a")), Original, false),
+            (dead_letter(Some("a")), None, Copy, false),
+            (LetterFacts { source_is_same: true, ..dead_letter(None) }, Some(record(511_000, "a")), Original, false),
+            (LetterFacts { source_is_same: true, ..dead_letter(Some("a")) }, Some(record(511_000, "b")), Copy, true),
+            (LetterFacts { source_is_other: true, ..dead_letter(None) }, Some(record(499_000, "a")), Unavailable, true),
+            (LetterFacts { source_is_other: true, ..dead_letter(Some("a")) }, None, Copy, true),
         ];
-        for (claim, there, payload, replaced) in rows {
-            assert_eq!(find(claim, there.as_ref(), NOW), Found { payload, replaced }, "{claim:?} {there:?}");
+        for (dead_letter, source, payload, replaced) in rows {
+            assert_eq!(
+                find(dead_letter, source.as_ref(), NOW),
+                Found { payload, replaced },
+                "{dead_letter:?} {source:?}"
+            );
         }
     }
 
     #[test]
-    fn null_and_empty_are_not_the_same_content() {
+    fn known_replacement_overrides_matching_content() {
+        let content = record(0, "a").content;
+        let choose = |embedded, replaced| choose_payload(embedded, SourceRecord::Present(content), replaced).payload;
+        assert_eq!([choose(content, false), choose(None, false)], [Payload::Original; 2]);
+        assert_eq!([choose(content, true), choose(None, true)], [Payload::Copy, Payload::Unavailable]);
+    }
+
+    #[test]
+    fn null_and_empty_have_different_fingerprints() {
         let record = |key: Option<&[u8]>, value: Option<&[u8]>| Record {
             partition: 0,
             offset: 0,

@@ -1,7 +1,7 @@
-//! What is in the dead-letter topic, as one pass over it finds: the selected set, and the figures a preview tells. Pure.
+//! The result of one scan of a dead-letter topic: the selected set and the counts that a preview reports. Pure.
 //!
-//! Memory follows the number of partitions, causes and hours, not the number of dead letters: the sets are compressed.
-//! Only a message of which nothing but a copy is left takes some twenty bytes.
+//! The sets are compressed, so memory grows with the number of partitions, causes and hours, not of dead letters. The
+//! exception is a message of which only the embedded payload is left, which takes about twenty bytes.
 
 use super::identity::Messages;
 use super::resolve::{Fingerprint, Found, Key, Payload};
@@ -12,13 +12,13 @@ use crate::kafka::{Coordinates, TopicPartition};
 use crate::ledger::dead_letter::{Cause, DeadLetter};
 use std::collections::{BTreeMap, HashMap};
 
-/// A preview shows this many messages.
-const SAMPLES: usize = 20;
-/// Hours x causes x topics beyond this many are counted together, in the least frequent group.
-const GROUPS: usize = 10_000;
+/// The number of sample messages in a preview.
+const MAX_SAMPLES: usize = 20;
+/// Limits the breakdown groups (hour, cause and topic). Messages of further groups are not broken down.
+const MAX_GROUPS: usize = 10_000;
 const HOUR: i64 = 3_600_000;
-/// Keys kept, to look for newer records of them: some MiB.
-const KEYS: usize = 200_000;
+/// Limits the keys tracked for the search for newer records to a few MiB.
+const MAX_KEYS: usize = 200_000;
 
 /// An earlier replay of a message.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -27,13 +27,13 @@ pub struct Earlier {
     pub at: i64,
     /// `<namespace>/<name>` of the DLQReplay.
     pub replay: String,
-    /// Of the DLQReplay: one made anew under the name is another one.
+    /// The DLQReplay's UID, which distinguishes it from a recreated object of the same name.
     pub uid: String,
-    /// It did not send the message, but marked it as handled.
+    /// The replay dismissed the message instead of sending it.
     pub dismissed: bool,
-    /// It sent the message, and this is the dead letter as which it came back.
+    /// The replay sent the message, which then returned as this dead letter.
     pub came_back: bool,
-    /// A replay was cut off while sending the message, and none has committed it.
+    /// The replay was interrupted while sending the message, and no replay has committed it since.
     pub uncertain: bool,
 }
 
@@ -55,45 +55,45 @@ pub struct Group {
 /// Offsets in source topics.
 pub type Sources = BTreeMap<TopicPartition, OffsetSet>;
 
-/// What was found out about a dead letter that matches.
+/// What the scanner determined about a matching dead letter.
 pub struct Entry<'a> {
-    /// Why the message was dead-lettered, in the broker's words.
+    /// The broker's error text.
     pub message: &'a str,
-    pub found: Found,
-    /// That of the message, unless it was in a topic that is another one today.
+    pub resolution: Found,
+    /// The message's key, unless its source topic has been recreated.
     pub key: Option<Key>,
-    /// The content that would be sent, where it is the dead letter's copy.
-    pub copy: Option<Fingerprint>,
-    /// The original's, in milliseconds since the epoch.
+    /// The fingerprint of the embedded payload, if that is what would be sent.
+    pub embedded: Option<Fingerprint>,
+    /// The original record's timestamp, in milliseconds since the epoch.
     pub time: Option<i64>,
-    /// That of the record in its place, where nothing but this time says that it is another one.
+    /// The timestamp of the record at the source coordinates, if it is the only evidence that the record was replaced.
     pub newer_time: Option<i64>,
-    /// Which hashes of its key lead to the partition it was in.
+    /// For each key hash, whether it maps the key to the source partition.
     pub follows: Option<[bool; 3]>,
-    /// Compaction has removed its record.
+    /// Compaction has removed the original record.
     pub superseded: bool,
-    /// That record is of a transaction that was aborted.
+    /// The original record belongs to an aborted transaction.
     pub aborted: bool,
-    /// The time of the message or of its dead letter cannot be.
+    /// The timestamp of the message or of its dead letter is impossible.
     pub implausible: bool,
     pub expires_soon: bool,
     pub too_large: bool,
-    /// Its context headers are to go along, and are beyond the limit.
+    /// The context headers would be forwarded and exceed the size limit.
     pub huge_context: bool,
-    /// It has no key, and the target is compacted.
+    /// The message has no key, and the target is compacted.
     pub keyless: bool,
     pub earlier: Option<Earlier>,
-    /// The dead letter as which the message was replayed to another topic before it came back as this one, by partition and offset.
+    /// If the message returned from a replay to another topic, the partition and offset of the replayed dead letter.
     pub origin: Option<(i32, i64)>,
 }
 
 impl Entry<'_> {
-    pub fn new(found: Found) -> Self {
+    pub fn new(resolution: Found) -> Self {
         Self {
             message: "",
-            found,
+            resolution,
             key: None,
-            copy: None,
+            embedded: None,
             time: None,
             newer_time: None,
             follows: None,
@@ -114,7 +114,7 @@ impl Entry<'_> {
 #[derive(Clone, Debug)]
 pub struct Suspects {
     pub letters: PartitionSets,
-    /// Of the first, in milliseconds since the epoch.
+    /// The timestamps of the first such pair, in milliseconds since the epoch.
     pub letter_time: i64,
     pub record_time: i64,
 }
@@ -122,74 +122,79 @@ pub struct Suspects {
 #[derive(Clone, Debug, Default)]
 pub struct Survey {
     pub misses: Misses,
-    /// Dead letters that match, more than one for a message included.
+    /// Matching dead letters, including duplicates of a message.
     pub entries: u64,
     /// Distinct messages that match.
     pub messages: u64,
-    /// The offsets, in the dead-letter topic, of what would be sent: one dead letter for each message.
+    /// The dead-letter offsets to send, one for each message.
     pub selected: PartitionSets,
     seen: Messages,
-    /// Further dead letters of messages that are selected and can be sent, whether or not they match.
-    doubles: PartitionSets,
-    /// Messages whose dead letters are excluded, and these, with those that they had on another topic before.
+    /// Additional dead letters, matching or not, of selected messages that can be sent.
+    duplicates: PartitionSets,
+    /// The messages whose dead letters are excluded.
     excluded: Messages,
-    excluded_letters: PartitionSets,
-    /// The selected dead letters by the partition their messages are from.
+    /// The excluded dead letters and their origins.
+    excluded_offsets: PartitionSets,
+    /// The selected dead letters by source partition.
     pub letters: BTreeMap<TopicPartition, PartitionSets>,
-    /// Dead letters left out because a replay has sent their messages, and they have not come back since.
+    /// Dead letters skipped because a replay sent their message and it has not returned.
     pub replayed_before: u64,
-    /// The same of messages that were marked as handled.
+    /// Dead letters skipped because their message was dismissed.
     pub dismissed_before: u64,
-    /// The same of those whose replay was cut off.
+    /// Dead letters skipped because the replay of their message was interrupted.
     pub uncertain_before: u64,
     /// The latest replay of any message seen.
     pub last_replay: Option<Earlier>,
-    /// Selected messages that came back from an earlier replay.
+    /// Selected messages that returned from an earlier replay.
     pub came_back: u64,
-    /// Where those of them are that can be sent, dismissed since or not.
+    /// The source offsets of returned messages that can be sent, even if they were dismissed since.
     pub returns: Sources,
-    /// Those that did not, and are included all the same: they would be there twice.
+    /// Selected messages that were replayed and did not return. Sending them again duplicates them.
     pub repeated: u64,
-    /// Those of them whose replay was cut off.
+    /// Selected messages whose earlier replay was interrupted.
     pub uncertain: PartitionSets,
-    /// Those that were marked as handled, and are included all the same.
+    /// Selected messages that were dismissed before.
     pub taken_up: u64,
-    /// These by the replay that had them last.
+    /// Selected messages that were replayed or dismissed before, by the UID of the last replay that handled them.
     pub replayed_by: BTreeMap<String, PartitionSets>,
     /// Dead letters for offsets that hold no record (transaction markers, compacted records).
     pub phantoms: u64,
-    /// These, and second dead letters of a message that is selected or was dealt with.
+    pub phantom_offsets: PartitionSets,
+    /// Phantoms, and duplicate dead letters of a message that is selected or was already handled.
     pub redundant: PartitionSets,
-    /// Records in the dead-letter topic that are no dead letters, and the reason of the first.
+    /// Records in the dead-letter topic that cannot be parsed, and the error for the first.
     pub unreadable: u64,
     pub first_unreadable: Option<String>,
     /// Dead letters of other groups that share the topic.
     pub of_other_groups: u64,
-    /// Dead letters that were begun to be sent and whose outcome is not known yet.
+    /// Dead letters skipped because a replay began to send them and the outcome is, or was at the preview, unknown.
     pub in_doubt: u64,
-    /// Dead letters whose key or headers could not be looked at, as their record is gone.
+    pub in_doubt_offsets: PartitionSets,
+    /// Whether the ledger still has some of them in doubt.
+    pub needs_recovery: bool,
+    /// Dead letters that content filters cannot be applied to, because the original record is gone.
     pub unmatched: u64,
-    /// The same by source topic, where the records may not be read.
+    /// Dead letters that content filters cannot be applied to, because Read is denied, by source topic.
     pub closed: BTreeMap<String, u64>,
     pub original: u64,
     pub copy_only: u64,
-    /// Messages of which nothing is left.
+    /// Messages with neither an original record nor an embedded payload.
     pub unavailable: PartitionSets,
-    /// Those of them that may never have been any: the broker writes such dead letters for offsets without a record too.
+    /// The part of `unavailable` that may be phantoms, which look the same once retention has passed their offset.
     pub doubtful: PartitionSets,
-    /// Messages in whose place another record is, and of which there is no copy.
+    /// Messages without an embedded payload whose source offset now holds a different record.
     pub replaced: PartitionSets,
-    /// The same with a copy, which is sent.
+    /// Messages whose source offset now holds a different record, and whose embedded payload is sent.
     pub replaced_with_copy: PartitionSets,
-    /// Those of `replaced` of which that is a guess, by source topic.
+    /// The part of `replaced` that is inferred from timestamps alone, by source topic.
     pub suspects: BTreeMap<String, Suspects>,
-    /// Those of `unavailable` that compaction has removed.
+    /// The part of `unavailable` that compaction has removed.
     pub superseded: PartitionSets,
-    /// For each hash, the keys that were in another partition than it leads to.
+    /// For each key hash, the number of keys that it does not map to their source partition.
     pub off_hash: [u64; 3],
-    /// The time of the oldest original, in milliseconds since the epoch.
+    /// The timestamp of the oldest original record, in milliseconds since the epoch.
     pub oldest: Option<i64>,
-    /// Messages that were delivered as often as the group allows.
+    /// Messages that reached the group's delivery limit.
     pub over_limit: u64,
     pub too_large: PartitionSets,
     pub huge_context: PartitionSets,
@@ -197,83 +202,89 @@ pub struct Survey {
     pub aborted: u64,
     pub implausible: u64,
     pub expires_soon: u64,
-    /// Newest offsets by key, for as many keys as are kept: what newer records are compared with.
+    /// The newest selected offset of each tracked key, for the search for newer records.
     pub keys: Keys,
     groups: HashMap<Group, u64>,
     pub samples: Vec<Sample>,
 }
 
 impl Survey {
-    /// Counts a dead letter that matches the selection.
-    pub fn add(&mut self, letter: Letter, entry: Entry<'_>) {
-        if self.is_excluded(&letter, &entry) {
-            return;
+    /// Counts a dead letter that matches the selection. Returns whether it is selected, which it is unless its message
+    /// is excluded or already selected.
+    pub fn add(&mut self, dead_letter: Letter, entry: Entry<'_>) -> bool {
+        if self.is_excluded(&dead_letter, &entry) {
+            return false;
         }
         self.entries += 1;
-        let source = letter.source.topic_partition();
-        let is_double = entry.origin.is_some_and(|origin| self.stands_for_message(origin));
-        let can_be_sent = entry.found.payload != Payload::Unavailable;
-        if is_double || !self.seen.add(&letter.source, entry.found.payload, entry.copy.as_ref()) {
-            if is_double || can_be_sent {
-                note(&mut self.doubles, &letter);
+        let source = dead_letter.source.topic_partition();
+        let is_duplicate = entry.origin.is_some_and(|origin| self.is_covered(origin));
+        let can_be_sent = entry.resolution.payload != Payload::Unavailable;
+        if is_duplicate || !self.seen.add(&dead_letter.source, entry.resolution.payload, entry.embedded.as_ref()) {
+            if is_duplicate || can_be_sent {
+                insert(&mut self.duplicates, &dead_letter);
             }
-            note(&mut self.redundant, &letter);
-            return;
+            insert(&mut self.redundant, &dead_letter);
+            return false;
         }
-        // The message may have come back more than once.
-        if let Some((partition, offset)) = entry.origin.filter(|_| can_be_sent) {
-            self.doubles.entry(partition).or_default().insert(offset);
+        // The message may have returned more than once.
+        if can_be_sent && let Some((partition, offset)) = entry.origin {
+            self.duplicates.entry(partition).or_default().insert(offset);
         }
         self.messages += 1;
-        self.count_payload(&letter, &entry);
-        self.note_earlier(entry.earlier.as_ref());
-        if let Some(earlier) = &entry.earlier {
-            if earlier.uncertain {
-                note(&mut self.uncertain, &letter);
+        self.count_payload(&dead_letter, &entry);
+        self.track_last_replay(entry.earlier.as_ref());
+        if let Some(prior) = &entry.earlier {
+            if prior.uncertain {
+                insert(&mut self.uncertain, &dead_letter);
             }
-            match (earlier.dismissed && !earlier.uncertain, earlier.came_back) {
-                (true, _) => self.taken_up += 1,
-                (false, true) => self.came_back += 1,
-                (false, false) => self.repeated += 1,
+            if prior.dismissed && !prior.uncertain {
+                self.taken_up += 1;
+            } else if prior.came_back {
+                self.came_back += 1;
+            } else {
+                self.repeated += 1;
             }
-            note(self.replayed_by.entry(earlier.uid.clone()).or_default(), &letter);
+            insert(self.replayed_by.entry(prior.uid.clone()).or_default(), &dead_letter);
         }
-        self.count_traits(&letter, &entry);
-        note(&mut self.selected, &letter);
-        note(self.letters.entry(source).or_default(), &letter);
-        self.keys.note(&letter.source, entry.key);
-        self.count_group(&letter);
-        if self.samples.len() < SAMPLES {
-            self.samples.push(Sample { letter, message: entry.message.into(), earlier: entry.earlier });
+        self.count_details(&dead_letter, &entry);
+        insert(&mut self.selected, &dead_letter);
+        insert(self.letters.entry(source).or_default(), &dead_letter);
+        self.keys.insert(&dead_letter.source, entry.key);
+        self.count_group(&dead_letter);
+        if self.samples.len() < MAX_SAMPLES {
+            self.samples.push(Sample { letter: dead_letter, message: entry.message.into(), earlier: entry.earlier });
         }
+        true
     }
 
-    /// Leaves out the message of a dead letter, whichever others it has. Where this one can't be sent, another one may be.
+    /// Excludes the message of a dead letter, and so its other dead letters. If this one cannot be sent, another still may.
     pub fn exclude(
         &mut self,
-        letter: &DeadLetter,
+        dead_letter: &DeadLetter,
         payload: Payload,
-        copy: Option<&Fingerprint>,
+        fingerprint: Option<&Fingerprint>,
         origin: Option<(i32, i64)>,
     ) {
-        self.excluded.add(&letter.source, payload, copy);
-        let letters = origin.into_iter().chain([(letter.partition, letter.offset)]);
-        for (partition, offset) in letters.filter(|_| payload != Payload::Unavailable) {
-            self.excluded_letters.entry(partition).or_default().insert(offset);
+        self.excluded.add(&dead_letter.source, payload, fingerprint);
+        if payload == Payload::Unavailable {
+            return;
+        }
+        for (partition, offset) in origin.into_iter().chain([(dead_letter.partition, dead_letter.offset)]) {
+            self.excluded_offsets.entry(partition).or_default().insert(offset);
         }
     }
 
-    fn is_excluded(&self, letter: &Letter, entry: &Entry<'_>) -> bool {
-        let mut letters = entry.origin.into_iter().chain([(letter.partition, letter.offset)]);
-        letters.any(|(partition, offset)| by_partition::contains(&self.excluded_letters, partition, offset))
-            || self.excluded.has(&letter.source, entry.found.payload, entry.copy.as_ref())
+    fn is_excluded(&self, dead_letter: &Letter, entry: &Entry<'_>) -> bool {
+        let mut offsets = entry.origin.into_iter().chain([(dead_letter.partition, dead_letter.offset)]);
+        offsets.any(|(partition, offset)| by_partition::contains(&self.excluded_offsets, partition, offset))
+            || self.excluded.has(&dead_letter.source, entry.resolution.payload, entry.embedded.as_ref())
     }
 
-    /// Whether the message of that dead letter is sent by it, or by another one.
-    fn stands_for_message(&self, (partition, offset): (i32, i64)) -> bool {
+    /// Whether the message of that dead letter is already going to be sent, through it or through another one.
+    fn is_covered(&self, (partition, offset): (i32, i64)) -> bool {
         let is_in = |sets: &PartitionSets| by_partition::contains(sets, partition, offset);
         let can_be_sent = !is_in(&self.unavailable) && !is_in(&self.replaced);
-        is_in(&self.doubles) || (is_in(&self.selected) && can_be_sent)
+        is_in(&self.duplicates) || (is_in(&self.selected) && can_be_sent)
     }
 
     /// Selected messages that an earlier replay sent or dismissed.
@@ -281,125 +292,137 @@ impl Survey {
         self.came_back + self.repeated + self.taken_up
     }
 
-    /// Counts a dead letter that matches but whose message was replayed already.
-    pub fn leave_out_replayed(&mut self, earlier: &Earlier) {
-        match (earlier.dismissed, earlier.uncertain) {
-            (true, _) => self.dismissed_before += 1,
-            (false, true) => self.uncertain_before += 1,
-            (false, false) => self.replayed_before += 1,
+    /// Counts a matching dead letter whose message was already replayed or dismissed.
+    pub fn leave_out_replayed(&mut self, prior: &Earlier) {
+        if prior.dismissed {
+            self.dismissed_before += 1;
+        } else if prior.uncertain {
+            self.uncertain_before += 1;
+        } else {
+            self.replayed_before += 1;
         }
-        self.note_earlier(Some(earlier));
+        self.track_last_replay(Some(prior));
     }
 
     pub fn left_out_before(&self) -> u64 {
         self.replayed_before + self.dismissed_before + self.uncertain_before
     }
 
-    /// Counts a dead letter whose key or headers are asked for and can't be looked at. `is_closed`: as the topic may not be read.
-    pub fn leave_out_unmatched(&mut self, source: &Coordinates, is_closed: bool) {
-        let count = if is_closed { self.closed.entry(source.topic.clone()).or_default() } else { &mut self.unmatched };
+    pub fn skip_in_doubt(&mut self, dead_letter: &DeadLetter) {
+        self.in_doubt += 1;
+        self.in_doubt_offsets.entry(dead_letter.partition).or_default().insert(dead_letter.offset);
+    }
+
+    pub fn skip_phantom(&mut self, dead_letter: &DeadLetter) {
+        self.phantoms += 1;
+        self.phantom_offsets.entry(dead_letter.partition).or_default().insert(dead_letter.offset);
+    }
+
+    /// Counts a dead letter that content filters cannot be applied to. `is_denied` means that ACLs are the reason.
+    pub fn leave_out_unmatched(&mut self, source: &Coordinates, is_denied: bool) {
+        let count = if is_denied { self.closed.entry(source.topic.clone()).or_default() } else { &mut self.unmatched };
         *count += 1;
     }
 
-    pub fn note_redundant(&mut self, letter: &DeadLetter) {
-        self.redundant.entry(letter.partition).or_default().insert(letter.offset);
+    pub fn note_redundant(&mut self, dead_letter: &DeadLetter) {
+        self.redundant.entry(dead_letter.partition).or_default().insert(dead_letter.offset);
     }
 
-    pub fn leave_out_unreadable(&mut self, why: impl ToString) {
+    pub fn leave_out_unreadable(&mut self, error: impl ToString) {
         self.unreadable += 1;
-        self.first_unreadable.get_or_insert_with(|| why.to_string());
+        self.first_unreadable.get_or_insert_with(|| error.to_string());
     }
 
-    /// The most frequent groups first.
-    pub fn breakdown(&self, most: usize) -> Vec<(Group, u64)> {
+    /// Returns the most frequent groups first.
+    pub fn breakdown(&self, max_rows: usize) -> Vec<(Group, u64)> {
         let mut groups: Vec<_> = self.groups.iter().map(|(group, count)| (group.clone(), *count)).collect();
         groups.sort_by(|(a, m), (b, n)| n.cmp(m).then_with(|| a.cmp(b)));
-        groups.truncate(most);
+        groups.truncate(max_rows);
         groups
     }
 
-    fn count_traits(&mut self, letter: &Letter, entry: &Entry<'_>) {
-        if letter.attempt > 1 && entry.found.payload != Payload::Unavailable {
-            self.returns.entry(letter.source.topic_partition()).or_default().insert(letter.source.offset);
+    fn count_details(&mut self, dead_letter: &Letter, entry: &Entry<'_>) {
+        if dead_letter.attempt > 1 && entry.resolution.payload != Payload::Unavailable {
+            self.returns.entry(dead_letter.source.topic_partition()).or_default().insert(dead_letter.source.offset);
         }
         self.aborted += u64::from(entry.aborted);
         self.implausible += u64::from(entry.implausible);
         self.expires_soon += u64::from(entry.expires_soon);
-        self.over_limit += u64::from(letter.cause == Cause::DeliveryLimit);
+        self.over_limit += u64::from(dead_letter.cause == Cause::DeliveryLimit);
         self.oldest = entry.time.filter(|time| *time >= 0).into_iter().chain(self.oldest).min();
-        for (off, follows) in self.off_hash.iter_mut().zip(entry.follows.into_iter().flatten()) {
-            *off += u64::from(!follows);
+        for (mismatches, matches) in self.off_hash.iter_mut().zip(entry.follows.into_iter().flatten()) {
+            *mismatches += u64::from(!matches);
         }
         if let Some(record_time) = entry.newer_time {
-            let first = Suspects { letters: PartitionSets::new(), letter_time: letter.timestamp, record_time };
-            note(&mut self.suspects.entry(letter.source.topic.clone()).or_insert(first).letters, letter);
+            let first = Suspects { letters: PartitionSets::new(), letter_time: dead_letter.timestamp, record_time };
+            insert(&mut self.suspects.entry(dead_letter.source.topic.clone()).or_insert(first).letters, dead_letter);
         }
     }
 
-    fn count_payload(&mut self, letter: &Letter, entry: &Entry<'_>) {
-        match (entry.found.payload, entry.found.replaced) {
+    fn count_payload(&mut self, dead_letter: &Letter, entry: &Entry<'_>) {
+        match (entry.resolution.payload, entry.resolution.replaced) {
             (Payload::Original, _) => self.original += 1,
             (Payload::Copy, replaced) => {
                 self.copy_only += 1;
                 if replaced {
-                    note(&mut self.replaced_with_copy, letter);
+                    insert(&mut self.replaced_with_copy, dead_letter);
                 }
             }
-            (Payload::Unavailable, true) => note(&mut self.replaced, letter),
+            (Payload::Unavailable, true) => insert(&mut self.replaced, dead_letter),
             (Payload::Unavailable, false) => {
-                note(&mut self.unavailable, letter);
+                insert(&mut self.unavailable, dead_letter);
                 if entry.superseded {
-                    note(&mut self.superseded, letter);
+                    insert(&mut self.superseded, dead_letter);
                 }
-                if letter.cause == Cause::DeliveryLimit {
-                    note(&mut self.doubtful, letter);
+                if dead_letter.cause == Cause::DeliveryLimit {
+                    insert(&mut self.doubtful, dead_letter);
                 }
             }
         }
         if entry.huge_context {
-            note(&mut self.huge_context, letter);
+            insert(&mut self.huge_context, dead_letter);
         }
         if entry.too_large {
-            note(&mut self.too_large, letter);
+            insert(&mut self.too_large, dead_letter);
         }
         if entry.keyless {
-            note(&mut self.keyless, letter);
+            insert(&mut self.keyless, dead_letter);
         }
     }
 
-    fn note_earlier(&mut self, earlier: Option<&Earlier>) {
-        let known = self.last_replay.as_ref().map_or(i64::MIN, |last| last.at);
-        if let Some(earlier) = earlier.filter(|earlier| earlier.at > known) {
-            self.last_replay = Some(earlier.clone());
+    fn track_last_replay(&mut self, prior: Option<&Earlier>) {
+        let latest = self.last_replay.as_ref().map_or(i64::MIN, |last| last.at);
+        if let Some(prior) = prior.filter(|prior| prior.at > latest) {
+            self.last_replay = Some(prior.clone());
         }
     }
 
-    fn count_group(&mut self, letter: &Letter) {
-        let hour = letter.timestamp - letter.timestamp.rem_euclid(HOUR);
-        let group = Group { source_topic: letter.source.topic.clone(), cause: letter.cause, hour };
-        if self.groups.len() < GROUPS || self.groups.contains_key(&group) {
+    fn count_group(&mut self, dead_letter: &Letter) {
+        let hour = dead_letter.timestamp - dead_letter.timestamp.rem_euclid(HOUR);
+        let group = Group { source_topic: dead_letter.source.topic.clone(), cause: dead_letter.cause, hour };
+        if self.groups.len() < MAX_GROUPS || self.groups.contains_key(&group) {
             *self.groups.entry(group).or_default() += 1;
         }
     }
 }
 
-fn note(sets: &mut PartitionSets, letter: &Letter) {
-    sets.entry(letter.partition).or_default().insert(letter.offset);
+fn insert(sets: &mut PartitionSets, dead_letter: &Letter) {
+    sets.entry(dead_letter.partition).or_default().insert(dead_letter.offset);
 }
 
-/// The newest selected offset of each key, by source partition, up to a bound.
+/// The newest selected offset of each key by source partition, for at most `MAX_KEYS` keys.
 #[derive(Clone, Debug, Default)]
 pub struct Keys {
     by_partition: BTreeMap<TopicPartition, HashMap<Key, i64>>,
     count: usize,
-    /// Whether there were more keys than are kept.
+    /// Whether some keys were dropped.
     pub overflowed: bool,
 }
 
 impl Keys {
-    fn note(&mut self, source: &Coordinates, key: Option<Key>) {
+    fn insert(&mut self, source: &Coordinates, key: Option<Key>) {
         let Some(key) = key else { return };
-        if self.count >= KEYS {
+        if self.count >= MAX_KEYS {
             self.overflowed = true;
             return;
         }
@@ -425,7 +448,7 @@ mod tests {
     use super::*;
     use crate::kafka::Coordinates;
 
-    fn letter(offset: i64, source: i64) -> Letter {
+    fn dead_letter(offset: i64, source: i64) -> Letter {
         Letter {
             partition: 0,
             offset,
@@ -444,49 +467,49 @@ mod tests {
     }
 
     #[test]
-    fn two_dead_letters_of_a_message_count_as_two_entries_and_one_message() {
-        let mut survey = Survey::default();
+    fn duplicate_dead_letters_count_as_one_message() {
+        let mut scan = Survey::default();
         for (offset, source) in [(0, 7), (1, 8), (2, 7)] {
-            survey.add(letter(offset, source), entry(Payload::Original, None));
+            scan.add(dead_letter(offset, source), entry(Payload::Original, None));
         }
-        assert_eq!((survey.entries, survey.messages), (3, 2));
-        assert_eq!(survey.selected, BTreeMap::from([(0, [0, 1].into_iter().collect())]));
-        assert_eq!(survey.letters.values().collect::<Vec<_>>(), [&survey.selected]);
-        assert_eq!(survey.breakdown(20)[0].1, 2);
+        assert_eq!((scan.entries, scan.messages), (3, 2));
+        assert_eq!(scan.selected, BTreeMap::from([(0, [0, 1].into_iter().collect())]));
+        assert_eq!(scan.letters.values().collect::<Vec<_>>(), [&scan.selected]);
+        assert_eq!(scan.breakdown(20)[0].1, 2);
     }
 
     #[test]
-    fn a_message_that_came_back_is_sent_once_by_whichever_of_its_dead_letters_can_be() {
-        let mut survey = Survey::default();
-        let back_as = |origin| Entry { origin: Some((0, origin)), ..entry(Payload::Original, None) };
-        survey.add(letter(0, 7), entry(Payload::Original, None));
-        survey.add(letter(1, 8), entry(Payload::Unavailable, None));
-        survey.add(letter(2, 40), back_as(0));
-        survey.add(letter(3, 50), back_as(2));
-        survey.add(letter(4, 41), back_as(1));
-        survey.add(letter(5, 42), back_as(9));
-        survey.add(letter(6, 43), back_as(9));
-        assert_eq!((survey.entries, survey.messages), (7, 4));
-        assert_eq!(survey.selected, BTreeMap::from([(0, [0, 1, 4, 5].into_iter().collect())]));
+    fn returned_message_is_selected_once() {
+        let mut scan = Survey::default();
+        let returned_from = |origin| Entry { origin: Some((0, origin)), ..entry(Payload::Original, None) };
+        scan.add(dead_letter(0, 7), entry(Payload::Original, None));
+        scan.add(dead_letter(1, 8), entry(Payload::Unavailable, None));
+        scan.add(dead_letter(2, 40), returned_from(0));
+        scan.add(dead_letter(3, 50), returned_from(2));
+        scan.add(dead_letter(4, 41), returned_from(1));
+        scan.add(dead_letter(5, 42), returned_from(9));
+        scan.add(dead_letter(6, 43), returned_from(9));
+        assert_eq!((scan.entries, scan.messages), (7, 4));
+        assert_eq!(scan.selected, BTreeMap::from([(0, [0, 1, 4, 5].into_iter().collect())]));
     }
 
     #[test]
-    fn messages_that_were_at_one_place_before_and_after_the_topic_was_made_anew_are_two() {
-        let mut survey = Survey::default();
-        let copy = |content: u8| Entry { copy: Some([content; 32]), ..entry(Payload::Copy, None) };
-        survey.add(letter(0, 7), copy(1));
-        survey.add(letter(1, 7), entry(Payload::Original, None));
-        survey.add(letter(2, 7), copy(2));
-        survey.add(letter(3, 7), entry(Payload::Unavailable, None));
-        assert_eq!((survey.entries, survey.messages), (4, 4));
-        survey.add(letter(4, 7), copy(1));
-        survey.add(letter(5, 7), entry(Payload::Original, None));
-        assert_eq!((survey.entries, survey.messages, survey.selected[&0].len()), (6, 4, 4));
+    fn same_offset_in_recreated_topic_is_another_message() {
+        let mut scan = Survey::default();
+        let embedded = |content: u8| Entry { embedded: Some([content; 32]), ..entry(Payload::Copy, None) };
+        scan.add(dead_letter(0, 7), embedded(1));
+        scan.add(dead_letter(1, 7), entry(Payload::Original, None));
+        scan.add(dead_letter(2, 7), embedded(2));
+        scan.add(dead_letter(3, 7), entry(Payload::Unavailable, None));
+        assert_eq!((scan.entries, scan.messages), (4, 4));
+        scan.add(dead_letter(4, 7), embedded(1));
+        scan.add(dead_letter(5, 7), entry(Payload::Original, None));
+        assert_eq!((scan.entries, scan.messages, scan.selected[&0].len()), (6, 4, 4));
     }
 
     #[test]
-    fn the_latest_earlier_replay_is_told_and_what_is_left_out_is_counted_by_why() {
-        let mut survey = Survey::default();
+    fn tracks_last_replay_and_counts_skips_by_reason() {
+        let mut scan = Survey::default();
         let earlier = |at, replay: &str| Earlier {
             at,
             replay: replay.into(),
@@ -495,37 +518,37 @@ mod tests {
             came_back: false,
             uncertain: false,
         };
-        survey.leave_out_replayed(&earlier(5, "shop/a"));
-        survey.leave_out_replayed(&earlier(9, "shop/b"));
-        survey.add(letter(0, 1), entry(Payload::Copy, Some(earlier(7, "shop/c"))));
-        assert_eq!(survey.last_replay, Some(earlier(9, "shop/b")));
-        assert_eq!((survey.replayed_before, survey.repeated, survey.copy_only), (2, 1, 1));
-        survey.leave_out_replayed(&Earlier { dismissed: true, uncertain: true, ..earlier(3, "shop/d") });
-        survey.leave_out_replayed(&Earlier { uncertain: true, ..earlier(3, "shop/e") });
-        assert_eq!((survey.replayed_before, survey.dismissed_before, survey.uncertain_before), (2, 1, 1));
+        scan.leave_out_replayed(&earlier(5, "shop/a"));
+        scan.leave_out_replayed(&earlier(9, "shop/b"));
+        scan.add(dead_letter(0, 1), entry(Payload::Copy, Some(earlier(7, "shop/c"))));
+        assert_eq!(scan.last_replay, Some(earlier(9, "shop/b")));
+        assert_eq!((scan.replayed_before, scan.repeated, scan.copy_only), (2, 1, 1));
+        scan.leave_out_replayed(&Earlier { dismissed: true, uncertain: true, ..earlier(3, "shop/d") });
+        scan.leave_out_replayed(&Earlier { uncertain: true, ..earlier(3, "shop/e") });
+        assert_eq!((scan.replayed_before, scan.dismissed_before, scan.uncertain_before), (2, 1, 1));
     }
 
     #[test]
-    fn what_cannot_be_sent_is_known_by_its_offset_and_cause() {
-        let mut survey = Survey::default();
-        survey.add(letter(4, 1), entry(Payload::Unavailable, None));
+    fn unsendable_offsets_are_grouped_by_cause() {
+        let mut scan = Survey::default();
+        scan.add(dead_letter(4, 1), entry(Payload::Unavailable, None));
         let replaced = Found { payload: Payload::Unavailable, replaced: true };
-        survey.add(letter(5, 2), Entry { found: replaced, ..entry(Payload::Unavailable, None) });
-        survey.add(letter(6, 3), Entry { too_large: true, ..entry(Payload::Original, None) });
+        scan.add(dead_letter(5, 2), Entry { resolution: replaced, ..entry(Payload::Unavailable, None) });
+        scan.add(dead_letter(6, 3), Entry { too_large: true, ..entry(Payload::Original, None) });
         let only = |offset: i64| BTreeMap::from([(0, [offset].into_iter().collect::<OffsetSet>())]);
-        assert_eq!((survey.unavailable, survey.replaced, survey.too_large), (only(4), only(5), only(6)));
+        assert_eq!((scan.unavailable, scan.replaced, scan.too_large), (only(4), only(5), only(6)));
     }
 
     #[test]
-    fn records_that_are_no_dead_letters_are_counted_and_the_first_is_told() {
-        let mut survey = Survey::default();
-        survey.leave_out_unreadable("first");
-        survey.leave_out_unreadable("second");
-        assert_eq!((survey.unreadable, survey.first_unreadable.as_deref()), (2, Some("first")));
+    fn counts_unreadable_records_and_keeps_first_error() {
+        let mut scan = Survey::default();
+        scan.leave_out_unreadable("first");
+        scan.leave_out_unreadable("second");
+        assert_eq!((scan.unreadable, scan.first_unreadable.as_deref()), (2, Some("first")));
     }
 
     #[test]
-    fn of_each_key_the_newest_selected_offset_is_kept() {
+    fn keeps_newest_offset_per_key() {
         let record = |key: &'static str| crate::kafka::record::Record {
             partition: 0,
             offset: 0,
@@ -535,12 +558,12 @@ mod tests {
             headers: Default::default(),
             codec: None,
         };
-        let mut survey = Survey::default();
+        let mut scan = Survey::default();
         for (offset, key) in [(1, "a"), (5, "a"), (3, "b")] {
             let key = Key::of(&record(key));
-            survey.add(letter(offset, offset), Entry { key, ..entry(Payload::Original, None) });
+            scan.add(dead_letter(offset, offset), Entry { key, ..entry(Payload::Original, None) });
         }
-        let keys = survey.keys.of(&TopicPartition::new("orders", 0)).expect("keys of the partition");
+        let keys = scan.keys.of(&TopicPartition::new("orders", 0)).expect("keys of the partition");
         let mut offsets: Vec<_> = keys.values().collect();
         offsets.sort();
         assert_eq!(offsets, [&3, &5]);

@@ -1,6 +1,6 @@
-//! One pass over the dead-letter topic: chooses dead letters, and looks at the record each of them stands for.
+//! Scans a dead-letter topic: selects dead letters and inspects the record that each one refers to.
 //!
-//! Memory follows the batch: of the originals only a glimpse is kept, however large they are.
+//! Memory is bounded by one fetch, because only a summary of each original record is kept.
 
 pub mod incremental;
 #[cfg(test)]
@@ -8,7 +8,7 @@ mod tests;
 
 use super::classify::Past;
 use super::fingerprints::TakenCopies;
-use super::format;
+use super::format::{self, MAX_TOPIC_NAME_BYTES};
 use super::prepare;
 use super::record_summary::{Glimpse, Wanted};
 use super::resolve::{self, Fingerprint, Found, LetterFacts, Payload};
@@ -28,45 +28,43 @@ use bytes::BytesMut;
 use std::collections::BTreeMap;
 use std::sync::OnceLock;
 
-/// The longest name of a topic.
-const LONGEST_NAME: usize = 249;
-/// Anybody who may write a dead letter can name a source, and each takes memory and a look.
-const MOST_TOPICS: usize = 1000;
-const MOST_PARTITIONS: usize = 50_000;
+/// Anyone who can write a dead letter can name any source, and each source costs memory and a metadata lookup.
+const MAX_SOURCE_TOPICS: usize = 1000;
+const MAX_SOURCE_PARTITIONS: usize = 50_000;
 
 pub struct Pass<'a> {
-    at: &'a Scope<'a>,
+    scope: &'a Scope<'a>,
     matcher: Matcher,
     past: &'a Past,
     committed: Fetcher,
-    all: Fetcher,
-    taken_copies: TakenCopies,
+    uncommitted: Fetcher,
+    handled_fingerprints: TakenCopies,
     now: i64,
-    /// Dead letters that were left out because their messages were sent by way of earlier ones.
-    answered: PartitionSets,
-    /// What a header that no record has may have been meant to be.
+    /// Dead letters skipped because their message was already sent through an earlier dead letter.
+    sent_through_origin: PartitionSets,
+    /// A header name that the user may have meant by one that no record has.
     near_header: OnceLock<String>,
     pub survey: Survey,
     pub topics: BTreeMap<String, TopicFacts>,
 }
 
-/// A dead letter of which everything matches that it tells itself.
+/// A dead letter that passes every filter that needs only its context headers.
 struct Candidate {
-    letter: DeadLetter,
-    /// The message as the dead letter holds it: without headers.
-    copy: Option<Record>,
+    dead_letter: DeadLetter,
+    /// The embedded payload, which has no headers.
+    embedded: Option<Record>,
     earlier: Option<Earlier>,
-    /// Bytes of its context headers that would be sent along.
+    /// The size of the context headers that a replay would forward.
     context: usize,
 }
 
-/// The originals of a batch that are there.
+/// Summaries of the records at the candidates' source coordinates.
 struct Originals {
     committed: Fetched<Glimpse>,
-    /// Of transactions that are open or were aborted.
+    /// Records of open or aborted transactions.
     others: Fetched<Glimpse>,
-    /// Of the copies too.
-    wanted: Wanted,
+    /// Embedded payloads are summarized with the same options.
+    options: Wanted,
 }
 
 impl Originals {
@@ -76,88 +74,87 @@ impl Originals {
 }
 
 impl<'a> Pass<'a> {
-    pub fn new(at: &'a Scope<'a>, matcher: Matcher, past: &'a Past) -> Self {
-        let (committed, all) = (Fetcher::of_committed(at.settings), Fetcher::new(at.settings));
-        let (survey, topics) = (Survey::default(), BTreeMap::new());
+    pub fn new(scope: &'a Scope<'a>, matcher: Matcher, past: &'a Past) -> Self {
         Self {
-            at,
+            scope,
             matcher,
             past,
-            committed,
-            all,
-            taken_copies: TakenCopies::default(),
+            committed: Fetcher::of_committed(scope.settings),
+            uncommitted: Fetcher::new(scope.settings),
+            handled_fingerprints: TakenCopies::default(),
             now: now(),
-            answered: PartitionSets::new(),
+            sent_through_origin: PartitionSets::new(),
             near_header: OnceLock::new(),
-            survey,
-            topics,
+            survey: Survey::default(),
+            topics: BTreeMap::new(),
         }
     }
 
     pub async fn over(&mut self, spans: Vec<Span>) -> Result<(), ObserveError> {
-        self.look_at_excluded(self.matcher.excluded(&spans)).await?;
-        // A limit asks for the oldest first, and so does a message that came back: by what was before it is known.
+        self.scan_excluded(self.matcher.excluded(&spans)).await?;
+        // A limit selects the oldest messages. Time order also puts an origin before the dead letter that returned from it.
         let by_time = self.matcher.limit().is_some() || self.past.has_origins();
         let order = if by_time { Order::ByTime } else { Order::ByPartition };
-        let (settings, topic) = (self.at.settings, self.at.dead_letter_topic);
-        let mut reader = Reader::open(settings, topic, spans, Isolation::ReadUncommitted, order);
+        let mut reader =
+            Reader::open(self.scope.settings, self.scope.dead_letter_topic, spans, Isolation::ReadUncommitted, order);
         while let Some(batch) = reader.next_batch().await {
-            let candidates = self.choose(batch?);
+            let candidates = self.candidates(batch?);
             self.look_up_sources(&candidates).await?;
-            let originals = self.evidence(&candidates).await?;
+            let originals = self.fetch_evidence(&candidates).await?;
             for candidate in candidates {
                 if self.matcher.limit().is_some_and(|limit| self.survey.messages >= limit) {
                     return Ok(());
                 }
                 self.add(candidate, &originals);
             }
-            self.check_sources()?;
+            self.check_source_limits()?;
         }
         self.survey.misses.near_header = self.near_header.take();
         Ok(())
     }
 
-    fn check_sources(&self) -> Result<(), ObserveError> {
-        if self.topics.len() > MOST_TOPICS || self.survey.letters.len() > MOST_PARTITIONS {
-            return Err(ObserveError::LimitSources { topics: MOST_TOPICS, partitions: MOST_PARTITIONS });
+    fn check_source_limits(&self) -> Result<(), ObserveError> {
+        if self.topics.len() > MAX_SOURCE_TOPICS || self.survey.letters.len() > MAX_SOURCE_PARTITIONS {
+            return Err(ObserveError::LimitSources { topics: MAX_SOURCE_TOPICS, partitions: MAX_SOURCE_PARTITIONS });
         }
         Ok(())
     }
 
-    /// Whoever excludes a dead letter means its message, and that may have others, before this one too.
-    async fn look_at_excluded(&mut self, spans: Vec<Span>) -> Result<(), ObserveError> {
-        let (settings, topic) = (self.at.settings, self.at.dead_letter_topic);
-        let mut reader = Reader::open(settings, topic, spans, Isolation::ReadUncommitted, Order::ByPartition);
+    /// Reads the excluded dead letters first. Excluding one excludes its message, which may have earlier dead letters too.
+    async fn scan_excluded(&mut self, spans: Vec<Span>) -> Result<(), ObserveError> {
+        let topic = self.scope.dead_letter_topic;
+        let mut reader =
+            Reader::open(self.scope.settings, topic, spans, Isolation::ReadUncommitted, Order::ByPartition);
         while let Some(batch) = reader.next_batch().await {
             let excluded: Vec<_> = batch?.iter().filter_map(|record| self.read_excluded(record)).collect();
             self.look_up_sources(&excluded).await?;
-            let originals = self.originals(&excluded).await?;
+            let originals = self.fetch_originals(&excluded).await?;
             excluded.iter().for_each(|candidate| self.exclude(candidate, &originals));
         }
         Ok(())
     }
 
     fn read_excluded(&self, record: &Record) -> Option<Candidate> {
-        let letter = format::read(record).ok().filter(|letter| letter.group == self.at.group)?;
-        self.matcher.matches_source(&letter.source).then(|| self.candidate(letter, record, None))
+        let dead_letter = format::read(record).ok().filter(|dead_letter| dead_letter.group == self.scope.group)?;
+        self.matcher.matches_source(&dead_letter.source).then(|| self.candidate(dead_letter, record, None))
     }
 
     fn exclude(&mut self, candidate: &Candidate, originals: &Originals) {
-        let Candidate { letter, copy, .. } = candidate;
-        let copy = copy.as_ref().map(resolve::fingerprint);
-        let found = self.find(letter, copy, originals.get(&letter.source));
-        let copy = copy.filter(|_| found.payload == Payload::Copy);
-        let origin = self.past.origin(letter).filter(|_| !found.replaced);
-        self.survey.exclude(letter, found.payload, copy.as_ref(), origin);
+        let Candidate { dead_letter, embedded, .. } = candidate;
+        let fingerprint = embedded.as_ref().map(resolve::fingerprint);
+        let resolution = self.find(dead_letter, fingerprint, originals.get(&dead_letter.source));
+        let fingerprint = if resolution.payload == Payload::Copy { fingerprint } else { None };
+        let origin = self.origin(dead_letter, resolution);
+        self.survey.exclude(dead_letter, resolution.payload, fingerprint.as_ref(), origin);
     }
 
-    fn choose(&mut self, batch: Vec<Record>) -> Vec<Candidate> {
-        batch.into_iter().filter_map(|record| self.choose_one(&record)).collect()
+    fn candidates(&mut self, batch: Vec<Record>) -> Vec<Candidate> {
+        batch.into_iter().filter_map(|record| self.prefilter(&record)).collect()
     }
 
-    fn choose_one(&mut self, record: &Record) -> Option<Candidate> {
-        let letter = match format::read(record) {
-            Ok(letter) if letter.group == self.at.group => letter,
+    fn prefilter(&mut self, record: &Record) -> Option<Candidate> {
+        let dead_letter = match format::read(record) {
+            Ok(dead_letter) if dead_letter.group == self.scope.group => dead_letter,
             Ok(_) => {
                 self.survey.of_other_groups += 1;
                 return None;
@@ -167,91 +164,97 @@ impl<'a> Pass<'a> {
                 return None;
             }
         };
-        if let Some(filter) = self.matcher.miss(&letter) {
-            self.survey.misses.add(filter, &letter);
+        if let Some(filter) = self.matcher.miss(&dead_letter) {
+            self.survey.misses.add(filter, &dead_letter);
             return None;
         }
-        if self.past.is_in_doubt(&letter) {
-            self.survey.in_doubt += 1;
+        let is_in_doubt = self.past.is_in_doubt(&dead_letter);
+        if is_in_doubt || by_partition::contains(&self.scope.skipped.in_doubt, dead_letter.partition, dead_letter.offset) {
+            self.survey.needs_recovery |= is_in_doubt;
+            self.survey.skip_in_doubt(&dead_letter);
             return None;
         }
-        let earlier = self.past.earlier(&letter);
-        if let Some(earlier) = earlier.as_ref().filter(|_| !self.matcher.includes_replayed()) {
+        let earlier = self.past.earlier(&dead_letter);
+        if !self.matcher.includes_replayed()
+            && let Some(earlier) = &earlier
+        {
             self.survey.leave_out_replayed(earlier);
             return None;
         }
-        Some(self.candidate(letter, record, earlier))
+        Some(self.candidate(dead_letter, record, earlier))
     }
 
-    fn candidate(&self, letter: DeadLetter, record: &Record, earlier: Option<Earlier>) -> Candidate {
+    fn candidate(&self, dead_letter: DeadLetter, record: &Record, earlier: Option<Earlier>) -> Candidate {
         let content =
             || Record { key: record.key.clone(), value: record.value.clone(), headers: Headers::default(), ..*record };
-        let copy = letter.has_copy.then(content);
-        Candidate { copy, earlier, letter, context: self.context(record) }
+        let embedded = dead_letter.has_copy.then(content);
+        Candidate { embedded, earlier, dead_letter, context: self.forwarded_context_bytes(record) }
     }
 
-    fn context(&self, record: &Record) -> usize {
-        if !self.at.keeps_error_headers {
+    fn forwarded_context_bytes(&self, record: &Record) -> usize {
+        if !self.scope.send.is_some_and(|send| send.forwards_error_headers) {
             return 0;
         }
         prepare::context(record).map(Header::framed_size).sum()
     }
 
     async fn look_up_sources(&mut self, candidates: &[Candidate]) -> Result<(), ObserveError> {
-        let names = candidates.iter().map(|candidate| &candidate.letter.source.topic);
+        let names = candidates.iter().map(|candidate| &candidate.dead_letter.source.topic);
         let new = names.filter(|name| !self.topics.contains_key(*name)).cloned().collect();
-        self.topics.extend(look_up(self.at.admin, &new).await?);
+        self.topics.extend(look_up(self.scope.admin, &new).await?);
         Ok(())
     }
 
-    /// Reads all that is needed to judge the candidates, and gives their originals.
-    async fn evidence(&mut self, candidates: &[Candidate]) -> Result<Originals, ObserveError> {
-        let originals = self.originals(candidates).await?;
-        for Candidate { letter, copy, earlier, .. } in candidates {
-            let Some(copy) = copy.as_ref().filter(|_| earlier.is_none()) else { continue };
-            let is_asked = self.past.taken_of_remade(letter).next().is_some();
-            if is_asked && self.find(letter, Some(resolve::fingerprint(copy)), originals.get(&letter.source)).replaced {
-                self.read_taken_copies(letter).await?;
+    /// Fetches everything that is needed to evaluate the candidates, and returns their original records.
+    async fn fetch_evidence(&mut self, candidates: &[Candidate]) -> Result<Originals, ObserveError> {
+        let originals = self.fetch_originals(candidates).await?;
+        for Candidate { dead_letter, embedded, earlier, .. } in candidates {
+            let (Some(embedded), None) = (embedded, earlier) else { continue };
+            let is_ambiguous = self.past.taken_of_remade(dead_letter).next().is_some();
+            if is_ambiguous
+                && self.find(dead_letter, Some(resolve::fingerprint(embedded)), originals.get(&dead_letter.source)).replaced
+            {
+                self.read_handled_fingerprints(dead_letter).await?;
             }
         }
         Ok(originals)
     }
 
-    async fn read_taken_copies(&mut self, letter: &DeadLetter) -> Result<(), ObserveError> {
-        for taken in self.past.taken_of_remade(letter).collect::<Vec<_>>() {
-            self.taken_copies.read(self.at, taken).await?;
+    async fn read_handled_fingerprints(&mut self, dead_letter: &DeadLetter) -> Result<(), ObserveError> {
+        for taken in self.past.taken_of_remade(dead_letter).collect::<Vec<_>>() {
+            self.handled_fingerprints.read(self.scope, taken).await?;
         }
         Ok(())
     }
 
-    /// What is there now at the candidates' sources. A lock that timed out over a transaction marker leaves a dead letter
-    /// of no message, and compaction takes messages away, so being in the log is not enough.
-    async fn originals(&self, candidates: &[Candidate]) -> Result<Originals, ObserveError> {
-        let sources = || candidates.iter().map(|candidate| &candidate.letter.source).filter(|at| self.can_be_read(at));
-        let wanted = self.wanted(candidates);
-        let glimpse = |record: Record, _: &mut BytesMut| self.glimpse(&record, wanted);
-        let committed = self.committed.fetch_as(sources().filter(|at| self.is_stable(at)), glimpse).await?;
-        let others = self.all.fetch_as(sources().filter(|at| committed.get(at).is_none()), glimpse).await?;
-        Ok(Originals { committed, others, wanted })
+    /// Fetches the records at the candidates' source coordinates. An offset within the log may still hold no record:
+    /// compaction removes records, and a lock that times out on a transaction marker produces a dead letter for the marker.
+    async fn fetch_originals(&self, candidates: &[Candidate]) -> Result<Originals, ObserveError> {
+        let sources = || candidates.iter().map(|candidate| &candidate.dead_letter.source).filter(|at| self.can_be_read(at));
+        let options = self.summary_options(candidates);
+        let summarize = |record: Record, _: &mut BytesMut| self.summarize(&record, options);
+        let committed = self.committed.fetch_as(sources().filter(|at| self.is_stable(at)), summarize).await?;
+        let others = self.uncommitted.fetch_as(sources().filter(|at| committed.get(at).is_none()), summarize).await?;
+        Ok(Originals { committed, others, options })
     }
 
-    fn wanted(&self, candidates: &[Candidate]) -> Wanted {
+    fn summary_options(&self, candidates: &[Candidate]) -> Wanted {
+        let fingerprint = candidates.iter().any(|candidate| candidate.embedded.is_some());
+        let Some(send) = self.scope.send else { return Wanted { fingerprint, hashes: false, room: usize::MAX } };
         let context = candidates.iter().map(|candidate| candidate.context.min(format::MOST_CONTEXT)).max().unwrap_or(0);
-        let smallest = self.topics.values().filter_map(TopicFacts::most_bytes).min();
-        Wanted {
-            fingerprint: candidates.iter().any(|candidate| candidate.copy.is_some()),
-            hashes: self.at.may_go_by_key,
-            room: smallest
-                .map_or(usize::MAX, |most| (most as usize).saturating_sub(self.added(LONGEST_NAME) + context)),
-        }
+        let overhead = self.overhead(MAX_TOPIC_NAME_BYTES) + context;
+        let smallest_limit = self.topics.values().filter_map(TopicFacts::most_bytes).min();
+        let room = smallest_limit.map_or(usize::MAX, |limit| (limit as usize).saturating_sub(overhead));
+        Wanted { fingerprint, hashes: send.may_partition_by_key, room }
     }
 
-    /// Bytes that a replay adds to a record from a topic with a name of that length.
-    fn added(&self, source: usize) -> usize {
-        prepare::most_added([self.at.dead_letter_topic.len(), source, self.at.replay.len()])
+    /// An upper bound on the bytes that a replay adds to a record, given the length of its source topic's name.
+    fn overhead(&self, source_name_len: usize) -> usize {
+        let replay_name_len = self.scope.send.map_or(0, |send| send.replay.len());
+        prepare::most_added([self.scope.dead_letter_topic.len(), source_name_len, replay_name_len])
     }
 
-    fn glimpse(&self, original: &Record, wanted: Wanted) -> Glimpse {
+    fn summarize(&self, original: &Record, options: Wanted) -> Glimpse {
         let miss = self.matcher.content_miss(original);
         if miss == Some(Filter::HeaderNames)
             && self.near_header.get().is_none()
@@ -259,161 +262,208 @@ impl<'a> Pass<'a> {
         {
             self.near_header.get_or_init(|| name);
         }
-        Glimpse::of(original, miss, wanted)
+        Glimpse::of(original, miss, options)
     }
 
     fn can_be_read(&self, source: &Coordinates) -> bool {
-        self.topics.get(&source.topic).is_some_and(|facts| facts.is_readable() && facts.holds(source))
+        self.topics.get(&source.topic).is_some_and(|topic| topic.is_readable() && topic.holds(source))
     }
 
     fn is_stable(&self, source: &Coordinates) -> bool {
-        let extent = self.topics.get(&source.topic).and_then(|facts| facts.extents.get(&source.partition));
-        extent.is_some_and(|extent| source.offset < extent.stable)
+        let range = self.topics.get(&source.topic).and_then(|topic| topic.extents.get(&source.partition));
+        range.is_some_and(|range| source.offset < range.stable)
     }
 
-    fn add(&mut self, candidate: Candidate, originals: &Originals) {
-        let letter = &candidate.letter;
-        let there = originals.get(&letter.source);
-        if there.is_none() && self.is_phantom(letter) {
-            self.survey.phantoms += 1;
-            return self.survey.note_redundant(letter);
+    /// Applies the remaining filters and counts the candidate. Returns whether it is selected.
+    fn add(&mut self, candidate: Candidate, originals: &Originals) -> bool {
+        let dead_letter = &candidate.dead_letter;
+        let source_record = originals.get(&dead_letter.source);
+        if source_record.is_none() && self.skip_if_phantom(dead_letter) {
+            return false;
         }
-        let copy = candidate.copy.as_ref().map(resolve::fingerprint);
-        let found = self.find(letter, copy, there);
-        // Where a message was before its topic was made anew a copy of another one may be.
-        let attempts = if found.replaced { 0 } else { self.past.attempts(letter) };
+        let fingerprint = candidate.embedded.as_ref().map(resolve::fingerprint);
+        let resolution = self.find(dead_letter, fingerprint, source_record);
+        // In a recreated topic, the same coordinates may hold the replayed record of a different message.
+        let attempts = if resolution.replaced { 0 } else { self.past.attempts(dead_letter) };
         if !self.matcher.matches_attempts(attempts) {
-            return self.survey.misses.add(Filter::MaxAttempts, letter);
+            self.survey.misses.add(Filter::MaxAttempts, dead_letter);
+            return false;
         }
-        let of_copy = |copy| Glimpse::of(copy, self.matcher.copy_miss(copy), originals.wanted);
-        let record =
-            if found.payload == Payload::Original { there.copied() } else { candidate.copy.as_ref().map(of_copy) };
-        if !self.matches_content(&candidate, found.payload, record) {
-            return;
+        let record = if resolution.payload == Payload::Original {
+            source_record.copied()
+        } else {
+            let summarize = |embedded| Glimpse::of(embedded, self.matcher.copy_miss(embedded), originals.options);
+            candidate.embedded.as_ref().map(summarize)
+        };
+        if !self.matches_content(&candidate, resolution.payload, record) {
+            return false;
         }
-        let earlier = candidate.earlier.clone().or_else(|| self.earlier_of_message(letter, found, copy));
-        if let Some(earlier) = earlier.as_ref().filter(|_| !self.matcher.includes_replayed()) {
-            self.survey.note_redundant(letter);
-            return self.survey.leave_out_replayed(earlier);
+        let mut earlier =
+            candidate.earlier.clone().or_else(|| self.earlier_of_message(dead_letter, resolution, fingerprint));
+        let origin = self.origin(dead_letter, resolution);
+        if !self.matcher.includes_replayed() {
+            if let Some(earlier) = &earlier {
+                self.survey.note_redundant(dead_letter);
+                self.survey.leave_out_replayed(earlier);
+                return false;
+            }
+            if origin.is_some_and(|origin| self.skip_if_sent_through_origin(dead_letter, origin)) {
+                return false;
+            }
         }
-        let origin = self.past.origin(letter).filter(|_| !found.replaced);
-        if origin.is_some_and(|origin| !self.matcher.includes_replayed() && self.was_answered(letter, origin)) {
-            return;
+        if earlier.is_none() && !resolution.replaced {
+            earlier = self.past.came_back(dead_letter);
         }
-        let earlier = earlier.or_else(|| self.past.came_back(letter).filter(|_| !found.replaced));
-        let message = letter.message.clone();
-        let entry = Entry { message: &message, earlier, origin, ..self.examine(&candidate, found, record, originals) };
-        self.survey.add(Letter::new(candidate.letter, attempts + 1), entry);
+        let message = dead_letter.message.clone();
+        let entry =
+            Entry { message: &message, earlier, origin, ..self.examine(&candidate, resolution, record, originals) };
+        self.survey.add(Letter::new(candidate.dead_letter, attempts + 1), entry)
     }
 
-    /// The replay that sent or dismissed the message by another of its dead letters.
-    fn earlier_of_message(&self, letter: &DeadLetter, found: Found, copy: Option<Fingerprint>) -> Option<Earlier> {
-        if !found.replaced {
-            return self.past.earlier_of_message(letter);
+    /// Counts a dead letter without a source record as a phantom, if it is one or the preview found it to be one.
+    fn skip_if_phantom(&mut self, dead_letter: &DeadLetter) -> bool {
+        if self.is_phantom(dead_letter) {
+            self.survey.note_redundant(dead_letter);
+        } else if !by_partition::contains(&self.scope.skipped.phantoms, dead_letter.partition, dead_letter.offset) {
+            return false;
         }
-        self.past.earlier_of_replaced(letter, |taken| self.taken_copies.has(taken, &letter.source, &copy?))
+        self.survey.skip_phantom(dead_letter);
+        true
     }
 
-    /// What is to be said of the `record` that would be sent, or of its absence.
+    /// Origins are looked up by source coordinates, so a replaced message has none.
+    fn origin(&self, dead_letter: &DeadLetter, resolution: Found) -> Option<(i32, i64)> {
+        if resolution.replaced { None } else { self.past.origin(dead_letter) }
+    }
+
+    /// The replay that sent or dismissed the message through another of its dead letters.
+    fn earlier_of_message(
+        &self,
+        dead_letter: &DeadLetter,
+        resolution: Found,
+        fingerprint: Option<Fingerprint>,
+    ) -> Option<Earlier> {
+        if !resolution.replaced {
+            return self.past.earlier_of_message(dead_letter);
+        }
+        self.past.earlier_of_replaced(dead_letter, |taken| self.handled_fingerprints.has(taken, &dead_letter.source, &fingerprint?))
+    }
+
+    /// Collects the findings about the `record` that would be sent, or about its absence.
     fn examine(
         &self,
         candidate: &Candidate,
-        found: Found,
+        resolution: Found,
         record: Option<Glimpse>,
         originals: &Originals,
     ) -> Entry<'static> {
-        let (letter, source) = (&candidate.letter, &candidate.letter.source);
-        let (there, target) = (originals.get(source), self.target_of(letter));
-        let time = record.filter(|_| found.payload == Payload::Original).map(|record| record.facts.timestamp);
-        let huge_context = candidate.context > format::MOST_CONTEXT;
-        let added = self.added(source.topic.len()) + if huge_context { 0 } else { candidate.context };
-        let is_guess = found.replaced && record.is_none() && !self.past.is_source_other(letter);
-        let is_ahead = [letter.timestamp].into_iter().chain(time).any(|time| resolve::is_implausible(time, self.now));
-        Entry {
-            key: record.and_then(|record| record.facts.key).filter(|_| !found.replaced),
-            copy: record.and_then(|record| record.facts.content).filter(|_| found.payload == Payload::Copy),
-            time,
-            newer_time: there.filter(|_| is_guess).map(|record| record.facts.timestamp),
-            follows: record.and_then(|record| self.follows(source, record.hashes?)),
-            superseded: there.is_none() && self.is_gap(letter) && self.is_compacted(source),
-            aborted: time.is_some() && originals.committed.get(source).is_none() && self.is_stable(source),
-            implausible: is_ahead || resolve::is_too_early(letter.timestamp),
-            expires_soon: time.is_some_and(|time| self.expires_soon(letter, time)),
-            too_large: record.zip(target).is_some_and(|(record, target)| !record.fits(target, added)),
-            huge_context,
-            keyless: record.is_some_and(|record| record.facts.key.is_none())
-                && target.is_some_and(TopicFacts::is_compacted),
-            ..Entry::new(found)
+        let dead_letter = &candidate.dead_letter;
+        let source = &dead_letter.source;
+        let source_record = originals.get(source);
+        let mut entry = Entry::new(resolution);
+        entry.huge_context = candidate.context > format::MOST_CONTEXT;
+        entry.implausible =
+            resolve::is_implausible(dead_letter.timestamp, self.now) || resolve::is_too_early(dead_letter.timestamp);
+        entry.superseded = source_record.is_none() && self.is_gap(dead_letter) && self.is_compacted(source);
+        let Some(record) = record else {
+            if resolution.replaced && !self.past.is_source_other(dead_letter) {
+                entry.newer_time = source_record.map(|record| record.facts.timestamp);
+            }
+            return entry;
+        };
+        if resolution.payload == Payload::Original {
+            let timestamp = record.facts.timestamp;
+            entry.time = Some(timestamp);
+            entry.aborted = originals.committed.get(source).is_none() && self.is_stable(source);
+            entry.implausible |= resolve::is_implausible(timestamp, self.now);
+            entry.expires_soon = self.expires_soon(dead_letter, timestamp);
+        } else {
+            entry.embedded = record.facts.content;
         }
+        if !resolution.replaced {
+            entry.key = record.facts.key;
+        }
+        entry.follows = record.hashes.and_then(|hashes| self.match_hashes(source, hashes));
+        if let Some(target) = self.target_limits(dead_letter) {
+            let context = if entry.huge_context { 0 } else { candidate.context };
+            entry.too_large = !record.fits(&target, self.overhead(source.topic.len()) + context);
+            entry.keyless = target.requires_key && record.facts.key.is_none();
+        }
+        entry
     }
 
-    /// Which of the hashes lead to the partition that the message was in.
-    fn follows(&self, source: &Coordinates, hashes: [u32; 3]) -> Option<[bool; 3]> {
+    /// For each hash, whether it maps the key to the message's source partition.
+    fn match_hashes(&self, source: &Coordinates, hashes: [u32; 3]) -> Option<[bool; 3]> {
         let partitions = self.topics.get(&source.topic)?.extents.len() as u32;
         (partitions > 1).then(|| hashes.map(|hash| (hash % partitions).cast_signed() == source.partition))
     }
 
-    /// Whether key, headers and payload match, as far as they can be looked at.
+    /// Applies the key, header and payload filters. A message that they cannot be applied to does not match.
     fn matches_content(&mut self, candidate: &Candidate, payload: Payload, record: Option<Glimpse>) -> bool {
         if let Some(filter) = record.and_then(|record| record.miss) {
-            self.survey.misses.add(filter, &candidate.letter);
+            self.survey.misses.add(filter, &candidate.dead_letter);
             return false;
         }
-        let by_copy = || candidate.copy.as_ref().and_then(|copy| self.matcher.matches_copy(copy));
-        let is_hidden = self.matcher.asks_for_content() && payload != Payload::Original && by_copy().is_none();
-        if is_hidden {
-            let source = &candidate.letter.source;
-            let may_be_there = |facts: &TopicFacts| facts.is_hidden() || facts.holds(source);
-            let facts = self.topics.get(&source.topic);
-            let is_closed = facts.is_some_and(|facts| facts.is_closed() && may_be_there(facts));
-            self.survey.leave_out_unmatched(source, is_closed);
+        if !self.matcher.asks_for_content() || payload == Payload::Original {
+            return true;
         }
-        !is_hidden
+        if candidate.embedded.as_ref().is_some_and(|embedded| self.matcher.matches_copy(embedded).is_some()) {
+            return true;
+        }
+        let source = &candidate.dead_letter.source;
+        let may_exist = |topic: &TopicFacts| topic.is_hidden() || topic.holds(source);
+        let is_denied = self.topics.get(&source.topic).is_some_and(|topic| topic.is_closed() && may_exist(topic));
+        self.survey.leave_out_unmatched(source, is_denied);
+        false
     }
 
-    /// Whether the message was sent to the target by way of the dead letter that it had before it came back as this one.
-    fn was_answered(&mut self, letter: &DeadLetter, origin: (i32, i64)) -> bool {
+    /// Skips the dead letter if its message was already sent to the target through its origin.
+    fn skip_if_sent_through_origin(&mut self, dead_letter: &DeadLetter, origin: (i32, i64)) -> bool {
         let earlier = self.past.earlier_of_origin(origin);
-        let was_answered = earlier.is_some() || by_partition::contains(&self.answered, origin.0, origin.1);
+        let was_sent = earlier.is_some() || by_partition::contains(&self.sent_through_origin, origin.0, origin.1);
         if let Some(earlier) = &earlier {
             self.survey.leave_out_replayed(earlier);
         }
-        if was_answered {
-            self.answered.entry(letter.partition).or_default().insert(letter.offset);
+        if was_sent {
+            self.sent_through_origin.entry(dead_letter.partition).or_default().insert(dead_letter.offset);
         }
-        was_answered
+        was_sent
     }
 
-    fn find(&self, letter: &DeadLetter, copy: Option<Fingerprint>, there: Option<&Glimpse>) -> Found {
-        let facts = self.topics.get(&letter.source.topic);
-        let past_end = facts.is_some_and(|facts| facts.ends_before(&letter.source));
-        let source_is_other = past_end || self.past.is_source_other(letter);
-        let source_is_same = self.past.is_source_same(letter);
-        let claim = LetterFacts { at: letter.timestamp, copy, source_is_other, source_is_same };
-        resolve::find(claim, there.map(|record| &record.facts), self.now)
+    fn find(&self, dead_letter: &DeadLetter, fingerprint: Option<Fingerprint>, source_record: Option<&Glimpse>) -> Found {
+        let is_past_end = self.topics.get(&dead_letter.source.topic).is_some_and(|topic| topic.ends_before(&dead_letter.source));
+        let evidence = LetterFacts {
+            at: dead_letter.timestamp,
+            embedded: fingerprint,
+            source_is_other: is_past_end || self.past.is_source_other(dead_letter),
+            source_is_same: self.past.is_source_same(dead_letter),
+        };
+        resolve::find(evidence, source_record.map(|record| &record.facts), self.now)
     }
 
-    fn target_of(&self, letter: &DeadLetter) -> Option<&TopicFacts> {
-        self.topics.get(self.at.target.unwrap_or(&letter.source.topic))
+    /// `None` if the scan is not for a replay, or if the target's configs are unknown.
+    fn target_limits(&self, dead_letter: &DeadLetter) -> Option<prepare::TargetLimits> {
+        let target = self.scope.send?.target.unwrap_or(&dead_letter.source.topic);
+        self.topics.get(target)?.target_limits()
     }
 
-    /// Whether finding no record means that the offset holds none. A dead letter with a copy was somebody's message all the same.
-    fn is_gap(&self, letter: &DeadLetter) -> bool {
-        self.can_be_read(&letter.source) && !letter.has_copy
+    /// Whether a missing source record means that the offset holds none. An embedded payload proves that there was a message.
+    fn is_gap(&self, dead_letter: &DeadLetter) -> bool {
+        self.can_be_read(&dead_letter.source) && !dead_letter.has_copy
     }
 
-    /// A lock that timed out over a transaction's marker leaves a dead letter of nobody's message.
-    fn is_phantom(&self, letter: &DeadLetter) -> bool {
-        self.is_gap(letter) && letter.cause == Cause::DeliveryLimit && !self.is_compacted(&letter.source)
+    /// A phantom is a dead letter without a message, produced when a lock times out on a transaction marker.
+    fn is_phantom(&self, dead_letter: &DeadLetter) -> bool {
+        self.is_gap(dead_letter) && dead_letter.cause == Cause::DeliveryLimit && !self.is_compacted(&dead_letter.source)
     }
 
     fn is_compacted(&self, source: &Coordinates) -> bool {
         self.topics.get(&source.topic).is_some_and(TopicFacts::is_compacted)
     }
 
-    /// Whether retention takes the original within the last tenth of its time.
-    fn expires_soon(&self, letter: &DeadLetter, timestamp: Millis) -> bool {
-        let retention = self.topics.get(&letter.source.topic).and_then(TopicFacts::retention);
+    /// Whether the original record is in the last tenth of its retention time.
+    fn expires_soon(&self, dead_letter: &DeadLetter, timestamp: Millis) -> bool {
+        let retention = self.topics.get(&dead_letter.source.topic).and_then(TopicFacts::retention);
         retention.is_some_and(|retention| timestamp >= 0 && self.now - timestamp >= retention - retention / 10)
     }
 }

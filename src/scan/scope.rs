@@ -1,13 +1,14 @@
-//! What a look at Kafka is about, and why it may fail.
+//! The inputs and errors of a scan.
 
 use super::select::ParseSelectionError;
 use crate::api::SourceStatus;
+use crate::kafka::TopicPartition;
 use crate::kafka::admin::{Admin, AdminError, Refusal, TopicLookup};
 use crate::kafka::offset_set::PartitionSets;
 use crate::kafka::reader::ReadError;
 use crate::kafka::settings::Settings;
-use crate::kafka::{Span, TopicPartition};
 use crate::ledger::LedgerError;
+use crate::queue::Queue;
 
 #[derive(Debug, thiserror::Error)]
 pub enum ObserveError {
@@ -19,49 +20,79 @@ pub enum ObserveError {
     ReadLedger(#[from] LedgerError),
     #[error(transparent)]
     ParseSelection(#[from] ParseSelectionError),
-    #[error("the dead-letter topic {topic} is not there ({lookup:?}); see the conditions of the ShareGroupDLQ")]
+    #[error("dead-letter topic {topic} was not found ({lookup:?}); check the conditions of the ShareGroupDLQ")]
     FindDeadLetterTopic { topic: String, lookup: Option<TopicLookup> },
-    #[error("the offsets of {partition} can't be read: {refusal}")]
-    ReadOffsets { partition: TopicPartition, refusal: Refusal },
-    #[error("the brokers left the offsets of {partition} out of their answer")]
+    #[error("cannot read the offsets of {partition}: {error}")]
+    ReadOffsets { partition: TopicPartition, error: Refusal },
+    #[error("the brokers returned no offsets for {partition}")]
     MissOffsets { partition: TopicPartition },
     #[error(
-        "the dead letters name more than {topics} source topics or {partitions} partitions, and may be forged. Choose fewer in a new preview: selection.sourceTopics (--source-topic), sourcePartitions or limit"
+        "the dead letters name more than {topics} source topics or {partitions} partitions, and may be forged. Narrow the selection in a new preview: selection.sourceTopics (--source-topic), sourcePartitions or limit"
     )]
     LimitSources { topics: usize, partitions: usize },
-    #[error("the configs of group {group} can't be read: {refusal}. It takes DescribeConfigs on the group")]
-    ReadConfigs { group: String, refusal: Refusal },
+    #[error("cannot read the configs of group {group}: {error}. Grant DescribeConfigs on the group")]
+    ReadConfigs { group: String, error: Refusal },
 }
 
-/// Where to look, as the ShareGroupDLQ and the DLQReplay say.
+/// The queue to scan, and how to interpret its dead letters.
 pub struct Scope<'a> {
     pub admin: &'a Admin,
     pub settings: &'a Settings,
     pub dead_letter_topic: &'a str,
     pub group: &'a str,
-    pub ledger_topic: &'a str,
+    /// The recorded IDs of the source topics.
+    pub sources: &'a [SourceStatus],
+    /// The source topics that the user declares were not recreated.
+    pub trusted_sources: &'a [String],
+    /// Set if the scan is for a replay, so that records are checked against their target.
+    pub send: Option<SendOptions<'a>>,
+    pub skipped: PreviewSkips,
+}
+
+/// How a replay would send the selected messages.
+#[derive(Clone, Copy)]
+pub struct SendOptions<'a> {
     /// `<namespace>/<name>` of the DLQReplay.
     pub replay: &'a str,
-    /// Another target than the sources.
+    /// The target topic, or `None` to send each message back to its source.
     pub target: Option<&'a str>,
-    /// Whether the context headers of dead letters are sent along.
-    pub keeps_error_headers: bool,
-    /// The group whose progress settles, if it was named.
-    pub settling_group: Option<&'a str>,
-    /// What the ShareGroupDLQ knows of the topics that messages are from.
-    pub sources: &'a [SourceStatus],
-    /// Those that the user knows were not made anew.
-    pub trusted: &'a [String],
-    /// Whether it may matter how keys are hashed.
-    pub may_go_by_key: bool,
-    /// The part of the dead-letter topic to look at; absent: all there is now.
-    pub bounds: Option<Vec<Span>>,
-    /// Dead letters that count as in doubt, whatever is known of them.
-    pub left_out: PartitionSets,
+    pub forwards_error_headers: bool,
+    pub may_partition_by_key: bool,
+}
+
+/// Dead letters that a preview skipped for a reason that may no longer be visible. Its replay must skip them too, or it
+/// would select more than the preview showed.
+#[derive(Clone, Debug, Default, PartialEq)]
+pub struct PreviewSkips {
+    /// Another replay was about to send these, and may have turned out not to.
+    pub in_doubt: PartitionSets,
+    /// These have no message, which cannot be seen once retention has passed their source offset.
+    pub phantoms: PartitionSets,
+}
+
+impl<'a> Scope<'a> {
+    /// A scope for reading the queue without sending anything.
+    pub fn new(queue: &'a Queue) -> Self {
+        Self {
+            admin: &queue.admin,
+            settings: &queue.settings,
+            dead_letter_topic: &queue.dead_letter_topic,
+            group: &queue.group,
+            sources: &queue.sources,
+            trusted_sources: &[],
+            send: None,
+            skipped: PreviewSkips::default(),
+        }
+    }
+
+    /// The target topic, if it is not each message's source.
+    pub fn target(&self) -> Option<&'a str> {
+        self.send?.target
+    }
 }
 
 impl ObserveError {
-    /// Whether Kafka did not answer, rather than answered something that stands in the way.
+    /// Whether Kafka did not respond, as opposed to responding with an error.
     pub fn is_unreachable(&self) -> bool {
         match self {
             Self::AskKafka(error) => error.is_unreachable(),

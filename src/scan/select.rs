@@ -1,4 +1,4 @@
-//! Which dead letters a DLQReplay is about. Pure.
+//! Matches dead letters against a selection. Pure.
 
 pub mod misses;
 pub mod search;
@@ -18,17 +18,17 @@ use std::ops::RangeInclusive;
 
 #[derive(Debug, thiserror::Error)]
 pub enum ParseSelectionError {
-    #[error("spec.selection.{field}: the ranges of partition {partition} can't be read: {source}")]
+    #[error("spec.selection.{field}: invalid ranges for partition {partition}: {source}")]
     ReadRanges { field: &'static str, partition: i32, source: ParseOffsets },
     #[error(
-        "spec.selection.keys[{index}] is not {encoding:?}; correct it, or choose another spec.selection.keyEncoding"
+        "spec.selection.keys[{index}] is not valid {encoding:?}; correct it, or choose another spec.selection.keyEncoding"
     )]
     ReadKey { index: usize, encoding: KeyEncoding },
-    #[error("spec.selection.{field} can't be looked for: {source}; try a shorter text")]
+    #[error("spec.selection.{field} cannot be searched for: {source}; try a shorter text")]
     Search { field: &'static str, source: regex::Error },
 }
 
-/// A part of a selection that leaves a dead letter out.
+/// A part of a selection that can reject a dead letter.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Filter {
     Offsets,
@@ -47,10 +47,10 @@ pub enum Filter {
     PayloadContains,
 }
 
-/// A selection as it is asked for each dead letter.
+/// A selection compiled for matching many dead letters.
 #[derive(Clone, Debug, Default)]
 pub struct Matcher {
-    asked: api::Selection,
+    selection: api::Selection,
     offsets: Option<Ranges>,
     excluded: Ranges,
     keys: BTreeSet<Vec<u8>>,
@@ -58,135 +58,147 @@ pub struct Matcher {
     in_error: Option<Search>,
 }
 
-/// Ranges by partition, in ascending order and apart from each other.
+/// Sorted, non-overlapping offset ranges by partition.
 type Ranges = BTreeMap<i32, Vec<RangeInclusive<i64>>>;
 
 impl Matcher {
     pub fn new(selection: Option<&api::Selection>) -> Result<Self, ParseSelectionError> {
-        let asked = selection.cloned().unwrap_or_default();
-        let offsets = parse("offsets", &asked.offsets)?;
-        let excluded = parse("excludeOffsets", &asked.exclude_offsets)?;
+        let selection = selection.cloned().unwrap_or_default();
+        let offsets = parse("offsets", &selection.offsets)?;
+        let excluded = parse("excludeOffsets", &selection.exclude_offsets)?;
         Ok(Self {
-            offsets: Some(offsets).filter(|ranges| !ranges.is_empty()),
+            offsets: (!offsets.is_empty()).then_some(offsets),
             excluded,
-            keys: keys(&asked)?,
-            in_payload: search("payloadContains", asked.payload_contains.as_deref())?,
-            in_error: search("errorContains", asked.error_contains.as_deref())?,
-            asked,
+            keys: decode_keys(&selection)?,
+            in_payload: search("payloadContains", selection.payload_contains.as_deref())?,
+            in_error: search("errorContains", selection.error_contains.as_deref())?,
+            selection,
         })
     }
 
-    /// Whether messages are selected that were replayed before.
+    /// Whether messages that were already replayed are selected too.
     pub fn includes_replayed(&self) -> bool {
-        self.asked.include_replayed
+        self.selection.include_replayed
     }
 
-    /// The most messages that may be selected.
+    /// The maximum number of messages to select.
     pub fn limit(&self) -> Option<u64> {
-        self.asked.limit.map(|limit| limit.unsigned_abs().into())
+        self.selection.limit.map(|limit| limit.unsigned_abs().into())
     }
 
-    /// The first part of the selection that does not match what the dead letter tells by itself.
-    pub fn miss(&self, letter: &DeadLetter) -> Option<Filter> {
-        let asked = &self.asked;
-        let within = |of: &Ranges| of.get(&letter.partition).is_some_and(|ranges| contains(ranges, letter.offset));
+    /// The first filter that rejects the dead letter, among those that need only its context headers.
+    pub fn miss(&self, dead_letter: &DeadLetter) -> Option<Filter> {
+        let selection = &self.selection;
+        let within = |by_partition: &Ranges| {
+            by_partition.get(&dead_letter.partition).is_some_and(|ranges| contains(ranges, dead_letter.offset))
+        };
         first_miss([
             (Filter::Offsets, self.offsets.as_ref().is_none_or(within)),
             (Filter::ExcludeOffsets, !within(&self.excluded)),
-            (Filter::Causes, one_of(&asked.causes, &cause(letter.cause))),
+            (Filter::Causes, one_of(&selection.causes, &cause(dead_letter.cause))),
             (
                 Filter::MessageContains,
-                asked.message_contains.as_deref().is_none_or(|text| letter.message.contains(text)),
+                selection.message_contains.as_deref().is_none_or(|text| dead_letter.message.contains(text)),
             ),
-            (Filter::ErrorContains, self.in_error.as_ref().is_none_or(|text| text.finds(letter.message.as_bytes()))),
-            (Filter::MinDeliveries, letter.deliveries >= asked.min_deliveries),
-            (Filter::SourceTopics, one_of(&asked.source_topics, &letter.source.topic)),
-            (Filter::SourcePartitions, one_of(&asked.source_partitions, &letter.source.partition)),
-            (Filter::DeadLettered, self.matches_time(letter.timestamp)),
+            (
+                Filter::ErrorContains,
+                self.in_error.as_ref().is_none_or(|text| text.finds(dead_letter.message.as_bytes())),
+            ),
+            (Filter::MinDeliveries, dead_letter.deliveries >= selection.min_deliveries),
+            (Filter::SourceTopics, one_of(&selection.source_topics, &dead_letter.source.topic)),
+            (Filter::SourcePartitions, one_of(&selection.source_partitions, &dead_letter.source.partition)),
+            (Filter::DeadLettered, self.matches_time(dead_letter.timestamp)),
         ])
     }
 
-    /// Whether messages from there are asked for.
+    /// Whether the source topic and partition match.
     pub fn matches_source(&self, source: &Coordinates) -> bool {
-        one_of(&self.asked.source_topics, &source.topic) && one_of(&self.asked.source_partitions, &source.partition)
+        one_of(&self.selection.source_topics, &source.topic)
+            && one_of(&self.selection.source_partitions, &source.partition)
     }
 
-    /// Whether messages are asked for that were replayed, and came back, so often.
+    /// Whether a message that has returned `attempts` times matches.
     pub fn matches_attempts(&self, attempts: u32) -> bool {
-        self.asked.max_attempts.is_none_or(|most| attempts < most.unsigned_abs())
+        self.selection.max_attempts.is_none_or(|max| attempts < max.unsigned_abs())
     }
 
-    /// The part of these spans whose dead letters are excluded.
+    /// The parts of `spans` that `excludeOffsets` covers.
     pub fn excluded(&self, spans: &[Span]) -> Vec<Span> {
-        let excluded = |span: &Span| {
-            let (partition, from, until) = (span.partition, span.from, span.until);
-            let cut = move |range: &RangeInclusive<i64>| Span {
-                partition,
-                from: from.max(*range.start()),
-                until: until.min(range.end().saturating_add(1)),
-            };
-            let ranges = self.excluded.get(&partition).into_iter().flatten();
-            ranges.map(cut).filter(|span| span.from < span.until).collect::<Vec<_>>()
-        };
-        spans.iter().flat_map(excluded).collect()
+        let mut excluded = Vec::new();
+        for span in spans {
+            for range in self.excluded.get(&span.partition).into_iter().flatten() {
+                let from = span.from.max(*range.start());
+                let until = span.until.min(range.end().saturating_add(1));
+                if from < until {
+                    excluded.push(Span { partition: span.partition, from, until });
+                }
+            }
+        }
+        excluded
     }
 
-    /// Whether the selection is about what only the record itself tells: its key, headers and payload.
+    /// Whether the selection filters by key, headers or payload, which requires the record itself.
     pub fn asks_for_content(&self) -> bool {
-        !self.keys.is_empty() || !self.asked.headers.is_empty() || self.in_payload.is_some()
+        !self.keys.is_empty() || !self.selection.headers.is_empty() || self.in_payload.is_some()
     }
 
-    /// The first part about key, headers and payload that does not match.
+    /// The first key, header or payload filter that rejects the record.
     pub fn content_miss(&self, record: &Record) -> Option<Filter> {
-        let has = |asked: &api::HeaderMatch, any_value: bool| {
-            let mut named = record.headers.iter().filter(|header| header.key == asked.name.as_bytes());
-            named.any(|header| any_value || header.value == Some(asked.value.as_bytes()))
+        let has_header = |wanted: &api::HeaderMatch, name_only: bool| {
+            let mut named = record.headers.iter().filter(|header| header.key == wanted.name.as_bytes());
+            named.any(|header| name_only || header.value == Some(wanted.value.as_bytes()))
         };
         first_miss([
             (Filter::Keys, self.matches_key(record)),
-            (Filter::HeaderNames, self.asked.headers.iter().all(|asked| has(asked, true))),
-            (Filter::HeaderValues, self.asked.headers.iter().all(|asked| has(asked, false))),
+            (Filter::HeaderNames, self.selection.headers.iter().all(|wanted| has_header(wanted, true))),
+            (Filter::HeaderValues, self.selection.headers.iter().all(|wanted| has_header(wanted, false))),
             (Filter::PayloadContains, self.matches_text(record)),
         ])
     }
 
-    /// A header's name that differs from one asked for by letter case or a slip.
+    /// A header name of the record that differs from a requested one only by case or a typo.
     pub fn near_header(&self, record: &Record) -> Option<String> {
+        let requested = || self.selection.headers.iter().map(|header| header.name.as_str());
         let is_near = |name: &&str| {
-            let near = |asked: &str| strsim::osa_distance(&asked.to_lowercase(), &name.to_lowercase()) <= 2;
-            let asked = || self.asked.headers.iter().map(|asked| asked.name.as_str());
-            asked().all(|asked| asked != *name)
-                && asked().any(|asked| asked.len().abs_diff(name.len()) <= 4 && near(asked))
+            let resembles = |wanted: &str| {
+                wanted.len().abs_diff(name.len()) <= 4
+                    && strsim::osa_distance(&wanted.to_lowercase(), &name.to_lowercase()) <= 2
+            };
+            requested().all(|wanted| wanted != *name) && requested().any(resembles)
         };
         record.headers.iter().filter_map(|header| str::from_utf8(header.key).ok()).find(is_near).map(str::to_owned)
     }
 
-    /// Whether the copy in the dead letter matches. The broker copies no headers, so where some are asked for it can only tell
-    /// that it does not.
-    pub fn matches_copy(&self, copy: &Record) -> Option<bool> {
-        let matches = self.copy_miss(copy).is_none();
-        (!matches || self.asked.headers.is_empty()).then_some(matches)
+    /// Whether the embedded payload matches. The broker embeds no headers, so with a header filter the result is either
+    /// a mismatch or unknown (`None`).
+    pub fn matches_copy(&self, embedded: &Record) -> Option<bool> {
+        if self.copy_miss(embedded).is_some() {
+            return Some(false);
+        }
+        self.selection.headers.is_empty().then_some(true)
     }
 
-    pub fn copy_miss(&self, copy: &Record) -> Option<Filter> {
-        first_miss([(Filter::Keys, self.matches_key(copy)), (Filter::PayloadContains, self.matches_text(copy))])
+    pub fn copy_miss(&self, embedded: &Record) -> Option<Filter> {
+        first_miss([(Filter::Keys, self.matches_key(embedded)), (Filter::PayloadContains, self.matches_text(embedded))])
     }
 
     fn matches_key(&self, record: &Record) -> bool {
         self.keys.is_empty() || record.key.as_deref().is_some_and(|key| self.keys.contains(key))
     }
 
-    /// The headers that brokers and replays add are no part of the message.
+    /// Searches the value, the key and the header values, except for the headers that brokers and replays add.
     fn matches_text(&self, record: &Record) -> bool {
         let Some(text) = &self.in_payload else { return true };
-        let own =
+        let producer_headers =
             record.headers.iter().filter(|header| !header.key.starts_with(OURS) && !header.key.starts_with(ERRORS));
-        let parts = [record.value.as_deref(), record.key.as_deref()].into_iter().chain(own.map(|header| header.value));
+        let parts = [record.value.as_deref(), record.key.as_deref()]
+            .into_iter()
+            .chain(producer_headers.map(|header| header.value));
         parts.flatten().any(|bytes| text.finds(bytes))
     }
 
     fn matches_time(&self, timestamp: i64) -> bool {
-        let Some(period) = &self.asked.dead_lettered else { return true };
+        let Some(period) = &self.selection.dead_lettered else { return true };
         let millis = |time: &api::Time| time.0.as_millisecond();
         period.from.as_ref().is_none_or(|from| millis(from) <= timestamp)
             && period.until.as_ref().is_none_or(|until| timestamp < millis(until))
@@ -201,15 +213,16 @@ fn search(field: &'static str, text: Option<&str>) -> Result<Option<Search>, Par
     text.map(Search::new).transpose().map_err(|source| ParseSelectionError::Search { field, source })
 }
 
-fn keys(asked: &api::Selection) -> Result<BTreeSet<Vec<u8>>, ParseSelectionError> {
-    let encoding = asked.key_encoding.unwrap_or_default();
-    let read =
-        |(index, text): (usize, &String)| key(text, encoding).ok_or(ParseSelectionError::ReadKey { index, encoding });
-    asked.keys.iter().enumerate().map(read).collect()
+fn decode_keys(selection: &api::Selection) -> Result<BTreeSet<Vec<u8>>, ParseSelectionError> {
+    let encoding = selection.key_encoding.unwrap_or_default();
+    let decode = |(index, text): (usize, &String)| {
+        decode_key(text, encoding).ok_or(ParseSelectionError::ReadKey { index, encoding })
+    };
+    selection.keys.iter().enumerate().map(decode).collect()
 }
 
-/// As tools print them: hex with 0x, spaces, colons or the dashes of a UUID; base64 of either alphabet, padded or not.
-fn key(text: &str, encoding: KeyEncoding) -> Option<Vec<u8>> {
+/// Accepts keys as tools print them: hex with 0x, spaces, colons or UUID dashes, and base64 in either alphabet, padded or not.
+fn decode_key(text: &str, encoding: KeyEncoding) -> Option<Vec<u8>> {
     let digits = text.replace(char::is_whitespace, "");
     match encoding {
         KeyEncoding::Text => Some(text.into()),
@@ -221,14 +234,14 @@ fn key(text: &str, encoding: KeyEncoding) -> Option<Vec<u8>> {
 }
 
 fn parse(field: &'static str, list: &[api::PartitionRanges]) -> Result<Ranges, ParseSelectionError> {
-    let parse = |one: &api::PartitionRanges| {
-        let error = |source| ParseSelectionError::ReadRanges { field, partition: one.partition, source };
-        Ok((one.partition, merged(parse_ranges(&one.ranges).map_err(error)?)))
+    let parse = |entry: &api::PartitionRanges| {
+        let error = |source| ParseSelectionError::ReadRanges { field, partition: entry.partition, source };
+        Ok((entry.partition, merged(parse_ranges(&entry.ranges).map_err(error)?)))
     };
     list.iter().map(parse).collect()
 }
 
-/// Overlapping ranges made one, so that one look finds whether an offset is in any.
+/// Merges overlapping ranges, so that one binary search finds an offset.
 fn merged(mut ranges: Vec<RangeInclusive<i64>>) -> Vec<RangeInclusive<i64>> {
     ranges.sort_by_key(|range| *range.start());
     let mut merged: Vec<RangeInclusive<i64>> = Vec::new();
@@ -242,33 +255,35 @@ fn merged(mut ranges: Vec<RangeInclusive<i64>>) -> Vec<RangeInclusive<i64>> {
 }
 
 fn contains(ranges: &[RangeInclusive<i64>], offset: i64) -> bool {
-    let at = ranges.partition_point(|range| *range.end() < offset);
-    ranges.get(at).is_some_and(|range| range.contains(&offset))
+    let index = ranges.partition_point(|range| *range.end() < offset);
+    ranges.get(index).is_some_and(|range| range.contains(&offset))
 }
 
 fn one_of<T: PartialEq>(list: &[T], value: &T) -> bool {
     list.is_empty() || list.contains(value)
 }
 
-/// As much of an exclusion as fits into a message one still reads, in bytes.
-const LONGEST_RANGES: usize = 600;
+/// Limits the bytes of ranges in a suggested exclusion, to keep the message readable.
+const MAX_EXCLUSION_BYTES: usize = 600;
 
-/// The part of a selection that leaves these dead letters out, ready to be pasted.
-pub fn exclusion(letters: &PartitionSets) -> String {
-    let (mut left, mut whole, mut parts) = (LONGEST_RANGES, true, Vec::new());
-    for (partition, set) in letters.iter().filter(|(_, set)| !set.is_empty()) {
-        let (ranges, complete) = set.ranges_within(left);
-        whole &= complete;
-        left -= ranges.len().min(left);
+/// Formats the `excludeOffsets` setting that excludes these dead letters, ready to paste.
+pub fn exclusion(dead_letters: &PartitionSets) -> String {
+    let mut bytes_left = MAX_EXCLUSION_BYTES;
+    let mut is_complete = true;
+    let mut parts = Vec::new();
+    for (partition, set) in dead_letters.iter().filter(|(_, set)| !set.is_empty()) {
+        let (ranges, complete) = set.ranges_within(bytes_left);
+        is_complete &= complete;
+        bytes_left -= ranges.len().min(bytes_left);
         if !ranges.is_empty() {
             parts.push(format!("{{partition: {partition}, ranges: \"{ranges}\"}}"));
         }
     }
-    let more = if whole { "" } else { " and more that a further preview will name" };
+    let more = if is_complete { "" } else { " and more, which the next preview will list" };
     format!("selection.excludeOffsets: [{}]{more}", parts.join(", "))
 }
 
-/// The cause as the API names it.
+/// Converts a cause to its API type.
 pub fn cause(cause: dead_letter::Cause) -> Cause {
     match cause {
         dead_letter::Cause::Rejected => Cause::Rejected,
@@ -284,7 +299,7 @@ mod tests {
     use crate::kafka::record::Header;
     use serde_json::{Value, json};
 
-    fn letter() -> DeadLetter {
+    fn dead_letter() -> DeadLetter {
         DeadLetter {
             partition: 0,
             offset: 7,
@@ -301,11 +316,11 @@ mod tests {
     fn matches(selection: Value) -> bool {
         let selection: api::Selection = serde_json::from_value(selection).expect("a selection");
         let matcher = Matcher::new(Some(&selection)).expect("ranges that can be read");
-        matcher.miss(&letter()).is_none() && matcher.matches_attempts(1)
+        matcher.miss(&dead_letter()).is_none() && matcher.matches_attempts(1)
     }
 
     #[test]
-    fn every_part_must_match() {
+    fn every_filter_must_match() {
         let table = [
             (json!({}), true),
             (json!({"offsets": [{"partition": 0, "ranges": "0-9"}]}), true),
@@ -339,7 +354,7 @@ mod tests {
     }
 
     #[test]
-    fn keys_and_headers_are_those_of_the_original() {
+    fn content_filters_match_original_and_embedded_payload() {
         let header = |key, value: Option<&'static str>| Header::new(key, value.map(str::as_bytes));
         let original = Record {
             partition: 0,
@@ -368,37 +383,37 @@ mod tests {
             (json!({"keys": ["k1"], "headers": [tenant("acme")]}), true, None),
             (json!({"keys": ["k"], "headers": [tenant("acme")]}), false, Some(false)),
         ];
-        for (selection, by_original, by_copy) in table {
+        for (selection, by_original, by_embedded) in table {
             let selection: api::Selection = serde_json::from_value(selection).expect("a selection");
             let matcher = Matcher::new(Some(&selection)).expect("ranges that can be read");
             let matches = (matcher.content_miss(&original).is_none(), matcher.matches_copy(&original));
-            assert_eq!(matches, (by_original, by_copy), "{selection:?}");
+            assert_eq!(matches, (by_original, by_embedded), "{selection:?}");
         }
     }
 
     #[test]
-    fn what_is_excluded_is_known_as_far_as_it_is_there() {
+    fn exclusions_are_clipped_to_spans() {
         let excluded =
             json!([{"partition": 0, "ranges": "0-3,8,20-9223372036854775807"}, {"partition": 7, "ranges": "1"}]);
         let selection: api::Selection =
             serde_json::from_value(json!({"excludeOffsets": excluded})).expect("a selection");
         let matcher = Matcher::new(Some(&selection)).expect("ranges that can be read");
         let span = |(partition, from, until)| Span { partition, from, until };
-        let found = matcher.excluded(&[(0, 2, 30), (1, 0, 30)].map(span));
-        assert_eq!(found, [(0, 2, 4), (0, 8, 9), (0, 20, 30)].map(span));
+        let actual = matcher.excluded(&[(0, 2, 30), (1, 0, 30)].map(span));
+        assert_eq!(actual, [(0, 2, 4), (0, 8, 9), (0, 20, 30)].map(span));
     }
 
     #[test]
-    fn what_to_leave_out_can_be_pasted_and_stays_short() {
+    fn exclusion_is_pasteable_and_short() {
         let few = PartitionSets::from([(0, (0..3).collect()), (2, [7].into_iter().collect())]);
-        let told = "selection.excludeOffsets: [{partition: 0, ranges: \"0-2\"}, {partition: 2, ranges: \"7\"}]";
-        assert_eq!(exclusion(&few), told);
+        let expected = "selection.excludeOffsets: [{partition: 0, ranges: \"0-2\"}, {partition: 2, ranges: \"7\"}]";
+        assert_eq!(exclusion(&few), expected);
         let many = exclusion(&PartitionSets::from([(0, (0..10_000).step_by(2).collect())]));
-        assert!(many.len() < 800 && many.ends_with("a further preview will name"), "{many}");
+        assert!(many.len() < 800 && many.ends_with("the next preview will list"), "{many}");
     }
 
     #[test]
-    fn ranges_that_make_no_sense_are_named() {
+    fn error_names_invalid_ranges() {
         let selection = api::Selection {
             offsets: vec![api::PartitionRanges { partition: 3, ranges: "9-1".into() }],
             ..api::Selection::default()

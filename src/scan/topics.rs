@@ -1,26 +1,27 @@
-//! What there is to know about the topics that dead letters name and that messages go to.
+//! Looks up the metadata, configs and offsets of source, target and dead-letter topics.
 
-use super::scope::ObserveError;
+use super::prepare::TargetLimits;
+use super::scope::{ObserveError, Scope};
 use crate::kafka::admin::{Admin, Configs, OffsetSpec, Topic, TopicLookup};
 use crate::kafka::config;
-use crate::kafka::{Coordinates, Isolation, TopicPartition};
+use crate::kafka::{Coordinates, Isolation, Span, TopicPartition};
 use std::collections::{BTreeMap, BTreeSet};
 
 pub struct TopicFacts {
     pub lookup: TopicLookup,
-    /// Absent where they can't be read.
+    /// `None` if the configs cannot be read.
     pub configs: Option<Configs>,
     pub extents: BTreeMap<i32, Extent>,
 }
 
-/// The part of a partition that is there.
+/// The offsets that a partition currently holds.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Extent {
-    /// The first offset.
+    /// The log start offset.
     pub start: i64,
-    /// The one after the last.
+    /// The log end offset (exclusive).
     pub end: i64,
-    /// The last stable offset: from here on transactions are open.
+    /// The last stable offset, where the first open transaction begins.
     pub stable: i64,
 }
 
@@ -29,22 +30,21 @@ impl TopicFacts {
         self.lookup.found()
     }
 
-    /// Whether it may not even be looked at: then one can't tell whether it is there.
+    /// Whether Describe is denied, in which case it is unknown whether the topic exists.
     pub fn is_hidden(&self) -> bool {
         self.lookup == TopicLookup::NotAuthorized
     }
 
-    /// Whether its records may be read.
+    /// Whether the topic exists and Read is allowed.
     pub fn is_readable(&self) -> bool {
         self.found().is_some_and(|topic| topic.operations.read)
     }
 
-    /// Whether its records are kept from the operator, rather than gone.
+    /// Whether ACLs deny access to the records, as opposed to the topic being gone.
     pub fn is_closed(&self) -> bool {
         self.is_hidden() || self.found().is_some_and(|topic| !topic.operations.read)
     }
 
-    /// A compacted topic refuses records without a key.
     pub fn is_compacted(&self) -> bool {
         self.value(config::CLEANUP).is_some_and(config::compacts)
     }
@@ -53,25 +53,30 @@ impl TopicFacts {
         self.value(config::CONSENT) == Some("true")
     }
 
-    /// The largest batch it takes, in bytes.
+    /// The topic's `max.message.bytes`.
     pub fn most_bytes(&self) -> Option<u64> {
         self.number(config::MAX_MESSAGE).and_then(|bytes| u64::try_from(bytes).ok())
     }
 
-    /// How long it keeps a record, in milliseconds; absent where that is for ever.
+    /// The limits for records sent to this topic. A preview assumes no size limit if the topic reports none.
+    pub fn target_limits(&self) -> Option<TargetLimits> {
+        self.configs.as_ref().map(|configs| TargetLimits::new(configs, usize::MAX))
+    }
+
+    /// The retention time in milliseconds, or `None` if it is unlimited.
     pub fn retention(&self) -> Option<i64> {
         let deletes = self.value(config::CLEANUP).is_some_and(|policy| policy.contains("delete"));
         self.number(config::RETENTION).filter(|millis| deletes && *millis >= 0)
     }
 
-    /// Whether an offset lies in the log, whatever is there.
+    /// Whether the offset is within the log, even if no record has it.
     pub fn holds(&self, at: &Coordinates) -> bool {
-        self.extents.get(&at.partition).is_some_and(|extent| (extent.start..extent.end).contains(&at.offset))
+        self.extents.get(&at.partition).is_some_and(|range| (range.start..range.end).contains(&at.offset))
     }
 
     /// Whether an offset is past the end of its partition.
     pub fn ends_before(&self, at: &Coordinates) -> bool {
-        self.extents.get(&at.partition).is_some_and(|extent| at.offset >= extent.end)
+        self.extents.get(&at.partition).is_some_and(|range| at.offset >= range.end)
     }
 
     pub fn value(&self, name: &str) -> Option<&str> {
@@ -88,16 +93,16 @@ pub async fn look_up(admin: &Admin, names: &BTreeSet<String>) -> Result<BTreeMap
         return Ok(BTreeMap::new());
     }
     let (topics, mut configs) = tokio::try_join!(admin.topics(names), admin.topic_configs(names))?;
-    let mut facts = BTreeMap::new();
+    let mut infos = BTreeMap::new();
     for (name, lookup) in topics {
         let extents = match &lookup {
             TopicLookup::Found(topic) => extents(admin, topic).await?,
             _ => BTreeMap::new(),
         };
         let configs = configs.remove(&name).and_then(Result::ok);
-        facts.insert(name, TopicFacts { lookup, configs, extents });
+        infos.insert(name, TopicFacts { lookup, configs, extents });
     }
-    Ok(facts)
+    Ok(infos)
 }
 
 pub async fn extents(admin: &Admin, topic: &Topic) -> Result<BTreeMap<i32, Extent>, ObserveError> {
@@ -107,16 +112,30 @@ pub async fn extents(admin: &Admin, topic: &Topic) -> Result<BTreeMap<i32, Exten
         admin.offsets(&partitions, OffsetSpec::Latest, Isolation::ReadUncommitted),
         admin.offsets(&partitions, OffsetSpec::Latest, Isolation::ReadCommitted),
     )?;
-    let of = |partition: &TopicPartition| {
-        let offset = |of: &BTreeMap<_, Result<i64, _>>| match of.get(partition) {
+    let mut ranges = BTreeMap::new();
+    for partition in &partitions {
+        let offset = |offsets: &BTreeMap<_, Result<i64, _>>| match offsets.get(partition) {
             Some(Ok(offset)) => Ok(*offset),
-            Some(Err(refusal)) => {
-                Err(ObserveError::ReadOffsets { partition: partition.clone(), refusal: Clone::clone(refusal) })
+            Some(Err(error)) => {
+                Err(ObserveError::ReadOffsets { partition: partition.clone(), error: Clone::clone(error) })
             }
             None => Err(ObserveError::MissOffsets { partition: partition.clone() }),
         };
-        let extent = Extent { start: offset(&starts)?, end: offset(&ends)?, stable: offset(&stable)? };
-        Ok((partition.partition, extent))
-    };
-    partitions.iter().map(of).collect()
+        let range = Extent { start: offset(&starts)?, end: offset(&ends)?, stable: offset(&stable)? };
+        ranges.insert(partition.partition, range);
+    }
+    Ok(ranges)
+}
+
+/// One span per partition that covers its whole log.
+pub fn full_spans(ranges: &BTreeMap<i32, Extent>) -> Vec<Span> {
+    ranges.iter().map(|(&partition, range)| Span { partition, from: range.start, until: range.end }).collect()
+}
+
+pub async fn find_dead_letter_topic(scope: &Scope<'_>) -> Result<Topic, ObserveError> {
+    let name = scope.dead_letter_topic;
+    match scope.admin.topics(&BTreeSet::from([name.to_string()])).await?.remove(name) {
+        Some(TopicLookup::Found(topic)) => Ok(topic),
+        lookup => Err(ObserveError::FindDeadLetterTopic { topic: name.into(), lookup }),
+    }
 }

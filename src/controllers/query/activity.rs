@@ -1,8 +1,8 @@
-//! `spec.activity`: who did what, from the ledger. Pure.
+//! Answers `spec.activity` from the ledger: who replayed or dismissed what. Pure.
 
 use super::error::QueryError;
 use super::page::{Page, first_ranges, fit};
-use super::queue::Queue;
+use super::snapshot::Snapshot;
 use super::time;
 use crate::api::Action;
 use crate::api::dlq_query::{Activity, ActivityAnswer, ActivityEnd, ActivityQuestion, DEFAULT_LIMIT, Recipient};
@@ -11,13 +11,20 @@ use crate::ledger::{End, ReplayHistory, Start};
 use std::cmp::Reverse;
 use std::collections::BTreeSet;
 
-/// The cursor is the uid of the next replay.
-pub fn answer(queue: &Queue<'_>, asked: &ActivityQuestion, to: Option<&Recipient>) -> Result<Page, QueryError> {
+/// The cursor is the UID of the next replay.
+pub fn answer(
+    queue: &Snapshot<'_>,
+    request: &ActivityQuestion,
+    recipient: Option<&Recipient>,
+) -> Result<Page, QueryError> {
     let mut replays: Vec<_> = queue.replays().collect();
     replays.sort_by_key(|(start, _)| Reverse(start.at));
-    let find = |uid: &String| replays.iter().position(|(start, _)| start.uid == *uid);
-    let replays = &replays[asked.cursor.as_ref().map_or(Some(0), find).ok_or(QueryError::ParseCursor)?..];
-    fit(to, replays.len().min(asked.limit.unwrap_or(DEFAULT_LIMIT) as usize), |rows| Page {
+    let first = match &request.cursor {
+        Some(uid) => replays.iter().position(|(start, _)| start.uid == *uid).ok_or(QueryError::ParseCursor)?,
+        None => 0,
+    };
+    let replays = &replays[first..];
+    fit(recipient, replays.len().min(request.limit.unwrap_or(DEFAULT_LIMIT) as usize), |rows| Page {
         answer: ActivityAnswer { replays: replays[..rows].iter().map(|(start, replay)| row(start, replay)).collect() },
         cursor: replays.get(rows).map(|(start, _)| start.uid.clone()),
         scanned: rows as i64,
@@ -26,7 +33,7 @@ pub fn answer(queue: &Queue<'_>, asked: &ActivityQuestion, to: Option<&Recipient
 }
 
 fn row(start: &Start, replay: &ReplayHistory) -> Activity {
-    let targets: BTreeSet<_> = replay.sent_moves().map(|(of, ..)| &of.target.topic).collect();
+    let targets: BTreeSet<_> = replay.sent_moves().map(|(entry, ..)| &entry.target.topic).collect();
     let (offsets, offsets_complete) = first_ranges(&start.selected);
     Activity {
         namespace: start.namespace.clone(),

@@ -3,8 +3,8 @@
 use super::error::QueryError;
 use super::limits::{Limits, QueueLimits};
 use super::page::Page;
-use super::queue::Address;
-use super::{activity, groups, message, messages, report, sent};
+use super::snapshot::{Snapshot, resolve_queue};
+use super::{activity, groups, message, messages, sent, status};
 use crate::api::dlq_query::{DLQQuerySpec, DLQQueryStatus, QueryReason, Recipient};
 use crate::api::{DLQQuery, ShareGroupDLQ};
 use crate::controllers::context::Context;
@@ -22,18 +22,18 @@ use std::sync::Arc;
 use tokio::sync::SemaphorePermit;
 use tokio::time::{Duration, sleep, timeout};
 
-/// Its name in metrics.
+/// The controller's name in metrics.
 const CONTROLLER: &str = "dlqquery";
-const QUESTIONS: [&str; 5] = ["messages", "message", "groups", "activity", "sent"];
-/// A shorter wait is not worth a write.
+const QUERY_TYPES: [&str; 5] = ["messages", "message", "groups", "activity", "sent"];
+/// A shorter wait is not worth a status write.
 const SHORT_WAIT: Duration = Duration::from_millis(500);
-const LONGEST_WAIT: Duration = Duration::from_secs(60);
-const LONGEST_READ: Duration = Duration::from_secs(20);
-const TRY_AGAIN: Duration = Duration::from_secs(5);
+const WAIT_TIMEOUT: Duration = Duration::from_secs(60);
+const READ_TIMEOUT: Duration = Duration::from_secs(20);
+const RETRY_DELAY: Duration = Duration::from_secs(5);
 
-/// Only this is watched, so that no answer stays in memory.
+/// Only metadata is watched, so that the cache holds no results.
 type Query = PartialObjectMeta<DLQQuery>;
-/// With any spec: one that can't be read is told so, and deleted, like the others.
+/// The spec is untyped, so that a query that cannot be parsed still gets an error status and is deleted.
 type Stored = Object<Value, DLQQueryStatus>;
 
 struct Controller {
@@ -41,7 +41,7 @@ struct Controller {
     limits: Limits,
 }
 
-/// Runs until `shutdown`. What is unanswered then is answered by the next leader.
+/// Runs until `shutdown`. The next leader answers the queries that are still pending.
 pub async fn run(context: Arc<Context>, shutdown: Shutdown) {
     let apis = context.watched::<Query>();
     let controller = Arc::new(Controller { context, limits: Limits::default() });
@@ -52,54 +52,57 @@ pub async fn run(context: Arc<Context>, shutdown: Shutdown) {
 }
 
 async fn watch(api: Api<Query>, controller: Arc<Controller>) {
-    until_served(&api).await;
-    let ends = Watcher::new(api, unpaged_watch_config()).run(reconcile, on_error, controller);
-    let tell = |end| {
-        // Failed reconciles are told already, and an asker may delete a question at any time.
-        if let Err(controller::Error::QueueError(error)) = end {
-            tracing::warn!(%error, "DLQQueries can't be watched; it is tried again");
+    wait_for_crd(&api).await;
+    let results = Watcher::new(api, unpaged_watch_config()).run(reconcile, on_error, controller);
+    let log_error = |result| {
+        // Failed reconciles are already logged, and a requester may delete a query at any time.
+        if let Err(controller::Error::QueueError(error)) = result {
+            tracing::warn!(%error, "cannot watch DLQQueries; retrying");
         }
         ready(())
     };
-    ends.for_each(tell).await;
+    results.for_each(log_error).await;
 }
 
-/// An upgrade may bring the operator before the CRD or the right to it. Nothing else waits for them.
-async fn until_served(api: &Api<Query>) {
-    let mut is_told = false;
+/// Waits until DLQQueries can be listed. An upgrade may roll out the operator before the CRD or its RBAC permissions, and the
+/// other controllers do not wait for them.
+async fn wait_for_crd(api: &Api<Query>) {
+    let mut was_logged = false;
     while let Err(error) = api.list_metadata(&ListParams::default().limit(1)).await {
-        if !std::mem::replace(&mut is_told, true) {
+        if !std::mem::replace(&mut was_logged, true) {
             tracing::warn!(
                 %error,
-                "DLQQueries are not answered; queues and replays work. Install the CRDs and the operator's role of this version"
+                "cannot list DLQQueries, so they are not answered; queues and replays still work. Install the CRDs and the operator's role for this version"
             );
         }
-        sleep(TRY_AGAIN).await;
+        sleep(RETRY_DELAY).await;
     }
 }
 
 fn reconcile(query: Arc<Query>, controller: Arc<Controller>) -> BoxFuture<'static, kube::Result<Action>> {
     let metrics = controller.context.metrics.clone();
-    let broke_down = move || {
+    let on_panic = move || {
         metrics.failed(CONTROLLER, "FinishReconcile");
-        Ok(Action::requeue(report::KEPT))
+        Ok(Action::requeue(status::RESULT_TTL))
     };
-    in_own_task(async move { controller.reconcile(&query).await }).map(|end| end.unwrap_or_else(broke_down)).boxed()
+    in_own_task(async move { controller.reconcile(&query).await }).map(|result| result.unwrap_or_else(on_panic)).boxed()
 }
 
 fn on_error(query: Arc<Query>, error: &kube::Error, controller: Arc<Controller>) -> Action {
-    if !matches!(error, kube::Error::Api(answer) if answer.is_not_found() || answer.is_conflict()) {
-        tracing::warn!(query = query.name_any(), %error, "the API server refused or did not answer");
+    if !matches!(error, kube::Error::Api(response) if response.is_not_found() || response.is_conflict()) {
+        tracing::warn!(query = query.name_any(), %error, "a request to the API server failed");
         controller.context.metrics.failed(CONTROLLER, "AskApiServer");
     }
-    Action::requeue(TRY_AGAIN)
+    Action::requeue(RETRY_DELAY)
 }
 
 impl Controller {
     async fn reconcile(&self, query: &Query) -> kube::Result<Action> {
         let stored = self.api(query).get(&query.name_any()).await?;
-        match stored.status.as_ref().and_then(report::time_left) {
-            _ if stored.metadata.uid != query.uid() || stored.metadata.deletion_timestamp.is_some() => {}
+        if stored.metadata.uid != query.uid() || stored.metadata.deletion_timestamp.is_some() {
+            return Ok(Action::await_change());
+        }
+        match stored.status.as_ref().and_then(status::time_left) {
             None => self.answer(query, stored.spec).await?,
             Some(Duration::ZERO) => self.delete(query).await?,
             Some(left) => return Ok(Action::requeue(left)),
@@ -108,71 +111,83 @@ impl Controller {
     }
 
     async fn answer(&self, query: &Query, spec: Value) -> kube::Result<()> {
-        let question = QUESTIONS.into_iter().find(|name| spec.get(name).is_some()).unwrap_or("unknown");
-        let end = match serde_json::from_value(spec) {
-            Ok(spec) => self.read_in_turn(query, &spec).await?,
+        let query_type = QUERY_TYPES.into_iter().find(|name| spec.get(name).is_some()).unwrap_or("unknown");
+        let result = match serde_json::from_value(spec) {
+            Ok(spec) => self.read_within_limits(query, &spec).await?,
             Err(error) => Err(QueryError::ReadSpec(error.to_string())),
         };
-        let reason = end.as_ref().map_or_else(QueryError::reason, |_| QueryReason::Answered);
-        let bytes = end.as_ref().map_or(0, |page| page.answer.len());
-        apply_status(&self.context.client, query, None, &report::ended(end)).await?;
-        self.context.metrics.answered(question, &reason.to_string(), bytes);
+        let reason = result.as_ref().map_or_else(QueryError::reason, |_| QueryReason::Answered);
+        let bytes = result.as_ref().map_or(0, |page| page.answer.len());
+        apply_status(&self.context.client, query, None, &status::ended(result)).await?;
+        self.context.metrics.answered(query_type, &reason.to_string(), bytes);
         Ok(())
     }
 
-    /// The outer error is tried again; the inner one is the answer.
-    async fn read_in_turn(&self, query: &Query, spec: &DLQQuerySpec) -> kube::Result<Result<Page, QueryError>> {
-        let (namespace, name) = (query.namespace().unwrap_or_default(), spec.dlq_ref.name.clone());
+    /// The outer error is retried. The inner one is the query's result.
+    async fn read_within_limits(&self, query: &Query, spec: &DLQQuerySpec) -> kube::Result<Result<Page, QueryError>> {
+        let namespace = query.namespace().unwrap_or_default();
+        let name = spec.dlq_ref.name.clone();
         let dlq = match self.context.namespaced::<ShareGroupDLQ>(&namespace).get_opt(&name).await {
             Ok(Some(dlq)) => dlq,
             Ok(None) => return Ok(Err(QueryError::FindDlq { namespace, name })),
-            Err(kube::Error::SerdeError(why)) => return Ok(Err(QueryError::UseDlq { name, why: why.to_string() })),
+            Err(kube::Error::SerdeError(error)) => {
+                return Ok(Err(QueryError::UseDlq { name, cause: error.to_string() }));
+            }
             Err(error) => return Err(error),
         };
-        let limits = self.limits.of(dlq.uid().unwrap_or_default());
-        let Some(_turn) = self.turn(query, &limits).await? else {
-            return Ok(Err(QueryError::AwaitTurn(LONGEST_WAIT.as_secs())));
+        let limits = self.limits.for_queue(dlq.uid().unwrap_or_default());
+        let Some(_permits) = self.acquire(query, &limits).await? else {
+            return Ok(Err(QueryError::AwaitTurn(WAIT_TIMEOUT.as_secs())));
         };
-        let page = timeout(LONGEST_READ, read(&self.context, &dlq, spec).boxed()).await;
-        let page = page.unwrap_or(Err(QueryError::AwaitKafka(LONGEST_READ.as_secs())));
+        let page = timeout(READ_TIMEOUT, read(&self.context, &dlq, spec).boxed()).await;
+        let page = page.unwrap_or(Err(QueryError::AwaitKafka(READ_TIMEOUT.as_secs())));
         Ok(page.inspect(|page| limits.spend(page.answer.len())))
     }
 
-    /// None where it does not come in time.
-    async fn turn<'l>(&self, query: &Query, limits: &'l QueueLimits) -> kube::Result<Option<[SemaphorePermit<'l>; 2]>> {
-        let mut turn = pin!(limits.turn());
-        if let Ok(turn) = timeout(SHORT_WAIT, &mut turn).await {
-            return Ok(turn.ok());
+    /// Waits for the concurrency and rate limits. Returns `None` on timeout.
+    async fn acquire<'l>(
+        &self,
+        query: &Query,
+        limits: &'l QueueLimits,
+    ) -> kube::Result<Option<[SemaphorePermit<'l>; 2]>> {
+        let mut permits = pin!(limits.acquire());
+        if let Ok(permits) = timeout(SHORT_WAIT, &mut permits).await {
+            return Ok(permits.ok());
         }
-        apply_status(&self.context.client, query, None, &report::waiting(limits.is_overdrawn())).await?;
-        let turn = timeout(LONGEST_WAIT, turn).await;
-        // Fails where the asker has given up meanwhile.
+        apply_status(&self.context.client, query, None, &status::waiting(limits.is_throttled())).await?;
+        let permits = timeout(WAIT_TIMEOUT, permits).await;
+        // This fails if the requester has deleted the query in the meantime.
         self.api(query).get_metadata(&query.name_any()).await?;
-        Ok(turn.ok().and_then(Result::ok))
+        Ok(permits.ok().and_then(Result::ok))
     }
 
     async fn delete(&self, query: &Query) -> kube::Result<()> {
-        let this_one =
+        let same_uid =
             DeleteParams::default().preconditions(Preconditions { uid: query.uid(), resource_version: None });
-        self.api(query).delete(&query.name_any(), &this_one).await.map(drop)
+        self.api(query).delete(&query.name_any(), &same_uid).await.map(drop)
     }
 
     fn api(&self, query: &Query) -> Api<Stored> {
-        let (namespace, kind) = (query.namespace().unwrap_or_default(), ApiResource::erase::<DLQQuery>(&()));
+        let namespace = query.namespace().unwrap_or_default();
+        let kind = ApiResource::erase::<DLQQuery>(&());
         Api::namespaced_with(self.context.client.clone(), &namespace, &kind)
     }
 }
 
 async fn read(context: &Context, dlq: &ShareGroupDLQ, spec: &DLQQuerySpec) -> Result<Page, QueryError> {
-    let to = spec.answer_to.as_deref().map(Recipient::new).transpose()?;
-    let address = Address::of(context, dlq).await?;
-    let queue = &address.look().await?;
-    match (spec, to.as_ref()) {
-        (DLQQuerySpec { messages: Some(asked), .. }, Some(to)) => messages::answer(queue, asked, to).await,
-        (DLQQuerySpec { message: Some(asked), .. }, Some(to)) => message::answer(queue, asked, to).await,
-        (DLQQuerySpec { groups: Some(asked), .. }, to) => groups::answer(queue, asked, to).await,
-        (DLQQuerySpec { activity: Some(asked), .. }, to) => activity::answer(queue, asked, to),
-        (DLQQuerySpec { sent: Some(asked), .. }, to) => sent::answer(queue, asked, to),
-        _ => Err(QueryError::ReadSpec("it knows no such question".into())),
+    let recipient = spec.answer_to.as_deref().map(Recipient::new).transpose()?;
+    let queue = resolve_queue(context, dlq).await?;
+    let queue = &Snapshot::read(&queue, &context.config.ledger_topic, &context.histories).await?;
+    match (spec, recipient.as_ref()) {
+        (DLQQuerySpec { messages: Some(request), .. }, Some(recipient)) => {
+            messages::answer(queue, request, recipient).await
+        }
+        (DLQQuerySpec { message: Some(request), .. }, Some(recipient)) => {
+            message::answer(queue, request, recipient).await
+        }
+        (DLQQuerySpec { groups: Some(request), .. }, recipient) => groups::answer(queue, request, recipient).await,
+        (DLQQuerySpec { activity: Some(request), .. }, recipient) => activity::answer(queue, request, recipient),
+        (DLQQuerySpec { sent: Some(request), .. }, recipient) => sent::answer(queue, request, recipient),
+        _ => Err(QueryError::ReadSpec("unknown query type".into())),
     }
 }

@@ -1,4 +1,5 @@
-//! What is left to look at of a dead-letter topic. As text, `0@4688,1@220`: the border in each partition that has more. Pure.
+//! The part of a dead-letter topic that remains to be scanned. Its text form, such as `0@4688,1@220`, gives the boundary
+//! in each partition that has offsets left. Pure.
 
 use super::error::QueryError;
 use crate::api::dlq_query::Order;
@@ -12,52 +13,55 @@ pub struct Cursor {
 }
 
 impl Cursor {
-    /// `there`: what is to be looked at in all, a span for each partition.
-    pub fn new(order: Order, there: Vec<Span>, text: Option<&str>) -> Result<Self, QueryError> {
-        let Some(text) = text else { return Ok(Self { order, spans: there }) };
-        let borders: BTreeMap<i32, i64> = text.split(',').map(place).collect::<Result<_, _>>()?;
+    /// `all` is the whole range to scan, with one span per partition.
+    pub fn new(order: Order, all: Vec<Span>, text: Option<&str>) -> Result<Self, QueryError> {
+        let Some(text) = text else { return Ok(Self { order, spans: all }) };
+        let boundaries: BTreeMap<i32, i64> = text.split(',').map(parse_position).collect::<Result<_, _>>()?;
         let rest = |span: Span| {
-            let border = *borders.get(&span.partition)?.clamp(&span.from, &span.until);
+            let boundary = *boundaries.get(&span.partition)?.clamp(&span.from, &span.until);
             Some(match order {
-                Order::Newest => Span { until: border, ..span },
-                Order::Oldest => Span { from: border, ..span },
+                Order::Newest => Span { until: boundary, ..span },
+                Order::Oldest => Span { from: boundary, ..span },
             })
         };
-        let spans: Vec<_> = there.into_iter().filter_map(rest).collect();
-        if spans.len() == borders.len() { Ok(Self { order, spans }) } else { Err(QueryError::ParseCursor) }
+        let spans: Vec<_> = all.into_iter().filter_map(rest).collect();
+        if spans.len() == boundaries.len() { Ok(Self { order, spans }) } else { Err(QueryError::ParseCursor) }
     }
 
-    /// None at the end.
+    /// Returns `None` once nothing remains.
     pub fn text(&self) -> Option<String> {
-        let border = |span: &Span| if self.order == Order::Newest { span.until } else { span.from };
-        let open = self.spans.iter().filter(|span| span.from < span.until);
-        let places: Vec<_> = open.map(|span| format!("{}@{}", span.partition, border(span))).collect();
-        (!places.is_empty()).then(|| places.join(","))
+        let boundary = |span: &Span| if self.order == Order::Newest { span.until } else { span.from };
+        let unfinished = self.spans.iter().filter(|span| span.from < span.until);
+        let positions: Vec<_> = unfinished.map(|span| format!("{}@{}", span.partition, boundary(span))).collect();
+        (!positions.is_empty()).then(|| positions.join(","))
     }
 
     pub fn remaining(&self) -> i64 {
         self.spans.iter().map(|span| span.until - span.from).sum()
     }
 
-    pub fn has_more(&self, lane: usize) -> bool {
-        self.spans[lane].from < self.spans[lane].until
+    pub fn has_more(&self, index: usize) -> bool {
+        self.spans[index].from < self.spans[index].until
     }
 
-    /// Takes the next offset of the span with that index.
-    pub fn advance(&mut self, lane: usize) -> Option<i64> {
-        let span = &mut self.spans[lane];
-        let mut left = span.from..span.until;
-        let next = if self.order == Order::Newest { left.next_back() } else { left.next() };
-        (span.from, span.until) = (left.start, left.end);
+    /// Takes the next offset from the span at `index`.
+    pub fn advance(&mut self, index: usize) -> Option<i64> {
+        let span = &mut self.spans[index];
+        let mut remaining = span.from..span.until;
+        let next = if self.order == Order::Newest { remaining.next_back() } else { remaining.next() };
+        span.from = remaining.start;
+        span.until = remaining.end;
         next
     }
 }
 
-/// Reads `partition@offset`.
-pub fn place(text: &str) -> Result<(i32, i64), QueryError> {
-    let read = |(partition, offset): (&str, &str)| Some((partition.parse().ok()?, offset.parse().ok()?));
-    let place = text.trim().split_once('@').and_then(read);
-    place.filter(|(partition, offset)| *partition >= 0 && *offset >= 0).ok_or(QueryError::ParseCursor)
+/// Parses `partition@offset`.
+pub fn parse_position(text: &str) -> Result<(i32, i64), QueryError> {
+    let (partition, offset) = text.trim().split_once('@').ok_or(QueryError::ParseCursor)?;
+    match (partition.parse(), offset.parse()) {
+        (Ok(partition @ 0..), Ok(offset @ 0..)) => Ok((partition, offset)),
+        _ => Err(QueryError::ParseCursor),
+    }
 }
 
 #[cfg(test)]
@@ -66,7 +70,7 @@ mod tests {
     use proptest::prelude::*;
     use proptest::test_runner::RngSeed;
 
-    fn there() -> Vec<Span> {
+    fn all_spans() -> Vec<Span> {
         [(0, 5, 9), (1, 0, 3), (2, 7, 7)].map(|(partition, from, until)| Span { partition, from, until }).into()
     }
 
@@ -74,20 +78,20 @@ mod tests {
         #![proptest_config(ProptestConfig { rng_seed: RngSeed::Fixed(1), ..ProptestConfig::default() })]
 
         #[test]
-        fn a_cursor_goes_on_where_it_stood(newest: bool, lanes in prop::collection::vec(0..3usize, 0..7)) {
+        fn cursor_survives_a_round_trip(newest: bool, indexes in prop::collection::vec(0..3usize, 0..7)) {
             let order = if newest { Order::Newest } else { Order::Oldest };
-            let mut cursor = Cursor::new(order, there(), None).unwrap();
-            for lane in lanes {
-                cursor.advance(lane);
+            let mut cursor = Cursor::new(order, all_spans(), None).unwrap();
+            for index in indexes {
+                cursor.advance(index);
             }
-            let again = Cursor::new(order, there(), cursor.text().as_deref()).unwrap();
+            let restored = Cursor::new(order, all_spans(), cursor.text().as_deref()).unwrap();
             cursor.spans.retain(|span| span.from < span.until);
-            prop_assert_eq!(again, cursor);
+            prop_assert_eq!(restored, cursor);
         }
 
         #[test]
-        fn no_text_leads_out_of_the_topic(text in "([0-3x]@-?[0-9]{0,20},? ?){1,3}") {
-            if let Ok(cursor) = Cursor::new(Order::Newest, there(), Some(&text)) {
+        fn cursor_stays_within_the_topic(text in "([0-3x]@-?[0-9]{0,20},? ?){1,3}") {
+            if let Ok(cursor) = Cursor::new(Order::Newest, all_spans(), Some(&text)) {
                 prop_assert!((0..=7).contains(&cursor.remaining()));
             }
         }

@@ -1,4 +1,4 @@
-//! Why a question gets no answer.
+//! Why a query fails.
 
 use crate::api::dlq_query::{QueryReason, SealError};
 use crate::kafka::Coordinates;
@@ -7,35 +7,35 @@ use crate::scan::select::ParseSelectionError;
 
 #[derive(Debug, thiserror::Error)]
 pub enum QueryError {
-    #[error("this operator can't read the spec: {0}. See whether the versions fit: kubectl redrive version")]
+    #[error("this operator cannot parse the spec: {0}. Check that the versions match: kubectl redrive version")]
     ReadSpec(String),
     #[error(transparent)]
     ParseSelection(#[from] ParseSelectionError),
-    #[error("contains and selection.payloadContains mean the same: set one of them")]
+    #[error("contains and selection.payloadContains are the same filter: set only one of them")]
     SearchTwice,
-    #[error("the cursor does not fit this question. Use the cursor of the page before, or leave it out")]
+    #[error("the cursor is not valid for this query. Use the cursor of the previous page, or omit it")]
     ParseCursor,
-    #[error("spec.answerTo can't be used: {0}. Make a new X25519 key")]
+    #[error("spec.answerTo is not usable: {0}. Generate a new X25519 key")]
     Seal(#[from] SealError),
     #[error("there is no ShareGroupDLQ {name} in namespace {namespace}. List them: kubectl redrive -n {namespace}")]
     FindDlq { namespace: String, name: String },
-    #[error("ShareGroupDLQ {name} can't be read yet: {why}")]
-    UseDlq { name: String, why: String },
-    #[error("there is no dead letter of group {group} at {at}: {why}")]
-    FindMessage { group: String, at: Coordinates, why: String },
-    #[error("the original of this message was deleted while its parts were read. Ask again without the cursor")]
+    #[error("ShareGroupDLQ {name} cannot be read yet: {cause}")]
+    UseDlq { name: String, cause: String },
+    #[error("there is no dead letter of group {group} at {at}: {cause}")]
+    FindMessage { group: String, at: Coordinates, cause: String },
+    #[error("the original record was deleted while its parts were being read. Retry without the cursor")]
     KeepMessage,
-    #[error("the ledger has no replay {0} of this queue. It has those that were started: kubectl redrive log")]
+    #[error("the ledger has no replay {0} for this queue. List the replays that were started: kubectl redrive log")]
     FindReplay(String),
-    #[error("Kafka can't be read: {0}")]
+    #[error("cannot read from Kafka: {0}")]
     Read(#[from] ObserveError),
-    #[error("Kafka did not answer within {0} s. See the conditions of the ShareGroupDLQ, and ask again")]
+    #[error("Kafka did not respond within {0} s. Check the conditions of the ShareGroupDLQ, and retry")]
     AwaitKafka(u64),
-    #[error("the answer can't be written as JSON: {0}")]
+    #[error("cannot serialize the result as JSON: {0}")]
     WriteJson(#[from] serde_json::Error),
-    #[error("even the smallest page of this answer is over 250 KiB. Select less, or use a Kafka consumer")]
+    #[error("even the smallest page of this result is over 250 KiB. Narrow the selection, or use a Kafka consumer")]
     FitPage,
-    #[error("it did not get its turn within {0} s, as too much is asked at once. Ask again")]
+    #[error("the query did not start within {0} s because too many queries are running. Retry")]
     AwaitTurn(u64),
 }
 

@@ -1,46 +1,50 @@
-//! `spec.groups`: how many failed alike, and when.
+//! Answers `spec.groups`: counts of similar failures, and a histogram over time.
 
 use super::error::QueryError;
+use super::ordered_scan::Scan;
 use super::page::{Page, fit};
-use super::queue::Queue;
-use super::scan::Scan;
+use super::snapshot::Snapshot;
 use super::time;
 use crate::api::dlq_query::{Bucket, Group, GroupsAnswer, GroupsQuestion, Order, Recipient};
 use crate::api::{CLIPPED_MESSAGE, clip};
 use crate::ledger::dead_letter::DeadLetter;
 use crate::scan::select::cause;
 
-/// With so many a page is full: it fits a status with the longest names and words.
-const GROUPS: usize = 100;
-const BUCKETS: usize = 1000;
-const HOUR: i32 = 3600;
+/// A page with this many groups and buckets fits a status even with the longest names and error texts.
+const MAX_GROUPS: usize = 100;
+const MAX_BUCKETS: usize = 1000;
+const DEFAULT_BUCKET_SECONDS: i32 = 3600;
 
-pub async fn answer(queue: &Queue<'_>, asked: &GroupsQuestion, to: Option<&Recipient>) -> Result<Page, QueryError> {
-    let selection = asked.selection.clone().unwrap_or_default();
-    let bucket = i64::from(asked.bucket_seconds.unwrap_or(HOUR)) * 1000;
-    let mut scan = Scan::begin(queue, &selection, Order::Newest, asked.cursor.as_deref()).await?;
+pub async fn answer(
+    queue: &Snapshot<'_>,
+    request: &GroupsQuestion,
+    recipient: Option<&Recipient>,
+) -> Result<Page, QueryError> {
+    let selection = request.selection.clone().unwrap_or_default();
+    let bucket_millis = i64::from(request.bucket_seconds.unwrap_or(DEFAULT_BUCKET_SECONDS)) * 1000;
+    let mut scan = Scan::begin(queue, &selection, Order::Newest, request.cursor.as_deref()).await?;
     let mut answer = GroupsAnswer { uncertain: queue.uncertain(), ..GroupsAnswer::default() };
-    while answer.groups.len() < GROUPS
-        && answer.buckets.len() < BUCKETS
-        && let Some(letter) = scan.next().await?
+    while answer.groups.len() < MAX_GROUPS
+        && answer.buckets.len() < MAX_BUCKETS
+        && let Some(dead_letter) = scan.next().await?
     {
-        answer.add_bucket(Bucket { from: time(letter.timestamp / bucket * bucket), count: 1 });
-        answer.add_group(group_of_one(queue, letter));
+        answer.add_bucket(Bucket { from: time(dead_letter.timestamp / bucket_millis * bucket_millis), count: 1 });
+        answer.add_group(group_of_one(queue, dead_letter));
     }
     let end = scan.position();
     answer.unsearchable = end.unsearchable;
-    fit(to, 1, |_| end.page(&answer))
+    fit(recipient, 1, |_| end.page(&answer))
 }
 
-fn group_of_one(queue: &Queue<'_>, letter: DeadLetter) -> Group {
+fn group_of_one(queue: &Snapshot<'_>, dead_letter: DeadLetter) -> Group {
     Group {
-        cause: cause(letter.cause),
-        error: clip(&letter.message, CLIPPED_MESSAGE),
+        cause: cause(dead_letter.cause),
+        error: clip(&dead_letter.message, CLIPPED_MESSAGE),
         count: 1,
-        returned: (queue.past.attempts(&letter) > 0 && !queue.past.is_source_other(&letter)).into(),
-        deliveries: letter.deliveries,
-        first: time(letter.timestamp),
-        last: time(letter.timestamp),
-        source_topic: letter.source.topic,
+        returned: (queue.past.attempts(&dead_letter) > 0 && !queue.past.is_source_other(&dead_letter)).into(),
+        deliveries: dead_letter.deliveries,
+        first: time(dead_letter.timestamp),
+        last: time(dead_letter.timestamp),
+        source_topic: dead_letter.source.topic,
     }
 }

@@ -1,4 +1,4 @@
-//! One page of an answer, and how it is made to fit a status.
+//! One page of a result, shrunk until it fits a status.
 
 use super::error::QueryError;
 use crate::api::PartitionRanges;
@@ -6,10 +6,10 @@ use crate::api::dlq_query::{LARGEST_ANSWER, Recipient};
 use crate::kafka::offset_set::PartitionSets;
 use serde::Serialize;
 
-/// Bytes of JSON in a page, however well they compress.
-const LARGEST_JSON: usize = 4 << 20;
-/// Bytes of the ranges in one row.
-const RANGES: usize = 512;
+/// Limits the JSON of a page, however well it compresses.
+const MAX_JSON_BYTES: usize = 4 << 20;
+/// Limits the offset ranges in one row.
+const MAX_RANGE_BYTES: usize = 512;
 
 pub struct Page<A = String> {
     pub answer: A,
@@ -18,15 +18,15 @@ pub struct Page<A = String> {
     pub remaining: i64,
 }
 
-/// The page of `rows` rows, or of half as many until it fits; sealed where there is a recipient.
+/// Builds a page of `rows` rows, halving that until the page fits. The page is encrypted if there is a recipient.
 pub fn fit<A: Serialize>(
-    to: Option<&Recipient>,
+    recipient: Option<&Recipient>,
     mut rows: usize,
-    page_of: impl Fn(usize) -> Page<A>,
+    build_page: impl Fn(usize) -> Page<A>,
 ) -> Result<Page, QueryError> {
     loop {
-        let Page { answer, cursor, scanned, remaining } = page_of(rows);
-        if let Some(answer) = encode(to, &answer)? {
+        let Page { answer, cursor, scanned, remaining } = build_page(rows);
+        if let Some(answer) = encode(recipient, &answer)? {
             return Ok(Page { answer, cursor, scanned, remaining });
         }
         rows /= 2;
@@ -36,23 +36,30 @@ pub fn fit<A: Serialize>(
     }
 }
 
-fn encode(to: Option<&Recipient>, answer: &impl Serialize) -> Result<Option<String>, QueryError> {
+fn encode(recipient: Option<&Recipient>, answer: &impl Serialize) -> Result<Option<String>, QueryError> {
     let json = serde_json::to_string(answer)?;
-    let text = match to {
-        _ if json.len() > LARGEST_JSON => return Ok(None),
+    if json.len() > MAX_JSON_BYTES {
+        return Ok(None);
+    }
+    let text = match recipient {
         Some(recipient) => recipient.seal(json.as_bytes())?,
         None => json,
     };
-    Ok(Some(text).filter(|text| text.len() <= LARGEST_ANSWER))
+    Ok((text.len() <= LARGEST_ANSWER).then_some(text))
 }
 
-/// As many as fit a row, and whether these are all.
+/// Returns as many ranges as fit in a row, and whether that is all of them.
 pub fn first_ranges(sets: &PartitionSets) -> (Vec<PartitionRanges>, bool) {
-    let (mut room, mut are_all, mut list) = (RANGES, true, Vec::new());
+    let mut bytes_left = MAX_RANGE_BYTES;
+    let mut is_complete = true;
+    let mut list = Vec::new();
     for (&partition, set) in sets {
-        let (ranges, is_whole) = set.ranges_within(room);
-        (room, are_all) = (room.saturating_sub(ranges.len()), are_all && is_whole);
-        list.extend((!ranges.is_empty()).then_some(PartitionRanges { partition, ranges }));
+        let (ranges, fits) = set.ranges_within(bytes_left);
+        bytes_left = bytes_left.saturating_sub(ranges.len());
+        is_complete &= fits;
+        if !ranges.is_empty() {
+            list.push(PartitionRanges { partition, ranges });
+        }
     }
-    (list, are_all)
+    (list, is_complete)
 }

@@ -1,38 +1,40 @@
-//! `spec.sent`: what became of each dead letter that a replay selected, from the ledger. Pure.
+//! Answers `spec.sent` from the ledger: what happened to each dead letter that a replay selected. Pure.
 
-use super::cursor::place;
+use super::cursor::parse_position;
 use super::error::QueryError;
 use super::page::{Page, fit};
-use super::queue::Queue;
+use super::snapshot::Snapshot;
 use crate::api::PartitionRanges;
 use crate::api::dlq_query::{Recipient, SentAnswer, SentMessages, SentQuestion};
 use crate::kafka::Span;
 use crate::kafka::offset_set::{PartitionSets, by_partition};
 use crate::ledger::{Move, ReplayHistory};
 
-/// Dead letters of one page at most.
-const LETTERS: u64 = 100_000;
+/// Limits the dead letters per page.
+const MAX_PAGE_SIZE: u64 = 100_000;
 
-/// The cursor is the place of the next dead letter.
-pub fn answer(queue: &Queue<'_>, asked: &SentQuestion, to: Option<&Recipient>) -> Result<Page, QueryError> {
-    let (start, replay) = queue.replay(&asked.replay)?;
-    let (partition, offset) = asked.cursor.as_deref().map_or(Ok((0, 0)), place)?;
-    let mut left = start.selected.clone().split_off(&partition);
-    left.entry(partition).and_modify(|set| *set = set.within(offset, i64::MAX));
-    let (count, uncertain) = (by_partition::count(&left), uncertain(replay));
-    let mut unsent = left.clone();
+/// The cursor is the `partition@offset` of the next dead letter.
+pub fn answer(queue: &Snapshot<'_>, request: &SentQuestion, recipient: Option<&Recipient>) -> Result<Page, QueryError> {
+    let (start, replay) = queue.replay(&request.replay)?;
+    let (partition, offset) = request.cursor.as_deref().map_or(Ok((0, 0)), parse_position)?;
+    let mut pending = start.selected.clone().split_off(&partition);
+    pending.entry(partition).and_modify(|set| *set = set.within(offset, i64::MAX));
+    let count = by_partition::count(&pending);
+    let uncertain = uncertain(replay);
+    let mut unsent = pending.clone();
     for done in [&replay.sent(), &replay.dismissed(), &uncertain] {
         by_partition::subtract(&mut unsent, done);
     }
-    fit(to, count.min(LETTERS) as usize, |letters| {
-        let (spans, cursor) = first(&left, letters as u64);
-        let sent = spans.iter().flat_map(|span| replay.sent_moves().filter_map(|(of, ..)| within(of, span))).collect();
+    fit(recipient, count.min(MAX_PAGE_SIZE) as usize, |page_size| {
+        let (spans, cursor) = first(&pending, page_size as u64);
+        let sent =
+            spans.iter().flat_map(|span| replay.sent_moves().filter_map(|(entry, ..)| within(entry, span))).collect();
         let answer = SentAnswer { sent, unsent: ranges(&unsent, &spans), uncertain: ranges(&uncertain, &spans) };
-        Page { answer, cursor, scanned: letters as i64, remaining: count as i64 - letters as i64 }
+        Page { answer, cursor, scanned: page_size as i64, remaining: count as i64 - page_size as i64 }
     })
 }
 
-/// An end is written only once it is known what became of the last step.
+/// Open dead letters count as uncertain until the replay has an end entry, which is only written once their outcome is known.
 fn uncertain(replay: &ReplayHistory) -> PartitionSets {
     let mut uncertain = replay.uncertain_letters();
     if replay.end.is_none() {
@@ -41,10 +43,10 @@ fn uncertain(replay: &ReplayHistory) -> PartitionSets {
     uncertain
 }
 
-/// Spans around the first `count` letters, and the place of the next.
-fn first(letters: &PartitionSets, mut count: u64) -> (Vec<Span>, Option<String>) {
+/// Returns spans that cover the first `count` dead letters, and the cursor for the rest.
+fn first(offsets: &PartitionSets, mut count: u64) -> (Vec<Span>, Option<String>) {
     let mut spans = Vec::new();
-    for (&partition, set) in letters {
+    for (&partition, set) in offsets {
         let next = set.nth(count);
         spans.extend(set.first().map(|from| Span { partition, from, until: next.unwrap_or(i64::MAX) }));
         if let Some(next) = next {
@@ -55,24 +57,27 @@ fn first(letters: &PartitionSets, mut count: u64) -> (Vec<Span>, Option<String>)
     (spans, None)
 }
 
-fn within(of: &Move, span: &Span) -> Option<SentMessages> {
-    let letters = (of.letter_partition == span.partition).then(|| of.letters.within(span.from, span.until))?;
-    let target = |letter| of.target_offsets.nth(of.letters.rank_of(letter)?);
-    let targets = of.target_offsets.within(target(letters.first()?)?, target(letters.last()?)? + 1);
+fn within(entry: &Move, span: &Span) -> Option<SentMessages> {
+    if entry.letter_partition != span.partition {
+        return None;
+    }
+    let offsets = entry.letters.within(span.from, span.until);
+    let target = |offset| entry.target_offsets.nth(entry.letters.rank_of(offset)?);
+    let targets = entry.target_offsets.within(target(offsets.first()?)?, target(offsets.last()?)? + 1);
     Some(SentMessages {
         partition: span.partition,
-        ranges: letters.to_ranges(),
-        target_topic: of.target.topic.clone(),
-        target_partition: of.target.partition,
+        ranges: offsets.to_ranges(),
+        target_topic: entry.target.topic.clone(),
+        target_partition: entry.target.partition,
         target_ranges: targets.to_ranges(),
     })
 }
 
 fn ranges(sets: &PartitionSets, spans: &[Span]) -> Vec<PartitionRanges> {
-    let of = |&Span { partition, from, until }: &Span| {
+    let clip = |&Span { partition, from, until }: &Span| {
         Some(PartitionRanges { partition, ranges: sets.get(&partition)?.within(from, until).to_ranges() })
     };
-    spans.iter().filter_map(of).filter(|of| !of.ranges.is_empty()).collect()
+    spans.iter().filter_map(clip).filter(|entry| !entry.ranges.is_empty()).collect()
 }
 
 #[cfg(test)]
@@ -80,11 +85,11 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_page_ends_where_the_next_begins() {
-        let letters = by_partition::of([(0, 3), (0, 9), (2, 5)]);
+    fn pages_are_contiguous() {
+        let offsets = by_partition::of([(0, 3), (0, 9), (2, 5)]);
         for (count, shown, next) in [(1, "3", Some("0@9")), (2, "3,9", Some("2@5")), (3, "3,9 5", None)] {
-            let (spans, cursor) = first(&letters, count);
-            let ranges: Vec<_> = ranges(&letters, &spans).into_iter().map(|of| of.ranges).collect();
+            let (spans, cursor) = first(&offsets, count);
+            let ranges: Vec<_> = ranges(&offsets, &spans).into_iter().map(|entry| entry.ranges).collect();
             assert_eq!((ranges.join(" ").as_str(), cursor.as_deref()), (shown, next));
         }
     }

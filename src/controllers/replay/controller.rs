@@ -1,6 +1,7 @@
-//! Takes previews, starts replays one at a time for each dead-letter topic, passes on what users want, and cleans up.
+//! Reconciles DLQReplays: takes previews, starts one replay at a time per dead-letter topic, forwards user requests to
+//! running replays, and cleans up.
 //!
-//! The running itself is a task of its own (`run`), so that a user is heard within a second whatever a replay waits for.
+//! Each replay runs in its own task (`engine`), so that a user request takes effect within a second even while it waits.
 
 mod backoff;
 mod cancel;
@@ -21,16 +22,17 @@ use self::runs::Runs;
 use self::watching::Watches;
 use super::preview::plan;
 use super::preview::quote::preview_of;
-use super::start::{self, Queue};
+use super::start;
 use super::status::next::{is_in_doubt, is_newer, is_previewed, is_spec_new, readiness, reason_of, was_begun};
 use super::status::writer::{self, is_turn, tell_turn};
 use super::status::{report, watch};
 use super::{CONTROLLER, Guarded};
 use crate::api::outcome::Reason;
-use crate::api::{ACCEPT_LEDGER, Action as Ask, DLQReplay, DLQReplaySpec, DLQReplayStatus, ShareGroupDLQ, conditions};
+use crate::api::{Action as ReplayAction, DLQReplay, DLQReplaySpec, DLQReplayStatus, ShareGroupDLQ, conditions};
 use crate::controllers::context::Context;
 use crate::engine::requests;
-use crate::queue::location::{Source, Way};
+use crate::queue::Queue;
+use crate::queue::location::Services;
 use crate::runtime::{Outcome, Shutdown, in_own_task, unpaged_watch_config, watch_config};
 use crate::scan::select::Matcher;
 use futures::future::BoxFuture;
@@ -41,23 +43,23 @@ use kube::core::PartialObjectMeta;
 use kube::runtime::controller::{self, Action};
 use kube::runtime::reflector::{ObjectRef, Store};
 use kube::runtime::{Controller as Watcher, watcher};
-use parking_lot::{Mutex, MutexGuard};
+use parking_lot::Mutex;
 use std::collections::HashSet;
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::sync::Semaphore;
 
-/// ShareGroupDLQs that are asked for at the same time.
-const QUESTIONS: usize = 32;
-/// How often a replay that waits for another one looks again.
-const LOOK_AGAIN: Duration = Duration::from_secs(2);
-/// For what is about to happen.
+/// Limits concurrent reads of ShareGroupDLQs from the API server.
+const MAX_CONCURRENT_DLQ_READS: usize = 32;
+/// How often a replay that waits for another one is reconciled.
+const WAITING_REQUEUE: Duration = Duration::from_secs(2);
+/// The requeue delay when a change is imminent.
 pub(super) const SOON: Duration = Duration::from_millis(500);
-/// How often a replay that runs is looked after: its task may end without a word that the API server takes.
+/// How often a running replay is reconciled, because its task may end without a successful status write.
 pub(super) const LOOK_AFTER: Duration = Duration::from_secs(60);
-/// So many times as long as after other failures one is left alone whose status is refused: each try may read the whole topic.
-const REFUSED: u32 = 10;
-const GONE: &str = "the ShareGroupDLQ was deleted while no operator ran this replay, and with it the way to Kafka: nothing more is sent. status.sent is as it was told last, the ledger has all of it";
+/// Multiplies the backoff after a rejected status write, because each retry may read the whole topic.
+const REJECTED_STATUS_BACKOFF_FACTOR: u32 = 10;
+const DLQ_GONE: &str = "the ShareGroupDLQ, and with it the Kafka connection, was deleted while no operator was running this replay: nothing more is sent. status.sent is as last reported; the ledger has the complete record";
 
 pub(super) struct Controller {
     pub context: Arc<Context>,
@@ -66,45 +68,51 @@ pub(super) struct Controller {
     pub backoff: Backoff,
     pub cancels: Cancels,
     watches: Watches,
-    /// What is asked of running replays waits for none of them.
+    /// Limits concurrent work per Kafka cluster. Requests to running replays bypass it.
     pub limits: ClusterLimits,
-    questions: Semaphore,
-    /// Objects whose status the look at hand has written, by uid.
+    dlq_reads: Semaphore,
+    /// The UIDs of objects whose status the current reconcile has written.
     written: Mutex<HashSet<String>>,
 }
 
-/// Runs until `shutdown`; replays under way hand over to the next owner.
+/// Runs until `shutdown`, at which point running replays hand over to the next owner.
 pub async fn run(context: Arc<Context>, shutdown: Shutdown) {
     let watchers: Vec<_> = context
         .watched::<Guarded>()
         .into_iter()
-        // Only their names are needed: what one says is looked up when it matters.
+        // Only metadata is watched. A reconcile fetches the ShareGroupDLQ when it needs it.
         .zip(context.watched::<PartialObjectMeta<ShareGroupDLQ>>())
         .map(|(replays, dlqs)| {
             let watcher = Watcher::new(replays, unpaged_watch_config());
             let store = watcher.store();
-            let referring = store.clone();
-            let refer = move |dlq: PartialObjectMeta<ShareGroupDLQ>| {
-                let replays = referring_to((dlq.namespace(), &dlq.name_any()), &referring, |_| true);
+            let replay_store = store.clone();
+            let to_replays = move |dlq: PartialObjectMeta<ShareGroupDLQ>| {
+                let replays = referring_to((dlq.namespace(), &dlq.name_any()), &replay_store, |_| true);
                 replays.iter().map(|replay| ObjectRef::from_obj(&**replay)).collect::<Vec<_>>()
             };
-            (store, watcher.watches(dlqs, watch_config(), refer))
+            (store, watcher.watches(dlqs, watch_config(), to_replays))
         })
         .collect();
     let (stores, watchers): (Vec<_>, Vec<_>) = watchers.into_iter().unzip();
     context.metrics.watch_replays(stores.clone());
-    let (runs, backoff, cancels) = (Runs::default(), Backoff::default(), Cancels::default());
-    let (limits, questions, written) = (ClusterLimits::default(), Semaphore::new(QUESTIONS), Mutex::default());
-    let watches = Watches::default();
-    let controller =
-        Arc::new(Controller { context, stores, runs, backoff, cancels, watches, limits, questions, written });
-    let works = watchers.into_iter().map(|watcher| {
-        let counting = controller.clone();
+    let controller = Arc::new(Controller {
+        context,
+        stores,
+        runs: Runs::default(),
+        backoff: Backoff::default(),
+        cancels: Cancels::default(),
+        watches: Watches::default(),
+        limits: ClusterLimits::default(),
+        dlq_reads: Semaphore::new(MAX_CONCURRENT_DLQ_READS),
+        written: Mutex::default(),
+    });
+    let loops = watchers.into_iter().map(|watcher| {
+        let recorder = controller.clone();
         watcher
             .graceful_shutdown_on(shutdown.clone().requested())
             .run(reconcile, on_error, controller.clone())
-            .for_each(move |end| {
-                counting.count(end);
+            .for_each(move |result| {
+                recorder.record_error(result);
                 std::future::ready(())
             })
     });
@@ -112,7 +120,7 @@ pub async fn run(context: Arc<Context>, shutdown: Shutdown) {
         shutdown.clone().requested().await;
         controller.runs.release();
     };
-    let work = async { tokio::join!(futures::future::join_all(works), release) };
+    let work = async { tokio::join!(futures::future::join_all(loops), release) };
     tokio::select! {
         _ = work => {}
         never = controller.follow_users() => match never {},
@@ -120,13 +128,13 @@ pub async fn run(context: Arc<Context>, shutdown: Shutdown) {
     controller.runs.ended().await;
 }
 
-/// The DLQReplays of one ShareGroupDLQ for which `so` holds.
+/// The DLQReplays that refer to a ShareGroupDLQ and satisfy `predicate`.
 fn referring_to(
     (namespace, dlq): (Option<String>, &str),
     store: &Store<Guarded>,
-    so: impl Fn(&DLQReplay) -> bool,
+    predicate: impl Fn(&DLQReplay) -> bool,
 ) -> Vec<Arc<Guarded>> {
-    let refers = |replay: &DLQReplay| replay.spec.dlq_ref.name == dlq && so(replay);
+    let refers = |replay: &DLQReplay| replay.spec.dlq_ref.name == dlq && predicate(replay);
     store.state_filter(|replay| replay.namespace() == namespace && replay.0.as_ref().is_ok_and(refers))
 }
 
@@ -139,40 +147,44 @@ impl Controller {
             return Ok(Action::await_change());
         }
         if is_newer(object) {
-            tracing::info!(replay = %object.name_any(), "left alone: its status was written by a newer operator");
+            tracing::info!(replay = %object.name_any(), "skipping a DLQReplay whose status was written by a newer operator");
             return Ok(Action::await_change());
         }
         let dlq = self.dlq_of(object).await?;
-        let ended = reason_of(object).is_some_and(Reason::is_final);
+        let is_finished = reason_of(object).is_some_and(Reason::is_final);
         if let Some((cluster, kafka)) = dlq.as_ref().and_then(requests::way) {
             self.runs.redirect(object, cluster, kafka);
         }
         if self.runs.tell_dlq(object, requests::state(dlq.as_ref())) {
-            // Its last word is written: the object can be cleaned up once its task ends, which may still wait for Kafka.
-            let again = || self.backoff.failed(&object.uid().unwrap_or_default());
-            return Ok(Action::requeue(if ended { again() } else { LOOK_AFTER }));
+            // If the final status is written, the object can be cleaned up once its task ends, which may still wait for Kafka.
+            let backoff = || self.backoff.failed(&object.uid().unwrap_or_default());
+            return Ok(Action::requeue(if is_finished { backoff() } else { LOOK_AFTER }));
         }
-        // Whatever has become of the ShareGroupDLQ.
+        // The TTL applies whatever the state of the ShareGroupDLQ.
         if time_left(object).is_some_and(|left| left.is_zero()) {
             return self.clean_up(object).await;
         }
-        if ended {
-            let object = self.answer_new_spec(object).await?;
-            return match dlq.as_ref().filter(|_| is_in_doubt(&object)) {
-                Some(dlq) => self.find_out(&object, dlq).boxed().await,
-                None if watch::is_active(&object) => self.watch_on(&object, dlq.as_ref()).boxed().await,
-                None => self.clean_up(&object).await,
-            };
+        if is_finished {
+            let object = self.acknowledge_generation(object).await?;
+            if is_in_doubt(&object)
+                && let Some(dlq) = &dlq
+            {
+                return self.find_out(&object, dlq).boxed().await;
+            }
+            if watch::is_active(&object) {
+                return self.watch_on(&object, dlq.as_ref()).boxed().await;
+            }
+            return self.clean_up(&object).await;
         }
-        if let Some(refusal) = self.refusal(&object.spec) {
-            return self.finish(object, Reason::Blocked, &refusal).await;
+        if let Some(message) = self.validate(&object.spec) {
+            return self.finish(object, Reason::Blocked, &message).await;
         }
         if object.spec.cancel && !was_begun(object) {
             return self.finish(object, Reason::Cancelled, "cancelled before anything was sent").await;
         }
         let advance = async {
-            // Who cancels is answered in time.
-            let _turn = match &dlq {
+            // A cancellation skips the per-cluster limit, so that it takes effect in time.
+            let _permit = match &dlq {
                 Some(dlq) if !object.spec.cancel => self.limits.at(dlq).await,
                 _ => None,
             };
@@ -181,53 +193,58 @@ impl Controller {
         self.unless_cancelled(object, advance.boxed()).await
     }
 
-    /// After the end no wish is carried out any more. Conditions that speak about an older spec are none to `kubectl wait`.
-    async fn answer_new_spec(&self, object: &DLQReplay) -> Result<DLQReplay, ReconcileError> {
+    /// A finished replay ignores spec changes, but `kubectl wait` ignores conditions with a stale `observedGeneration`.
+    async fn acknowledge_generation(&self, object: &DLQReplay) -> Result<DLQReplay, ReconcileError> {
         let status = object.status.clone().unwrap_or_default();
-        let told = conditions::find(&status.conditions, conditions::SUCCEEDED).cloned();
-        match (reason_of(object), told) {
-            (Some(reason), Some(told)) if is_spec_new(object) => {
-                self.write(object, status, reason, &told.message).await
+        let succeeded = conditions::find(&status.conditions, conditions::SUCCEEDED).cloned();
+        match (reason_of(object), succeeded) {
+            (Some(reason), Some(succeeded)) if is_spec_new(object) => {
+                self.write(object, status, reason, &succeeded.message).await
             }
             _ => Ok(object.clone()),
         }
     }
 
-    /// What of a spec can never be done, whatever else is so.
-    fn refusal(&self, spec: &DLQReplaySpec) -> Option<String> {
+    /// Returns an error message if the spec can never be run, whatever the state of Kafka.
+    fn validate(&self, spec: &DLQReplaySpec) -> Option<String> {
+        if let Err(error) = Matcher::new(spec.selection.as_ref()) {
+            return Some(error.to_string());
+        }
         let ledger = &self.context.config.ledger_topic;
-        let to_ledger = plan::target(spec).is_some_and(|topic| topic == ledger);
-        let unreadable = || Matcher::new(spec.selection.as_ref()).err().map(|error| error.to_string());
-        let forbidden =
-            || to_ledger.then(|| format!("spec.target.topic: {ledger} is the ledger; choose another topic"));
-        unreadable().or_else(forbidden)
+        if plan::target(spec) == Some(ledger) {
+            return Some(format!("spec.target.topic: {ledger} is the ledger; choose another topic"));
+        }
+        None
     }
 
-    /// Preview, then replay, as far as is asked for and possible now.
+    /// Takes the preview and then starts the replay, as far as the spec requests and the queue allows.
     async fn advance(&self, object: &DLQReplay, dlq: Option<&ShareGroupDLQ>) -> Result<Action, ReconcileError> {
         let name = &object.spec.dlq_ref.name;
         let Some(dlq) = dlq else {
             if was_begun(object) {
                 let reason = if object.spec.cancel { Reason::Cancelled } else { Reason::DLQGone };
-                return self.finish(object, reason, GONE).await;
+                return self.finish(object, reason, DLQ_GONE).await;
             }
             let message = format!("ShareGroupDLQ {name} is not in this namespace; create it, or delete this DLQReplay");
             return self.wait(object, Reason::WaitingForDLQ, &message).await;
         };
-        // A replay that was begun ends, or goes on, by what the ledger knows, whatever became of the topic.
-        let queue = self.queue(dlq).or_else(|| self.queue_without_topic(dlq).filter(|_| was_begun(object)));
+        let mut queue = self.queue(dlq);
+        // A replay that has started resumes or ends from the ledger, even if the dead-letter topic is gone.
+        if queue.is_none() && was_begun(object) {
+            queue = self.queue_without_topic(dlq);
+        }
         let Some(queue) = queue else {
-            // Right after a start it has yet to be looked at, and is what it was.
+            // Just after the operator starts, a Ready queue has no connection until its first reconcile.
             if conditions::is_true(dlq.conditions(), conditions::READY) {
                 return Ok(Action::requeue(self.backoff.failed(&object.uid().unwrap_or_default())));
             }
-            let message = format!("ShareGroupDLQ {name} can't be worked with yet: {}", readiness(dlq));
+            let message = format!("ShareGroupDLQ {name} is not usable yet: {}", readiness(dlq));
             return self.wait(object, Reason::WaitingForDLQ, &message).await;
         };
         match preview_of(object) {
             None => self.take_preview(object, &queue, None).await,
-            Some(preview) if object.spec.action == Ask::Preview => {
-                // What it may do has changed, such as which readers are allowed: then so may what stands in the way.
+            Some(preview) if object.spec.action == ReplayAction::Preview => {
+                // The spec has changed, for example its allowed readers, so the preview's problems may have changed too.
                 if !is_previewed(object) {
                     return self.take_preview(object, &queue, Some(preview)).await;
                 }
@@ -238,39 +255,36 @@ impl Controller {
     }
 
     pub(super) fn queue(&self, dlq: &ShareGroupDLQ) -> Option<Queue> {
-        let topic = dlq.status.as_ref()?.topic.as_ref()?.name.clone();
-        Some(Queue { dead_letter_topic: topic, ..self.queue_without_topic(dlq)? })
+        self.resolve_queue(dlq, dlq.status.as_ref()?.topic.as_ref()?.name.clone())
     }
 
-    /// The same while the dead-letter topic is missing.
+    /// Resolves the queue even if its dead-letter topic is missing.
     pub(super) fn queue_without_topic(&self, dlq: &ShareGroupDLQ) -> Option<Queue> {
-        let namespace = dlq.namespace().unwrap_or_default();
-        let source = Source { context: self.context.clone(), namespace, way: Way::new(dlq.spec.kafka.clone()) };
-        let (settings, admin) = source.now()?;
-        let status = dlq.status.as_ref()?;
-        Some(Queue {
-            admin,
-            settings,
-            source,
-            dead_letter_topic: dlq.spec.topic.name.clone().unwrap_or_default(),
-            group: dlq.spec.group_id.clone(),
-            sources: status.sources.clone(),
-            cluster: status.broker.as_ref().and_then(|broker| broker.cluster_id.clone()).unwrap_or_default(),
-            remembered_ledger: status.broker.as_ref().and_then(|broker| broker.ledger_topic_id.clone()),
-            accepted_ledger: dlq.annotations().get(ACCEPT_LEDGER).cloned(),
-            was_used: self.has_acted(dlq),
-            under_way: None,
-        })
+        self.resolve_queue(dlq, dlq.spec.topic.name.clone().unwrap_or_default())
     }
 
-    /// Whether a DLQReplay of it tells of messages that were sent or dismissed.
+    /// Returns `None` until the ShareGroupDLQ controller has resolved the connection and written a status.
+    fn resolve_queue(&self, dlq: &ShareGroupDLQ, topic: String) -> Option<Queue> {
+        let context = &self.context;
+        let settings = context.connections.known(&dlq.namespace().unwrap_or_default(), &dlq.spec.kafka)?;
+        let services = Services {
+            connections: context.connections.clone(),
+            clusters: context.clusters.clone(),
+            histories: context.histories.clone(),
+            ownerships: context.ownerships.clone(),
+        };
+        let queue = Queue::resolve(dlq, topic, settings, services)?;
+        Some(Queue { expects_ledger_entries: self.has_acted(dlq), ..queue })
+    }
+
+    /// Whether any DLQReplay of the queue reports sent or dismissed messages.
     fn has_acted(&self, dlq: &ShareGroupDLQ) -> bool {
         let acted = |store| !referring_to((dlq.namespace(), &dlq.name_any()), store, start::has_acted).is_empty();
         self.stores.iter().any(acted)
     }
 
     pub(super) async fn dlq_of(&self, object: &DLQReplay) -> Result<Option<ShareGroupDLQ>, ReconcileError> {
-        let _permit = self.questions.acquire().await;
+        let _permit = self.dlq_reads.acquire().await;
         let api = self.context.namespaced::<ShareGroupDLQ>(&object.namespace().unwrap_or_default());
         Ok(api.get_opt(&object.spec.dlq_ref.name).await?)
     }
@@ -281,16 +295,16 @@ impl Controller {
         reason: Reason,
         message: &str,
     ) -> Result<Action, ReconcileError> {
-        self.tell_wait(object, reason, message).await?;
+        self.report_wait(object, reason, message).await?;
         Ok(match reason {
             Reason::Suspended => Action::await_change(),
-            Reason::WaitingForReplay => Action::requeue(LOOK_AGAIN),
-            // What becomes of the ShareGroupDLQ is heard of; but for the time right after a start, when its connection is not known yet.
+            Reason::WaitingForReplay => Action::requeue(WAITING_REQUEUE),
+            // Changes to the ShareGroupDLQ trigger a reconcile, but its connection becoming known after a restart does not.
             _ => Action::requeue(self.backoff.failed(&object.uid().unwrap_or_default())),
         })
     }
 
-    async fn tell_wait(&self, object: &DLQReplay, reason: Reason, message: &str) -> Result<(), ReconcileError> {
+    async fn report_wait(&self, object: &DLQReplay, reason: Reason, message: &str) -> Result<(), ReconcileError> {
         let mut status = object.status.clone().unwrap_or_default();
         if status.preview.is_none() {
             report::tell_previewed(&mut status, false, Reason::DLQNotReady, message, object.metadata.generation);
@@ -319,49 +333,46 @@ impl Controller {
         message: &str,
     ) -> Result<DLQReplay, ReconcileError> {
         report::tell(&mut status, reason, message, object.metadata.generation, Timestamp::now());
-        if object.spec.action != Ask::Preview || reason.is_final() {
+        if object.spec.action != ReplayAction::Preview || reason.is_final() {
             report::tell_preview(&mut status, object.metadata.generation);
         }
-        // What was decided from an object that another owner has written to since is not what is so.
+        // The write fails if another owner has changed the object since it was read, because the decision is then stale.
         let version = object.resource_version();
         let written = writer::write(&self.context, object, version, &status).await;
         let Some(written) = written.map_err(ReconcileError::of_status)? else { return Ok(object.clone()) };
         if is_turn(reason_of(object), reason) {
             tell_turn(&self.context, object, reason, message);
         }
-        self.written().insert(object.uid().unwrap_or_default());
+        self.written.lock().insert(object.uid().unwrap_or_default());
         Ok(written)
     }
 
-    fn written(&self) -> MutexGuard<'_, HashSet<String>> {
-        self.written.lock()
-    }
-
-    /// One look at the object, which counts once however many statuses it writes.
-    async fn look_at(&self, object: &DLQReplay) -> Result<Action, ReconcileError> {
-        let end = self.reconcile(object).await;
-        let outcome = match self.written().remove(&object.uid().unwrap_or_default()) {
-            true => Outcome::Changed,
-            false => Outcome::Unchanged,
-        };
-        match &end {
+    /// Reconciles the object and counts that once in the metrics, however many statuses it writes.
+    async fn reconcile_and_count(&self, object: &DLQReplay) -> Result<Action, ReconcileError> {
+        let result = self.reconcile(object).await;
+        let wrote_status = self.written.lock().remove(&object.uid().unwrap_or_default());
+        let outcome = if wrote_status { Outcome::Changed } else { Outcome::Unchanged };
+        match &result {
             Err(error) if error.is_outdated() => return Ok(Action::requeue(SOON)),
             Ok(_) => self.context.metrics.reconciled(CONTROLLER, outcome),
             Err(_) => {}
         }
-        end
+        result
     }
 
-    fn count(&self, end: Result<(ObjectRef<Guarded>, Action), controller::Error<ReconcileError, watcher::Error>>) {
-        match end {
+    fn record_error(
+        &self,
+        result: Result<(ObjectRef<Guarded>, Action), controller::Error<ReconcileError, watcher::Error>>,
+    ) {
+        match result {
             Ok(_) | Err(controller::Error::ObjectNotFound(_)) => {}
             Err(controller::Error::ReconcilerFailed(error, object)) => {
-                tracing::warn!(%error, %object, "reconcile failed, trying again");
+                tracing::warn!(%error, %object, "reconcile failed; retrying");
                 self.context.metrics.failed(CONTROLLER, error.kind());
                 self.context.metrics.reconciled(CONTROLLER, Outcome::Failed);
             }
             Err(error) => {
-                tracing::warn!(%error, "watching DLQReplays failed, trying again");
+                tracing::warn!(%error, "watching DLQReplays failed; retrying");
                 self.context.metrics.failed(CONTROLLER, "Watch");
             }
         }
@@ -371,19 +382,19 @@ impl Controller {
 fn reconcile(object: Arc<Guarded>, controller: Arc<Controller>) -> BoxFuture<'static, Result<Action, ReconcileError>> {
     let work = async move {
         match &object.0 {
-            Ok(parsed) => controller.look_at(parsed).await,
+            Ok(parsed) => controller.reconcile_and_count(parsed).await,
             Err(error) => {
                 controller.context.tell_broken(CONTROLLER, &*object, error);
                 Ok(Action::await_change())
             }
         }
     };
-    in_own_task(work).map(|end| end.unwrap_or(Err(ReconcileError::FinishReconcile))).boxed()
+    in_own_task(work).map(|result| result.unwrap_or(Err(ReconcileError::FinishReconcile))).boxed()
 }
 
 fn on_error(object: Arc<Guarded>, error: &ReconcileError, controller: Arc<Controller>) -> Action {
-    let pause = controller.backoff.failed(&object.uid().unwrap_or_default());
-    let ReconcileError::WriteStatus(why) = error else { return Action::requeue(pause) };
-    writer::tell_refused(&controller.context, &*object, why);
-    Action::requeue(REFUSED * pause)
+    let delay = controller.backoff.failed(&object.uid().unwrap_or_default());
+    let ReconcileError::WriteStatus(cause) = error else { return Action::requeue(delay) };
+    writer::tell_refused(&controller.context, &*object, cause);
+    Action::requeue(REJECTED_STATUS_BACKOFF_FACTOR * delay)
 }

@@ -1,6 +1,7 @@
-//! What a replay would do, without doing it: a look at Kafka, and then a plan of what was seen. The token of a preview stands for
-//! exactly the messages that it shows.
+//! Determines what a replay would do without doing it: `observe` reads Kafka, and `plan` evaluates the result. A preview's
+//! token identifies exactly the messages that it shows.
 
+pub mod left_out;
 pub mod observe;
 pub mod plan;
 pub mod quote;

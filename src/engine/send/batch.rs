@@ -1,4 +1,4 @@
-//! One slice: the records of one transaction, made before it begins, and the ledger's account of them.
+//! Builds a batch, the records of one transaction, before the transaction begins, and builds its ledger entries afterward.
 
 use super::dead_letters::{Found, Letters, LettersError, PendingLetter};
 use super::moves::{Moves, Sent};
@@ -12,36 +12,36 @@ use crate::kafka::settings::Settings;
 use crate::kafka::{Coordinates, TopicPartition};
 use crate::ledger::Move;
 use crate::scan::prepare::RecordBuilder;
-use crate::scan::resolve::fingerprint;
+use crate::scan::resolve::{Payload, SourceRecord, choose_payload, fingerprint};
 use crate::scan::selected::Letter;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-/// A slice holds about this many bytes of keys, values and headers at most.
-const MOST_BYTES: usize = 32 << 20;
-/// What is fetched for a slice at a time is given up beyond this, and fewer messages are asked for.
-const TOO_MANY_BYTES: usize = 2 * MOST_BYTES;
-/// How large a message is taken to be before any is known.
-const FIRST_GUESS: usize = 64 << 10;
+/// The approximate limit on the bytes of keys, values and headers in a batch.
+const MAX_BATCH_BYTES: usize = 32 << 20;
+/// A fetch that exceeds this is abandoned and retried with fewer messages.
+const MAX_FETCH_BYTES: usize = 2 * MAX_BATCH_BYTES;
+/// The assumed message size before any has been read.
+const INITIAL_MESSAGE_BYTES: usize = 64 << 10;
 
 #[derive(Debug, thiserror::Error)]
 pub enum SliceError {
-    #[error("the original messages can't be read: {0}")]
+    #[error("cannot read the original records: {0}")]
     FetchOriginals(#[from] ReadError),
     #[error(transparent)]
     ReadLetters(#[from] LettersError),
 }
 
-/// What a slice is made by.
+/// The routing rules and limits for building a batch.
 #[derive(Clone, Copy)]
 pub struct Routing<'r> {
     pub route: &'r Route,
     pub limits: &'r Limits,
-    /// Records of the slice in one partition, if there is a limit.
+    /// The maximum number of records per target partition in one batch, if there is a limit.
     pub most_in_partition: Option<usize>,
 }
 
-/// Records ready to be sent, their letters in the same order, and the letters that can't be sent.
+/// Records ready to send, their dead letters in the same order, and the dead letters that cannot be sent.
 #[derive(Default)]
 pub struct Slice {
     pub letters: Vec<Arc<Letter>>,
@@ -51,7 +51,7 @@ pub struct Slice {
 }
 
 impl Slice {
-    /// The letters it deals with.
+    /// The number of dead letters, including unsendable ones.
     pub fn len(&self) -> usize {
         self.letters.len() + self.unsendable.len()
     }
@@ -64,41 +64,48 @@ impl Slice {
         letters_of(&self.unsendable)
     }
 
-    /// All that is about to be sent.
+    /// The offsets of the dead letters that are about to be sent.
     pub fn offsets(&self) -> PartitionSets {
         by_partition::of(self.letters.iter().map(|letter| (letter.partition, letter.offset)))
     }
 
-    /// How many more it takes, wherever they go. None once a partition is nearly full: each few would cost a fetch.
-    fn room(&self, most_in_partition: usize) -> Option<usize> {
+    /// How many more records fit, whichever partition they go to. Returns `None` once a partition is nearly full, because
+    /// every few further records would cost a fetch.
+    fn room(&self, max_per_partition: usize) -> Option<usize> {
         let mut counts: BTreeMap<&TopicPartition, usize> = BTreeMap::new();
         self.records.iter().for_each(|record| *counts.entry(&record.to).or_default() += 1);
-        let room = most_in_partition - counts.into_values().max().unwrap_or(0);
-        (room > most_in_partition / 4).then_some(room)
+        let room = max_per_partition - counts.into_values().max().unwrap_or(0);
+        (room > max_per_partition / 4).then_some(room)
     }
 }
 
-/// The letters still to be dealt with, and the slices made of them.
+/// Builds batches from the remaining dead letters.
 pub struct SliceBuilder {
     letters: Letters,
     fetcher: Fetcher,
-    /// The next slice, made while the one before was on its way.
+    /// The next batch, built while the previous one was in flight.
     ahead: Option<Slice>,
-    /// Bytes of a message, as far as is known, rather too many than too few.
-    each: usize,
-    /// What brokers have refused, and why.
-    refused: BTreeMap<(i32, i64), Why>,
+    /// The estimated size of a message, which errs on the high side.
+    message_bytes: usize,
+    /// The dead letters whose records a broker has rejected, and why.
+    rejected: BTreeMap<(i32, i64), Why>,
 }
 
 impl SliceBuilder {
     pub fn new(settings: &Settings, letters: Letters) -> Self {
-        let (fetcher, refused) = (Fetcher::new(settings), BTreeMap::new());
-        Self { letters, fetcher, ahead: None, each: FIRST_GUESS, refused }
+        Self {
+            letters,
+            fetcher: Fetcher::new(settings),
+            ahead: None,
+            message_bytes: INITIAL_MESSAGE_BYTES,
+            rejected: BTreeMap::new(),
+        }
     }
 
-    /// Begins again with the letters that are left.
+    /// Starts over with the remaining dead letters.
     pub fn restart(&mut self, settings: &Settings, letters: Letters) {
-        (self.letters, self.ahead) = (letters, None);
+        self.letters = letters;
+        self.ahead = None;
         self.fetcher.reopen(settings);
     }
 
@@ -106,176 +113,204 @@ impl SliceBuilder {
         self.letters.peek(skip, count).await
     }
 
-    /// See [`Letters::read_towards`].
+    /// Reads ahead by at most one fetch. Returns false once `count` dead letters are buffered or none are left.
     pub async fn read_towards(&mut self, count: usize) -> Result<bool, LettersError> {
         self.letters.read_towards(count).await
     }
 
-    /// From now on this one counts as not sendable.
+    /// Marks the dead letter as unsendable from now on.
     pub fn refuse(&mut self, letter: &Letter, why: Why) {
-        self.refused.insert((letter.partition, letter.offset), why);
+        self.rejected.insert((letter.partition, letter.offset), why);
     }
 
-    /// The next slice, of `size` letters at most.
+    /// Returns the next batch, of at most `size` dead letters.
     pub async fn next(&mut self, routing: Routing<'_>, size: usize) -> Result<Slice, SliceError> {
-        match self.ahead.take().filter(|slice| slice.len() <= size && !slice.is_empty()) {
-            Some(slice) => Ok(slice),
-            None => self.make(routing, 0, size).await,
+        match self.ahead.take().filter(|batch| batch.len() <= size && !batch.is_empty()) {
+            Some(batch) => Ok(batch),
+            None => self.build(routing, 0, size).await,
         }
     }
 
-    /// Makes the slice after one of `current` letters, which is not done with yet, and reads the letters of the one after that.
+    /// Builds the batch that follows the `current` dead letters in flight, and reads ahead for the batch after that.
     pub async fn prepare(&mut self, routing: Routing<'_>, current: usize, size: usize) -> Result<(), SliceError> {
-        self.ahead = Some(self.make(routing, current, size).await?);
+        self.ahead = Some(self.build(routing, current, size).await?);
         self.letters.read_ahead(current + 2 * size).await?;
         Ok(())
     }
 
-    pub fn put_back(&mut self, slice: Slice) {
-        self.ahead = Some(slice);
+    pub fn put_back(&mut self, batch: Slice) {
+        self.ahead = Some(batch);
     }
 
-    /// The first `count` letters are done with, but for the `unsent` among them.
+    /// Marks the first `count` dead letters as done, except for the `unsent` ones.
     pub fn done(&mut self, count: usize, unsent: &PartitionSets) {
         self.letters.take_but(count, unsent);
         if !unsent.is_empty() {
-            // It would overtake them.
+            // The prepared batch would overtake the unsent messages.
             self.ahead = None;
         }
     }
 
-    /// Bit by bit, as how large the messages are is seen only when they are there.
-    async fn make(&mut self, routing: Routing<'_>, skip: usize, size: usize) -> Result<Slice, SliceError> {
-        let mut slice = Slice::default();
-        while slice.len() < size && slice.bytes < MOST_BYTES {
-            let fitting = (MOST_BYTES - slice.bytes).div_ceil(self.each);
-            let Some(room) = routing.most_in_partition.map_or(Some(size), |most| slice.room(most)) else { break };
-            let count = fitting.min(room).clamp(1, size - slice.len());
-            let due = self.letters.peek(skip + slice.len(), count).await?;
-            if due.is_empty() {
+    /// Builds a batch in several fetches, because message sizes are only known once they have been read.
+    async fn build(&mut self, routing: Routing<'_>, skip: usize, size: usize) -> Result<Slice, SliceError> {
+        let mut batch = Slice::default();
+        while batch.len() < size && batch.bytes < MAX_BATCH_BYTES {
+            let fitting = (MAX_BATCH_BYTES - batch.bytes).div_ceil(self.message_bytes);
+            let Some(room) = routing.most_in_partition.map_or(Some(size), |max| batch.room(max)) else { break };
+            let count = fitting.min(room).clamp(1, size - batch.len());
+            let pending = self.letters.peek(skip + batch.len(), count).await?;
+            if pending.is_empty() {
                 break;
             }
-            let (before, count) = (slice.bytes, due.len());
-            let Some(payloads) = self.fetch(routing.route, &due).await? else {
-                self.each = TOO_MANY_BYTES / count;
+            let bytes_before = batch.bytes;
+            let count = pending.len();
+            let Some(payloads) = self.fetch(routing.route, &pending).await? else {
+                self.message_bytes = MAX_FETCH_BYTES / count;
                 continue;
             };
-            self.add(routing, due, payloads, &mut slice);
-            // Falls slowly: a few small messages say little of the next.
-            self.each = ((slice.bytes - before) / count).max(self.each / 8).max(64);
+            self.add(routing, pending, payloads, &mut batch);
+            // The estimate falls slowly, because a few small messages say little about the next ones.
+            self.message_bytes = ((batch.bytes - bytes_before) / count).max(self.message_bytes / 8).max(64);
         }
-        Ok(slice)
+        Ok(batch)
     }
 
-    fn add(&self, routing: Routing<'_>, due: Vec<PendingLetter>, mut payloads: Payloads<'_>, slice: &mut Slice) {
-        let mut maker = RecordBuilder::new(&routing.route.provenance);
-        for PendingLetter { partition, offset, found } in due {
-            let refused = self.refused.get(&(partition, offset)).cloned().map_or(Ok(()), Err);
-            let made = refused.and(found).and_then(|found| {
-                let record = record(routing, &mut maker, &found.letter, payloads.take(&found))?;
-                Ok((found.letter, record))
+    fn add(&self, routing: Routing<'_>, pending: Vec<PendingLetter>, mut payloads: Payloads<'_>, batch: &mut Slice) {
+        let mut builder = RecordBuilder::new(&routing.route.provenance);
+        for PendingLetter { partition, offset, found } in pending {
+            let parsed = match self.rejected.get(&(partition, offset)) {
+                Some(why) => Err(why.clone()),
+                None => found,
+            };
+            let built = parsed.and_then(|parsed| {
+                let record = build_record(routing, &mut builder, &parsed.letter, payloads.take(&parsed)?)?;
+                Ok((parsed.letter, record))
             });
-            match made {
+            match built {
                 Ok((letter, record)) => {
-                    slice.bytes += record.size();
-                    slice.letters.push(letter);
-                    slice.records.push(record);
+                    batch.bytes += record.size();
+                    batch.letters.push(letter);
+                    batch.records.push(record);
                 }
-                Err(why) => slice.unsendable.push(Unsendable { partition, offset, why }),
+                Err(why) => batch.unsendable.push(Unsendable { partition, offset, why }),
             }
         }
     }
 
-    /// The originals, and the copies of those that are gone or differ. None where several take far more memory than the messages
-    /// before them let expect.
-    async fn fetch<'r>(&self, route: &'r Route, due: &[PendingLetter]) -> Result<Option<Payloads<'r>>, SliceError> {
-        let most = if due.len() > 1 { TOO_MANY_BYTES } else { usize::MAX };
-        let found = || due.iter().filter_map(|due| due.found.as_ref().ok());
-        let sources = found().map(|found| &found.letter.source).filter(|source| route.knows_source(source));
-        let Some(originals) = self.fetcher.fetch_within(sources, most).await? else { return Ok(None) };
+    /// Fetches the original records, then the embedded payloads of those that are gone or replaced. Returns `None` if several
+    /// messages together are far larger than estimated.
+    async fn fetch<'r>(&self, route: &'r Route, pending: &[PendingLetter]) -> Result<Option<Payloads<'r>>, SliceError> {
+        let max = if pending.len() > 1 { MAX_FETCH_BYTES } else { usize::MAX };
+        let parsed = || pending.iter().filter_map(|pending| pending.found.as_ref().ok());
+        let sources = parsed().map(|parsed| &parsed.letter.source).filter(|source| route.knows_source(source));
+        let Some(originals) = self.fetcher.fetch_within(sources, max).await? else { return Ok(None) };
         let mut payloads = Payloads::new(originals, route);
-        found().for_each(|found| payloads.look_at(found));
-        let Some(copies) = self.fetcher.fetch_within(&payloads.wanted, most).await? else { return Ok(None) };
-        payloads.copies = copies;
+        parsed().for_each(|dead_letter| payloads.resolve(dead_letter));
+        let Some(embedded) = self.fetcher.fetch_within(&payloads.needs_embedded, max).await? else { return Ok(None) };
+        payloads.embedded = embedded;
         Ok(Some(payloads))
     }
 }
 
-/// Where the message of a letter is to be had.
+/// The record that a message is rebuilt from.
 #[derive(Debug)]
-enum Payload {
+enum Content {
     Original(Record),
-    Copy(Record),
+    Embedded(Record),
 }
 
+/// The records fetched for a part of a batch.
 struct Payloads<'r> {
     originals: Fetched<Record>,
-    copies: Fetched<Record>,
-    /// Where the copies are that are to be sent.
-    wanted: BTreeSet<Coordinates>,
+    embedded: Fetched<Record>,
+    /// The dead letters whose embedded payload is to be sent.
+    needs_embedded: BTreeSet<Coordinates>,
+    /// The dead letters without a usable payload, by partition and offset.
+    unavailable: BTreeMap<(i32, i64), Why>,
     route: &'r Route,
 }
 
 impl<'r> Payloads<'r> {
     fn new(originals: Fetched<Record>, route: &'r Route) -> Self {
-        Self { originals, copies: Fetched::default(), wanted: BTreeSet::new(), route }
+        Self {
+            originals,
+            embedded: Fetched::default(),
+            needs_embedded: BTreeSet::new(),
+            unavailable: BTreeMap::new(),
+            route,
+        }
     }
 
-    fn at(&self, letter: &Letter) -> Coordinates {
+    fn coordinates(&self, letter: &Letter) -> Coordinates {
         Coordinates::new(&self.route.provenance.dead_letter_topic, letter.partition, letter.offset)
     }
 
-    /// Wants the copy where the original is gone or is another record: the topic was made anew since.
-    fn look_at(&mut self, found: &Found) {
-        let Some(copy) = found.copy else { return };
-        let fits = |original: &Record| !self.route.is_replaced(&found.letter) && fingerprint(original) == copy;
-        if !self.originals.get(&found.letter.source).is_some_and(fits) {
-            self.wanted.insert(self.at(&found.letter));
+    /// Decides where the message comes from, by the same rule as the preview.
+    fn resolve(&mut self, parsed: &Found) {
+        let letter = &parsed.letter;
+        let source = match self.originals.get(&letter.source) {
+            Some(record) => SourceRecord::Present(parsed.copy.is_some().then(|| fingerprint(record))),
+            None => SourceRecord::Missing,
+        };
+        match choose_payload(parsed.copy, source, self.route.is_replaced(letter)).payload {
+            Payload::Original => {}
+            Payload::Copy => {
+                self.needs_embedded.insert(self.coordinates(letter));
+            }
+            Payload::Unavailable => {
+                let original = letter.source.clone();
+                let why = match source {
+                    SourceRecord::Missing => Why::MissRecord { original },
+                    SourceRecord::Present(_) => Why::MeetOther { original },
+                };
+                self.unavailable.insert((letter.partition, letter.offset), why);
+            }
         }
     }
 
-    fn take(&mut self, found: &Found) -> Result<Payload, Why> {
-        let at = found.copy.map(|_| self.at(&found.letter)).filter(|at| self.wanted.contains(at));
-        if let Some(at) = at {
-            // Only the very record that was read there before is the copy.
-            let copy = self.copies.take(&at).filter(|copy| found.copy == Some(fingerprint(copy)));
-            return copy.map(Payload::Copy).ok_or(Why::LoseLetter);
+    fn take(&mut self, parsed: &Found) -> Result<Content, Why> {
+        let letter = &parsed.letter;
+        if let Some(why) = self.unavailable.remove(&(letter.partition, letter.offset)) {
+            return Err(why);
         }
-        let original = &found.letter.source;
-        match self.originals.take(original) {
-            None => Err(Why::MissRecord { original: original.clone() }),
-            Some(_) if self.route.is_replaced(&found.letter) => Err(Why::MeetOther { original: original.clone() }),
-            Some(record) => Ok(Payload::Original(record)),
+        if let Some(expected) = parsed.copy {
+            let at = self.coordinates(letter);
+            if self.needs_embedded.contains(&at) {
+                // The record must be the same dead letter that was read from this offset before.
+                let embedded = self.embedded.take(&at).filter(|record| fingerprint(record) == expected);
+                return embedded.map(Content::Embedded).ok_or(Why::LoseLetter);
+            }
         }
+        let original = self.originals.take(&letter.source);
+        original.map(Content::Original).ok_or_else(|| Why::MissRecord { original: letter.source.clone() })
     }
 }
 
-fn record(
+fn build_record(
     routing: Routing<'_>,
-    maker: &mut RecordBuilder<'_>,
+    builder: &mut RecordBuilder<'_>,
     letter: &Letter,
-    payload: Result<Payload, Why>,
+    content: Content,
 ) -> Result<Outgoing, Why> {
-    let payload = payload?;
-    let (Payload::Original(record) | Payload::Copy(record)) = &payload;
+    let (Content::Original(record) | Content::Embedded(record)) = &content;
     let to = routing.route.choose(letter, record.key.as_deref())?;
-    let (codec, timestamp) =
-        (record.codec, Some(record.timestamp).filter(|time| routing.route.keep_time && *time >= 0));
-    let record = match payload {
-        Payload::Original(original) => Outgoing { timestamp, ..maker.of_original(letter, original, to) },
-        Payload::Copy(copy) => maker.of_copy(letter, copy, to),
+    let codec = record.codec;
+    let timestamp = (routing.route.keep_time && record.timestamp >= 0).then_some(record.timestamp);
+    let record = match content {
+        Content::Original(original) => Outgoing { timestamp, ..builder.of_original(letter, original, to) },
+        Content::Embedded(embedded) => builder.of_copy(letter, embedded, to),
     };
     Ok(routing.limits.fit(record, codec)?)
 }
 
-/// What is left of a slice that was cut short.
+/// The dead letters of a batch that was cut short that were not acknowledged.
 pub fn unsent(letters: &[Arc<Letter>], acknowledged: &[Acknowledged]) -> PartitionSets {
-    let mut sent = acknowledged.iter().map(|one| one.place).peekable();
-    let unsent = letters.iter().enumerate().filter(|(place, _)| sent.next_if_eq(place).is_none());
+    let mut sent = acknowledged.iter().map(|ack| ack.place).peekable();
+    let unsent = letters.iter().enumerate().filter(|(index, _)| sent.next_if_eq(index).is_none());
     by_partition::of(unsent.map(|(_, letter)| (letter.partition, letter.offset)))
 }
 
-/// The ledger's account of a slice: those of its letters that were acknowledged, and where.
+/// Builds the ledger entries of a batch: which dead letters were acknowledged, and at which target offsets.
 pub fn moves(route: &Route, letters: &[Arc<Letter>], acknowledged: &[Acknowledged]) -> Vec<Move> {
     let mut moves = Moves::new(route.topic_ids());
     for acknowledged in acknowledged {
@@ -307,7 +342,7 @@ mod tests {
         Record { partition: 0, offset: 7, timestamp: -1, key: None, value, headers: Default::default(), codec: None }
     }
 
-    fn found(copy: Option<&str>) -> Found {
+    fn parsed(embedded: Option<&str>) -> Found {
         let letter = Letter {
             partition: 1,
             offset: 9,
@@ -316,27 +351,28 @@ mod tests {
             cause: Cause::Rejected,
             deliveries: None,
             attempt: 1,
-            has_copy: copy.is_some(),
+            has_copy: embedded.is_some(),
             error_headers: Default::default(),
         };
-        Found { letter: Arc::new(letter), copy: copy.map(|value| fingerprint(&record(value))) }
+        Found { letter: Arc::new(letter), copy: embedded.map(|value| fingerprint(&record(value))) }
     }
 
-    /// What is sent: `O`riginal, `C`opy, or why not. `there`: the copy that is read when it is wanted.
-    fn chosen(original: Option<&str>, copy: Option<&str>, there: Option<&str>, is_replaced: bool) -> String {
+    /// Returns what is sent (`O` for the original, `C` for the embedded payload) or why nothing is. `reread` is the value
+    /// found when the dead letter is fetched again.
+    fn chosen(original: Option<&str>, embedded: Option<&str>, reread: Option<&str>, is_replaced: bool) -> String {
         let mut route = samples::route();
         if is_replaced {
             route.replaced.insert(1, [9].into_iter().collect());
         }
-        let found = found(copy);
+        let parsed = parsed(embedded);
         let originals = original.map(|value| (source(), record(value))).into_iter().collect();
         let mut payloads = Payloads::new(originals, &route);
-        payloads.look_at(&found);
-        let copies = payloads.wanted.iter().filter_map(|at| Some((at.clone(), record(there?))));
-        payloads.copies = copies.collect();
-        match payloads.take(&found) {
-            Ok(Payload::Original(_)) => "O".into(),
-            Ok(Payload::Copy(_)) => "C".into(),
+        payloads.resolve(&parsed);
+        let fetched = payloads.needs_embedded.iter().filter_map(|at| Some((at.clone(), record(reread?))));
+        payloads.embedded = fetched.collect();
+        match payloads.take(&parsed) {
+            Ok(Content::Original(_)) => "O".into(),
+            Ok(Content::Embedded(_)) => "C".into(),
             Err(Why::MissRecord { .. }) => "missing".into(),
             Err(Why::MeetOther { .. }) => "other".into(),
             Err(Why::LoseLetter) => "lost".into(),
@@ -345,7 +381,7 @@ mod tests {
     }
 
     #[test]
-    fn the_original_is_sent_unless_it_is_gone_or_another_one_and_else_the_very_copy_that_was_read_before() {
+    fn sends_original_or_verified_embedded_payload() {
         let table = [
             (Some("a"), None, None, false, "O"),
             (Some("a"), None, None, true, "other"),
@@ -357,8 +393,12 @@ mod tests {
             (Some("b"), Some("a"), None, false, "lost"),
             (Some("b"), Some("a"), Some("other"), false, "lost"),
         ];
-        for (original, copy, there, is_replaced, expected) in table {
-            assert_eq!(chosen(original, copy, there, is_replaced), expected, "{original:?} {copy:?} {is_replaced}");
+        for (original, embedded, reread, is_replaced, expected) in table {
+            assert_eq!(
+                chosen(original, embedded, reread, is_replaced),
+                expected,
+                "{original:?} {embedded:?} {is_replaced}"
+            );
         }
     }
 }

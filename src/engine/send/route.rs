@@ -1,15 +1,14 @@
-//! Where each message goes, and what its target takes. Pure, but for asking Kafka what that is.
+//! Chooses the target partition of each message, and holds the limits of the target topics.
 
 use super::moves::Ids;
 use crate::api::Partitioning;
-use crate::kafka::admin::{Admin, AdminError, Configs};
-use crate::kafka::config;
+use crate::kafka::admin::{Admin, AdminError};
 use crate::kafka::offset_set::{PartitionSets, by_partition};
 use crate::kafka::partitioner::KeyHash;
-use crate::kafka::record::{BATCH_OVERHEAD, Codec, Compressed};
+use crate::kafka::record::Codec;
 use crate::kafka::sender::Outgoing;
 use crate::kafka::{Coordinates, TopicId, TopicPartition};
-use crate::scan::prepare::Provenance;
+use crate::scan::prepare::{Provenance, TargetLimits, Unfit};
 use crate::scan::selected::Letter;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -20,23 +19,23 @@ pub struct FindTargetError {
     topic: String,
 }
 
-/// Where messages go and what the topics were when the replay began.
+/// Where messages are sent, with the topics as they were when the replay started.
 #[derive(Clone, Debug)]
 pub struct Route {
     pub provenance: Provenance,
-    /// Another topic than each message's own, if one was asked for.
+    /// The target topic, or `None` to send each message back to its source.
     pub target: Option<String>,
     pub partitioning: Partitioning,
     pub key_hash: KeyHash,
-    /// Whether a record keeps the time of its original.
+    /// Whether a replayed record keeps the timestamp of its original.
     pub keep_time: bool,
-    /// Whether the dead letters' context headers are sent along.
+    /// Whether the dead letters' context headers are forwarded.
     pub keep_error_headers: bool,
-    /// Ids of all source and target topics, by name.
+    /// The IDs of all source and target topics, by name.
     pub ids: BTreeMap<String, TopicId>,
-    /// The partitions of each of them.
+    /// The partitions of those topics.
     pub places: TargetPartitions,
-    /// Dead letters of messages whose source topic was made anew since.
+    /// The dead letters whose source topic has been recreated.
     pub replaced: PartitionSets,
 }
 
@@ -45,140 +44,99 @@ impl Route {
         Ids { topics: &self.ids, replaced: &self.replaced }
     }
 
-    /// Whether another message is at the place of this one's.
-    pub fn is_replaced(&self, letter: &Letter) -> bool {
-        by_partition::contains(&self.replaced, letter.partition, letter.offset)
+    /// Whether the dead letter's source coordinates no longer refer to its message.
+    pub fn is_replaced(&self, dead_letter: &Letter) -> bool {
+        by_partition::contains(&self.replaced, dead_letter.partition, dead_letter.offset)
     }
 
-    /// The one partition for a message of that key. Without a key it is the original's number, modulo the target's
-    /// partitions: messages that shared a partition go on sharing one.
-    pub fn choose(&self, letter: &Letter, key: Option<&[u8]>) -> Result<Arc<TopicPartition>, FindTargetError> {
-        let places = self.target(letter)?;
-        let (original, count) = (letter.source.partition, places.len() as i32);
-        let partition = match key {
-            _ if self.keeps_number(original, count) => original,
-            Some(key) => self.key_hash.partition(key, count),
-            None => original % count,
+    /// Chooses the target partition. A message without a key that cannot keep its partition number goes to that number modulo
+    /// the partition count, so that messages that shared a partition still share one.
+    pub fn choose(&self, dead_letter: &Letter, key: Option<&[u8]>) -> Result<Arc<TopicPartition>, FindTargetError> {
+        let partitions = self.target(dead_letter)?;
+        let original = dead_letter.source.partition;
+        let count = partitions.len() as i32;
+        let partition = if self.keeps_number(original, count) {
+            original
+        } else if let Some(key) = key {
+            self.key_hash.partition(key, count)
+        } else {
+            original % count
         };
-        Ok(places[partition as usize].clone())
+        Ok(partitions[partition as usize].clone())
     }
 
-    /// Every partition that the message may go to, as long as its key is not known.
-    pub fn candidates(&self, letter: &Letter) -> Result<&[Arc<TopicPartition>], FindTargetError> {
-        let places = self.target(letter)?;
-        let original = letter.source.partition;
-        let keeps_number = self.keeps_number(original, places.len() as i32);
-        Ok(if keeps_number { &places[original as usize..][..1] } else { places })
+    /// Every partition that the message may go to, for use before its key is known.
+    pub fn candidates(&self, dead_letter: &Letter) -> Result<&[Arc<TopicPartition>], FindTargetError> {
+        let partitions = self.target(dead_letter)?;
+        let original = dead_letter.source.partition;
+        let keeps_number = self.keeps_number(original, partitions.len() as i32);
+        Ok(if keeps_number { &partitions[original as usize..][..1] } else { partitions })
     }
 
-    fn keeps_number(&self, original: i32, partitions: i32) -> bool {
-        self.partitioning == Partitioning::Source && original < partitions
+    fn keeps_number(&self, original: i32, partition_count: i32) -> bool {
+        self.partitioning == Partitioning::Source && original < partition_count
     }
 
-    fn target(&self, letter: &Letter) -> Result<&[Arc<TopicPartition>], FindTargetError> {
-        let topic = self.target.as_ref().unwrap_or(&letter.source.topic);
-        let places = self.places.of(topic);
-        if places.is_empty() { Err(FindTargetError { topic: topic.clone() }) } else { Ok(places) }
+    fn target(&self, dead_letter: &Letter) -> Result<&[Arc<TopicPartition>], FindTargetError> {
+        let topic = self.target.as_ref().unwrap_or(&dead_letter.source.topic);
+        let partitions = self.places.of(topic);
+        if partitions.is_empty() { Err(FindTargetError { topic: topic.clone() }) } else { Ok(partitions) }
     }
 
-    /// Whether the source topic was there when the replay began, and has such a partition: a dead letter may name anything.
+    /// Whether the source partition existed when the replay started. A forged dead letter may name any partition.
     pub fn knows_source(&self, source: &Coordinates) -> bool {
         self.ids.contains_key(&source.topic) && (source.partition as usize) < self.places.of(&source.topic).len()
     }
 }
 
-/// The partitions of topics, in the order of their numbers. Shared with every record that goes to one.
+/// The partitions of each topic, in order. Records share these values instead of allocating their own.
 #[derive(Clone, Debug, Default)]
 pub struct TargetPartitions(BTreeMap<String, Vec<Arc<TopicPartition>>>);
 
 impl TargetPartitions {
-    /// From the number of partitions of each topic.
+    /// `counts` holds the number of partitions of each topic.
     pub fn new(counts: BTreeMap<String, i32>) -> Self {
-        let places = |(topic, count): (String, i32)| {
+        let partitions = |(topic, count): (String, i32)| {
             let all = (0..count).map(|partition| Arc::new(TopicPartition::new(&topic, partition))).collect();
             (topic, all)
         };
-        Self(counts.into_iter().map(places).collect())
+        Self(counts.into_iter().map(partitions).collect())
     }
 
-    /// None of a topic that is not known.
+    /// Empty for an unknown topic.
     pub fn of(&self, topic: &str) -> &[Arc<TopicPartition>] {
         self.0.get(topic).map(Vec::as_slice).unwrap_or_default()
     }
 }
 
-/// What target topics take, by name.
+/// The limits of the target topics, by name.
 #[derive(Clone, Debug, Default)]
-pub struct Limits(BTreeMap<String, Limit>);
+pub struct Limits(BTreeMap<String, TargetLimits>);
 
-#[derive(Clone, Copy, Debug)]
-struct Limit {
-    /// `max.message.bytes`: of a whole batch.
-    batch_bytes: usize,
-    /// A compacted topic refuses a record without a key.
-    needs_key: bool,
-    /// Not where brokers unpack what they get.
-    takes_compressed: bool,
-}
-
-/// Why a target would refuse a record.
-#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-pub enum Unfit {
-    #[error("it is {bytes} bytes large, and {topic} takes {limit} (max.message.bytes)")]
-    TooLarge { topic: String, bytes: usize, limit: usize },
-    #[error("it has no key, and {topic} is compacted")]
-    Keyless { topic: String },
-    #[error("it has to be compressed, which failed: {0}")]
-    Compress(String),
-}
-
-/// As the brokers have it where a topic's own setting can't be read.
+/// Kafka's default `max.message.bytes`, used if a topic's own setting cannot be read.
 pub const BATCH_BYTES: usize = 1_048_588;
 
 impl Limits {
     pub async fn ask(admin: &Admin, topics: &BTreeSet<String>) -> Result<Self, AdminError> {
-        let configs = admin.topic_configs(topics).await?;
-        let known = configs.into_iter().filter_map(|(topic, configs)| Some((topic, Limit::of(&configs.ok()?))));
-        Ok(Self(known.collect()))
+        let mut limits = BTreeMap::new();
+        for (topic, configs) in admin.topic_configs(topics).await? {
+            if let Ok(configs) = configs {
+                limits.insert(topic, TargetLimits::new(&configs, BATCH_BYTES));
+            }
+        }
+        Ok(Self(limits))
     }
 
-    /// The largest batch that every target takes.
+    /// The size of the largest record batch that every target accepts.
     pub fn smallest(&self) -> usize {
-        self.0.values().map(|limit| limit.batch_bytes).min().unwrap_or(BATCH_BYTES)
+        self.0.values().map(|limits| limits.max_batch_bytes).min().unwrap_or(BATCH_BYTES)
     }
 
-    /// The record as its target takes it: compressed, if it is too large otherwise. `was`: how its original was.
-    pub fn fit(&self, mut record: Outgoing, was: Option<Codec>) -> Result<Outgoing, Unfit> {
-        let is_tight = |limit: &&Limit| limit.takes_compressed && record.batch_bytes() > limit.batch_bytes;
-        if let Some(limit) = self.0.get(&record.to.topic).filter(is_tight) {
-            let room = limit.batch_bytes.saturating_sub(BATCH_OVERHEAD);
-            let compressed = Compressed::of(record.key.as_deref(), record.value.as_deref(), &record.headers, was, room);
-            record.compressed = Some(Box::new(compressed.map_err(|error| Unfit::Compress(error.to_string()))?));
-        }
-        self.check(&record).map(|()| record)
-    }
-
-    fn check(&self, record: &Outgoing) -> Result<(), Unfit> {
-        let (topic, bytes) = (&record.to.topic, record.batch_bytes());
-        let Some(limit) = self.0.get(topic) else { return Ok(()) };
-        if bytes > limit.batch_bytes {
-            Err(Unfit::TooLarge { topic: topic.clone(), bytes, limit: limit.batch_bytes })
-        } else if limit.needs_key && record.key.is_none() {
-            Err(Unfit::Keyless { topic: topic.clone() })
-        } else {
-            Ok(())
-        }
-    }
-}
-
-impl Limit {
-    fn of(configs: &Configs) -> Self {
-        let bytes = configs.number(config::MAX_MESSAGE).and_then(|bytes| usize::try_from(bytes).ok());
-        let needs_key = configs.value(config::CLEANUP).is_some_and(|policy| policy.contains("compact"));
-        Self {
-            batch_bytes: bytes.unwrap_or(BATCH_BYTES),
-            needs_key,
-            takes_compressed: configs.value(config::COMPRESSION) != Some("uncompressed"),
+    /// Fits the record to its target's limits. If those are unknown, the broker decides.
+    pub fn fit(&self, record: Outgoing, original_codec: Option<Codec>) -> Result<Outgoing, Unfit> {
+        match self.0.get(&record.to.topic) {
+            Some(limits) => limits.fit(record, original_codec),
+            None => Ok(record),
         }
     }
 }
@@ -187,7 +145,7 @@ impl Limit {
 pub mod samples {
     use super::*;
 
-    /// Back to the sources, of which there is one with 6 partitions; there is another topic, too.
+    /// A route back to the source topic `orders`, which has 6 partitions. A second topic, `scratch`, has 3.
     pub fn route() -> Route {
         Route {
             provenance: Provenance { dead_letter_topic: "dlq".into(), replay: "r".into() },
@@ -208,7 +166,7 @@ mod tests {
     use super::*;
     use crate::ledger::dead_letter::Cause;
 
-    fn letter(partition: i32) -> Letter {
+    fn dead_letter(partition: i32) -> Letter {
         Letter {
             partition: 0,
             offset: 0,
@@ -227,7 +185,7 @@ mod tests {
     }
 
     #[test]
-    fn source_keeps_the_number_and_goes_by_key_where_there_is_no_such_partition() {
+    fn keeps_source_partition_or_falls_back_to_key() {
         let by_key = |key: &[u8], count| KeyHash::Murmur2.partition(key, count);
         let table = [
             (Partitioning::Source, None, 5, Some("k"), 5),
@@ -243,39 +201,32 @@ mod tests {
         ];
         for (partitioning, target, original, key, expected) in table {
             let route = route(partitioning, target);
-            let chosen = route.choose(&letter(original), key.map(str::as_bytes)).expect("a known topic");
+            let chosen = route.choose(&dead_letter(original), key.map(str::as_bytes)).expect("a known topic");
             assert_eq!(chosen.partition, expected, "{partitioning:?} {target:?} {original} {key:?}");
-            let candidates = route.candidates(&letter(original)).expect("a known topic");
+            let candidates = route.candidates(&dead_letter(original)).expect("a known topic");
             assert!(candidates.contains(&chosen), "the intent covers it");
         }
     }
 
     #[test]
-    fn what_was_not_previewed_is_no_target_and_no_source() {
-        let mut letter = letter(0);
-        letter.source.topic = "forged".into();
-        assert!(route(Partitioning::Source, None).choose(&letter, None).is_err());
+    fn unpreviewed_topic_is_neither_target_nor_source() {
+        let mut dead_letter = dead_letter(0);
+        dead_letter.source.topic = "forged".into();
+        assert!(route(Partitioning::Source, None).choose(&dead_letter, None).is_err());
         let route = route(Partitioning::Source, None);
         assert!(route.knows_source(&Coordinates::new("orders", 5, 1)));
-        assert!(!route.knows_source(&Coordinates::new("orders", 6, 1)) && !route.knows_source(&letter.source));
+        assert!(!route.knows_source(&Coordinates::new("orders", 6, 1)) && !route.knows_source(&dead_letter.source));
     }
 
     #[test]
-    fn what_a_target_would_refuse_is_known_beforehand() {
-        let limits = Limits(BTreeMap::from([(
-            "small".into(),
-            Limit { batch_bytes: 100, needs_key: true, takes_compressed: true },
-        )]));
-        let record = |topic: &str, key: Option<&str>, bytes| {
-            Outgoing::new(
-                Arc::new(TopicPartition::new(topic, 0)),
-                key.map(|key| key.as_bytes().to_vec().into()),
-                Some(vec![0; bytes].into()),
-            )
+    fn limits_apply_only_to_their_topic() {
+        let small = TargetLimits { max_batch_bytes: 100, requires_key: true, keeps_compression: true };
+        let limits = Limits(BTreeMap::from([("small".into(), small)]));
+        let fit = |topic: &str, bytes| {
+            let record = Outgoing::new(Arc::new(TopicPartition::new(topic, 0)), None, Some(vec![0; bytes].into()));
+            limits.fit(record, None).map(drop)
         };
-        assert_eq!(limits.check(&record("small", Some("k"), 10)), Ok(()));
-        assert_eq!(limits.check(&record("small", None, 10)), Err(Unfit::Keyless { topic: "small".into() }));
-        assert!(matches!(limits.check(&record("small", Some("k"), 60)), Err(Unfit::TooLarge { limit: 100, .. })));
-        assert_eq!(limits.check(&record("unknown", None, 1 << 20)), Ok(()), "then the broker has the last word");
+        assert_eq!(fit("small", 10), Err(Unfit::Keyless { topic: "small".into() }));
+        assert_eq!(fit("unknown", 1 << 20), Ok(()), "the broker decides");
     }
 }

@@ -1,4 +1,5 @@
-//! The pass in single steps, for a DLQQuery: it has its own order and stops anywhere, yet has to select as a preview does.
+//! Runs a scan step by step for a DLQQuery, which chooses its own order and may stop anywhere, but must select exactly as
+//! a preview does.
 
 use super::{Candidate, Glimpse, Matcher, ObserveError, Originals, Pass, Past, Scope, TopicFacts, Wanted};
 use crate::kafka::admin::TopicLookup;
@@ -15,43 +16,43 @@ use std::collections::{BTreeMap, BTreeSet};
 use tokio::sync::Notify;
 
 pub struct Stepwise<'a> {
-    pass: Pass<'a>,
-    letters: Fetcher,
-    /// The only topics whose records are shown or searched.
+    scanner: Pass<'a>,
+    fetcher: Fetcher,
+    /// The only topics whose records may be shown or searched.
     sources: &'a BTreeSet<String>,
 }
 
-/// One offset of the dead-letter topic. It is chosen if it matches as far as a dead letter tells by itself.
+/// One offset of the dead-letter topic. It holds a candidate if it passes the filters that need only context headers.
 #[derive(Default)]
 pub struct Slot {
-    /// None where there is no record.
+    /// `None` if the offset holds no record.
     pub time: Option<i64>,
     candidate: Option<Box<Candidate>>,
 }
 
-/// Chosen ones with their originals, still to be judged.
+/// Candidates whose original records have been fetched, ready for evaluation.
 pub struct Checked {
     candidates: std::vec::IntoIter<Candidate>,
     originals: Originals,
 }
 
-/// A dead letter with what was kept of the record that a replay would send for it.
+/// A dead letter together with an extract of the record that a replay would send for it.
 pub struct Opened<T> {
-    pub letter: DeadLetter,
-    pub found: Found,
+    pub dead_letter: DeadLetter,
+    pub resolution: Found,
     pub record: Option<T>,
-    /// Of the copy in the dead letter.
-    pub copy: Option<Fingerprint>,
-    /// The replay that sent or dismissed the message, by this dead letter or another.
+    /// The fingerprint of the embedded payload.
+    pub embedded: Option<Fingerprint>,
+    /// The replay that sent or dismissed the message, through this dead letter or another.
     pub earlier: Option<Earlier>,
-    /// Whether the source topic may not be read.
+    /// Whether reading the source topic is denied.
     pub is_closed: bool,
 }
 
 impl Slot {
-    /// Bytes of the copy that it holds.
+    /// The size of the embedded payload held in memory.
     pub fn size(&self) -> usize {
-        self.candidate.as_ref().and_then(|candidate| candidate.copy.as_ref()).map_or(0, Record::size)
+        self.candidate.as_ref().and_then(|candidate| candidate.embedded.as_ref()).map_or(0, Record::size)
     }
 
     pub fn is_chosen(&self) -> bool {
@@ -60,115 +61,117 @@ impl Slot {
 }
 
 impl<'a> Stepwise<'a> {
-    pub fn new(at: &'a Scope<'a>, matcher: Matcher, past: &'a Past, sources: &'a BTreeSet<String>) -> Self {
-        Self { pass: Pass::new(at, matcher, past), letters: Fetcher::new(at.settings), sources }
+    pub fn new(scope: &'a Scope<'a>, matcher: Matcher, past: &'a Past, sources: &'a BTreeSet<String>) -> Self {
+        Self { scanner: Pass::new(scope, matcher, past), fetcher: Fetcher::new(scope.settings), sources }
     }
 
-    /// Finds out which messages are excluded.
+    /// Determines which messages are excluded. Call it before anything else.
     pub async fn begin(&mut self, spans: &[Span]) -> Result<(), ObserveError> {
-        self.pass.look_at_excluded(self.pass.matcher.excluded(spans)).await
+        self.scanner.scan_excluded(self.scanner.matcher.excluded(spans)).await
     }
 
-    /// One for each place in the dead-letter topic. None where their copies take more than `room` bytes.
-    pub async fn read(&mut self, places: &[Coordinates], room: usize) -> Result<Option<Vec<Slot>>, ObserveError> {
-        let (shared, full) = (Mutex::new((&mut self.pass, 0)), Notify::new());
-        let choose = |record: Record, memory: &mut BytesMut| {
-            let (pass, taken) = &mut *shared.lock();
-            let detach = |one: Candidate| Candidate { copy: one.copy.map(|copy| copy.detached(memory)), ..one };
-            let slot =
-                Slot { time: Some(record.timestamp), candidate: pass.choose_one(&record).map(detach).map(Box::new) };
-            *taken += slot.size();
-            if *taken > room {
-                full.notify_one();
+    /// Returns one slot for each offset, or `None` if the embedded payloads exceed `max_bytes`.
+    pub async fn read(&mut self, offsets: &[Coordinates], max_bytes: usize) -> Result<Option<Vec<Slot>>, ObserveError> {
+        let shared = Mutex::new((&mut self.scanner, 0));
+        let over_budget = Notify::new();
+        let to_slot = |record: Record, buffer: &mut BytesMut| {
+            let (scanner, bytes) = &mut *shared.lock();
+            let candidate = scanner.prefilter(&record).map(|mut candidate| {
+                candidate.embedded = candidate.embedded.map(|embedded| embedded.detached(buffer));
+                Box::new(candidate)
+            });
+            let slot = Slot { time: Some(record.timestamp), candidate };
+            *bytes += slot.size();
+            if *bytes > max_bytes {
+                over_budget.notify_one();
             }
             slot
         };
-        let mut found = tokio::select! {
+        let mut slots = tokio::select! {
             biased;
-            () = full.notified() => return Ok(None),
-            found = self.letters.fetch_as(places, choose) => found?,
+            () = over_budget.notified() => return Ok(None),
+            slots = self.fetcher.fetch_as(offsets, to_slot) => slots?,
         };
-        Ok(Some(places.iter().map(|place| found.take(place).unwrap_or_default()).collect()))
+        Ok(Some(offsets.iter().map(|at| slots.take(at).unwrap_or_default()).collect()))
     }
 
-    /// Looks at the originals of those that are chosen.
+    /// Fetches the original records of the candidates among `slots`.
     pub async fn check(&mut self, slots: Vec<Slot>) -> Result<Checked, ObserveError> {
         let candidates: Vec<_> = slots.into_iter().filter_map(|slot| Some(*slot.candidate?)).collect();
         self.look_up_sources(&candidates).await?;
-        Ok(Checked { originals: self.pass.evidence(&candidates).await?, candidates: candidates.into_iter() })
+        Ok(Checked { originals: self.scanner.fetch_evidence(&candidates).await?, candidates: candidates.into_iter() })
     }
 
-    /// Messages so far of which it can't be told whether they match.
+    /// The number of messages so far that the content filters could not be applied to.
     pub fn unsearchable(&self) -> u64 {
-        self.pass.survey.unmatched + self.pass.survey.closed.values().sum::<u64>()
+        self.scanner.survey.unmatched + self.scanner.survey.closed.values().sum::<u64>()
     }
 
-    /// The next of them, if it is selected.
-    pub fn judge_next(&mut self, checked: &mut Checked) -> Option<DeadLetter> {
-        let (candidate, before) = (checked.candidates.next()?, self.pass.survey.messages);
-        let letter = candidate.letter.clone();
-        self.pass.add(candidate, &checked.originals);
-        (self.pass.survey.messages > before).then_some(letter)
+    /// Evaluates the next candidate and returns it if it is selected.
+    pub fn judge_next(&mut self, batch: &mut Checked) -> Option<DeadLetter> {
+        let candidate = batch.candidates.next()?;
+        let dead_letter = candidate.dead_letter.clone();
+        self.scanner.add(candidate, &batch.originals).then_some(dead_letter)
     }
 
-    /// For each place the message of its dead letter, whatever the selection; none where the group has none there.
+    /// Resolves the message at each offset, ignoring the selection. An offset without a dead letter of the group gives `None`.
     pub async fn open<T: Clone + Send>(
         &mut self,
-        places: &[Coordinates],
-        keep: impl Fn(&Record) -> T + Sync,
+        offsets: &[Coordinates],
+        extract: impl Fn(&Record) -> T + Sync,
     ) -> Result<Vec<Option<Opened<T>>>, ObserveError> {
         let read = |record: Record, _: &mut BytesMut| {
-            let letter = format::read(&record).ok().filter(|letter| letter.group == self.pass.at.group)?;
-            let copy = letter.has_copy.then(|| fingerprint(&record));
-            Some((Candidate { letter, copy: None, earlier: None, context: 0 }, (copy, keep(&record))))
+            let dead_letter = format::read(&record).ok().filter(|dead_letter| dead_letter.group == self.scanner.scope.group)?;
+            let embedded = dead_letter.has_copy.then(|| fingerprint(&record));
+            Some((Candidate { dead_letter, embedded: None, earlier: None, context: 0 }, (embedded, extract(&record))))
         };
-        let mut letters = self.letters.fetch_as(places, read).await?;
-        let are_there: Vec<_> = places.iter().map(|at| letters.get(at).is_some_and(Option::is_some)).collect();
-        let (candidates, copies): (Vec<_>, Vec<_>) = places.iter().filter_map(|at| letters.take(at)?).unzip();
+        let mut fetched = self.fetcher.fetch_as(offsets, read).await?;
+        let present: Vec<_> = offsets.iter().map(|at| fetched.get(at).is_some_and(Option::is_some)).collect();
+        let (candidates, extracts): (Vec<_>, Vec<_>) = offsets.iter().filter_map(|at| fetched.take(at)?).unzip();
         self.look_up_sources(&candidates).await?;
-        let sources = candidates.iter().map(|candidate| &candidate.letter.source);
-        let sources: Vec<_> = sources.filter(|source| self.pass.can_be_read(source)).collect();
-        let wanted = Wanted { fingerprint: true, hashes: false, room: usize::MAX };
-        let read = |record: Record, _: &mut BytesMut| (Glimpse::of(&record, None, wanted), keep(&record));
-        let originals = self.pass.all.fetch_as(sources, read).await?;
-        let mut opened = Vec::new();
-        for (Candidate { letter, .. }, (copy, kept)) in candidates.into_iter().zip(copies) {
-            let there = originals.get(&letter.source);
-            let found = self.pass.find(&letter, copy, there.map(|(facts, _)| facts));
-            let record = match found.payload {
-                Payload::Original => there.map(|(_, original)| original.clone()),
-                Payload::Copy => Some(kept),
+        let sources = candidates.iter().map(|candidate| &candidate.dead_letter.source);
+        let sources: Vec<_> = sources.filter(|source| self.scanner.can_be_read(source)).collect();
+        let options = Wanted { fingerprint: true, hashes: false, room: usize::MAX };
+        let read = |record: Record, _: &mut BytesMut| (Glimpse::of(&record, None, options), extract(&record));
+        let originals = self.scanner.uncommitted.fetch_as(sources, read).await?;
+        let mut resolved = Vec::new();
+        for (Candidate { dead_letter, .. }, (embedded, extracted)) in candidates.into_iter().zip(extracts) {
+            let source_record = originals.get(&dead_letter.source);
+            let resolution = self.scanner.find(&dead_letter, embedded, source_record.map(|(summary, _)| summary));
+            let record = match resolution.payload {
+                Payload::Original => source_record.map(|(_, original)| original.clone()),
+                Payload::Copy => Some(extracted),
                 Payload::Unavailable => None,
             };
-            let is_closed = self.pass.topics.get(&letter.source.topic).is_some_and(TopicFacts::is_closed);
-            let earlier = self.earlier(&letter, found, copy).await?;
-            opened.push(Opened { letter, found, record, copy, earlier, is_closed });
+            let is_closed = self.scanner.topics.get(&dead_letter.source.topic).is_some_and(TopicFacts::is_closed);
+            let earlier = self.earlier(&dead_letter, resolution, embedded).await?;
+            resolved.push(Opened { dead_letter, resolution, record, embedded, earlier, is_closed });
         }
-        let mut opened = opened.into_iter();
-        Ok(are_there.into_iter().map(|is_there| if is_there { opened.next() } else { None }).collect())
+        let mut resolved = resolved.into_iter();
+        Ok(present.into_iter().map(|is_present| if is_present { resolved.next() } else { None }).collect())
     }
 
     async fn earlier(
         &mut self,
-        letter: &DeadLetter,
-        found: Found,
-        copy: Option<Fingerprint>,
+        dead_letter: &DeadLetter,
+        resolution: Found,
+        embedded: Option<Fingerprint>,
     ) -> Result<Option<Earlier>, ObserveError> {
-        let own = self.pass.past.earlier(letter);
-        if own.is_none() && found.replaced && copy.is_some() {
-            self.pass.read_taken_copies(letter).await?;
+        let direct = self.scanner.past.earlier(dead_letter);
+        if direct.is_none() && resolution.replaced && embedded.is_some() {
+            self.scanner.read_handled_fingerprints(dead_letter).await?;
         }
-        Ok(own.or_else(|| self.pass.earlier_of_message(letter, found, copy)))
+        Ok(direct.or_else(|| self.scanner.earlier_of_message(dead_letter, resolution, embedded)))
     }
 
-    /// A forged dead letter can name any topic that the operator may read. Those that are not the group's stay closed.
+    /// A forged dead letter can name any topic that the operator may read, so topics the group does not read count as denied.
     async fn look_up_sources(&mut self, candidates: &[Candidate]) -> Result<(), ObserveError> {
-        for Candidate { letter, .. } in candidates {
-            if !self.sources.contains(&letter.source.topic) {
-                let closed = TopicFacts { lookup: TopicLookup::NotAuthorized, configs: None, extents: BTreeMap::new() };
-                self.pass.topics.insert(letter.source.topic.clone(), closed);
+        for Candidate { dead_letter, .. } in candidates {
+            if !self.sources.contains(&dead_letter.source.topic) {
+                let denied = TopicFacts { lookup: TopicLookup::NotAuthorized, configs: None, extents: BTreeMap::new() };
+                self.scanner.topics.insert(dead_letter.source.topic.clone(), denied);
             }
         }
-        self.pass.look_up_sources(candidates).await
+        self.scanner.look_up_sources(candidates).await
     }
 }

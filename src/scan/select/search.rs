@@ -1,26 +1,28 @@
-//! Finds a text in bytes, in any letter case and however a serializer may have spelt it. Pure.
+//! Case-insensitive text search in bytes that also matches the ways in which serializers escape or encode text. Pure.
 
 use base64::Engine;
 use base64::prelude::{BASE64_STANDARD_NO_PAD, BASE64_URL_SAFE_NO_PAD};
 use regex::bytes::{Regex, RegexBuilder};
 use std::collections::BTreeSet;
 
-/// The base64 of a shorter text would be found by chance.
-const SHORTEST_IN_BASE64: usize = 6;
+/// The base64 form of a shorter text would match by chance.
+const MIN_BASE64_TEXT_BYTES: usize = 6;
 
 #[derive(Clone, Debug)]
 pub struct Search {
     in_text: Regex,
-    /// Latin-1 and UTF-16. Their bytes mean other letters in UTF-8, so they are not looked for there.
+    /// Matches Latin-1 and UTF-16. Their bytes mean other characters in UTF-8, so valid UTF-8 text is not searched with it.
     in_binary: Regex,
 }
 
 impl Search {
     pub fn new(text: &str) -> Result<Self, regex::Error> {
-        let any = |patterns: &[String]| RegexBuilder::new(&patterns.join("|")).unicode(false).build();
-        let in_text = any(&[vec![spelt(text, escaped)], in_base64(text)].concat())?;
-        let wide = |order: fn(u16) -> [u8; 2]| spelt(text, |letter| vec![literal(units(letter).flat_map(order))]);
-        let in_binary = any(&[spelt(text, latin1), wide(u16::to_le_bytes), wide(u16::to_be_bytes)])?;
+        let any_of = |patterns: &[String]| RegexBuilder::new(&patterns.join("|")).unicode(false).build();
+        let in_text = any_of(&[vec![pattern(text, escaped)], in_base64(text)].concat())?;
+        let wide = |order: fn(u16) -> [u8; 2]| {
+            pattern(text, |character| vec![literal(utf16_units(character).flat_map(order))])
+        };
+        let in_binary = any_of(&[pattern(text, latin1), wide(u16::to_le_bytes), wide(u16::to_be_bytes)])?;
         Ok(Self { in_text, in_binary })
     }
 
@@ -30,32 +32,32 @@ impl Search {
     }
 }
 
-/// A pattern in which each letter may have any case and any of its `spellings`.
-fn spelt(text: &str, spellings: impl Fn(char) -> Vec<String>) -> String {
-    let any = |letter| cases(letter).into_iter().flat_map(&spellings).collect::<Vec<_>>().join("|");
-    text.chars().map(|letter| ["(?:", &any(letter), ")"].concat()).collect()
+/// Builds a pattern in which each character may have any case and any of its `spellings`.
+fn pattern(text: &str, spellings: impl Fn(char) -> Vec<String>) -> String {
+    let alternatives = |character| cases(character).into_iter().flat_map(&spellings).collect::<Vec<_>>().join("|");
+    text.chars().map(|character| ["(?:", &alternatives(character), ")"].concat()).collect()
 }
 
-fn cases(letter: char) -> BTreeSet<char> {
-    let others = [letter.to_lowercase().to_string(), letter.to_uppercase().to_string()];
-    others.iter().filter_map(|other| other.parse().ok()).chain([letter]).collect()
+fn cases(character: char) -> BTreeSet<char> {
+    let others = [character.to_lowercase().to_string(), character.to_uppercase().to_string()];
+    others.iter().filter_map(|other| other.parse().ok()).chain([character]).collect()
 }
 
-/// In UTF-8, JSON (also JSON within JSON), a URL and XML.
-fn escaped(letter: char) -> Vec<String> {
-    let plain = letter.to_string();
-    let json = units(letter).map(|unit| format!(r"\\+u(?i:{unit:04x})")).collect::<Vec<_>>().concat();
+/// The spellings of a character in UTF-8, JSON (including JSON nested in a JSON string), URLs and XML.
+fn escaped(character: char) -> Vec<String> {
+    let plain = character.to_string();
+    let json = utf16_units(character).map(|unit| format!(r"\\+u(?i:{unit:04x})")).collect::<Vec<_>>().concat();
     let mut all = vec![literal(plain.bytes()), json];
-    if !letter.is_ascii_alphanumeric() {
+    if !character.is_ascii_alphanumeric() {
         all.push(plain.bytes().map(|byte| format!("%(?i:{byte:02x})")).collect::<Vec<_>>().concat());
-        all.push(format!("&#0*{0};|(?i:&#x0*{0:x};)", u32::from(letter)));
-        all.extend(short_escapes(letter).map(str::to_owned));
+        all.push(format!("&#0*{0};|(?i:&#x0*{0:x};)", u32::from(character)));
+        all.extend(short_escapes(character).map(str::to_owned));
     }
     all
 }
 
-fn short_escapes(letter: char) -> Option<&'static str> {
-    Some(match letter {
+fn short_escapes(character: char) -> Option<&'static str> {
+    Some(match character {
         '"' => r#"\\+"|&quot;"#,
         '\\' => r"\\+",
         '/' => r"\\+/",
@@ -71,34 +73,37 @@ fn short_escapes(letter: char) -> Option<&'static str> {
     })
 }
 
-fn latin1(letter: char) -> Vec<String> {
-    vec![u8::try_from(letter).map_or_else(|_| literal(letter.to_string().bytes()), |byte| literal([byte]))]
+fn latin1(character: char) -> Vec<String> {
+    vec![u8::try_from(character).map_or_else(|_| literal(character.to_string().bytes()), |byte| literal([byte]))]
 }
 
-/// As typed, in lower and in upper case, at each of the three places where it may begin.
+/// Patterns for the text as typed, in lowercase and in uppercase, at each of the three base64 alignments.
 fn in_base64(text: &str) -> Vec<String> {
     let texts = [text.to_owned(), text.to_lowercase(), text.to_uppercase()];
-    let long = texts.iter().filter(|text| text.len() >= SHORTEST_IN_BASE64);
+    let long = texts.iter().filter(|text| text.len() >= MIN_BASE64_TEXT_BYTES);
     long.flat_map(|text| (0..3).map(|before| base64_after(before, text.as_bytes()))).collect()
 }
 
-/// The first and the last digit share their bits with the neighbours, whatever those are.
-fn base64_after(before: usize, text: &[u8]) -> String {
-    let own = before * 8 / 6..((before + text.len()) * 8).div_ceil(6);
-    let mut digits = vec![BTreeSet::new(); own.len()];
-    for neighbour in (0..16).map(|half| half * 0x11_u8) {
-        let bytes = [&vec![neighbour; before], text, &[neighbour]].concat();
-        for written in [BASE64_STANDARD_NO_PAD.encode(&bytes), BASE64_URL_SAFE_NO_PAD.encode(&bytes)] {
-            digits.iter_mut().zip(written[own.clone()].bytes()).for_each(|(any, digit)| any.extend([digit]));
+/// The pattern for `text` after `prefix_len` bytes. Its first and last digit share bits with the unknown neighboring bytes.
+fn base64_after(prefix_len: usize, text: &[u8]) -> String {
+    let text_digits = prefix_len * 8 / 6..((prefix_len + text.len()) * 8).div_ceil(6);
+    let mut digits = vec![BTreeSet::new(); text_digits.len()];
+    for neighbor in (0..16).map(|half| half * 0x11_u8) {
+        let bytes = [&vec![neighbor; prefix_len], text, &[neighbor]].concat();
+        for encoded in [BASE64_STANDARD_NO_PAD.encode(&bytes), BASE64_URL_SAFE_NO_PAD.encode(&bytes)] {
+            digits
+                .iter_mut()
+                .zip(encoded[text_digits.clone()].bytes())
+                .for_each(|(choices, digit)| choices.extend([digit]));
         }
     }
-    digits.into_iter().map(|any| ["[", &literal(any), "]"].concat()).collect()
+    digits.into_iter().map(|choices| ["[", &literal(choices), "]"].concat()).collect()
 }
 
-fn units(letter: char) -> impl Iterator<Item = u16> {
-    let mut units = [0; 2];
-    let count = letter.encode_utf16(&mut units).len();
-    units.into_iter().take(count)
+fn utf16_units(character: char) -> impl Iterator<Item = u16> {
+    let mut utf16_units = [0; 2];
+    let count = character.encode_utf16(&mut utf16_units).len();
+    utf16_units.into_iter().take(count)
 }
 
 fn literal(bytes: impl IntoIterator<Item = u8>) -> String {
@@ -112,7 +117,7 @@ mod tests {
     use proptest::test_runner::RngSeed;
 
     #[test]
-    fn a_text_is_found_however_it_is_spelt_and_nothing_else_is() {
+    fn matches_encoded_text_without_false_positives() {
         let rows: [(&str, &[u8], bool); 14] = [
             ("müller", "Herr MÜLLER".as_bytes(), true),
             ("müller", b"M\\u00DCller", true),

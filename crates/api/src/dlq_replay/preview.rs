@@ -1,17 +1,17 @@
-//! What a replay would do, as a DLQReplay's preview tells it.
+//! The preview in a DLQReplay's status: what a replay would do.
 
-use super::{super::Time, Cause, Problem, schema};
+use super::{super::Time, Cause, PartitionRanges, Problem, schema};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-/// Rows of a preview's breakdown, and messages in its sample, at most.
+/// The maximum number of rows in a preview's breakdown, and of messages in its sample.
 pub const KEPT_PREVIEW_ROWS: usize = 20;
 
-/// What a replay would do, as of one moment.
+/// What a replay would do, as of the time the preview was taken.
 #[derive(JsonSchema, Serialize, Deserialize, Clone, Debug, PartialEq)]
 #[serde(rename_all = "camelCase")]
 pub struct Preview {
-    /// Stands for exactly this set of messages.
+    /// Identifies exactly this set of messages.
     #[schemars(length(min = 1, max = 80))]
     pub token: String,
 
@@ -23,17 +23,17 @@ pub struct Preview {
     #[schemars(with = "schema::DateTime")]
     pub evaluation_time: Time,
 
-    /// The other DLQReplay that spec.previewToken is from. Its selection and target are used.
+    /// The other DLQReplay that spec.previewToken comes from. Its selection and target are used.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schemars(length(max = 253))]
     pub quotes: Option<String>,
 
-    /// How far the ledger was read; absent where there is none yet.
+    /// The time up to which the ledger was read. Absent if there is no ledger yet.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schemars(with = "Option<schema::DateTime>")]
     pub ledger_as_of: Option<Time>,
 
-    /// The part of the dead-letter topic that was looked at.
+    /// The offsets of the dead-letter topic that were scanned.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(
         length(min = 1, max = 10000),
@@ -41,34 +41,39 @@ pub struct Preview {
     )]
     pub bounds: Vec<Bounds>,
 
-    /// The preview in one line; leads with what would go wrong.
+    /// Dead letters within the bounds that the preview left out, and that its replay therefore leaves out too. Absent if
+    /// there are none or too many to list.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub left_out: Option<LeftOut>,
+
+    /// A one-line summary that starts with any problems.
     #[schemars(length(max = 4096))]
     pub summary: String,
 
-    /// Selection and target in words, such as: every dead letter of the group, back to orders.
+    /// The selection and target in words, such as: every dead letter of the group, back to orders.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schemars(length(max = 1024))]
     pub selection: Option<String>,
 
-    /// The topic that the messages go to; of several, the first and how many more.
+    /// The target topic. If there are several, the first and the number of others.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schemars(length(max = 300))]
     pub destination: Option<String>,
 
-    /// Distinct messages selected.
+    /// The number of distinct messages selected.
     #[schemars(range(min = 0))]
     pub messages: i64,
 
-    /// Their dead letters: a broker may write more than one for a message.
+    /// The number of their dead letters. A broker may write more than one for a message.
     #[schemars(range(min = 0))]
     pub entries: i64,
 
-    /// What would go wrong, blocking problems first.
+    /// Problems that a replay would have, blocking ones first.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(length(min = 1, max = 100), extend("x-kubernetes-list-type" = "atomic"))]
     pub problems: Vec<Problem>,
 
-    /// Where the messages would go.
+    /// The topics that the messages would be sent to.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(
         length(min = 1, max = 256),
@@ -76,7 +81,7 @@ pub struct Preview {
     )]
     pub targets: Vec<PreviewTarget>,
 
-    /// How many of which kind, most frequent first, 20 rows at most.
+    /// Message counts by source topic, cause and hour, most frequent first. At most 20 rows.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(length(min = 1, max = 20), extend("x-kubernetes-list-type" = "atomic"))]
     pub breakdown: Vec<BreakdownRow>,
@@ -85,17 +90,32 @@ pub struct Preview {
     #[serde(skip_serializing_if = "Option::is_none")]
     pub already_replayed: Option<AlreadyReplayed>,
 
-    /// Where the records to send would come from.
+    /// Where the records to send would be read from.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub payload: Option<Payload>,
 
-    /// Some of the messages, 20 at most.
+    /// A sample of at most 20 selected messages.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(length(min = 1, max = 20), extend("x-kubernetes-list-type" = "atomic"))]
     pub sample: Vec<SampleMessage>,
 }
 
-/// Offsets of one partition of the dead-letter topic that were looked at.
+/// Dead letters that a preview left out for a reason that may no longer be visible when its replay starts.
+#[derive(JsonSchema, Serialize, Deserialize, Clone, Debug, Default, PartialEq, Eq)]
+#[serde(rename_all = "camelCase")]
+pub struct LeftOut {
+    /// Dead letters that another replay was about to send.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    #[schemars(length(min = 1, max = 256), extend("x-kubernetes-list-type" = "atomic"))]
+    pub in_doubt: Vec<PartitionRanges>,
+
+    /// Dead letters for source offsets that hold no record, such as transaction markers.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    #[schemars(length(min = 1, max = 256), extend("x-kubernetes-list-type" = "atomic"))]
+    pub without_record: Vec<PartitionRanges>,
+}
+
+/// The scanned offsets of one partition of the dead-letter topic.
 #[derive(JsonSchema, Serialize, Deserialize, Clone, Debug, PartialEq, Eq)]
 #[serde(rename_all = "camelCase")]
 pub struct Bounds {
@@ -112,7 +132,7 @@ pub struct Bounds {
     pub until: i64,
 }
 
-/// A topic the messages would go to.
+/// A topic that the messages would be sent to.
 #[derive(JsonSchema, Serialize, Deserialize, Clone, Debug, PartialEq, Eq)]
 #[serde(rename_all = "camelCase")]
 pub struct PreviewTarget {
@@ -120,21 +140,21 @@ pub struct PreviewTarget {
     #[schemars(length(min = 1, max = 249))]
     pub topic: String,
 
-    /// Whether it is there.
+    /// Whether the topic exists.
     pub exists: bool,
 
     /// Whether the credentials of the ShareGroupDLQ may write to it.
     pub authorized: bool,
 
-    /// Messages that would go there.
+    /// The number of messages that would be sent to it.
     #[schemars(range(min = 0))]
     pub messages: i64,
 
-    /// Members of the settling group that read it now.
+    /// The number of members of the settling group that currently read it.
     #[schemars(range(min = 0))]
     pub live_consumers: i32,
 
-    /// Every group that reads it, or did and kept its offsets.
+    /// Every group that reads the topic or still has offsets for it.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(
         length(min = 1, max = 100),
@@ -147,15 +167,15 @@ pub struct PreviewTarget {
 #[derive(JsonSchema, Serialize, Deserialize, Clone, Debug, PartialEq, Eq)]
 #[serde(rename_all = "camelCase")]
 pub struct TargetGroup {
-    /// Id of the group.
+    /// The group ID.
     #[schemars(length(max = 1024))]
     pub group_id: String,
 
-    /// Kind of group.
+    /// The group type.
     #[serde(rename = "type")]
     pub type_: GroupType,
 
-    /// Members it has now, as far as they can be seen.
+    /// The current number of members, as far as they are visible.
     #[schemars(range(min = 0))]
     pub members: i32,
 
@@ -163,7 +183,7 @@ pub struct TargetGroup {
     pub will_receive: bool,
 }
 
-/// Kind of group (`group.type` of Kafka's admin tools).
+/// The group type (`group.type` in Kafka's admin tools).
 #[derive(JsonSchema, Serialize, Deserialize, Clone, Copy, Debug, PartialEq, Eq)]
 pub enum GroupType {
     Share,
@@ -173,22 +193,22 @@ pub enum GroupType {
     Other,
 }
 
-/// Messages of one kind.
+/// The messages that share a source topic, cause and hour.
 #[derive(JsonSchema, Serialize, Deserialize, Clone, Debug, PartialEq, Eq)]
 #[serde(rename_all = "camelCase")]
 pub struct BreakdownRow {
-    /// Topic they came from.
+    /// The source topic.
     #[schemars(length(min = 1, max = 249))]
     pub source_topic: String,
 
     /// Why they were dead-lettered.
     pub cause: Cause,
 
-    /// In which hour (UTC) they were dead-lettered.
+    /// The hour (UTC) in which they were dead-lettered.
     #[schemars(with = "schema::DateTime")]
     pub hour: Time,
 
-    /// How many.
+    /// The number of messages.
     #[schemars(range(min = 0))]
     pub count: i64,
 }
@@ -197,34 +217,34 @@ pub struct BreakdownRow {
 #[derive(JsonSchema, Serialize, Deserialize, Clone, Debug, PartialEq, Eq)]
 #[serde(rename_all = "camelCase")]
 pub struct AlreadyReplayed {
-    /// How many.
+    /// The number of messages.
     #[schemars(range(min = 0))]
     pub messages: i64,
 
-    /// When a message that matches, selected or left out, was last replayed or dismissed.
+    /// When a matching message, selected or not, was last replayed or dismissed.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schemars(with = "Option<schema::DateTime>")]
     pub last_time: Option<Time>,
 
-    /// By which DLQReplay: namespace/name.
+    /// The DLQReplay that did so, as namespace/name.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schemars(length(max = 512))]
     pub last_replay: Option<String>,
 }
 
-/// Where the records to send would come from.
+/// Where the records to send would be read from.
 #[derive(JsonSchema, Serialize, Deserialize, Clone, Debug, Default, PartialEq, Eq)]
 #[serde(rename_all = "camelCase")]
 pub struct Payload {
-    /// The source topic still has them, with headers.
+    /// Messages whose original record, with headers, is still in the source topic.
     #[schemars(range(min = 0))]
     pub original: i64,
 
-    /// Only the copy in the dead letter is left: without headers.
+    /// Messages of which only the payload embedded in the dead letter is left, without headers.
     #[schemars(range(min = 0))]
     pub copy_only: i64,
 
-    /// Neither is left.
+    /// Messages with neither an original record nor an embedded payload.
     #[schemars(range(min = 0))]
     pub unavailable: i64,
 }
@@ -241,28 +261,28 @@ pub struct SampleMessage {
     #[schemars(range(min = 0))]
     pub offset: i64,
 
-    /// Where the message was when it failed: topic-partition@offset.
+    /// The coordinates of the record that failed, as topic-partition@offset.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schemars(length(max = 300))]
     pub source: Option<String>,
 
-    /// Topic it would go to.
+    /// The topic that it would be sent to.
     #[schemars(length(max = 249))]
     pub target: String,
 
     /// Why it was dead-lettered.
     pub cause: Cause,
 
-    /// The same in the broker's words.
+    /// The broker's error text.
     #[schemars(length(max = 1024))]
     pub message: String,
 
-    /// Deliveries it had.
+    /// Its delivery count.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schemars(range(min = 0))]
     pub deliveries: Option<i32>,
 
-    /// The attempt this replay would be, counted from 1.
+    /// The attempt number that this replay would have, starting at 1.
     #[schemars(range(min = 1))]
     pub attempt: i32,
 

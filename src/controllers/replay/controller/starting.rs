@@ -1,4 +1,4 @@
-//! Starts the run of a DLQReplay once it is its turn, or tells what it waits for.
+//! Starts the run of a DLQReplay when it is its turn, or reports what it is waiting for.
 
 use super::runs::Slot;
 use super::{Controller, LOOK_AFTER, ReconcileError, referring_to};
@@ -6,10 +6,11 @@ use crate::api::outcome::Reason;
 use crate::api::{DLQReplay, Preview, ShareGroupDLQ};
 use crate::controllers::replay::CONTROLLER;
 use crate::controllers::replay::preview::quote::{self, Quoted};
-use crate::controllers::replay::start::{self, Decision, Queue, StartError};
+use crate::controllers::replay::start::{self, Decision, StartError};
 use crate::controllers::replay::status::next::{find_wait, was_begun};
 use crate::controllers::replay::status::report;
 use crate::engine::{self, requests};
+use crate::queue::Queue;
 use futures::FutureExt;
 use jiff::Timestamp;
 use kube::ResourceExt;
@@ -25,47 +26,45 @@ impl Controller {
         if self.runs.is_stopping() {
             return Ok(Action::await_change());
         }
-        let begun = was_begun(object);
-        let quoted = match quote::quoted(&self.stores, object, begun) {
+        let started = was_begun(object);
+        let quoted = match quote::quoted(&self.stores, object, started) {
             Ok(quoted) => quoted,
             Err(message) => return self.finish(object, Reason::TokenUnknown, &message).await,
         };
-        if let Some((reason, message)) = find_wait(object, dlq).filter(|_| !begun) {
+        if !started && let Some((reason, message)) = find_wait(object, dlq) {
             return self.wait(object, reason, &message).await;
         }
-        // What an earlier process had begun comes first, or messages that are left to it would be sent by both.
-        let unfinished = self.find_unfinished(object).filter(|_| !begun);
+        // A replay that an earlier process started goes first. Otherwise both would send its remaining messages.
+        let unfinished = if started { None } else { self.find_unfinished(object) };
         let claim = || self.runs.claim(object, &queue.cluster, &queue.dead_letter_topic, &queue.group);
         let slot = match unfinished.map_or_else(claim, Err) {
             Ok(slot) => slot,
             Err(other) => {
                 let message = format!(
-                    "DLQReplay {other} of the same group or dead-letter topic is under way. This one follows it, if none of its messages were sent by then: else it ends as SelectionChanged"
+                    "DLQReplay {other} is running on the same group or dead-letter topic. This one starts after it, or ends as SelectionChanged if any of its messages are sent by then"
                 );
                 return self.wait(object, Reason::WaitingForReplay, &message).await;
             }
         };
         match start::decide(&self.context, queue, object, &quoted).boxed().await {
-            Ok(Decision::Run(job)) => self.carry_out(object, dlq, slot, *job, quoted).await,
+            Ok(Decision::Run(job)) => self.launch(object, dlq, slot, *job, quoted).await,
             Ok(Decision::End(reason, message)) => self.finish(object, reason, &message).await,
-            Err(error) => self.tell_no_start(object, &error).await,
+            Err(error) => self.report_start_error(object, &error).await,
         }
     }
 
-    async fn tell_no_start(&self, object: &DLQReplay, error: &StartError) -> Result<Action, ReconcileError> {
+    async fn report_start_error(&self, object: &DLQReplay, error: &StartError) -> Result<Action, ReconcileError> {
         let reason = error.reason();
-        let message = format!("the replay can't begin yet: {error}. It is tried again by itself");
+        let message = format!("the replay cannot start yet: {error}. Retrying automatically");
         self.context.metrics.failed(CONTROLLER, &reason.to_string());
-        // A pause stays told as one, with the trouble.
-        let (reason, message) = match object.spec.suspend {
-            true => (Reason::Suspended, format!("suspended; {message}")),
-            false => (reason, message),
-        };
-        self.tell_wait(object, reason, &message).await?;
+        // A suspended replay keeps its reason, and the error is added to the message.
+        let (reason, message) =
+            if object.spec.suspend { (Reason::Suspended, format!("suspended; {message}")) } else { (reason, message) };
+        self.report_wait(object, reason, &message).await?;
         Ok(Action::requeue(self.backoff.failed(&object.uid().unwrap_or_default())))
     }
 
-    async fn carry_out(
+    async fn launch(
         &self,
         object: &DLQReplay,
         dlq: &ShareGroupDLQ,
@@ -75,15 +74,17 @@ impl Controller {
     ) -> Result<Action, ReconcileError> {
         let mut status = object.status.clone().unwrap_or_default();
         if quoted.name.is_some() {
-            // What is run, in place of what this one showed.
+            // The status shows the quoted preview, because that is what runs.
             status.preview = Some(Preview { quotes: quoted.name, ..quoted.preview });
         }
         let since = crate::api::Time(report::whole_second(Timestamp::now()));
         status.owner = Some(crate::api::Owner { identity: self.context.leadership.identity().into(), since });
-        let (reason, message) = match (was_begun(object), job.start.dismisses) {
-            (true, _) => (Reason::Recovering, engine::RECOVERING),
-            (false, true) => (Reason::Dismissing, engine::DISMISSING),
-            (false, false) => (Reason::Sending, engine::BEGINNING),
+        let (reason, message) = if was_begun(object) {
+            (Reason::Recovering, engine::RECOVERING)
+        } else if job.start.dismisses {
+            (Reason::Dismissing, engine::DISMISSING)
+        } else {
+            (Reason::Sending, engine::BEGINNING)
         };
         let object = self.write(object, status, reason, message).await?;
         self.backoff.succeeded(&object.uid().unwrap_or_default());
@@ -92,11 +93,11 @@ impl Controller {
         Ok(Action::requeue(LOOK_AFTER))
     }
 
-    /// Another DLQReplay of the same ShareGroupDLQ that was begun and has not ended.
+    /// Finds another DLQReplay of the same ShareGroupDLQ that has started and not finished.
     fn find_unfinished(&self, object: &DLQReplay) -> Option<String> {
         let unfinished = |other: &DLQReplay| other.uid() != object.uid() && other.is_under_way();
-        let of = || (object.namespace(), object.spec.dlq_ref.name.as_str());
-        let found = self.stores.iter().find_map(|store| referring_to(of(), store, unfinished).pop())?;
-        Some(format!("{}/{}", found.namespace().unwrap_or_default(), found.name_any()))
+        let dlq_key = || (object.namespace(), object.spec.dlq_ref.name.as_str());
+        let other = self.stores.iter().find_map(|store| referring_to(dlq_key(), store, unfinished).pop())?;
+        Some(format!("{}/{}", other.namespace().unwrap_or_default(), other.name_any()))
     }
 }

@@ -1,78 +1,87 @@
-//! Everything a preview is made from: the look at Kafka, without judgement. Nothing is changed, not even created.
+//! Reads everything from Kafka that a preview is based on. It evaluates nothing, and changes and creates nothing.
 
 mod dormant;
 #[cfg(test)]
 pub mod samples;
 
-use crate::scan::classify::Past;
-use crate::scan::scope::{ObserveError, Scope};
-use crate::scan::topics::{Extent, TopicFacts, extents};
-
-use crate::kafka::admin::{Admin, AdminError, Configs, Refusal, Topic, TopicLookup};
+use crate::kafka::admin::{Admin, AdminError, Configs, Refusal, Topic};
 use crate::kafka::config;
+use crate::kafka::offset_set::by_partition;
 use crate::kafka::share_groups::{GroupKind, Reader as GroupReader, ShareGroup};
 use crate::kafka::{Span, TopicPartition};
 use crate::ledger::{Histories, History, Ledger, LedgerSpec};
 use crate::queue::internal_topics::{Obstacle, replay_obstacles};
 use crate::queue::loss::{Brokers, Loss, broker_facts, losses_under};
+use crate::scan::classify::Past;
 use crate::scan::newer_records;
 use crate::scan::result::Survey;
 use crate::scan::scanner::Pass;
+use crate::scan::scope::{ObserveError, Scope};
 use crate::scan::select::Matcher;
-use crate::scan::topics::look_up;
+use crate::scan::topics::{Extent, TopicFacts, extents, find_dead_letter_topic, full_spans, look_up};
 use jiff::{SignedDuration, SpanRelativeTo};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-/// What is so.
+pub struct Request<'a> {
+    pub scope: Scope<'a>,
+    pub matcher: Matcher,
+    /// The offsets of the dead-letter topic to scan, or `None` for all current ones.
+    pub bounds: Option<Vec<Span>>,
+    /// The settling group, if the spec names one.
+    pub settling_group: Option<&'a str>,
+    pub ledger_topic: &'a str,
+}
+
+/// The state of Kafka that a preview is planned from.
 pub struct Observed {
     pub cluster_id: String,
     pub dead_letter_topic: Topic,
-    /// As they were asked for, whatever retention has left of them.
+    /// The requested bounds, even if retention has since deleted part of them.
     pub bounds: Vec<Span>,
     pub ledger: Option<Ledger>,
     pub history: Arc<History>,
     pub survey: Survey,
-    /// Keys of selected messages that have newer records; none where that was too much to look for.
+    /// The number of selected keys that have newer records, or `None` if there was too much to search.
     pub newer_keys: Option<u64>,
     /// The topics that dead letters name, and the target.
     pub topics: BTreeMap<String, TopicFacts>,
     /// The groups that read the targets.
     pub readers: Vec<GroupReader>,
-    /// Those of them that have read nothing for long.
+    /// The readers that seem abandoned.
     pub dormant: BTreeSet<String>,
-    /// The failing group, with all that it reads: where else could its dead letters come from? And those that may settle.
+    /// The queue's own group and the candidates for settling.
     pub groups: BTreeMap<String, GroupFacts>,
-    /// The topics where the groups' dead letters go.
+    /// The dead-letter topics of those groups.
     pub failure_topics: BTreeMap<String, TopicFacts>,
     /// Brokers on which a fenced producer could still write.
     pub unverifying_brokers: Vec<i32>,
-    /// Topics that a replay needs, and that the cluster would not make.
+    /// Topics that a replay needs and that the cluster would refuse to create.
     pub obstacles: Vec<Obstacle>,
 }
 
 /// A group that may settle messages.
 #[derive(Default)]
 pub struct GroupFacts {
-    /// Absent: there is no group of that name yet.
+    /// `None` if the group does not exist yet.
     pub kind: Option<GroupKind>,
     pub configs: Configs,
-    /// What makes brokers drop its dead letters.
+    /// The reasons why brokers would drop the group's dead letters.
     pub losses: Vec<Loss>,
-    /// Of a share group that exists.
+    /// Set for a share group that exists.
     pub share: Option<ShareGroup>,
-    /// Where the group is in the partitions of the targets: start offset, or committed offset. Of the failing group in each
-    /// partition it has a place in.
+    /// The group's start or committed offset in each target partition. For the queue's own group this covers every
+    /// partition that it reads, because those are the only possible sources of its dead letters.
     pub offsets: BTreeMap<TopicPartition, Option<i64>>,
 }
 
 impl GroupFacts {
-    /// Whether its progress is that of an ordinary consumer group: committed offsets.
+    /// Whether the group tracks progress with committed offsets, as a consumer group does.
     pub fn commits(&self) -> bool {
         matches!(self.kind, Some(GroupKind::Consumer | GroupKind::Classic))
     }
 
-    /// Whether a share group reads a record of that age in a partition where it has no start offset yet.
+    /// Whether a share group would read a record of this age in a partition where it has no start offset yet.
     pub fn reaches_back(&self, age: SignedDuration) -> bool {
         let reset = self.configs.value(config::OFFSET_RESET).unwrap_or_default().trim();
         let span = reset.strip_prefix("by_duration:").and_then(|span| span.parse::<jiff::Span>().ok());
@@ -81,41 +90,42 @@ impl GroupFacts {
     }
 }
 
-/// Looks at everything. `new_ledger`: what would be made where there is none.
-pub async fn look(
-    at: &Scope<'_>,
-    matcher: Matcher,
+/// `new_ledger` describes the ledger that would be created if there is none.
+pub async fn observe(
+    request: Request<'_>,
     histories: &Histories,
     new_ledger: &LedgerSpec,
 ) -> Result<Observed, ObserveError> {
-    let admin = at.admin;
+    let Request { mut scope, matcher, bounds, settling_group, ledger_topic } = request;
+    let admin = scope.admin;
     let cluster = admin.cluster().await?;
-    let dead_letter_topic = find_dead_letter_topic(at).await?;
-    let ledger = Ledger::find(admin, at.ledger_topic).await?;
+    let dead_letter_topic = find_dead_letter_topic(&scope).await?;
+    let ledger = Ledger::find(admin, ledger_topic).await?;
     let history = match &ledger {
-        Some(ledger) => histories.read(ledger, admin, at.settings, dead_letter_topic.id).await?,
+        Some(ledger) => histories.read(ledger, admin, scope.settings, dead_letter_topic.id).await?,
         None => Arc::default(),
     };
-    let there = extents(admin, &dead_letter_topic).await?;
-    let bounds = at.bounds.clone().unwrap_or_else(|| there.iter().map(span).collect());
-    let known = at.sources.iter().map(|source| source.topic.clone()).chain(history.topics()).collect();
-    let past = Past::new(at, &history, &admin.topic_ids(&known).await?);
-    let mut pass = Pass::new(at, matcher, &past);
-    if let Some(target) = at.target {
-        pass.topics.extend(look_up(admin, &BTreeSet::from([target.to_string()])).await?);
+    keep_unsent_skips(&mut scope, &history);
+    let log = extents(admin, &dead_letter_topic).await?;
+    let bounds = bounds.unwrap_or_else(|| full_spans(&log));
+    let topic_names = scope.sources.iter().map(|source| source.topic.clone()).chain(history.topics()).collect();
+    let past = Past::new(&scope, &history, &admin.topic_ids(&topic_names).await?);
+    let mut scanner = Pass::new(&scope, matcher, &past);
+    if let Some(target) = scope.target() {
+        scanner.topics.extend(look_up(admin, &BTreeSet::from([target.to_string()])).await?);
     }
-    pass.over(clip(&bounds, &there)).await?;
-    let Pass { survey, topics, .. } = pass;
-    let targets = targets(at, &survey);
-    let newer_keys = newer_records::count(at.settings, &topics, &survey, &targets).await?;
+    scanner.over(clip(&bounds, &log)).await?;
+    let Pass { survey, topics, .. } = scanner;
+    let targets = targets(&scope, &survey);
+    let newer_keys = newer_records::count(scope.settings, &topics, &survey, &targets).await?;
     let readers = if targets.is_empty() { Vec::new() } else { admin.readers(&targets).await? };
     let partitions = partitions(&topics, &targets);
-    let groups = groups(at, &readers, &partitions).await?;
+    let groups = groups(&scope, settling_group, &readers, &partitions).await?;
     let failure_topics = groups.values().filter_map(dead_letter_topic_of).map(str::to_string).collect();
     Ok(Observed {
         cluster_id: cluster.id,
         dormant: dormant::find(admin, &readers, &partitions).await?,
-        unverifying_brokers: find_unverifying(admin).await?,
+        unverifying_brokers: brokers_without_verification(admin).await?,
         failure_topics: look_up(admin, &failure_topics).await?,
         obstacles: replay_obstacles(admin, new_ledger).await?,
         groups,
@@ -130,71 +140,78 @@ pub async fn look(
     })
 }
 
-/// Where a share group's dead letters go, if anywhere.
+/// Dead letters that were in doubt at the preview stay skipped only while an unfinished replay has yet to send them.
+/// Once it has sent them or ended, the ledger decides about them.
+fn keep_unsent_skips(scope: &mut Scope<'_>, history: &History) {
+    let in_doubt = &mut scope.skipped.in_doubt;
+    if in_doubt.is_empty() {
+        return;
+    }
+    let mut resolved = in_doubt.clone();
+    by_partition::subtract(&mut resolved, &history.unsent(scope.group));
+    by_partition::subtract(in_doubt, &resolved);
+}
+
+/// The dead-letter topic that a share group is configured with, if any.
 pub fn dead_letter_topic_of(group: &GroupFacts) -> Option<&str> {
     group.configs.value(config::TOPIC_NAME).filter(|name| !name.is_empty())
 }
 
-pub fn span((partition, extent): (&i32, &Extent)) -> Span {
-    Span { partition: *partition, from: extent.start, until: extent.end }
-}
-
-/// What is left of the bounds: retention may have taken the beginning.
-fn clip(bounds: &[Span], there: &BTreeMap<i32, Extent>) -> Vec<Span> {
+/// Clips the bounds to the log, because retention may have deleted their beginning.
+fn clip(bounds: &[Span], log: &BTreeMap<i32, Extent>) -> Vec<Span> {
     let clipped = bounds.iter().filter_map(|span| {
-        let extent = there.get(&span.partition)?;
-        Some(Span { from: span.from.max(extent.start), until: span.until.min(extent.end), ..*span })
+        let range = log.get(&span.partition)?;
+        Some(Span { from: span.from.max(range.start), until: span.until.min(range.end), ..*span })
     });
     clipped.filter(|span| span.from < span.until).collect()
 }
 
-pub async fn find_dead_letter_topic(at: &Scope<'_>) -> Result<Topic, ObserveError> {
-    let topic = at.dead_letter_topic;
-    match at.admin.topics(&BTreeSet::from([topic.to_string()])).await?.remove(topic) {
-        Some(TopicLookup::Found(topic)) => Ok(topic),
-        lookup => Err(ObserveError::FindDeadLetterTopic { topic: topic.into(), lookup }),
-    }
-}
-
-fn readable(configs: BTreeMap<String, Result<Configs, Refusal>>) -> Result<BTreeMap<String, Configs>, ObserveError> {
-    let readable = |(group, configs): (String, Result<Configs, Refusal>)| match configs {
+fn require_configs(
+    configs: BTreeMap<String, Result<Configs, Refusal>>,
+) -> Result<BTreeMap<String, Configs>, ObserveError> {
+    let require_configs = |(group, configs): (String, Result<Configs, Refusal>)| match configs {
         Ok(configs) => Ok((group, configs)),
-        Err(refusal) => Err(ObserveError::ReadConfigs { group, refusal }),
+        Err(error) => Err(ObserveError::ReadConfigs { group, error }),
     };
-    configs.into_iter().map(readable).collect()
+    configs.into_iter().map(require_configs).collect()
 }
 
-fn targets(at: &Scope<'_>, survey: &Survey) -> BTreeSet<String> {
-    match at.target {
+fn targets(scope: &Scope<'_>, survey: &Survey) -> BTreeSet<String> {
+    match scope.target() {
         Some(target) => BTreeSet::from([target.to_string()]),
         None => survey.letters.keys().map(|partition| partition.topic.clone()).collect(),
     }
 }
 
-fn partitions(topics: &BTreeMap<String, TopicFacts>, of: &BTreeSet<String>) -> BTreeSet<TopicPartition> {
-    let found = of.iter().filter_map(|topic| topics.get(topic)?.found());
+fn partitions(topics: &BTreeMap<String, TopicFacts>, names: &BTreeSet<String>) -> BTreeSet<TopicPartition> {
+    let existing = names.iter().filter_map(|topic| topics.get(topic)?.found());
     let partitions =
         |topic: &Topic| topic.partitions.iter().map(|p| TopicPartition::new(&topic.name, p.id)).collect::<Vec<_>>();
-    found.flat_map(partitions).collect()
+    existing.flat_map(partitions).collect()
 }
 
-/// The failing group and those that may settle messages: the one that is named, or else whoever reads another topic now. Of
-/// the many others nothing more is asked: they are other people's.
+/// Describes the queue's own group and the candidates for settling: the named group, or else the live readers of the
+/// target topic. The other readers may be many and belong to other teams, so they are not queried.
 async fn groups(
-    at: &Scope<'_>,
+    scope: &Scope<'_>,
+    settling_group: Option<&str>,
     readers: &[GroupReader],
     partitions: &BTreeSet<TopicPartition>,
 ) -> Result<BTreeMap<String, GroupFacts>, ObserveError> {
-    let admin = at.admin;
-    let named = [Some(at.group), at.settling_group].into_iter().flatten().map(str::to_string);
-    let live = readers.iter().filter(|reader| reader.members > 0 && at.target.is_some() && at.settling_group.is_none());
-    let names: BTreeSet<String> = named.chain(live.map(|reader| reader.group.clone())).collect();
-    let kinds: BTreeMap<String, GroupKind> = admin.groups().await?.into_iter().map(|one| (one.id, one.kind)).collect();
+    let admin = scope.admin;
+    let mut names = BTreeSet::from([scope.group.to_string()]);
+    if let Some(group) = settling_group {
+        names.insert(group.to_string());
+    } else if scope.target().is_some() {
+        names.extend(readers.iter().filter(|reader| reader.members > 0).map(|reader| reader.group.clone()));
+    }
+    let kinds: BTreeMap<String, GroupKind> =
+        admin.groups().await?.into_iter().map(|group| (group.id, group.kind)).collect();
     let kind = |name: &String| kinds.get(name).copied();
     let share: BTreeSet<String> =
         names.iter().filter(|name| kind(name).is_none_or(|kind| kind == GroupKind::Share)).cloned().collect();
     let (mut described, configs) = tokio::try_join!(admin.share_groups(&share), admin.group_configs(&share))?;
-    let mut configs = readable(configs)?;
+    let mut configs = require_configs(configs)?;
     let brokers = broker_facts(admin).await?;
     let mut groups = BTreeMap::new();
     for name in names {
@@ -203,8 +220,8 @@ async fn groups(
             facts.configs = configs.remove(&name).unwrap_or_default();
             facts.losses = losses(admin, &brokers, &name).await?;
             facts.share = described.remove(&name).flatten();
-            let of = Some(partitions).filter(|_| name != at.group);
-            let offsets = admin.share_group_offsets(&name, of).await?;
+            let only = if name == scope.group { None } else { Some(partitions) };
+            let offsets = admin.share_group_offsets(&name, only).await?;
             facts.offsets = offsets.into_iter().map(|(partition, offset)| (partition, offset.start)).collect();
         } else if facts.commits() {
             let offsets = admin.consumer_group_offsets(&name).await?;
@@ -217,13 +234,13 @@ async fn groups(
 
 async fn losses(admin: &Admin, brokers: &Brokers, group: &str) -> Result<Vec<Loss>, AdminError> {
     match losses_under(admin, brokers, group).await {
-        // The plan sees that in the topic's own facts, and tells it where it matters.
+        // The plan detects the missing ACL from the topic's own metadata and reports it where it matters.
         Err(error) if error.is_not_authorized() => Ok(Vec::new()),
-        seen => seen,
+        result => result,
     }
 }
 
-async fn find_unverifying(admin: &Admin) -> Result<Vec<i32>, AdminError> {
+async fn brokers_without_verification(admin: &Admin) -> Result<Vec<i32>, AdminError> {
     const VERIFICATION: &str = "transaction.partition.verification.enable";
     let brokers = admin.broker_configs(&[VERIFICATION]).await?;
     Ok(brokers.into_iter().filter(|(_, configs)| !configs.is_true(VERIFICATION)).map(|(id, _)| id).collect())
@@ -234,12 +251,12 @@ mod tests {
     use super::*;
 
     #[test]
-    fn of_the_bounds_what_retention_has_left_is_looked_at() {
-        let extent = |start, end| Extent { start, end, stable: end };
-        let there = BTreeMap::from([(0, extent(5, 100)), (1, extent(40, 40)), (2, extent(0, 8))]);
+    fn bounds_are_clipped_to_the_log() {
+        let range = |start, end| Extent { start, end, stable: end };
+        let log = BTreeMap::from([(0, range(5, 100)), (1, range(40, 40)), (2, range(0, 8))]);
         let bounds = [(0, 0, 40), (1, 0, 40), (2, 0, 10), (3, 0, 10)];
         let bounds = bounds.map(|(partition, from, until)| Span { partition, from, until });
-        let left: Vec<_> = clip(&bounds, &there).into_iter().map(|s| (s.partition, s.from, s.until)).collect();
-        assert_eq!(left, [(0, 5, 40), (2, 0, 8)]);
+        let clipped: Vec<_> = clip(&bounds, &log).into_iter().map(|s| (s.partition, s.from, s.until)).collect();
+        assert_eq!(clipped, [(0, 5, 40), (2, 0, 8)]);
     }
 }

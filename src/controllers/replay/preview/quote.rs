@@ -1,13 +1,13 @@
-//! The preview that a DLQReplay is to run: its own, or that of another object whose token it quotes.
+//! Finds the preview that a DLQReplay runs: its own, or that of another object whose token it quotes.
 
 use crate::api::{DLQReplay, DLQReplaySpec, Preview, Selection, Target};
 use crate::controllers::replay::Guarded;
 use kube::ResourceExt;
 use kube::runtime::reflector::Store;
 
-/// The preview that a token stands for, and what it was taken of.
+/// A preview together with the selection and target that it was taken for.
 pub struct Quoted {
-    /// The other object that it is of, if it is.
+    /// The name of the other DLQReplay, or `None` if the preview is the object's own.
     pub name: Option<String>,
     pub preview: Preview,
     pub selection: Option<Selection>,
@@ -18,70 +18,74 @@ pub fn preview_of(object: &DLQReplay) -> Option<&Preview> {
     object.status.as_ref().and_then(|status| status.preview.as_ref())
 }
 
-/// The preview this object is to run. An error is a sentence for the user. `begun`: then the ledger knows what was selected, and the
-/// quoted object may be gone.
-pub fn quoted(stores: &[Store<Guarded>], object: &DLQReplay, begun: bool) -> Result<Quoted, String> {
+/// The preview that this object runs. An error is a message for the user. Once the replay has `started`, the ledger
+/// holds the selection, so the quoted object may be gone.
+pub fn quoted(stores: &[Store<Guarded>], object: &DLQReplay, started: bool) -> Result<Quoted, String> {
     match of_other(stores, object) {
         Ok(Some(quoted)) => return Ok(quoted),
-        Err(message) if !begun => return Err(message),
+        Err(message) if !started => return Err(message),
         _ => {}
     }
     let preview = preview_of(object).cloned().ok_or("this DLQReplay has no preview yet")?;
-    let (selection, target) = (object.spec.selection.clone(), object.spec.target.clone());
-    Ok(Quoted { name: None, preview, selection, target })
+    Ok(Quoted { name: None, preview, selection: object.spec.selection.clone(), target: object.spec.target.clone() })
 }
 
-/// The preview of another object, if the token of one is quoted.
+/// The preview of another object, if this one quotes its token.
 pub fn of_other(stores: &[Store<Guarded>], object: &DLQReplay) -> Result<Option<Quoted>, String> {
     let Some(token) = &object.spec.preview_token else { return Ok(None) };
     let own = preview_of(object).filter(|own| &own.token == token);
-    // Another preview of the same messages has the same token. This one is not to depend on it.
+    // Another preview of the same messages has the same token, and this object must not depend on that one.
     if own.is_some_and(|own| own.quotes.is_none()) {
         return Ok(None);
     }
-    let Some((name, spec, preview)) = find(stores, object, token) else {
+    let Some((name, spec, preview)) = find_origin(stores, object, token) else {
         return match own.and_then(|own| own.quotes.as_ref()) {
-            Some(gone) => Err(format!(
-                "DLQReplay {gone}, whose preview this one quotes, was deleted before it began, and what was selected with it; nothing is sent. Take a new preview"
+            Some(deleted) => Err(format!(
+                "DLQReplay {deleted}, whose preview this one quotes, was deleted along with its selection before this replay started; nothing is sent. Take a new preview"
             )),
-            None => Err(unknown(object, token)),
+            None => Err(unknown_token(object, token)),
         };
     };
     if spec.dlq_ref != object.spec.dlq_ref {
         return Err(format!(
-            "the preview with the token {token} is of ShareGroupDLQ {}; nothing is sent",
+            "the preview with the token {token} belongs to ShareGroupDLQ {}; nothing is sent",
             spec.dlq_ref.name
         ));
     }
     if object.spec.selection.is_some() || object.spec.target.is_some() {
         return Err(format!(
-            "spec.previewToken is that of DLQReplay {name}, whose selection and target would count, and this one has its own; nothing is sent. Make a new DLQReplay, with its own token or without spec.selection and spec.target"
+            "spec.previewToken belongs to DLQReplay {name}, whose selection and target would apply, but this one sets its own; nothing is sent. Create a new DLQReplay, with its own token or without spec.selection and spec.target"
         ));
     }
     Ok(Some(Quoted { name: Some(name), preview, selection: spec.selection, target: spec.target }))
 }
 
-fn unknown(object: &DLQReplay, token: &str) -> String {
-    let own = preview_of(object).map(|own| format!(" (the one of this DLQReplay has {} now)", own.token));
+fn unknown_token(object: &DLQReplay, token: &str) -> String {
+    let own = preview_of(object).map(|own| format!(" (this DLQReplay's token is now {})", own.token));
     format!(
         "no DLQReplay in this namespace has a preview with the token {token}{}; nothing is sent. Take a new preview",
         own.unwrap_or_default()
     )
 }
 
-/// The object that a preview of this token was taken of, with its name. Those that quote it say nothing of that.
-fn find(stores: &[Store<Guarded>], object: &DLQReplay, token: &str) -> Option<(String, DLQReplaySpec, Preview)> {
-    let mut found = stores.iter().flat_map(|store| store.state()).filter_map(|other| {
-        let other = other.0.as_ref().ok()?;
-        let elsewhere = other.namespace() != object.namespace() || other.uid() == object.uid();
-        let is_wanted = |preview: &&Preview| !elsewhere && preview.token == token && preview.quotes.is_none();
-        let preview = preview_of(other).filter(is_wanted)?;
-        Some((other.name_any(), other.spec.clone(), preview.clone()))
-    });
-    found.next()
+/// Finds the object that took the preview with this token. Objects that only quote it lack its selection and target.
+fn find_origin(stores: &[Store<Guarded>], object: &DLQReplay, token: &str) -> Option<(String, DLQReplaySpec, Preview)> {
+    for other in stores.iter().flat_map(|store| store.state()) {
+        let Ok(other) = &other.0 else { continue };
+        if other.namespace() != object.namespace() || other.uid() == object.uid() {
+            continue;
+        }
+        if let Some(preview) = preview_of(other)
+            && preview.token == token
+            && preview.quotes.is_none()
+        {
+            return Some((other.name_any(), other.spec.clone(), preview.clone()));
+        }
+    }
+    None
 }
 
-/// The spec with what is taken over from the quoted object.
+/// The spec with the selection and target of the quoted preview.
 pub fn effective(spec: &DLQReplaySpec, quoted: Option<&Quoted>) -> DLQReplaySpec {
     match quoted {
         Some(quoted) => {

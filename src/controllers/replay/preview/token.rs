@@ -1,7 +1,7 @@
-//! The preview token: a short stand-in for exactly one set of messages. Pure.
+//! The preview token, a short identifier for exactly one set of messages. Pure.
 //!
-//! It is a hash of everything that decides what a replay would send and where. Whoever quotes it gets that set or
-//! nothing; how many dead letters came since makes no difference, as the look-again stays within the preview's bounds.
+//! It hashes everything that determines what a replay would send and where. A replay that quotes it sends that set or
+//! nothing. Newer dead letters do not change it, because the verifying scan stays within the preview's bounds.
 
 use crate::kafka::offset_set::PartitionSets;
 use crate::kafka::{Span, TopicId};
@@ -9,40 +9,41 @@ use serde::Serialize;
 use sha2::{Digest, Sha256};
 use std::collections::BTreeMap;
 
-/// Marks the format. Another way of hashing gets another mark, so that no old token is taken for a changed selection.
-const FORMAT: &str = "pv1-";
-/// Bytes of the hash that are kept: enough that no two previews ever share a token, short enough to paste.
-const KEPT: usize = 16;
+/// A change to the hashing needs a new prefix, so that an old token is not mistaken for a changed selection.
+const VERSION_PREFIX: &str = "pv1-";
+/// Long enough that two previews never share a token, and short enough to paste.
+const HASH_BYTES: usize = 16;
 
+/// The token's input. Its field names and order are hashed, so changing them invalidates stored tokens.
 #[derive(Serialize)]
 pub struct Previewed<'a> {
     pub cluster_id: &'a str,
     pub group: &'a str,
-    /// Absent while no ledger exists yet: the first replay of a cluster makes it, at the latest.
+    /// `None` if there is no ledger yet. The cluster's first replay creates it at the latest.
     pub ledger: Option<TopicId>,
     pub dead_letter_topic: TopicId,
-    /// By name; absent where the source topic is missing.
+    /// Topic IDs by name, with `None` for a missing topic.
     pub source_topics: &'a BTreeMap<String, Option<TopicId>>,
-    /// Selection and target as the user wrote them.
+    /// The selection and target as the user wrote them.
     pub selection: &'a serde_json::Value,
     pub target: &'a serde_json::Value,
     pub bounds: &'a [Span],
     pub offsets: &'a PartitionSets,
-    /// Where messages are selected although they were replayed: which by which replay. Absent elsewhere, as those of others
-    /// are not selected then.
+    /// With `includeReplayed`, the selected dead letters by the replay that last handled them. Without it, none of those
+    /// are selected.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub replayed: Option<&'a BTreeMap<String, PartitionSets>>,
 }
 
-/// The token of what was previewed: `pv1-` and 32 hexadecimal digits.
+/// Returns `pv1-` followed by 32 hexadecimal digits.
 pub fn token(previewed: &Previewed<'_>) -> Result<String, serde_json::Error> {
     let hash = Sha256::digest(serde_json::to_vec(previewed)?);
-    Ok(format!("{FORMAT}{}", hex::encode(&hash[..KEPT])))
+    Ok(format!("{VERSION_PREFIX}{}", hex::encode(&hash[..HASH_BYTES])))
 }
 
-/// A digest of what of a DLQReplay's spec is fixed, by which an object made anew from the same manifest is recognised.
-pub fn digest(fixed: &serde_json::Value) -> String {
-    hex::encode(Sha256::digest(fixed.to_string()))
+/// Hashes the immutable part of a DLQReplay's spec, to recognize an object recreated from the same manifest.
+pub fn digest(immutable_spec: &serde_json::Value) -> String {
+    hex::encode(Sha256::digest(immutable_spec.to_string()))
 }
 
 #[cfg(test)]
@@ -85,11 +86,11 @@ mod tests {
             offsets: &case.offsets,
             replayed: Some(&case.replayed),
         };
-        token(&previewed).expect("plain data serialises")
+        token(&previewed).expect("plain data serializes")
     }
 
     #[test]
-    fn the_same_preview_has_the_same_token_however_it_was_put_together() {
+    fn token_ignores_insertion_order() {
         let mut other = case();
         other.offsets = BTreeMap::from([(0, (0..40).rev().collect())]);
         assert_eq!(token_of(&case()), token_of(&other));
@@ -97,12 +98,12 @@ mod tests {
     }
 
     #[test]
-    fn whatever_changes_what_would_be_sent_changes_the_token() {
+    fn every_input_changes_the_token() {
         type Change = fn(&mut Case);
         let changes: [(&str, Change); 7] = [
             ("group", |c| c.group = "payments"),
             ("ledger", |c| c.ledger = Some(TopicId::from_u128(9))),
-            ("source topic made anew", |c| c.sources = BTreeMap::from([("orders".into(), None)])),
+            ("source topic recreated", |c| c.sources = BTreeMap::from([("orders".into(), None)])),
             ("target", |c| c.target = json!({"topic": "scratch"})),
             ("bounds", |c| c.bounds[0].from = 1),
             ("offsets", |c| c.offsets = BTreeMap::from([(0, (0..39).collect())])),

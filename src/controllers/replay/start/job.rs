@@ -1,6 +1,6 @@
-//! The job of a run, from a look at what is so now or from what the ledger has of a replay that was begun.
+//! Builds the engine's job, either from a fresh scan or from the ledger entries of a replay that has already started.
 
-use super::queue::{Queue, StartError, place};
+use super::error::StartError;
 use crate::api::outcome::Reason;
 use crate::api::{Action, DLQReplay, DLQReplaySpec, OnInterruption, OnUnsendable, Partitioning};
 use crate::controllers::context::Context;
@@ -17,13 +17,14 @@ use crate::kafka::TopicId;
 use crate::kafka::admin::AdminError;
 use crate::kafka::offset_set::{PartitionSets, by_partition};
 use crate::ledger::{Destination, History, Ledger, Start};
+use crate::queue::Queue;
 use crate::queue::location::Place;
 use crate::scan::prepare::Provenance;
 use crate::scan::result::Survey;
 use kube::ResourceExt;
 use std::collections::{BTreeMap, BTreeSet};
 
-/// The job of a replay that begins now. `start` has what is known of it from the object alone.
+/// Builds the job of a replay that starts now. `start` holds the fields that come from the object alone.
 pub async fn new_job(
     context: &Context,
     queue: &Queue,
@@ -33,78 +34,83 @@ pub async fn new_job(
     observed: &Observed,
     planned: Planned,
 ) -> Result<Job, StartError> {
-    let came_from = |topic: &String| observed.survey.letters.keys().any(|partition| partition.topic == *topic);
+    let is_source = |topic: &String| observed.survey.letters.keys().any(|partition| partition.topic == *topic);
     let target = start.destination.topic.clone();
-    // Others were looked at whose messages are not selected: what becomes of these is no matter.
-    let ours = observed.topics.iter().filter(|(name, _)| target.as_ref() == Some(*name) || came_from(name));
-    let topics = ours.filter_map(|(name, facts)| Some((name.clone(), facts.found()?)));
-    let (ids, partitions) = topics
-        .map(|(name, topic)| ((name.clone(), topic.id), (name, topic.partitions.len() as i32)))
-        .unzip::<_, _, BTreeMap<_, _>, BTreeMap<_, _>>();
-    // Nobody need settle what is not sent.
-    let settling_group = planned.settling_group.filter(|_| spec.action != Action::Dismiss);
-    // Towards another topic, or beside replayed ones that go again, a dead letter that is passed over may still be open.
-    let takes_replayed = spec.selection.as_ref().is_some_and(|selection| selection.include_replayed);
-    let is_plain = target.is_none() && (!takes_replayed || spec.action == Action::Dismiss);
+    let mut ids = BTreeMap::new();
+    let mut partitions = BTreeMap::new();
+    for (name, info) in &observed.topics {
+        // The scan also looked up topics without selected messages. Changes to those must not affect the replay.
+        let is_involved = target.as_ref() == Some(name) || is_source(name);
+        if is_involved && let Some(topic) = info.found() {
+            ids.insert(name.clone(), topic.id);
+            partitions.insert(name.clone(), topic.partitions.len() as i32);
+        }
+    }
+    // A dismissal sends nothing, so it needs no settling group.
+    let is_dismissal = spec.action == Action::Dismiss;
+    let settling_group = if is_dismissal { None } else { planned.settling_group };
+    // With another target, or when replayed messages are sent again, a redundant dead letter may still be open.
+    let includes_replayed = spec.selection.as_ref().is_some_and(|selection| selection.include_replayed);
+    let closes_redundant = target.is_none() && (!includes_replayed || is_dismissal);
     let start = Start {
         selected: observed.survey.selected.clone(),
         skipped: planned.skipped,
         replaced: replaced(&observed.survey),
-        redundant: if is_plain { observed.survey.redundant.clone() } else { PartitionSets::new() },
+        redundant: if closes_redundant { observed.survey.redundant.clone() } else { PartitionSets::new() },
         topics: ids.clone(),
         destination: Destination {
-            is_elsewhere: target.is_some_and(|target| !came_from(&target)),
+            is_elsewhere: target.is_some_and(|target| !is_source(&target)),
             ..start.destination
         },
         settling_group: settling_group.clone().unwrap_or_default(),
         ..start
     };
     let settler = settler(queue, settling_group.as_deref()).await?;
-    let known = Known { ids, partitions, settler, policy: planned.policy, begun: false, is_cancelled: false };
-    let place = place(queue, ledger, observed.dead_letter_topic.id);
-    Ok(job(context, queue, spec, place, start, &observed.history, known))
+    let inputs = JobInputs { ids, partitions, settler, policy: planned.policy, is_resumed: false, is_cancelled: false };
+    let bound = queue.bind(ledger, observed.dead_letter_topic.id);
+    Ok(job(context, queue, spec, bound, start, &observed.history, inputs))
 }
 
-/// A replay that is in the ledger already goes on, or ends, from what is recorded there, whatever is so now.
-pub async fn begun_before(
+/// Builds the job of a replay that is already in the ledger. It resumes or ends from its entries, without a new scan.
+pub async fn resumed_job(
     context: &Context,
     queue: &Queue,
     object: &DLQReplay,
     spec: &DLQReplaySpec,
     uid: &str,
 ) -> Result<Option<Job>, StartError> {
-    let found = queue.admin.cluster_id().await?;
-    if was_begun(object) && !queue.cluster.is_empty() && found != queue.cluster {
-        return Err(StartError::MeetOtherCluster { begun: queue.cluster.clone(), found });
+    let cluster = queue.admin.cluster_id().await?;
+    if was_begun(object) && !queue.cluster.is_empty() && cluster != queue.cluster {
+        return Err(StartError::MeetOtherCluster { original: queue.cluster.clone(), current: cluster });
     }
     let Some(ledger) = Ledger::find(&queue.admin, &context.config.ledger_topic).await? else { return Ok(None) };
-    let Some(place) = find_start(queue, ledger, uid).await? else { return Ok(None) };
-    let history = place.history().await?;
+    let Some(bound) = find_start(queue, ledger, uid).await? else { return Ok(None) };
+    let history = bound.history().await?;
     let Some(mut start) = history.replays.get(uid).and_then(|replay| replay.start.clone()) else { return Ok(None) };
     if start.destination.is_source() {
         start.destination = destination(spec);
     }
-    tracing::info!(replay = %object.name_any(), "found in the ledger: it was begun by an earlier owner");
-    let known = known_of(queue, object, &start).await?;
-    Ok(Some(job(context, queue, spec, place, start, &history, known)))
+    tracing::info!(replay = %object.name_any(), "found the replay in the ledger; an earlier owner started it");
+    let inputs = resumed_inputs(queue, object, &start).await?;
+    Ok(Some(job(context, queue, spec, bound, start, &history, inputs)))
 }
 
-/// Where the replay of that uid began. Mostly at today's dead-letter topic, whose history is needed anyway.
+/// Finds the dead-letter topic on which the replay started. The current one is tried first, as its history is needed anyway.
 async fn find_start(queue: &Queue, ledger: Ledger, uid: &str) -> Result<Option<Place>, StartError> {
     if !queue.dead_letter_topic.is_empty()
         && let Some(topic) = queue.admin.topic(&queue.dead_letter_topic).await?.found()
     {
-        let today = place(queue, ledger.clone(), topic.id);
-        if today.history().await?.replays.contains_key(uid) {
-            return Ok(Some(today));
+        let current = queue.bind(ledger.clone(), topic.id);
+        if current.history().await?.replays.contains_key(uid) {
+            return Ok(Some(current));
         }
     }
-    // Its topic may be gone by now, or be another one under the same name.
+    // The topic may since have been deleted or recreated.
     let topic = ledger.find_start(&queue.admin, &queue.settings, uid).await?;
-    Ok(topic.map(|topic| place(queue, ledger, topic)))
+    Ok(topic.map(|topic| queue.bind(ledger, topic)))
 }
 
-async fn known_of(queue: &Queue, object: &DLQReplay, start: &Start) -> Result<Known, StartError> {
+async fn resumed_inputs(queue: &Queue, object: &DLQReplay, start: &Start) -> Result<JobInputs, StartError> {
     let names: BTreeSet<String> = start.topics.keys().cloned().collect();
     let settler = settler(queue, Some(&start.settling_group)).await?;
     let groups = settler.iter().map(|settler| settler.group.clone()).collect();
@@ -112,23 +118,23 @@ async fn known_of(queue: &Queue, object: &DLQReplay, start: &Start) -> Result<Kn
     let partitions =
         topics.into_iter().filter_map(|(name, lookup)| Some((name, lookup.found()?.partitions.len() as i32)));
     let configs = configs.into_values().find_map(Result::ok);
-    Ok(Known {
+    Ok(JobInputs {
         ids: start.topics.clone(),
         partitions: partitions.collect(),
         settler,
         policy: plan::policy(&object.spec, configs.as_ref()),
-        begun: true,
+        is_resumed: true,
         is_cancelled: reason_of(object) == Some(Reason::Cancelled),
     })
 }
 
-/// What of the topics and the group a job is made with.
-struct Known {
+/// The parts of a job that are determined differently for a new and a resumed replay.
+struct JobInputs {
     ids: BTreeMap<String, TopicId>,
     partitions: BTreeMap<String, i32>,
     settler: Option<Settler>,
     policy: Policy,
-    begun: bool,
+    is_resumed: bool,
     is_cancelled: bool,
 }
 
@@ -136,13 +142,13 @@ fn job(
     context: &Context,
     queue: &Queue,
     spec: &DLQReplaySpec,
-    place: Place,
+    bound: Place,
     start: Start,
     history: &History,
-    known: Known,
+    inputs: JobInputs,
 ) -> Job {
-    let named = Some(&start.dead_letter_topic).filter(|topic| !topic.is_empty());
-    let dead_letter_topic = named.unwrap_or(&queue.dead_letter_topic).clone();
+    let dead_letter_topic =
+        if start.dead_letter_topic.is_empty() { &queue.dead_letter_topic } else { &start.dead_letter_topic }.clone();
     let provenance = Provenance {
         dead_letter_topic: dead_letter_topic.clone(),
         replay: format!("{}/{}/{}", start.namespace, start.name, start.uid),
@@ -154,26 +160,26 @@ fn job(
         key_hash: start.destination.key_hash.unwrap_or_default(),
         keep_time: start.destination.original_time,
         keep_error_headers: start.destination.error_headers && !start.dismisses,
-        ids: known.ids,
-        places: TargetPartitions::new(known.partitions),
+        ids: inputs.ids,
+        places: TargetPartitions::new(inputs.partitions),
         replaced: start.replaced.clone(),
     };
     Job {
-        known: told(history, &start),
-        place,
+        known: recorded_progress(history, &start),
+        place: bound,
         leadership: context.leadership.clone(),
         corrections: context.corrections.clone(),
         cluster: queue.cluster.clone(),
         dead_letter_topic,
         group: queue.group.clone(),
-        settler: known.settler,
+        settler: inputs.settler,
         route,
-        policy: known.policy,
+        policy: inputs.policy,
         consumer_wait: ConsumerWait::of(&spec.canary),
         index: history.index_of_current(&start.group, start.destination.topic.as_deref(), &start.topics),
         start,
-        begun: known.begun,
-        is_cancelled: known.is_cancelled,
+        begun: inputs.is_resumed,
+        is_cancelled: inputs.is_cancelled,
         skip: spec.on_unsendable == OnUnsendable::Skip,
         resume: spec.on_interruption == OnInterruption::Resume,
         quotes_token: spec.preview_token.is_some(),
@@ -181,9 +187,10 @@ fn job(
     }
 }
 
-/// What was sent so far, as the ledger has it.
-fn told(history: &History, start: &Start) -> (Account, SentIndex) {
-    let (mut account, mut index) = (Account::new(start.selected.clone(), start.skipped.clone()), SentIndex::default());
+/// What the ledger records as sent so far.
+fn recorded_progress(history: &History, start: &Start) -> (Account, SentIndex) {
+    let mut account = Account::new(start.selected.clone(), start.skipped.clone());
+    let mut index = SentIndex::default();
     if let Some(replay) = history.replays.get(&start.uid) {
         account.learn(replay, &mut index);
         if history.is_open(replay) {
@@ -193,7 +200,7 @@ fn told(history: &History, start: &Start) -> (Account, SentIndex) {
     (account, index)
 }
 
-/// Letters whose message was in a source topic that is another one today.
+/// The dead letters whose source coordinates no longer refer to their message.
 fn replaced(survey: &Survey) -> PartitionSets {
     let mut all = survey.replaced.clone();
     by_partition::add(&mut all, &survey.replaced_with_copy);

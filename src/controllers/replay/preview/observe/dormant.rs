@@ -1,4 +1,4 @@
-//! Groups that seem to be abandoned: Kafka keeps their offsets for a week after their last member has left.
+//! Finds groups that seem abandoned. Kafka keeps a group's offsets for a week after its last member has left.
 
 use crate::kafka::admin::{Admin, AdminError, OffsetSpec};
 use crate::kafka::share_groups::{GroupKind, Reader};
@@ -24,7 +24,7 @@ pub async fn find(
         admin.consumer_groups_offsets(&empty),
         admin.offsets(partitions, OffsetSpec::AtTime(now() - DAY), Isolation::ReadUncommitted),
     )?;
-    // What Kafka does not tell makes no group dormant.
+    // A group whose offsets Kafka does not report is not considered dormant.
     let is_behind = |offsets: &BTreeMap<TopicPartition, i64>| {
         offsets.iter().any(|(partition, offset)| matches!(recent.get(partition), Some(Ok(first)) if offset < first))
     };

@@ -1,0 +1,222 @@
+//! Yields the selected dead letters in timestamp order, until a page's time is up.
+//!
+//! Kafka only reads forward, so each round reads a window from one end of every partition and merges the windows. Windows
+//! start small, because most lists are short and records may be large, and grow while rounds are fast.
+
+use super::cursor::Cursor;
+use super::error::QueryError;
+use super::page::Page;
+use super::snapshot::Snapshot;
+use crate::api::dlq_query::Order;
+use crate::api::{PartitionRanges, Selection};
+use crate::kafka::admin::OffsetSpec;
+use crate::kafka::offset_set::parse_ranges;
+use crate::kafka::{Isolation, Span, TopicPartition};
+use crate::ledger::dead_letter::DeadLetter;
+use crate::scan::scanner::incremental::{Checked, Slot, Stepwise};
+use crate::scan::scope::ObserveError;
+use crate::scan::select::Matcher;
+use std::collections::{BinaryHeap, VecDeque};
+use tokio::time::{Duration, Instant, timeout_at};
+
+/// After this time, a page ends with the rows that it has.
+const PAGE_TIMEOUT: Duration = Duration::from_millis(1200);
+const FAST_ROUND: Duration = Duration::from_millis(250);
+/// Window sizes count the offsets of all partitions together.
+const INITIAL_WINDOW: usize = 128;
+const MAX_WINDOW: usize = 16_384;
+/// Limits the embedded payloads held in the windows.
+const MAX_BUFFERED_BYTES: usize = 4 << 20;
+
+pub struct Scan<'a> {
+    queue: &'a Snapshot<'a>,
+    pub scanner: Stepwise<'a>,
+    /// The offsets that have not been evaluated yet.
+    cursor: Cursor,
+    /// The offsets that have not been read yet. Those read but not evaluated are in `buffers` and `round`.
+    unread: Cursor,
+    /// One buffer for each of the cursor's spans.
+    buffers: Vec<VecDeque<Slot>>,
+    round: Option<Round>,
+    window: usize,
+    scanned: i64,
+    deadline: Instant,
+}
+
+/// A merged run of offsets. Each step gives the offset's buffer and whether it has a candidate in `checked`.
+struct Round {
+    steps: VecDeque<(usize, bool)>,
+    checked: Checked,
+}
+
+/// The progress of a scan.
+pub struct Position {
+    cursor: Option<String>,
+    scanned: i64,
+    remaining: i64,
+    pub unsearchable: u64,
+}
+
+impl Position {
+    pub fn page<A>(&self, answer: A) -> Page<A> {
+        Page { answer, cursor: self.cursor.clone(), scanned: self.scanned, remaining: self.remaining }
+    }
+}
+
+impl<'a> Scan<'a> {
+    pub async fn begin(
+        queue: &'a Snapshot<'a>,
+        selection: &Selection,
+        order: Order,
+        cursor: Option<&str>,
+    ) -> Result<Self, QueryError> {
+        let mut scanner = queue.scanner(Matcher::new(Some(selection))?);
+        let cursor = Cursor::new(order, spans(queue, selection).await?, cursor)?;
+        scanner.begin(&queue.spans).await?;
+        let buffers = cursor.spans.iter().map(|_| VecDeque::new()).collect();
+        let unread = cursor.clone();
+        let deadline = Instant::now() + PAGE_TIMEOUT;
+        Ok(Self { queue, scanner, cursor, unread, buffers, round: None, window: INITIAL_WINDOW, scanned: 0, deadline })
+    }
+
+    /// Returns `None` at the end of the topic or when the page's time is up.
+    pub async fn next(&mut self) -> Result<Option<DeadLetter>, ObserveError> {
+        loop {
+            if let Some(dead_letter) = self.next_of_round() {
+                return Ok(Some(dead_letter));
+            }
+            self.round = None;
+            if self.cursor.remaining() == 0 {
+                return Ok(None);
+            }
+            // The first round has no deadline, so that every page makes progress.
+            let round = if self.scanned == 0 {
+                self.read_round().await?
+            } else if Instant::now() >= self.deadline {
+                return Ok(None);
+            } else {
+                let Ok(round) = timeout_at(self.deadline, self.read_round()).await else { return Ok(None) };
+                round?
+            };
+            self.round = Some(round);
+        }
+    }
+
+    pub fn position(&self) -> Position {
+        Position {
+            cursor: self.cursor.text(),
+            remaining: self.cursor.remaining(),
+            scanned: self.scanned,
+            unsearchable: self.scanner.unsearchable(),
+        }
+    }
+
+    fn next_of_round(&mut self) -> Option<DeadLetter> {
+        let round = self.round.as_mut()?;
+        while let Some((index, has_candidate)) = round.steps.pop_front() {
+            self.cursor.advance(index);
+            self.scanned += 1;
+            if has_candidate && let Some(dead_letter) = self.scanner.judge_next(&mut round.checked) {
+                return Some(dead_letter);
+            }
+        }
+        None
+    }
+
+    async fn read_round(&mut self) -> Result<Round, ObserveError> {
+        let started = Instant::now();
+        while !self.fill_buffers().await? {
+            self.window = self.window.div_ceil(8);
+        }
+        let has_room = self.buffered_bytes() < MAX_BUFFERED_BYTES / 4;
+        let merged = self.merge();
+        let steps = merged.iter().map(|(index, slot)| (*index, slot.is_chosen())).collect();
+        let checked = self.scanner.check(merged.into_iter().map(|(_, slot)| slot).collect()).await?;
+        let growth = if has_room && started.elapsed() < FAST_ROUND { 4 } else { 1 };
+        self.window = (self.window * growth).min(MAX_WINDOW);
+        Ok(Round { steps, checked })
+    }
+
+    fn buffered_bytes(&self) -> usize {
+        self.buffers.iter().flatten().map(Slot::size).sum()
+    }
+
+    /// Returns false and keeps nothing if the windows would take too much memory. One record per partition always fits.
+    async fn fill_buffers(&mut self) -> Result<bool, ObserveError> {
+        let unfinished = (0..self.buffers.len()).filter(|index| self.cursor.has_more(*index)).count();
+        let window = self.window.div_ceil(unfinished.max(1));
+        let max_bytes = if window == 1 {
+            usize::MAX
+        } else {
+            MAX_BUFFERED_BYTES.saturating_sub(self.buffered_bytes()).max(MAX_BUFFERED_BYTES / unfinished.max(1))
+        };
+        let mut indexes = Vec::new();
+        let mut offsets = Vec::new();
+        let mut unread = self.unread.clone();
+        for (index, slots) in self.buffers.iter().enumerate() {
+            let partition = unread.spans[index].partition;
+            for offset in (slots.len()..window).map_while(|_| unread.advance(index)) {
+                indexes.push(index);
+                offsets.push(self.queue.coordinates(partition, offset));
+            }
+        }
+        let Some(slots) = self.scanner.read(&offsets, max_bytes).await? else { return Ok(false) };
+        self.unread = unread;
+        for (index, slot) in indexes.into_iter().zip(slots) {
+            self.buffers[index].push_back(slot);
+        }
+        Ok(true)
+    }
+
+    /// Merges the buffers until one runs empty whose partition has unread offsets, because its next record may come first.
+    fn merge(&mut self) -> Vec<(usize, Slot)> {
+        let mut heads: BinaryHeap<_> = (0..self.buffers.len()).filter_map(|index| self.head(index)).collect();
+        let mut merged = Vec::new();
+        while let Some((_, index)) = heads.pop() {
+            merged.extend(self.buffers[index].pop_front().map(|slot| (index, slot)));
+            match self.head(index) {
+                Some(head) => heads.push(head),
+                None if self.unread.has_more(index) => break,
+                None => {}
+            }
+        }
+        merged
+    }
+
+    /// The max-heap key of a buffer's first slot. An offset without a record sorts first, so that it is skipped at once.
+    fn head(&self, index: usize) -> Option<(i64, usize)> {
+        let rank = |time: i64| if self.cursor.order == Order::Newest { time } else { time.saturating_neg() };
+        Some((self.buffers[index].front()?.time.map_or(i64::MAX, rank), index))
+    }
+}
+
+/// Narrows each partition to the offsets in which the selection can match.
+async fn spans(queue: &Snapshot<'_>, selection: &Selection) -> Result<Vec<Span>, ObserveError> {
+    let mut spans: Vec<_> = queue.spans.iter().map(|span| narrow(&selection.offsets, *span)).collect();
+    let Some(since) = selection.dead_lettered.as_ref().and_then(|period| period.from.as_ref()) else {
+        return Ok(spans);
+    };
+    let partition = |span: &Span| TopicPartition::new(queue.scope.dead_letter_topic, span.partition);
+    let all = spans.iter().map(partition).collect();
+    let since = OffsetSpec::AtTime(since.0.as_millisecond().max(0));
+    let firsts = queue.scope.admin.offsets(&all, since, Isolation::ReadUncommitted).await?;
+    for span in &mut spans {
+        // A partition whose offset lookup failed is read in full.
+        if let Some(&Ok(first)) = firsts.get(&partition(span)) {
+            span.from = if first < 0 { span.until } else { first.clamp(span.from, span.until) };
+        }
+    }
+    Ok(spans)
+}
+
+/// Narrows the span to the first and last selected offset. The matcher has already validated the ranges.
+fn narrow(offsets: &[PartitionRanges], span: Span) -> Span {
+    if offsets.is_empty() {
+        return span;
+    }
+    let selected = offsets.iter().filter(|entry| entry.partition == span.partition);
+    let ranges: Vec<_> = selected.flat_map(|entry| parse_ranges(&entry.ranges)).flatten().collect();
+    let from = ranges.iter().map(|range| *range.start()).min().unwrap_or(0).clamp(span.from, span.until);
+    let until = ranges.iter().map(|range| range.end().saturating_add(1)).max().unwrap_or(0).clamp(from, span.until);
+    Span { from, until, ..span }
+}

@@ -1,0 +1,69 @@
+//! Records in a preview which dead letters it skipped, so that its replay selects the same set in a single scan. Pure.
+
+use crate::api::{LeftOut, PartitionRanges};
+use crate::kafka::offset_set::{OffsetSet, PartitionSets};
+use crate::scan::result::Survey;
+use crate::scan::scope::PreviewSkips;
+
+/// These limits apply to each of the two lists and keep the status small.
+const MAX_PARTITIONS: usize = 256;
+const MAX_RANGE_BYTES: usize = 8 << 10;
+
+/// Returns `None` if the scan skipped nothing, or more than fits in a status.
+pub fn record(scan: &Survey) -> Option<LeftOut> {
+    let left_out =
+        LeftOut { in_doubt: encode(&scan.in_doubt_offsets)?, without_record: encode(&scan.phantom_offsets)? };
+    (left_out != LeftOut::default()).then_some(left_out)
+}
+
+/// Returns `None` if the ranges cannot be parsed.
+pub fn restore(left_out: &LeftOut) -> Option<PreviewSkips> {
+    Some(PreviewSkips { in_doubt: decode(&left_out.in_doubt)?, phantoms: decode(&left_out.without_record)? })
+}
+
+fn encode(offsets: &PartitionSets) -> Option<Vec<PartitionRanges>> {
+    let mut list = Vec::new();
+    let mut bytes_left = MAX_RANGE_BYTES;
+    for (&partition, set) in offsets {
+        let (ranges, is_complete) = set.ranges_within(bytes_left);
+        if !is_complete || list.len() == MAX_PARTITIONS {
+            return None;
+        }
+        bytes_left = bytes_left.saturating_sub(ranges.len());
+        list.push(PartitionRanges { partition, ranges });
+    }
+    Some(list)
+}
+
+fn decode(list: &[PartitionRanges]) -> Option<PartitionSets> {
+    list.iter().map(|entry| Some((entry.partition, OffsetSet::parse(&entry.ranges).ok()?))).collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::kafka::offset_set::by_partition;
+
+    fn scan(skips: &PreviewSkips) -> Survey {
+        let mut scan = Survey::default();
+        scan.in_doubt_offsets = skips.in_doubt.clone();
+        scan.phantom_offsets = skips.phantoms.clone();
+        scan
+    }
+
+    #[test]
+    fn skips_survive_a_round_trip() {
+        let skips =
+            PreviewSkips { in_doubt: by_partition::of([(0, 1), (0, 2), (3, 9)]), phantoms: by_partition::of([(0, 7)]) };
+        assert_eq!(record(&scan(&skips)).as_ref().and_then(restore), Some(skips));
+    }
+
+    #[test]
+    fn empty_or_oversized_skips_are_not_recorded() {
+        let scattered = by_partition::of((0..10_000).map(|index| (0, 2 * index)));
+        let many_partitions = by_partition::of((0..300).map(|partition| (partition, 0)));
+        for phantoms in [PartitionSets::new(), scattered, many_partitions] {
+            assert_eq!(record(&scan(&PreviewSkips { phantoms, ..PreviewSkips::default() })), None);
+        }
+    }
+}

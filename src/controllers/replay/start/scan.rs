@@ -1,0 +1,157 @@
+//! Scans a queue for a DLQReplay and plans the result, either as a new preview or to verify an earlier one.
+
+use super::error::StartError;
+use crate::api::{self, DLQReplaySpec, Preview};
+use crate::controllers::context::Context;
+use crate::controllers::replay::preview::left_out;
+use crate::controllers::replay::preview::observe::{self, Observed};
+use crate::controllers::replay::preview::plan::{self, Asked, Planned};
+use crate::controllers::replay::status::report::whole_second;
+use crate::engine::BATCH_BYTES;
+use crate::engine::ownership::claim::Owner;
+use crate::kafka::Span;
+use crate::kafka::offset_set::PartitionSets;
+use crate::queue::Queue;
+use crate::scan::scope::{ObserveError, PreviewSkips, Scope, SendOptions};
+use crate::scan::select::Matcher;
+use jiff::Timestamp;
+
+/// Why a scan is made. A scan that follows an earlier preview stays within its bounds.
+#[derive(Clone, Copy)]
+pub enum Purpose<'a> {
+    FirstPreview,
+    /// The result replaces this preview.
+    Refresh(&'a Preview),
+    /// This preview is about to be run, and the result must match it.
+    Verify(&'a Preview),
+}
+
+pub struct PreviewScan<'a> {
+    pub context: &'a Context,
+    pub queue: &'a Queue,
+    /// `<namespace>/<name>` of the DLQReplay.
+    pub replay: &'a str,
+    pub spec: &'a DLQReplaySpec,
+    pub purpose: Purpose<'a>,
+    /// The replay that is running on the same dead-letter topic.
+    pub running_replay: Option<&'a str>,
+}
+
+impl PreviewScan<'_> {
+    /// Scans without changing anything in Kafka.
+    pub async fn read_only(&self) -> Result<(Observed, Planned), StartError> {
+        self.scan(PreviewSkips::default()).await
+    }
+
+    /// Scans, first resolving any batches that earlier owners left in doubt. That fences those owners, so it must not be
+    /// called while another replay may be running.
+    pub async fn with_recovery(&self) -> Result<(Observed, Planned), StartError> {
+        let expected = match self.purpose {
+            Purpose::Verify(preview) => Some(preview),
+            Purpose::FirstPreview | Purpose::Refresh(_) => None,
+        };
+        let recorded = expected.and_then(|preview| preview.left_out.as_ref()).and_then(left_out::restore);
+        let skips = || recorded.clone().unwrap_or_default();
+        let (mut observed, mut planned) = self.scan(skips()).await?;
+        if observed.survey.needs_recovery
+            && let Some(ledger) = &observed.ledger
+        {
+            let queue = self.queue.bind(ledger.clone(), observed.dead_letter_topic.id);
+            Owner::take(&queue, &self.context.leadership, BATCH_BYTES).await?;
+            (observed, planned) = self.scan(skips()).await?;
+        }
+        if let Some(expected) = expected
+            && expected.token != planned.preview.token
+            && recorded.is_none()
+            && let Some(matching) = self.search_unrecorded_skips(&observed, &expected.token).await?
+        {
+            return Ok(matching);
+        }
+        Ok((observed, planned))
+    }
+
+    /// The fallback for a preview without `leftOut`, because an older operator stored it or the list was too long. Rescans
+    /// with each guess at what the preview skipped until the token matches.
+    async fn search_unrecorded_skips(
+        &self,
+        observed: &Observed,
+        token: &str,
+    ) -> Result<Option<(Observed, Planned)>, StartError> {
+        let unsent = observed.history.unsent(&self.queue.group);
+        for skips in guess_skips(unsent, observed.survey.doubtful.clone()) {
+            let (observed, planned) = self.scan(skips).await?;
+            if planned.preview.token == token {
+                return Ok(Some((observed, planned)));
+            }
+        }
+        Ok(None)
+    }
+
+    async fn scan(&self, skipped: PreviewSkips) -> Result<(Observed, Planned), StartError> {
+        let Self { context, queue, spec, .. } = *self;
+        let earlier = match self.purpose {
+            Purpose::FirstPreview => None,
+            Purpose::Refresh(preview) | Purpose::Verify(preview) => Some(preview),
+        };
+        let send = SendOptions {
+            replay: self.replay,
+            target: plan::target(spec).map(String::as_str),
+            forwards_error_headers: spec.target.as_ref().is_some_and(|target| target.keeps_error_headers()),
+            may_partition_by_key: spec.target.is_some(),
+        };
+        let span = |bounds: &api::Bounds| Span { partition: bounds.partition, from: bounds.from, until: bounds.until };
+        let request = observe::Request {
+            scope: Scope { trusted_sources: &spec.trust_sources, send: Some(send), skipped, ..Scope::new(queue) },
+            matcher: Matcher::new(spec.selection.as_ref()).map_err(ObserveError::from)?,
+            bounds: earlier.map(|preview| preview.bounds.iter().map(span).collect()),
+            settling_group: spec.target.as_ref().and_then(|target| target.settling_group()),
+            ledger_topic: &context.config.ledger_topic,
+        };
+        let observed = observe::observe(request, &context.histories, &context.config.ledger()).await?;
+        let input = Asked {
+            spec,
+            group: &queue.group,
+            now: whole_second(Timestamp::now()),
+            earlier,
+            renews: matches!(self.purpose, Purpose::Refresh(_)),
+            under_way: self.running_replay,
+        };
+        let mut planned = plan::plan(&input, &observed)?;
+        planned.preview.left_out = left_out::record(&observed.survey);
+        Ok((observed, planned))
+    }
+}
+
+/// A preview may have skipped what an unfinished replay turned out not to send, what now might be phantoms, or both.
+fn guess_skips(in_doubt: PartitionSets, phantoms: PartitionSets) -> Vec<PreviewSkips> {
+    let mut guesses = Vec::new();
+    if !in_doubt.is_empty() {
+        guesses.push(PreviewSkips { in_doubt: in_doubt.clone(), ..PreviewSkips::default() });
+    }
+    if !phantoms.is_empty() {
+        guesses.push(PreviewSkips { phantoms: phantoms.clone(), ..PreviewSkips::default() });
+    }
+    if guesses.len() == 2 {
+        guesses.push(PreviewSkips { in_doubt, phantoms });
+    }
+    guesses
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::kafka::offset_set::by_partition;
+
+    #[test]
+    fn guesses_each_nonempty_combination() {
+        let some = || by_partition::of([(0, 1)]);
+        let none = PartitionSets::new;
+        let guesses = |in_doubt, phantoms| -> Vec<_> {
+            guess_skips(in_doubt, phantoms).iter().map(|skips| (skips.in_doubt.len(), skips.phantoms.len())).collect()
+        };
+        assert_eq!(guesses(none(), none()), []);
+        assert_eq!(guesses(some(), none()), [(1, 0)]);
+        assert_eq!(guesses(none(), some()), [(0, 1)]);
+        assert_eq!(guesses(some(), some()), [(1, 0), (0, 1), (1, 1)]);
+    }
+}
