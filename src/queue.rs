@@ -5,7 +5,7 @@ pub mod internal_topics;
 pub mod location;
 pub mod loss;
 
-use self::location::{Place, Services, Source, Way};
+use self::location::{Connector, Place, Services, Way};
 use crate::api::{ACCEPT_LEDGER, ShareGroupDLQ, SourceStatus};
 use crate::kafka::TopicId;
 use crate::kafka::admin::Admin;
@@ -19,7 +19,7 @@ use std::sync::Arc;
 pub struct Queue {
     pub admin: Admin,
     pub settings: Settings,
-    pub connector: Source,
+    pub connector: Connector,
     /// Empty if the topic is missing and its name is unknown.
     pub dead_letter_topic: String,
     pub group: String,
@@ -49,7 +49,7 @@ impl Queue {
         Some(Self {
             admin: services.clusters.admin(&settings),
             settings,
-            connector: Source {
+            connector: Connector {
                 context: Arc::new(services),
                 namespace: dlq.namespace().unwrap_or_default(),
                 way: Way::new(dlq.spec.kafka.clone()),

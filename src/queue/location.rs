@@ -23,7 +23,7 @@ pub struct Services {
 pub struct Place {
     pub admin: Admin,
     pub settings: Settings,
-    pub source: Source,
+    pub source: Connector,
     pub ledger: Ledger,
     pub dead_letter_topic: TopicId,
 }
@@ -48,13 +48,13 @@ impl Place {
 
 /// Provides the current connection of a queue, whose credentials may change while a replay runs.
 #[derive(Clone)]
-pub struct Source {
+pub struct Connector {
     pub context: Arc<Services>,
     pub namespace: String,
     pub way: Way,
 }
 
-impl Source {
+impl Connector {
     /// The connection as of the queue's last reconcile, or `None` before the first one.
     fn current(&self) -> Option<(Settings, Admin)> {
         let settings = self.context.connections.known(&self.namespace, &self.way.get())?;

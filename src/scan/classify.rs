@@ -1,7 +1,7 @@
 //! Classifies a dead letter by what the ledger records about earlier replays. Pure.
 
-use super::resolve::CLOCKS;
-use super::result::Earlier;
+use super::resolve::MAX_CLOCK_SKEW;
+use super::result::EarlierReplay;
 use super::scope::Scope;
 use crate::api::SourceStatus;
 use crate::kafka::offset_set::{PartitionSets, by_partition};
@@ -10,7 +10,7 @@ use crate::ledger::dead_letter::DeadLetter;
 use crate::ledger::{History, Replayed, Sighting, Taken};
 use std::collections::BTreeMap;
 
-pub struct Past {
+pub struct PastReplays {
     /// Excludes what was sent to or from topics that have since been recreated.
     index: Replayed,
     recreations: Recreations,
@@ -49,7 +49,7 @@ impl Recreations {
     }
 }
 
-impl Past {
+impl PastReplays {
     /// `current_ids` holds the ID of each existing topic that the history or the queue names.
     pub fn new(scope: &Scope<'_>, history: &History, current_ids: &BTreeMap<String, TopicId>) -> Self {
         let index = history.index_of_current(scope.group, scope.target(), current_ids);
@@ -59,24 +59,26 @@ impl Past {
     }
 
     /// The replay that sent this dead letter to the target or dismissed it, even if its source topic was recreated since.
-    pub fn earlier(&self, dead_letter: &DeadLetter) -> Option<Earlier> {
+    pub fn handled_by(&self, dead_letter: &DeadLetter) -> Option<EarlierReplay> {
         let (partition, offset) = (dead_letter.partition, dead_letter.offset);
         let dismissal = || self.index.was_handled(partition, offset).map(dismissed);
         let Some(sent) = self.index.was_taken(partition, offset).map(earlier) else { return dismissal() };
-        if by_partition::contains(self.cut_off(), partition, offset) && self.index.was_sent(&dead_letter.source).is_none() {
+        if by_partition::contains(self.interrupted(), partition, offset)
+            && self.index.was_sent(&dead_letter.source).is_none()
+        {
             return Some(uncertain(dismissal().unwrap_or(sent)));
         }
         Some(sent)
     }
 
     /// The dead letters of interrupted transactions, which only `read_uncommitted` consumers can have received.
-    pub fn cut_off(&self) -> &PartitionSets {
+    pub fn interrupted(&self) -> &PartitionSets {
         self.index.cut_off()
     }
 
     /// The replay that sent or dismissed the message through any of its dead letters. Only valid for a message of the
     /// current source topic.
-    pub fn earlier_of_message(&self, dead_letter: &DeadLetter) -> Option<Earlier> {
+    pub fn message_handled_by(&self, dead_letter: &DeadLetter) -> Option<EarlierReplay> {
         let source = &dead_letter.source;
         let dismissal = || self.index.was_dismissed(source).map(dismissed);
         if let Some(sent) = self.index.was_sent(source) {
@@ -92,19 +94,21 @@ impl Past {
     ///
     /// `has_message` answers from fingerprints whether a replay handled the message. If it cannot tell, only a replay that
     /// ran after the dead letter was written counts.
-    pub fn earlier_of_replaced(
+    pub fn replaced_message_handled_by(
         &self,
         dead_letter: &DeadLetter,
         has_message: impl Fn(&Taken<'_>) -> Option<bool>,
-    ) -> Option<Earlier> {
+    ) -> Option<EarlierReplay> {
         let counts = |taken: &Taken<'_>| has_message(taken).unwrap_or(taken.by.at >= dead_letter.timestamp);
-        let last =
-            self.taken_of_remade(dead_letter).filter(counts).max_by_key(|taken| (!taken.dismissed, taken.by.at))?;
-        Some(Earlier { dismissed: last.dismissed, ..earlier(last.by.clone()) })
+        let last = self
+            .handled_before_recreation(dead_letter)
+            .filter(counts)
+            .max_by_key(|taken| (!taken.dismissed, taken.by.at))?;
+        Some(EarlierReplay { dismissed: last.dismissed, ..earlier(last.by.clone()) })
     }
 
     /// The replays that handled a message at the same coordinates in an earlier topic of that name.
-    pub fn taken_of_remade(&self, dead_letter: &DeadLetter) -> impl Iterator<Item = Taken<'_>> {
+    pub fn handled_before_recreation(&self, dead_letter: &DeadLetter) -> impl Iterator<Item = Taken<'_>> {
         self.index.taken_of_remade(dead_letter)
     }
 
@@ -115,7 +119,7 @@ impl Past {
     }
 
     /// The replay that sent the given origin to the target.
-    pub fn earlier_of_origin(&self, (partition, offset): (i32, i64)) -> Option<Earlier> {
+    pub fn origin_sent_by(&self, (partition, offset): (i32, i64)) -> Option<EarlierReplay> {
         self.index.was_taken(partition, offset).map(earlier)
     }
 
@@ -125,17 +129,17 @@ impl Past {
     }
 
     /// The replay after which the message returned as this dead letter.
-    pub fn came_back(&self, dead_letter: &DeadLetter) -> Option<Earlier> {
+    pub fn returned_from(&self, dead_letter: &DeadLetter) -> Option<EarlierReplay> {
         let replay = self.index.came_back_from(&dead_letter.source)?;
         if self.index.is_before_copy(dead_letter) {
             return None;
         }
-        Some(Earlier { came_back: true, ..earlier(replay) })
+        Some(EarlierReplay { returned: true, ..earlier(replay) })
     }
 
     /// Whether the dead letter names an offset that the replay wrote, even in a topic that has since been recreated.
-    pub fn may_have_come_back(&self, dead_letter: &DeadLetter, uid: &str) -> bool {
-        self.came_back(dead_letter).is_some_and(|from| from.uid == uid)
+    pub fn may_have_returned_from(&self, dead_letter: &DeadLetter, uid: &str) -> bool {
+        self.returned_from(dead_letter).is_some_and(|from| from.uid == uid)
             || self.index.lost_copies_at(dead_letter).any(|by| *by.uid == *uid)
     }
 
@@ -150,7 +154,7 @@ impl Past {
     }
 
     /// Whether the source topic is known to have been recreated after the dead letter was written.
-    pub fn is_source_other(&self, dead_letter: &DeadLetter) -> bool {
+    pub fn is_source_recreated(&self, dead_letter: &DeadLetter) -> bool {
         self.recreations
             .old_id_until
             .get(&dead_letter.source.topic)
@@ -159,29 +163,29 @@ impl Past {
     }
 
     /// Whether the source topic is known not to have been recreated since the dead letter was written.
-    pub fn is_source_same(&self, dead_letter: &DeadLetter) -> bool {
+    pub fn is_source_unchanged(&self, dead_letter: &DeadLetter) -> bool {
         self.recreations
             .current_id_since
             .get(&dead_letter.source.topic)
-            .is_some_and(|since| dead_letter.timestamp >= since + CLOCKS)
+            .is_some_and(|since| dead_letter.timestamp >= since + MAX_CLOCK_SKEW)
     }
 }
 
-fn earlier(replay: Sighting) -> Earlier {
-    Earlier {
+fn earlier(replay: Sighting) -> EarlierReplay {
+    EarlierReplay {
         at: replay.at,
         replay: replay.replay.to_string(),
         uid: replay.uid.to_string(),
         dismissed: false,
-        came_back: false,
+        returned: false,
         uncertain: false,
     }
 }
 
-fn dismissed(replay: Sighting) -> Earlier {
-    Earlier { dismissed: true, ..earlier(replay) }
+fn dismissed(replay: Sighting) -> EarlierReplay {
+    EarlierReplay { dismissed: true, ..earlier(replay) }
 }
 
-fn uncertain(prior: Earlier) -> Earlier {
-    Earlier { uncertain: true, ..prior }
+fn uncertain(prior: EarlierReplay) -> EarlierReplay {
+    EarlierReplay { uncertain: true, ..prior }
 }

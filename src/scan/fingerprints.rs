@@ -4,9 +4,9 @@
 //! offset. The payloads embedded in their dead letters distinguish them. Those are only read when a dead letter is ambiguous.
 
 use super::format;
-use super::identity::Messages;
-use super::resolve::{Fingerprint, Payload, fingerprint};
-use super::scope::{ObserveError, Scope};
+use super::identity::MessageSet;
+use super::resolve::{Fingerprint, PayloadSource, fingerprint};
+use super::scope::{ScanError, Scope};
 use crate::kafka::Coordinates;
 use crate::kafka::offset_set::PartitionSets;
 use crate::kafka::reader::Fetcher;
@@ -21,18 +21,18 @@ const FETCH_SIZE: usize = 10_000;
 
 /// The fingerprints of the messages that each replay handled, by replay UID.
 #[derive(Default)]
-pub struct TakenCopies(HashMap<Arc<str>, ReplayFingerprints>);
+pub struct HandledFingerprints(HashMap<Arc<str>, ReplayFingerprints>);
 
 #[derive(Default)]
 struct ReplayFingerprints {
-    messages: Messages,
+    messages: MessageSet,
     /// Retention has deleted some of the dead letters, so any message may have been among them.
     is_incomplete: bool,
 }
 
-impl TakenCopies {
+impl HandledFingerprints {
     /// Reads the dead letters that a replay sent or dismissed, unless they were read before.
-    pub async fn read(&mut self, scope: &Scope<'_>, taken: Taken<'_>) -> Result<(), ObserveError> {
+    pub async fn read(&mut self, scope: &Scope<'_>, taken: Taken<'_>) -> Result<(), ScanError> {
         if !self.0.contains_key(&taken.by.uid) {
             self.0.insert(taken.by.uid.clone(), read_fingerprints(scope, taken.letters).await?);
         }
@@ -40,15 +40,15 @@ impl TakenCopies {
     }
 
     /// Whether the replay handled this message, or `None` if that cannot be determined.
-    pub fn has(&self, taken: &Taken<'_>, source: &Coordinates, fingerprint: &Fingerprint) -> Option<bool> {
+    pub fn contains(&self, taken: &Taken<'_>, source: &Coordinates, fingerprint: &Fingerprint) -> Option<bool> {
         let ReplayFingerprints { messages, is_incomplete } = self.0.get(&taken.by.uid)?;
-        let is_present = messages.has(source, Payload::Copy, Some(fingerprint));
-        let may_be_hidden = *is_incomplete || messages.has(source, Payload::Unavailable, None);
+        let is_present = messages.contains(source, PayloadSource::Embedded, Some(fingerprint));
+        let may_be_hidden = *is_incomplete || messages.contains(source, PayloadSource::Unavailable, None);
         (is_present || !may_be_hidden).then_some(is_present)
     }
 }
 
-async fn read_fingerprints(scope: &Scope<'_>, dead_letters: &PartitionSets) -> Result<ReplayFingerprints, ObserveError> {
+async fn read_fingerprints(scope: &Scope<'_>, dead_letters: &PartitionSets) -> Result<ReplayFingerprints, ScanError> {
     let fetcher = Fetcher::new(scope.settings);
     let mut fingerprints = ReplayFingerprints::default();
     for (partition, offsets) in dead_letters {
@@ -67,8 +67,8 @@ impl ReplayFingerprints {
     fn add(&mut self, message: Option<(Coordinates, Option<Fingerprint>)>) {
         self.is_incomplete |= message.is_none();
         if let Some((source, fingerprint)) = message {
-            let payload = if fingerprint.is_some() { Payload::Copy } else { Payload::Unavailable };
-            self.messages.add(&source, payload, fingerprint.as_ref());
+            let payload = if fingerprint.is_some() { PayloadSource::Embedded } else { PayloadSource::Unavailable };
+            self.messages.insert(&source, payload, fingerprint.as_ref());
         }
     }
 }

@@ -27,24 +27,24 @@ const MAX_QUOTED_BYTES: usize = 40;
 
 /// Why a record in a dead-letter topic cannot be parsed as a dead letter.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-pub enum NotADeadLetter {
+pub enum ParseDeadLetterError {
     #[error("header {0} is missing or null")]
-    FindHeader(&'static str),
+    MissingHeader(&'static str),
     #[error("header {0} is not valid UTF-8")]
-    DecodeHeader(&'static str),
+    InvalidUtf8(&'static str),
     #[error("header {0} is empty")]
-    FillHeader(&'static str),
+    EmptyHeader(&'static str),
     #[error("header {TOPIC} is not a valid topic name")]
-    NameTopic,
+    InvalidTopicName,
     #[error("header {header} must be a non-negative integer, but is \"{value}\"")]
-    ParseNumber { header: &'static str, value: String },
+    InvalidNumber { header: &'static str, value: String },
 }
 
 /// Kafka's limit on the length of a topic name.
 pub(super) const MAX_TOPIC_NAME_BYTES: usize = 249;
 
 /// Parses a record of a dead-letter topic. Any producer may write to that topic, so the headers are untrusted.
-pub fn read(record: &Record) -> Result<DeadLetter, NotADeadLetter> {
+pub fn read(record: &Record) -> Result<DeadLetter, ParseDeadLetterError> {
     let headers = &ContextHeaders::new(record);
     let source = Coordinates {
         topic: topic(headers)?,
@@ -90,7 +90,7 @@ impl<'r> ContextHeaders<'r> {
 }
 
 /// Returns the cause and the broker's error text. Nearly every dead letter has one of two texts, which are not allocated.
-fn cause(headers: &ContextHeaders<'_>) -> Result<(Cause, Cow<'static, str>), NotADeadLetter> {
+fn cause(headers: &ContextHeaders<'_>) -> Result<(Cause, Cow<'static, str>), ParseDeadLetterError> {
     Ok(match message(headers)? {
         REJECTED => (Cause::Rejected, REJECTED.into()),
         DELIVERY_LIMIT => (Cause::DeliveryLimit, DELIVERY_LIMIT.into()),
@@ -105,7 +105,7 @@ fn truncate(text: &str, max_bytes: usize) -> String {
     }
 }
 
-fn message<'r>(headers: &ContextHeaders<'r>) -> Result<&'r str, NotADeadLetter> {
+fn message<'r>(headers: &ContextHeaders<'r>) -> Result<&'r str, ParseDeadLetterError> {
     for header in [MESSAGE, EXCEPTION_MESSAGE, EXCEPTION_CLASS] {
         if let Some(text) = text(headers, header)? {
             return Ok(text);
@@ -114,37 +114,37 @@ fn message<'r>(headers: &ContextHeaders<'r>) -> Result<&'r str, NotADeadLetter> 
     Ok("")
 }
 
-fn text<'r>(headers: &ContextHeaders<'r>, header: &'static str) -> Result<Option<&'r str>, NotADeadLetter> {
+fn text<'r>(headers: &ContextHeaders<'r>, header: &'static str) -> Result<Option<&'r str>, ParseDeadLetterError> {
     let bytes = headers.get(header);
-    bytes.map(str::from_utf8).transpose().map_err(|_| NotADeadLetter::DecodeHeader(header))
+    bytes.map(str::from_utf8).transpose().map_err(|_| ParseDeadLetterError::InvalidUtf8(header))
 }
 
-fn name(headers: &ContextHeaders<'_>, header: &'static str) -> Result<String, NotADeadLetter> {
+fn name(headers: &ContextHeaders<'_>, header: &'static str) -> Result<String, ParseDeadLetterError> {
     let name = required(text(headers, header)?, header)?;
-    if name.is_empty() { Err(NotADeadLetter::FillHeader(header)) } else { Ok(name.to_owned()) }
+    if name.is_empty() { Err(ParseDeadLetterError::EmptyHeader(header)) } else { Ok(name.to_owned()) }
 }
 
 /// Rejects an invalid topic name, because no broker can have written it.
-fn topic(headers: &ContextHeaders<'_>) -> Result<String, NotADeadLetter> {
+fn topic(headers: &ContextHeaders<'_>) -> Result<String, ParseDeadLetterError> {
     let name = name(headers, TOPIC)?;
     let is_legal = |byte: u8| byte.is_ascii_alphanumeric() || b"._-".contains(&byte);
     let is_valid = name.len() <= MAX_TOPIC_NAME_BYTES && name.bytes().all(is_legal);
-    if is_valid { Ok(name) } else { Err(NotADeadLetter::NameTopic) }
+    if is_valid { Ok(name) } else { Err(ParseDeadLetterError::InvalidTopicName) }
 }
 
-fn number<N>(headers: &ContextHeaders<'_>, header: &'static str) -> Result<Option<N>, NotADeadLetter>
+fn number<N>(headers: &ContextHeaders<'_>, header: &'static str) -> Result<Option<N>, ParseDeadLetterError>
 where
     N: std::str::FromStr + PartialOrd + Default,
 {
     let Some(digits) = text(headers, header)? else { return Ok(None) };
     match digits.parse::<N>() {
         Ok(number) if number >= N::default() => Ok(Some(number)),
-        _ => Err(NotADeadLetter::ParseNumber { header, value: truncate(digits, MAX_QUOTED_BYTES) }),
+        _ => Err(ParseDeadLetterError::InvalidNumber { header, value: truncate(digits, MAX_QUOTED_BYTES) }),
     }
 }
 
-fn required<T>(value: Option<T>, header: &'static str) -> Result<T, NotADeadLetter> {
-    value.ok_or(NotADeadLetter::FindHeader(header))
+fn required<T>(value: Option<T>, header: &'static str) -> Result<T, ParseDeadLetterError> {
+    value.ok_or(ParseDeadLetterError::MissingHeader(header))
 }
 
 #[cfg(test)]
@@ -238,18 +238,18 @@ mod tests {
     fn error_names_malformed_header() {
         for header in [TOPIC, PARTITION, OFFSET, GROUP] {
             let record = without(header);
-            assert_eq!(read(&record), Err(NotADeadLetter::FindHeader(header)));
-            assert_eq!(read(&with(header, None)), Err(NotADeadLetter::FindHeader(header)));
+            assert_eq!(read(&record), Err(ParseDeadLetterError::MissingHeader(header)));
+            assert_eq!(read(&with(header, None)), Err(ParseDeadLetterError::MissingHeader(header)));
         }
         for header in [TOPIC, PARTITION, OFFSET, GROUP, DELIVERY_COUNT, MESSAGE] {
-            assert_eq!(read(&with(header, Some(b"\xff"))), Err(NotADeadLetter::DecodeHeader(header)));
+            assert_eq!(read(&with(header, Some(b"\xff"))), Err(ParseDeadLetterError::InvalidUtf8(header)));
         }
         for header in [TOPIC, GROUP] {
-            assert_eq!(read(&with(header, Some(b""))), Err(NotADeadLetter::FillHeader(header)));
+            assert_eq!(read(&with(header, Some(b""))), Err(ParseDeadLetterError::EmptyHeader(header)));
         }
         for header in [PARTITION, OFFSET, DELIVERY_COUNT] {
             for value in ["", "-1", "x", "99999999999999999999"] {
-                let expected = NotADeadLetter::ParseNumber { header, value: value.into() };
+                let expected = ParseDeadLetterError::InvalidNumber { header, value: value.into() };
                 assert_eq!(read(&with(header, Some(value.as_bytes()))), Err(expected));
             }
         }
@@ -259,7 +259,7 @@ mod tests {
     fn huge_header_is_truncated() {
         let huge = "€".repeat(100_000);
         assert_eq!(read(&with(MESSAGE, Some(huge.as_bytes()))).unwrap().message, "€".repeat(1366) + "…");
-        let expected = NotADeadLetter::ParseNumber { header: OFFSET, value: "€".repeat(14) + "…" };
+        let expected = ParseDeadLetterError::InvalidNumber { header: OFFSET, value: "€".repeat(14) + "…" };
         assert_eq!(read(&with(OFFSET, Some(huge.as_bytes()))), Err(expected));
     }
 
@@ -280,7 +280,7 @@ mod tests {
     fn rejects_invalid_topic_name() {
         for name in ["x".repeat(250).as_str(), "or ders", "orders/1", "b\u{e4}r"] {
             let record = with(TOPIC, Some(name.as_bytes()));
-            assert_eq!(read(&record), Err(NotADeadLetter::NameTopic), "{name}");
+            assert_eq!(read(&record), Err(ParseDeadLetterError::InvalidTopicName), "{name}");
         }
     }
 }

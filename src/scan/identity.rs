@@ -3,8 +3,8 @@
 //! A recreated topic restarts its offsets at 0, so two messages can have had the same coordinates. A message that is still
 //! in the topic is identified by its coordinates. The others are distinguished by the fingerprint of their embedded payload.
 
-use super::resolve::{Fingerprint, Payload};
-use super::result::Sources;
+use super::resolve::{Fingerprint, PayloadSource};
+use super::result::SourceOffsets;
 use crate::kafka::{Coordinates, TopicPartition};
 use std::collections::{HashMap, HashSet};
 
@@ -13,22 +13,22 @@ use std::collections::{HashMap, HashSet};
 const LOW_BITS: u32 = 12;
 
 #[derive(Clone, Debug, Default)]
-pub struct Messages {
-    offsets: HashMap<Payload, Sources>,
+pub struct MessageSet {
+    offsets: HashMap<PayloadSource, SourceOffsets>,
     /// Keyed by partition and the high bits of the offset.
     fingerprints: HashMap<(TopicPartition, i64), HashSet<u64>>,
 }
 
-impl Messages {
+impl MessageSet {
     /// Adds a message and returns whether it is new.
-    pub fn add(&mut self, source: &Coordinates, payload: Payload, fingerprint: Option<&Fingerprint>) -> bool {
+    pub fn insert(&mut self, source: &Coordinates, payload: PayloadSource, fingerprint: Option<&Fingerprint>) -> bool {
         if let Some(fingerprint) = fingerprint {
             return self.fingerprints.entry(block(source)).or_default().insert(pack(source, fingerprint));
         }
         self.offsets.entry(payload).or_default().entry(source.topic_partition()).or_default().insert(source.offset)
     }
 
-    pub fn has(&self, source: &Coordinates, payload: Payload, fingerprint: Option<&Fingerprint>) -> bool {
+    pub fn contains(&self, source: &Coordinates, payload: PayloadSource, fingerprint: Option<&Fingerprint>) -> bool {
         let offsets = || self.offsets.get(&payload)?.get(&source.topic_partition());
         match fingerprint {
             Some(fingerprint) => {
@@ -55,16 +55,16 @@ mod tests {
 
     #[test]
     fn distinguishes_fingerprints_at_the_same_offset() {
-        let mut seen = Messages::default();
+        let mut seen = MessageSet::default();
         for offset in [0, 1, 4095, 4096, 1 << 51, i64::MAX] {
             let source = Coordinates::new("orders", 0, offset);
             for content in 0..1000_u32 {
                 let fingerprint: Fingerprint = Sha256::digest(content.to_be_bytes()).into();
-                assert!(!seen.has(&source, Payload::Copy, Some(&fingerprint)), "{content} at {offset}");
-                assert!(seen.add(&source, Payload::Copy, Some(&fingerprint)));
+                assert!(!seen.contains(&source, PayloadSource::Embedded, Some(&fingerprint)), "{content} at {offset}");
+                assert!(seen.insert(&source, PayloadSource::Embedded, Some(&fingerprint)));
                 assert!(
-                    seen.has(&source, Payload::Copy, Some(&fingerprint))
-                        && !seen.add(&source, Payload::Copy, Some(&fingerprint))
+                    seen.contains(&source, PayloadSource::Embedded, Some(&fingerprint))
+                        && !seen.insert(&source, PayloadSource::Embedded, Some(&fingerprint))
                 );
             }
         }

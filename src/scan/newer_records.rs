@@ -5,9 +5,9 @@
 use crate::kafka::reader::{Order, Reader};
 use crate::kafka::settings::Settings;
 use crate::kafka::{Isolation, Span, TopicPartition};
-use crate::scan::resolve::Key;
+use crate::scan::resolve::KeyDigest;
 use crate::scan::result::Survey;
-use crate::scan::scope::ObserveError;
+use crate::scan::scope::ScanError;
 use crate::scan::topics::TopicFacts;
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -21,19 +21,19 @@ pub async fn count(
     topics: &BTreeMap<String, TopicFacts>,
     scan: &Survey,
     targets: &BTreeSet<String>,
-) -> Result<Option<u64>, ObserveError> {
+) -> Result<Option<u64>, ScanError> {
     if scan.keys.overflowed {
         return Ok(None);
     }
     let (spans, is_complete) = within_budget(spans(topics, scan, targets));
-    let mut newer: BTreeSet<(TopicPartition, Key)> = BTreeSet::new();
+    let mut newer: BTreeSet<(TopicPartition, KeyDigest)> = BTreeSet::new();
     for (topic, spans) in spans {
         let mut reader = Reader::open(settings, &topic, spans, Isolation::ReadUncommitted, Order::ByPartition);
         while let Some(batch) = reader.next_batch().await {
             for record in batch? {
                 let partition = TopicPartition::new(&topic, record.partition);
-                let Some(key) = Key::of(&record) else { continue };
-                let older = scan.keys.of(&partition).and_then(|keys| keys.get(&key));
+                let Some(key) = KeyDigest::of(&record) else { continue };
+                let older = scan.keys.in_partition(&partition).and_then(|keys| keys.get(&key));
                 if older.is_some_and(|offset| *offset < record.offset) {
                     newer.insert((partition, key));
                 }
@@ -76,7 +76,7 @@ pub fn spans(
     for partition in scan.keys.partitions().filter(|partition| targets.contains(&partition.topic)) {
         let info = topics.get(&partition.topic).filter(|info| info.is_readable() && info.is_compacted());
         let range = info.and_then(|info| info.extents.get(&partition.partition));
-        let oldest = scan.keys.of(partition).and_then(|keys| keys.values().min());
+        let oldest = scan.keys.in_partition(partition).and_then(|keys| keys.values().min());
         if let (Some(range), Some(oldest)) = (range, oldest) {
             let from = (oldest + 1).max(range.start);
             if from < range.end {

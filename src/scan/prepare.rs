@@ -5,7 +5,7 @@
 
 mod limits;
 
-pub use self::limits::{TargetLimits, Unfit};
+pub use self::limits::{LimitViolation, TargetLimits};
 use super::selected::Letter;
 use crate::kafka::TopicPartition;
 use crate::kafka::record::{BATCH_OVERHEAD, Header, HeadersWriter, Record};
@@ -14,9 +14,9 @@ use std::fmt::{self, Write};
 use std::sync::Arc;
 
 /// The prefix of every header that Redrive adds. Replaying a record again replaces these headers.
-pub const OURS: &[u8] = b"redrive.";
+pub const REDRIVE_PREFIX: &[u8] = b"redrive.";
 /// The prefix of the context headers that the broker writes into a dead letter (KIP-1191).
-pub const ERRORS: &[u8] = b"__dlq.errors.";
+pub const CONTEXT_PREFIX: &[u8] = b"__dlq.errors.";
 
 pub const REPLAYED_FROM: &str = "redrive.replayed_from";
 pub const DEAD_LETTER: &str = "redrive.dead_letter";
@@ -47,17 +47,22 @@ impl<'p> RecordBuilder<'p> {
     }
 
     /// Builds the record from the original in the source topic.
-    pub fn of_original(&mut self, dead_letter: &Letter, original: Record, to: Arc<TopicPartition>) -> Outgoing {
+    pub fn build_from_original(&mut self, dead_letter: &Letter, original: Record, to: Arc<TopicPartition>) -> Outgoing {
         let timestamp = original.timestamp;
-        let is_overridden =
-            |key: &[u8]| key.starts_with(ERRORS) && dead_letter.error_headers.iter().any(|header| header.key == key);
-        self.build(dead_letter, original, Some(timestamp), to, |key| !key.starts_with(OURS) && !is_overridden(key))
+        let is_overridden = |key: &[u8]| {
+            key.starts_with(CONTEXT_PREFIX) && dead_letter.error_headers.iter().any(|header| header.key == key)
+        };
+        self.build(dead_letter, original, Some(timestamp), to, |key| {
+            !key.starts_with(REDRIVE_PREFIX) && !is_overridden(key)
+        })
     }
 
     /// Builds the record from the dead letter itself. The broker embeds the key and value but no headers, so every context
     /// header in `embedded` is the broker's.
-    pub fn of_copy(&mut self, dead_letter: &Letter, embedded: Record, to: Arc<TopicPartition>) -> Outgoing {
-        self.build(dead_letter, embedded, None, to, |key| !key.starts_with(OURS) && !key.starts_with(ERRORS))
+    pub fn build_from_embedded(&mut self, dead_letter: &Letter, embedded: Record, to: Arc<TopicPartition>) -> Outgoing {
+        self.build(dead_letter, embedded, None, to, |key| {
+            !key.starts_with(REDRIVE_PREFIX) && !key.starts_with(CONTEXT_PREFIX)
+        })
     }
 
     fn build(
@@ -90,13 +95,13 @@ impl<'p> RecordBuilder<'p> {
 }
 
 /// The context headers of a dead letter.
-pub fn context(dead_letter: &Record) -> impl Iterator<Item = Header<'_>> {
-    dead_letter.headers.iter().filter(|header| header.key.starts_with(ERRORS))
+pub fn context_headers(dead_letter: &Record) -> impl Iterator<Item = Header<'_>> {
+    dead_letter.headers.iter().filter(|header| header.key.starts_with(CONTEXT_PREFIX))
 }
 
 /// An upper bound on how much a replay grows a record that is sent alone: the record batch overhead plus the provenance
 /// headers. `name_lengths` are those of the dead-letter topic, the source topic and the replay.
-pub fn most_added(name_lengths: [usize; 3]) -> usize {
+pub fn max_overhead(name_lengths: [usize; 3]) -> usize {
     const KEYS: [&str; 5] = [REPLAYED_FROM, DEAD_LETTER, REPLAY, ATTEMPT, ORIGINAL_TIMESTAMP];
     /// Covers two partitions and offsets, the replay's UID, the attempt, a timestamp and the length fields of five headers.
     const NUMBERS: usize = 200;
@@ -152,7 +157,7 @@ mod tests {
             Header::new("__dlq.errors.topic", Some(b"somebody else's")),
             Header::new("b", Some(&[0xff])),
         ];
-        let sent = RecordBuilder::new(&provenance()).of_original(
+        let sent = RecordBuilder::new(&provenance()).build_from_original(
             &dead_letter(),
             record(original_headers.clone()),
             to("orders"),
@@ -179,7 +184,7 @@ mod tests {
             Header::new("__dlq.errors.topic", Some(b"orders")),
             Header::new("__dlq.errors.offset", Some(b"77")),
         ]);
-        let sent = RecordBuilder::new(&provenance()).of_copy(&dead_letter(), copied, to("orders"));
+        let sent = RecordBuilder::new(&provenance()).build_from_embedded(&dead_letter(), copied, to("orders"));
         let keys: Vec<_> = text(&sent).into_iter().map(|(key, _)| key).collect();
         assert_eq!(keys, [REPLAYED_FROM, DEAD_LETTER, REPLAY, ATTEMPT], "the original timestamp is unknown");
     }
@@ -190,7 +195,11 @@ mod tests {
         dead_letter.error_headers = [Header::new("__dlq.errors.topic", Some(b"orders"))].into_iter().collect();
         let original_headers =
             vec![Header::new("__dlq.errors.topic", Some(b"somebody else's")), Header::new("a", None)];
-        let sent = RecordBuilder::new(&provenance()).of_original(&dead_letter, record(original_headers), to("scratch"));
+        let sent = RecordBuilder::new(&provenance()).build_from_original(
+            &dead_letter,
+            record(original_headers),
+            to("scratch"),
+        );
         let expected = [("a".to_string(), None), ("__dlq.errors.topic".to_string(), Some("orders".to_string()))];
         assert_eq!(text(&sent)[..2], expected);
     }

@@ -1,14 +1,14 @@
 //! The fixed-size summary that a scan keeps of a record, however large the record is. Pure.
 
 use super::prepare::TargetLimits;
-use super::resolve::RecordFacts;
+use super::resolve::RecordInfo;
 use super::select::Filter;
 use crate::kafka::partitioner::KeyHash;
 use crate::kafka::record::{Compressed, Record};
 
 #[derive(Clone, Copy)]
-pub struct Glimpse {
-    pub facts: RecordFacts,
+pub struct RecordSummary {
+    pub facts: RecordInfo,
     /// The first content filter that the record does not match.
     pub miss: Option<Filter>,
     /// The key's hashes in the order of [`KeyHash::ALL`], if they were requested.
@@ -19,23 +19,23 @@ pub struct Glimpse {
 
 /// Selects the expensive parts of a summary that are worth computing.
 #[derive(Clone, Copy)]
-pub struct Wanted {
+pub struct SummaryOptions {
     /// Set if there are embedded payloads to compare records with.
     pub fingerprint: bool,
     pub hashes: bool,
     /// The largest record that every target accepts uncompressed.
-    pub room: usize,
+    pub max_bytes: usize,
 }
 
-impl Glimpse {
-    pub fn of(record: &Record, miss: Option<Filter>, options: Wanted) -> Self {
-        let facts = RecordFacts::of(record, options.fingerprint);
+impl RecordSummary {
+    pub fn new(record: &Record, miss: Option<Filter>, options: SummaryOptions) -> Self {
+        let facts = RecordInfo::new(record, options.fingerprint);
         let hashes = match &record.key {
             Some(key) if options.hashes => Some(KeyHash::ALL.map(|hash| hash.of(key))),
             _ => None,
         };
-        let may_not_fit = facts.size > options.room && miss.is_none();
-        let compressed = if may_not_fit { compressed_size(record, options.room) } else { None };
+        let may_not_fit = facts.size > options.max_bytes && miss.is_none();
+        let compressed = if may_not_fit { compressed_size(record, options.max_bytes) } else { None };
         Self { facts, miss, hashes, compressed }
     }
 

@@ -10,7 +10,7 @@ use sha2::{Digest, Sha256};
 use std::hash::{DefaultHasher, Hash, Hasher};
 
 /// The tolerated difference between the clocks of producers, brokers and the operator, in milliseconds.
-pub const CLOCKS: Millis = 10_000;
+pub const MAX_CLOCK_SKEW: Millis = 10_000;
 
 /// A hash that identifies a key and value without holding them in memory.
 pub type Fingerprint = [u8; 32];
@@ -28,21 +28,21 @@ pub fn fingerprint(record: &Record) -> Fingerprint {
 
 /// What a scan needs to know about a record before it is sent.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct RecordFacts {
+pub struct RecordInfo {
     /// Milliseconds since the epoch, or -1 if the record has no timestamp.
     pub timestamp: Millis,
     /// The record's size in a record batch.
     pub size: usize,
     /// `None` if there is no embedded payload to compare it with.
     pub content: Option<Fingerprint>,
-    pub key: Option<Key>,
+    pub key: Option<KeyDigest>,
 }
 
 /// A hash of a record key, because keeping the keys would take too much memory.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
-pub struct Key(u64);
+pub struct KeyDigest(u64);
 
-impl Key {
+impl KeyDigest {
     pub fn of(record: &Record) -> Option<Self> {
         let hash = |key| {
             let mut hasher = DefaultHasher::new();
@@ -53,43 +53,43 @@ impl Key {
     }
 }
 
-impl RecordFacts {
-    pub fn of(record: &Record, with_fingerprint: bool) -> Self {
+impl RecordInfo {
+    pub fn new(record: &Record, with_fingerprint: bool) -> Self {
         Self {
             timestamp: record.timestamp,
             size: record.framed_size(),
             content: with_fingerprint.then(|| fingerprint(record)),
-            key: Key::of(record),
+            key: KeyDigest::of(record),
         }
     }
 }
 
 /// Where the content of a message can be read from.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
-pub enum Payload {
+pub enum PayloadSource {
     /// The source topic still has the original record.
     Original,
     /// Only the key and value embedded in the dead letter are left, without headers.
-    Copy,
+    Embedded,
     Unavailable,
 }
 
 /// The evidence in and about a dead letter that identifies its original record.
 #[derive(Clone, Copy, Debug)]
-pub struct LetterFacts {
+pub struct Evidence {
     /// When it was dead-lettered, in milliseconds since the epoch.
-    pub at: Millis,
+    pub timestamp: Millis,
     /// The fingerprint of the embedded payload, if there is one.
     pub embedded: Option<Fingerprint>,
     /// The source topic is known to have been recreated since, or never had this offset.
-    pub source_is_other: bool,
+    pub source_recreated: bool,
     /// The source topic is known not to have been recreated since.
-    pub source_is_same: bool,
+    pub source_unchanged: bool,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Found {
-    pub payload: Payload,
+pub struct Resolution {
+    pub payload: PayloadSource,
     /// The source coordinates no longer refer to this message.
     pub replaced: bool,
 }
@@ -105,31 +105,32 @@ pub enum SourceRecord {
 /// Chooses between the original record and the embedded payload. A scan and a running replay both decide with this function.
 ///
 /// `known_replaced` is set if evidence other than the content shows that the coordinates refer to a different message.
-pub fn choose_payload(embedded: Option<Fingerprint>, source: SourceRecord, known_replaced: bool) -> Found {
+pub fn choose_payload(embedded: Option<Fingerprint>, source: SourceRecord, known_replaced: bool) -> Resolution {
     let differs = matches!(source, SourceRecord::Present(content) if embedded.is_some() && content != embedded);
     let replaced = known_replaced || differs;
     let payload = if matches!(source, SourceRecord::Present(_)) && !replaced {
-        Payload::Original
+        PayloadSource::Original
     } else if embedded.is_some() {
-        Payload::Copy
+        PayloadSource::Embedded
     } else {
-        Payload::Unavailable
+        PayloadSource::Unavailable
     };
-    Found { payload, replaced }
+    Resolution { payload, replaced }
 }
 
 /// Resolves a dead letter during a scan, given the record at its source coordinates. Timestamps count as evidence only if
 /// neither an embedded payload nor topic IDs settle the question.
-pub fn find(dead_letter: LetterFacts, record: Option<&RecordFacts>, now: Millis) -> Found {
-    let needs_timestamps = dead_letter.embedded.is_none() && !dead_letter.source_is_same;
-    let is_too_new = needs_timestamps && record.is_some_and(|record| is_newer(record.timestamp, dead_letter.at, now));
+pub fn resolve(dead_letter: Evidence, record: Option<&RecordInfo>, now: Millis) -> Resolution {
+    let needs_timestamps = dead_letter.embedded.is_none() && !dead_letter.source_unchanged;
+    let is_too_new =
+        needs_timestamps && record.is_some_and(|record| is_newer(record.timestamp, dead_letter.timestamp, now));
     let source = record.map_or(SourceRecord::Missing, |record| SourceRecord::Present(record.content));
-    choose_payload(dead_letter.embedded, source, dead_letter.source_is_other || is_too_new)
+    choose_payload(dead_letter.embedded, source, dead_letter.source_recreated || is_too_new)
 }
 
 /// Whether a record is newer than the dead letter that names it. An impossible timestamp only shows that a clock is wrong.
 fn is_newer(record: Millis, dead_letter: Millis, now: Millis) -> bool {
-    record > dead_letter.saturating_add(CLOCKS) && !is_implausible(record, now) && !is_too_early(dead_letter)
+    record > dead_letter.saturating_add(MAX_CLOCK_SKEW) && !is_implausible(record, now) && !is_too_early(dead_letter)
 }
 
 /// Whether a dead letter's timestamp is before 2020, when no broker wrote dead letters.
@@ -139,7 +140,7 @@ pub fn is_too_early(dead_letter: Millis) -> bool {
 
 /// Whether a timestamp is in the future by more than the tolerated clock skew.
 pub fn is_implausible(time: Millis, now: Millis) -> bool {
-    time > now + CLOCKS
+    time > now + MAX_CLOCK_SKEW
 }
 
 #[cfg(test)]
@@ -150,7 +151,7 @@ mod tests {
     const START: Millis = 1_790_000_000_000;
     const NOW: Millis = START + 1_000_000;
 
-    fn record(timestamp: Millis, value: &str) -> RecordFacts {
+    fn record(timestamp: Millis, value: &str) -> RecordInfo {
         let value = Some(value.as_bytes().to_vec().into());
         let record = Record {
             partition: 0,
@@ -161,41 +162,41 @@ mod tests {
             headers: Default::default(),
             codec: None,
         };
-        RecordFacts::of(&record, true)
+        RecordInfo::new(&record, true)
     }
 
-    fn dead_letter(embedded: Option<&str>) -> LetterFacts {
-        LetterFacts {
-            at: START + 500_000,
+    fn dead_letter(embedded: Option<&str>) -> Evidence {
+        Evidence {
+            timestamp: START + 500_000,
             embedded: embedded.and_then(|value| record(0, value).content),
-            source_is_other: false,
-            source_is_same: false,
+            source_recreated: false,
+            source_unchanged: false,
         }
     }
 
     #[test]
     fn prefers_original_unless_replaced() {
-        use Payload::{Copy, Original, Unavailable};
+        use PayloadSource::{Embedded, Original, Unavailable};
         let rows = [
             (dead_letter(None), Some(record(499_000, "a")), Original, false),
             (dead_letter(None), Some(record(505_000, "a")), Original, false),
             (dead_letter(None), Some(record(511_000, "a")), Unavailable, true),
             (dead_letter(None), Some(record(2_000_000, "a")), Original, false),
-            (LetterFacts { at: 5, ..dead_letter(None) }, Some(record(499_000, "a")), Original, false),
+            (Evidence { timestamp: 5, ..dead_letter(None) }, Some(record(499_000, "a")), Original, false),
             (dead_letter(None), None, Unavailable, false),
             (dead_letter(Some("a")), Some(record(499_000, "a")), Original, false),
-            (dead_letter(Some("a")), Some(record(499_000, "b")), Copy, true),
+            (dead_letter(Some("a")), Some(record(499_000, "b")), Embedded, true),
             (dead_letter(Some("a")), Some(record(511_000, "a")), Original, false),
-            (dead_letter(Some("a")), None, Copy, false),
-            (LetterFacts { source_is_same: true, ..dead_letter(None) }, Some(record(511_000, "a")), Original, false),
-            (LetterFacts { source_is_same: true, ..dead_letter(Some("a")) }, Some(record(511_000, "b")), Copy, true),
-            (LetterFacts { source_is_other: true, ..dead_letter(None) }, Some(record(499_000, "a")), Unavailable, true),
-            (LetterFacts { source_is_other: true, ..dead_letter(Some("a")) }, None, Copy, true),
+            (dead_letter(Some("a")), None, Embedded, false),
+            (Evidence { source_unchanged: true, ..dead_letter(None) }, Some(record(511_000, "a")), Original, false),
+            (Evidence { source_unchanged: true, ..dead_letter(Some("a")) }, Some(record(511_000, "b")), Embedded, true),
+            (Evidence { source_recreated: true, ..dead_letter(None) }, Some(record(499_000, "a")), Unavailable, true),
+            (Evidence { source_recreated: true, ..dead_letter(Some("a")) }, None, Embedded, true),
         ];
         for (dead_letter, source, payload, replaced) in rows {
             assert_eq!(
-                find(dead_letter, source.as_ref(), NOW),
-                Found { payload, replaced },
+                resolve(dead_letter, source.as_ref(), NOW),
+                Resolution { payload, replaced },
                 "{dead_letter:?} {source:?}"
             );
         }
@@ -205,8 +206,8 @@ mod tests {
     fn known_replacement_overrides_matching_content() {
         let content = record(0, "a").content;
         let choose = |embedded, replaced| choose_payload(embedded, SourceRecord::Present(content), replaced).payload;
-        assert_eq!([choose(content, false), choose(None, false)], [Payload::Original; 2]);
-        assert_eq!([choose(content, true), choose(None, true)], [Payload::Copy, Payload::Unavailable]);
+        assert_eq!([choose(content, false), choose(None, false)], [PayloadSource::Original; 2]);
+        assert_eq!([choose(content, true), choose(None, true)], [PayloadSource::Embedded, PayloadSource::Unavailable]);
     }
 
     #[test]

@@ -3,8 +3,8 @@
 //! The sets are compressed, so memory grows with the number of partitions, causes and hours, not of dead letters. The
 //! exception is a message of which only the embedded payload is left, which takes about twenty bytes.
 
-use super::identity::Messages;
-use super::resolve::{Fingerprint, Found, Key, Payload};
+use super::identity::MessageSet;
+use super::resolve::{Fingerprint, KeyDigest, PayloadSource, Resolution};
 use super::select::misses::Misses;
 use super::selected::Letter;
 use crate::kafka::offset_set::{OffsetSet, PartitionSets, by_partition};
@@ -22,7 +22,7 @@ const MAX_KEYS: usize = 200_000;
 
 /// An earlier replay of a message.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Earlier {
+pub struct EarlierReplay {
     /// Milliseconds since the epoch.
     pub at: i64,
     /// `<namespace>/<name>` of the DLQReplay.
@@ -32,7 +32,7 @@ pub struct Earlier {
     /// The replay dismissed the message instead of sending it.
     pub dismissed: bool,
     /// The replay sent the message, which then returned as this dead letter.
-    pub came_back: bool,
+    pub returned: bool,
     /// The replay was interrupted while sending the message, and no replay has committed it since.
     pub uncertain: bool,
 }
@@ -41,7 +41,7 @@ pub struct Earlier {
 pub struct Sample {
     pub letter: Letter,
     pub message: String,
-    pub earlier: Option<Earlier>,
+    pub earlier: Option<EarlierReplay>,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Hash, PartialOrd, Ord)]
@@ -53,25 +53,25 @@ pub struct Group {
 }
 
 /// Offsets in source topics.
-pub type Sources = BTreeMap<TopicPartition, OffsetSet>;
+pub type SourceOffsets = BTreeMap<TopicPartition, OffsetSet>;
 
 /// What the scanner determined about a matching dead letter.
-pub struct Entry<'a> {
+pub struct Findings<'a> {
     /// The broker's error text.
     pub message: &'a str,
-    pub resolution: Found,
+    pub resolution: Resolution,
     /// The message's key, unless its source topic has been recreated.
-    pub key: Option<Key>,
+    pub key: Option<KeyDigest>,
     /// The fingerprint of the embedded payload, if that is what would be sent.
     pub embedded: Option<Fingerprint>,
     /// The original record's timestamp, in milliseconds since the epoch.
-    pub time: Option<i64>,
+    pub original_timestamp: Option<i64>,
     /// The timestamp of the record at the source coordinates, if it is the only evidence that the record was replaced.
-    pub newer_time: Option<i64>,
+    pub newer_timestamp: Option<i64>,
     /// For each key hash, whether it maps the key to the source partition.
-    pub follows: Option<[bool; 3]>,
+    pub hash_matches: Option<[bool; 3]>,
     /// Compaction has removed the original record.
-    pub superseded: bool,
+    pub compacted_away: bool,
     /// The original record belongs to an aborted transaction.
     pub aborted: bool,
     /// The timestamp of the message or of its dead letter is impossible.
@@ -82,22 +82,22 @@ pub struct Entry<'a> {
     pub huge_context: bool,
     /// The message has no key, and the target is compacted.
     pub keyless: bool,
-    pub earlier: Option<Earlier>,
+    pub earlier: Option<EarlierReplay>,
     /// If the message returned from a replay to another topic, the partition and offset of the replayed dead letter.
     pub origin: Option<(i32, i64)>,
 }
 
-impl Entry<'_> {
-    pub fn new(resolution: Found) -> Self {
+impl Findings<'_> {
+    pub fn new(resolution: Resolution) -> Self {
         Self {
             message: "",
             resolution,
             key: None,
             embedded: None,
-            time: None,
-            newer_time: None,
-            follows: None,
-            superseded: false,
+            original_timestamp: None,
+            newer_timestamp: None,
+            hash_matches: None,
+            compacted_away: false,
             aborted: false,
             implausible: false,
             expires_soon: false,
@@ -128,11 +128,11 @@ pub struct Survey {
     pub messages: u64,
     /// The dead-letter offsets to send, one for each message.
     pub selected: PartitionSets,
-    seen: Messages,
+    seen: MessageSet,
     /// Additional dead letters, matching or not, of selected messages that can be sent.
     duplicates: PartitionSets,
     /// The messages whose dead letters are excluded.
-    excluded: Messages,
+    excluded: MessageSet,
     /// The excluded dead letters and their origins.
     excluded_offsets: PartitionSets,
     /// The selected dead letters by source partition.
@@ -144,11 +144,11 @@ pub struct Survey {
     /// Dead letters skipped because the replay of their message was interrupted.
     pub uncertain_before: u64,
     /// The latest replay of any message seen.
-    pub last_replay: Option<Earlier>,
+    pub last_replay: Option<EarlierReplay>,
     /// Selected messages that returned from an earlier replay.
     pub came_back: u64,
     /// The source offsets of returned messages that can be sent, even if they were dismissed since.
-    pub returns: Sources,
+    pub returns: SourceOffsets,
     /// Selected messages that were replayed and did not return. Sending them again duplicates them.
     pub repeated: u64,
     /// Selected messages whose earlier replay was interrupted.
@@ -181,7 +181,7 @@ pub struct Survey {
     /// Messages with neither an original record nor an embedded payload.
     pub unavailable: PartitionSets,
     /// The part of `unavailable` that may be phantoms, which look the same once retention has passed their offset.
-    pub doubtful: PartitionSets,
+    pub possible_phantoms: PartitionSets,
     /// Messages without an embedded payload whose source offset now holds a different record.
     pub replaced: PartitionSets,
     /// Messages whose source offset now holds a different record, and whose embedded payload is sent.
@@ -203,7 +203,7 @@ pub struct Survey {
     pub implausible: u64,
     pub expires_soon: u64,
     /// The newest selected offset of each tracked key, for the search for newer records.
-    pub keys: Keys,
+    pub keys: NewestOffsets,
     groups: HashMap<Group, u64>,
     pub samples: Vec<Sample>,
 }
@@ -211,15 +211,15 @@ pub struct Survey {
 impl Survey {
     /// Counts a dead letter that matches the selection. Returns whether it is selected, which it is unless its message
     /// is excluded or already selected.
-    pub fn add(&mut self, dead_letter: Letter, entry: Entry<'_>) -> bool {
+    pub fn add(&mut self, dead_letter: Letter, entry: Findings<'_>) -> bool {
         if self.is_excluded(&dead_letter, &entry) {
             return false;
         }
         self.entries += 1;
         let source = dead_letter.source.topic_partition();
         let is_duplicate = entry.origin.is_some_and(|origin| self.is_covered(origin));
-        let can_be_sent = entry.resolution.payload != Payload::Unavailable;
-        if is_duplicate || !self.seen.add(&dead_letter.source, entry.resolution.payload, entry.embedded.as_ref()) {
+        let can_be_sent = entry.resolution.payload != PayloadSource::Unavailable;
+        if is_duplicate || !self.seen.insert(&dead_letter.source, entry.resolution.payload, entry.embedded.as_ref()) {
             if is_duplicate || can_be_sent {
                 insert(&mut self.duplicates, &dead_letter);
             }
@@ -239,7 +239,7 @@ impl Survey {
             }
             if prior.dismissed && !prior.uncertain {
                 self.taken_up += 1;
-            } else if prior.came_back {
+            } else if prior.returned {
                 self.came_back += 1;
             } else {
                 self.repeated += 1;
@@ -261,12 +261,12 @@ impl Survey {
     pub fn exclude(
         &mut self,
         dead_letter: &DeadLetter,
-        payload: Payload,
+        payload: PayloadSource,
         fingerprint: Option<&Fingerprint>,
         origin: Option<(i32, i64)>,
     ) {
-        self.excluded.add(&dead_letter.source, payload, fingerprint);
-        if payload == Payload::Unavailable {
+        self.excluded.insert(&dead_letter.source, payload, fingerprint);
+        if payload == PayloadSource::Unavailable {
             return;
         }
         for (partition, offset) in origin.into_iter().chain([(dead_letter.partition, dead_letter.offset)]) {
@@ -274,10 +274,10 @@ impl Survey {
         }
     }
 
-    fn is_excluded(&self, dead_letter: &Letter, entry: &Entry<'_>) -> bool {
+    fn is_excluded(&self, dead_letter: &Letter, entry: &Findings<'_>) -> bool {
         let mut offsets = entry.origin.into_iter().chain([(dead_letter.partition, dead_letter.offset)]);
         offsets.any(|(partition, offset)| by_partition::contains(&self.excluded_offsets, partition, offset))
-            || self.excluded.has(&dead_letter.source, entry.resolution.payload, entry.embedded.as_ref())
+            || self.excluded.contains(&dead_letter.source, entry.resolution.payload, entry.embedded.as_ref())
     }
 
     /// Whether the message of that dead letter is already going to be sent, through it or through another one.
@@ -293,7 +293,7 @@ impl Survey {
     }
 
     /// Counts a matching dead letter whose message was already replayed or dismissed.
-    pub fn leave_out_replayed(&mut self, prior: &Earlier) {
+    pub fn skip_replayed(&mut self, prior: &EarlierReplay) {
         if prior.dismissed {
             self.dismissed_before += 1;
         } else if prior.uncertain {
@@ -319,16 +319,16 @@ impl Survey {
     }
 
     /// Counts a dead letter that content filters cannot be applied to. `is_denied` means that ACLs are the reason.
-    pub fn leave_out_unmatched(&mut self, source: &Coordinates, is_denied: bool) {
+    pub fn skip_unsearchable(&mut self, source: &Coordinates, is_denied: bool) {
         let count = if is_denied { self.closed.entry(source.topic.clone()).or_default() } else { &mut self.unmatched };
         *count += 1;
     }
 
-    pub fn note_redundant(&mut self, dead_letter: &DeadLetter) {
+    pub fn mark_redundant(&mut self, dead_letter: &DeadLetter) {
         self.redundant.entry(dead_letter.partition).or_default().insert(dead_letter.offset);
     }
 
-    pub fn leave_out_unreadable(&mut self, error: impl ToString) {
+    pub fn skip_unreadable(&mut self, error: impl ToString) {
         self.unreadable += 1;
         self.first_unreadable.get_or_insert_with(|| error.to_string());
     }
@@ -341,41 +341,41 @@ impl Survey {
         groups
     }
 
-    fn count_details(&mut self, dead_letter: &Letter, entry: &Entry<'_>) {
-        if dead_letter.attempt > 1 && entry.resolution.payload != Payload::Unavailable {
+    fn count_details(&mut self, dead_letter: &Letter, entry: &Findings<'_>) {
+        if dead_letter.attempt > 1 && entry.resolution.payload != PayloadSource::Unavailable {
             self.returns.entry(dead_letter.source.topic_partition()).or_default().insert(dead_letter.source.offset);
         }
         self.aborted += u64::from(entry.aborted);
         self.implausible += u64::from(entry.implausible);
         self.expires_soon += u64::from(entry.expires_soon);
         self.over_limit += u64::from(dead_letter.cause == Cause::DeliveryLimit);
-        self.oldest = entry.time.filter(|time| *time >= 0).into_iter().chain(self.oldest).min();
-        for (mismatches, matches) in self.off_hash.iter_mut().zip(entry.follows.into_iter().flatten()) {
+        self.oldest = entry.original_timestamp.filter(|time| *time >= 0).into_iter().chain(self.oldest).min();
+        for (mismatches, matches) in self.off_hash.iter_mut().zip(entry.hash_matches.into_iter().flatten()) {
             *mismatches += u64::from(!matches);
         }
-        if let Some(record_time) = entry.newer_time {
+        if let Some(record_time) = entry.newer_timestamp {
             let first = Suspects { letters: PartitionSets::new(), letter_time: dead_letter.timestamp, record_time };
             insert(&mut self.suspects.entry(dead_letter.source.topic.clone()).or_insert(first).letters, dead_letter);
         }
     }
 
-    fn count_payload(&mut self, dead_letter: &Letter, entry: &Entry<'_>) {
+    fn count_payload(&mut self, dead_letter: &Letter, entry: &Findings<'_>) {
         match (entry.resolution.payload, entry.resolution.replaced) {
-            (Payload::Original, _) => self.original += 1,
-            (Payload::Copy, replaced) => {
+            (PayloadSource::Original, _) => self.original += 1,
+            (PayloadSource::Embedded, replaced) => {
                 self.copy_only += 1;
                 if replaced {
                     insert(&mut self.replaced_with_copy, dead_letter);
                 }
             }
-            (Payload::Unavailable, true) => insert(&mut self.replaced, dead_letter),
-            (Payload::Unavailable, false) => {
+            (PayloadSource::Unavailable, true) => insert(&mut self.replaced, dead_letter),
+            (PayloadSource::Unavailable, false) => {
                 insert(&mut self.unavailable, dead_letter);
-                if entry.superseded {
+                if entry.compacted_away {
                     insert(&mut self.superseded, dead_letter);
                 }
                 if dead_letter.cause == Cause::DeliveryLimit {
-                    insert(&mut self.doubtful, dead_letter);
+                    insert(&mut self.possible_phantoms, dead_letter);
                 }
             }
         }
@@ -390,7 +390,7 @@ impl Survey {
         }
     }
 
-    fn track_last_replay(&mut self, prior: Option<&Earlier>) {
+    fn track_last_replay(&mut self, prior: Option<&EarlierReplay>) {
         let latest = self.last_replay.as_ref().map_or(i64::MIN, |last| last.at);
         if let Some(prior) = prior.filter(|prior| prior.at > latest) {
             self.last_replay = Some(prior.clone());
@@ -412,15 +412,15 @@ fn insert(sets: &mut PartitionSets, dead_letter: &Letter) {
 
 /// The newest selected offset of each key by source partition, for at most `MAX_KEYS` keys.
 #[derive(Clone, Debug, Default)]
-pub struct Keys {
-    by_partition: BTreeMap<TopicPartition, HashMap<Key, i64>>,
+pub struct NewestOffsets {
+    by_partition: BTreeMap<TopicPartition, HashMap<KeyDigest, i64>>,
     count: usize,
     /// Whether some keys were dropped.
     pub overflowed: bool,
 }
 
-impl Keys {
-    fn insert(&mut self, source: &Coordinates, key: Option<Key>) {
+impl NewestOffsets {
+    fn insert(&mut self, source: &Coordinates, key: Option<KeyDigest>) {
         let Some(key) = key else { return };
         if self.count >= MAX_KEYS {
             self.overflowed = true;
@@ -434,7 +434,7 @@ impl Keys {
         *newest = source.offset.max(*newest);
     }
 
-    pub fn of(&self, partition: &TopicPartition) -> Option<&HashMap<Key, i64>> {
+    pub fn in_partition(&self, partition: &TopicPartition) -> Option<&HashMap<KeyDigest, i64>> {
         self.by_partition.get(partition)
     }
 
@@ -462,15 +462,15 @@ mod tests {
         }
     }
 
-    fn entry(payload: Payload, earlier: Option<Earlier>) -> Entry<'static> {
-        Entry { earlier, ..Entry::new(Found { payload, replaced: false }) }
+    fn entry(payload: PayloadSource, earlier: Option<EarlierReplay>) -> Findings<'static> {
+        Findings { earlier, ..Findings::new(Resolution { payload, replaced: false }) }
     }
 
     #[test]
     fn duplicate_dead_letters_count_as_one_message() {
         let mut scan = Survey::default();
         for (offset, source) in [(0, 7), (1, 8), (2, 7)] {
-            scan.add(dead_letter(offset, source), entry(Payload::Original, None));
+            scan.add(dead_letter(offset, source), entry(PayloadSource::Original, None));
         }
         assert_eq!((scan.entries, scan.messages), (3, 2));
         assert_eq!(scan.selected, BTreeMap::from([(0, [0, 1].into_iter().collect())]));
@@ -481,9 +481,9 @@ mod tests {
     #[test]
     fn returned_message_is_selected_once() {
         let mut scan = Survey::default();
-        let returned_from = |origin| Entry { origin: Some((0, origin)), ..entry(Payload::Original, None) };
-        scan.add(dead_letter(0, 7), entry(Payload::Original, None));
-        scan.add(dead_letter(1, 8), entry(Payload::Unavailable, None));
+        let returned_from = |origin| Findings { origin: Some((0, origin)), ..entry(PayloadSource::Original, None) };
+        scan.add(dead_letter(0, 7), entry(PayloadSource::Original, None));
+        scan.add(dead_letter(1, 8), entry(PayloadSource::Unavailable, None));
         scan.add(dead_letter(2, 40), returned_from(0));
         scan.add(dead_letter(3, 50), returned_from(2));
         scan.add(dead_letter(4, 41), returned_from(1));
@@ -496,45 +496,45 @@ mod tests {
     #[test]
     fn same_offset_in_recreated_topic_is_another_message() {
         let mut scan = Survey::default();
-        let embedded = |content: u8| Entry { embedded: Some([content; 32]), ..entry(Payload::Copy, None) };
+        let embedded = |content: u8| Findings { embedded: Some([content; 32]), ..entry(PayloadSource::Embedded, None) };
         scan.add(dead_letter(0, 7), embedded(1));
-        scan.add(dead_letter(1, 7), entry(Payload::Original, None));
+        scan.add(dead_letter(1, 7), entry(PayloadSource::Original, None));
         scan.add(dead_letter(2, 7), embedded(2));
-        scan.add(dead_letter(3, 7), entry(Payload::Unavailable, None));
+        scan.add(dead_letter(3, 7), entry(PayloadSource::Unavailable, None));
         assert_eq!((scan.entries, scan.messages), (4, 4));
         scan.add(dead_letter(4, 7), embedded(1));
-        scan.add(dead_letter(5, 7), entry(Payload::Original, None));
+        scan.add(dead_letter(5, 7), entry(PayloadSource::Original, None));
         assert_eq!((scan.entries, scan.messages, scan.selected[&0].len()), (6, 4, 4));
     }
 
     #[test]
     fn tracks_last_replay_and_counts_skips_by_reason() {
         let mut scan = Survey::default();
-        let earlier = |at, replay: &str| Earlier {
+        let earlier = |at, replay: &str| EarlierReplay {
             at,
             replay: replay.into(),
             uid: replay.into(),
             dismissed: false,
-            came_back: false,
+            returned: false,
             uncertain: false,
         };
-        scan.leave_out_replayed(&earlier(5, "shop/a"));
-        scan.leave_out_replayed(&earlier(9, "shop/b"));
-        scan.add(dead_letter(0, 1), entry(Payload::Copy, Some(earlier(7, "shop/c"))));
+        scan.skip_replayed(&earlier(5, "shop/a"));
+        scan.skip_replayed(&earlier(9, "shop/b"));
+        scan.add(dead_letter(0, 1), entry(PayloadSource::Embedded, Some(earlier(7, "shop/c"))));
         assert_eq!(scan.last_replay, Some(earlier(9, "shop/b")));
         assert_eq!((scan.replayed_before, scan.repeated, scan.copy_only), (2, 1, 1));
-        scan.leave_out_replayed(&Earlier { dismissed: true, uncertain: true, ..earlier(3, "shop/d") });
-        scan.leave_out_replayed(&Earlier { uncertain: true, ..earlier(3, "shop/e") });
+        scan.skip_replayed(&EarlierReplay { dismissed: true, uncertain: true, ..earlier(3, "shop/d") });
+        scan.skip_replayed(&EarlierReplay { uncertain: true, ..earlier(3, "shop/e") });
         assert_eq!((scan.replayed_before, scan.dismissed_before, scan.uncertain_before), (2, 1, 1));
     }
 
     #[test]
     fn unsendable_offsets_are_grouped_by_cause() {
         let mut scan = Survey::default();
-        scan.add(dead_letter(4, 1), entry(Payload::Unavailable, None));
-        let replaced = Found { payload: Payload::Unavailable, replaced: true };
-        scan.add(dead_letter(5, 2), Entry { resolution: replaced, ..entry(Payload::Unavailable, None) });
-        scan.add(dead_letter(6, 3), Entry { too_large: true, ..entry(Payload::Original, None) });
+        scan.add(dead_letter(4, 1), entry(PayloadSource::Unavailable, None));
+        let replaced = Resolution { payload: PayloadSource::Unavailable, replaced: true };
+        scan.add(dead_letter(5, 2), Findings { resolution: replaced, ..entry(PayloadSource::Unavailable, None) });
+        scan.add(dead_letter(6, 3), Findings { too_large: true, ..entry(PayloadSource::Original, None) });
         let only = |offset: i64| BTreeMap::from([(0, [offset].into_iter().collect::<OffsetSet>())]);
         assert_eq!((scan.unavailable, scan.replaced, scan.too_large), (only(4), only(5), only(6)));
     }
@@ -542,8 +542,8 @@ mod tests {
     #[test]
     fn counts_unreadable_records_and_keeps_first_error() {
         let mut scan = Survey::default();
-        scan.leave_out_unreadable("first");
-        scan.leave_out_unreadable("second");
+        scan.skip_unreadable("first");
+        scan.skip_unreadable("second");
         assert_eq!((scan.unreadable, scan.first_unreadable.as_deref()), (2, Some("first")));
     }
 
@@ -560,10 +560,10 @@ mod tests {
         };
         let mut scan = Survey::default();
         for (offset, key) in [(1, "a"), (5, "a"), (3, "b")] {
-            let key = Key::of(&record(key));
-            scan.add(dead_letter(offset, offset), Entry { key, ..entry(Payload::Original, None) });
+            let key = KeyDigest::of(&record(key));
+            scan.add(dead_letter(offset, offset), Findings { key, ..entry(PayloadSource::Original, None) });
         }
-        let keys = scan.keys.of(&TopicPartition::new("orders", 0)).expect("keys of the partition");
+        let keys = scan.keys.in_partition(&TopicPartition::new("orders", 0)).expect("keys of the partition");
         let mut offsets: Vec<_> = keys.values().collect();
         offsets.sort();
         assert_eq!(offsets, [&3, &5]);

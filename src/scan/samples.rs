@@ -1,6 +1,6 @@
 //! Sample topics and ledger histories for tests.
 
-use super::topics::{Extent, TopicFacts};
+use super::topics::{LogRange, TopicFacts};
 use crate::kafka::admin::{ConfigEntry, ConfigSource, Configs, Operations, Partition, Topic, TopicLookup};
 use crate::kafka::offset_set::OffsetSet;
 use crate::kafka::{TopicId, TopicPartition};
@@ -24,7 +24,7 @@ pub fn topic(name: &str) -> Topic {
 
 /// A topic of one partition whose log has these offsets.
 pub fn facts(name: &str, log: Range<i64>, settings: &[(&str, &str)]) -> TopicFacts {
-    let extent = Extent { start: log.start, end: log.end, stable: log.end };
+    let extent = LogRange { start: log.start, end: log.end, stable: log.end };
     TopicFacts {
         lookup: TopicLookup::Found(topic(name)),
         configs: Some(configs(settings)),

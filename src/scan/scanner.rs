@@ -6,14 +6,14 @@ pub mod incremental;
 #[cfg(test)]
 mod tests;
 
-use super::classify::Past;
-use super::fingerprints::TakenCopies;
+use super::classify::PastReplays;
+use super::fingerprints::HandledFingerprints;
 use super::format::{self, MAX_TOPIC_NAME_BYTES};
 use super::prepare;
-use super::record_summary::{Glimpse, Wanted};
-use super::resolve::{self, Fingerprint, Found, LetterFacts, Payload};
-use super::result::{Earlier, Entry, Survey};
-use super::scope::{ObserveError, Scope};
+use super::record_summary::{RecordSummary, SummaryOptions};
+use super::resolve::{self, Evidence, Fingerprint, PayloadSource, Resolution};
+use super::result::{EarlierReplay, Findings, Survey};
+use super::scope::{ScanError, Scope};
 use super::select::{Filter, Matcher};
 use super::selected::Letter;
 use super::topics::{TopicFacts, look_up};
@@ -32,19 +32,19 @@ use std::sync::OnceLock;
 const MAX_SOURCE_TOPICS: usize = 1000;
 const MAX_SOURCE_PARTITIONS: usize = 50_000;
 
-pub struct Pass<'a> {
+pub struct Scanner<'a> {
     scope: &'a Scope<'a>,
     matcher: Matcher,
-    past: &'a Past,
+    past: &'a PastReplays,
     committed: Fetcher,
     uncommitted: Fetcher,
-    handled_fingerprints: TakenCopies,
+    handled_fingerprints: HandledFingerprints,
     now: i64,
     /// Dead letters skipped because their message was already sent through an earlier dead letter.
     sent_through_origin: PartitionSets,
     /// A header name that the user may have meant by one that no record has.
-    near_header: OnceLock<String>,
-    pub survey: Survey,
+    similar_header: OnceLock<String>,
+    pub result: Survey,
     pub topics: BTreeMap<String, TopicFacts>,
 }
 
@@ -53,44 +53,44 @@ struct Candidate {
     dead_letter: DeadLetter,
     /// The embedded payload, which has no headers.
     embedded: Option<Record>,
-    earlier: Option<Earlier>,
+    earlier: Option<EarlierReplay>,
     /// The size of the context headers that a replay would forward.
-    context: usize,
+    context_bytes: usize,
 }
 
 /// Summaries of the records at the candidates' source coordinates.
 struct Originals {
-    committed: Fetched<Glimpse>,
+    committed: Fetched<RecordSummary>,
     /// Records of open or aborted transactions.
-    others: Fetched<Glimpse>,
+    uncommitted: Fetched<RecordSummary>,
     /// Embedded payloads are summarized with the same options.
-    options: Wanted,
+    options: SummaryOptions,
 }
 
 impl Originals {
-    fn get(&self, source: &Coordinates) -> Option<&Glimpse> {
-        self.committed.get(source).or_else(|| self.others.get(source))
+    fn get(&self, source: &Coordinates) -> Option<&RecordSummary> {
+        self.committed.get(source).or_else(|| self.uncommitted.get(source))
     }
 }
 
-impl<'a> Pass<'a> {
-    pub fn new(scope: &'a Scope<'a>, matcher: Matcher, past: &'a Past) -> Self {
+impl<'a> Scanner<'a> {
+    pub fn new(scope: &'a Scope<'a>, matcher: Matcher, past: &'a PastReplays) -> Self {
         Self {
             scope,
             matcher,
             past,
             committed: Fetcher::of_committed(scope.settings),
             uncommitted: Fetcher::new(scope.settings),
-            handled_fingerprints: TakenCopies::default(),
+            handled_fingerprints: HandledFingerprints::default(),
             now: now(),
             sent_through_origin: PartitionSets::new(),
-            near_header: OnceLock::new(),
-            survey: Survey::default(),
+            similar_header: OnceLock::new(),
+            result: Survey::default(),
             topics: BTreeMap::new(),
         }
     }
 
-    pub async fn over(&mut self, spans: Vec<Span>) -> Result<(), ObserveError> {
+    pub async fn scan(&mut self, spans: Vec<Span>) -> Result<(), ScanError> {
         self.scan_excluded(self.matcher.excluded(&spans)).await?;
         // A limit selects the oldest messages. Time order also puts an origin before the dead letter that returned from it.
         let by_time = self.matcher.limit().is_some() || self.past.has_origins();
@@ -102,26 +102,26 @@ impl<'a> Pass<'a> {
             self.look_up_sources(&candidates).await?;
             let originals = self.fetch_evidence(&candidates).await?;
             for candidate in candidates {
-                if self.matcher.limit().is_some_and(|limit| self.survey.messages >= limit) {
+                if self.matcher.limit().is_some_and(|limit| self.result.messages >= limit) {
                     return Ok(());
                 }
                 self.add(candidate, &originals);
             }
             self.check_source_limits()?;
         }
-        self.survey.misses.near_header = self.near_header.take();
+        self.result.misses.similar_header = self.similar_header.take();
         Ok(())
     }
 
-    fn check_source_limits(&self) -> Result<(), ObserveError> {
-        if self.topics.len() > MAX_SOURCE_TOPICS || self.survey.letters.len() > MAX_SOURCE_PARTITIONS {
-            return Err(ObserveError::LimitSources { topics: MAX_SOURCE_TOPICS, partitions: MAX_SOURCE_PARTITIONS });
+    fn check_source_limits(&self) -> Result<(), ScanError> {
+        if self.topics.len() > MAX_SOURCE_TOPICS || self.result.letters.len() > MAX_SOURCE_PARTITIONS {
+            return Err(ScanError::TooManySources { topics: MAX_SOURCE_TOPICS, partitions: MAX_SOURCE_PARTITIONS });
         }
         Ok(())
     }
 
     /// Reads the excluded dead letters first. Excluding one excludes its message, which may have earlier dead letters too.
-    async fn scan_excluded(&mut self, spans: Vec<Span>) -> Result<(), ObserveError> {
+    async fn scan_excluded(&mut self, spans: Vec<Span>) -> Result<(), ScanError> {
         let topic = self.scope.dead_letter_topic;
         let mut reader =
             Reader::open(self.scope.settings, topic, spans, Isolation::ReadUncommitted, Order::ByPartition);
@@ -142,10 +142,10 @@ impl<'a> Pass<'a> {
     fn exclude(&mut self, candidate: &Candidate, originals: &Originals) {
         let Candidate { dead_letter, embedded, .. } = candidate;
         let fingerprint = embedded.as_ref().map(resolve::fingerprint);
-        let resolution = self.find(dead_letter, fingerprint, originals.get(&dead_letter.source));
-        let fingerprint = if resolution.payload == Payload::Copy { fingerprint } else { None };
+        let resolution = self.resolve(dead_letter, fingerprint, originals.get(&dead_letter.source));
+        let fingerprint = if resolution.payload == PayloadSource::Embedded { fingerprint } else { None };
         let origin = self.origin(dead_letter, resolution);
-        self.survey.exclude(dead_letter, resolution.payload, fingerprint.as_ref(), origin);
+        self.result.exclude(dead_letter, resolution.payload, fingerprint.as_ref(), origin);
     }
 
     fn candidates(&mut self, batch: Vec<Record>) -> Vec<Candidate> {
@@ -156,49 +156,51 @@ impl<'a> Pass<'a> {
         let dead_letter = match format::read(record) {
             Ok(dead_letter) if dead_letter.group == self.scope.group => dead_letter,
             Ok(_) => {
-                self.survey.of_other_groups += 1;
+                self.result.of_other_groups += 1;
                 return None;
             }
             Err(error) => {
-                self.survey.leave_out_unreadable(error);
+                self.result.skip_unreadable(error);
                 return None;
             }
         };
         if let Some(filter) = self.matcher.miss(&dead_letter) {
-            self.survey.misses.add(filter, &dead_letter);
+            self.result.misses.add(filter, &dead_letter);
             return None;
         }
         let is_in_doubt = self.past.is_in_doubt(&dead_letter);
-        if is_in_doubt || by_partition::contains(&self.scope.skipped.in_doubt, dead_letter.partition, dead_letter.offset) {
-            self.survey.needs_recovery |= is_in_doubt;
-            self.survey.skip_in_doubt(&dead_letter);
+        if is_in_doubt
+            || by_partition::contains(&self.scope.skipped.in_doubt, dead_letter.partition, dead_letter.offset)
+        {
+            self.result.needs_recovery |= is_in_doubt;
+            self.result.skip_in_doubt(&dead_letter);
             return None;
         }
-        let earlier = self.past.earlier(&dead_letter);
+        let earlier = self.past.handled_by(&dead_letter);
         if !self.matcher.includes_replayed()
             && let Some(earlier) = &earlier
         {
-            self.survey.leave_out_replayed(earlier);
+            self.result.skip_replayed(earlier);
             return None;
         }
         Some(self.candidate(dead_letter, record, earlier))
     }
 
-    fn candidate(&self, dead_letter: DeadLetter, record: &Record, earlier: Option<Earlier>) -> Candidate {
+    fn candidate(&self, dead_letter: DeadLetter, record: &Record, earlier: Option<EarlierReplay>) -> Candidate {
         let content =
             || Record { key: record.key.clone(), value: record.value.clone(), headers: Headers::default(), ..*record };
         let embedded = dead_letter.has_copy.then(content);
-        Candidate { embedded, earlier, dead_letter, context: self.forwarded_context_bytes(record) }
+        Candidate { embedded, earlier, dead_letter, context_bytes: self.forwarded_context_bytes(record) }
     }
 
     fn forwarded_context_bytes(&self, record: &Record) -> usize {
         if !self.scope.send.is_some_and(|send| send.forwards_error_headers) {
             return 0;
         }
-        prepare::context(record).map(Header::framed_size).sum()
+        prepare::context_headers(record).map(Header::framed_size).sum()
     }
 
-    async fn look_up_sources(&mut self, candidates: &[Candidate]) -> Result<(), ObserveError> {
+    async fn look_up_sources(&mut self, candidates: &[Candidate]) -> Result<(), ScanError> {
         let names = candidates.iter().map(|candidate| &candidate.dead_letter.source.topic);
         let new = names.filter(|name| !self.topics.contains_key(*name)).cloned().collect();
         self.topics.extend(look_up(self.scope.admin, &new).await?);
@@ -206,13 +208,15 @@ impl<'a> Pass<'a> {
     }
 
     /// Fetches everything that is needed to evaluate the candidates, and returns their original records.
-    async fn fetch_evidence(&mut self, candidates: &[Candidate]) -> Result<Originals, ObserveError> {
+    async fn fetch_evidence(&mut self, candidates: &[Candidate]) -> Result<Originals, ScanError> {
         let originals = self.fetch_originals(candidates).await?;
         for Candidate { dead_letter, embedded, earlier, .. } in candidates {
             let (Some(embedded), None) = (embedded, earlier) else { continue };
-            let is_ambiguous = self.past.taken_of_remade(dead_letter).next().is_some();
+            let is_ambiguous = self.past.handled_before_recreation(dead_letter).next().is_some();
             if is_ambiguous
-                && self.find(dead_letter, Some(resolve::fingerprint(embedded)), originals.get(&dead_letter.source)).replaced
+                && self
+                    .resolve(dead_letter, Some(resolve::fingerprint(embedded)), originals.get(&dead_letter.source))
+                    .replaced
             {
                 self.read_handled_fingerprints(dead_letter).await?;
             }
@@ -220,8 +224,8 @@ impl<'a> Pass<'a> {
         Ok(originals)
     }
 
-    async fn read_handled_fingerprints(&mut self, dead_letter: &DeadLetter) -> Result<(), ObserveError> {
-        for taken in self.past.taken_of_remade(dead_letter).collect::<Vec<_>>() {
+    async fn read_handled_fingerprints(&mut self, dead_letter: &DeadLetter) -> Result<(), ScanError> {
+        for taken in self.past.handled_before_recreation(dead_letter).collect::<Vec<_>>() {
             self.handled_fingerprints.read(self.scope, taken).await?;
         }
         Ok(())
@@ -229,44 +233,49 @@ impl<'a> Pass<'a> {
 
     /// Fetches the records at the candidates' source coordinates. An offset within the log may still hold no record:
     /// compaction removes records, and a lock that times out on a transaction marker produces a dead letter for the marker.
-    async fn fetch_originals(&self, candidates: &[Candidate]) -> Result<Originals, ObserveError> {
-        let sources = || candidates.iter().map(|candidate| &candidate.dead_letter.source).filter(|at| self.can_be_read(at));
+    async fn fetch_originals(&self, candidates: &[Candidate]) -> Result<Originals, ScanError> {
+        let sources =
+            || candidates.iter().map(|candidate| &candidate.dead_letter.source).filter(|at| self.can_be_read(at));
         let options = self.summary_options(candidates);
         let summarize = |record: Record, _: &mut BytesMut| self.summarize(&record, options);
         let committed = self.committed.fetch_as(sources().filter(|at| self.is_stable(at)), summarize).await?;
-        let others = self.uncommitted.fetch_as(sources().filter(|at| committed.get(at).is_none()), summarize).await?;
-        Ok(Originals { committed, others, options })
+        let uncommitted =
+            self.uncommitted.fetch_as(sources().filter(|at| committed.get(at).is_none()), summarize).await?;
+        Ok(Originals { committed, uncommitted, options })
     }
 
-    fn summary_options(&self, candidates: &[Candidate]) -> Wanted {
+    fn summary_options(&self, candidates: &[Candidate]) -> SummaryOptions {
         let fingerprint = candidates.iter().any(|candidate| candidate.embedded.is_some());
-        let Some(send) = self.scope.send else { return Wanted { fingerprint, hashes: false, room: usize::MAX } };
-        let context = candidates.iter().map(|candidate| candidate.context.min(format::MOST_CONTEXT)).max().unwrap_or(0);
+        let Some(send) = self.scope.send else {
+            return SummaryOptions { fingerprint, hashes: false, max_bytes: usize::MAX };
+        };
+        let context =
+            candidates.iter().map(|candidate| candidate.context_bytes.min(format::MOST_CONTEXT)).max().unwrap_or(0);
         let overhead = self.overhead(MAX_TOPIC_NAME_BYTES) + context;
-        let smallest_limit = self.topics.values().filter_map(TopicFacts::most_bytes).min();
-        let room = smallest_limit.map_or(usize::MAX, |limit| (limit as usize).saturating_sub(overhead));
-        Wanted { fingerprint, hashes: send.may_partition_by_key, room }
+        let smallest_limit = self.topics.values().filter_map(TopicFacts::max_message_bytes).min();
+        let max_bytes = smallest_limit.map_or(usize::MAX, |limit| (limit as usize).saturating_sub(overhead));
+        SummaryOptions { fingerprint, hashes: send.may_partition_by_key, max_bytes }
     }
 
     /// An upper bound on the bytes that a replay adds to a record, given the length of its source topic's name.
     fn overhead(&self, source_name_len: usize) -> usize {
         let replay_name_len = self.scope.send.map_or(0, |send| send.replay.len());
-        prepare::most_added([self.scope.dead_letter_topic.len(), source_name_len, replay_name_len])
+        prepare::max_overhead([self.scope.dead_letter_topic.len(), source_name_len, replay_name_len])
     }
 
-    fn summarize(&self, original: &Record, options: Wanted) -> Glimpse {
+    fn summarize(&self, original: &Record, options: SummaryOptions) -> RecordSummary {
         let miss = self.matcher.content_miss(original);
         if miss == Some(Filter::HeaderNames)
-            && self.near_header.get().is_none()
-            && let Some(name) = self.matcher.near_header(original)
+            && self.similar_header.get().is_none()
+            && let Some(name) = self.matcher.similar_header(original)
         {
-            self.near_header.get_or_init(|| name);
+            self.similar_header.get_or_init(|| name);
         }
-        Glimpse::of(original, miss, options)
+        RecordSummary::new(original, miss, options)
     }
 
     fn can_be_read(&self, source: &Coordinates) -> bool {
-        self.topics.get(&source.topic).is_some_and(|topic| topic.is_readable() && topic.holds(source))
+        self.topics.get(&source.topic).is_some_and(|topic| topic.is_readable() && topic.contains(source))
     }
 
     fn is_stable(&self, source: &Coordinates) -> bool {
@@ -282,29 +291,30 @@ impl<'a> Pass<'a> {
             return false;
         }
         let fingerprint = candidate.embedded.as_ref().map(resolve::fingerprint);
-        let resolution = self.find(dead_letter, fingerprint, source_record);
+        let resolution = self.resolve(dead_letter, fingerprint, source_record);
         // In a recreated topic, the same coordinates may hold the replayed record of a different message.
         let attempts = if resolution.replaced { 0 } else { self.past.attempts(dead_letter) };
         if !self.matcher.matches_attempts(attempts) {
-            self.survey.misses.add(Filter::MaxAttempts, dead_letter);
+            self.result.misses.add(Filter::MaxAttempts, dead_letter);
             return false;
         }
-        let record = if resolution.payload == Payload::Original {
+        let record = if resolution.payload == PayloadSource::Original {
             source_record.copied()
         } else {
-            let summarize = |embedded| Glimpse::of(embedded, self.matcher.copy_miss(embedded), originals.options);
+            let summarize =
+                |embedded| RecordSummary::new(embedded, self.matcher.embedded_miss(embedded), originals.options);
             candidate.embedded.as_ref().map(summarize)
         };
         if !self.matches_content(&candidate, resolution.payload, record) {
             return false;
         }
         let mut earlier =
-            candidate.earlier.clone().or_else(|| self.earlier_of_message(dead_letter, resolution, fingerprint));
+            candidate.earlier.clone().or_else(|| self.message_handled_by(dead_letter, resolution, fingerprint));
         let origin = self.origin(dead_letter, resolution);
         if !self.matcher.includes_replayed() {
             if let Some(earlier) = &earlier {
-                self.survey.note_redundant(dead_letter);
-                self.survey.leave_out_replayed(earlier);
+                self.result.mark_redundant(dead_letter);
+                self.result.skip_replayed(earlier);
                 return false;
             }
             if origin.is_some_and(|origin| self.skip_if_sent_through_origin(dead_letter, origin)) {
@@ -312,68 +322,70 @@ impl<'a> Pass<'a> {
             }
         }
         if earlier.is_none() && !resolution.replaced {
-            earlier = self.past.came_back(dead_letter);
+            earlier = self.past.returned_from(dead_letter);
         }
         let message = dead_letter.message.clone();
         let entry =
-            Entry { message: &message, earlier, origin, ..self.examine(&candidate, resolution, record, originals) };
-        self.survey.add(Letter::new(candidate.dead_letter, attempts + 1), entry)
+            Findings { message: &message, earlier, origin, ..self.examine(&candidate, resolution, record, originals) };
+        self.result.add(Letter::new(candidate.dead_letter, attempts + 1), entry)
     }
 
     /// Counts a dead letter without a source record as a phantom, if it is one or the preview found it to be one.
     fn skip_if_phantom(&mut self, dead_letter: &DeadLetter) -> bool {
         if self.is_phantom(dead_letter) {
-            self.survey.note_redundant(dead_letter);
+            self.result.mark_redundant(dead_letter);
         } else if !by_partition::contains(&self.scope.skipped.phantoms, dead_letter.partition, dead_letter.offset) {
             return false;
         }
-        self.survey.skip_phantom(dead_letter);
+        self.result.skip_phantom(dead_letter);
         true
     }
 
     /// Origins are looked up by source coordinates, so a replaced message has none.
-    fn origin(&self, dead_letter: &DeadLetter, resolution: Found) -> Option<(i32, i64)> {
+    fn origin(&self, dead_letter: &DeadLetter, resolution: Resolution) -> Option<(i32, i64)> {
         if resolution.replaced { None } else { self.past.origin(dead_letter) }
     }
 
     /// The replay that sent or dismissed the message through another of its dead letters.
-    fn earlier_of_message(
+    fn message_handled_by(
         &self,
         dead_letter: &DeadLetter,
-        resolution: Found,
+        resolution: Resolution,
         fingerprint: Option<Fingerprint>,
-    ) -> Option<Earlier> {
+    ) -> Option<EarlierReplay> {
         if !resolution.replaced {
-            return self.past.earlier_of_message(dead_letter);
+            return self.past.message_handled_by(dead_letter);
         }
-        self.past.earlier_of_replaced(dead_letter, |taken| self.handled_fingerprints.has(taken, &dead_letter.source, &fingerprint?))
+        self.past.replaced_message_handled_by(dead_letter, |taken| {
+            self.handled_fingerprints.contains(taken, &dead_letter.source, &fingerprint?)
+        })
     }
 
     /// Collects the findings about the `record` that would be sent, or about its absence.
     fn examine(
         &self,
         candidate: &Candidate,
-        resolution: Found,
-        record: Option<Glimpse>,
+        resolution: Resolution,
+        record: Option<RecordSummary>,
         originals: &Originals,
-    ) -> Entry<'static> {
+    ) -> Findings<'static> {
         let dead_letter = &candidate.dead_letter;
         let source = &dead_letter.source;
         let source_record = originals.get(source);
-        let mut entry = Entry::new(resolution);
-        entry.huge_context = candidate.context > format::MOST_CONTEXT;
+        let mut entry = Findings::new(resolution);
+        entry.huge_context = candidate.context_bytes > format::MOST_CONTEXT;
         entry.implausible =
             resolve::is_implausible(dead_letter.timestamp, self.now) || resolve::is_too_early(dead_letter.timestamp);
-        entry.superseded = source_record.is_none() && self.is_gap(dead_letter) && self.is_compacted(source);
+        entry.compacted_away = source_record.is_none() && self.is_gap(dead_letter) && self.is_compacted(source);
         let Some(record) = record else {
-            if resolution.replaced && !self.past.is_source_other(dead_letter) {
-                entry.newer_time = source_record.map(|record| record.facts.timestamp);
+            if resolution.replaced && !self.past.is_source_recreated(dead_letter) {
+                entry.newer_timestamp = source_record.map(|record| record.facts.timestamp);
             }
             return entry;
         };
-        if resolution.payload == Payload::Original {
+        if resolution.payload == PayloadSource::Original {
             let timestamp = record.facts.timestamp;
-            entry.time = Some(timestamp);
+            entry.original_timestamp = Some(timestamp);
             entry.aborted = originals.committed.get(source).is_none() && self.is_stable(source);
             entry.implausible |= resolve::is_implausible(timestamp, self.now);
             entry.expires_soon = self.expires_soon(dead_letter, timestamp);
@@ -383,9 +395,9 @@ impl<'a> Pass<'a> {
         if !resolution.replaced {
             entry.key = record.facts.key;
         }
-        entry.follows = record.hashes.and_then(|hashes| self.match_hashes(source, hashes));
+        entry.hash_matches = record.hashes.and_then(|hashes| self.match_hashes(source, hashes));
         if let Some(target) = self.target_limits(dead_letter) {
-            let context = if entry.huge_context { 0 } else { candidate.context };
+            let context = if entry.huge_context { 0 } else { candidate.context_bytes };
             entry.too_large = !record.fits(&target, self.overhead(source.topic.len()) + context);
             entry.keyless = target.requires_key && record.facts.key.is_none();
         }
@@ -399,30 +411,35 @@ impl<'a> Pass<'a> {
     }
 
     /// Applies the key, header and payload filters. A message that they cannot be applied to does not match.
-    fn matches_content(&mut self, candidate: &Candidate, payload: Payload, record: Option<Glimpse>) -> bool {
+    fn matches_content(
+        &mut self,
+        candidate: &Candidate,
+        payload: PayloadSource,
+        record: Option<RecordSummary>,
+    ) -> bool {
         if let Some(filter) = record.and_then(|record| record.miss) {
-            self.survey.misses.add(filter, &candidate.dead_letter);
+            self.result.misses.add(filter, &candidate.dead_letter);
             return false;
         }
-        if !self.matcher.asks_for_content() || payload == Payload::Original {
+        if !self.matcher.needs_content() || payload == PayloadSource::Original {
             return true;
         }
-        if candidate.embedded.as_ref().is_some_and(|embedded| self.matcher.matches_copy(embedded).is_some()) {
+        if candidate.embedded.as_ref().is_some_and(|embedded| self.matcher.matches_embedded(embedded).is_some()) {
             return true;
         }
         let source = &candidate.dead_letter.source;
-        let may_exist = |topic: &TopicFacts| topic.is_hidden() || topic.holds(source);
+        let may_exist = |topic: &TopicFacts| topic.is_hidden() || topic.contains(source);
         let is_denied = self.topics.get(&source.topic).is_some_and(|topic| topic.is_closed() && may_exist(topic));
-        self.survey.leave_out_unmatched(source, is_denied);
+        self.result.skip_unsearchable(source, is_denied);
         false
     }
 
     /// Skips the dead letter if its message was already sent to the target through its origin.
     fn skip_if_sent_through_origin(&mut self, dead_letter: &DeadLetter, origin: (i32, i64)) -> bool {
-        let earlier = self.past.earlier_of_origin(origin);
+        let earlier = self.past.origin_sent_by(origin);
         let was_sent = earlier.is_some() || by_partition::contains(&self.sent_through_origin, origin.0, origin.1);
         if let Some(earlier) = &earlier {
-            self.survey.leave_out_replayed(earlier);
+            self.result.skip_replayed(earlier);
         }
         if was_sent {
             self.sent_through_origin.entry(dead_letter.partition).or_default().insert(dead_letter.offset);
@@ -430,15 +447,21 @@ impl<'a> Pass<'a> {
         was_sent
     }
 
-    fn find(&self, dead_letter: &DeadLetter, fingerprint: Option<Fingerprint>, source_record: Option<&Glimpse>) -> Found {
-        let is_past_end = self.topics.get(&dead_letter.source.topic).is_some_and(|topic| topic.ends_before(&dead_letter.source));
-        let evidence = LetterFacts {
-            at: dead_letter.timestamp,
+    fn resolve(
+        &self,
+        dead_letter: &DeadLetter,
+        fingerprint: Option<Fingerprint>,
+        source_record: Option<&RecordSummary>,
+    ) -> Resolution {
+        let is_past_end =
+            self.topics.get(&dead_letter.source.topic).is_some_and(|topic| topic.ends_before(&dead_letter.source));
+        let evidence = Evidence {
+            timestamp: dead_letter.timestamp,
             embedded: fingerprint,
-            source_is_other: is_past_end || self.past.is_source_other(dead_letter),
-            source_is_same: self.past.is_source_same(dead_letter),
+            source_recreated: is_past_end || self.past.is_source_recreated(dead_letter),
+            source_unchanged: self.past.is_source_unchanged(dead_letter),
         };
-        resolve::find(evidence, source_record.map(|record| &record.facts), self.now)
+        resolve::resolve(evidence, source_record.map(|record| &record.facts), self.now)
     }
 
     /// `None` if the scan is not for a replay, or if the target's configs are unknown.

@@ -11,25 +11,25 @@ use crate::ledger::LedgerError;
 use crate::queue::Queue;
 
 #[derive(Debug, thiserror::Error)]
-pub enum ObserveError {
+pub enum ScanError {
     #[error(transparent)]
-    AskKafka(#[from] AdminError),
+    Admin(#[from] AdminError),
     #[error(transparent)]
     ReadTopic(#[from] ReadError),
     #[error(transparent)]
     ReadLedger(#[from] LedgerError),
     #[error(transparent)]
-    ParseSelection(#[from] ParseSelectionError),
+    InvalidSelection(#[from] ParseSelectionError),
     #[error("dead-letter topic {topic} was not found ({lookup:?}); check the conditions of the ShareGroupDLQ")]
-    FindDeadLetterTopic { topic: String, lookup: Option<TopicLookup> },
+    DeadLetterTopicNotFound { topic: String, lookup: Option<TopicLookup> },
     #[error("cannot read the offsets of {partition}: {error}")]
     ReadOffsets { partition: TopicPartition, error: Refusal },
     #[error("the brokers returned no offsets for {partition}")]
-    MissOffsets { partition: TopicPartition },
+    MissingOffsets { partition: TopicPartition },
     #[error(
         "the dead letters name more than {topics} source topics or {partitions} partitions, and may be forged. Narrow the selection in a new preview: selection.sourceTopics (--source-topic), sourcePartitions or limit"
     )]
-    LimitSources { topics: usize, partitions: usize },
+    TooManySources { topics: usize, partitions: usize },
     #[error("cannot read the configs of group {group}: {error}. Grant DescribeConfigs on the group")]
     ReadConfigs { group: String, error: Refusal },
 }
@@ -91,11 +91,11 @@ impl<'a> Scope<'a> {
     }
 }
 
-impl ObserveError {
+impl ScanError {
     /// Whether Kafka did not respond, as opposed to responding with an error.
     pub fn is_unreachable(&self) -> bool {
         match self {
-            Self::AskKafka(error) => error.is_unreachable(),
+            Self::Admin(error) => error.is_unreachable(),
             Self::ReadTopic(error) => error.is_unreachable(),
             Self::ReadLedger(error) => error.is_unreachable(),
             _ => false,

@@ -4,7 +4,7 @@ pub mod misses;
 pub mod search;
 
 use self::search::Search;
-use super::prepare::{ERRORS, OURS};
+use super::prepare::{CONTEXT_PREFIX, REDRIVE_PREFIX};
 use crate::api::{self, Cause, KeyEncoding};
 use crate::kafka::offset_set::{ParseOffsets, PartitionSets, parse_ranges};
 use crate::kafka::record::Record;
@@ -19,13 +19,13 @@ use std::ops::RangeInclusive;
 #[derive(Debug, thiserror::Error)]
 pub enum ParseSelectionError {
     #[error("spec.selection.{field}: invalid ranges for partition {partition}: {source}")]
-    ReadRanges { field: &'static str, partition: i32, source: ParseOffsets },
+    InvalidRanges { field: &'static str, partition: i32, source: ParseOffsets },
     #[error(
         "spec.selection.keys[{index}] is not valid {encoding:?}; correct it, or choose another spec.selection.keyEncoding"
     )]
-    ReadKey { index: usize, encoding: KeyEncoding },
+    InvalidKey { index: usize, encoding: KeyEncoding },
     #[error("spec.selection.{field} cannot be searched for: {source}; try a shorter text")]
-    Search { field: &'static str, source: regex::Error },
+    InvalidSearch { field: &'static str, source: regex::Error },
 }
 
 /// A part of a selection that can reject a dead letter.
@@ -95,26 +95,26 @@ impl Matcher {
         first_miss([
             (Filter::Offsets, self.offsets.as_ref().is_none_or(within)),
             (Filter::ExcludeOffsets, !within(&self.excluded)),
-            (Filter::Causes, one_of(&selection.causes, &cause(dead_letter.cause))),
+            (Filter::Causes, allows(&selection.causes, &cause(dead_letter.cause))),
             (
                 Filter::MessageContains,
                 selection.message_contains.as_deref().is_none_or(|text| dead_letter.message.contains(text)),
             ),
             (
                 Filter::ErrorContains,
-                self.in_error.as_ref().is_none_or(|text| text.finds(dead_letter.message.as_bytes())),
+                self.in_error.as_ref().is_none_or(|text| text.is_match(dead_letter.message.as_bytes())),
             ),
             (Filter::MinDeliveries, dead_letter.deliveries >= selection.min_deliveries),
-            (Filter::SourceTopics, one_of(&selection.source_topics, &dead_letter.source.topic)),
-            (Filter::SourcePartitions, one_of(&selection.source_partitions, &dead_letter.source.partition)),
+            (Filter::SourceTopics, allows(&selection.source_topics, &dead_letter.source.topic)),
+            (Filter::SourcePartitions, allows(&selection.source_partitions, &dead_letter.source.partition)),
             (Filter::DeadLettered, self.matches_time(dead_letter.timestamp)),
         ])
     }
 
     /// Whether the source topic and partition match.
     pub fn matches_source(&self, source: &Coordinates) -> bool {
-        one_of(&self.selection.source_topics, &source.topic)
-            && one_of(&self.selection.source_partitions, &source.partition)
+        allows(&self.selection.source_topics, &source.topic)
+            && allows(&self.selection.source_partitions, &source.partition)
     }
 
     /// Whether a message that has returned `attempts` times matches.
@@ -138,7 +138,7 @@ impl Matcher {
     }
 
     /// Whether the selection filters by key, headers or payload, which requires the record itself.
-    pub fn asks_for_content(&self) -> bool {
+    pub fn needs_content(&self) -> bool {
         !self.keys.is_empty() || !self.selection.headers.is_empty() || self.in_payload.is_some()
     }
 
@@ -157,7 +157,7 @@ impl Matcher {
     }
 
     /// A header name of the record that differs from a requested one only by case or a typo.
-    pub fn near_header(&self, record: &Record) -> Option<String> {
+    pub fn similar_header(&self, record: &Record) -> Option<String> {
         let requested = || self.selection.headers.iter().map(|header| header.name.as_str());
         let is_near = |name: &&str| {
             let resembles = |wanted: &str| {
@@ -171,14 +171,14 @@ impl Matcher {
 
     /// Whether the embedded payload matches. The broker embeds no headers, so with a header filter the result is either
     /// a mismatch or unknown (`None`).
-    pub fn matches_copy(&self, embedded: &Record) -> Option<bool> {
-        if self.copy_miss(embedded).is_some() {
+    pub fn matches_embedded(&self, embedded: &Record) -> Option<bool> {
+        if self.embedded_miss(embedded).is_some() {
             return Some(false);
         }
         self.selection.headers.is_empty().then_some(true)
     }
 
-    pub fn copy_miss(&self, embedded: &Record) -> Option<Filter> {
+    pub fn embedded_miss(&self, embedded: &Record) -> Option<Filter> {
         first_miss([(Filter::Keys, self.matches_key(embedded)), (Filter::PayloadContains, self.matches_text(embedded))])
     }
 
@@ -189,12 +189,14 @@ impl Matcher {
     /// Searches the value, the key and the header values, except for the headers that brokers and replays add.
     fn matches_text(&self, record: &Record) -> bool {
         let Some(text) = &self.in_payload else { return true };
-        let producer_headers =
-            record.headers.iter().filter(|header| !header.key.starts_with(OURS) && !header.key.starts_with(ERRORS));
+        let producer_headers = record
+            .headers
+            .iter()
+            .filter(|header| !header.key.starts_with(REDRIVE_PREFIX) && !header.key.starts_with(CONTEXT_PREFIX));
         let parts = [record.value.as_deref(), record.key.as_deref()]
             .into_iter()
             .chain(producer_headers.map(|header| header.value));
-        parts.flatten().any(|bytes| text.finds(bytes))
+        parts.flatten().any(|bytes| text.is_match(bytes))
     }
 
     fn matches_time(&self, timestamp: i64) -> bool {
@@ -210,13 +212,13 @@ fn first_miss<const N: usize>(parts: [(Filter, bool); N]) -> Option<Filter> {
 }
 
 fn search(field: &'static str, text: Option<&str>) -> Result<Option<Search>, ParseSelectionError> {
-    text.map(Search::new).transpose().map_err(|source| ParseSelectionError::Search { field, source })
+    text.map(Search::new).transpose().map_err(|source| ParseSelectionError::InvalidSearch { field, source })
 }
 
 fn decode_keys(selection: &api::Selection) -> Result<BTreeSet<Vec<u8>>, ParseSelectionError> {
     let encoding = selection.key_encoding.unwrap_or_default();
     let decode = |(index, text): (usize, &String)| {
-        decode_key(text, encoding).ok_or(ParseSelectionError::ReadKey { index, encoding })
+        decode_key(text, encoding).ok_or(ParseSelectionError::InvalidKey { index, encoding })
     };
     selection.keys.iter().enumerate().map(decode).collect()
 }
@@ -235,7 +237,7 @@ fn decode_key(text: &str, encoding: KeyEncoding) -> Option<Vec<u8>> {
 
 fn parse(field: &'static str, list: &[api::PartitionRanges]) -> Result<Ranges, ParseSelectionError> {
     let parse = |entry: &api::PartitionRanges| {
-        let error = |source| ParseSelectionError::ReadRanges { field, partition: entry.partition, source };
+        let error = |source| ParseSelectionError::InvalidRanges { field, partition: entry.partition, source };
         Ok((entry.partition, merged(parse_ranges(&entry.ranges).map_err(error)?)))
     };
     list.iter().map(parse).collect()
@@ -259,7 +261,7 @@ fn contains(ranges: &[RangeInclusive<i64>], offset: i64) -> bool {
     ranges.get(index).is_some_and(|range| range.contains(&offset))
 }
 
-fn one_of<T: PartialEq>(list: &[T], value: &T) -> bool {
+fn allows<T: PartialEq>(list: &[T], value: &T) -> bool {
     list.is_empty() || list.contains(value)
 }
 
@@ -386,7 +388,7 @@ mod tests {
         for (selection, by_original, by_embedded) in table {
             let selection: api::Selection = serde_json::from_value(selection).expect("a selection");
             let matcher = Matcher::new(Some(&selection)).expect("ranges that can be read");
-            let matches = (matcher.content_miss(&original).is_none(), matcher.matches_copy(&original));
+            let matches = (matcher.content_miss(&original).is_none(), matcher.matches_embedded(&original));
             assert_eq!(matches, (by_original, by_embedded), "{selection:?}");
         }
     }

@@ -1,7 +1,7 @@
 //! Looks up the metadata, configs and offsets of source, target and dead-letter topics.
 
 use super::prepare::TargetLimits;
-use super::scope::{ObserveError, Scope};
+use super::scope::{ScanError, Scope};
 use crate::kafka::admin::{Admin, Configs, OffsetSpec, Topic, TopicLookup};
 use crate::kafka::config;
 use crate::kafka::{Coordinates, Isolation, Span, TopicPartition};
@@ -11,12 +11,12 @@ pub struct TopicFacts {
     pub lookup: TopicLookup,
     /// `None` if the configs cannot be read.
     pub configs: Option<Configs>,
-    pub extents: BTreeMap<i32, Extent>,
+    pub extents: BTreeMap<i32, LogRange>,
 }
 
 /// The offsets that a partition currently holds.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Extent {
+pub struct LogRange {
     /// The log start offset.
     pub start: i64,
     /// The log end offset (exclusive).
@@ -54,7 +54,7 @@ impl TopicFacts {
     }
 
     /// The topic's `max.message.bytes`.
-    pub fn most_bytes(&self) -> Option<u64> {
+    pub fn max_message_bytes(&self) -> Option<u64> {
         self.number(config::MAX_MESSAGE).and_then(|bytes| u64::try_from(bytes).ok())
     }
 
@@ -70,7 +70,7 @@ impl TopicFacts {
     }
 
     /// Whether the offset is within the log, even if no record has it.
-    pub fn holds(&self, at: &Coordinates) -> bool {
+    pub fn contains(&self, at: &Coordinates) -> bool {
         self.extents.get(&at.partition).is_some_and(|range| (range.start..range.end).contains(&at.offset))
     }
 
@@ -88,7 +88,7 @@ impl TopicFacts {
     }
 }
 
-pub async fn look_up(admin: &Admin, names: &BTreeSet<String>) -> Result<BTreeMap<String, TopicFacts>, ObserveError> {
+pub async fn look_up(admin: &Admin, names: &BTreeSet<String>) -> Result<BTreeMap<String, TopicFacts>, ScanError> {
     if names.is_empty() {
         return Ok(BTreeMap::new());
     }
@@ -96,7 +96,7 @@ pub async fn look_up(admin: &Admin, names: &BTreeSet<String>) -> Result<BTreeMap
     let mut infos = BTreeMap::new();
     for (name, lookup) in topics {
         let extents = match &lookup {
-            TopicLookup::Found(topic) => extents(admin, topic).await?,
+            TopicLookup::Found(topic) => log_ranges(admin, topic).await?,
             _ => BTreeMap::new(),
         };
         let configs = configs.remove(&name).and_then(Result::ok);
@@ -105,7 +105,7 @@ pub async fn look_up(admin: &Admin, names: &BTreeSet<String>) -> Result<BTreeMap
     Ok(infos)
 }
 
-pub async fn extents(admin: &Admin, topic: &Topic) -> Result<BTreeMap<i32, Extent>, ObserveError> {
+pub async fn log_ranges(admin: &Admin, topic: &Topic) -> Result<BTreeMap<i32, LogRange>, ScanError> {
     let partitions = topic.partitions.iter().map(|p| TopicPartition::new(&topic.name, p.id)).collect();
     let (starts, ends, stable) = tokio::try_join!(
         admin.offsets(&partitions, OffsetSpec::Earliest, Isolation::ReadUncommitted),
@@ -117,25 +117,25 @@ pub async fn extents(admin: &Admin, topic: &Topic) -> Result<BTreeMap<i32, Exten
         let offset = |offsets: &BTreeMap<_, Result<i64, _>>| match offsets.get(partition) {
             Some(Ok(offset)) => Ok(*offset),
             Some(Err(error)) => {
-                Err(ObserveError::ReadOffsets { partition: partition.clone(), error: Clone::clone(error) })
+                Err(ScanError::ReadOffsets { partition: partition.clone(), error: Clone::clone(error) })
             }
-            None => Err(ObserveError::MissOffsets { partition: partition.clone() }),
+            None => Err(ScanError::MissingOffsets { partition: partition.clone() }),
         };
-        let range = Extent { start: offset(&starts)?, end: offset(&ends)?, stable: offset(&stable)? };
+        let range = LogRange { start: offset(&starts)?, end: offset(&ends)?, stable: offset(&stable)? };
         ranges.insert(partition.partition, range);
     }
     Ok(ranges)
 }
 
 /// One span per partition that covers its whole log.
-pub fn full_spans(ranges: &BTreeMap<i32, Extent>) -> Vec<Span> {
+pub fn full_spans(ranges: &BTreeMap<i32, LogRange>) -> Vec<Span> {
     ranges.iter().map(|(&partition, range)| Span { partition, from: range.start, until: range.end }).collect()
 }
 
-pub async fn find_dead_letter_topic(scope: &Scope<'_>) -> Result<Topic, ObserveError> {
+pub async fn find_dead_letter_topic(scope: &Scope<'_>) -> Result<Topic, ScanError> {
     let name = scope.dead_letter_topic;
     match scope.admin.topics(&BTreeSet::from([name.to_string()])).await?.remove(name) {
         Some(TopicLookup::Found(topic)) => Ok(topic),
-        lookup => Err(ObserveError::FindDeadLetterTopic { topic: name.into(), lookup }),
+        lookup => Err(ScanError::DeadLetterTopicNotFound { topic: name.into(), lookup }),
     }
 }

@@ -20,7 +20,7 @@ pub fn answer(
     let mut replays: Vec<_> = queue.replays().collect();
     replays.sort_by_key(|(start, _)| Reverse(start.at));
     let first = match &request.cursor {
-        Some(uid) => replays.iter().position(|(start, _)| start.uid == *uid).ok_or(QueryError::ParseCursor)?,
+        Some(uid) => replays.iter().position(|(start, _)| start.uid == *uid).ok_or(QueryError::InvalidCursor)?,
         None => 0,
     };
     let replays = &replays[first..];

@@ -114,7 +114,7 @@ impl Controller {
         let query_type = QUERY_TYPES.into_iter().find(|name| spec.get(name).is_some()).unwrap_or("unknown");
         let result = match serde_json::from_value(spec) {
             Ok(spec) => self.read_within_limits(query, &spec).await?,
-            Err(error) => Err(QueryError::ReadSpec(error.to_string())),
+            Err(error) => Err(QueryError::InvalidSpec(error.to_string())),
         };
         let reason = result.as_ref().map_or_else(QueryError::reason, |_| QueryReason::Answered);
         let bytes = result.as_ref().map_or(0, |page| page.answer.len());
@@ -129,18 +129,18 @@ impl Controller {
         let name = spec.dlq_ref.name.clone();
         let dlq = match self.context.namespaced::<ShareGroupDLQ>(&namespace).get_opt(&name).await {
             Ok(Some(dlq)) => dlq,
-            Ok(None) => return Ok(Err(QueryError::FindDlq { namespace, name })),
+            Ok(None) => return Ok(Err(QueryError::QueueNotFound { namespace, name })),
             Err(kube::Error::SerdeError(error)) => {
-                return Ok(Err(QueryError::UseDlq { name, cause: error.to_string() }));
+                return Ok(Err(QueryError::QueueNotReady { name, cause: error.to_string() }));
             }
             Err(error) => return Err(error),
         };
         let limits = self.limits.for_queue(dlq.uid().unwrap_or_default());
         let Some(_permits) = self.acquire(query, &limits).await? else {
-            return Ok(Err(QueryError::AwaitTurn(WAIT_TIMEOUT.as_secs())));
+            return Ok(Err(QueryError::WaitTimeout(WAIT_TIMEOUT.as_secs())));
         };
         let page = timeout(READ_TIMEOUT, read(&self.context, &dlq, spec).boxed()).await;
-        let page = page.unwrap_or(Err(QueryError::AwaitKafka(READ_TIMEOUT.as_secs())));
+        let page = page.unwrap_or(Err(QueryError::ReadTimeout(READ_TIMEOUT.as_secs())));
         Ok(page.inspect(|page| limits.spend(page.answer.len())))
     }
 
@@ -188,6 +188,6 @@ async fn read(context: &Context, dlq: &ShareGroupDLQ, spec: &DLQQuerySpec) -> Re
         (DLQQuerySpec { groups: Some(request), .. }, recipient) => groups::answer(queue, request, recipient).await,
         (DLQQuerySpec { activity: Some(request), .. }, recipient) => activity::answer(queue, request, recipient),
         (DLQQuerySpec { sent: Some(request), .. }, recipient) => sent::answer(queue, request, recipient),
-        _ => Err(QueryError::ReadSpec("unknown query type".into())),
+        _ => Err(QueryError::InvalidSpec("unknown query type".into())),
     }
 }

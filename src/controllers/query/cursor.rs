@@ -25,7 +25,7 @@ impl Cursor {
             })
         };
         let spans: Vec<_> = all.into_iter().filter_map(rest).collect();
-        if spans.len() == boundaries.len() { Ok(Self { order, spans }) } else { Err(QueryError::ParseCursor) }
+        if spans.len() == boundaries.len() { Ok(Self { order, spans }) } else { Err(QueryError::InvalidCursor) }
     }
 
     /// Returns `None` once nothing remains.
@@ -57,10 +57,10 @@ impl Cursor {
 
 /// Parses `partition@offset`.
 pub fn parse_position(text: &str) -> Result<(i32, i64), QueryError> {
-    let (partition, offset) = text.trim().split_once('@').ok_or(QueryError::ParseCursor)?;
+    let (partition, offset) = text.trim().split_once('@').ok_or(QueryError::InvalidCursor)?;
     match (partition.parse(), offset.parse()) {
         (Ok(partition @ 0..), Ok(offset @ 0..)) => Ok((partition, offset)),
-        _ => Err(QueryError::ParseCursor),
+        _ => Err(QueryError::InvalidCursor),
     }
 }
 

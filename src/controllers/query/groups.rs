@@ -1,7 +1,7 @@
 //! Answers `spec.groups`: counts of similar failures, and a histogram over time.
 
 use super::error::QueryError;
-use super::ordered_scan::Scan;
+use super::ordered_scan::OrderedScan;
 use super::page::{Page, fit};
 use super::snapshot::Snapshot;
 use super::time;
@@ -22,7 +22,7 @@ pub async fn answer(
 ) -> Result<Page, QueryError> {
     let selection = request.selection.clone().unwrap_or_default();
     let bucket_millis = i64::from(request.bucket_seconds.unwrap_or(DEFAULT_BUCKET_SECONDS)) * 1000;
-    let mut scan = Scan::begin(queue, &selection, Order::Newest, request.cursor.as_deref()).await?;
+    let mut scan = OrderedScan::start(queue, &selection, Order::Newest, request.cursor.as_deref()).await?;
     let mut answer = GroupsAnswer { uncertain: queue.uncertain(), ..GroupsAnswer::default() };
     while answer.groups.len() < MAX_GROUPS
         && answer.buckets.len() < MAX_BUCKETS
@@ -41,7 +41,7 @@ fn group_of_one(queue: &Snapshot<'_>, dead_letter: DeadLetter) -> Group {
         cause: cause(dead_letter.cause),
         error: clip(&dead_letter.message, CLIPPED_MESSAGE),
         count: 1,
-        returned: (queue.past.attempts(&dead_letter) > 0 && !queue.past.is_source_other(&dead_letter)).into(),
+        returned: (queue.past.attempts(&dead_letter) > 0 && !queue.past.is_source_recreated(&dead_letter)).into(),
         deliveries: dead_letter.deliveries,
         first: time(dead_letter.timestamp),
         last: time(dead_letter.timestamp),

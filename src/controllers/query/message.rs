@@ -12,8 +12,8 @@ use crate::kafka::offset_set::by_partition;
 use crate::kafka::record::{Header, Record};
 use crate::ledger::dead_letter::DeadLetter;
 use crate::ledger::{Move, ReplayHistory, Start};
-use crate::scan::resolve::Payload;
-use crate::scan::scanner::incremental::{Opened, Stepwise};
+use crate::scan::resolve::PayloadSource;
+use crate::scan::scanner::incremental::{IncrementalScanner, ResolvedMessage};
 use crate::scan::select::Matcher;
 
 /// The maximum bytes of a message per part. A quarter of this fits a page even if nothing compresses.
@@ -27,10 +27,10 @@ pub async fn answer(
     recipient: &Recipient,
 ) -> Result<Page, QueryError> {
     let at = queue.coordinates(request.partition, request.offset);
-    let not_found = |cause| QueryError::FindMessage { group: queue.scope.group.into(), at: at.clone(), cause };
+    let not_found = |cause| QueryError::MessageNotFound { group: queue.scope.group.into(), at: at.clone(), cause };
     check_in_log(queue, &at).map_err(not_found)?;
     let mut scanner = queue.scanner(Matcher::default());
-    let resolved = scanner.open(std::slice::from_ref(&at), Record::clone).await?.pop().flatten();
+    let resolved = scanner.resolve(std::slice::from_ref(&at), Record::clone).await?.pop().flatten();
     let resolved =
         resolved.ok_or_else(|| not_found("the record belongs to another group or is not a dead letter".into()))?;
     let mut full_message = full_message(queue, &resolved);
@@ -54,9 +54,9 @@ fn check_in_log(queue: &Snapshot<'_>, at: &Coordinates) -> Result<(), String> {
     }
 }
 
-fn full_message(queue: &Snapshot<'_>, resolved: &Opened<Record>) -> MessageAnswer {
+fn full_message(queue: &Snapshot<'_>, resolved: &ResolvedMessage<Record>) -> MessageAnswer {
     let record = resolved.record.as_ref();
-    let original = if resolved.resolution.payload == Payload::Original { record } else { None };
+    let original = if resolved.resolution.payload == PayloadSource::Original { record } else { None };
     let header = |header: Header<'_>| MessageHeader {
         name: String::from_utf8_lossy(header.key).into(),
         value: header.value.map(|value| Content::excerpt(value, usize::MAX)),
@@ -72,9 +72,9 @@ fn full_message(queue: &Snapshot<'_>, resolved: &Opened<Record>) -> MessageAnswe
 /// Parses `from/size`. A different size means that the original record is gone, so the parts would not fit together.
 fn parse_cursor(cursor: &str, size: usize) -> Result<usize, QueryError> {
     match cursor.split_once('/').map(|(from, total)| (from.parse::<usize>(), total.parse::<usize>())) {
-        Some((Ok(_), Ok(total))) if total != size => Err(QueryError::KeepMessage),
+        Some((Ok(_), Ok(total))) if total != size => Err(QueryError::MessageChanged),
         Some((Ok(from), Ok(_))) if from <= size => Ok(from),
-        _ => Err(QueryError::ParseCursor),
+        _ => Err(QueryError::InvalidCursor),
     }
 }
 
@@ -91,23 +91,24 @@ fn part(mut answer: MessageAnswer, mut skip: usize, mut bytes_left: usize) -> Me
 /// and that dead letter names the previous record.
 async fn attempts(
     queue: &Snapshot<'_>,
-    scanner: &mut Stepwise<'_>,
-    resolved: &Opened<Record>,
+    scanner: &mut IncrementalScanner<'_>,
+    resolved: &ResolvedMessage<Record>,
 ) -> Result<Vec<Attempt>, QueryError> {
-    let mut attempts = attempts_at(queue, &queue.coordinates(resolved.dead_letter.partition, resolved.dead_letter.offset), None);
+    let mut attempts =
+        attempts_at(queue, &queue.coordinates(resolved.dead_letter.partition, resolved.dead_letter.offset), None);
     let mut current = (!resolved.resolution.replaced).then(|| resolved.dead_letter.clone());
     for _ in 0..MAX_RETURNS {
         let Some(dead_letter) = current else { break };
         let Some(previous) = previous_dead_letter(queue, &dead_letter) else { break };
         attempts.splice(..0, attempts_at(queue, &previous, Some(&to_api(&dead_letter.source))));
-        current = scanner.open(&[previous], |_| ()).await?.pop().flatten().map(|resolved| resolved.dead_letter);
+        current = scanner.resolve(&[previous], |_| ()).await?.pop().flatten().map(|resolved| resolved.dead_letter);
     }
     attempts.sort_by_key(|attempt| attempt.at.0);
     Ok(attempts)
 }
 
 fn previous_dead_letter(queue: &Snapshot<'_>, dead_letter: &DeadLetter) -> Option<Coordinates> {
-    let (_, replay) = queue.replay(&queue.past.came_back(dead_letter)?.uid).ok()?;
+    let (_, replay) = queue.replay(&queue.past.returned_from(dead_letter)?.uid).ok()?;
     dead_letter_sent_to(queue, replay, &dead_letter.source)
 }
 

@@ -1,7 +1,7 @@
 //! Answers `spec.messages`: a list of messages with an excerpt of each key and value.
 
 use super::error::QueryError;
-use super::ordered_scan::{Position, Scan};
+use super::ordered_scan::{OrderedScan, Position};
 use super::page::{Page, fit};
 use super::snapshot::Snapshot;
 use super::{returned, time};
@@ -11,8 +11,8 @@ use crate::api::dlq_query::{
 use crate::api::{CLIPPED_MESSAGE, Selection, clip};
 use crate::kafka::Coordinates;
 use crate::kafka::record::Record;
-use crate::scan::resolve::Payload;
-use crate::scan::scanner::incremental::Opened;
+use crate::scan::resolve::PayloadSource;
+use crate::scan::scanner::incremental::ResolvedMessage;
 use crate::scan::select::cause;
 
 /// The excerpt size for a key, and the default for a value.
@@ -29,19 +29,19 @@ pub async fn answer(
     let limit =
         (request.limit.unwrap_or(DEFAULT_LIMIT) as usize).min(MAX_PAGE_EXCERPT_BYTES / (EXCERPT_BYTES + max_bytes));
     let replay = request.returned_from.as_deref().map(|name| queue.replay(name)).transpose()?;
-    let mut scan = Scan::begin(queue, &selection(request)?, request.order, request.cursor.as_deref()).await?;
+    let mut scan = OrderedScan::start(queue, &selection(request)?, request.order, request.cursor.as_deref()).await?;
     let mut offsets = Vec::new();
     let mut positions = Vec::new();
     while offsets.len() < limit
         && let Some(dead_letter) = scan.next().await?
     {
-        if replay.is_none_or(|(start, _)| queue.past.may_have_come_back(&dead_letter, &start.uid)) {
+        if replay.is_none_or(|(start, _)| queue.past.may_have_returned_from(&dead_letter, &start.uid)) {
             offsets.push(queue.coordinates(dead_letter.partition, dead_letter.offset));
             positions.push(scan.position());
         }
     }
     let end = scan.position();
-    let mut resolved = scan.scanner.open(&offsets, |record| excerpts(record, EXCERPT_BYTES, max_bytes)).await?;
+    let mut resolved = scan.scanner.resolve(&offsets, |record| excerpts(record, EXCERPT_BYTES, max_bytes)).await?;
     if let Some((_, replay)) = replay {
         returned::confirm(queue, &mut scan.scanner, replay, &mut resolved).await?;
     }
@@ -57,7 +57,7 @@ pub async fn answer(
 fn selection(request: &MessagesQuestion) -> Result<Selection, QueryError> {
     let selection = request.selection.clone().unwrap_or_default();
     match (&request.contains, &selection.payload_contains) {
-        (Some(_), Some(_)) => Err(QueryError::SearchTwice),
+        (Some(_), Some(_)) => Err(QueryError::DuplicateSearch),
         (Some(_), None) => Ok(Selection { payload_contains: request.contains.clone(), ..selection }),
         (None, _) => Ok(selection),
     }
@@ -77,8 +77,8 @@ pub fn excerpts(record: &Record, key: usize, value: usize) -> Excerpts {
     (excerpt(record.key.as_deref(), key), excerpt(record.value.as_deref(), value))
 }
 
-pub fn row<T>(queue: &Snapshot<'_>, resolved: &Opened<T>, excerpts: Option<Excerpts>) -> Message {
-    let Opened { dead_letter, resolution, .. } = resolved;
+pub fn row<T>(queue: &Snapshot<'_>, resolved: &ResolvedMessage<T>, excerpts: Option<Excerpts>) -> Message {
+    let ResolvedMessage { dead_letter, resolution, .. } = resolved;
     let (key, value) = excerpts.unwrap_or_default();
     Message {
         partition: dead_letter.partition,
@@ -91,10 +91,10 @@ pub fn row<T>(queue: &Snapshot<'_>, resolved: &Opened<T>, excerpts: Option<Excer
         returns: if resolution.replaced { 0 } else { queue.past.attempts(dead_letter) },
         state: state(queue, resolved),
         origin: match resolution.payload {
-            Payload::Original => Origin::Source,
-            Payload::Copy => Origin::Copy,
-            Payload::Unavailable if resolved.is_closed => Origin::Forbidden,
-            Payload::Unavailable => Origin::Gone,
+            PayloadSource::Original => Origin::Source,
+            PayloadSource::Embedded => Origin::Copy,
+            PayloadSource::Unavailable if resolved.is_read_denied => Origin::Forbidden,
+            PayloadSource::Unavailable => Origin::Gone,
         },
         key,
         value,
@@ -105,7 +105,7 @@ pub fn to_api(at: &Coordinates) -> Place {
     Place { topic: at.topic.clone(), partition: at.partition, offset: at.offset }
 }
 
-fn state<T>(queue: &Snapshot<'_>, resolved: &Opened<T>) -> MessageState {
+fn state<T>(queue: &Snapshot<'_>, resolved: &ResolvedMessage<T>) -> MessageState {
     if queue.past.is_in_doubt(&resolved.dead_letter) {
         return MessageState::Uncertain;
     }

@@ -13,8 +13,8 @@ use crate::kafka::admin::OffsetSpec;
 use crate::kafka::offset_set::parse_ranges;
 use crate::kafka::{Isolation, Span, TopicPartition};
 use crate::ledger::dead_letter::DeadLetter;
-use crate::scan::scanner::incremental::{Checked, Slot, Stepwise};
-use crate::scan::scope::ObserveError;
+use crate::scan::scanner::incremental::{CandidateBatch, IncrementalScanner, Slot};
+use crate::scan::scope::ScanError;
 use crate::scan::select::Matcher;
 use std::collections::{BinaryHeap, VecDeque};
 use tokio::time::{Duration, Instant, timeout_at};
@@ -28,9 +28,9 @@ const MAX_WINDOW: usize = 16_384;
 /// Limits the embedded payloads held in the windows.
 const MAX_BUFFERED_BYTES: usize = 4 << 20;
 
-pub struct Scan<'a> {
+pub struct OrderedScan<'a> {
     queue: &'a Snapshot<'a>,
-    pub scanner: Stepwise<'a>,
+    pub scanner: IncrementalScanner<'a>,
     /// The offsets that have not been evaluated yet.
     cursor: Cursor,
     /// The offsets that have not been read yet. Those read but not evaluated are in `buffers` and `round`.
@@ -46,7 +46,7 @@ pub struct Scan<'a> {
 /// A merged run of offsets. Each step gives the offset's buffer and whether it has a candidate in `checked`.
 struct Round {
     steps: VecDeque<(usize, bool)>,
-    checked: Checked,
+    checked: CandidateBatch,
 }
 
 /// The progress of a scan.
@@ -63,8 +63,8 @@ impl Position {
     }
 }
 
-impl<'a> Scan<'a> {
-    pub async fn begin(
+impl<'a> OrderedScan<'a> {
+    pub async fn start(
         queue: &'a Snapshot<'a>,
         selection: &Selection,
         order: Order,
@@ -72,7 +72,7 @@ impl<'a> Scan<'a> {
     ) -> Result<Self, QueryError> {
         let mut scanner = queue.scanner(Matcher::new(Some(selection))?);
         let cursor = Cursor::new(order, spans(queue, selection).await?, cursor)?;
-        scanner.begin(&queue.spans).await?;
+        scanner.load_exclusions(&queue.spans).await?;
         let buffers = cursor.spans.iter().map(|_| VecDeque::new()).collect();
         let unread = cursor.clone();
         let deadline = Instant::now() + PAGE_TIMEOUT;
@@ -80,7 +80,7 @@ impl<'a> Scan<'a> {
     }
 
     /// Returns `None` at the end of the topic or when the page's time is up.
-    pub async fn next(&mut self) -> Result<Option<DeadLetter>, ObserveError> {
+    pub async fn next(&mut self) -> Result<Option<DeadLetter>, ScanError> {
         loop {
             if let Some(dead_letter) = self.next_of_round() {
                 return Ok(Some(dead_letter));
@@ -116,22 +116,22 @@ impl<'a> Scan<'a> {
         while let Some((index, has_candidate)) = round.steps.pop_front() {
             self.cursor.advance(index);
             self.scanned += 1;
-            if has_candidate && let Some(dead_letter) = self.scanner.judge_next(&mut round.checked) {
+            if has_candidate && let Some(dead_letter) = self.scanner.evaluate_next(&mut round.checked) {
                 return Some(dead_letter);
             }
         }
         None
     }
 
-    async fn read_round(&mut self) -> Result<Round, ObserveError> {
+    async fn read_round(&mut self) -> Result<Round, ScanError> {
         let started = Instant::now();
         while !self.fill_buffers().await? {
             self.window = self.window.div_ceil(8);
         }
         let has_room = self.buffered_bytes() < MAX_BUFFERED_BYTES / 4;
         let merged = self.merge();
-        let steps = merged.iter().map(|(index, slot)| (*index, slot.is_chosen())).collect();
-        let checked = self.scanner.check(merged.into_iter().map(|(_, slot)| slot).collect()).await?;
+        let steps = merged.iter().map(|(index, slot)| (*index, slot.has_candidate())).collect();
+        let checked = self.scanner.fetch_originals(merged.into_iter().map(|(_, slot)| slot).collect()).await?;
         let growth = if has_room && started.elapsed() < FAST_ROUND { 4 } else { 1 };
         self.window = (self.window * growth).min(MAX_WINDOW);
         Ok(Round { steps, checked })
@@ -142,7 +142,7 @@ impl<'a> Scan<'a> {
     }
 
     /// Returns false and keeps nothing if the windows would take too much memory. One record per partition always fits.
-    async fn fill_buffers(&mut self) -> Result<bool, ObserveError> {
+    async fn fill_buffers(&mut self) -> Result<bool, ScanError> {
         let unfinished = (0..self.buffers.len()).filter(|index| self.cursor.has_more(*index)).count();
         let window = self.window.div_ceil(unfinished.max(1));
         let max_bytes = if window == 1 {
@@ -191,7 +191,7 @@ impl<'a> Scan<'a> {
 }
 
 /// Narrows each partition to the offsets in which the selection can match.
-async fn spans(queue: &Snapshot<'_>, selection: &Selection) -> Result<Vec<Span>, ObserveError> {
+async fn spans(queue: &Snapshot<'_>, selection: &Selection) -> Result<Vec<Span>, ScanError> {
     let mut spans: Vec<_> = queue.spans.iter().map(|span| narrow(&selection.offsets, *span)).collect();
     let Some(since) = selection.dead_lettered.as_ref().and_then(|period| period.from.as_ref()) else {
         return Ok(spans);

@@ -31,7 +31,7 @@ pub fn fit<A: Serialize>(
         }
         rows /= 2;
         if rows == 0 {
-            return Err(QueryError::FitPage);
+            return Err(QueryError::PageTooLarge);
         }
     }
 }

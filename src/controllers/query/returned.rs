@@ -4,7 +4,7 @@ use super::error::QueryError;
 use super::snapshot::Snapshot;
 use crate::kafka::Coordinates;
 use crate::ledger::{Move, ReplayHistory};
-use crate::scan::scanner::incremental::{Opened, Stepwise};
+use crate::scan::scanner::incremental::{IncrementalScanner, ResolvedMessage};
 use std::collections::{BTreeMap, BTreeSet};
 
 pub fn moves(replay: &ReplayHistory) -> impl Iterator<Item = &Move> {
@@ -23,27 +23,27 @@ pub fn dead_letter_sent_to(queue: &Snapshot<'_>, replay: &ReplayHistory, target:
 /// topic another message may have failed at that offset, so the embedded payload must match that of the replayed dead letter.
 pub async fn confirm<T>(
     queue: &Snapshot<'_>,
-    scanner: &mut Stepwise<'_>,
+    scanner: &mut IncrementalScanner<'_>,
     replay: &ReplayHistory,
-    resolved: &mut [Option<Opened<T>>],
+    resolved: &mut [Option<ResolvedMessage<T>>],
 ) -> Result<(), QueryError> {
-    let is_certain = |message: &Opened<T>| {
+    let is_certain = |message: &ResolvedMessage<T>| {
         queue
             .past
-            .came_back(&message.dead_letter)
+            .returned_from(&message.dead_letter)
             .zip(replay.start.as_ref())
             .is_some_and(|(from, start)| from.uid == start.uid)
     };
-    let origin = |message: &Opened<T>| {
+    let origin = |message: &ResolvedMessage<T>| {
         if message.resolution.replaced { dead_letter_sent_to(queue, replay, &message.dead_letter.source) } else { None }
     };
     let origins: BTreeSet<_> =
         resolved.iter().flatten().filter(|message| !is_certain(message)).filter_map(origin).collect();
     let origins = Vec::from_iter(origins);
-    let sent = scanner.open(&origins, |_| ()).await?;
+    let sent = scanner.resolve(&origins, |_| ()).await?;
     let fingerprints: BTreeMap<_, _> =
         origins.iter().zip(sent).filter_map(|(at, message)| Some((at, message?.embedded?))).collect();
-    let is_same = |message: &Opened<T>| {
+    let is_same = |message: &ResolvedMessage<T>| {
         origin(message).and_then(|at| fingerprints.get(&at)).is_some_and(|sent| message.embedded == Some(*sent))
     };
     for slot in resolved {

@@ -10,11 +10,11 @@ use crate::kafka::{Coordinates, Span};
 use crate::ledger::{Histories, History, Ledger, ReplayHistory, Start};
 use crate::queue::Queue;
 use crate::queue::location::Services;
-use crate::scan::classify::Past;
-use crate::scan::scanner::incremental::Stepwise;
-use crate::scan::scope::{ObserveError, Scope};
+use crate::scan::classify::PastReplays;
+use crate::scan::scanner::incremental::IncrementalScanner;
+use crate::scan::scope::{ScanError, Scope};
 use crate::scan::select::Matcher;
-use crate::scan::topics::{extents, find_dead_letter_topic, full_spans};
+use crate::scan::topics::{find_dead_letter_topic, full_spans, log_ranges};
 use kube::ResourceExt;
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -23,7 +23,7 @@ pub struct Snapshot<'a> {
     pub scope: Scope<'a>,
     /// The log of each partition.
     pub spans: Vec<Span>,
-    pub past: Past,
+    pub past: PastReplays,
     history: Arc<History>,
     /// The topics that the group reads or has read.
     sources: BTreeSet<String>,
@@ -31,7 +31,7 @@ pub struct Snapshot<'a> {
 
 /// Resolves the queue even if it is not Ready, because a broken queue is the one that users want to inspect.
 pub async fn resolve_queue(context: &Context, dlq: &ShareGroupDLQ) -> Result<Queue, QueryError> {
-    let unusable = |cause| QueryError::UseDlq { name: dlq.name_any(), cause };
+    let unusable = |cause| QueryError::QueueNotReady { name: dlq.name_any(), cause };
     let topic = dlq.status.as_ref().and_then(|status| status.topic.as_ref());
     let topic = topic.ok_or_else(|| unusable(readiness(dlq)))?;
     let namespace = dlq.namespace().unwrap_or_default();
@@ -54,13 +54,13 @@ fn readiness(dlq: &ShareGroupDLQ) -> String {
     ready.map_or("it has not been reconciled yet. Retry in a moment".into(), |ready| ready.message.clone())
 }
 
-async fn source_topics(queue: &Queue) -> Result<BTreeSet<String>, ObserveError> {
+async fn source_topics(queue: &Queue) -> Result<BTreeSet<String>, ScanError> {
     let current = queue.admin.share_group_offsets(&queue.group, None).await?.into_keys().map(|at| at.topic);
     Ok(queue.sources.iter().map(|source| source.topic.clone()).chain(current).collect())
 }
 
 impl<'a> Snapshot<'a> {
-    pub async fn read(queue: &'a Queue, ledger_topic: &str, histories: &Histories) -> Result<Self, ObserveError> {
+    pub async fn read(queue: &'a Queue, ledger_topic: &str, histories: &Histories) -> Result<Self, ScanError> {
         let admin = &queue.admin;
         let scope = Scope::new(queue);
         let topic = find_dead_letter_topic(&scope).await?;
@@ -68,14 +68,14 @@ impl<'a> Snapshot<'a> {
             let Some(ledger) = Ledger::find(admin, ledger_topic).await? else { return Ok(Arc::default()) };
             Ok(histories.read(&ledger, admin, &queue.settings, topic.id).await?)
         };
-        let (log, sources, history) = tokio::try_join!(extents(admin, &topic), source_topics(queue), history)?;
+        let (log, sources, history) = tokio::try_join!(log_ranges(admin, &topic), source_topics(queue), history)?;
         let topic_names = sources.iter().cloned().chain(history.topics()).collect();
-        let past = Past::new(&scope, &history, &admin.topic_ids(&topic_names).await?);
+        let past = PastReplays::new(&scope, &history, &admin.topic_ids(&topic_names).await?);
         Ok(Self { scope, spans: full_spans(&log), past, history, sources })
     }
 
-    pub fn scanner(&self, matcher: Matcher) -> Stepwise<'_> {
-        Stepwise::new(&self.scope, matcher, &self.past, &self.sources)
+    pub fn scanner(&self, matcher: Matcher) -> IncrementalScanner<'_> {
+        IncrementalScanner::new(&self.scope, matcher, &self.past, &self.sources)
     }
 
     /// The coordinates of an offset in the dead-letter topic.
@@ -91,7 +91,7 @@ impl<'a> Snapshot<'a> {
 
     /// The uncertain dead letters that retention has not deleted and no replay has dismissed.
     pub fn uncertain(&self) -> Option<Uncertain> {
-        let interrupted = self.past.cut_off();
+        let interrupted = self.past.interrupted();
         if interrupted.is_empty() {
             return None;
         }
@@ -110,6 +110,6 @@ impl<'a> Snapshot<'a> {
     /// Finds a replay by UID, or the latest one with that name.
     pub fn replay(&self, name: &str) -> Result<(&Start, &ReplayHistory), QueryError> {
         let named = self.replays().filter(|(start, _)| start.uid == name || start.name == name);
-        named.max_by_key(|(start, _)| start.at).ok_or_else(|| QueryError::FindReplay(name.into()))
+        named.max_by_key(|(start, _)| start.at).ok_or_else(|| QueryError::ReplayNotFound(name.into()))
     }
 }

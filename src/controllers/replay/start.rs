@@ -9,7 +9,7 @@ use self::job::{destination, new_job, resumed_job};
 pub use self::scan::{PreviewScan, Purpose};
 use super::preview::observe::Observed;
 use super::preview::plan::{self, Planned};
-use super::preview::quote::{self, Quoted};
+use super::preview::quote::{self, QuotedPreview};
 use super::preview::token;
 use super::status::next::was_begun;
 use crate::api::outcome::Reason;
@@ -27,7 +27,7 @@ use serde_json::json;
 /// Whether a DLQReplay runs or finishes without running.
 pub enum Decision {
     Run(Box<Job>),
-    End(Reason, String),
+    Finish(Reason, String),
 }
 
 /// Decides from the current state of Kafka whether the replay may start.
@@ -35,7 +35,7 @@ pub async fn decide(
     context: &Context,
     queue: &Queue,
     object: &DLQReplay,
-    quoted: &Quoted,
+    quoted: &QuotedPreview,
 ) -> Result<Decision, StartError> {
     let run = |job| Decision::Run(Box::new(job));
     if let Some(job) = unfinished(context, queue, object, quoted).await? {
@@ -43,7 +43,7 @@ pub async fn decide(
     }
     match decide_first_start(context, queue, object, quoted).await? {
         // A previous owner that has not yet noticed losing its lease may have started the replay during the scan.
-        end @ Decision::End(..) if was_begun(object) => {
+        end @ Decision::Finish(..) if was_begun(object) => {
             Ok(unfinished(context, queue, object, quoted).await?.map_or(end, run))
         }
         decision => Ok(decision),
@@ -55,29 +55,29 @@ async fn decide_first_start(
     context: &Context,
     queue: &Queue,
     object: &DLQReplay,
-    quoted: &Quoted,
+    quoted: &QuotedPreview,
 ) -> Result<Decision, StartError> {
-    let spec = quote::effective(&object.spec, Some(quoted));
+    let spec = quote::effective_spec(&object.spec, Some(quoted));
     if has_acted(object) {
         let message = "this DLQReplay has sent or dismissed messages, but the ledger has no entry for it. The replay history is lost, so nothing more is sent. Check what happened to the ledger topic. A new DLQReplay would send those messages again: put status.sent and status.uncertain in its selection.excludeOffsets";
-        return Ok(Decision::End(Reason::LedgerLost, message.into()));
+        return Ok(Decision::Finish(Reason::LedgerLost, message.into()));
     }
     let purpose = Purpose::Verify(&quoted.preview);
     let scan = PreviewScan { context, queue, replay: &name_of(object), spec: &spec, purpose, running_replay: None };
     let (observed, planned) = scan.with_recovery().await?;
     if let Some(message) = find_ledger_loss(queue, object, observed.ledger.as_ref()).await? {
-        return Ok(Decision::End(Reason::LedgerLost, message));
+        return Ok(Decision::Finish(Reason::LedgerLost, message));
     }
     // This can be fixed without changing the spec, so the replay waits instead of failing.
     if let Some(obstacle) = observed.obstacles.iter().find(|obstacle| obstacle.is_certain) {
-        return Err(StartError::WaitForCluster(obstacle.message.clone()));
+        return Err(StartError::ClusterNotReady(obstacle.message.clone()));
     }
     if let Some((reason, message)) = reason_not_to_start(&spec, quoted, &observed, &planned) {
-        return Ok(Decision::End(reason, message));
+        return Ok(Decision::Finish(reason, message));
     }
     let ledger = ledger_to_write(context, queue, observed.ledger.as_ref()).await?;
     if !ledger.is_writable() {
-        return Ok(Decision::End(Reason::Blocked, format!("nothing is done: {}", plan::unwritable(&ledger))));
+        return Ok(Decision::Finish(Reason::Blocked, format!("nothing is done: {}", plan::unwritable(&ledger))));
     }
     let start = start_entry(queue, object, &spec, quoted);
     Ok(Decision::Run(Box::new(new_job(context, queue, &spec, start, ledger, &observed, planned).await?)))
@@ -88,9 +88,9 @@ pub async fn unfinished(
     context: &Context,
     queue: &Queue,
     object: &DLQReplay,
-    quoted: &Quoted,
+    quoted: &QuotedPreview,
 ) -> Result<Option<Job>, StartError> {
-    let spec = quote::effective(&object.spec, Some(quoted));
+    let spec = quote::effective_spec(&object.spec, Some(quoted));
     resumed_job(context, queue, object, &spec, &object.uid().unwrap_or_default()).await
 }
 
@@ -108,7 +108,7 @@ pub fn name_of(object: &DLQReplay) -> String {
 }
 
 /// The fields of the ledger's start entry that come from the object alone.
-fn start_entry(queue: &Queue, object: &DLQReplay, spec: &DLQReplaySpec, quoted: &Quoted) -> Start {
+fn start_entry(queue: &Queue, object: &DLQReplay, spec: &DLQReplaySpec, quoted: &QuotedPreview) -> Start {
     Start {
         uid: object.uid().unwrap_or_default(),
         namespace: object.namespace().unwrap_or_default(),
@@ -130,13 +130,13 @@ fn start_entry(queue: &Queue, object: &DLQReplay, spec: &DLQReplaySpec, quoted: 
 /// The reason not to start, if any. The checks are ordered by what a user should learn first.
 fn reason_not_to_start(
     spec: &DLQReplaySpec,
-    quoted: &Quoted,
+    quoted: &QuotedPreview,
     observed: &Observed,
     planned: &Planned,
 ) -> Option<(Reason, String)> {
     if planned.preview.token != quoted.preview.token {
         let prefix = quoted.name.as_ref().map(|name| format!("spec.previewToken belongs to DLQReplay {name}; "));
-        let message = changed(&quoted.preview, &planned.preview, observed);
+        let message = explain_change(&quoted.preview, &planned.preview, observed);
         return Some((Reason::SelectionChanged, prefix.unwrap_or_default() + &message));
     }
     if planned.preview.messages == 0 {
@@ -226,7 +226,7 @@ fn explain_loss(object: &DLQReplay, ledger: &Ledger, loss: &str) -> String {
 }
 
 /// Explains, as far as that can be determined, why a scan no longer matches its preview.
-pub fn changed(before: &Preview, now: &Preview, observed: &Observed) -> String {
+pub fn explain_change(before: &Preview, now: &Preview, observed: &Observed) -> String {
     let taken_at = before.taken_at.0.as_millisecond();
     // `takenAt` is truncated to seconds, so a replay within that second may have come before the preview.
     let later_replay = observed.survey.last_replay.as_ref().filter(|last| last.at >= taken_at + 1000);

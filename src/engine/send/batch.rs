@@ -3,7 +3,7 @@
 use super::dead_letters::{Found, Letters, LettersError, PendingLetter};
 use super::moves::{Moves, Sent};
 use super::route::{Limits, Route};
-use super::unsendable::{Unsendable, Why, letters_of};
+use super::unsendable::{Unsendable, Why, offsets_of};
 use crate::kafka::offset_set::{PartitionSets, by_partition};
 use crate::kafka::reader::{Fetched, Fetcher, ReadError};
 use crate::kafka::record::Record;
@@ -12,7 +12,7 @@ use crate::kafka::settings::Settings;
 use crate::kafka::{Coordinates, TopicPartition};
 use crate::ledger::Move;
 use crate::scan::prepare::RecordBuilder;
-use crate::scan::resolve::{Payload, SourceRecord, choose_payload, fingerprint};
+use crate::scan::resolve::{PayloadSource, SourceRecord, choose_payload, fingerprint};
 use crate::scan::selected::Letter;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -61,12 +61,12 @@ impl Slice {
     }
 
     pub fn skipped(&self) -> PartitionSets {
-        letters_of(&self.unsendable)
+        offsets_of(&self.unsendable)
     }
 
     /// The offsets of the dead letters that are about to be sent.
     pub fn offsets(&self) -> PartitionSets {
-        by_partition::of(self.letters.iter().map(|letter| (letter.partition, letter.offset)))
+        by_partition::of(self.letters.iter().map(|dead_letter| (dead_letter.partition, dead_letter.offset)))
     }
 
     /// How many more records fit, whichever partition they go to. Returns `None` once a partition is nearly full, because
@@ -81,7 +81,7 @@ impl Slice {
 
 /// Builds batches from the remaining dead letters.
 pub struct SliceBuilder {
-    letters: Letters,
+    reader: Letters,
     fetcher: Fetcher,
     /// The next batch, built while the previous one was in flight.
     ahead: Option<Slice>,
@@ -94,7 +94,7 @@ pub struct SliceBuilder {
 impl SliceBuilder {
     pub fn new(settings: &Settings, letters: Letters) -> Self {
         Self {
-            letters,
+            reader: letters,
             fetcher: Fetcher::new(settings),
             ahead: None,
             message_bytes: INITIAL_MESSAGE_BYTES,
@@ -104,23 +104,23 @@ impl SliceBuilder {
 
     /// Starts over with the remaining dead letters.
     pub fn restart(&mut self, settings: &Settings, letters: Letters) {
-        self.letters = letters;
+        self.reader = letters;
         self.ahead = None;
         self.fetcher.reopen(settings);
     }
 
     pub async fn peek(&mut self, skip: usize, count: usize) -> Result<Vec<PendingLetter>, LettersError> {
-        self.letters.peek(skip, count).await
+        self.reader.peek(skip, count).await
     }
 
     /// Reads ahead by at most one fetch. Returns false once `count` dead letters are buffered or none are left.
     pub async fn read_towards(&mut self, count: usize) -> Result<bool, LettersError> {
-        self.letters.read_towards(count).await
+        self.reader.read_towards(count).await
     }
 
     /// Marks the dead letter as unsendable from now on.
-    pub fn refuse(&mut self, letter: &Letter, why: Why) {
-        self.rejected.insert((letter.partition, letter.offset), why);
+    pub fn refuse(&mut self, dead_letter: &Letter, why: Why) {
+        self.rejected.insert((dead_letter.partition, dead_letter.offset), why);
     }
 
     /// Returns the next batch, of at most `size` dead letters.
@@ -134,7 +134,7 @@ impl SliceBuilder {
     /// Builds the batch that follows the `current` dead letters in flight, and reads ahead for the batch after that.
     pub async fn prepare(&mut self, routing: Routing<'_>, current: usize, size: usize) -> Result<(), SliceError> {
         self.ahead = Some(self.build(routing, current, size).await?);
-        self.letters.read_ahead(current + 2 * size).await?;
+        self.reader.read_ahead(current + 2 * size).await?;
         Ok(())
     }
 
@@ -144,7 +144,7 @@ impl SliceBuilder {
 
     /// Marks the first `count` dead letters as done, except for the `unsent` ones.
     pub fn done(&mut self, count: usize, unsent: &PartitionSets) {
-        self.letters.take_but(count, unsent);
+        self.reader.take_except(count, unsent);
         if !unsent.is_empty() {
             // The prepared batch would overtake the unsent messages.
             self.ahead = None;
@@ -158,7 +158,7 @@ impl SliceBuilder {
             let fitting = (MAX_BATCH_BYTES - batch.bytes).div_ceil(self.message_bytes);
             let Some(room) = routing.most_in_partition.map_or(Some(size), |max| batch.room(max)) else { break };
             let count = fitting.min(room).clamp(1, size - batch.len());
-            let pending = self.letters.peek(skip + batch.len(), count).await?;
+            let pending = self.reader.peek(skip + batch.len(), count).await?;
             if pending.is_empty() {
                 break;
             }
@@ -187,9 +187,9 @@ impl SliceBuilder {
                 Ok((parsed.letter, record))
             });
             match built {
-                Ok((letter, record)) => {
+                Ok((dead_letter, record)) => {
                     batch.bytes += record.size();
-                    batch.letters.push(letter);
+                    batch.letters.push(dead_letter);
                     batch.records.push(record);
                 }
                 Err(why) => batch.unsendable.push(Unsendable { partition, offset, why }),
@@ -241,64 +241,64 @@ impl<'r> Payloads<'r> {
         }
     }
 
-    fn coordinates(&self, letter: &Letter) -> Coordinates {
-        Coordinates::new(&self.route.provenance.dead_letter_topic, letter.partition, letter.offset)
+    fn coordinates(&self, dead_letter: &Letter) -> Coordinates {
+        Coordinates::new(&self.route.provenance.dead_letter_topic, dead_letter.partition, dead_letter.offset)
     }
 
     /// Decides where the message comes from, by the same rule as the preview.
     fn resolve(&mut self, parsed: &Found) {
-        let letter = &parsed.letter;
-        let source = match self.originals.get(&letter.source) {
+        let dead_letter = &parsed.letter;
+        let source = match self.originals.get(&dead_letter.source) {
             Some(record) => SourceRecord::Present(parsed.copy.is_some().then(|| fingerprint(record))),
             None => SourceRecord::Missing,
         };
-        match choose_payload(parsed.copy, source, self.route.is_replaced(letter)).payload {
-            Payload::Original => {}
-            Payload::Copy => {
-                self.needs_embedded.insert(self.coordinates(letter));
+        match choose_payload(parsed.copy, source, self.route.is_replaced(dead_letter)).payload {
+            PayloadSource::Original => {}
+            PayloadSource::Embedded => {
+                self.needs_embedded.insert(self.coordinates(dead_letter));
             }
-            Payload::Unavailable => {
-                let original = letter.source.clone();
+            PayloadSource::Unavailable => {
+                let original = dead_letter.source.clone();
                 let why = match source {
-                    SourceRecord::Missing => Why::MissRecord { original },
-                    SourceRecord::Present(_) => Why::MeetOther { original },
+                    SourceRecord::Missing => Why::OriginalMissing { original },
+                    SourceRecord::Present(_) => Why::OriginalReplaced { original },
                 };
-                self.unavailable.insert((letter.partition, letter.offset), why);
+                self.unavailable.insert((dead_letter.partition, dead_letter.offset), why);
             }
         }
     }
 
     fn take(&mut self, parsed: &Found) -> Result<Content, Why> {
-        let letter = &parsed.letter;
-        if let Some(why) = self.unavailable.remove(&(letter.partition, letter.offset)) {
+        let dead_letter = &parsed.letter;
+        if let Some(why) = self.unavailable.remove(&(dead_letter.partition, dead_letter.offset)) {
             return Err(why);
         }
         if let Some(expected) = parsed.copy {
-            let at = self.coordinates(letter);
+            let at = self.coordinates(dead_letter);
             if self.needs_embedded.contains(&at) {
                 // The record must be the same dead letter that was read from this offset before.
                 let embedded = self.embedded.take(&at).filter(|record| fingerprint(record) == expected);
                 return embedded.map(Content::Embedded).ok_or(Why::LoseLetter);
             }
         }
-        let original = self.originals.take(&letter.source);
-        original.map(Content::Original).ok_or_else(|| Why::MissRecord { original: letter.source.clone() })
+        let original = self.originals.take(&dead_letter.source);
+        original.map(Content::Original).ok_or_else(|| Why::OriginalMissing { original: dead_letter.source.clone() })
     }
 }
 
 fn build_record(
     routing: Routing<'_>,
     builder: &mut RecordBuilder<'_>,
-    letter: &Letter,
+    dead_letter: &Letter,
     content: Content,
 ) -> Result<Outgoing, Why> {
     let (Content::Original(record) | Content::Embedded(record)) = &content;
-    let to = routing.route.choose(letter, record.key.as_deref())?;
+    let to = routing.route.choose(dead_letter, record.key.as_deref())?;
     let codec = record.codec;
-    let timestamp = (routing.route.keep_time && record.timestamp >= 0).then_some(record.timestamp);
+    let timestamp = (routing.route.keep_timestamp && record.timestamp >= 0).then_some(record.timestamp);
     let record = match content {
-        Content::Original(original) => Outgoing { timestamp, ..builder.of_original(letter, original, to) },
-        Content::Embedded(embedded) => builder.of_copy(letter, embedded, to),
+        Content::Original(original) => Outgoing { timestamp, ..builder.build_from_original(dead_letter, original, to) },
+        Content::Embedded(embedded) => builder.build_from_embedded(dead_letter, embedded, to),
     };
     Ok(routing.limits.fit(record, codec)?)
 }
@@ -307,21 +307,21 @@ fn build_record(
 pub fn unsent(letters: &[Arc<Letter>], acknowledged: &[Acknowledged]) -> PartitionSets {
     let mut sent = acknowledged.iter().map(|ack| ack.place).peekable();
     let unsent = letters.iter().enumerate().filter(|(index, _)| sent.next_if_eq(index).is_none());
-    by_partition::of(unsent.map(|(_, letter)| (letter.partition, letter.offset)))
+    by_partition::of(unsent.map(|(_, dead_letter)| (dead_letter.partition, dead_letter.offset)))
 }
 
 /// Builds the ledger entries of a batch: which dead letters were acknowledged, and at which target offsets.
 pub fn moves(route: &Route, letters: &[Arc<Letter>], acknowledged: &[Acknowledged]) -> Vec<Move> {
     let mut moves = Moves::new(route.topic_ids());
     for acknowledged in acknowledged {
-        let letter = &letters[acknowledged.place];
+        let dead_letter = &letters[acknowledged.place];
         moves.add(Sent {
-            letter_partition: letter.partition,
-            letter_offset: letter.offset,
-            source: &letter.source,
+            letter_partition: dead_letter.partition,
+            letter_offset: dead_letter.offset,
+            source: &dead_letter.source,
             to: &acknowledged.to,
             offset: acknowledged.offset,
-            attempt: letter.attempt,
+            attempt: dead_letter.attempt,
         });
     }
     moves.finish()
@@ -343,7 +343,7 @@ mod tests {
     }
 
     fn parsed(embedded: Option<&str>) -> Found {
-        let letter = Letter {
+        let dead_letter = Letter {
             partition: 1,
             offset: 9,
             timestamp: 100_000,
@@ -354,7 +354,7 @@ mod tests {
             has_copy: embedded.is_some(),
             error_headers: Default::default(),
         };
-        Found { letter: Arc::new(letter), copy: embedded.map(|value| fingerprint(&record(value))) }
+        Found { letter: Arc::new(dead_letter), copy: embedded.map(|value| fingerprint(&record(value))) }
     }
 
     /// Returns what is sent (`O` for the original, `C` for the embedded payload) or why nothing is. `reread` is the value
@@ -373,8 +373,8 @@ mod tests {
         match payloads.take(&parsed) {
             Ok(Content::Original(_)) => "O".into(),
             Ok(Content::Embedded(_)) => "C".into(),
-            Err(Why::MissRecord { .. }) => "missing".into(),
-            Err(Why::MeetOther { .. }) => "other".into(),
+            Err(Why::OriginalMissing { .. }) => "missing".into(),
+            Err(Why::OriginalReplaced { .. }) => "other".into(),
             Err(Why::LoseLetter) => "lost".into(),
             Err(other) => other.to_string(),
         }

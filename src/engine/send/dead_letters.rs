@@ -11,7 +11,7 @@ use crate::kafka::settings::Settings;
 use crate::kafka::{Isolation, Span, TopicId, TopicPartition};
 use crate::ledger::Replayed;
 use crate::scan::format::{self, MOST_CONTEXT};
-use crate::scan::prepare::context;
+use crate::scan::prepare::context_headers;
 use crate::scan::resolve::{Fingerprint, fingerprint};
 use crate::scan::selected::Letter;
 use std::collections::{BTreeSet, VecDeque};
@@ -130,7 +130,7 @@ impl Letters {
     }
 
     /// Removes the first `count` buffered dead letters, except for those in `unsent`, which come next.
-    pub fn take_but(&mut self, count: usize, unsent: &PartitionSets) {
+    pub fn take_except(&mut self, count: usize, unsent: &PartitionSets) {
         let stays =
             |pending: &PendingLetter| unsent.get(&pending.partition).is_some_and(|set| set.contains(pending.offset));
         let staying: Vec<_> = self.buffered.drain(..count.min(self.buffered.len())).filter(stays).collect();
@@ -209,18 +209,18 @@ impl Letters {
     }
 
     fn parse(&mut self, record: Record) -> Result<Found, Why> {
-        let letter = format::read(&record).map_err(Why::ReadLetter)?;
+        let letter = format::read(&record).map_err(Why::InvalidDeadLetter)?;
         let copy = letter.has_copy.then(|| fingerprint(&record));
         let is_replaced = by_partition::contains(&self.replaced, letter.partition, letter.offset);
         let attempt = if is_replaced { 1 } else { self.index.attempt_of(&letter.source) + 1 };
         let mut letter = Letter::new(letter, attempt);
         if let Some(writer) = &mut self.error_headers {
             if record.framed_size() > MOST_CONTEXT
-                && context(&record).map(Header::framed_size).sum::<usize>() > MOST_CONTEXT
+                && context_headers(&record).map(Header::framed_size).sum::<usize>() > MOST_CONTEXT
             {
-                return Err(Why::KeepContext);
+                return Err(Why::ContextTooLarge);
             }
-            context(&record).for_each(|header| writer.push(header));
+            context_headers(&record).for_each(|header| writer.push(header));
             letter.error_headers = writer.take();
         }
         Ok(Found { letter: Arc::new(letter), copy })

@@ -8,7 +8,7 @@ use crate::kafka::partitioner::KeyHash;
 use crate::kafka::record::Codec;
 use crate::kafka::sender::Outgoing;
 use crate::kafka::{Coordinates, TopicId, TopicPartition};
-use crate::scan::prepare::{Provenance, TargetLimits, Unfit};
+use crate::scan::prepare::{LimitViolation, Provenance, TargetLimits};
 use crate::scan::selected::Letter;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -28,13 +28,13 @@ pub struct Route {
     pub partitioning: Partitioning,
     pub key_hash: KeyHash,
     /// Whether a replayed record keeps the timestamp of its original.
-    pub keep_time: bool,
+    pub keep_timestamp: bool,
     /// Whether the dead letters' context headers are forwarded.
     pub keep_error_headers: bool,
     /// The IDs of all source and target topics, by name.
     pub ids: BTreeMap<String, TopicId>,
     /// The partitions of those topics.
-    pub places: TargetPartitions,
+    pub partitions: TargetPartitions,
     /// The dead letters whose source topic has been recreated.
     pub replaced: PartitionSets,
 }
@@ -79,13 +79,13 @@ impl Route {
 
     fn target(&self, dead_letter: &Letter) -> Result<&[Arc<TopicPartition>], FindTargetError> {
         let topic = self.target.as_ref().unwrap_or(&dead_letter.source.topic);
-        let partitions = self.places.of(topic);
+        let partitions = self.partitions.get(topic);
         if partitions.is_empty() { Err(FindTargetError { topic: topic.clone() }) } else { Ok(partitions) }
     }
 
     /// Whether the source partition existed when the replay started. A forged dead letter may name any partition.
     pub fn knows_source(&self, source: &Coordinates) -> bool {
-        self.ids.contains_key(&source.topic) && (source.partition as usize) < self.places.of(&source.topic).len()
+        self.ids.contains_key(&source.topic) && (source.partition as usize) < self.partitions.get(&source.topic).len()
     }
 }
 
@@ -104,7 +104,7 @@ impl TargetPartitions {
     }
 
     /// Empty for an unknown topic.
-    pub fn of(&self, topic: &str) -> &[Arc<TopicPartition>] {
+    pub fn get(&self, topic: &str) -> &[Arc<TopicPartition>] {
         self.0.get(topic).map(Vec::as_slice).unwrap_or_default()
     }
 }
@@ -133,7 +133,7 @@ impl Limits {
     }
 
     /// Fits the record to its target's limits. If those are unknown, the broker decides.
-    pub fn fit(&self, record: Outgoing, original_codec: Option<Codec>) -> Result<Outgoing, Unfit> {
+    pub fn fit(&self, record: Outgoing, original_codec: Option<Codec>) -> Result<Outgoing, LimitViolation> {
         match self.0.get(&record.to.topic) {
             Some(limits) => limits.fit(record, original_codec),
             None => Ok(record),
@@ -152,10 +152,10 @@ pub mod samples {
             target: None,
             partitioning: Partitioning::Source,
             key_hash: KeyHash::Murmur2,
-            keep_time: false,
+            keep_timestamp: false,
             keep_error_headers: false,
             ids: BTreeMap::from([("orders".into(), TopicId::from_u128(1))]),
-            places: TargetPartitions::new(BTreeMap::from([("orders".into(), 6), ("scratch".into(), 3)])),
+            partitions: TargetPartitions::new(BTreeMap::from([("orders".into(), 6), ("scratch".into(), 3)])),
             replaced: PartitionSets::new(),
         }
     }
@@ -226,7 +226,7 @@ mod tests {
             let record = Outgoing::new(Arc::new(TopicPartition::new(topic, 0)), None, Some(vec![0; bytes].into()));
             limits.fit(record, None).map(drop)
         };
-        assert_eq!(fit("small", 10), Err(Unfit::Keyless { topic: "small".into() }));
+        assert_eq!(fit("small", 10), Err(LimitViolation::MissingKey { topic: "small".into() }));
         assert_eq!(fit("unknown", 1 << 20), Ok(()), "the broker decides");
     }
 }

@@ -3,8 +3,8 @@
 use super::route::FindTargetError;
 use crate::kafka::offset_set::{PartitionSets, by_partition};
 use crate::kafka::{Coordinates, TopicPartition};
-use crate::scan::format::{MOST_CONTEXT, NotADeadLetter};
-use crate::scan::prepare::Unfit;
+use crate::scan::format::{MOST_CONTEXT, ParseDeadLetterError};
+use crate::scan::prepare::LimitViolation;
 use crate::scan::select::exclusion;
 
 /// Limits the bytes of an offset list in a message.
@@ -23,19 +23,19 @@ pub enum Why {
     #[error("the dead letter itself was deleted, by retention or by a user")]
     LoseLetter,
     #[error("the dead letter has changed since the preview: {0}")]
-    ReadLetter(NotADeadLetter),
+    InvalidDeadLetter(ParseDeadLetterError),
     #[error("the dead letter has more than {MOST_CONTEXT} bytes of __dlq.errors.* headers, and may be forged")]
-    KeepContext,
+    ContextTooLarge,
     #[error("there is no record at {original}, and the dead letter has no embedded payload")]
-    MissRecord { original: Coordinates },
+    OriginalMissing { original: Coordinates },
     #[error(
         "the record at {original} is a different message (the topic was recreated, or the dead letter is forged), and the dead letter has no embedded payload"
     )]
-    MeetOther { original: Coordinates },
+    OriginalReplaced { original: Coordinates },
     #[error(transparent)]
-    FindTarget(#[from] FindTargetError),
+    UnknownTarget(#[from] FindTargetError),
     #[error("{0}")]
-    Fit(#[from] Unfit),
+    ViolatesLimits(#[from] LimitViolation),
     #[error("{target} rejected it: {reason}")]
     BeRefused { target: TopicPartition, reason: String },
     #[error("{target} rejected it or another of the {of} records sent with it, without saying which: {reason}")]
@@ -52,11 +52,11 @@ pub fn explain(unsendable: &[Unsendable]) -> String {
     let Unsendable { partition, offset, why } = first;
     format!(
         "the message of dead letter {offset} of partition {partition} cannot be sent{more}: {why}. Exclude it with {}, or send the others with onUnsendable: Skip",
-        exclusion(&letters_of(unsendable))
+        exclusion(&offsets_of(unsendable))
     )
 }
 
-pub fn letters_of(unsendable: &[Unsendable]) -> PartitionSets {
+pub fn offsets_of(unsendable: &[Unsendable]) -> PartitionSets {
     by_partition::of(unsendable.iter().map(|entry| (entry.partition, entry.offset)))
 }
 
@@ -83,8 +83,11 @@ mod tests {
     #[test]
     fn message_names_dead_letter_and_exclusion() {
         let original = Coordinates::new("orders", 1, 50);
-        let missing =
-            |partition, offset| Unsendable { partition, offset, why: Why::MissRecord { original: original.clone() } };
+        let missing = |partition, offset| Unsendable {
+            partition,
+            offset,
+            why: Why::OriginalMissing { original: original.clone() },
+        };
         let message = explain(&[missing(0, 7)]);
         assert!(message.starts_with(
             "the message of dead letter 7 of partition 0 cannot be sent: there is no record at orders-1@50"

@@ -17,13 +17,13 @@ pub struct TargetLimits {
 
 /// Why a target topic would reject a record.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-pub enum Unfit {
+pub enum LimitViolation {
     #[error("it is {bytes} bytes, and {topic} accepts at most {limit} (max.message.bytes)")]
     TooLarge { topic: String, bytes: usize, limit: usize },
     #[error("it has no key, and {topic} is compacted")]
-    Keyless { topic: String },
+    MissingKey { topic: String },
     #[error("it only fits compressed, and compression failed: {0}")]
-    Compress(String),
+    CompressionFailed(String),
 }
 
 impl TargetLimits {
@@ -42,7 +42,7 @@ impl TargetLimits {
     }
 
     /// Returns the record in a form that the topic accepts, compressing it if it is too large otherwise.
-    pub fn fit(&self, mut record: Outgoing, original_codec: Option<Codec>) -> Result<Outgoing, Unfit> {
+    pub fn fit(&self, mut record: Outgoing, original_codec: Option<Codec>) -> Result<Outgoing, LimitViolation> {
         if self.keeps_compression && !self.fits(record.batch_bytes()) {
             let max_bytes = self.max_batch_bytes.saturating_sub(BATCH_OVERHEAD);
             let compressed = Compressed::of(
@@ -52,20 +52,21 @@ impl TargetLimits {
                 original_codec,
                 max_bytes,
             );
-            record.compressed = Some(Box::new(compressed.map_err(|error| Unfit::Compress(error.to_string()))?));
+            record.compressed =
+                Some(Box::new(compressed.map_err(|error| LimitViolation::CompressionFailed(error.to_string()))?));
         }
         self.check(&record)?;
         Ok(record)
     }
 
-    fn check(&self, record: &Outgoing) -> Result<(), Unfit> {
+    fn check(&self, record: &Outgoing) -> Result<(), LimitViolation> {
         let topic = &record.to.topic;
         let bytes = record.batch_bytes();
         if !self.fits(bytes) {
-            return Err(Unfit::TooLarge { topic: topic.clone(), bytes, limit: self.max_batch_bytes });
+            return Err(LimitViolation::TooLarge { topic: topic.clone(), bytes, limit: self.max_batch_bytes });
         }
         if self.requires_key && record.key.is_none() {
-            return Err(Unfit::Keyless { topic: topic.clone() });
+            return Err(LimitViolation::MissingKey { topic: topic.clone() });
         }
         Ok(())
     }
@@ -87,8 +88,8 @@ mod tests {
         let configs = samples::configs(&[(config::MAX_MESSAGE, "100"), (config::CLEANUP, "compact,delete")]);
         let limits = TargetLimits::new(&configs, usize::MAX);
         assert_eq!(limits.check(&record(Some("k"), 10)), Ok(()));
-        assert_eq!(limits.check(&record(None, 10)), Err(Unfit::Keyless { topic: "small".into() }));
-        assert!(matches!(limits.check(&record(Some("k"), 60)), Err(Unfit::TooLarge { limit: 100, .. })));
+        assert_eq!(limits.check(&record(None, 10)), Err(LimitViolation::MissingKey { topic: "small".into() }));
+        assert!(matches!(limits.check(&record(Some("k"), 60)), Err(LimitViolation::TooLarge { limit: 100, .. })));
     }
 
     #[test]
@@ -98,6 +99,6 @@ mod tests {
             limits.fit(record(None, 10_000), None)
         };
         assert!(fit("producer").is_ok_and(|record| record.compressed.is_some()));
-        assert!(matches!(fit("uncompressed"), Err(Unfit::TooLarge { limit: 2000, .. })));
+        assert!(matches!(fit("uncompressed"), Err(LimitViolation::TooLarge { limit: 2000, .. })));
     }
 }

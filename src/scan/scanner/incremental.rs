@@ -1,22 +1,24 @@
 //! Runs a scan step by step for a DLQQuery, which chooses its own order and may stop anywhere, but must select exactly as
 //! a preview does.
 
-use super::{Candidate, Glimpse, Matcher, ObserveError, Originals, Pass, Past, Scope, TopicFacts, Wanted};
+use super::{
+    Candidate, Matcher, Originals, PastReplays, RecordSummary, ScanError, Scanner, Scope, SummaryOptions, TopicFacts,
+};
 use crate::kafka::admin::TopicLookup;
 use crate::kafka::reader::Fetcher;
 use crate::kafka::record::Record;
 use crate::kafka::{Coordinates, Span};
 use crate::ledger::dead_letter::DeadLetter;
 use crate::scan::format;
-use crate::scan::resolve::{Fingerprint, Found, Payload, fingerprint};
-use crate::scan::result::Earlier;
+use crate::scan::resolve::{Fingerprint, PayloadSource, Resolution, fingerprint};
+use crate::scan::result::EarlierReplay;
 use bytes::BytesMut;
 use parking_lot::Mutex;
 use std::collections::{BTreeMap, BTreeSet};
 use tokio::sync::Notify;
 
-pub struct Stepwise<'a> {
-    scanner: Pass<'a>,
+pub struct IncrementalScanner<'a> {
+    scanner: Scanner<'a>,
     fetcher: Fetcher,
     /// The only topics whose records may be shown or searched.
     sources: &'a BTreeSet<String>,
@@ -31,22 +33,22 @@ pub struct Slot {
 }
 
 /// Candidates whose original records have been fetched, ready for evaluation.
-pub struct Checked {
+pub struct CandidateBatch {
     candidates: std::vec::IntoIter<Candidate>,
     originals: Originals,
 }
 
 /// A dead letter together with an extract of the record that a replay would send for it.
-pub struct Opened<T> {
+pub struct ResolvedMessage<T> {
     pub dead_letter: DeadLetter,
-    pub resolution: Found,
+    pub resolution: Resolution,
     pub record: Option<T>,
     /// The fingerprint of the embedded payload.
     pub embedded: Option<Fingerprint>,
     /// The replay that sent or dismissed the message, through this dead letter or another.
-    pub earlier: Option<Earlier>,
+    pub earlier: Option<EarlierReplay>,
     /// Whether reading the source topic is denied.
-    pub is_closed: bool,
+    pub is_read_denied: bool,
 }
 
 impl Slot {
@@ -55,23 +57,23 @@ impl Slot {
         self.candidate.as_ref().and_then(|candidate| candidate.embedded.as_ref()).map_or(0, Record::size)
     }
 
-    pub fn is_chosen(&self) -> bool {
+    pub fn has_candidate(&self) -> bool {
         self.candidate.is_some()
     }
 }
 
-impl<'a> Stepwise<'a> {
-    pub fn new(scope: &'a Scope<'a>, matcher: Matcher, past: &'a Past, sources: &'a BTreeSet<String>) -> Self {
-        Self { scanner: Pass::new(scope, matcher, past), fetcher: Fetcher::new(scope.settings), sources }
+impl<'a> IncrementalScanner<'a> {
+    pub fn new(scope: &'a Scope<'a>, matcher: Matcher, past: &'a PastReplays, sources: &'a BTreeSet<String>) -> Self {
+        Self { scanner: Scanner::new(scope, matcher, past), fetcher: Fetcher::new(scope.settings), sources }
     }
 
     /// Determines which messages are excluded. Call it before anything else.
-    pub async fn begin(&mut self, spans: &[Span]) -> Result<(), ObserveError> {
+    pub async fn load_exclusions(&mut self, spans: &[Span]) -> Result<(), ScanError> {
         self.scanner.scan_excluded(self.scanner.matcher.excluded(spans)).await
     }
 
     /// Returns one slot for each offset, or `None` if the embedded payloads exceed `max_bytes`.
-    pub async fn read(&mut self, offsets: &[Coordinates], max_bytes: usize) -> Result<Option<Vec<Slot>>, ObserveError> {
+    pub async fn read(&mut self, offsets: &[Coordinates], max_bytes: usize) -> Result<Option<Vec<Slot>>, ScanError> {
         let shared = Mutex::new((&mut self.scanner, 0));
         let over_budget = Notify::new();
         let to_slot = |record: Record, buffer: &mut BytesMut| {
@@ -96,34 +98,41 @@ impl<'a> Stepwise<'a> {
     }
 
     /// Fetches the original records of the candidates among `slots`.
-    pub async fn check(&mut self, slots: Vec<Slot>) -> Result<Checked, ObserveError> {
+    pub async fn fetch_originals(&mut self, slots: Vec<Slot>) -> Result<CandidateBatch, ScanError> {
         let candidates: Vec<_> = slots.into_iter().filter_map(|slot| Some(*slot.candidate?)).collect();
         self.look_up_sources(&candidates).await?;
-        Ok(Checked { originals: self.scanner.fetch_evidence(&candidates).await?, candidates: candidates.into_iter() })
+        Ok(CandidateBatch {
+            originals: self.scanner.fetch_evidence(&candidates).await?,
+            candidates: candidates.into_iter(),
+        })
     }
 
     /// The number of messages so far that the content filters could not be applied to.
     pub fn unsearchable(&self) -> u64 {
-        self.scanner.survey.unmatched + self.scanner.survey.closed.values().sum::<u64>()
+        self.scanner.result.unmatched + self.scanner.result.closed.values().sum::<u64>()
     }
 
     /// Evaluates the next candidate and returns it if it is selected.
-    pub fn judge_next(&mut self, batch: &mut Checked) -> Option<DeadLetter> {
+    pub fn evaluate_next(&mut self, batch: &mut CandidateBatch) -> Option<DeadLetter> {
         let candidate = batch.candidates.next()?;
         let dead_letter = candidate.dead_letter.clone();
         self.scanner.add(candidate, &batch.originals).then_some(dead_letter)
     }
 
     /// Resolves the message at each offset, ignoring the selection. An offset without a dead letter of the group gives `None`.
-    pub async fn open<T: Clone + Send>(
+    pub async fn resolve<T: Clone + Send>(
         &mut self,
         offsets: &[Coordinates],
         extract: impl Fn(&Record) -> T + Sync,
-    ) -> Result<Vec<Option<Opened<T>>>, ObserveError> {
+    ) -> Result<Vec<Option<ResolvedMessage<T>>>, ScanError> {
         let read = |record: Record, _: &mut BytesMut| {
-            let dead_letter = format::read(&record).ok().filter(|dead_letter| dead_letter.group == self.scanner.scope.group)?;
+            let dead_letter =
+                format::read(&record).ok().filter(|dead_letter| dead_letter.group == self.scanner.scope.group)?;
             let embedded = dead_letter.has_copy.then(|| fingerprint(&record));
-            Some((Candidate { dead_letter, embedded: None, earlier: None, context: 0 }, (embedded, extract(&record))))
+            Some((
+                Candidate { dead_letter, embedded: None, earlier: None, context_bytes: 0 },
+                (embedded, extract(&record)),
+            ))
         };
         let mut fetched = self.fetcher.fetch_as(offsets, read).await?;
         let present: Vec<_> = offsets.iter().map(|at| fetched.get(at).is_some_and(Option::is_some)).collect();
@@ -131,41 +140,41 @@ impl<'a> Stepwise<'a> {
         self.look_up_sources(&candidates).await?;
         let sources = candidates.iter().map(|candidate| &candidate.dead_letter.source);
         let sources: Vec<_> = sources.filter(|source| self.scanner.can_be_read(source)).collect();
-        let options = Wanted { fingerprint: true, hashes: false, room: usize::MAX };
-        let read = |record: Record, _: &mut BytesMut| (Glimpse::of(&record, None, options), extract(&record));
+        let options = SummaryOptions { fingerprint: true, hashes: false, max_bytes: usize::MAX };
+        let read = |record: Record, _: &mut BytesMut| (RecordSummary::new(&record, None, options), extract(&record));
         let originals = self.scanner.uncommitted.fetch_as(sources, read).await?;
         let mut resolved = Vec::new();
         for (Candidate { dead_letter, .. }, (embedded, extracted)) in candidates.into_iter().zip(extracts) {
             let source_record = originals.get(&dead_letter.source);
-            let resolution = self.scanner.find(&dead_letter, embedded, source_record.map(|(summary, _)| summary));
+            let resolution = self.scanner.resolve(&dead_letter, embedded, source_record.map(|(summary, _)| summary));
             let record = match resolution.payload {
-                Payload::Original => source_record.map(|(_, original)| original.clone()),
-                Payload::Copy => Some(extracted),
-                Payload::Unavailable => None,
+                PayloadSource::Original => source_record.map(|(_, original)| original.clone()),
+                PayloadSource::Embedded => Some(extracted),
+                PayloadSource::Unavailable => None,
             };
-            let is_closed = self.scanner.topics.get(&dead_letter.source.topic).is_some_and(TopicFacts::is_closed);
-            let earlier = self.earlier(&dead_letter, resolution, embedded).await?;
-            resolved.push(Opened { dead_letter, resolution, record, embedded, earlier, is_closed });
+            let is_read_denied = self.scanner.topics.get(&dead_letter.source.topic).is_some_and(TopicFacts::is_closed);
+            let earlier = self.handled_by(&dead_letter, resolution, embedded).await?;
+            resolved.push(ResolvedMessage { dead_letter, resolution, record, embedded, earlier, is_read_denied });
         }
         let mut resolved = resolved.into_iter();
         Ok(present.into_iter().map(|is_present| if is_present { resolved.next() } else { None }).collect())
     }
 
-    async fn earlier(
+    async fn handled_by(
         &mut self,
         dead_letter: &DeadLetter,
-        resolution: Found,
+        resolution: Resolution,
         embedded: Option<Fingerprint>,
-    ) -> Result<Option<Earlier>, ObserveError> {
-        let direct = self.scanner.past.earlier(dead_letter);
+    ) -> Result<Option<EarlierReplay>, ScanError> {
+        let direct = self.scanner.past.handled_by(dead_letter);
         if direct.is_none() && resolution.replaced && embedded.is_some() {
             self.scanner.read_handled_fingerprints(dead_letter).await?;
         }
-        Ok(direct.or_else(|| self.scanner.earlier_of_message(dead_letter, resolution, embedded)))
+        Ok(direct.or_else(|| self.scanner.message_handled_by(dead_letter, resolution, embedded)))
     }
 
     /// A forged dead letter can name any topic that the operator may read, so topics the group does not read count as denied.
-    async fn look_up_sources(&mut self, candidates: &[Candidate]) -> Result<(), ObserveError> {
+    async fn look_up_sources(&mut self, candidates: &[Candidate]) -> Result<(), ScanError> {
         for Candidate { dead_letter, .. } in candidates {
             if !self.sources.contains(&dead_letter.source.topic) {
                 let denied = TopicFacts { lookup: TopicLookup::NotAuthorized, configs: None, extents: BTreeMap::new() };

@@ -16,7 +16,7 @@ const AT: i64 = 1_700_000_000_000;
 
 /// The input of a scan: dead letters of messages from `orders-0`, that topic, and the records that it still has.
 struct Fixture {
-    letters: Vec<Record>,
+    dead_letters: Vec<Record>,
     topic: TopicFacts,
     source_records: Vec<Record>,
     history: History,
@@ -53,10 +53,10 @@ fn dead_letter(offset: i64, source: i64, message: &str, embedded: Option<&'stati
     }
 }
 
-fn fixture(letters: Vec<Record>) -> Fixture {
+fn fixture(dead_letters: Vec<Record>) -> Fixture {
     let topic = samples::facts("orders", 0..100, &[]);
     Fixture {
-        letters,
+        dead_letters,
         topic,
         source_records: Vec::new(),
         history: History::default(),
@@ -84,28 +84,31 @@ impl Fixture {
             send: Some(send),
             skipped: self.skipped,
         };
-        let past = Past::new(&scope, &self.history, &BTreeMap::new());
+        let past = PastReplays::new(&scope, &self.history, &BTreeMap::new());
         let selection: api::Selection = serde_json::from_value(selection.clone()).expect("a selection");
         let matcher = Matcher::new(Some(&selection)).expect("ranges that can be read");
-        let options = Wanted { fingerprint: true, hashes: false, room: usize::MAX };
+        let options = SummaryOptions { fingerprint: true, hashes: false, max_bytes: usize::MAX };
         let record_facts = |record: &Record| {
-            (Coordinates::new("orders", 0, record.offset), Glimpse::of(record, matcher.content_miss(record), options))
+            (
+                Coordinates::new("orders", 0, record.offset),
+                RecordSummary::new(record, matcher.content_miss(record), options),
+            )
         };
         let committed = self.source_records.iter().map(record_facts).collect();
-        let originals = Originals { committed, others: Fetched::default(), options };
-        let mut scanner = Pass::new(&scope, matcher, &past);
+        let originals = Originals { committed, uncommitted: Fetched::default(), options };
+        let mut scanner = Scanner::new(&scope, matcher, &past);
         scanner.topics.insert("orders".into(), self.topic);
         let excluded = scanner.matcher.excluded(&[Span { partition: 0, from: 0, until: 100 }]);
         let is_excluded =
             |dead_letter: &&Record| excluded.iter().any(|span| (span.from..span.until).contains(&dead_letter.offset));
-        for dead_letter in self.letters.iter().filter(is_excluded) {
+        for dead_letter in self.dead_letters.iter().filter(is_excluded) {
             let candidate = scanner.read_excluded(dead_letter).expect("a dead letter of the group");
             scanner.exclude(&candidate, &originals);
         }
-        for candidate in scanner.candidates(self.letters) {
+        for candidate in scanner.candidates(self.dead_letters) {
             scanner.add(candidate, &originals);
         }
-        (scanner.survey, scanner.topics)
+        (scanner.result, scanner.topics)
     }
 }
 
@@ -116,7 +119,7 @@ fn selected(result: &Survey) -> String {
 #[test]
 fn unsearchable_messages_are_counted_by_reason() {
     let (keys, headers) = (json!({"keys": ["k"]}), json!({"headers": [{"name": "tenant", "value": "acme"}]}));
-    let letters = || vec![dead_letter(0, 7, REJECTED, None), dead_letter(1, 8, REJECTED, Some("k"))];
+    let dead_letters = || vec![dead_letter(0, 7, REJECTED, None), dead_letter(1, 8, REJECTED, Some("k"))];
     // Expected: the selected offsets, the count with a missing record, and the count with Read denied.
     let rows = [
         (&keys, false, ("1", 1, 0)),
@@ -125,7 +128,7 @@ fn unsearchable_messages_are_counted_by_reason() {
         (&headers, true, ("", 0, 2)),
     ];
     for (selection, is_denied, expected) in rows {
-        let mut fixture = fixture(letters());
+        let mut fixture = fixture(dead_letters());
         if is_denied {
             fixture.topic = samples::closed(fixture.topic);
         }
@@ -157,7 +160,7 @@ fn newer_records_are_searched_only_in_readable_compacted_source() {
 #[test]
 fn exclusion_covers_all_dead_letters_of_the_message() {
     // The message at offset 7 has three dead letters. A fourth is of the message that was there before the topic was recreated.
-    let letters = || {
+    let dead_letters = || {
         let duplicate = |offset| dead_letter(offset, 7, REJECTED, Some("new"));
         vec![
             duplicate(0),
@@ -170,7 +173,7 @@ fn exclusion_covers_all_dead_letters_of_the_message() {
     for (excluded, expected) in [("3", "1-2"), ("1", "0,2"), ("2", "0-1")] {
         let source_records = vec![record(7, AT, Some("new")), record(8, AT, Some("other"))];
         let selection = json!({"excludeOffsets": [{"partition": 0, "ranges": excluded}]});
-        let result = Fixture { source_records, ..fixture(letters()) }.scan(&selection);
+        let result = Fixture { source_records, ..fixture(dead_letters()) }.scan(&selection);
         assert_eq!(selected(&result), expected, "without {excluded}");
     }
 }
@@ -194,19 +197,19 @@ fn phantoms_are_recognized_until_retention_passes_them() {
     let possible_phantoms = by_partition::of([(0, 0)]);
     for (log, expected) in [(0..100, ("1", 1, PartitionSets::new())), (50..100, ("0-1", 0, possible_phantoms))] {
         let topic = samples::facts("orders", log, &[]);
-        let letters = vec![dead_letter(0, 7, DELIVERY_LIMIT, None), dead_letter(1, 8, REJECTED, None)];
-        let result = Fixture { topic, ..fixture(letters) }.scan(&json!({}));
-        assert_eq!((selected(&result).as_str(), result.phantoms, result.doubtful), expected);
+        let dead_letters = vec![dead_letter(0, 7, DELIVERY_LIMIT, None), dead_letter(1, 8, REJECTED, None)];
+        let result = Fixture { topic, ..fixture(dead_letters) }.scan(&json!({}));
+        assert_eq!((selected(&result).as_str(), result.phantoms, result.possible_phantoms), expected);
     }
 }
 
 #[test]
 fn recorded_phantom_stays_skipped_after_retention() {
-    let letters = || vec![dead_letter(0, 7, DELIVERY_LIMIT, None), dead_letter(1, 8, REJECTED, None)];
-    let preview = fixture(letters()).scan(&json!({}));
+    let dead_letters = || vec![dead_letter(0, 7, DELIVERY_LIMIT, None), dead_letter(1, 8, REJECTED, None)];
+    let preview = fixture(dead_letters()).scan(&json!({}));
     let skipped = PreviewSkips { phantoms: preview.phantom_offsets, ..PreviewSkips::default() };
     let topic = samples::facts("orders", 50..100, &[]);
-    let start = Fixture { topic, skipped, ..fixture(letters()) }.scan(&json!({}));
+    let start = Fixture { topic, skipped, ..fixture(dead_letters()) }.scan(&json!({}));
     assert_eq!((selected(&start).as_str(), &start.selected), ("1", &preview.selected));
 }
 
@@ -214,8 +217,8 @@ fn recorded_phantom_stays_skipped_after_retention() {
 fn dead_letter_in_doubt_at_preview_is_skipped_without_recovery() {
     let in_doubt = by_partition::of([(0, 0)]);
     let skipped = PreviewSkips { in_doubt: in_doubt.clone(), ..PreviewSkips::default() };
-    let letters = vec![dead_letter(0, 7, REJECTED, None), dead_letter(1, 8, REJECTED, None)];
-    let result = Fixture { skipped, ..fixture(letters) }.scan(&json!({}));
+    let dead_letters = vec![dead_letter(0, 7, REJECTED, None), dead_letter(1, 8, REJECTED, None)];
+    let result = Fixture { skipped, ..fixture(dead_letters) }.scan(&json!({}));
     assert_eq!((selected(&result).as_str(), result.needs_recovery), ("1", false));
     assert_eq!(result.in_doubt_offsets, in_doubt);
 }

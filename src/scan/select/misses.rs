@@ -15,7 +15,7 @@ const MAX_EXAMPLES: usize = 5;
 pub struct Misses {
     by_filter: BTreeMap<Filter, FilterMisses>,
     /// A header name that closely resembles a requested one.
-    pub near_header: Option<String>,
+    pub similar_header: Option<String>,
 }
 
 #[derive(Clone, Debug, Default)]
@@ -54,7 +54,7 @@ impl Misses {
                 ": it searches the broker's error text{case}, which is {examples}. To search the message, use payloadContains"
             )
         };
-        let near = self.near_header.as_ref().map(|name| format!("; some have {name:?}")).unwrap_or_default();
+        let near = self.similar_header.as_ref().map(|name| format!("; some have {name:?}")).unwrap_or_default();
         match filter {
             Filter::Offsets => ("offsets", format!(", such as {examples} (partition@offset in the dead-letter topic)")),
             Filter::ExcludeOffsets => ("excludeOffsets", String::new()),

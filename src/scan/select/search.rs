@@ -26,7 +26,7 @@ impl Search {
         Ok(Self { in_text, in_binary })
     }
 
-    pub fn finds(&self, bytes: &[u8]) -> bool {
+    pub fn is_match(&self, bytes: &[u8]) -> bool {
         let is_binary = || bytes.contains(&0) || str::from_utf8(bytes).is_err();
         self.in_text.is_match(bytes) || (is_binary() && self.in_binary.is_match(bytes))
     }
@@ -135,14 +135,14 @@ mod tests {
             ("cust-32", b"Y3VzdC0zMQ==", false),
         ];
         for (text, bytes, is_found) in rows {
-            assert_eq!(Search::new(text).expect("a search").finds(bytes), is_found, "{text} in {bytes:?}");
+            assert_eq!(Search::new(text).expect("a search").is_match(bytes), is_found, "{text} in {bytes:?}");
         }
     }
 
     #[test]
     fn the_longest_text_can_be_looked_for() {
         let text = "𐐀".repeat(256);
-        assert!(Search::new(&text).expect("a search").finds(text.to_lowercase().as_bytes()));
+        assert!(Search::new(&text).expect("a search").is_match(text.to_lowercase().as_bytes()));
     }
 
     proptest! {
@@ -152,7 +152,7 @@ mod tests {
         fn a_text_is_found_between_any_neighbours(before in "\\PC{0,4}", text in "\\PC{6,12}", after in "\\PC{0,4}") {
             let (search, whole) = (Search::new(&text).expect("a search"), format!("{before}{text}{after}"));
             for written in [serde_json::json!(whole).to_string(), BASE64_STANDARD_NO_PAD.encode(&whole), whole] {
-                prop_assert!(search.finds(written.as_bytes()), "{written}");
+                prop_assert!(search.is_match(written.as_bytes()), "{written}");
             }
         }
     }

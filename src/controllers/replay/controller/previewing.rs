@@ -11,7 +11,7 @@ use crate::controllers::replay::start::{self, PreviewScan, Purpose, StartError};
 use crate::controllers::replay::status::next::{how_to_start, next};
 use crate::controllers::replay::status::report;
 use crate::queue::Queue;
-use crate::scan::scope::ObserveError;
+use crate::scan::scope::ScanError;
 use kube::runtime::controller::Action;
 use kube::{Resource, ResourceExt};
 use std::time::Duration;
@@ -24,11 +24,11 @@ impl Controller {
         queue: &Queue,
         previous: Option<&Preview>,
     ) -> Result<Action, ReconcileError> {
-        let quoted = match quote::of_other(&self.stores, object) {
+        let quoted = match quote::quoted_from_other(&self.stores, object) {
             Ok(quoted) => quoted,
             Err(message) => return self.finish(object, Reason::TokenUnknown, &message).await,
         };
-        let spec = quote::effective(&object.spec, quoted.as_ref());
+        let spec = quote::effective_spec(&object.spec, quoted.as_ref());
         let quoted_preview = quoted.as_ref().map(|quoted| &quoted.preview);
         let purpose = match (quoted_preview, previous) {
             (Some(preview), _) => Purpose::Verify(preview),
@@ -38,7 +38,7 @@ impl Controller {
         let (observed, planned) = match self.scan(object, queue, &spec, purpose).await {
             Ok(result) => result,
             // A retry would only read the same dead letters again.
-            Err(StartError::Observe(error @ ObserveError::LimitSources { .. })) => {
+            Err(StartError::Scan(error @ ScanError::TooManySources { .. })) => {
                 return self.finish(object, Reason::Blocked, &error.to_string()).await;
             }
             Err(error) => return self.report_preview_error(object, &error).await,
@@ -56,7 +56,9 @@ impl Controller {
             return self.wait(object, Reason::WaitingForReplay, &message).await;
         }
         let (reason, message) = match quoted_preview.filter(|quoted_preview| quoted_preview.token != preview.token) {
-            Some(quoted_preview) => (Reason::SelectionChanged, start::changed(quoted_preview, &preview, &observed)),
+            Some(quoted_preview) => {
+                (Reason::SelectionChanged, start::explain_change(quoted_preview, &preview, &observed))
+            }
             None => next(object, &preview),
         };
         let mut status = object.status.clone().unwrap_or_default();

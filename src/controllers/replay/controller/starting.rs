@@ -5,7 +5,7 @@ use super::{Controller, LOOK_AFTER, ReconcileError, referring_to};
 use crate::api::outcome::Reason;
 use crate::api::{DLQReplay, Preview, ShareGroupDLQ};
 use crate::controllers::replay::CONTROLLER;
-use crate::controllers::replay::preview::quote::{self, Quoted};
+use crate::controllers::replay::preview::quote::{self, QuotedPreview};
 use crate::controllers::replay::start::{self, Decision, StartError};
 use crate::controllers::replay::status::next::{find_wait, was_begun};
 use crate::controllers::replay::status::report;
@@ -48,7 +48,7 @@ impl Controller {
         };
         match start::decide(&self.context, queue, object, &quoted).boxed().await {
             Ok(Decision::Run(job)) => self.launch(object, dlq, slot, *job, quoted).await,
-            Ok(Decision::End(reason, message)) => self.finish(object, reason, &message).await,
+            Ok(Decision::Finish(reason, message)) => self.finish(object, reason, &message).await,
             Err(error) => self.report_start_error(object, &error).await,
         }
     }
@@ -70,7 +70,7 @@ impl Controller {
         dlq: &ShareGroupDLQ,
         slot: Slot,
         job: engine::Job,
-        quoted: Quoted,
+        quoted: QuotedPreview,
     ) -> Result<Action, ReconcileError> {
         let mut status = object.status.clone().unwrap_or_default();
         if quoted.name.is_some() {

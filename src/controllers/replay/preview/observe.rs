@@ -12,13 +12,13 @@ use crate::kafka::{Span, TopicPartition};
 use crate::ledger::{Histories, History, Ledger, LedgerSpec};
 use crate::queue::internal_topics::{Obstacle, replay_obstacles};
 use crate::queue::loss::{Brokers, Loss, broker_facts, losses_under};
-use crate::scan::classify::Past;
+use crate::scan::classify::PastReplays;
 use crate::scan::newer_records;
 use crate::scan::result::Survey;
-use crate::scan::scanner::Pass;
-use crate::scan::scope::{ObserveError, Scope};
+use crate::scan::scanner::Scanner;
+use crate::scan::scope::{ScanError, Scope};
 use crate::scan::select::Matcher;
-use crate::scan::topics::{Extent, TopicFacts, extents, find_dead_letter_topic, full_spans, look_up};
+use crate::scan::topics::{LogRange, TopicFacts, find_dead_letter_topic, full_spans, log_ranges, look_up};
 use jiff::{SignedDuration, SpanRelativeTo};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -95,7 +95,7 @@ pub async fn observe(
     request: Request<'_>,
     histories: &Histories,
     new_ledger: &LedgerSpec,
-) -> Result<Observed, ObserveError> {
+) -> Result<Observed, ScanError> {
     let Request { mut scope, matcher, bounds, settling_group, ledger_topic } = request;
     let admin = scope.admin;
     let cluster = admin.cluster().await?;
@@ -106,16 +106,16 @@ pub async fn observe(
         None => Arc::default(),
     };
     keep_unsent_skips(&mut scope, &history);
-    let log = extents(admin, &dead_letter_topic).await?;
+    let log = log_ranges(admin, &dead_letter_topic).await?;
     let bounds = bounds.unwrap_or_else(|| full_spans(&log));
     let topic_names = scope.sources.iter().map(|source| source.topic.clone()).chain(history.topics()).collect();
-    let past = Past::new(&scope, &history, &admin.topic_ids(&topic_names).await?);
-    let mut scanner = Pass::new(&scope, matcher, &past);
+    let past = PastReplays::new(&scope, &history, &admin.topic_ids(&topic_names).await?);
+    let mut scanner = Scanner::new(&scope, matcher, &past);
     if let Some(target) = scope.target() {
         scanner.topics.extend(look_up(admin, &BTreeSet::from([target.to_string()])).await?);
     }
-    scanner.over(clip(&bounds, &log)).await?;
-    let Pass { survey, topics, .. } = scanner;
+    scanner.scan(clip(&bounds, &log)).await?;
+    let Scanner { result: survey, topics, .. } = scanner;
     let targets = targets(&scope, &survey);
     let newer_keys = newer_records::count(scope.settings, &topics, &survey, &targets).await?;
     let readers = if targets.is_empty() { Vec::new() } else { admin.readers(&targets).await? };
@@ -158,7 +158,7 @@ pub fn dead_letter_topic_of(group: &GroupFacts) -> Option<&str> {
 }
 
 /// Clips the bounds to the log, because retention may have deleted their beginning.
-fn clip(bounds: &[Span], log: &BTreeMap<i32, Extent>) -> Vec<Span> {
+fn clip(bounds: &[Span], log: &BTreeMap<i32, LogRange>) -> Vec<Span> {
     let clipped = bounds.iter().filter_map(|span| {
         let range = log.get(&span.partition)?;
         Some(Span { from: span.from.max(range.start), until: span.until.min(range.end), ..*span })
@@ -168,10 +168,10 @@ fn clip(bounds: &[Span], log: &BTreeMap<i32, Extent>) -> Vec<Span> {
 
 fn require_configs(
     configs: BTreeMap<String, Result<Configs, Refusal>>,
-) -> Result<BTreeMap<String, Configs>, ObserveError> {
+) -> Result<BTreeMap<String, Configs>, ScanError> {
     let require_configs = |(group, configs): (String, Result<Configs, Refusal>)| match configs {
         Ok(configs) => Ok((group, configs)),
-        Err(error) => Err(ObserveError::ReadConfigs { group, error }),
+        Err(error) => Err(ScanError::ReadConfigs { group, error }),
     };
     configs.into_iter().map(require_configs).collect()
 }
@@ -197,7 +197,7 @@ async fn groups(
     settling_group: Option<&str>,
     readers: &[GroupReader],
     partitions: &BTreeSet<TopicPartition>,
-) -> Result<BTreeMap<String, GroupFacts>, ObserveError> {
+) -> Result<BTreeMap<String, GroupFacts>, ScanError> {
     let admin = scope.admin;
     let mut names = BTreeSet::from([scope.group.to_string()]);
     if let Some(group) = settling_group {
@@ -215,19 +215,19 @@ async fn groups(
     let brokers = broker_facts(admin).await?;
     let mut groups = BTreeMap::new();
     for name in names {
-        let mut facts = GroupFacts { kind: kind(&name), ..GroupFacts::default() };
+        let mut group = GroupFacts { kind: kind(&name), ..GroupFacts::default() };
         if share.contains(&name) {
-            facts.configs = configs.remove(&name).unwrap_or_default();
-            facts.losses = losses(admin, &brokers, &name).await?;
-            facts.share = described.remove(&name).flatten();
+            group.configs = configs.remove(&name).unwrap_or_default();
+            group.losses = losses(admin, &brokers, &name).await?;
+            group.share = described.remove(&name).flatten();
             let only = if name == scope.group { None } else { Some(partitions) };
             let offsets = admin.share_group_offsets(&name, only).await?;
-            facts.offsets = offsets.into_iter().map(|(partition, offset)| (partition, offset.start)).collect();
-        } else if facts.commits() {
+            group.offsets = offsets.into_iter().map(|(partition, offset)| (partition, offset.start)).collect();
+        } else if group.commits() {
             let offsets = admin.consumer_group_offsets(&name).await?;
-            facts.offsets = offsets.into_iter().map(|(partition, offset)| (partition, Some(offset))).collect();
+            group.offsets = offsets.into_iter().map(|(partition, offset)| (partition, Some(offset))).collect();
         }
-        groups.insert(name, facts);
+        groups.insert(name, group);
     }
     Ok(groups)
 }
@@ -252,7 +252,7 @@ mod tests {
 
     #[test]
     fn bounds_are_clipped_to_the_log() {
-        let range = |start, end| Extent { start, end, stable: end };
+        let range = |start, end| LogRange { start, end, stable: end };
         let log = BTreeMap::from([(0, range(5, 100)), (1, range(40, 40)), (2, range(0, 8))]);
         let bounds = [(0, 0, 40), (1, 0, 40), (2, 0, 10), (3, 0, 10)];
         let bounds = bounds.map(|(partition, from, until)| Span { partition, from, until });

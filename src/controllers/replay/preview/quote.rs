@@ -6,7 +6,7 @@ use kube::ResourceExt;
 use kube::runtime::reflector::Store;
 
 /// A preview together with the selection and target that it was taken for.
-pub struct Quoted {
+pub struct QuotedPreview {
     /// The name of the other DLQReplay, or `None` if the preview is the object's own.
     pub name: Option<String>,
     pub preview: Preview,
@@ -20,18 +20,23 @@ pub fn preview_of(object: &DLQReplay) -> Option<&Preview> {
 
 /// The preview that this object runs. An error is a message for the user. Once the replay has `started`, the ledger
 /// holds the selection, so the quoted object may be gone.
-pub fn quoted(stores: &[Store<Guarded>], object: &DLQReplay, started: bool) -> Result<Quoted, String> {
-    match of_other(stores, object) {
+pub fn quoted(stores: &[Store<Guarded>], object: &DLQReplay, started: bool) -> Result<QuotedPreview, String> {
+    match quoted_from_other(stores, object) {
         Ok(Some(quoted)) => return Ok(quoted),
         Err(message) if !started => return Err(message),
         _ => {}
     }
     let preview = preview_of(object).cloned().ok_or("this DLQReplay has no preview yet")?;
-    Ok(Quoted { name: None, preview, selection: object.spec.selection.clone(), target: object.spec.target.clone() })
+    Ok(QuotedPreview {
+        name: None,
+        preview,
+        selection: object.spec.selection.clone(),
+        target: object.spec.target.clone(),
+    })
 }
 
 /// The preview of another object, if this one quotes its token.
-pub fn of_other(stores: &[Store<Guarded>], object: &DLQReplay) -> Result<Option<Quoted>, String> {
+pub fn quoted_from_other(stores: &[Store<Guarded>], object: &DLQReplay) -> Result<Option<QuotedPreview>, String> {
     let Some(token) = &object.spec.preview_token else { return Ok(None) };
     let own = preview_of(object).filter(|own| &own.token == token);
     // Another preview of the same messages has the same token, and this object must not depend on that one.
@@ -57,7 +62,7 @@ pub fn of_other(stores: &[Store<Guarded>], object: &DLQReplay) -> Result<Option<
             "spec.previewToken belongs to DLQReplay {name}, whose selection and target would apply, but this one sets its own; nothing is sent. Create a new DLQReplay, with its own token or without spec.selection and spec.target"
         ));
     }
-    Ok(Some(Quoted { name: Some(name), preview, selection: spec.selection, target: spec.target }))
+    Ok(Some(QuotedPreview { name: Some(name), preview, selection: spec.selection, target: spec.target }))
 }
 
 fn unknown_token(object: &DLQReplay, token: &str) -> String {
@@ -86,7 +91,7 @@ fn find_origin(stores: &[Store<Guarded>], object: &DLQReplay, token: &str) -> Op
 }
 
 /// The spec with the selection and target of the quoted preview.
-pub fn effective(spec: &DLQReplaySpec, quoted: Option<&Quoted>) -> DLQReplaySpec {
+pub fn effective_spec(spec: &DLQReplaySpec, quoted: Option<&QuotedPreview>) -> DLQReplaySpec {
     match quoted {
         Some(quoted) => {
             DLQReplaySpec { selection: quoted.selection.clone(), target: quoted.target.clone(), ..spec.clone() }

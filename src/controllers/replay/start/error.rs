@@ -5,26 +5,26 @@ use crate::controllers::replay::preview::plan::MakeTokenError;
 use crate::engine::ownership::claim::OwnError;
 use crate::kafka::admin::AdminError;
 use crate::ledger::LedgerError;
-use crate::scan::scope::ObserveError;
+use crate::scan::scope::ScanError;
 
 #[derive(Debug, thiserror::Error)]
 pub enum StartError {
     #[error(transparent)]
-    Observe(#[from] ObserveError),
+    Scan(#[from] ScanError),
     #[error(transparent)]
-    AskKafka(#[from] AdminError),
+    Admin(#[from] AdminError),
     #[error(transparent)]
     ReadLedger(#[from] LedgerError),
     #[error(transparent)]
-    MakeToken(#[from] MakeTokenError),
+    Token(#[from] MakeTokenError),
     #[error(transparent)]
-    ClearUp(#[from] OwnError),
+    Recovery(#[from] OwnError),
     #[error("{0}")]
-    WaitForCluster(String),
+    ClusterNotReady(String),
     #[error(
         "spec.kafka of the ShareGroupDLQ now points at Kafka cluster {current}, but this replay started on {original}, whose ledger records what was sent. Point spec.kafka back at that cluster"
     )]
-    MeetOtherCluster { original: String, current: String },
+    ClusterChanged { original: String, current: String },
 }
 
 impl StartError {
@@ -35,10 +35,10 @@ impl StartError {
     /// Whether Kafka did not respond, as opposed to responding with an error.
     fn is_unreachable(&self) -> bool {
         match self {
-            Self::Observe(error) => error.is_unreachable(),
-            Self::AskKafka(error) => error.is_unreachable(),
+            Self::Scan(error) => error.is_unreachable(),
+            Self::Admin(error) => error.is_unreachable(),
             Self::ReadLedger(error) => error.is_unreachable(),
-            Self::MakeToken(_) | Self::ClearUp(_) | Self::WaitForCluster(_) | Self::MeetOtherCluster { .. } => false,
+            Self::Token(_) | Self::Recovery(_) | Self::ClusterNotReady(_) | Self::ClusterChanged { .. } => false,
         }
     }
 }

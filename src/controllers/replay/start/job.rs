@@ -81,7 +81,7 @@ pub async fn resumed_job(
 ) -> Result<Option<Job>, StartError> {
     let cluster = queue.admin.cluster_id().await?;
     if was_begun(object) && !queue.cluster.is_empty() && cluster != queue.cluster {
-        return Err(StartError::MeetOtherCluster { original: queue.cluster.clone(), current: cluster });
+        return Err(StartError::ClusterChanged { original: queue.cluster.clone(), current: cluster });
     }
     let Some(ledger) = Ledger::find(&queue.admin, &context.config.ledger_topic).await? else { return Ok(None) };
     let Some(bound) = find_start(queue, ledger, uid).await? else { return Ok(None) };
@@ -158,10 +158,10 @@ fn job(
         target: start.destination.topic.clone(),
         partitioning: if start.destination.by_key { Partitioning::Key } else { Partitioning::Source },
         key_hash: start.destination.key_hash.unwrap_or_default(),
-        keep_time: start.destination.original_time,
+        keep_timestamp: start.destination.original_time,
         keep_error_headers: start.destination.error_headers && !start.dismisses,
         ids: inputs.ids,
-        places: TargetPartitions::new(inputs.partitions),
+        partitions: TargetPartitions::new(inputs.partitions),
         replaced: start.replaced.clone(),
     };
     Job {

@@ -12,7 +12,7 @@ use crate::engine::ownership::claim::Owner;
 use crate::kafka::Span;
 use crate::kafka::offset_set::PartitionSets;
 use crate::queue::Queue;
-use crate::scan::scope::{ObserveError, PreviewSkips, Scope, SendOptions};
+use crate::scan::scope::{PreviewSkips, ScanError, Scope, SendOptions};
 use crate::scan::select::Matcher;
 use jiff::Timestamp;
 
@@ -78,7 +78,7 @@ impl PreviewScan<'_> {
         token: &str,
     ) -> Result<Option<(Observed, Planned)>, StartError> {
         let unsent = observed.history.unsent(&self.queue.group);
-        for skips in guess_skips(unsent, observed.survey.doubtful.clone()) {
+        for skips in guess_skips(unsent, observed.survey.possible_phantoms.clone()) {
             let (observed, planned) = self.scan(skips).await?;
             if planned.preview.token == token {
                 return Ok(Some((observed, planned)));
@@ -102,7 +102,7 @@ impl PreviewScan<'_> {
         let span = |bounds: &api::Bounds| Span { partition: bounds.partition, from: bounds.from, until: bounds.until };
         let request = observe::Request {
             scope: Scope { trusted_sources: &spec.trust_sources, send: Some(send), skipped, ..Scope::new(queue) },
-            matcher: Matcher::new(spec.selection.as_ref()).map_err(ObserveError::from)?,
+            matcher: Matcher::new(spec.selection.as_ref()).map_err(ScanError::from)?,
             bounds: earlier.map(|preview| preview.bounds.iter().map(span).collect()),
             settling_group: spec.target.as_ref().and_then(|target| target.settling_group()),
             ledger_topic: &context.config.ledger_topic,
