@@ -1,0 +1,44 @@
+//! Why a preview cannot be taken or a replay cannot start.
+
+use crate::api::outcome::Reason;
+use crate::controllers::replay::preview::plan::MakeTokenError;
+use crate::engine::ownership::claim::OwnError;
+use crate::kafka::admin::AdminError;
+use crate::ledger::LedgerError;
+use crate::scan::scope::ScanError;
+
+#[derive(Debug, thiserror::Error)]
+pub enum StartError {
+    #[error(transparent)]
+    Scan(#[from] ScanError),
+    #[error(transparent)]
+    Admin(#[from] AdminError),
+    #[error(transparent)]
+    ReadLedger(#[from] LedgerError),
+    #[error(transparent)]
+    Token(#[from] MakeTokenError),
+    #[error(transparent)]
+    Recovery(#[from] OwnError),
+    #[error("{0}")]
+    ClusterNotReady(String),
+    #[error(
+        "spec.kafka of the ShareGroupDLQ now points at Kafka cluster {current}, but this replay started on {original}, whose ledger records what was sent. Point spec.kafka back at that cluster"
+    )]
+    ClusterChanged { original: String, current: String },
+}
+
+impl StartError {
+    pub fn reason(&self) -> Reason {
+        if self.is_unreachable() { Reason::KafkaUnreachable } else { Reason::DLQNotReady }
+    }
+
+    /// Whether Kafka did not respond, as opposed to responding with an error.
+    fn is_unreachable(&self) -> bool {
+        match self {
+            Self::Scan(error) => error.is_unreachable(),
+            Self::Admin(error) => error.is_unreachable(),
+            Self::ReadLedger(error) => error.is_unreachable(),
+            Self::Token(_) | Self::Recovery(_) | Self::ClusterNotReady(_) | Self::ClusterChanged { .. } => false,
+        }
+    }
+}
