@@ -6,6 +6,7 @@ use crate::connect::{Clusters, Connections};
 use crate::engine::ownership::registry::Ownerships;
 use crate::ledger::Histories;
 use crate::queue::corrections::Corrections;
+use crate::queue::location::Services;
 use crate::runtime::{Config, Events, Leadership, Metrics};
 use kube::core::NamespaceResourceScope;
 use kube::core::error_boundary::InvalidObject;
@@ -30,6 +31,15 @@ pub struct Context {
 }
 
 impl Context {
+    /// Returns the parts of the context that a resolved queue holds on to.
+    pub fn services(&self) -> Services {
+        Services {
+            connections: self.connections.clone(),
+            clusters: self.clusters.clone(),
+            histories: self.histories.clone(),
+        }
+    }
+
     pub fn namespaced<K>(&self, namespace: &str) -> Api<K>
     where
         K: Resource<Scope = NamespaceResourceScope>,

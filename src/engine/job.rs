@@ -3,6 +3,7 @@
 use super::accounting::Account;
 use super::canary::Policy;
 use super::canary::consumer_wait::ConsumerWait;
+use super::ownership::registry::Ownerships;
 use super::send::route::Route;
 use super::settle::returns::SentIndex;
 use super::settle::sampler::Settler;
@@ -18,6 +19,7 @@ pub struct Job {
     pub place: Place,
     pub leadership: Leadership,
     pub corrections: Corrections,
+    pub ownerships: Ownerships,
     /// The Kafka cluster ID.
     pub cluster: String,
     /// The dead-letter topic's name.

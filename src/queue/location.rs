@@ -2,7 +2,6 @@
 
 use crate::api::Kafka;
 use crate::connect::{Clusters, Connections};
-use crate::engine::ownership::registry::Ownerships;
 use crate::kafka::TopicId;
 use crate::kafka::admin::Admin;
 use crate::kafka::settings::Settings;
@@ -15,7 +14,6 @@ pub struct Services {
     pub connections: Connections,
     pub clusters: Clusters,
     pub histories: Histories,
-    pub ownerships: Ownerships,
 }
 
 /// A connection to one dead-letter topic, identified by its ID, and to its ledger.

@@ -9,7 +9,6 @@ use crate::kafka::offset_set::{PartitionSets, by_partition};
 use crate::kafka::{Coordinates, Span};
 use crate::ledger::{Histories, History, Ledger, ReplayHistory, Start};
 use crate::queue::Queue;
-use crate::queue::location::Services;
 use crate::scan::classify::PastReplays;
 use crate::scan::scanner::incremental::IncrementalScanner;
 use crate::scan::scope::{ScanError, Scope};
@@ -40,13 +39,7 @@ pub async fn resolve_queue(context: &Context, dlq: &ShareGroupDLQ) -> Result<Que
         None => context.connections.resolve(&context.client, &namespace, &dlq.spec.kafka).await,
     };
     let settings = settings.map_err(|error| unusable(error.to_string()))?;
-    let services = Services {
-        connections: context.connections.clone(),
-        clusters: context.clusters.clone(),
-        histories: context.histories.clone(),
-        ownerships: context.ownerships.clone(),
-    };
-    Queue::resolve(dlq, topic.name.clone(), settings, services).ok_or_else(|| unusable(readiness(dlq)))
+    Queue::resolve(dlq, topic.name.clone(), settings, context.services()).ok_or_else(|| unusable(readiness(dlq)))
 }
 
 fn readiness(dlq: &ShareGroupDLQ) -> String {

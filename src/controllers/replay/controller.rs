@@ -32,7 +32,6 @@ use crate::api::{Action as ReplayAction, DLQReplay, DLQReplaySpec, DLQReplayStat
 use crate::controllers::context::Context;
 use crate::engine::requests;
 use crate::queue::Queue;
-use crate::queue::location::Services;
 use crate::runtime::{Outcome, Shutdown, in_own_task, unpaged_watch_config, watch_config};
 use crate::scan::select::Matcher;
 use futures::future::BoxFuture;
@@ -267,13 +266,7 @@ impl Controller {
     fn resolve_queue(&self, dlq: &ShareGroupDLQ, topic: String) -> Option<Queue> {
         let context = &self.context;
         let settings = context.connections.known(&dlq.namespace().unwrap_or_default(), &dlq.spec.kafka)?;
-        let services = Services {
-            connections: context.connections.clone(),
-            clusters: context.clusters.clone(),
-            histories: context.histories.clone(),
-            ownerships: context.ownerships.clone(),
-        };
-        let queue = Queue::resolve(dlq, topic, settings, services)?;
+        let queue = Queue::resolve(dlq, topic, settings, context.services())?;
         Some(Queue { expects_ledger_entries: self.has_acted(dlq), ..queue })
     }
 

@@ -51,6 +51,7 @@ impl Owner {
     pub async fn take(
         place: &Place,
         leadership: &Leadership,
+        ownerships: &Ownerships,
         max_record_batch_bytes: usize,
     ) -> Result<(Owner, Arc<History>, Option<Claim>), OwnError> {
         require_lease(leadership)?;
@@ -62,7 +63,7 @@ impl Owner {
         };
         check_claim(predecessor.as_ref(), leadership)?;
         // This must precede the claim. If the commit's response is lost, a retry finds its own claim instead of the previous one.
-        ownerships(place).note_claim(place.dead_letter_topic, predecessor.as_ref(), leadership.identity());
+        ownerships.note_claim(place.dead_letter_topic, predecessor.as_ref(), leadership.identity());
         let mut owner = Owner { location: place.clone(), leadership: leadership.clone(), sender };
         let mut entries = vec![owner.claim()];
         if !unresolved.is_empty() {
@@ -144,8 +145,4 @@ fn check_claim(claim: Option<&Claim>, leadership: &Leadership) -> Result<(), Own
         }
         _ => Ok(()),
     }
-}
-
-pub(super) fn ownerships(place: &Place) -> &Ownerships {
-    &place.source.context.ownerships
 }

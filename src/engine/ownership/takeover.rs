@@ -1,8 +1,7 @@
 //! Acquires ownership of the dead-letter topic for a run, and carries out the `Decision` that follows from the ledger.
 
-use super::claim::{self, OwnError, Owner};
+use super::claim::{OwnError, Owner};
 use super::decision::{Decision, RunState, decide};
-use super::registry::Ownerships;
 use crate::api::StepVerdict;
 use crate::api::outcome::Reason;
 use crate::engine::dismiss::ActiveDismissal;
@@ -26,7 +25,8 @@ impl Run {
             Owner::check_term(place, leadership).await?;
         }
         self.limits = Limits::ask(&place.admin, &self.job.targets()).await.map_err(sampler::WatchError::from)?;
-        let (owner, history, predecessor) = Owner::take(place, leadership, self.limits.smallest()).await?;
+        let (owner, history, predecessor) =
+            Owner::take(place, leadership, &self.job.ownerships, self.limits.smallest()).await?;
         self.owner = Some(owner);
         let replay = history.replays.get(&self.job.start.uid).filter(|replay| replay.start.is_some());
         if let Err(conflict) = self.count_foreign_claim(predecessor.as_ref())
@@ -75,7 +75,7 @@ impl Run {
             remaining: self.account.remaining(),
             is_ending: self.phase.ending().is_some(),
             has_steps: self.phase.steps().is_some(),
-            is_same_owner: self.ownerships().has_run(self.job.place.dead_letter_topic, &self.job.start.uid),
+            is_same_owner: self.job.ownerships.has_run(self.job.place.dead_letter_topic, &self.job.start.uid),
             suspend,
             cancel,
             resume_on_interruption: self.job.resume,
@@ -127,7 +127,7 @@ impl Run {
     async fn restore(&mut self, replay: &ReplayHistory, may_resume: bool, cancel: bool) -> Result<(), RunError> {
         let rebuilt = self.rebuild_steps(replay).await;
         let Some(steps) = self.unless_cancelled(rebuilt, cancel)? else { return Ok(()) };
-        let predecessor = self.ownerships().previous_claim(self.job.place.dead_letter_topic);
+        let predecessor = self.job.ownerships.previous_claim(self.job.place.dead_letter_topic);
         // A running replay that another installation fenced continues, until `count_foreign_claim` stops it.
         let was_fenced_by_other_installation =
             self.phase.steps().is_some() && predecessor.as_ref().is_some_and(|claim| self.is_foreign(claim));
@@ -162,17 +162,13 @@ impl Run {
     }
 
     fn start_sending(&mut self, steps: ActiveSteps) {
-        self.ownerships().register_replay(self.job.place.dead_letter_topic, &self.job.start.uid);
+        self.job.ownerships.register_replay(self.job.place.dead_letter_topic, &self.job.start.uid);
         self.phase.set_steps(steps);
     }
 
     fn start_dismissing(&mut self, next_entry: u32) {
         let letters = Letters::of(&self.job, self.account.remaining());
-        self.phase = Phase::Dismissing(Box::new(ActiveDismissal { letters, next_entry: next_entry }));
-    }
-
-    fn ownerships(&self) -> &Ownerships {
-        claim::ownerships(&self.job.place)
+        self.phase = Phase::Dismissing(Box::new(ActiveDismissal { letters, next_entry }));
     }
 
     fn is_foreign(&self, claim: &Claim) -> bool {

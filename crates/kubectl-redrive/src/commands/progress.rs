@@ -16,7 +16,7 @@ const BAR_WIDTH: i64 = 10;
 /// How many returned messages are listed.
 const MAX_RETURNED: usize = 3;
 /// Phrases in the operator's status message during a normal step. Only the text after the phrase is shown.
-const ROUTINE_PHRASES: [&str; 3] = ["getting ready to send", "sent: sending", "waiting for the group to settle it"];
+const ROUTINE_PHRASES: [&str; 3] = ["preparing to send", "sent: sending", "waiting for the group to settle it"];
 
 pub fn draw(cluster: &Cluster, replay: &DLQReplay, has_bars: bool) -> Page {
     if replay.spec.action == Action::Preview && status::is_previewed(replay) {

@@ -68,6 +68,7 @@ pub fn plan(request: &Asked<'_>, observed: &Observed) -> Result<Planned, MakeTok
         quotes: None,
         ledger_as_of: includes_ledger.then_some(Time(request.now)),
         bounds: observed.bounds.iter().map(bounds).collect(),
+        left_out: None,
         summary: summary::summary(&observed.survey, &problems, &selection, &skipped, sendable, request.under_way),
         selection: Some(selection),
         destination: describe::destination(&targets),

@@ -169,6 +169,7 @@ fn job(
         place: bound,
         leadership: context.leadership.clone(),
         corrections: context.corrections.clone(),
+        ownerships: context.ownerships.clone(),
         cluster: queue.cluster.clone(),
         dead_letter_topic,
         group: queue.group.clone(),

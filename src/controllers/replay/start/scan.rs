@@ -57,7 +57,7 @@ impl PreviewScan<'_> {
             && let Some(ledger) = &observed.ledger
         {
             let queue = self.queue.bind(ledger.clone(), observed.dead_letter_topic.id);
-            Owner::take(&queue, &self.context.leadership, BATCH_BYTES).await?;
+            Owner::take(&queue, &self.context.leadership, &self.context.ownerships, BATCH_BYTES).await?;
             (observed, planned) = self.scan(skips()).await?;
         }
         if let Some(expected) = expected
