@@ -31,36 +31,40 @@ spec:
     schema:
       openAPIV3Schema:
         description: >-
-          One question about dead letters. The operator answers it once, and deletes it a
-          minute later.
+          A read-only query about dead letters. The operator answers it once and deletes
+          it a minute later.
         properties:
           spec:
-            description: "The question: exactly one of messages, message, groups, activity and sent. It cannot change."
+            description: >-
+              The query. Set exactly one of messages, message, groups, activity and sent.
+              Immutable.
             properties:
               activity:
-                description: Who replayed or dismissed what, when, why, and how it ended.
+                description: "List replays and dismissals: who requested each one, when and why, and how it ended."
                 properties:
                   cursor:
-                    description: "Where to go on: status.cursor of the page before."
+                    description: The status.cursor of the previous page.
                     maxLength: 256
                     minLength: 1
                     type: string
                   limit:
-                    description: "This many replays at most, the newest first. Absent: 50."
+                    description: Maximum number of replays, newest first. Defaults to 50.
                     format: int32
                     maximum: 1000
                     minimum: 1
                     type: integer
                 type: object
               answerTo:
-                description: "A one-time X25519 public key, 32 bytes in base64. The answer is sealed to it. Absent: the answer is plain JSON, which only groups, activity and sent allow."
+                description: >-
+                  A one-time X25519 public key (32 bytes in base64) to encrypt the answer to.
+                  Required for messages and message. If omitted, the answer is plain JSON.
                 maxLength: 256
                 type: string
                 x-kubernetes-validations:
-                - message: "not an X25519 public key: give its 32 raw bytes in base64, 44 characters"
+                - message: "not an X25519 public key: encode its 32 raw bytes in base64, which gives 44 characters"
                   rule: self.matches('^[A-Za-z0-9+/]{43}=$')
               dlqRef:
-                description: The ShareGroupDLQ in this namespace that is asked about.
+                description: The ShareGroupDLQ in this namespace to query.
                 properties:
                   name:
                     description: Name of the ShareGroupDLQ.
@@ -72,21 +76,25 @@ spec:
                 - name
                 type: object
               groups:
-                description: Counts by cause, the broker's words, source topic and time.
+                description: Count messages by cause, broker error, source topic and time.
                 properties:
                   bucketSeconds:
-                    description: "Length of the stretches of time that are counted. Absent: 3600."
+                    description: Width of each time bucket in seconds. Defaults to 3600.
                     format: int32
                     maximum: 86400
                     minimum: 60
                     type: integer
                   cursor:
-                    description: "Where to go on: status.cursor of the page before. The counts of all pages add up."
+                    description: >-
+                      The status.cursor of the previous page. Add up the counts of all pages to get
+                      the totals.
                     maxLength: 65536
                     minLength: 1
                     type: string
                   selection:
-                    description: "Which messages, as in a DLQReplay but without its limit. Absent: all that are not replayed or dismissed yet."
+                    description: >-
+                      Filters as in a DLQReplay, except for limit. If omitted, selects all messages
+                      not yet replayed or dismissed.
                     properties:
                       causes:
                         description: Why the messages were dead-lettered.
@@ -105,14 +113,14 @@ spec:
                         minProperties: 1
                         properties:
                           from:
-                            description: "From this time on, with its zone. Example: 2026-12-24T19:00:00Z. Absent: the beginning."
+                            description: "Start of the range, inclusive, with a time zone. Example: 2026-12-24T19:00:00Z. If omitted, there is no lower bound."
                             format: date-time
                             pattern: >-
                               ^(write a time with its zone like
                               2026-12-24T19:00:00Z){0}[-0-9]{10}[Tt][:0-9]{8}([.,][0-9]{1,9})?([Zz]|[-+][:0-9]{5})$
                             type: string
                           until:
-                            description: "Before this time, with its zone. Example: 2026-12-24T21:00:00+01:00. Absent: no end."
+                            description: "End of the range, exclusive, with a time zone. Example: 2026-12-24T21:00:00+01:00. If omitted, there is no upper bound."
                             format: date-time
                             pattern: >-
                               ^(write a time with its zone like
@@ -123,15 +131,17 @@ spec:
                         - fieldPath: .until
                           message: until must be after from
                           rule: "!has(self.from) || !has(self.until) || self.from < self.until"
-                        - message: from and until must be before the year 9999; leave until out to have no end
+                        - message: from and until must be before the year 9999; omit until for an open-ended range
                           rule: "[has(self.from) ? self.from : timestamp(0), has(self.until) ? self.until : timestamp(0)].all(time, time < timestamp('9999-01-01T00:00:00Z'))"
                       errorContains:
-                        description: Text in the broker's error, the header __dlq.errors.message, in any letter case.
+                        description: >-
+                          Text to find in the broker's error message (the __dlq.errors.message header),
+                          ignoring case.
                         maxLength: 256
                         minLength: 1
                         type: string
                       excludeOffsets:
-                        description: Offsets in the dead-letter topic to leave out.
+                        description: Offsets in the dead-letter topic to exclude.
                         items:
                           properties:
                             partition:
@@ -141,7 +151,7 @@ spec:
                               minimum: 0
                               type: integer
                             ranges:
-                              description: "Offsets, single or as inclusive ranges, separated by commas: 0-99,120."
+                              description: "Comma-separated offsets and inclusive ranges. Example: 0-99,120."
                               maxLength: 65536
                               minLength: 1
                               minimum: 0
@@ -160,20 +170,22 @@ spec:
                         - partition
                         x-kubernetes-list-type: map
                       headers:
-                        description: "Headers the original records must have, all of them. Example: [{name: tenant, value: acme}]."
+                        description: "Headers that the original record must all have. Example: [{name: tenant, value: acme}]."
                         items:
                           properties:
                             name:
-                              description: Key of the header.
+                              description: Name of the header.
                               maxLength: 249
                               minLength: 1
                               type: string
                             value:
-                              description: Its value, as UTF-8 text.
+                              description: Value of the header, as UTF-8 text.
                               maxLength: 1024
                               x-kubernetes-int-or-string: true
                               x-kubernetes-validations:
-                              - message: "put it in quotes: without them YAML reads a number, and 007 becomes 7"
+                              - message: >-
+                                  must be a string; put it in quotes, or YAML reads it as a number and 007
+                                  becomes 7
                                 rule: type(self) in [string]
                           required:
                           - name
@@ -187,46 +199,52 @@ spec:
                         x-kubernetes-list-type: map
                       includeReplayed:
                         default: false
-                        description: "Also select messages that were replayed to this target or dismissed before. Consumers then get them a second time. Default: false."
+                        description: "Also select messages that were already replayed to this target or dismissed. Consumers then receive them a second time. Default: false."
                         type: boolean
                       keyEncoding:
-                        description: "How keys are written: Text (UTF-8), Hex (00000000000003e8) or Base64. Absent: Text."
+                        description: "Encoding of keys: Text (UTF-8), Hex (00000000000003e8) or Base64. Defaults to Text."
                         enum:
                         - Text
                         - Hex
                         - Base64
                         type: string
                       keys:
-                        description: "Keys of the messages, written as keyEncoding says. Example: [\"cust-3\", \"4711\"]."
+                        description: "Record keys, in the encoding given by keyEncoding. Example: [\"cust-3\", \"4711\"]."
                         items:
                           maxLength: 1024
                           x-kubernetes-int-or-string: true
                           x-kubernetes-validations:
-                          - message: "put it in quotes: without them YAML reads a number, and 007 becomes 7"
+                          - message: >-
+                              must be a string; put it in quotes, or YAML reads it as a number and 007
+                              becomes 7
                             rule: type(self) in [string]
                         maxItems: 1000
                         minItems: 1
                         type: array
                         x-kubernetes-list-type: set
                       limit:
-                        description: This many at most, the oldest dead letters first.
+                        description: Maximum number of messages to select, starting with the oldest dead letter.
                         format: int32
                         maximum: 1000000000
                         minimum: 1
                         type: integer
                       maxAttempts:
-                        description: Leave out messages that were replayed, and came back, this often or more.
+                        description: >-
+                          Exclude messages that were already replayed and dead-lettered again at least
+                          this many times.
                         format: int32
                         maximum: 32767
                         minimum: 1
                         type: integer
                       messageContains:
-                        description: "As errorContains, but letter case counts. It does not look in the payload: payloadContains does."
+                        description: >-
+                          Like errorContains, but case-sensitive. To search the payload, use
+                          payloadContains.
                         maxLength: 256
                         minLength: 1
                         type: string
                       minDeliveries:
-                        description: Deliveries the message had at least.
+                        description: Minimum delivery count.
                         format: int32
                         maximum: 32767
                         minimum: 1
@@ -242,7 +260,7 @@ spec:
                               minimum: 0
                               type: integer
                             ranges:
-                              description: "Offsets, single or as inclusive ranges, separated by commas: 0-99,120."
+                              description: "Comma-separated offsets and inclusive ranges. Example: 0-99,120."
                               maxLength: 65536
                               minLength: 1
                               minimum: 0
@@ -261,12 +279,16 @@ spec:
                         - partition
                         x-kubernetes-list-type: map
                       payloadContains:
-                        description: "Text in the message: its payload, its key or the value of a header. In any letter case, also within JSON escapes and common encodings."
+                        description: >-
+                          Text to find in the value, the key or a header value. The search ignores case,
+                          and also looks inside JSON escapes and common encodings.
                         maxLength: 256
                         minLength: 1
                         x-kubernetes-int-or-string: true
                         x-kubernetes-validations:
-                        - message: "put it in quotes: without them YAML reads a number, and 007 becomes 7"
+                        - message: >-
+                            must be a string; put it in quotes, or YAML reads it as a number and 007
+                            becomes 7
                           rule: type(self) in [string]
                       sourcePartitions:
                         description: Partitions the messages came from.
@@ -291,14 +313,14 @@ spec:
                         x-kubernetes-list-type: set
                     type: object
                     x-kubernetes-validations:
-                    - message: "groups counts all that match: leave selection.limit out"
+                    - message: groups counts all matching messages; remove selection.limit
                       rule: "!has(self.limit)"
                 type: object
               message:
-                description: One whole message, with its earlier attempts.
+                description: Get one complete message and its replay history.
                 properties:
                   cursor:
-                    description: "Where to go on in a large message: status.cursor of the part before."
+                    description: The status.cursor of the previous page, for a message that spans several pages.
                     maxLength: 256
                     minLength: 1
                     type: string
@@ -319,47 +341,49 @@ spec:
                 - partition
                 type: object
               messages:
-                description: A list of messages, each with the beginning of its key and value.
+                description: List messages, each with the start of its key and value.
                 properties:
                   contains:
                     description: >-
-                      Text in the value, the key or a header, in any letter case. Short for
+                      Text to find in the value, the key or a header, ignoring case. Shorthand for
                       selection.payloadContains.
                     maxLength: 256
                     minLength: 1
                     type: string
                   cursor:
-                    description: "Where to go on: status.cursor of the page before."
+                    description: The status.cursor of the previous page.
                     maxLength: 65536
                     minLength: 1
                     type: string
                   limit:
-                    description: "This many at most. Absent: 50."
+                    description: Maximum number of messages. Defaults to 50.
                     format: int32
                     maximum: 1000
                     minimum: 1
                     type: integer
                   maxValueBytes:
-                    description: "Bytes of each value at most. Absent: 200."
+                    description: Maximum number of bytes to return of each value. Defaults to 200.
                     format: int32
                     maximum: 65536
                     minimum: 0
                     type: integer
                   order:
                     default: Newest
-                    description: "Which come first, by the time they were dead-lettered. Default: Newest."
+                    description: "Sort order, by the time the messages were dead-lettered. Default: Newest."
                     enum:
                     - Newest
                     - Oldest
                     type: string
                   returnedFrom:
-                    description: Only messages that came back from the DLQReplay of this name or uid.
+                    description: List only messages that returned from the DLQReplay with this name or UID.
                     maxLength: 253
                     minLength: 1
                     pattern: ^[a-z0-9]([-a-z0-9]*[a-z0-9])?(\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*$
                     type: string
                   selection:
-                    description: "Which messages, as in a DLQReplay but without its limit. Absent: all that are not replayed or dismissed yet."
+                    description: >-
+                      Filters as in a DLQReplay, except for limit. If omitted, selects all messages
+                      not yet replayed or dismissed.
                     properties:
                       causes:
                         description: Why the messages were dead-lettered.
@@ -378,14 +402,14 @@ spec:
                         minProperties: 1
                         properties:
                           from:
-                            description: "From this time on, with its zone. Example: 2026-12-24T19:00:00Z. Absent: the beginning."
+                            description: "Start of the range, inclusive, with a time zone. Example: 2026-12-24T19:00:00Z. If omitted, there is no lower bound."
                             format: date-time
                             pattern: >-
                               ^(write a time with its zone like
                               2026-12-24T19:00:00Z){0}[-0-9]{10}[Tt][:0-9]{8}([.,][0-9]{1,9})?([Zz]|[-+][:0-9]{5})$
                             type: string
                           until:
-                            description: "Before this time, with its zone. Example: 2026-12-24T21:00:00+01:00. Absent: no end."
+                            description: "End of the range, exclusive, with a time zone. Example: 2026-12-24T21:00:00+01:00. If omitted, there is no upper bound."
                             format: date-time
                             pattern: >-
                               ^(write a time with its zone like
@@ -396,15 +420,17 @@ spec:
                         - fieldPath: .until
                           message: until must be after from
                           rule: "!has(self.from) || !has(self.until) || self.from < self.until"
-                        - message: from and until must be before the year 9999; leave until out to have no end
+                        - message: from and until must be before the year 9999; omit until for an open-ended range
                           rule: "[has(self.from) ? self.from : timestamp(0), has(self.until) ? self.until : timestamp(0)].all(time, time < timestamp('9999-01-01T00:00:00Z'))"
                       errorContains:
-                        description: Text in the broker's error, the header __dlq.errors.message, in any letter case.
+                        description: >-
+                          Text to find in the broker's error message (the __dlq.errors.message header),
+                          ignoring case.
                         maxLength: 256
                         minLength: 1
                         type: string
                       excludeOffsets:
-                        description: Offsets in the dead-letter topic to leave out.
+                        description: Offsets in the dead-letter topic to exclude.
                         items:
                           properties:
                             partition:
@@ -414,7 +440,7 @@ spec:
                               minimum: 0
                               type: integer
                             ranges:
-                              description: "Offsets, single or as inclusive ranges, separated by commas: 0-99,120."
+                              description: "Comma-separated offsets and inclusive ranges. Example: 0-99,120."
                               maxLength: 65536
                               minLength: 1
                               minimum: 0
@@ -433,20 +459,22 @@ spec:
                         - partition
                         x-kubernetes-list-type: map
                       headers:
-                        description: "Headers the original records must have, all of them. Example: [{name: tenant, value: acme}]."
+                        description: "Headers that the original record must all have. Example: [{name: tenant, value: acme}]."
                         items:
                           properties:
                             name:
-                              description: Key of the header.
+                              description: Name of the header.
                               maxLength: 249
                               minLength: 1
                               type: string
                             value:
-                              description: Its value, as UTF-8 text.
+                              description: Value of the header, as UTF-8 text.
                               maxLength: 1024
                               x-kubernetes-int-or-string: true
                               x-kubernetes-validations:
-                              - message: "put it in quotes: without them YAML reads a number, and 007 becomes 7"
+                              - message: >-
+                                  must be a string; put it in quotes, or YAML reads it as a number and 007
+                                  becomes 7
                                 rule: type(self) in [string]
                           required:
                           - name
@@ -460,46 +488,52 @@ spec:
                         x-kubernetes-list-type: map
                       includeReplayed:
                         default: false
-                        description: "Also select messages that were replayed to this target or dismissed before. Consumers then get them a second time. Default: false."
+                        description: "Also select messages that were already replayed to this target or dismissed. Consumers then receive them a second time. Default: false."
                         type: boolean
                       keyEncoding:
-                        description: "How keys are written: Text (UTF-8), Hex (00000000000003e8) or Base64. Absent: Text."
+                        description: "Encoding of keys: Text (UTF-8), Hex (00000000000003e8) or Base64. Defaults to Text."
                         enum:
                         - Text
                         - Hex
                         - Base64
                         type: string
                       keys:
-                        description: "Keys of the messages, written as keyEncoding says. Example: [\"cust-3\", \"4711\"]."
+                        description: "Record keys, in the encoding given by keyEncoding. Example: [\"cust-3\", \"4711\"]."
                         items:
                           maxLength: 1024
                           x-kubernetes-int-or-string: true
                           x-kubernetes-validations:
-                          - message: "put it in quotes: without them YAML reads a number, and 007 becomes 7"
+                          - message: >-
+                              must be a string; put it in quotes, or YAML reads it as a number and 007
+                              becomes 7
                             rule: type(self) in [string]
                         maxItems: 1000
                         minItems: 1
                         type: array
                         x-kubernetes-list-type: set
                       limit:
-                        description: This many at most, the oldest dead letters first.
+                        description: Maximum number of messages to select, starting with the oldest dead letter.
                         format: int32
                         maximum: 1000000000
                         minimum: 1
                         type: integer
                       maxAttempts:
-                        description: Leave out messages that were replayed, and came back, this often or more.
+                        description: >-
+                          Exclude messages that were already replayed and dead-lettered again at least
+                          this many times.
                         format: int32
                         maximum: 32767
                         minimum: 1
                         type: integer
                       messageContains:
-                        description: "As errorContains, but letter case counts. It does not look in the payload: payloadContains does."
+                        description: >-
+                          Like errorContains, but case-sensitive. To search the payload, use
+                          payloadContains.
                         maxLength: 256
                         minLength: 1
                         type: string
                       minDeliveries:
-                        description: Deliveries the message had at least.
+                        description: Minimum delivery count.
                         format: int32
                         maximum: 32767
                         minimum: 1
@@ -515,7 +549,7 @@ spec:
                               minimum: 0
                               type: integer
                             ranges:
-                              description: "Offsets, single or as inclusive ranges, separated by commas: 0-99,120."
+                              description: "Comma-separated offsets and inclusive ranges. Example: 0-99,120."
                               maxLength: 65536
                               minLength: 1
                               minimum: 0
@@ -534,12 +568,16 @@ spec:
                         - partition
                         x-kubernetes-list-type: map
                       payloadContains:
-                        description: "Text in the message: its payload, its key or the value of a header. In any letter case, also within JSON escapes and common encodings."
+                        description: >-
+                          Text to find in the value, the key or a header value. The search ignores case,
+                          and also looks inside JSON escapes and common encodings.
                         maxLength: 256
                         minLength: 1
                         x-kubernetes-int-or-string: true
                         x-kubernetes-validations:
-                        - message: "put it in quotes: without them YAML reads a number, and 007 becomes 7"
+                        - message: >-
+                            must be a string; put it in quotes, or YAML reads it as a number and 007
+                            becomes 7
                           rule: type(self) in [string]
                       sourcePartitions:
                         description: Partitions the messages came from.
@@ -568,17 +606,17 @@ spec:
                       rule: "!has(self.limit)"
                 type: object
               sent:
-                description: Every message that one replay sent, and where to.
+                description: List every message that one replay sent, and where it went.
                 properties:
                   cursor:
-                    description: "Where to go on: status.cursor of the page before."
+                    description: The status.cursor of the previous page.
                     maxLength: 256
                     minLength: 1
                     type: string
                   replay:
                     description: >-
-                      Name or uid of the DLQReplay, which may be deleted by now. A name means the
-                      last replay of that name.
+                      Name or UID of the DLQReplay, which may already be deleted. A name refers to
+                      the latest replay with that name.
                     maxLength: 253
                     minLength: 1
                     pattern: ^[a-z0-9]([-a-z0-9]*[a-z0-9])?(\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*$
@@ -590,13 +628,15 @@ spec:
             - dlqRef
             type: object
             x-kubernetes-validations:
-            - message: a question cannot change; make a new DLQQuery
+            - message: spec cannot change; create a new DLQQuery
               reason: FieldValueForbidden
               rule: self == oldSelf
             - message: set exactly one of messages, message, groups, activity and sent
               rule: "[has(self.messages), has(self.message), has(self.groups), has(self.activity), has(self.sent)].exists_one(asked, asked)"
             - fieldPath: .answerTo
-              message: "payloads are only answered sealed: set answerTo, or let kubectl redrive messages do it"
+              message: >-
+                answers that contain payloads must be encrypted; set answerTo, or use kubectl
+                redrive messages
               reason: FieldValueRequired
               rule: has(self.answerTo) || !(has(self.messages) || has(self.message))
           status:
@@ -605,11 +645,16 @@ spec:
             description: The answer, or why there is none.
             properties:
               answer:
-                description: "With spec.answerTo: JSON, compressed with gzip, sealed with HPKE, in base64. Without: plain JSON."
+                description: >-
+                  The answer as JSON. If spec.answerTo is set, it is compressed with gzip,
+                  encrypted with HPKE and encoded in base64.
                 maxLength: 256000
                 type: string
               conditions:
-                description: "Succeeded: True when answered, False when it cannot be, Unknown while it waits. Finished: True at either end. Reconciling and Stalled say the same for tools."
+                description: >-
+                  Succeeded is True once the query is answered, False if it failed, and Unknown
+                  while it waits. Finished is True after success or failure. Reconciling and Stalled
+                  report the same state for tools that follow kstatus.
                 items:
                   properties:
                     lastTransitionTime:
@@ -617,17 +662,17 @@ spec:
                       format: date-time
                       type: string
                     message:
-                      description: Why, in a sentence for people, with the way out.
+                      description: Human-readable explanation, with a remedy if one is needed.
                       maxLength: 32768
                       type: string
                     observedGeneration:
-                      description: metadata.generation of the spec the condition speaks about.
+                      description: The metadata.generation that this condition describes.
                       format: int64
                       maximum: 9007199254740991
                       minimum: 0
                       type: integer
                     reason:
-                      description: Why, in one CamelCase word for programs.
+                      description: Machine-readable reason for the status, in CamelCase.
                       maxLength: 1024
                       minLength: 1
                       type: string
@@ -639,7 +684,7 @@ spec:
                       - Unknown
                       type: string
                     type:
-                      description: What the condition is about, in CamelCase.
+                      description: Type of the condition, in CamelCase.
                       maxLength: 316
                       type: string
                   required:
@@ -657,24 +702,26 @@ spec:
                 - type
                 x-kubernetes-list-type: map
               cursor:
-                description: "There is more: ask the same question again with this cursor. Absent on the last page."
+                description: >-
+                  Repeat the query with this cursor to get the next page. Omitted on the last
+                  page.
                 maxLength: 65536
                 type: string
               observedGeneration:
                 default: 0
-                description: "metadata.generation of the spec this status speaks about; -1 until the operator has seen the object. Default: 0."
+                description: "The metadata.generation that this status describes, or -1 before the first reconcile. Default: 0."
                 format: int64
                 maximum: 9007199254740991
                 minimum: -1
                 type: integer
               remaining:
-                description: Records that are not looked at yet.
+                description: Number of records not scanned yet.
                 format: int64
                 maximum: 9007199254740991
                 minimum: 0
                 type: integer
               scanned:
-                description: Records that were looked at for this page.
+                description: Number of records scanned for this page.
                 format: int64
                 maximum: 9007199254740991
                 minimum: 0

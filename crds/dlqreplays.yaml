@@ -63,33 +63,31 @@ spec:
     name: v1alpha1
     schema:
       openAPIV3Schema:
-        description: >-
-          One preview of a replay of dead letters, and at most one replay of what it
-          showed.
+        description: Previews a replay of dead letters, then runs it at most once.
         properties:
           spec:
             description: |-
-              One preview, and at most one replay of what it showed.
+              Which dead letters to replay or dismiss, and how.
 
-              What is not marked "can change" below is fixed at creation: the preview speaks about exactly this object.
+              Fields are immutable unless their description says otherwise, so that the preview always describes this spec.
             properties:
               PreviewToken:
-                description: "Refused: write previewToken."
+                description: Not allowed. Use previewToken.
                 maxLength: 80
                 type: string
                 x-kubernetes-validations:
-                - message: write previewToken; nothing is sent
+                - message: misspelled field, so nothing is sent; write previewToken
                   rule: "false"
               Previewtoken:
-                description: "Refused: write previewToken."
+                description: Not allowed. Use previewToken.
                 maxLength: 80
                 type: string
                 x-kubernetes-validations:
-                - message: write previewToken; nothing is sent
+                - message: misspelled field, so nothing is sent; write previewToken
                   rule: "false"
               action:
                 default: Preview
-                description: "Preview: look, change nothing. Replay: send. Dismiss: mark as handled, send nothing. Can change from Preview to one of the others, never back. Default: Preview."
+                description: "Preview reports what a replay would do and changes nothing. Replay sends the messages. Dismiss marks them as handled without sending them. Can change once, from Preview to Replay or Dismiss. Default: Preview."
                 enum:
                 - Preview
                 - Replay
@@ -97,9 +95,9 @@ spec:
                 type: string
               allowOtherReaders:
                 description: >-
-                  Groups that did not fail and may receive the messages too; any other reader of
-                  a target blocks. cache-* stands for all that begin with cache-; a real star at
-                  the end is written \*. Can change until action is Replay or Dismiss.
+                  Other groups that are allowed to receive the replayed messages. Any other group
+                  that reads a target topic blocks the replay. A trailing * matches a prefix, as
+                  in cache-*; write \* for a literal one. Can change while action is Preview.
                 items:
                   maxLength: 249
                   minLength: 1
@@ -113,46 +111,48 @@ spec:
                   initialStepSize: 10
                   maxStepSize: 1000
                   stepTimeoutSeconds: 60
-                description: Sizes and time-out of the steps.
+                description: Step sizes and timeouts.
                 properties:
                   consumerWaitSeconds:
-                    description: "Seconds a step waits for a consumer while the group has none, on top of stepTimeoutSeconds. Absent: five times stepTimeoutSeconds."
+                    description: >-
+                      Seconds to wait in addition to stepTimeoutSeconds while the group has no
+                      consumers. Defaults to five times stepTimeoutSeconds.
                     format: int32
                     maximum: 86400
                     minimum: 0
                     type: integer
                   initialStepSize:
                     default: 10
-                    description: "Messages in the first step; no more than maxStepSize. Default: 10."
+                    description: "Number of messages in the first step, capped at maxStepSize. Default: 10."
                     format: int32
                     maximum: 1000000
                     minimum: 1
                     type: integer
                   maxStepSize:
                     default: 1000
-                    description: "Messages in a step at most; steps double up to it. Default: 1000."
+                    description: "Maximum number of messages in a step. The step size doubles until it reaches this limit. Default: 1000."
                     format: int32
                     maximum: 1000000
                     minimum: 1
                     type: integer
                   stepTimeoutSeconds:
                     default: 60
-                    description: "Seconds a step has to settle, counted from the last acknowledged send. Default: 60."
+                    description: "Seconds to wait for a step to settle, counted from its last acknowledged send. Default: 60."
                     format: int32
                     maximum: 86400
                     minimum: 1
                     type: integer
                 type: object
                 x-kubernetes-validations:
-                - message: canary cannot change; make a new DLQReplay
+                - message: canary cannot change; create a new DLQReplay
                   reason: FieldValueForbidden
                   rule: self == oldSelf
               cancel:
                 default: false
-                description: "Stop for good. Can be set at any time; true is final. Default: false."
+                description: "Stop the replay permanently. Can be set at any time and cannot be undone. Default: false."
                 type: boolean
                 x-kubernetes-validations:
-                - message: cancel is final; make a new DLQReplay for the rest
+                - message: cancel cannot be undone; create a new DLQReplay for the remaining messages
                   reason: FieldValueForbidden
                   rule: self || !oldSelf
               dlqRef:
@@ -168,72 +168,74 @@ spec:
                 - name
                 type: object
                 x-kubernetes-validations:
-                - message: dlqRef cannot change; make a new DLQReplay
+                - message: dlqRef cannot change; create a new DLQReplay
                   reason: FieldValueForbidden
                   rule: self == oldSelf
               messagesPerSecond:
                 default: 100
-                description: "Messages sent per second at most; 1000000 is no limit. Can change at any time. Default: 100."
+                description: "Rate limit in messages per second; 1000000 means unlimited. Can change at any time. Default: 100."
                 format: int32
                 maximum: 1000000
                 minimum: 1
                 type: integer
               onInterruption:
                 default: Stop
-                description: "What to do when the operator process that runs the replay dies. Stop: report Interrupted. Resume: the next one carries on. Default: Stop."
+                description: "What to do if the operator process dies during the replay. Stop ends the replay with reason Interrupted. Resume lets the next operator process continue it. Default: Stop."
                 enum:
                 - Stop
                 - Resume
                 type: string
                 x-kubernetes-validations:
-                - message: onInterruption cannot change; make a new DLQReplay
+                - message: onInterruption cannot change; create a new DLQReplay
                   reason: FieldValueForbidden
                   rule: self == oldSelf
               onUnsendable:
                 default: Fail
-                description: "What to do if a message cannot be sent. Fail: do not start, or stop there. Skip: leave it in the queue and send the others. Can change until action is Replay or Dismiss. Default: Fail."
+                description: "What to do if a message cannot be sent. Fail blocks the replay, or stops it at that message. Skip leaves the message in the queue and sends the others. Can change while action is Preview. Default: Fail."
                 enum:
                 - Fail
                 - Skip
                 type: string
               preview-token:
-                description: "Refused: write previewToken."
+                description: Not allowed. Use previewToken.
                 maxLength: 80
                 type: string
                 x-kubernetes-validations:
-                - message: write previewToken; nothing is sent
+                - message: misspelled field, so nothing is sent; write previewToken
                   rule: "false"
               previewToken:
-                description: "Run or dismiss exactly what the preview with this token showed (status.preview.token of a DLQReplay in this namespace). Set together with action: Replay or Dismiss, fixed from then on."
+                description: "Replay or dismiss exactly the messages of an earlier preview. Copy the value from status.preview.token of a DLQReplay in this namespace. Set it together with action: Replay or Dismiss; it is immutable after that."
                 maxLength: 80
                 minLength: 1
                 type: string
                 x-kubernetes-validations:
-                - message: "not a preview token: quote status.preview.token of a DLQReplay, pv1- followed by 16 to 64 hexadecimal digits"
+                - message: "not a preview token: copy status.preview.token of a DLQReplay, which is pv1- followed by 16 to 64 hexadecimal digits"
                   rule: self.matches('^pv1-[0-9a-f]{16,64}$')
               preview_token:
-                description: "Refused: write previewToken."
+                description: Not allowed. Use previewToken.
                 maxLength: 80
                 type: string
                 x-kubernetes-validations:
-                - message: write previewToken; nothing is sent
+                - message: misspelled field, so nothing is sent; write previewToken
                   rule: "false"
               previewtoken:
-                description: "Refused: write previewToken."
+                description: Not allowed. Use previewToken.
                 maxLength: 80
                 type: string
                 x-kubernetes-validations:
-                - message: write previewToken; nothing is sent
+                - message: misspelled field, so nothing is sent; write previewToken
                   rule: "false"
               reason:
                 description: >-
-                  Why, in your words; kept in the ledger. Can change until action is Replay or
-                  Dismiss, and together with it.
+                  Why you are replaying or dismissing the messages, recorded in the ledger. Can
+                  change while action is Preview, including in the update that changes action.
                 maxLength: 1024
                 minLength: 1
                 type: string
               selection:
-                description: "Which messages; every part must match. Absent: every message of the group not replayed to this target or dismissed yet."
+                description: >-
+                  Filters that a message must all match. If omitted, selects every message of the
+                  group that has not been replayed to this target or dismissed.
                 properties:
                   causes:
                     description: Why the messages were dead-lettered.
@@ -252,14 +254,14 @@ spec:
                     minProperties: 1
                     properties:
                       from:
-                        description: "From this time on, with its zone. Example: 2026-12-24T19:00:00Z. Absent: the beginning."
+                        description: "Start of the range, inclusive, with a time zone. Example: 2026-12-24T19:00:00Z. If omitted, there is no lower bound."
                         format: date-time
                         pattern: >-
                           ^(write a time with its zone like
                           2026-12-24T19:00:00Z){0}[-0-9]{10}[Tt][:0-9]{8}([.,][0-9]{1,9})?([Zz]|[-+][:0-9]{5})$
                         type: string
                       until:
-                        description: "Before this time, with its zone. Example: 2026-12-24T21:00:00+01:00. Absent: no end."
+                        description: "End of the range, exclusive, with a time zone. Example: 2026-12-24T21:00:00+01:00. If omitted, there is no upper bound."
                         format: date-time
                         pattern: >-
                           ^(write a time with its zone like
@@ -270,15 +272,17 @@ spec:
                     - fieldPath: .until
                       message: until must be after from
                       rule: "!has(self.from) || !has(self.until) || self.from < self.until"
-                    - message: from and until must be before the year 9999; leave until out to have no end
+                    - message: from and until must be before the year 9999; omit until for an open-ended range
                       rule: "[has(self.from) ? self.from : timestamp(0), has(self.until) ? self.until : timestamp(0)].all(time, time < timestamp('9999-01-01T00:00:00Z'))"
                   errorContains:
-                    description: Text in the broker's error, the header __dlq.errors.message, in any letter case.
+                    description: >-
+                      Text to find in the broker's error message (the __dlq.errors.message header),
+                      ignoring case.
                     maxLength: 256
                     minLength: 1
                     type: string
                   excludeOffsets:
-                    description: Offsets in the dead-letter topic to leave out.
+                    description: Offsets in the dead-letter topic to exclude.
                     items:
                       properties:
                         partition:
@@ -288,7 +292,7 @@ spec:
                           minimum: 0
                           type: integer
                         ranges:
-                          description: "Offsets, single or as inclusive ranges, separated by commas: 0-99,120."
+                          description: "Comma-separated offsets and inclusive ranges. Example: 0-99,120."
                           maxLength: 65536
                           minLength: 1
                           minimum: 0
@@ -307,20 +311,22 @@ spec:
                     - partition
                     x-kubernetes-list-type: map
                   headers:
-                    description: "Headers the original records must have, all of them. Example: [{name: tenant, value: acme}]."
+                    description: "Headers that the original record must all have. Example: [{name: tenant, value: acme}]."
                     items:
                       properties:
                         name:
-                          description: Key of the header.
+                          description: Name of the header.
                           maxLength: 249
                           minLength: 1
                           type: string
                         value:
-                          description: Its value, as UTF-8 text.
+                          description: Value of the header, as UTF-8 text.
                           maxLength: 1024
                           x-kubernetes-int-or-string: true
                           x-kubernetes-validations:
-                          - message: "put it in quotes: without them YAML reads a number, and 007 becomes 7"
+                          - message: >-
+                              must be a string; put it in quotes, or YAML reads it as a number and 007
+                              becomes 7
                             rule: type(self) in [string]
                       required:
                       - name
@@ -334,46 +340,52 @@ spec:
                     x-kubernetes-list-type: map
                   includeReplayed:
                     default: false
-                    description: "Also select messages that were replayed to this target or dismissed before. Consumers then get them a second time. Default: false."
+                    description: "Also select messages that were already replayed to this target or dismissed. Consumers then receive them a second time. Default: false."
                     type: boolean
                   keyEncoding:
-                    description: "How keys are written: Text (UTF-8), Hex (00000000000003e8) or Base64. Absent: Text."
+                    description: "Encoding of keys: Text (UTF-8), Hex (00000000000003e8) or Base64. Defaults to Text."
                     enum:
                     - Text
                     - Hex
                     - Base64
                     type: string
                   keys:
-                    description: "Keys of the messages, written as keyEncoding says. Example: [\"cust-3\", \"4711\"]."
+                    description: "Record keys, in the encoding given by keyEncoding. Example: [\"cust-3\", \"4711\"]."
                     items:
                       maxLength: 1024
                       x-kubernetes-int-or-string: true
                       x-kubernetes-validations:
-                      - message: "put it in quotes: without them YAML reads a number, and 007 becomes 7"
+                      - message: >-
+                          must be a string; put it in quotes, or YAML reads it as a number and 007
+                          becomes 7
                         rule: type(self) in [string]
                     maxItems: 1000
                     minItems: 1
                     type: array
                     x-kubernetes-list-type: set
                   limit:
-                    description: This many at most, the oldest dead letters first.
+                    description: Maximum number of messages to select, starting with the oldest dead letter.
                     format: int32
                     maximum: 1000000000
                     minimum: 1
                     type: integer
                   maxAttempts:
-                    description: Leave out messages that were replayed, and came back, this often or more.
+                    description: >-
+                      Exclude messages that were already replayed and dead-lettered again at least
+                      this many times.
                     format: int32
                     maximum: 32767
                     minimum: 1
                     type: integer
                   messageContains:
-                    description: "As errorContains, but letter case counts. It does not look in the payload: payloadContains does."
+                    description: >-
+                      Like errorContains, but case-sensitive. To search the payload, use
+                      payloadContains.
                     maxLength: 256
                     minLength: 1
                     type: string
                   minDeliveries:
-                    description: Deliveries the message had at least.
+                    description: Minimum delivery count.
                     format: int32
                     maximum: 32767
                     minimum: 1
@@ -389,7 +401,7 @@ spec:
                           minimum: 0
                           type: integer
                         ranges:
-                          description: "Offsets, single or as inclusive ranges, separated by commas: 0-99,120."
+                          description: "Comma-separated offsets and inclusive ranges. Example: 0-99,120."
                           maxLength: 65536
                           minLength: 1
                           minimum: 0
@@ -408,12 +420,16 @@ spec:
                     - partition
                     x-kubernetes-list-type: map
                   payloadContains:
-                    description: "Text in the message: its payload, its key or the value of a header. In any letter case, also within JSON escapes and common encodings."
+                    description: >-
+                      Text to find in the value, the key or a header value. The search ignores case,
+                      and also looks inside JSON escapes and common encodings.
                     maxLength: 256
                     minLength: 1
                     x-kubernetes-int-or-string: true
                     x-kubernetes-validations:
-                    - message: "put it in quotes: without them YAML reads a number, and 007 becomes 7"
+                    - message: >-
+                        must be a string; put it in quotes, or YAML reads it as a number and 007
+                        becomes 7
                       rule: type(self) in [string]
                   sourcePartitions:
                     description: Partitions the messages came from.
@@ -439,34 +455,44 @@ spec:
                 type: object
               strategy:
                 default: Canary
-                description: "Canary: a few first, then twice as many, stop when one comes back. AllAtOnce: one step. Default: Canary."
+                description: "Canary sends a few messages first, doubles the size of each step, and stops if a message is dead-lettered again. AllAtOnce sends everything in one step. Default: Canary."
                 enum:
                 - Canary
                 - AllAtOnce
                 type: string
                 x-kubernetes-validations:
-                - message: strategy cannot change; make a new DLQReplay
+                - message: strategy cannot change; create a new DLQReplay
                   reason: FieldValueForbidden
                   rule: self == oldSelf
               suspend:
                 default: false
-                description: "Pause: nothing more is sent; what was sent is still watched. Can change at any time. Default: false."
+                description: "Pause sending. Messages already sent are still tracked. Can change at any time. Default: false."
                 type: boolean
               target:
-                description: "Where to. Absent: each message goes to the topic it came from."
+                description: >-
+                  Where to send the messages. If omitted, each message goes back to its source
+                  topic.
                 properties:
                   errorHeaders:
-                    description: "Drop or Keep the headers __dlq.errors.*. Absent: Drop to the source, Keep to another topic."
+                    description: >-
+                      Whether to Drop or Keep the __dlq.errors.* headers. Defaults to Keep if topic
+                      is set, and to Drop otherwise.
                     enum:
                     - Drop
                     - Keep
                     type: string
                   groupId:
-                    description: "The group whose progress settles a message. Absent or empty: the group of the ShareGroupDLQ for the source, the only live share group of the topic otherwise, or the only live consumer group where there is no share group."
+                    description: >-
+                      The group whose progress shows that a replayed message has settled. If omitted
+                      or empty, a source topic uses the group of the ShareGroupDLQ. Another topic uses
+                      its only active share group or, if it has none, its only active consumer group.
                     maxLength: 249
                     type: string
                   keyHash:
-                    description: "How a key leads to a partition. Murmur2: as Java and KafkaJS. Crc32: as librdkafka (C, .NET, Python, node-rdkafka). Fnv1a: as Sarama (Go). Absent: Murmur2."
+                    description: >-
+                      Hash function for partitioning by key. Murmur2 matches Java and KafkaJS, Crc32
+                      matches librdkafka (C, .NET, Python, node-rdkafka), and Fnv1a matches Sarama
+                      (Go). Defaults to Murmur2.
                     enum:
                     - Murmur2
                     - Crc32
@@ -474,40 +500,39 @@ spec:
                     type: string
                   partitioning:
                     default: Source
-                    description: "Source: the partition number the message had, by key where the target has no such partition. Key: always by the key. Default: Source."
+                    description: "Source keeps each message's partition number, and partitions by key if the target has no such partition. Key always partitions by key. Default: Source."
                     enum:
                     - Source
                     - Key
                     type: string
                   timestamp:
-                    description: "The time of a replayed record: Now, or that of the Original. Retention counts from it, so an old record may be deleted before it is read. Absent: Now."
+                    description: "Timestamp of each replayed record: Now or Original. Retention is based on this timestamp, so with Original an old record may be deleted before it is read. Defaults to Now."
                     enum:
                     - Now
                     - Original
                     type: string
                   topic:
-                    description: "The topic. Absent: each message goes to the topic it came from."
+                    description: Topic to send to. If omitted, each message goes back to its source topic.
                     maxLength: 249
                     minLength: 1
                     type: string
                     x-kubernetes-validations:
                     - message: "not a legal Kafka topic name: use letters, digits, '.', '_' and '-'"
                       rule: self.matches('^[a-zA-Z0-9._-]*$') && !(self in ['.', '..'])
-                    - message: names that start with __ belong to Kafka itself
+                    - message: names that start with __ are reserved for Kafka's internal topics
                       rule: "!self.startsWith('__')"
                 type: object
               token:
-                description: "Refused: write previewToken."
+                description: Not allowed. Use previewToken.
                 maxLength: 80
                 type: string
                 x-kubernetes-validations:
-                - message: write previewToken; nothing is sent
+                - message: misspelled field, so nothing is sent; write previewToken
                   rule: "false"
               trustSources:
                 description: >-
-                  Source topics that you know were not deleted and made anew, though their
-                  records' times suggest it (SourceRecreated). Can change until action is Replay or
-                  Dismiss.
+                  Source topics that you know were not recreated, although their record
+                  timestamps suggest it (the SourceRecreated problem). Can change while action is Preview.
                 items:
                   maxLength: 249
                   minLength: 1
@@ -515,14 +540,17 @@ spec:
                   x-kubernetes-validations:
                   - message: "not a legal Kafka topic name: use letters, digits, '.', '_' and '-'"
                     rule: self.matches('^[a-zA-Z0-9._-]*$') && !(self in ['.', '..'])
-                  - message: names that start with __ belong to Kafka itself
+                  - message: names that start with __ are reserved for Kafka's internal topics
                     rule: "!self.startsWith('__')"
                 maxItems: 256
                 minItems: 1
                 type: array
                 x-kubernetes-list-type: set
               ttlSecondsAfterFinished:
-                description: "Seconds after which a finished DLQReplay is deleted; an unused preview counts from its takenAt. Absent: kept. Can change at any time."
+                description: >-
+                  Delete this DLQReplay this many seconds after it finishes or, for an unused
+                  preview, after status.preview.takenAt. If omitted, it is kept. Can change at any
+                  time.
                 format: int32
                 maximum: 2147483647
                 minimum: 0
@@ -532,19 +560,23 @@ spec:
             type: object
             x-kubernetes-validations:
             - fieldPath: .reason
-              message: "reason cannot change once action is Replay or Dismiss: the ledger has it"
+              message: >-
+                reason cannot change once action is Replay or Dismiss, because the ledger
+                records it
               reason: FieldValueForbidden
               rule: >-
                 oldSelf.action == 'Preview' || (has(self.reason) == has(oldSelf.reason) &&
                 (!has(self.reason) || self.reason == oldSelf.reason))
             - fieldPath: .selection
-              message: selection cannot change, the preview is about it; make a new DLQReplay
+              message: >-
+                selection cannot change, because the preview is based on it; create a new
+                DLQReplay
               reason: FieldValueForbidden
               rule: >-
                 has(self.selection) == has(oldSelf.selection) && (!has(self.selection) ||
                 self.selection == oldSelf.selection)
             - fieldPath: .target
-              message: target cannot change, the preview is about it; make a new DLQReplay
+              message: target cannot change, because the preview is based on it; create a new DLQReplay
               reason: FieldValueForbidden
               rule: >-
                 has(self.target) == has(oldSelf.target) && (!has(self.target) || self.target ==
@@ -554,16 +586,18 @@ spec:
               reason: FieldValueForbidden
               rule: oldSelf.action == 'Preview' || self.action == oldSelf.action
             - fieldPath: .action
-              message: "cancelled: action cannot change any more; make a new DLQReplay for the rest"
+              message: >-
+                action cannot change after cancel; create a new DLQReplay for the remaining
+                messages
               reason: FieldValueForbidden
               rule: "!oldSelf.cancel || self.action == oldSelf.action"
             - fieldPath: .previewToken
-              message: "previewToken goes with action: Replay or action: Dismiss"
+              message: "previewToken requires action: Replay or action: Dismiss"
               reason: FieldValueForbidden
               rule: self.action != 'Preview' || !has(self.previewToken)
             - fieldPath: .previewToken
               message: >-
-                previewToken cannot change once action is Replay or Dismiss; make a new
+                previewToken cannot change once action is Replay or Dismiss; create a new
                 DLQReplay
               reason: FieldValueForbidden
               rule: >-
@@ -571,7 +605,7 @@ spec:
                 has(oldSelf.previewToken) && (!has(self.previewToken) || self.previewToken == oldSelf.previewToken))
             - fieldPath: .allowOtherReaders
               message: >-
-                allowOtherReaders cannot change once action is Replay or Dismiss; make a new
+                allowOtherReaders cannot change once action is Replay or Dismiss; create a new
                 DLQReplay
               reason: FieldValueForbidden
               rule: >-
@@ -580,13 +614,13 @@ spec:
                 oldSelf.allowOtherReaders))
             - fieldPath: .onUnsendable
               message: >-
-                onUnsendable cannot change once action is Replay or Dismiss; make a new
+                onUnsendable cannot change once action is Replay or Dismiss; create a new
                 DLQReplay
               reason: FieldValueForbidden
               rule: oldSelf.action == 'Preview' || self.onUnsendable == oldSelf.onUnsendable
             - fieldPath: .trustSources
               message: >-
-                trustSources cannot change once action is Replay or Dismiss; make a new
+                trustSources cannot change once action is Replay or Dismiss; create a new
                 DLQReplay
               reason: FieldValueForbidden
               rule: >-
@@ -595,16 +629,17 @@ spec:
           status:
             default:
               observedGeneration: -1
-            description: What is so, as Redrive last saw it.
+            description: The preview, progress and result of the replay.
             properties:
               completionTime:
-                description: When it ended, well or not.
+                description: When the replay finished, successfully or not.
                 format: date-time
                 type: string
               conditions:
                 description: >-
-                  Previewed; Succeeded, the summary; Complete, Failed, Finished, Reconciling,
-                  Stalled, Suspended, Interrupted, which follow from it.
+                  Previewed reports whether the preview is ready. Succeeded summarizes the
+                  replay; Complete, Failed, Finished, Reconciling, Stalled, Suspended and Interrupted are
+                  derived from it.
                 items:
                   properties:
                     lastTransitionTime:
@@ -612,17 +647,17 @@ spec:
                       format: date-time
                       type: string
                     message:
-                      description: Why, in a sentence for people, with the way out.
+                      description: Human-readable explanation, with a remedy if one is needed.
                       maxLength: 32768
                       type: string
                     observedGeneration:
-                      description: metadata.generation of the spec the condition speaks about.
+                      description: The metadata.generation that this condition describes.
                       format: int64
                       maximum: 9007199254740991
                       minimum: 0
                       type: integer
                     reason:
-                      description: Why, in one CamelCase word for programs.
+                      description: Machine-readable reason for the status, in CamelCase.
                       maxLength: 1024
                       minLength: 1
                       type: string
@@ -634,7 +669,7 @@ spec:
                       - Unknown
                       type: string
                     type:
-                      description: What the condition is about, in CamelCase.
+                      description: Type of the condition, in CamelCase.
                       maxLength: 316
                       type: string
                   required:
@@ -652,7 +687,9 @@ spec:
                 - type
                 x-kubernetes-list-type: map
               expired:
-                description: "From the end on: dead-letter offsets of the messages in progress.expired. A very long list is cut."
+                description: >-
+                  Dead-letter offsets of the messages in progress.expired. Set once the replay
+                  has finished. A long list is truncated.
                 items:
                   properties:
                     partition:
@@ -662,7 +699,7 @@ spec:
                       minimum: 0
                       type: integer
                     ranges:
-                      description: "Offsets, single or as inclusive ranges, separated by commas: 0-99,120."
+                      description: "Comma-separated offsets and inclusive ranges. Example: 0-99,120."
                       maxLength: 65536
                       minLength: 1
                       minimum: 0
@@ -683,8 +720,8 @@ spec:
                 x-kubernetes-list-type: map
               inDoubt:
                 description: >-
-                  Dead-letter offsets whose sending the broker has not confirmed or denied yet.
-                  Never selected again before it has.
+                  Offsets of dead letters whose transaction outcome is not known yet. No replay
+                  selects them until it is.
                 items:
                   properties:
                     partition:
@@ -694,7 +731,7 @@ spec:
                       minimum: 0
                       type: integer
                     ranges:
-                      description: "Offsets, single or as inclusive ranges, separated by commas: 0-99,120."
+                      description: "Comma-separated offsets and inclusive ranges. Example: 0-99,120."
                       maxLength: 65536
                       minLength: 1
                       minimum: 0
@@ -715,22 +752,22 @@ spec:
                 x-kubernetes-list-type: map
               observedGeneration:
                 description: >-
-                  metadata.generation of the spec this status speaks about; -1 before the first
-                  look.
+                  The metadata.generation that this status describes, or -1 before the first
+                  reconcile.
                 format: int64
                 maximum: 9007199254740991
                 minimum: -1
                 type: integer
               owner:
-                description: The operator process that runs it.
+                description: The operator process that runs the replay.
                 properties:
                   identity:
-                    description: Its identity, as in the lease.
+                    description: Identity of the process, as it appears in the leader election Lease.
                     maxLength: 253
                     minLength: 1
                     type: string
                   since:
-                    description: Since when it runs this replay.
+                    description: When the process took ownership of this replay.
                     format: date-time
                     type: string
                 required:
@@ -745,17 +782,15 @@ spec:
                     description: Selected messages that were replayed before.
                     properties:
                       lastReplay:
-                        description: "By which DLQReplay: namespace/name."
+                        description: The DLQReplay that did so, as namespace/name.
                         maxLength: 512
                         type: string
                       lastTime:
-                        description: >-
-                          When a message that matches, selected or left out, was last replayed or
-                          dismissed.
+                        description: When a matching message, selected or not, was last replayed or dismissed.
                         format: date-time
                         type: string
                       messages:
-                        description: How many.
+                        description: The number of messages.
                         format: int64
                         maximum: 9007199254740991
                         minimum: 0
@@ -764,7 +799,7 @@ spec:
                     - messages
                     type: object
                   bounds:
-                    description: The part of the dead-letter topic that was looked at.
+                    description: The offsets of the dead-letter topic that were scanned.
                     items:
                       properties:
                         from:
@@ -797,7 +832,9 @@ spec:
                     - partition
                     x-kubernetes-list-type: map
                   breakdown:
-                    description: How many of which kind, most frequent first, 20 rows at most.
+                    description: >-
+                      Message counts by source topic, cause and hour, most frequent first. At most 20
+                      rows.
                     items:
                       properties:
                         cause:
@@ -808,17 +845,17 @@ spec:
                           - Other
                           type: string
                         count:
-                          description: How many.
+                          description: The number of messages.
                           format: int64
                           maximum: 9007199254740991
                           minimum: 0
                           type: integer
                         hour:
-                          description: In which hour (UTC) they were dead-lettered.
+                          description: The hour (UTC) in which they were dead-lettered.
                           format: date-time
                           type: string
                         sourceTopic:
-                          description: Topic they came from.
+                          description: The source topic.
                           maxLength: 249
                           minLength: 1
                           type: string
@@ -833,11 +870,13 @@ spec:
                     type: array
                     x-kubernetes-list-type: atomic
                   destination:
-                    description: The topic that the messages go to; of several, the first and how many more.
+                    description: The target topic. If there are several, the first and the number of others.
                     maxLength: 300
                     type: string
                   entries:
-                    description: "Their dead letters: a broker may write more than one for a message."
+                    description: >-
+                      The number of their dead letters. A broker may write more than one for a
+                      message.
                     format: int64
                     maximum: 9007199254740991
                     minimum: 0
@@ -847,32 +886,96 @@ spec:
                     format: date-time
                     type: string
                   ledgerAsOf:
-                    description: How far the ledger was read; absent where there is none yet.
+                    description: The time up to which the ledger was read. Absent if there is no ledger yet.
                     format: date-time
                     type: string
+                  leftOut:
+                    description: >-
+                      Dead letters within the bounds that the preview left out, and that its replay
+                      therefore leaves out too. Absent if there are none or too many to list.
+                    properties:
+                      inDoubt:
+                        description: Dead letters that another replay was about to send.
+                        items:
+                          properties:
+                            partition:
+                              description: Partition of the dead-letter topic.
+                              format: int32
+                              maximum: 1000000
+                              minimum: 0
+                              type: integer
+                            ranges:
+                              description: "Comma-separated offsets and inclusive ranges. Example: 0-99,120."
+                              maxLength: 65536
+                              minLength: 1
+                              minimum: 0
+                              pattern: >-
+                                ^(write offsets like
+                                0-99,120){0}(\s*[0-9]{1,19}\s*(-\s*[0-9]{1,19}\s*)?(,\s*|$))+$
+                              x-kubernetes-int-or-string: true
+                          required:
+                          - partition
+                          - ranges
+                          type: object
+                        maxItems: 256
+                        minItems: 1
+                        type: array
+                        x-kubernetes-list-type: atomic
+                      withoutRecord:
+                        description: >-
+                          Dead letters for source offsets that hold no record, such as transaction
+                          markers.
+                        items:
+                          properties:
+                            partition:
+                              description: Partition of the dead-letter topic.
+                              format: int32
+                              maximum: 1000000
+                              minimum: 0
+                              type: integer
+                            ranges:
+                              description: "Comma-separated offsets and inclusive ranges. Example: 0-99,120."
+                              maxLength: 65536
+                              minLength: 1
+                              minimum: 0
+                              pattern: >-
+                                ^(write offsets like
+                                0-99,120){0}(\s*[0-9]{1,19}\s*(-\s*[0-9]{1,19}\s*)?(,\s*|$))+$
+                              x-kubernetes-int-or-string: true
+                          required:
+                          - partition
+                          - ranges
+                          type: object
+                        maxItems: 256
+                        minItems: 1
+                        type: array
+                        x-kubernetes-list-type: atomic
+                    type: object
                   messages:
-                    description: Distinct messages selected.
+                    description: The number of distinct messages selected.
                     format: int64
                     maximum: 9007199254740991
                     minimum: 0
                     type: integer
                   payload:
-                    description: Where the records to send would come from.
+                    description: Where the records to send would be read from.
                     properties:
                       copyOnly:
-                        description: "Only the copy in the dead letter is left: without headers."
+                        description: >-
+                          Messages of which only the payload embedded in the dead letter is left, without
+                          headers.
                         format: int64
                         maximum: 9007199254740991
                         minimum: 0
                         type: integer
                       original:
-                        description: The source topic still has them, with headers.
+                        description: Messages whose original record, with headers, is still in the source topic.
                         format: int64
                         maximum: 9007199254740991
                         minimum: 0
                         type: integer
                       unavailable:
-                        description: Neither is left.
+                        description: Messages with neither an original record nor an embedded payload.
                         format: int64
                         maximum: 9007199254740991
                         minimum: 0
@@ -883,24 +986,24 @@ spec:
                     - unavailable
                     type: object
                   problems:
-                    description: What would go wrong, blocking problems first.
+                    description: Problems that a replay would have, blocking ones first.
                     items:
                       properties:
                         blocking:
-                          description: Whether it keeps a replay from starting.
+                          description: Whether the problem prevents the replay from starting.
                           type: boolean
                         message:
-                          description: What is wrong, and the way out.
+                          description: The cause and how to fix it.
                           maxLength: 4096
                           type: string
                         messages:
-                          description: Messages it is about.
+                          description: Number of affected messages.
                           format: int64
                           maximum: 9007199254740991
                           minimum: 0
                           type: integer
                         type:
-                          description: What kind of problem.
+                          description: Type of the problem.
                           enum:
                           - TargetMissing
                           - NotAuthorized
@@ -944,16 +1047,16 @@ spec:
                     x-kubernetes-list-type: atomic
                   quotes:
                     description: >-
-                      The other DLQReplay that spec.previewToken is from. Its selection and target
+                      The other DLQReplay that spec.previewToken comes from. Its selection and target
                       are used.
                     maxLength: 253
                     type: string
                   sample:
-                    description: Some of the messages, 20 at most.
+                    description: A sample of at most 20 selected messages.
                     items:
                       properties:
                         attempt:
-                          description: The attempt this replay would be, counted from 1.
+                          description: The attempt number that this replay would have, starting at 1.
                           format: int32
                           maximum: 2147483647
                           minimum: 1
@@ -970,13 +1073,13 @@ spec:
                           format: date-time
                           type: string
                         deliveries:
-                          description: Deliveries it had.
+                          description: Its delivery count.
                           format: int32
                           maximum: 2147483647
                           minimum: 0
                           type: integer
                         message:
-                          description: The same in the broker's words.
+                          description: The broker's error text.
                           maxLength: 1024
                           type: string
                         offset:
@@ -996,11 +1099,11 @@ spec:
                           format: date-time
                           type: string
                         source:
-                          description: "Where the message was when it failed: topic-partition@offset."
+                          description: The coordinates of the record that failed, as topic-partition@offset.
                           maxLength: 300
                           type: string
                         target:
-                          description: Topic it would go to.
+                          description: The topic that it would be sent to.
                           maxLength: 249
                           type: string
                       required:
@@ -1017,11 +1120,11 @@ spec:
                     type: array
                     x-kubernetes-list-type: atomic
                   selection:
-                    description: "Selection and target in words, such as: every dead letter of the group, back to orders."
+                    description: "The selection and target in words, such as: every dead letter of the group, back to orders."
                     maxLength: 1024
                     type: string
                   summary:
-                    description: The preview in one line; leads with what would go wrong.
+                    description: A one-line summary that starts with any problems.
                     maxLength: 4096
                     type: string
                   takenAt:
@@ -1029,31 +1132,31 @@ spec:
                     format: date-time
                     type: string
                   targets:
-                    description: Where the messages would go.
+                    description: The topics that the messages would be sent to.
                     items:
                       properties:
                         authorized:
                           description: Whether the credentials of the ShareGroupDLQ may write to it.
                           type: boolean
                         exists:
-                          description: Whether it is there.
+                          description: Whether the topic exists.
                           type: boolean
                         groups:
-                          description: Every group that reads it, or did and kept its offsets.
+                          description: Every group that reads the topic or still has offsets for it.
                           items:
                             properties:
                               groupId:
-                                description: Id of the group.
+                                description: The group ID.
                                 maxLength: 1024
                                 type: string
                               members:
-                                description: Members it has now, as far as they can be seen.
+                                description: The current number of members, as far as they are visible.
                                 format: int32
                                 maximum: 2147483647
                                 minimum: 0
                                 type: integer
                               type:
-                                description: Kind of group.
+                                description: The group type.
                                 enum:
                                 - Share
                                 - Consumer
@@ -1077,13 +1180,13 @@ spec:
                           - groupId
                           x-kubernetes-list-type: map
                         liveConsumers:
-                          description: Members of the settling group that read it now.
+                          description: The number of members of the settling group that currently read it.
                           format: int32
                           maximum: 2147483647
                           minimum: 0
                           type: integer
                         messages:
-                          description: Messages that would go there.
+                          description: The number of messages that would be sent to it.
                           format: int64
                           maximum: 9007199254740991
                           minimum: 0
@@ -1107,7 +1210,7 @@ spec:
                     - topic
                     x-kubernetes-list-type: map
                   token:
-                    description: Stands for exactly this set of messages.
+                    description: Identifies exactly this set of messages.
                     maxLength: 80
                     minLength: 1
                     type: string
@@ -1121,70 +1224,77 @@ spec:
                 type: object
                 x-kubernetes-map-type: atomic
               progress:
-                description: Messages by what became of them.
+                description: Message counts by state.
                 properties:
                   dismissed:
-                    description: "Marked as handled, by action: Dismiss."
+                    description: "Messages marked as handled by action: Dismiss."
                     format: int64
                     maximum: 9007199254740991
                     minimum: 0
                     type: integer
                   expired:
-                    description: Sent, and deleted by retention before the group had done with them.
+                    description: Sent messages that retention deleted before the group processed them.
                     format: int64
                     maximum: 9007199254740991
                     minimum: 0
                     type: integer
                   inDoubt:
-                    description: Sent, and not confirmed or denied by the broker yet.
+                    description: Messages in a transaction whose outcome is not known yet.
                     format: int64
                     maximum: 9007199254740991
                     minimum: 0
                     type: integer
                   remaining:
-                    description: "Not dealt with: neither sent nor left out."
+                    description: Selected messages that have not been sent, dismissed or skipped.
                     format: int64
                     maximum: 9007199254740991
                     minimum: 0
                     type: integer
                   returned:
-                    description: Sent, and dead-lettered again.
+                    description: Sent messages that were dead-lettered again.
                     format: int64
                     maximum: 9007199254740991
                     minimum: 0
                     type: integer
                   selected:
-                    description: In the frozen selection.
+                    description: Messages selected by the preview.
                     format: int64
                     maximum: 9007199254740991
                     minimum: 0
                     type: integer
                   sent:
-                    description: Sent and confirmed.
+                    description: Messages sent in a committed transaction.
                     format: int64
                     maximum: 9007199254740991
                     minimum: 0
                     type: integer
                   settled:
-                    description: Sent, and the group has done with them.
+                    description: Sent messages that the group has finished processing.
                     format: int64
                     maximum: 9007199254740991
                     minimum: 0
                     type: integer
                   skipped:
-                    description: "Left out: what compaction removed, older dead letters of a selected message, and with onUnsendable: Skip what cannot be sent."
+                    description: >-
+                      Messages skipped because compaction removed them, because a newer dead letter
+                      of the same message is selected, or because they cannot be sent and onUnsendable
+                      is Skip.
                     format: int64
                     maximum: 9007199254740991
                     minimum: 0
                     type: integer
                   uncertain:
-                    description: In an aborted slice, maybe seen by readers with read_uncommitted.
+                    description: >-
+                      Messages in an aborted transaction. Consumers with read_uncommitted may have
+                      received them.
                     format: int64
                     maximum: 9007199254740991
                     minimum: 0
                     type: integer
                   unsettled:
-                    description: Sent, and not seen to settle, come back or expire. Told from the end on.
+                    description: >-
+                      Sent messages that have not been seen to settle, return or expire. Set once the
+                      replay has finished.
                     format: int64
                     maximum: 9007199254740991
                     minimum: 0
@@ -1202,7 +1312,7 @@ spec:
                 type: object
                 x-kubernetes-map-type: atomic
               returned:
-                description: Messages that were sent and dead-lettered again, the first 50.
+                description: The first 50 messages that were sent and then dead-lettered again.
                 items:
                   properties:
                     cause:
@@ -1225,16 +1335,18 @@ spec:
                       minimum: 0
                       type: integer
                     deliveries:
-                      description: Deliveries it had this time.
+                      description: Delivery count of the replayed record.
                       format: int32
                       maximum: 2147483647
                       minimum: 0
                       type: integer
                     inSameQueue:
-                      description: "Whether the new dead letter is in this ShareGroupDLQ. False: it is another group's, or in another topic."
+                      description: >-
+                        Whether the new dead letter is in this ShareGroupDLQ. False if it belongs to
+                        another group or topic.
                       type: boolean
                     message:
-                      description: The same in the broker's words.
+                      description: The broker's error message.
                       maxLength: 1024
                       type: string
                     offset:
@@ -1263,7 +1375,9 @@ spec:
                 type: array
                 x-kubernetes-list-type: atomic
               sent:
-                description: Dead-letter offsets sent so far, complete unless sentTruncated is true.
+                description: >-
+                  Offsets of the dead letters sent so far. The list is complete unless
+                  sentTruncated is true.
                 items:
                   properties:
                     partition:
@@ -1273,7 +1387,7 @@ spec:
                       minimum: 0
                       type: integer
                     ranges:
-                      description: "Offsets, single or as inclusive ranges, separated by commas: 0-99,120."
+                      description: "Comma-separated offsets and inclusive ranges. Example: 0-99,120."
                       maxLength: 65536
                       minLength: 1
                       minimum: 0
@@ -1293,39 +1407,41 @@ spec:
                 - partition
                 x-kubernetes-list-type: map
               sentTruncated:
-                description: "The list in sent is cut; the ledger has all of it. Absent: not known yet."
+                description: >-
+                  Whether the sent list is truncated. The ledger always has the full list.
+                  Omitted while this is unknown.
                 type: boolean
               startTime:
-                description: When the replay began.
+                description: When the replay started.
                 format: date-time
                 type: string
               step:
-                description: The step in hand.
+                description: The current step.
                 properties:
                   deadline:
-                    description: When the step times out; known once all of it is sent.
+                    description: When the step times out. Set once all its messages are sent.
                     format: date-time
                     type: string
                   number:
-                    description: Counted from 1.
+                    description: Number of the step, starting at 1.
                     format: int32
                     maximum: 2147483647
                     minimum: 1
                     type: integer
                   returned:
-                    description: Of these, dead-lettered again.
+                    description: Messages of the step that were dead-lettered again.
                     format: int64
                     maximum: 9007199254740991
                     minimum: 0
                     type: integer
                   sent:
-                    description: Of these, sent and confirmed.
+                    description: Messages of the step that were sent in a committed transaction.
                     format: int64
                     maximum: 9007199254740991
                     minimum: 0
                     type: integer
                   settled:
-                    description: Of these, done by the group.
+                    description: Messages of the step that the group has finished processing.
                     format: int64
                     maximum: 9007199254740991
                     minimum: 0
@@ -1337,11 +1453,11 @@ spec:
                     minimum: 0
                     type: integer
                   startedAt:
-                    description: When the step began.
+                    description: When the step started.
                     format: date-time
                     type: string
                   verdict:
-                    description: How the step ended; absent while it runs.
+                    description: How the step ended. Omitted while it is running.
                     enum:
                     - Settled
                     - PartlySettled
@@ -1366,29 +1482,29 @@ spec:
                 items:
                   properties:
                     deadline:
-                      description: When the step times out; known once all of it is sent.
+                      description: When the step times out. Set once all its messages are sent.
                       format: date-time
                       type: string
                     number:
-                      description: Counted from 1.
+                      description: Number of the step, starting at 1.
                       format: int32
                       maximum: 2147483647
                       minimum: 1
                       type: integer
                     returned:
-                      description: Of these, dead-lettered again.
+                      description: Messages of the step that were dead-lettered again.
                       format: int64
                       maximum: 9007199254740991
                       minimum: 0
                       type: integer
                     sent:
-                      description: Of these, sent and confirmed.
+                      description: Messages of the step that were sent in a committed transaction.
                       format: int64
                       maximum: 9007199254740991
                       minimum: 0
                       type: integer
                     settled:
-                      description: Of these, done by the group.
+                      description: Messages of the step that the group has finished processing.
                       format: int64
                       maximum: 9007199254740991
                       minimum: 0
@@ -1400,11 +1516,11 @@ spec:
                       minimum: 0
                       type: integer
                     startedAt:
-                      description: When the step began.
+                      description: When the step started.
                       format: date-time
                       type: string
                     verdict:
-                      description: How the step ended; absent while it runs.
+                      description: How the step ended. Omitted while it is running.
                       enum:
                       - Settled
                       - PartlySettled
@@ -1429,7 +1545,10 @@ spec:
                 type: array
                 x-kubernetes-list-type: atomic
               uncertain:
-                description: "Dead-letter offsets of an aborted slice: readers with read_uncommitted may have seen them. Not sent again unless includeReplayed."
+                description: >-
+                  Offsets of dead letters whose transaction was aborted. Consumers with
+                  read_uncommitted may have received them, so they are sent again only with
+                  selection.includeReplayed.
                 items:
                   properties:
                     partition:
@@ -1439,7 +1558,7 @@ spec:
                       minimum: 0
                       type: integer
                     ranges:
-                      description: "Offsets, single or as inclusive ranges, separated by commas: 0-99,120."
+                      description: "Comma-separated offsets and inclusive ranges. Example: 0-99,120."
                       maxLength: 65536
                       minLength: 1
                       minimum: 0
@@ -1459,7 +1578,9 @@ spec:
                 - partition
                 x-kubernetes-list-type: map
               unsettled:
-                description: "From the end on: dead-letter offsets of the messages in progress.unsettled. A very long list is cut."
+                description: >-
+                  Dead-letter offsets of the messages in progress.unsettled. Set once the replay
+                  has finished. A long list is truncated.
                 items:
                   properties:
                     partition:
@@ -1469,7 +1590,7 @@ spec:
                       minimum: 0
                       type: integer
                     ranges:
-                      description: "Offsets, single or as inclusive ranges, separated by commas: 0-99,120."
+                      description: "Comma-separated offsets and inclusive ranges. Example: 0-99,120."
                       maxLength: 65536
                       minLength: 1
                       minimum: 0
@@ -1489,20 +1610,28 @@ spec:
                 - partition
                 x-kubernetes-list-type: map
               watch:
-                description: "The watch on messages that could still settle or come back when the replay ended. Absent: there is nothing to tell."
+                description: >-
+                  Tracking of messages that could still settle or return when the replay
+                  finished. Omitted if there is nothing to report.
                 properties:
                   active:
-                    description: "Messages can still settle or come back, and the status follows them. False: it will not change any more."
+                    description: >-
+                      True while messages can still settle or return and the status is kept up to
+                      date. False once the status is final.
                     type: boolean
                   doubt:
-                    description: Why the group's offsets can't tell whether the unsettled messages were done.
+                    description: >-
+                      Why the group's offsets do not show whether the unsettled messages were
+                      processed.
                     maxLength: 1024
                     type: string
                   groupWasEmpty:
-                    description: "The group's start offset passed messages while it had no member: they may have been skipped."
+                    description: >-
+                      The group's start offset moved past messages while the group had no members, so
+                      they may have been skipped.
                     type: boolean
                   stoppedBecause:
-                    description: Why the replay stopped, as it was told then.
+                    description: The message that the replay reported when it stopped.
                     maxLength: 2048
                     type: string
                 required:

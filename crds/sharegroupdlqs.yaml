@@ -56,66 +56,66 @@ spec:
     schema:
       openAPIV3Schema:
         description: >-
-          The dead-letter topic of one share group, and the group settings that send dead
-          letters there.
+          Manages a share group's dead-letter topic and the group configs that send dead
+          letters to it.
         properties:
           spec:
-            description: >-
-              The dead-letter topic of one share group, and the group settings that send dead
-              letters there.
+            description: The desired dead-letter topic and group configs.
             properties:
               copyRecords:
                 default: false
-                description: "Keep a copy of key and value in each dead letter, so that a message can be read and replayed after its source topic has deleted it. A message above max.message.bytes of the dead-letter topic gets no copy. A topic that Redrive makes has room for the largest; for another topic the condition Degraded warns. Default: false."
+                description: "Embed the original key and value in each dead letter, so that a message can be read and replayed after its source topic has deleted it. A message larger than max.message.bytes of the dead-letter topic is not embedded. Redrive sizes the topics it creates for the largest source message; for other topics, the Degraded condition warns if the limit is too low. Default: false."
                 type: boolean
               deletionPolicy:
                 default: Retain
-                description: "What becomes of topic and group configs when this object is deleted. Retain: left as they are. Delete: the group configs are reset and the topic is deleted with all dead letters in it, if Redrive created or adopted it and nobody else uses it; with topic.provisioner KafkaTopic the KafkaTopic, if Redrive made it. While Kafka can't be reached the object then stays (Ready: DeletionBlocked), until the annotation redrive.dev/orphan: \"true\" leaves both as they are. Default: Retain."
+                description: "What happens in Kafka when this object is deleted. Retain keeps the topic and the group configs. Delete resets the group configs and deletes the topic with all its dead letters, provided that Redrive created or adopted it and nothing else uses it. With topic.provisioner KafkaTopic, Delete deletes the KafkaTopic if Redrive created it. Delete waits while Kafka is unreachable (Ready reason DeletionBlocked); set the annotation redrive.dev/orphan: \"true\" to skip the cleanup. Default: Retain."
                 enum:
                 - Retain
                 - Delete
                 type: string
               groupConfig:
-                description: "Further configs of the share group, at most 64. Example: {share.delivery.count.limit: 3}. A config that you take out goes back to its default. The condition GroupConfigured tells what Kafka refuses."
+                description: "Additional share group configs, at most 64. Example: {share.delivery.count.limit: 3}. Removing an entry resets that config to its default. The GroupConfigured condition reports configs that Kafka rejects."
                 maxProperties: 64
                 nullable: true
                 properties:
                   errors.deadletterqueue.copy.record.enable:
-                    description: "Not allowed here: Redrive sets it."
+                    description: Not allowed, because Redrive sets this config itself.
                     maxLength: 1024
                     type: string
                     x-kubernetes-validations:
-                    - message: errors.deadletterqueue.* is set from topic and copyRecords; leave it out
+                    - message: Redrive sets errors.deadletterqueue.* from topic and copyRecords; remove it
                       rule: "false"
                   errors.deadletterqueue.topic.name:
-                    description: "Not allowed here: Redrive sets it."
+                    description: Not allowed, because Redrive sets this config itself.
                     maxLength: 1024
                     type: string
                     x-kubernetes-validations:
-                    - message: errors.deadletterqueue.* is set from topic and copyRecords; leave it out
+                    - message: Redrive sets errors.deadletterqueue.* from topic and copyRecords; remove it
                       rule: "false"
                 type: object
                 x-kubernetes-preserve-unknown-fields: true
               groupId:
-                description: "The share group whose dead letters are kept: the group.id of its consumers, letter for letter. Cannot change."
+                description: >-
+                  ID of the share group. It must exactly match the group.id of the consumers.
+                  Immutable.
                 maxLength: 249
                 minLength: 1
                 type: string
                 x-kubernetes-validations:
-                - message: groupId cannot change; make a new ShareGroupDLQ
+                - message: groupId cannot change; create a new ShareGroupDLQ
                   reason: FieldValueForbidden
                   rule: self == oldSelf
                 - message: >-
-                    groupId has a space at its start or end, an invisible character or a curly
-                    quote; type the consumers' group.id anew
+                    groupId contains a leading or trailing space, an invisible character or a curly
+                    quote; retype the consumers' group.id
                   rule: "!self.matches(r'^ | $|[\\p{C}\\x{2018}-\\x{201F}]|[^\\P{Z} ]')"
               kafka:
-                description: How to reach Kafka.
+                description: How to connect to Kafka.
                 properties:
                   bindingSecret:
                     description: >-
-                      A Secret of type servicebinding.io/kafka in this namespace, as Strimzi's
-                      KafkaAccess writes it. It brings its own TLS and SASL.
+                      A Secret of type servicebinding.io/kafka in this namespace, such as one written
+                      by Strimzi's KafkaAccess. It includes the TLS and SASL settings.
                     properties:
                       name:
                         description: Name of the Secret.
@@ -127,20 +127,22 @@ spec:
                     - name
                     type: object
                   bootstrapServers:
-                    description: "Brokers to ask first, separated by commas, spaces or line breaks. Example: kafka-0:9092, kafka-1:9092. A prefix such as SASL_SSL:// is ignored: tls and sasl say what is spoken."
+                    description: "Bootstrap brokers, separated by commas, spaces or line breaks. Example: kafka-0:9092, kafka-1:9092. A prefix such as SASL_SSL:// is ignored, because tls and sasl determine the protocol."
                     maxLength: 4096
                     minLength: 1
                     type: string
                     x-kubernetes-validations:
                     - message: >-
-                        bootstrapServers is host:port, or several of them separated by commas, as
+                        bootstrapServers must be a comma-separated list of host:port, such as
                         kafka-0:9092, kafka-1:9092
                       rule: >-
                         self.matches('^[,\\s\\pZ]*(([a-zA-Z0-9_-]+://)?([a-zA-Z0-9._-]+|\\[[0-9a-fA-F:.]+\\]):[0-9]+([,\\s\\pZ]+|$))+$') && !self.matches('https?://')
-                    - message: a port in bootstrapServers is a number from 1 to 65535
+                    - message: each port in bootstrapServers must be a number from 1 to 65535
                       rule: "!self.matches(':(0+|[0-9]{6,}|[7-9][0-9]{4}|6[6-9][0-9]{3}|65[6-9][0-9]{2}|655[4-9][0-9]|6553[6-9])([,\\\\s\\\\pZ]|$)')"
                   sasl:
-                    description: "Absent: no user name, or the one of the client certificate."
+                    description: >-
+                      SASL authentication. If omitted, the connection is anonymous or authenticated
+                      by the client certificate.
                     properties:
                       mechanism:
                         description: SCRAM-SHA-512, SCRAM-SHA-256, PLAIN or OAUTHBEARER.
@@ -151,18 +153,24 @@ spec:
                         - OAUTHBEARER
                         type: string
                       oauth:
-                        description: Where tokens come from, by client credentials. With OAUTHBEARER only.
+                        description: >-
+                          How to obtain tokens with the OAuth client credentials grant. Only for
+                          OAUTHBEARER.
                         properties:
                           audience:
-                            description: Whom the token is to be for, where the server wants to be told.
+                            description: Audience to request, if the server requires one.
                             maxLength: 1024
                             minLength: 1
                             type: string
                           caSecret:
-                            description: "Certificates to trust at an https tokenEndpoint. Absent: the system's roots."
+                            description: >-
+                              CA certificates to trust for an https tokenEndpoint. Defaults to the system's
+                              root CAs.
                             properties:
                               key:
-                                description: "The key to trust. Absent: every key that ends in .crt, or else in .pem or .cer."
+                                description: >-
+                                  Secret key that holds the certificates. Defaults to all keys ending in .crt or,
+                                  if there are none, in .pem or .cer.
                                 maxLength: 253
                                 minLength: 1
                                 pattern: ^[-._a-zA-Z0-9]+$
@@ -177,25 +185,27 @@ spec:
                             - name
                             type: object
                           scope:
-                            description: "What the token is to be good for. Absent: what the server gives by itself."
+                            description: Scope to request. Defaults to the server's default scope.
                             maxLength: 1024
                             minLength: 1
                             type: string
                           tokenEndpoint:
-                            description: "Address of the server's token endpoint: https, or http where the network is trusted."
+                            description: URL of the token endpoint. Use https unless the network is trusted.
                             maxLength: 2048
                             minLength: 1
                             type: string
                             x-kubernetes-validations:
                             - message: >-
-                                tokenEndpoint is an http or https address without user name, as
+                                tokenEndpoint must be an http or https URL without a username, such as
                                 https://sso.example/realms/kafka/protocol/openid-connect/token
                               rule: self.matches('^https?://[^/@?#\\s]+(/[^#\\s]*)?$')
                         required:
                         - tokenEndpoint
                         type: object
                       secret:
-                        description: Where user name and password are; for OAUTHBEARER the client's id and secret.
+                        description: >-
+                          Secret with the username and password or, for OAUTHBEARER, the client ID and
+                          client secret.
                         properties:
                           name:
                             description: Name of the Secret.
@@ -205,14 +215,14 @@ spec:
                             type: string
                           passwordKey:
                             default: password
-                            description: "The key of the password. Default: password."
+                            description: "Secret key that holds the password. Default: password."
                             maxLength: 253
                             minLength: 1
                             pattern: ^[-._a-zA-Z0-9]+$
                             type: string
                           usernameKey:
                             default: username
-                            description: "The key of the user name. Default: username."
+                            description: "Secret key that holds the username. Default: username."
                             maxLength: 253
                             minLength: 1
                             pattern: ^[-._a-zA-Z0-9]+$
@@ -225,15 +235,19 @@ spec:
                     - secret
                     type: object
                     x-kubernetes-validations:
-                    - message: "sasl.oauth goes with mechanism OAUTHBEARER: it says where tokens come from; with another mechanism leave it out"
+                    - message: >-
+                        sasl.oauth is required with mechanism OAUTHBEARER and not allowed with any
+                        other mechanism
                       rule: (self.mechanism == 'OAUTHBEARER') == has(self.oauth)
                   strimziCluster:
                     description: >-
-                      A Strimzi Kafka resource. Its listener's certificates are trusted where tls
-                      names no CA.
+                      A Strimzi Kafka resource to connect to. Redrive trusts the listener's
+                      certificates unless tls specifies a CA.
                     properties:
                       listener:
-                        description: "Name of one of its listeners. Absent: its only internal listener."
+                        description: >-
+                          Name of the listener to use. Can be omitted if the Kafka has exactly one
+                          internal listener.
                         maxLength: 63
                         minLength: 1
                         pattern: ^[a-z0-9]+$
@@ -245,7 +259,10 @@ spec:
                         pattern: ^[a-z0-9]([-a-z0-9]*[a-z0-9])?(\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*$
                         type: string
                       namespace:
-                        description: "Its namespace. Absent: this one. A Kafka in another one has to name this namespace in its annotation redrive.dev/allowed-namespaces. Secrets and KafkaTopics are always those of this namespace."
+                        description: >-
+                          Namespace of the Kafka resource. Defaults to this namespace. A Kafka in another
+                          namespace must list this one in its redrive.dev/allowed-namespaces annotation.
+                          Secrets and KafkaTopics are always in this namespace.
                         maxLength: 63
                         minLength: 1
                         pattern: ^[a-z0-9]([-a-z0-9]*[a-z0-9])?$
@@ -254,13 +271,17 @@ spec:
                     - name
                     type: object
                   tls:
-                    description: "Absent: plaintext, or with strimziCluster what the listener wants. Empty ({}): TLS with the system's roots."
+                    description: >-
+                      TLS settings. Set to {} to use TLS with the system's root CAs. If omitted, the
+                      connection is plaintext or, with strimziCluster, follows the listener's setting.
                     properties:
                       caSecret:
-                        description: "Certificates to trust. Absent: the system's roots."
+                        description: CA certificates to trust. Defaults to the system's root CAs.
                         properties:
                           key:
-                            description: "The key to trust. Absent: every key that ends in .crt, or else in .pem or .cer."
+                            description: >-
+                              Secret key that holds the certificates. Defaults to all keys ending in .crt or,
+                              if there are none, in .pem or .cer.
                             maxLength: 253
                             minLength: 1
                             pattern: ^[-._a-zA-Z0-9]+$
@@ -275,18 +296,18 @@ spec:
                         - name
                         type: object
                       clientSecret:
-                        description: "The certificate to show to the brokers. Absent: none."
+                        description: Client certificate for mutual TLS. If omitted, none is presented.
                         properties:
                           certKey:
                             default: user.crt
-                            description: "The key of the certificate. In a Secret of type kubernetes.io/tls, tls.crt is found by itself. Default: user.crt."
+                            description: "Secret key that holds the certificate. In a Secret of type kubernetes.io/tls, tls.crt is found automatically. Default: user.crt."
                             maxLength: 253
                             minLength: 1
                             pattern: ^[-._a-zA-Z0-9]+$
                             type: string
                           keyKey:
                             default: user.key
-                            description: "The key of the private key. In a Secret of type kubernetes.io/tls, tls.key is found by itself. Default: user.key."
+                            description: "Secret key that holds the private key. In a Secret of type kubernetes.io/tls, tls.key is found automatically. Default: user.key."
                             maxLength: 253
                             minLength: 1
                             pattern: ^[-._a-zA-Z0-9]+$
@@ -305,12 +326,12 @@ spec:
                 x-kubernetes-validations:
                 - message: kafka needs exactly one of bootstrapServers, strimziCluster and bindingSecret
                   rule: "[has(self.bootstrapServers), has(self.strimziCluster), has(self.bindingSecret)].exists_one(given, given)"
-                - message: with bindingSecret, tls and sasl come from that Secret; leave them out
+                - message: bindingSecret supplies the TLS and SASL settings; remove tls and sasl
                   reason: FieldValueForbidden
                   rule: "!has(self.bindingSecret) || (!has(self.tls) && !has(self.sasl))"
               suspend:
                 default: false
-                description: "Observe and report, change nothing in Kafka. Default: false."
+                description: "Keep reporting status, but change nothing in Kafka. Default: false."
                 type: boolean
               topic:
                 default:
@@ -321,55 +342,62 @@ spec:
                 properties:
                   adopt:
                     default: false
-                    description: "Whether an existing topic may be changed to serve as the dead-letter topic. Once it is changed, deletionPolicy Delete deletes it too. Default: false."
+                    description: "Allow Redrive to modify an existing topic so that it can serve as the dead-letter topic. Once Redrive has modified it, deletionPolicy Delete also deletes it. Default: false."
                     type: boolean
                   config:
-                    description: "Further configs of the topic, at most 64. Example: {retention.ms: 1209600000}. A config that you take out goes back to its default. A cleanup.policy with compact is refused: such a topic takes no dead letters."
+                    description: "Additional topic configs, at most 64. Example: {retention.ms: 1209600000}. Removing an entry resets that config to its default. cleanup.policy must not include compact, because a compacted topic rejects dead letters."
                     maxProperties: 64
                     nullable: true
                     properties:
                       errors.deadletterqueue.group.enable:
-                        description: "Not allowed here: Redrive sets it."
+                        description: Not allowed, because Redrive sets this config itself.
                         maxLength: 1024
                         type: string
                         x-kubernetes-validations:
-                        - message: errors.deadletterqueue.group.enable is set by Redrive; leave it out
+                        - message: Redrive sets errors.deadletterqueue.group.enable itself; remove it
                           rule: "false"
                     type: object
                     x-kubernetes-preserve-unknown-fields: true
                   create:
                     default: FollowBroker
-                    description: "Whether to create the topic. FollowBroker: only while the brokers' own errors.deadletterqueue.auto.create.topics.enable is true. Always: whatever the brokers say. Never: wait for somebody else to make it. Default: FollowBroker."
+                    description: "When to create a missing topic. FollowBroker creates it only if the broker config errors.deadletterqueue.auto.create.topics.enable is true. Always ignores that config. Never waits for you to create it. Default: FollowBroker."
                     enum:
                     - FollowBroker
                     - Always
                     - Never
                     type: string
                   name:
-                    description: "Name of the topic; it has to begin with the brokers' prefix for dead-letter topics. Absent: that prefix followed by groupId, as in dlq.orders. Cannot change; where it was absent it can be set to the name in use."
+                    description: >-
+                      Name of the topic. It must start with the brokers' prefix for dead-letter
+                      topics. Defaults to that prefix followed by groupId, such as dlq.orders. Immutable,
+                      except that an omitted name can later be set to the name in use.
                     maxLength: 249
                     minLength: 1
                     type: string
                     x-kubernetes-validations:
                     - message: "not a legal Kafka topic name: use letters, digits, '.', '_' and '-'"
                       rule: self.matches('^[a-zA-Z0-9._-]*$') && !(self in ['.', '..'])
-                    - message: names that start with __ belong to Kafka itself
+                    - message: names that start with __ are reserved for Kafka's internal topics
                       rule: "!self.startsWith('__')"
                   partitions:
-                    description: "Number of partitions, which may only grow. Absent: the brokers' default."
+                    description: >-
+                      Number of partitions. It can be increased but not decreased. Defaults to the
+                      brokers' setting.
                     format: int32
                     maximum: 100000
                     minimum: 1
                     type: integer
                   provisioner:
                     default: Admin
-                    description: "What makes and changes the topic. Admin: Redrive, by Kafka's own API. KafkaTopic: Strimzi's Topic Operator, from a KafkaTopic in this namespace that Redrive writes; it needs kafka.strimziCluster. Default: Admin."
+                    description: "How the topic is created and updated. Admin uses Kafka's Admin API. KafkaTopic writes a KafkaTopic resource in this namespace for Strimzi's Topic Operator, and requires kafka.strimziCluster. Default: Admin."
                     enum:
                     - Admin
                     - KafkaTopic
                     type: string
                   replicationFactor:
-                    description: "Number of replicas; checked, never changed. Absent: the brokers' default."
+                    description: >-
+                      Replication factor. On an existing topic it is checked but never changed.
+                      Defaults to the brokers' setting.
                     format: int32
                     maximum: 32767
                     minimum: 1
@@ -377,7 +405,7 @@ spec:
                 type: object
                 x-kubernetes-validations:
                 - fieldPath: .name
-                  message: topic.name cannot change; make a new ShareGroupDLQ
+                  message: topic.name cannot change; create a new ShareGroupDLQ
                   reason: FieldValueForbidden
                   rule: "!has(oldSelf.name) || (has(self.name) && self.name == oldSelf.name)"
             required:
@@ -387,67 +415,75 @@ spec:
             x-kubernetes-validations:
             - fieldPath: .topic.provisioner
               message: >-
-                topic.provisioner KafkaTopic needs kafka.strimziCluster, to know whose topic
-                operator makes the topic; name the cluster there, or use Admin
+                topic.provisioner KafkaTopic requires kafka.strimziCluster, whose Topic
+                Operator creates the topic; set kafka.strimziCluster, or use Admin
               rule: self.topic.provisioner != 'KafkaTopic' || has(self.kafka.strimziCluster)
           status:
             default:
               observedGeneration: -1
-            description: The state of topic, group and cluster when Redrive last looked.
+            description: The last observed state of the topic, the group and the cluster.
             properties:
               backlog:
                 description: The dead letters in the topic.
                 properties:
                   expiryTime:
-                    description: "From when Kafka may delete the oldest open one, by retention.ms of the topic. With retention.bytes it may go sooner. Absent: none is open, or the topic keeps them for ever."
+                    description: >-
+                      When retention.ms allows Kafka to delete the oldest open dead letter.
+                      retention.bytes may delete it sooner. Omitted if none is open or retention is unlimited.
                     format: date-time
                     type: string
                   lastHour:
-                    description: Dead letters that came in the last hour, open or not.
+                    description: Dead letters that arrived in the last hour, open or not.
                     format: int64
                     maximum: 9007199254740991
                     minimum: 0
                     type: integer
                   messages:
-                    description: "Dead letters in the topic, whether replayed or not, duplicates and those of other groups included. Replaying takes none away: retention does."
+                    description: >-
+                      Total dead letters in the topic, including replayed ones, duplicates and those
+                      of other groups. Only retention removes dead letters; a replay does not.
                     format: int64
                     maximum: 9007199254740991
                     minimum: 0
                     type: integer
                   newestTime:
-                    description: When the newest was dead-lettered.
+                    description: Timestamp of the newest dead letter.
                     format: date-time
                     type: string
                   notReplayed:
-                    description: "The open ones: neither sent back to their source nor dismissed. Uncertain ones count, and so does a duplicate that no replay has passed over yet. Absent while the ledger can't be read."
+                    description: "Open dead letters: those neither replayed to their source topic nor dismissed. Includes uncertain ones, and duplicates that no replay has skipped yet. Omitted while the ledger cannot be read."
                     format: int64
                     maximum: 9007199254740991
                     minimum: 0
                     type: integer
                   oldestOpenTime:
-                    description: "When the oldest open one was dead-lettered. Absent: none is open, or it is not known."
+                    description: >-
+                      Timestamp of the oldest open dead letter. Omitted if none is open or the time
+                      is unknown.
                     format: date-time
                     type: string
                   oldestTime:
-                    description: When the oldest was dead-lettered, open or not.
+                    description: Timestamp of the oldest dead letter, open or not.
                     format: date-time
                     type: string
                   trend:
-                    description: "The open ones over the last day: an entry for each hour in which their number was seen to change, the oldest first."
+                    description: >-
+                      Number of open dead letters over the last day, oldest first, with one entry for
+                      each hour in which it changed.
                     items:
                       properties:
                         hour:
-                          description: When the hour began.
+                          description: Start of the hour.
                           format: date-time
                           type: string
                         open:
-                          description: As last seen in that hour.
+                          description: Last count observed in that hour.
                           format: int64
                           maximum: 9007199254740991
                           minimum: 0
                           type: integer
                         peak:
-                          description: The most that were seen in that hour.
+                          description: Highest count observed in that hour.
                           format: int64
                           maximum: 9007199254740991
                           minimum: 0
@@ -469,14 +505,17 @@ spec:
                 description: The Kafka cluster.
                 properties:
                   autoCreateTopics:
-                    description: The brokers' errors.deadletterqueue.auto.create.topics.enable.
+                    description: The broker config errors.deadletterqueue.auto.create.topics.enable.
                     type: boolean
                   clusterId:
-                    description: Id of the Kafka cluster.
+                    description: ID of the Kafka cluster.
                     maxLength: 249
                     type: string
                   groupsWithoutDLQ:
-                    description: "Other share groups of the cluster that have no dead-letter topic: the messages that fail there are dropped. The first 20 by name, of those that the operator may describe."
+                    description: >-
+                      Other share groups in the cluster that have no dead-letter topic and therefore
+                      drop failed messages. Lists the first 20 by name, among the groups that the
+                      operator is authorized to describe.
                     items:
                       maxLength: 249
                       minLength: 1
@@ -487,28 +526,29 @@ spec:
                     x-kubernetes-list-type: atomic
                   ledgerTopicId:
                     description: >-
-                      Topic id of the ledger when it was first seen, as kafka-topics.sh prints it,
-                      until another one is accepted with the annotation redrive.dev/accept-ledger.
+                      Topic ID of the ledger, as kafka-topics.sh prints it. It is recorded when the
+                      ledger is first seen, and changes only when you accept another ledger with the
+                      annotation redrive.dev/accept-ledger.
                     maxLength: 64
                     type: string
                   shareVersion:
-                    description: Finalized level of the feature share.version; dead-letter topics need 2.
+                    description: >-
+                      Finalized level of the share.version feature. Dead-letter topics require level
+                      2.
                     format: int32
                     maximum: 32767
                     minimum: 0
                     type: integer
                   topicNamePrefix:
-                    description: >-
-                      What names of dead-letter topics begin with
-                      (errors.deadletterqueue.topic.name.prefix, or the operator's own where that is empty).
+                    description: "Required prefix of dead-letter topic names: the broker config errors.deadletterqueue.topic.name.prefix, or the operator's prefix if that is empty."
                     maxLength: 249
                     type: string
                 type: object
                 x-kubernetes-map-type: atomic
               conditions:
                 description: >-
-                  Supported, TopicReady, GroupConfigured, Ready, Suspended, Degraded,
-                  Reconciling, Stalled.
+                  The condition types are Supported, TopicReady, GroupConfigured, Ready,
+                  Suspended, Degraded, Reconciling and Stalled.
                 items:
                   properties:
                     lastTransitionTime:
@@ -516,17 +556,17 @@ spec:
                       format: date-time
                       type: string
                     message:
-                      description: Why, in a sentence for people, with the way out.
+                      description: Human-readable explanation, with a remedy if one is needed.
                       maxLength: 32768
                       type: string
                     observedGeneration:
-                      description: metadata.generation of the spec the condition speaks about.
+                      description: The metadata.generation that this condition describes.
                       format: int64
                       maximum: 9007199254740991
                       minimum: 0
                       type: integer
                     reason:
-                      description: Why, in one CamelCase word for programs.
+                      description: Machine-readable reason for the status, in CamelCase.
                       maxLength: 1024
                       minLength: 1
                       type: string
@@ -538,7 +578,7 @@ spec:
                       - Unknown
                       type: string
                     type:
-                      description: What the condition is about, in CamelCase.
+                      description: Type of the condition, in CamelCase.
                       maxLength: 316
                       type: string
                   required:
@@ -557,8 +597,8 @@ spec:
                 x-kubernetes-list-type: map
               groupConfigs:
                 description: >-
-                  Names of the configs that the group has from spec.groupConfig. Those that leave
-                  the spec go back to their defaults.
+                  Names of the group configs set from spec.groupConfig. Redrive resets each one
+                  when it is removed from the spec.
                 items:
                   maxLength: 128
                   minLength: 1
@@ -569,35 +609,41 @@ spec:
                 x-kubernetes-list-type: set
               observedGeneration:
                 description: >-
-                  metadata.generation of the spec this status speaks about; -1 before the first
-                  look.
+                  The metadata.generation that this status describes, or -1 before the first
+                  reconcile.
                 format: int64
                 maximum: 9007199254740991
                 minimum: -1
                 type: integer
               retainedBy:
-                description: "An older ShareGroupDLQ with deletionPolicy Retain that has or had the same group and topic. Its Retain outlives it: deleting this object removes nothing in Kafka."
+                description: >-
+                  An older ShareGroupDLQ with deletionPolicy Retain that manages or managed the
+                  same group and topic. Its policy still applies after it is deleted, so deleting
+                  this object removes nothing from Kafka.
                 maxLength: 317
                 type: string
               sources:
-                description: "The topics the group reads, or was seen to read before. A dead letter names its source by name only, and a topic made anew counts its offsets from 0 again: by this a replay knows which topic was meant."
+                description: >-
+                  The topics that the group reads or has read. A dead letter identifies its
+                  source topic only by name, and a recreated topic restarts at offset 0, so a replay
+                  uses these topic IDs to detect recreation.
                 items:
                   properties:
                     id:
-                      description: Kafka's id of the topic, as kafka-topics.sh prints it.
+                      description: Topic ID, as kafka-topics.sh prints it.
                       maxLength: 64
                       minLength: 1
                       type: string
                     otherUntil:
-                      description: When a topic of another id was last seen under the name.
+                      description: If the topic was recreated, when it was last seen with a previous ID.
                       format: date-time
                       type: string
                     since:
-                      description: When it was first seen with that id.
+                      description: When the topic was first seen with this ID.
                       format: date-time
                       type: string
                     topic:
-                      description: Its name.
+                      description: Name of the topic.
                       maxLength: 249
                       minLength: 1
                       type: string
@@ -617,7 +663,9 @@ spec:
                 description: The dead-letter topic.
                 properties:
                   configs:
-                    description: "Configs of the topic that were set for spec.topic.config: what leaves it goes back to its default."
+                    description: >-
+                      Names of the topic configs set from spec.topic.config. Redrive resets each one
+                      when it is removed from the spec.
                     items:
                       maxLength: 128
                       minLength: 1
@@ -627,16 +675,16 @@ spec:
                     type: array
                     x-kubernetes-list-type: set
                   id:
-                    description: "Kafka's id of the topic, as kafka-topics.sh prints it: a topic made anew under the same name has another one."
+                    description: Topic ID, as kafka-topics.sh prints it. It changes when the topic is recreated.
                     maxLength: 64
                     type: string
                   name:
-                    description: Name in use.
+                    description: Name of the topic in use.
                     maxLength: 249
                     minLength: 1
                     type: string
                   origin:
-                    description: "Created: Redrive made the topic. Adopted: others made it, and Redrive changed it. Existing: Redrive left it as it is."
+                    description: "Created: Redrive created the topic. Adopted: Redrive modified an existing topic. Existing: Redrive uses it unmodified."
                     enum:
                     - Created
                     - Adopted
@@ -649,7 +697,7 @@ spec:
                     minimum: 0
                     type: integer
                   replicationFactor:
-                    description: Number of replicas.
+                    description: Replication factor.
                     format: int32
                     maximum: 2147483647
                     minimum: 0

@@ -1,6 +1,6 @@
 ---
 # Source: redrive/templates/asker.yaml
-# Records who has started a replay, whatever an annotation says beforehand.
+# Records which user started a replay, overwriting any annotation that the request carries.
 apiVersion: admissionregistration.k8s.io/v1
 kind: MutatingAdmissionPolicy
 metadata:
@@ -23,22 +23,22 @@ spec:
   variables:
   - name: starts
     expression: "has(object.spec.action) && object.spec.action != 'Preview' && (oldObject == null || !has(oldObject.spec.action) || oldObject.spec.action != object.spec.action)"
-  - name: said
+  - name: submitted
     expression: "has(object.metadata.annotations) && 'redrive.dev/replay-requested-by' in object.metadata.annotations ? object.metadata.annotations['redrive.dev/replay-requested-by'] : ''"
-  - name: known
+  - name: previous
     expression: "oldObject != null && has(oldObject.metadata.annotations) && 'redrive.dev/replay-requested-by' in oldObject.metadata.annotations ? oldObject.metadata.annotations['redrive.dev/replay-requested-by'] : ''"
-  - name: right
-    expression: "variables.starts ? request.userInfo.username : variables.known"
+  - name: requester
+    expression: "variables.starts ? request.userInfo.username : variables.previous"
   matchConditions:
-  - name: a-replay
+  - name: has-spec
     expression: "has(object.spec)"
   mutations:
   - patchType: JSONPatch
     jsonPatch:
       expression: |
-        variables.said == variables.right ? [] :
+        variables.submitted == variables.requester ? [] :
         (has(object.metadata.annotations) ? [] : [JSONPatch{op: "add", path: "/metadata/annotations", value: {}}])
-        + [JSONPatch{op: "add", path: "/metadata/annotations/" + jsonpatch.escapeKey("redrive.dev/replay-requested-by"), value: variables.right}]
+        + [JSONPatch{op: "add", path: "/metadata/annotations/" + jsonpatch.escapeKey("redrive.dev/replay-requested-by"), value: variables.requester}]
 ---
 # Source: redrive/templates/asker.yaml
 apiVersion: admissionregistration.k8s.io/v1

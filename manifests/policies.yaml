@@ -89,7 +89,7 @@ rules:
   verbs: [publish]
 ---
 # Source: redrive/templates/policies.yaml
-# Who may preview, and who may replay what to where. Never on DELETE: the deletion of a namespace would hang.
+# Checks who may preview, and who may replay to which topic. DELETE is not checked, because deleting a namespace would then hang.
 apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicy
 metadata:
@@ -113,38 +113,38 @@ spec:
     expression: "authorizer.group('redrive.dev').resource('sharegroupdlqs').namespace(request.namespace).name(object.spec.dlqRef.name)"
   - name: topics
     expression: "authorizer.group('redrive.dev').resource('targettopics').namespace(request.namespace)"
-  # What only concerns metadata is nobody's replay.
-  - name: asks
+  # A change to only the metadata needs no permission to preview or replay.
+  - name: changed
     expression: "oldObject == null || object.spec != oldObject.spec"
   - name: action
     expression: "has(object.spec.action) ? object.spec.action : 'Preview'"
   - name: topic
     expression: "has(object.spec.target) && has(object.spec.target.topic) ? object.spec.target.topic : ''"
-  # With the token of another object the target is that one's, which can't be seen here.
+  # With another object's token, the target comes from that object, which admission can't see.
   - name: quotes
     expression: >-
       has(object.spec.previewToken) && !has(object.spec.target) && !has(object.spec.selection)
       && !(oldObject != null && has(oldObject.status) && has(oldObject.status.preview) && !has(oldObject.status.preview.quotes)
       && oldObject.status.preview.token == object.spec.previewToken)
   validations:
-  - expression: "!variables.asks || variables.dlq.check('preview').allowed()"
+  - expression: "!variables.changed || variables.dlq.check('preview').allowed()"
     messageExpression: "request.userInfo.username + ' may not preview: the verb preview on sharegroupdlqs/' + object.spec.dlqRef.name + ' (redrive.dev) is not granted'"
     reason: Forbidden
-  - expression: "!variables.asks || variables.action == 'Preview' || variables.dlq.check('replay').allowed()"
+  - expression: "!variables.changed || variables.action == 'Preview' || variables.dlq.check('replay').allowed()"
     messageExpression: "request.userInfo.username + ' may not replay or dismiss: the verb replay on sharegroupdlqs/' + object.spec.dlqRef.name + ' (redrive.dev) is not granted'"
     reason: Forbidden
-  - expression: "!variables.asks || variables.action != 'Replay' || variables.topic != '' || variables.dlq.check('publish').allowed()"
+  - expression: "!variables.changed || variables.action != 'Replay' || variables.topic != '' || variables.dlq.check('publish').allowed()"
     messageExpression: "request.userInfo.username + ' may not replay to the source topics: the verb publish on sharegroupdlqs/' + object.spec.dlqRef.name + ' (redrive.dev) is not granted'"
     reason: Forbidden
-  - expression: "!variables.asks || variables.action != 'Replay' || variables.topic == '' || variables.topics.name(variables.topic).check('publish').allowed()"
+  - expression: "!variables.changed || variables.action != 'Replay' || variables.topic == '' || variables.topics.name(variables.topic).check('publish').allowed()"
     messageExpression: "request.userInfo.username + ' may not replay to ' + variables.topic + ': the verb publish on targettopics/' + variables.topic + ' (redrive.dev) is not granted'"
     reason: Forbidden
-  - expression: "!variables.asks || variables.action != 'Replay' || !variables.quotes || variables.topics.check('publish').allowed()"
-    messageExpression: "request.userInfo.username + ' may not replay by the token of another DLQReplay, whose target is not seen here: the verb publish on all targettopics (redrive.dev) is not granted; change the action of the previewed DLQReplay itself'"
+  - expression: "!variables.changed || variables.action != 'Replay' || !variables.quotes || variables.topics.check('publish').allowed()"
+    messageExpression: "request.userInfo.username + ' may not replay by the token of another DLQReplay, whose target cannot be checked here: the verb publish on all targettopics (redrive.dev) is not granted; change the action of the previewed DLQReplay itself'"
     reason: Forbidden
 ---
 # Source: redrive/templates/policies.yaml
-# Who may see what is in messages. A question cannot change, so its creation is all there is to check.
+# Checks who may read message contents. A query is immutable, so only its creation is checked.
 apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicy
 metadata:
@@ -169,7 +169,7 @@ spec:
     reason: Forbidden
 ---
 # Source: redrive/templates/policies.yaml
-# The operator logs in with what a Secret holds, wherever the object says: that is for those who may read the Secret.
+# The operator sends a Secret's credentials to whatever address the object names, so the user must be allowed to read that Secret.
 apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicy
 metadata:
@@ -189,7 +189,7 @@ spec:
       operations: [CREATE, UPDATE]
       scope: "*"
   variables:
-  - name: asks
+  - name: changed
     expression: "oldObject == null || object.spec.kafka != oldObject.spec.kafka"
   - name: secrets
     expression: >-
@@ -197,13 +197,13 @@ spec:
       (has(object.spec.kafka.tls) && has(object.spec.kafka.tls.clientSecret) ? [object.spec.kafka.tls.clientSecret.name] : []) +
       (has(object.spec.kafka.bindingSecret) ? [object.spec.kafka.bindingSecret.name] : [])
   validations:
-  - expression: "!variables.asks || variables.secrets.all(name, authorizer.group('').resource('secrets').namespace(request.namespace).name(name).check('get').allowed())"
-    messageExpression: "request.userInfo.username + ' may not have secrets/' + variables.secrets.join(' and secrets/') + ' used without the verb get on each'"
+  - expression: "!variables.changed || variables.secrets.all(name, authorizer.group('').resource('secrets').namespace(request.namespace).name(name).check('get').allowed())"
+    messageExpression: "request.userInfo.username + ' may not refer to secrets/' + variables.secrets.join(' and secrets/') + ' without the verb get on each'"
     reason: Forbidden
 ---
 # Source: redrive/templates/policies.yaml
-# What a status says is the operator's word alone. It is known by its right to that in all namespaces, as kustomize may change its name
-# everywhere but here: give that to no other ServiceAccount.
+# Only the operator may write a status. Kustomize may rename its ServiceAccount everywhere but here, so it is
+# identified by its permission to write statuses in all namespaces. Grant that to no other ServiceAccount.
 apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicy
 metadata:

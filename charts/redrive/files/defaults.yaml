@@ -1,4 +1,4 @@
-# Made from values.yaml by `make crds`.
+# Generated from values.yaml by `make crds`.
 image:
   repository: ""
   tag: ""
