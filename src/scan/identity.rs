@@ -4,9 +4,12 @@
 //! in the topic is identified by its coordinates. The others are distinguished by the fingerprint of their embedded payload.
 
 use super::resolve::{Fingerprint, PayloadSource};
-use super::result::SourceOffsets;
+use crate::kafka::offset_set::OffsetSet;
 use crate::kafka::{Coordinates, TopicPartition};
-use std::collections::{HashMap, HashSet};
+use std::collections::{BTreeMap, HashMap, HashSet};
+
+/// Offsets in source topics.
+pub type SourceOffsets = BTreeMap<TopicPartition, OffsetSet>;
 
 /// The low bits of an offset share a 64-bit word with the fingerprint. That leaves 52 bits for the fingerprint, which must
 /// be enough: a collision means that a message is never sent.

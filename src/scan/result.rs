@@ -3,7 +3,7 @@
 //! The sets are compressed, so memory grows with the number of partitions, causes and hours, not of dead letters. The
 //! exception is a message of which only the embedded payload is left, which takes about twenty bytes.
 
-use super::identity::MessageSet;
+use super::identity::{MessageSet, SourceOffsets};
 use super::resolve::{Fingerprint, KeyDigest, PayloadSource, Resolution};
 use super::select::misses::Misses;
 use super::selected::Letter;
@@ -51,9 +51,6 @@ pub struct Group {
     /// Start of the hour, in milliseconds since the epoch.
     pub hour: i64,
 }
-
-/// Offsets in source topics.
-pub type SourceOffsets = BTreeMap<TopicPartition, OffsetSet>;
 
 /// What the scanner determined about a matching dead letter.
 pub struct Findings<'a> {

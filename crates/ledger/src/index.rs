@@ -1,13 +1,13 @@
 //! Indexes a history to look up, for each dead letter, whether and by which replay it was handled.
 
+use super::dead_letter::DeadLetter;
 use super::entry::{Dismissed, Move, Start};
 use super::history::{History, ReplayHistory, may_be_to};
-use crate::dead_letter::DeadLetter;
-use crate::recreated::{HandledRange, RecreatedSources, Taken, replays_at_source};
+use super::recreated::{HandledRange, RecreatedSources, Taken};
+use super::replay_ref::{ReplaysByPartition, Sighting, latest, record, replays_at_source};
 use redrive_kafka::offset_set::{OffsetSet, PartitionSets, by_partition};
 use redrive_kafka::{Coordinates, TopicId, TopicPartition};
 use std::collections::{BTreeMap, HashMap};
-use std::hash::Hash;
 use std::sync::Arc;
 
 /// What one group's replays sent to one target. Sending messages to another topic doesn't count as replaying them to their source.
@@ -37,16 +37,6 @@ pub struct Replayed {
     attempts: HashMap<TopicPartition, BTreeMap<u32, OffsetSet>>,
 }
 
-/// A reference to the replay that handled a message.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Sighting {
-    /// When that replay last sent from the same source partition, in milliseconds since the epoch.
-    pub at: i64,
-    /// `namespace/name` of the replay object.
-    pub replay: Arc<str>,
-    pub uid: Arc<str>,
-}
-
 /// Replayed records on one target partition, and the dead letters that they pair up with by rank.
 #[derive(Clone, Debug)]
 struct Origin {
@@ -57,9 +47,6 @@ struct Origin {
 
 /// For each partition of the dead-letter topic, the offsets that each replay handled.
 type ReplaysByDlqPartition = HashMap<i32, Vec<(OffsetSet, Sighting)>>;
-
-/// For each topic partition, the offsets that each replay handled.
-pub(super) type ReplaysByPartition = HashMap<TopicPartition, Vec<(OffsetSet, Sighting)>>;
 
 impl History {
     /// Indexes the replays of `group` to the target `to`, where `None` means the source topics.
@@ -274,26 +261,4 @@ impl Replayed {
 
 fn uid(start: &Start) -> Arc<str> {
     start.uid.as_str().into()
-}
-
-/// A replay's moves are added consecutively, so if it already has a set, that is the last one.
-pub(super) fn record<P: Clone + Eq + Hash>(
-    replays: &mut HashMap<P, Vec<(OffsetSet, Sighting)>>,
-    (partition, new): (&P, &OffsetSet),
-    at: i64,
-    by: &Sighting,
-) {
-    let sets = replays.entry(partition.clone()).or_default();
-    match sets.last_mut() {
-        Some((offsets, replay)) if replay.uid == by.uid => {
-            offsets.union_with(new);
-            replay.at = replay.at.max(at);
-        }
-        _ => sets.push((new.clone(), Sighting { at, ..by.clone() })),
-    }
-}
-
-fn latest<'s>(sets: impl IntoIterator<Item = &'s (OffsetSet, Sighting)>, offset: i64) -> Option<Sighting> {
-    let matching = sets.into_iter().filter(|(offsets, _)| offsets.contains(offset));
-    matching.map(|(_, replay)| replay).max_by_key(|replay| replay.at).cloned()
 }

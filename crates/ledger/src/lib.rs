@@ -7,27 +7,29 @@
 mod cache;
 mod codec;
 pub mod dead_letter;
-mod done;
 mod entry;
 mod error;
 mod history;
 mod index;
 mod recreated;
+mod replay_ref;
+mod summary;
 #[cfg(test)]
 mod tests;
 mod topic;
 
 pub use cache::Histories;
 pub use codec::{DecodeEntry, VERSION};
-pub use done::Done;
 pub use entry::{
     Claim, Destination, Dismissal, Dismissed, Disturbed, End, Entry, Intent, IntentTarget, Move, Outcome, Owned,
     Release, Settled, Start, TailStart, Uncertain,
 };
 pub use error::LedgerError;
 pub use history::{History, ReplayHistory};
-pub use index::{Replayed, Sighting};
+pub use index::Replayed;
 pub use recreated::Taken;
+pub use replay_ref::Sighting;
+pub use summary::Done;
 pub use topic::{Ledger, LedgerSpec, MAX_ENTRY_BYTES, Remains};
 
 use redrive_kafka::admin::Append;

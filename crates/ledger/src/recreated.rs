@@ -1,9 +1,9 @@
 //! Tracks what replays sent or dismissed from source topics that were later recreated. A recreated topic restarts at offset 0, so a
 //! position no longer identifies a message, and the ledger can only list the replays that may have handled it.
 
+use super::dead_letter::DeadLetter;
 use super::entry::Start;
-use crate::dead_letter::DeadLetter;
-use crate::index::{ReplaysByPartition, Sighting, record};
+use super::replay_ref::{ReplaysByPartition, Sighting, record, replays_at_source};
 use redrive_kafka::offset_set::{OffsetSet, PartitionSets, by_partition};
 use redrive_kafka::{TopicId, TopicPartition};
 use std::collections::HashMap;
@@ -67,12 +67,4 @@ impl RecreatedSources {
             (!was_distinguished).then_some(Taken { by, dismissed: replay.is_dismissal, letters: &replay.handled })
         })
     }
-}
-
-pub(super) fn replays_at_source<'s>(
-    by_source: &'s ReplaysByPartition,
-    dead_letter: &DeadLetter,
-) -> impl Iterator<Item = &'s Sighting> {
-    let sets = by_source.get(&dead_letter.source.topic_partition()).into_iter().flatten();
-    sets.filter(|(offsets, _)| offsets.contains(dead_letter.source.offset)).map(|(_, by)| by)
 }
