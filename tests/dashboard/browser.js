@@ -4,7 +4,7 @@ const assert = require("node:assert/strict");
 const fs = require("node:fs");
 const axe = require("axe-core");
 const { chromium } = require("playwright-core");
-const { PATIENCE, ask, tool, until } = require("./stage");
+const { PATIENCE, ask, tool, until } = require("./harness");
 
 const FLAGS = ["--disable-gpu", "--disable-quic", "--no-first-run", "--disable-background-networking", "--disable-component-update", "--disable-sync"];
 const WIDE = { width: 1360, height: 850 };

@@ -2,7 +2,7 @@
 
 const assert = require("node:assert/strict");
 const { Person, flow } = require("./browser");
-const { ask, base64, dashboard, get, grant, paste, produce, until } = require("./stage");
+const { ask, base64, dashboard, get, grant, paste, produce, until } = require("./harness");
 
 const NAME = "checkout";
 const sent = [];

@@ -3,7 +3,7 @@
 const assert = require("node:assert/strict");
 const { Person, flow } = require("./browser");
 const { condition, inHours, list, object, queue } = require("./objects");
-const { dashboard, kubectl, status, until } = require("./stage");
+const { dashboard, kubectl, status, until } = require("./harness");
 
 const LONGEST = "t".repeat(249);
 let served, me;

@@ -2,7 +2,7 @@
 
 const { Person, flow } = require("./browser");
 const { list, queue } = require("./objects");
-const { ask, dashboard, get, kubectl, until } = require("./stage");
+const { ask, dashboard, get, kubectl, until } = require("./harness");
 
 const LOADS = 9;
 const API = "/apis/redrive.dev/v1alpha1/namespaces";

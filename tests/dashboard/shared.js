@@ -2,7 +2,7 @@
 
 const assert = require("node:assert/strict");
 const { Person, flow } = require("./browser");
-const { ask, dashboard, get, grant, kubectl, loginProxy, produce, status, until } = require("./stage");
+const { ask, dashboard, get, grant, kubectl, loginProxy, produce, status, until } = require("./harness");
 
 const NAME = "dashboard-shared";
 const QUEUE = `/queues/${NAME}/${NAME}`;

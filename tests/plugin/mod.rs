@@ -2,7 +2,7 @@
 
 mod access;
 mod install;
-mod looking;
+mod inspecting;
 pub mod manual;
 mod replaying;
 pub mod user;

@@ -1,9 +1,9 @@
 //! DLQQuery, asked as the plugin asks it.
 
 mod history;
-mod life;
+mod lifecycle;
 mod lists;
-mod secrecy;
+mod confidentiality;
 
 use crate::support::{PATIENCE, Story, base64};
 use kube::runtime::wait::await_condition;
