@@ -1,33 +1,36 @@
-// A person at a browser, who uses the keyboard only. With SHOTS=folder every audited screen is saved there.
+// Drives a browser using only the keyboard. Set SHOTS to a directory to save a screenshot of every audited screen.
 
 const assert = require("node:assert/strict");
 const fs = require("node:fs");
 const axe = require("axe-core");
 const { chromium } = require("playwright-core");
-const { PATIENCE, ask, tool, until } = require("./harness");
+const { TIMEOUT_MS, request, tool, until } = require("./harness");
 
-const FLAGS = ["--disable-gpu", "--disable-quic", "--no-first-run", "--disable-background-networking", "--disable-component-update", "--disable-sync"];
+const CHROMIUM_FLAGS = ["--disable-gpu", "--disable-quic", "--no-first-run", "--disable-background-networking", "--disable-component-update", "--disable-sync"];
+const DOCUMENT_POSITION_FOLLOWING = 4;
 const WIDE = { width: 1360, height: 850 };
 const NARROW = { width: 360, height: 800 };
 
-let browser, latest;
+let browser;
+/** The user who acted last. Their screen is printed if a scenario fails. */
+let activeUser;
 
-class Person {
-  /** Errors of scripts, breaches of the Content-Security-Policy, and dialogs. */
-  complaints = [];
+class BrowserUser {
+  /** Script errors, Content-Security-Policy violations, dialogs and audit findings. */
+  errors = [];
 
-  static async at(address) {
-    const person = new Person();
-    const page = (person.page = await browser.newPage({ viewport: WIDE, reducedMotion: "reduce" }));
-    page.setDefaultTimeout(PATIENCE);
-    page.on("pageerror", (error) => person.complaints.push(error.stack));
-    page.on("dialog", (dialog) => person.complaints.push(dialog.message()));
-    page.on("console", (line) => /Content.Security.Policy/.test(line.text()) && person.complaints.push(line.text()));
-    await page.goto(address);
-    return person;
+  static async visit(url) {
+    const user = new BrowserUser();
+    const page = (user.page = await browser.newPage({ viewport: WIDE, reducedMotion: "reduce" }));
+    page.setDefaultTimeout(TIMEOUT_MS);
+    page.on("pageerror", (error) => user.errors.push(error.stack));
+    page.on("dialog", (dialog) => user.errors.push(dialog.message()));
+    page.on("console", (line) => /Content.Security.Policy/.test(line.text()) && user.errors.push(line.text()));
+    await page.goto(url);
+    return user;
   }
 
-  /** Of the queue or replay on the screen. */
+  /** The name of the queue or replay on the current page. */
   get name() {
     return new URL(this.page.url()).pathname.split("/").pop();
   }
@@ -37,12 +40,12 @@ class Person {
   }
 
   async text(selector = "body") {
-    latest = this;
+    activeUser = this;
     return (await this.page.locator(selector).first().innerText()).replace(/\s+/g, " ");
   }
 
   async sees(...texts) {
-    const has = (seen, text) => (text instanceof RegExp ? text.test(seen) : seen.includes(text));
+    const has = (body, text) => (text instanceof RegExp ? text.test(body) : body.includes(text));
     for (const text of texts) await until(`"${text}"`, async () => has(await this.text(), text));
   }
 
@@ -51,16 +54,16 @@ class Person {
   }
 
   async tabTo(locator) {
-    latest = this;
+    activeUser = this;
     const element = await locator.first().elementHandle();
     await this.page.waitForLoadState();
     for (let presses = 0; presses < 200; presses++) {
-      const place = await element.evaluate((it) => it.compareDocumentPosition(document.activeElement));
-      if (place === 0) return;
-      const focusFollows = place & 4;
+      const position = await element.evaluate((target) => target.compareDocumentPosition(document.activeElement));
+      if (position === 0) return;
+      const focusFollows = position & DOCUMENT_POSITION_FOLLOWING;
       await this.page.keyboard.press(focusFollows ? "Shift+Tab" : "Tab");
     }
-    assert.fail(`the keyboard does not reach ${locator}`);
+    assert.fail(`${locator} is not reachable by keyboard`);
   }
 
   async press(name) {
@@ -69,16 +72,16 @@ class Person {
     await this.page.keyboard.press("Enter");
   }
 
-  async tick(name) {
+  async check(name) {
     await this.tabTo(this.page.getByRole("checkbox", { name }));
     await this.page.keyboard.press("Space");
   }
 
-  async type(label, text, then) {
+  async type(label, text, finalKey) {
     await this.tabTo(this.page.getByLabel(label, { exact: true }));
     await this.page.keyboard.press("ControlOrMeta+A");
     await this.page.keyboard.insertText(text);
-    if (then) await this.page.keyboard.press(then);
+    if (finalKey) await this.page.keyboard.press(finalKey);
   }
 
   async download(name) {
@@ -86,46 +89,50 @@ class Person {
     return fs.readFileSync(await file.path());
   }
 
-  command(verb) {
-    return this.page.locator(".command code").allTextContents().then((all) => all.find((one) => one.includes(`redrive ${verb} `)));
+  /** Returns the plugin command with this subcommand that the page offers. */
+  async command(subcommand) {
+    const commands = await this.page.locator(".command code").allTextContents();
+    return commands.find((command) => command.includes(`redrive ${subcommand} `));
   }
 
-  /** Narrow and dark, wide and light: axe finds nothing, nothing sticks out, and the page is small. */
+  /** Checks accessibility and horizontal overflow in a narrow dark and a wide light layout, and limits the page size. */
   async audit(screen) {
     const { page } = this;
     await page.waitForLoadState();
-    await until("all parts", async () => (await page.locator("[aria-busy=true]").count()) === 0);
+    await until("all fragments to load", async () => (await page.locator("[aria-busy=true]").count()) === 0);
     await page.evaluate(axe.source);
     for (const [size, colorScheme] of [[NARROW, "dark"], [WIDE, "light"]]) {
       await page.setViewportSize(size);
       await page.emulateMedia({ colorScheme });
       if (process.env.SHOTS) await page.screenshot({ path: `${process.env.SHOTS}/${screen}-${colorScheme}.png`, caret: "initial" });
       const { violations } = await page.evaluate(() => axe.run({ resultTypes: ["violations"] }));
-      this.complaints.push(...violations.map(({ id, nodes }) => `${screen}, ${colorScheme}: ${id} ${nodes[0].html}`));
+      this.errors.push(...violations.map(({ id, nodes }) => `${screen}, ${colorScheme}: ${id} ${nodes[0].html}`));
       const width = await page.evaluate(() => document.documentElement.scrollWidth);
-      if (width > size.width) this.complaints.push(`${screen} takes ${width} of ${size.width} px`);
+      if (width > size.width) this.errors.push(`${screen} is ${width} px wide in a ${size.width} px viewport`);
     }
     assert.ok((await page.content()).length < 100_000, `${screen} is too large`);
   }
 
-  async leave() {
-    assert.deepEqual(this.complaints, []);
+  /** Closes the page, and fails if any errors were collected. */
+  async close() {
+    assert.deepEqual(this.errors, []);
     await this.page.close();
   }
 }
 
-async function flow(...scenes) {
-  browser = await chromium.launch({ executablePath: tool("chromium"), args: FLAGS });
-  for (const scene of scenes) {
+/** Runs the scenarios in order. Each starts from the state that the previous one left. */
+async function flow(...scenarios) {
+  browser = await chromium.launch({ executablePath: tool("chromium"), args: CHROMIUM_FLAGS });
+  for (const scenario of scenarios) {
     try {
-      await scene();
+      await scenario();
     } catch (error) {
-      const screen = latest?.page.isClosed() === false ? `${latest.page.url()}\n${await latest.text()}` : "";
-      await ask("failed", `${scene.name}: ${error.stack}`, screen.slice(0, 3000), latest?.complaints ?? []);
+      const screen = activeUser?.page.isClosed() === false ? `${activeUser.page.url()}\n${await activeUser.text()}` : "";
+      await request("failed", `${scenario.name}: ${error.stack}`, screen.slice(0, 3000), activeUser?.errors ?? []);
     }
   }
   await browser.close();
   process.exit(0);
 }
 
-module.exports = { Person, flow };
+module.exports = { BrowserUser, flow };

@@ -1,157 +1,158 @@
-// Giving messages up, and finding out later who did.
+// Covers dismissals, the activity log, and how the dashboard reports problems.
 
 const assert = require("node:assert/strict");
-const { Person, flow } = require("./browser");
-const { ask, base64, dashboard, get, grant, kubectl, paste, produce, until } = require("./harness");
+const { BrowserUser, flow } = require("./browser");
+const { base64, get, grant, kubectl, produce, request, runCommand, startDashboard, until } = require("./harness");
 
 const NAME = "dashboard-dismissal";
 const QUEUE = `/queues/${NAME}/${NAME}`;
-let me;
+let user;
 
-async function onlyTheTickedAreDismissed() {
-  await ask("consume", { default: "REJECT" });
+async function dismissesOnlySelectedMessages() {
+  await request("consume", { default: "REJECT" });
   await produce(NAME, Array.from({ length: 11 }, (_, i) => [`order-${3000 + i}`, `{"order":${3000 + i}}`]));
-  // An administrator's first page would put questions to the operators of other tests.
+  // An administrator's start page would send queries to the operators of other tests.
   await grant(NAME, "admin", `--user ${NAME}`);
-  me = await Person.at(await (await dashboard(["dashboard", "-n", NAME, "--as", NAME])).invitation(0));
-  await me.open(QUEUE);
-  await me.sees("all 11 open", "order-3010");
-  await ask("stop reader", NAME);
-  await me.tick("Tick order-3004");
-  await me.press("order-3003");
-  await me.sees('"order": 3003');
-  await me.tick("Tick order-3003");
-  assert.equal(await me.button("all 11 open").count(), 0);
-  await me.audit("ticked");
-  await me.press("Dismiss 2 ticked");
-  await me.type("Reason", "Test tenant");
-  await Promise.all([me.page.waitForEvent("load"), me.press("Look again")]);
-  await me.press("Dismiss 2 messages");
-  await me.sees("Dismissed 2 messages");
-  await kubectl(`delete dlqreplay ${me.name} -n ${NAME}`);
-  await me.open(QUEUE);
-  await me.sees("order-3005");
-  assert.doesNotMatch(await me.text(), /order-300[34]/);
+  user = await BrowserUser.visit(await (await startDashboard(["dashboard", "-n", NAME, "--as", NAME])).loginUrl(0));
+  await user.open(QUEUE);
+  await user.sees("all 11 open", "order-3010");
+  await request("stop reader", NAME);
+  await user.check("Select order-3004");
+  await user.press("order-3003");
+  await user.sees('"order": 3003');
+  await user.check("Select order-3003");
+  assert.equal(await user.button("all 11 open").count(), 0);
+  await user.audit("selected");
+  await user.press("Dismiss 2 selected");
+  await user.type("Reason", "Test tenant");
+  await Promise.all([user.page.waitForEvent("load"), user.press("Refresh preview")]);
+  await user.press("Dismiss 2 messages");
+  await user.sees("Dismissed 2 messages");
+  await kubectl(`delete dlqreplay ${user.name} -n ${NAME}`);
+  await user.open(QUEUE);
+  await user.sees("order-3005");
+  assert.doesNotMatch(await user.text(), /order-300[34]/);
 }
 
-async function aMistypedFilterAndADeletedPreviewAreNamed() {
-  await me.open(`${QUEUE}?kee=order-3005`);
-  await me.sees("Not filtered by kee");
-  await me.press("Dismiss all 9 open");
-  await me.sees("Nothing is dismissed yet");
-  await kubectl(`delete dlqreplay ${me.name} -n ${NAME}`);
-  await until("Deleted", async () => (await me.text("#live")) === "Deleted");
-  assert.ok(await me.button("Dismiss 9 messages").isDisabled());
-  await me.open(QUEUE);
+async function reportsUnknownFilterAndDeletedPreview() {
+  await user.open(`${QUEUE}?kee=order-3005`);
+  await user.sees("Not filtered by kee");
+  await user.press("Dismiss all 9 open");
+  await user.sees("Nothing is dismissed yet");
+  await kubectl(`delete dlqreplay ${user.name} -n ${NAME}`);
+  await until("the Deleted indicator", async () => (await user.text("#live")) === "Deleted");
+  assert.ok(await user.button("Dismiss 9 messages").isDisabled());
+  await user.open(QUEUE);
 }
 
-async function aPreviewWarnsOfAQueueThatIsNotReady() {
+async function previewWarnsThatQueueIsNotReady() {
   const setSegmentTime = async (value, ready) => {
     const spec = { topic: { config: { "segment.ms": value } } };
     await kubectl(`patch sharegroupdlq ${NAME} -n ${NAME} --type merge -p ${JSON.stringify({ spec })}`);
     await kubectl(`wait sharegroupdlq ${NAME} -n ${NAME} --for=condition=Ready=${ready} --timeout=60s`);
   };
   await setSegmentTime("soon", false);
-  await me.press("Preview replay of all 9 open");
-  await me.sees("A replay waits for that, then sends by itself", "segment.ms");
-  await kubectl(`delete dlqreplay ${me.name} -n ${NAME}`);
+  await user.press("Preview replay of all 9 open");
+  await user.sees("is not ready. A replay waits until it is", "segment.ms");
+  await kubectl(`delete dlqreplay ${user.name} -n ${NAME}`);
   await setSegmentTime(null, true);
-  await me.open(QUEUE);
+  await user.open(QUEUE);
 }
 
-async function aFewGoToAnotherTopicAndStayOpen() {
+async function replayToAnotherTopicLeavesMessagesOpen() {
   const topic = `${NAME}-scratch`;
-  await ask("kafka", "createTopic", { topic, partitions: 1, configs: {} });
-  await me.press("Preview replay of all 9 open");
-  await me.press("Send differently");
-  await me.type("To another topic", topic);
-  await me.type("Only this many", "3");
-  await me.tabTo(me.page.getByRole("combobox"));
-  await me.page.keyboard.press("ArrowDown");
-  await me.page.keyboard.press("Tab");
-  // What was typed has to outlast an update of the page.
-  await me.page.evaluate(() => new Promise((resolve) => document.addEventListener("htmx:afterSettle", () => resolve())));
-  await me.press("Preview with these settings");
-  await me.press(`Replay 3 messages to ${topic}`);
-  await me.sees("Replayed 3 messages", "Unchecked");
-  assert.equal((await ask("replayed", topic, me.name)).length, 3);
-  await me.open(QUEUE);
+  await request("kafka", "createTopic", { topic, partitions: 1, configs: {} });
+  await user.press("Preview replay of all 9 open");
+  await user.press("Replay settings");
+  await user.type("Target topic", topic);
+  await user.type("Message limit", "3");
+  await user.tabTo(user.page.getByRole("combobox"));
+  await user.page.keyboard.press("ArrowDown");
+  await user.page.keyboard.press("Tab");
+  // The entered values must survive a page refresh.
+  await user.page.evaluate(() => new Promise((resolve) => document.addEventListener("htmx:afterSettle", () => resolve())));
+  await user.press("Preview with these settings");
+  await user.press(`Replay 3 messages to ${topic}`);
+  await user.sees("Replayed 3 messages", "Unchecked");
+  assert.equal((await request("replayed", topic, user.name)).length, 3);
+  await user.open(QUEUE);
 }
 
-async function theCommandOfAButtonDoesTheSame() {
-  await me.press("Dismiss all 9 open");
-  await me.sees("Nothing is dismissed yet");
-  await paste(await me.command("start"));
-  await me.sees("Dismissed 9 messages");
-  await me.open(QUEUE);
-  await me.sees("No message is open", "shows up here");
-  await me.audit("queue-empty");
+async function shownCommandMatchesButton() {
+  await user.press("Dismiss all 9 open");
+  await user.sees("Nothing is dismissed yet");
+  await runCommand(await user.command("start"));
+  await user.sees("Dismissed 9 messages");
+  await user.open(QUEUE);
+  await user.sees("No messages are open", "appear here");
+  await user.audit("queue-empty");
 }
 
-async function theActivityOutlivesTheObjects() {
-  await me.press("All activity of this queue");
-  await me.sees("Dismissal of 9 messages", "Dismissal of 2 messages from the ledger Test tenant");
-  await me.audit("activity");
-  await me.type("Find in activity", "TENANT", "Enter");
-  await me.sees(/End [^/]* Dismissal of 2 messages/);
+async function activityIncludesDeletedReplays() {
+  await user.press("All activity of this queue");
+  await user.sees("Dismissal of 9 messages", "Dismissal of 2 messages from the ledger Test tenant");
+  await user.audit("activity");
+  await user.type("Find in activity", "TENANT", "Enter");
+  // Each row names its queue with a slash, so this matches only if the dismissal is the first row.
+  await user.sees(/Result [^/]* Dismissal of 2 messages/);
 }
 
-async function aSourceThatLooksNewIsTrustedByAButton() {
+async function suspectSourceCanBeTrusted() {
   const timestamp = Date.now() - 3_600_000;
-  await ask("kafka", "produce", { topic: NAME, records: [{ value: base64("of a clock that was ahead"), timestamp }] });
-  // No broker can be made to write a dead letter of that time now.
-  const of = { topic: NAME, partition: "0", offset: "11", group: NAME, message: "Offset rejected by client." };
-  const headers = Object.entries(of).map(([name, text]) => [`__dlq.errors.${name}`, base64(text)]);
-  await ask("kafka", "produce", { topic: `dlq.${NAME}`, records: [{ headers, timestamp: timestamp - 300_000 }] });
-  await me.open(QUEUE);
-  await me.press("Preview replay of all 1 open");
-  await me.sees("Source recreated", "1 record is newer than its dead letter");
-  await Promise.all([me.page.waitForEvent("load"), me.press(`${NAME} is the same topic`)]);
-  await me.sees(`Replay 1 message to ${NAME}?`);
-  assert.doesNotMatch(await me.text(), /Source recreated/);
-  assert.deepEqual((await get(`dlqreplay ${me.name} -n ${NAME}`)).spec.trustSources, [NAME]);
+  await request("kafka", "produce", { topic: NAME, records: [{ value: base64("from a producer whose clock is ahead"), timestamp }] });
+  // A broker cannot backdate a dead letter, so the test writes it.
+  const context = { topic: NAME, partition: "0", offset: "11", group: NAME, message: "Offset rejected by client." };
+  const headers = Object.entries(context).map(([name, text]) => [`__dlq.errors.${name}`, base64(text)]);
+  await request("kafka", "produce", { topic: `dlq.${NAME}`, records: [{ headers, timestamp: timestamp - 300_000 }] });
+  await user.open(QUEUE);
+  await user.press("Preview replay of all 1 open");
+  await user.sees("Source recreated", "1 record is newer than its dead letter");
+  await Promise.all([user.page.waitForEvent("load"), user.press(`${NAME} is the same topic`)]);
+  await user.sees(`Replay 1 message to ${NAME}?`);
+  assert.doesNotMatch(await user.text(), /Source recreated/);
+  assert.deepEqual((await get(`dlqreplay ${user.name} -n ${NAME}`)).spec.trustSources, [NAME]);
 }
 
-async function withoutAnOperatorTheListIsNotLive() {
-  const says = (word) => until(word, async () => (await me.text("#live")) === word);
-  await ask("stop operator");
-  await me.open("/");
-  await me.sees("These figures may be old. The operator does not answer", `does not watch namespace ${NAME}`);
-  await says("Not live");
-  await me.audit("no-operator");
-  await ask("start operator");
-  await says("Live");
-  assert.doesNotMatch(await me.text(), /may be old/);
+async function listIsNotLiveWithoutOperator() {
+  const waitForIndicator = (text) => until(text, async () => (await user.text("#live")) === text);
+  await request("stop operator");
+  await user.open("/");
+  await user.sees("These counts may be out of date. The operator is not responding", `does not watch namespace ${NAME}`);
+  await waitForIndicator("Not live");
+  await user.audit("no-operator");
+  await request("start operator");
+  await waitForIndicator("Live");
+  assert.doesNotMatch(await user.text(), /may be out of date/);
 }
 
-async function theInstallationIsChecked() {
-  await me.press(/^Check/);
-  await me.sees(/replay messages OK/i);
-  await me.audit("check");
-  assert.equal((await me.download("Download a report")).subarray(0, 2).toString(), "PK");
-  await me.leave();
+async function checkPageOffersReport() {
+  await user.press(/^Check/);
+  await user.sees(/replay messages OK/i);
+  await user.audit("check");
+  assert.equal((await user.download("Download a report")).subarray(0, 2).toString(), "PK");
+  await user.close();
 }
 
-async function whatACrashHasCutOffIsNamed() {
-  await ask("cut off", "cut", { trustSources: [NAME] });
-  await ask("start operator");
+async function reportsUncertainMessagesAfterCrash() {
+  await request("crash during replay", "cut", { trustSources: [NAME] });
+  await request("start operator");
   await kubectl(`wait dlqreplay cut -n ${NAME} --for=condition=Succeeded=False --timeout=60s`);
-  await me.open(QUEUE);
-  await me.sees("A replay was cut off while sending 1 message");
-  await me.audit("cut-off");
-  await me.press("Show what was cut off");
-  await me.sees("0@11", "perhaps sent");
+  await user.open(QUEUE);
+  await user.sees("A replay was interrupted while sending 1 message");
+  await user.audit("interrupted");
+  await user.press("Show these messages");
+  await user.sees("0@11", "possibly sent");
 }
 
 flow(
-  onlyTheTickedAreDismissed,
-  aMistypedFilterAndADeletedPreviewAreNamed,
-  aPreviewWarnsOfAQueueThatIsNotReady,
-  aFewGoToAnotherTopicAndStayOpen,
-  theCommandOfAButtonDoesTheSame,
-  theActivityOutlivesTheObjects,
-  aSourceThatLooksNewIsTrustedByAButton,
-  withoutAnOperatorTheListIsNotLive,
-  whatACrashHasCutOffIsNamed,
-  theInstallationIsChecked,
+  dismissesOnlySelectedMessages,
+  reportsUnknownFilterAndDeletedPreview,
+  previewWarnsThatQueueIsNotReady,
+  replayToAnotherTopicLeavesMessagesOpen,
+  shownCommandMatchesButton,
+  activityIncludesDeletedReplays,
+  suspectSourceCanBeTrusted,
+  listIsNotLiveWithoutOperator,
+  reportsUncertainMessagesAfterCrash,
+  checkPageOffersReport,
 );

@@ -1,32 +1,33 @@
-// What a flow plays on: the other side (tests/dashboard/mod.rs), and the programs that it starts.
+// Helpers for the browser flows: requests to the Rust test (mod.rs), and child processes.
 
 const { spawn } = require("node:child_process");
 const fs = require("node:fs");
 const http = require("node:http");
 const os = require("node:os");
 const readline = require("node:readline");
-const { setTimeout: pause } = require("node:timers/promises");
+const { setTimeout: sleep } = require("node:timers/promises");
 
-const PATIENCE = Number(process.env.PATIENCE_MS ?? 120_000);
-const folder = fs.mkdtempSync(`${os.tmpdir()}/redrive-dashboard-`);
+const TIMEOUT_MS = Number(process.env.BROWSER_TIMEOUT_MS ?? 120_000);
+const tempDir = fs.mkdtempSync(`${os.tmpdir()}/redrive-dashboard-`);
 const children = [];
-const answers = readline.createInterface({ input: process.stdin }).on("close", () => process.exit(1));
+const responses = readline.createInterface({ input: process.stdin }).on("close", () => process.exit(1));
 
 process.on("exit", () => {
   children.forEach((child) => child.kill());
-  fs.rmSync(folder, { recursive: true, force: true });
+  fs.rmSync(tempDir, { recursive: true, force: true });
 });
 
-function ask(verb, ...words) {
-  console.log(JSON.stringify([verb, words.map((word) => (typeof word === "string" ? word : JSON.stringify(word)))]));
-  return new Promise((resolve) => answers.once("line", (line) => resolve(JSON.parse(line))));
+/** Sends a request to the Rust test and resolves to its response. */
+function request(verb, ...args) {
+  console.log(JSON.stringify([verb, args.map((arg) => (typeof arg === "string" ? arg : JSON.stringify(arg)))]));
+  return new Promise((resolve) => responses.once("line", (line) => resolve(JSON.parse(line))));
 }
 
-const kubectl = (words, input = "") => ask("kubectl", input, ...words.split(" "));
-const get = async (words) => JSON.parse(await kubectl(`get ${words} -o json`));
+const kubectl = (args, input = "") => request("kubectl", input, ...args.split(" "));
+const get = async (args) => JSON.parse(await kubectl(`get ${args} -o json`));
 const base64 = (text) => (text === null ? null : Buffer.from(text).toString("base64"));
 
-/** Binds one of the roles that Redrive ships. An installation for single namespaces has none, so it is made there. */
+/** Binds one of Redrive's roles. A namespaced installation has no ClusterRoles, so this creates it as a Role. */
 async function grant(namespace, role, subject) {
   const shipped = fs.readFileSync(`${__dirname}/../../manifests/policies.yaml`, "utf8").split("\n---\n");
   const rules = shipped.find((object) => object.includes(`name: redrive-${role}\n`));
@@ -41,63 +42,78 @@ function produce(topic, records) {
     value: base64(value),
     headers: Object.entries(headers).map(([name, text]) => [name, base64(text)]),
   });
-  return ask("kafka", "produce", { topic, records: records.map(record) });
+  return request("kafka", "produce", { topic, records: records.map(record) });
 }
 
-async function until(what, look) {
-  for (const began = Date.now(); Date.now() - began < PATIENCE; await pause(250)) {
-    const seen = await look();
-    if (seen) return seen;
+/** Polls until the result is truthy, and returns it. */
+async function until(description, poll) {
+  for (const started = Date.now(); Date.now() - started < TIMEOUT_MS; await sleep(250)) {
+    const result = await poll();
+    if (result) return result;
   }
-  throw new Error(`${what} did not come about`);
+  throw new Error(`timed out waiting for ${description}`);
 }
 
 const tool = (name) => `${process.env.TOOLS}/${name}`;
 
-function start(program, words) {
-  const env = { ...process.env, KUBECONFIG: `${folder}/kubeconfig`, TZ: "Asia/Tokyo" };
-  const child = Object.assign(spawn(program, words, { env, stdio: ["ignore", "pipe", "inherit"] }), { printed: "" });
-  child.stdout.on("data", (text) => (child.printed += text));
-  child.ended = new Promise((resolve) => child.on("close", resolve));
+function start(program, args) {
+  const env = { ...process.env, KUBECONFIG: `${tempDir}/kubeconfig`, TZ: "Asia/Tokyo" };
+  const child = Object.assign(spawn(program, args, { env, stdio: ["ignore", "pipe", "inherit"] }), { output: "" });
+  child.stdout.on("data", (text) => (child.output += text));
+  child.exited = new Promise((resolve) => child.on("close", resolve));
   children.push(child);
   return child;
 }
 
-/** The plugin with the administrator's kubeconfig. `invitation(n)` is the nth address that it prints. */
-async function dashboard(words) {
-  fs.writeFileSync(`${folder}/kubeconfig`, await ask("kubeconfig"));
-  const child = start(process.env.PLUGIN, words);
-  await until("the dashboard", () => child.printed);
-  return Object.assign(child, { invitation: (n) => until("an address", () => child.printed.match(/http:\S+/g)?.[n]) });
+/** Starts the plugin with the administrator's kubeconfig. `loginUrl(n)` is the nth single-use URL that it prints. */
+async function startDashboard(args) {
+  fs.writeFileSync(`${tempDir}/kubeconfig`, await request("kubeconfig"));
+  const child = start(process.env.PLUGIN, args);
+  await until("the dashboard to start", () => child.output);
+  return Object.assign(child, { loginUrl: (n) => until("a login URL", () => child.output.match(/http:\S+/g)?.[n]) });
 }
 
-/** Runs a command of a page as a shell would, and gives what it printed. */
-async function paste(command) {
+/** Runs a command copied from a page in a shell, and returns its stdout. */
+async function runCommand(command) {
   const child = start("sh", ["-c", command.replace("kubectl redrive", '"$PLUGIN"')]);
-  if ((await child.ended) !== 0) throw new Error(`${command} failed: ${child.printed}`);
-  return child.printed;
+  if ((await child.exited) !== 0) throw new Error(`${command} failed: ${child.output}`);
+  return child.output;
 }
 
-/** nginx as a company's login stands before the dashboard: it adds the user's token. Gives its port. */
-async function loginProxy(upstream, token) {
-  const port = await ask("port");
-  const paths = ["client_body", "proxy", "fastcgi", "uwsgi", "scgi"].map((kind) => `${kind}_temp_path ${folder}/${kind};`);
-  const config = `daemon off; master_process off; pid ${folder}/nginx.pid; events {}
+/** Starts nginx as a login proxy that adds the user's token to each request, and returns its port. */
+async function startLoginProxy(upstream, token) {
+  const port = await request("port");
+  const paths = ["client_body", "proxy", "fastcgi", "uwsgi", "scgi"].map((kind) => `${kind}_temp_path ${tempDir}/${kind};`);
+  const config = `daemon off; master_process off; pid ${tempDir}/nginx.pid; events {}
     http { access_log off; ${paths.join(" ")}
       server { listen 127.0.0.1:${port};
         location / { proxy_pass http://127.0.0.1:${upstream}; proxy_set_header Host $host; proxy_set_header Authorization "Bearer ${token}"; } } }`;
-  fs.writeFileSync(`${folder}/nginx.conf`, config);
-  start(tool("nginx"), ["-e", "stderr", "-c", `${folder}/nginx.conf`]);
-  await until("nginx", () => fs.existsSync(`${folder}/nginx.pid`));
+  fs.writeFileSync(`${tempDir}/nginx.conf`, config);
+  start(tool("nginx"), ["-e", "stderr", "-c", `${tempDir}/nginx.conf`]);
+  await until("nginx to start", () => fs.existsSync(`${tempDir}/nginx.pid`));
   return port;
 }
 
-/** The status of a request to a port of this machine, with any headers. */
-function status(port, path, headers = {}, method = "GET") {
+/** Sends a request with arbitrary headers to a local port, and returns the HTTP status. */
+function httpStatus(port, path, headers = {}, method = "GET") {
   return new Promise((resolve, reject) => {
-    const answered = (response) => resolve(response.destroy().statusCode);
-    http.request({ host: "127.0.0.1", port, path, headers, method }, answered).on("error", reject).end();
+    const onResponse = (response) => resolve(response.destroy().statusCode);
+    http.request({ host: "127.0.0.1", port, path, headers, method }, onResponse).on("error", reject).end();
   });
 }
 
-module.exports = { PATIENCE, ask, base64, dashboard, get, grant, kubectl, loginProxy, tool, paste, produce, status, until };
+module.exports = {
+  TIMEOUT_MS,
+  base64,
+  get,
+  grant,
+  httpStatus,
+  kubectl,
+  produce,
+  request,
+  runCommand,
+  startDashboard,
+  startLoginProxy,
+  tool,
+  until,
+};

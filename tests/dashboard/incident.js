@@ -1,151 +1,152 @@
-// From the first failure to a replay that ends well, on one's own machine.
+// Follows an incident in the local dashboard, from the first failure to a successful replay.
 
 const assert = require("node:assert/strict");
-const { Person, flow } = require("./browser");
-const { ask, base64, dashboard, get, grant, paste, produce, until } = require("./harness");
+const { BrowserUser, flow } = require("./browser");
+const { base64, get, grant, produce, request, runCommand, startDashboard, until } = require("./harness");
 
 const NAME = "checkout";
-const sent = [];
-let served, me;
+const sentBeforeFix = [];
+let server, user;
 
 function orders(from, count, method) {
   const value = (n) => JSON.stringify({ order: n, total: { amount: 990 + ((n * 731) % 9000), currency: "EUR" }, payment: { method, iban: null } });
   return Array.from({ length: count }, (_, i) => [`order-${from + i}`, value(from + i), { "content-type": "application/json", method }]);
 }
 
-const replay = () => get(`dlqreplay ${me.name} -n ${NAME}`);
+const getReplay = () => get(`dlqreplay ${user.name} -n ${NAME}`);
 
-async function failuresShowUpWithoutAReload() {
+async function failuresAppearWithoutReload() {
   await grant(NAME, "admin", "--user on-call");
-  await ask("consume", { default: "REJECT", rules: [{ then: "RELEASE", header: ["method", base64("voucher")] }] });
-  served = await dashboard(["dashboard", "-n", NAME, "--as", "on-call", "--cluster-name", "staging"]);
-  me = await Person.at(await served.invitation(0));
-  await me.sees("Nothing needs you", "Live");
+  await request("consume", { default: "REJECT", rules: [{ then: "RELEASE", header: ["method", base64("voucher")] }] });
+  server = await startDashboard(["dashboard", "-n", NAME, "--as", "on-call", "--cluster-name", "staging"]);
+  user = await BrowserUser.visit(await server.loginUrl(0));
+  await user.sees("Nothing needs attention", "Live");
   await produce(NAME, orders(1000, 6, "voucher"));
-  await me.sees("1 queue needs you", "6 +6");
+  await user.sees("1 queue needs attention", "6 +6");
   await produce(NAME, orders(2000, 630, "sepa"));
-  await me.sees("636 +636");
-  await me.press(NAME);
-  await me.sees("636 messages are open", /Rejected by the consumer.* 630 Given up at the delivery limit.* 6 /);
+  await user.sees("636 +636");
+  await user.press(NAME);
+  await user.sees("636 messages are open", /Rejected by the consumer.* 630 Delivery limit reached.* 6 /);
 }
 
-async function messagesAreFoundAndRead() {
-  await me.press("Older");
-  await me.sees("Newest", "order-2604");
-  await me.type("Failed since", "lately", "Enter");
-  await me.sees("write how long ago");
-  await me.type("Failed since", "2020-01-01 08:00");
-  await me.type("Find in key, headers or value", "VOUCHER", "Enter");
-  await me.sees("all 6 that match", "--since=2020-01-01T08:00:00Z");
-  assert.match(await paste(await me.command("messages")), /order-1005/);
-  await me.press("Clear");
-  await me.press("order-2628");
-  await me.sees('"iban": null', "method sepa", "all 636 open", "Live");
-  await me.audit("queue");
-  assert.match(await paste(await me.command("message")), /"order": 2628/);
-  await me.press("Hex");
-  await me.sees("7b 22 6f 72");
-  await me.page.reload();
-  await me.sees("7b 22 6f 72", "order-2629");
-  await me.page.keyboard.press("Escape");
-  await until("focus on its row", async () => (await me.text(":focus")) === "order-2628");
+async function messagesCanBeSearchedAndRead() {
+  await user.press("Older");
+  await user.sees("Newest", "order-2604");
+  await user.type("Failed since", "lately", "Enter");
+  await user.sees("expected a duration");
+  await user.type("Failed since", "2020-01-01 08:00");
+  await user.type("Find in key, headers or value", "VOUCHER", "Enter");
+  await user.sees("all 6 that match", "--since=2020-01-01T08:00:00Z");
+  assert.match(await runCommand(await user.command("messages")), /order-1005/);
+  await user.press(/^Clear$/);
+  await user.press("order-2628");
+  await user.sees('"iban": null', "method sepa", "all 636 open", "Live");
+  await user.audit("queue");
+  assert.match(await runCommand(await user.command("message")), /"order": 2628/);
+  await user.press("Hex");
+  await user.sees("7b 22 6f 72");
+  await user.page.reload();
+  await user.sees("7b 22 6f 72", "order-2629");
+  await user.page.keyboard.press("Escape");
+  await until("focus to return to the message's row", async () => (await user.text(":focus")) === "order-2628");
 }
 
-async function aReplayBeforeTheFixStopsAtItsFirstStep() {
-  await me.press("Rejected by the consumer");
-  await me.press("Preview replay of this group of 630");
-  await me.sees(`Replay 630 messages to ${NAME}?`, "order-2000");
-  await me.type("Reason", "Restarted the consumers", "Enter");
+async function replayBeforeFixStopsAtFirstStep() {
+  await user.press("Rejected by the consumer");
+  await user.press("Preview replay of this group of 630");
+  await user.sees(`Replay 630 messages to ${NAME}?`, "order-2000");
+  await user.type("Reason", "Restarted the consumers", "Enter");
   await produce(NAME, orders(3000, 5, "sepa"));
-  await me.sees("5 new since the preview");
-  assert.equal((await replay()).spec.action, "Preview", "Enter in a field starts nothing");
-  await me.press("Replay 630 messages");
-  await me.sees("Mend the consumer first", "Preview the 630 left", "Restarted the consumers", "order-2000 came back");
-  await me.audit("stopped");
-  sent.push(...(await ask("replayed", NAME, me.name)));
-  assert.ok(sent.length > 0 && sent.length <= 10);
+  await user.sees("5 new since the preview");
+  assert.equal((await getReplay()).spec.action, "Preview", "Enter in a text field must not start the replay");
+  await user.press("Replay 630 messages");
+  await user.sees("Fix the consumer first", "Preview the remaining 630", "Restarted the consumers", "order-2000 returned");
+  await user.audit("stopped");
+  sentBeforeFix.push(...(await request("replayed", NAME, user.name)));
+  assert.ok(sentBeforeFix.length > 0 && sentBeforeFix.length <= 10);
 }
 
-async function anotherReaderTakesADecision() {
-  await ask("rules", { default: "ACCEPT" });
-  await ask("other reader", "checkout-analytics");
-  await me.press("Preview the 630 left");
-  await until("the other reader", async () => {
-    await me.sees(`Replay 630 messages to ${NAME}?`);
-    if ((await me.text()).includes("Other readers")) return true;
-    await Promise.all([me.page.waitForEvent("load"), me.press("Look again")]);
+async function otherReaderMustBeAllowed() {
+  await request("rules", { default: "ACCEPT" });
+  await request("start reader", "checkout-analytics");
+  await user.press("Preview the remaining 630");
+  await until("the preview to report the other reader", async () => {
+    await user.sees(`Replay 630 messages to ${NAME}?`);
+    if ((await user.text()).includes("Other readers")) return true;
+    await Promise.all([user.page.waitForEvent("load"), user.press("Refresh preview")]);
   });
-  await me.press("Send differently");
-  await me.type("Messages a second", "0", "Enter");
-  await me.sees(/--pace.*not in 1/);
-  await me.type("Messages a second", "1", "Enter");
-  await me.sees("1 a second at most");
-  await me.audit("preview");
-  await me.press("Replay 630 messages");
-  assert.equal(await me.page.locator(":focus").getAttribute("value"), "checkout-analytics");
-  await me.tick("checkout-analytics may get these messages too");
-  await me.type("Reason", "SEPA orders are accepted again since 1.4.2");
-  await me.press("Replay 630 messages");
-  await me.sees(`Replaying 630 messages to ${NAME}`, /Step \d of 6/);
+  await user.press("Replay settings");
+  await user.type("Messages per second", "0", "Enter");
+  await user.sees(/'Messages per second': 0 is not in 1/);
+  await user.type("Messages per second", "1", "Enter");
+  await user.sees("Up to 1 per second");
+  await user.audit("preview");
+  await user.press("Replay 630 messages");
+  assert.equal(await user.page.locator(":focus").getAttribute("value"), "checkout-analytics");
+  await user.check("Allow checkout-analytics to receive");
+  await user.type("Reason", "SEPA orders are accepted again since 1.4.2");
+  await user.press("Replay 630 messages");
+  await user.sees(`Replaying 630 messages to ${NAME}`, /Step \d of 6/);
 }
 
-async function itIsSteered() {
-  await me.press("Faster: 2 a second");
-  await me.press("Faster: 4 a second");
-  await me.sees(/Step [4-6] of 6/);
-  await me.press("Slower: 2 a second");
-  await me.sees("Pace 2 a second", /Step \d of 6/, / [1-9]\d+ done/);
-  await me.audit("running");
-  await me.press("Pause");
-  await me.sees("Paused.", "With the consumers 0");
-  assert.equal(await me.text(":focus"), "Resume");
+async function rateCanBeChangedAndReplayPaused() {
+  await user.press("Faster: 2 per second");
+  await user.press("Faster: 4 per second");
+  await user.sees(/Step [4-6] of 6/);
+  await user.press("Slower: 2 per second");
+  await user.sees("Rate 2 per second", /Step \d of 6/, / [1-9]\d+ done/);
+  await user.audit("running");
+  await user.press("Pause");
+  await user.sees("Paused.", "In progress 0");
+  assert.equal(await user.text(":focus"), "Resume");
 }
 
-async function aSecondBrowserAndANewLeaderShowTheSame() {
-  const [figures, { owner }] = [await me.text("#figures"), (await replay()).status];
-  await ask("stop operator");
-  await ask("start operator");
-  await until("a new owner", async () => (await replay()).status.owner.identity !== owner.identity);
-  const other = await Person.at(await served.invitation(1));
-  await other.sees("A replay is held up");
+async function secondBrowserShowsSameStateAfterFailover() {
+  const counts = await user.text("#figures");
+  const { owner } = (await getReplay()).status;
+  await request("stop operator");
+  await request("start operator");
+  await until("a new owner", async () => (await getReplay()).status.owner.identity !== owner.identity);
+  const other = await BrowserUser.visit(await server.loginUrl(1));
+  await other.sees("A replay is paused or waiting");
   await other.press(NAME);
-  await me.page.reload();
-  for (const person of [me, other]) await person.sees("Paused.", figures);
+  await user.page.reload();
+  for (const viewer of [user, other]) await viewer.sees("Paused.", counts);
   await other.press("Resume");
-  await me.sees(/Step \d of/);
-  await other.leave();
+  await user.sees(/Step \d of/);
+  await other.close();
 }
 
-async function afterACancelTheRestIsSentOnce() {
-  await me.press("Cancel, leave");
-  await me.sees("Cancelled.");
-  await until("no doubt", async () => (await replay()).status.progress.inDoubt === 0);
-  const cancelled = me.name;
-  await me.press(/Preview the \d+ left/);
-  await me.press(/Replay \d+ messages/);
-  await me.sees("Replaying");
-  await me.press("Another pace");
-  await me.type("Messages a second", "500", "Enter");
-  await me.sees("Done. None came back.");
-  const good = [...(await ask("replayed", NAME, cancelled)), ...(await ask("replayed", NAME, me.name))];
-  assert.equal(good.length, 630);
-  assert.equal(new Set([...sent, ...good]).size, sent.length + 630);
-  await me.open(`/queues/${NAME}/${NAME}`);
-  await me.press("Dismiss all 11 open");
-  await me.press("Dismiss 11 messages");
-  await me.sees("Dismissed 11 messages");
-  await me.open(`/replays/${NAME}/${cancelled}`);
-  await me.sees("Nothing is open now");
-  await me.leave();
-  for (const group of [NAME, "checkout-analytics"]) await ask("stop reader", group);
+async function restIsSentOnceAfterCancel() {
+  await user.press("Cancel, leave");
+  await user.sees("Canceled.");
+  await until("all in-doubt messages to be resolved", async () => (await getReplay()).status.progress.inDoubt === 0);
+  const canceled = user.name;
+  await user.press(/Preview the remaining \d+/);
+  await user.press(/Replay \d+ messages/);
+  await user.sees("Replaying");
+  await user.press("Custom rate");
+  await user.type("Messages per second", "500", "Enter");
+  await user.sees("Done. No messages returned.");
+  const sentAfterFix = [...(await request("replayed", NAME, canceled)), ...(await request("replayed", NAME, user.name))];
+  assert.equal(sentAfterFix.length, 630);
+  assert.equal(new Set([...sentBeforeFix, ...sentAfterFix]).size, sentBeforeFix.length + 630);
+  await user.open(`/queues/${NAME}/${NAME}`);
+  await user.press("Dismiss all 11 open");
+  await user.press("Dismiss 11 messages");
+  await user.sees("Dismissed 11 messages");
+  await user.open(`/replays/${NAME}/${canceled}`);
+  await user.sees("Nothing is open now");
+  await user.close();
+  for (const group of [NAME, "checkout-analytics"]) await request("stop reader", group);
 }
 
 flow(
-  failuresShowUpWithoutAReload,
-  messagesAreFoundAndRead,
-  aReplayBeforeTheFixStopsAtItsFirstStep,
-  anotherReaderTakesADecision,
-  itIsSteered,
-  aSecondBrowserAndANewLeaderShowTheSame,
-  afterACancelTheRestIsSentOnce,
+  failuresAppearWithoutReload,
+  messagesCanBeSearchedAndRead,
+  replayBeforeFixStopsAtFirstStep,
+  otherReaderMustBeAllowed,
+  rateCanBeChangedAndReplayPaused,
+  secondBrowserShowsSameStateAfterFailover,
+  restIsSentOnceAfterCancel,
 );

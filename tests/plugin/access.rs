@@ -1,45 +1,49 @@
 use super::user::{User, advised, assert_says, says};
 use crate::support::{Cluster, Story, accept, proxy::ApiProxy, until};
 
-/// The chart's roles, and its policies for this namespace alone. Not that on statuses: the test's operator is an administrator.
-async fn install_rules(namespace: &str) {
-    let (cluster, chart) = (Cluster::shared().await, concat!(env!("CARGO_MANIFEST_DIR"), "/charts/redrive"));
-    let only_here = format!("watchNamespaces={{{namespace}}}");
+/// Installs the chart's roles, and its admission policies for one namespace. The policy on status updates is skipped,
+/// because the test's operator runs as an administrator instead of the chart's service account.
+async fn install_roles_and_policies(namespace: &str) {
+    let cluster = Cluster::shared().await;
+    let chart = concat!(env!("CARGO_MANIFEST_DIR"), "/charts/redrive");
+    let one_namespace = format!("watchNamespaces={{{namespace}}}");
     for (value, kind) in
-        [("policies.enabled=false", "kind: ClusterRole"), (&only_here, "kind: ValidatingAdmissionPolicy")]
+        [("policies.enabled=false", "kind: ClusterRole"), (&one_namespace, "kind: ValidatingAdmissionPolicy")]
     {
         let values = format!("image.repository=redrive,{value}");
-        let all = cluster.helm(&["template", "kr", chart, "-s", "templates/policies.yaml", "--set", &values]).await;
-        let all = all.expect("the chart's objects");
-        let wanted: Vec<_> =
-            all.split("\n---").filter(|one| one.contains(kind) && !one.contains("-status\n")).collect();
-        cluster.kubectl_with(&["apply", "-f", "-"], &wanted.join("\n---")).await.expect("they are taken");
+        let yaml = cluster.helm(&["template", "kr", chart, "-s", "templates/policies.yaml", "--set", &values]).await;
+        let yaml = yaml.expect("the chart renders");
+        let objects: Vec<_> =
+            yaml.split("\n---").filter(|object| object.contains(kind) && !object.contains("-status\n")).collect();
+        cluster.kubectl_with(&["apply", "-f", "-"], &objects.join("\n---")).await.expect("the objects are applied");
     }
 }
 
 #[tokio::test]
-async fn each_role_does_its_part_and_is_told_which_role_it_lacks() {
-    install_rules("kr-roles").await;
-    let (story, user) = (Story::with_one_partition("kr-roles", 3).await, User::of("kr-roles").await);
+async fn roles_limit_commands_and_denials_name_the_missing_role() {
+    install_roles_and_policies("kr-roles").await;
+    let story = Story::with_one_partition("kr-roles", 3).await;
+    let user = User::of("kr-roles").await;
     let bind = "kubectl create rolebinding $role --clusterrole kr-redrive-$role --user $role --group ${role}s";
     user.shell(&format!("for role in viewer previewer replayer; do {bind}; done"), 0).await;
-    until("the roles", || user.run("check --as replayer", 0), |told| says(told, "replay messages ok")).await;
-    user.reads("--as nobody", 1, &["You may not list"]).await;
+    let can_replay = |output: &String| says(output, "replay messages ok");
+    until("the role bindings to take effect", || user.run("check --as replayer", 0), can_replay).await;
+    user.reads("--as nobody", 1, &["not allowed to list"]).await;
     user.reads("check --as viewer", 0, &["CRDs ok", "see queues ok", "read messages no"]).await;
-    user.reads("show kr-roles --as x --as-group viewers", 0, &["open in kr-roles", "causes are not known"]).await;
+    user.reads("show kr-roles --as x --as-group viewers", 0, &["open in kr-roles", "Could not count the causes"]).await;
     user.reads("messages kr-roles --as viewer", 1, &["Ask for the role redrive-previewer in namespace kr-roles."])
         .await;
     user.reads("messages kr-roles --as previewer", 0, &["k2 v2"]).await;
-    let refused = user.types("replay kr-roles --as previewer").ends(1).await;
-    assert!(says(&refused, "Ask for the role redrive-replayer") && !refused.contains("[y/N]"));
-    let shown = user.run("preview kr-roles --as previewer", 0).await;
-    user.reads(advised(&shown, "start"), 1, &["redrive-replayer"]).await;
+    let denied = user.types("replay kr-roles --as previewer").ends(1).await;
+    assert!(says(&denied, "Ask for the role redrive-replayer") && !denied.contains("[y/N]"));
+    let preview = user.run("preview kr-roles --as previewer", 0).await;
+    user.reads(advised(&preview, "start"), 1, &["redrive-replayer"]).await;
     story.start_consumer(accept()).await;
-    user.reads(&advised(&shown, "start").replace("previewer", "replayer"), 0, &["Done: 3 messages."]).await;
+    user.reads(&advised(&preview, "start").replace("previewer", "replayer"), 0, &["Done: 3 messages."]).await;
 }
 
-/// A second kubeconfig: an account that logs in by a program, which hands out the file `credential`.
-const LOG_IN_BY_PROGRAM: &str = r#"
+/// Writes a second kubeconfig whose user authenticates through an exec plugin that prints the file `credential`.
+const WRITE_EXEC_KUBECONFIG: &str = r#"
 kubectl create rolebinding ana --clusterrole cluster-admin --serviceaccount kr-login:ana
 cluster=$(kubectl config view -o 'jsonpath={.clusters[0].name}')
 export KUBECONFIG=second
@@ -47,18 +51,19 @@ kubectl config set-credentials ana --exec-command cat --exec-arg "$HOME/credenti
   --exec-api-version client.authentication.k8s.io/v1beta1
 kubectl config set-context ana --cluster "$cluster" --user ana --namespace kr-login"#;
 
-const NEW_ACCOUNT: &str = r#"
+const CREATE_ACCOUNT: &str = r#"
 kubectl create serviceaccount ana
 printf '{"apiVersion": "client.authentication.k8s.io/v1beta1", "kind": "ExecCredential", "status": {"token": "%s"}}' \
   "$(kubectl create token ana)" >credential"#;
 
 #[tokio::test]
-async fn following_survives_an_expired_login_and_a_connection_that_goes_silent() {
-    let (story, user) = (Story::with_one_partition("kr-login", 12).await, User::of("kr-login").await);
+async fn watch_survives_expired_credentials_and_a_hung_connection() {
+    let story = Story::with_one_partition("kr-login", 12).await;
+    let user = User::of("kr-login").await;
     let cluster = Cluster::shared().await;
-    let network = ApiProxy::start(cluster.port());
-    user.write("first", &cluster.kubeconfig_by_way_of(network.port));
-    user.shell(&[NEW_ACCOUNT, LOG_IN_BY_PROGRAM].concat(), 0).await;
+    let proxy = ApiProxy::start(cluster.port());
+    user.write("first", &cluster.kubeconfig_by_way_of(proxy.port));
+    user.shell(&[CREATE_ACCOUNT, WRITE_EXEC_KUBECONFIG].concat(), 0).await;
     user.reads("check --kubeconfig first:second --context ana", 0, &["kr-login:ana in namespace kr-login"]).await;
 
     let replay =
@@ -68,10 +73,10 @@ async fn following_survives_an_expired_login_and_a_connection_that_goes_silent()
     terminal.shows("--context ana").await;
     user.shell("kubectl delete serviceaccount ana", 0).await;
     terminal.shows("Log in again.").await;
-    network.freeze();
-    user.shell(NEW_ACCOUNT, 0).await;
+    proxy.freeze();
+    user.shell(CREATE_ACCOUNT, 0).await;
     story.start_consumer(accept()).await;
-    terminal.shows("The cluster does not answer").await;
-    network.thaw();
+    terminal.shows("The cluster is not responding").await;
+    proxy.thaw();
     assert_says(&terminal.ends(0).await, &["Done: 12 messages."]);
 }

@@ -4,7 +4,8 @@ use serde_json::{Value, json};
 
 #[tokio::test]
 async fn queues_and_messages_are_listed_filtered_and_paged() {
-    let (story, user) = (Story::with_one_partition("kr-look", 25).await, User::of("kr-look").await);
+    let story = Story::with_one_partition("kr-look", 25).await;
+    let user = User::of("kr-look").await;
     let is_counted = |list: &String| says(list, "kr-look 25") && says(list, "rejected");
     until("the count and the cause", || user.run("", 0), is_counted).await;
     user.reads(
@@ -17,9 +18,12 @@ async fn queues_and_messages_are_listed_filtered_and_paged() {
     user.reads("show kr-lok", 1, &["There is no queue kr-lok in namespace kr-look. Did you mean kr-look?"]).await;
     user.reads("show 'a/b?c'", 1, &["-n a"]).await;
 
-    let first = user.run("messages kr-look", 0).await;
-    let (_, older) = first.trim().split_once("20 of 25 that match. Older ones: add ").expect("the way on");
-    let rows = [
+    let first_page = user.run("messages kr-look", 0).await;
+    let (_, older) = first_page
+        .trim()
+        .split_once("20 of 25 matching. For older messages, add ")
+        .expect("the list prints the flag for the next page");
+    let cases = [
         (older, "0@4 0@3 0@2 0@1 0@0"),
         ("--contains V24 --since 1d", "0@24"),
         ("--key k3 --key k3 --keys k7", "0@7 0@3"),
@@ -30,14 +34,14 @@ async fn queues_and_messages_are_listed_filtered_and_paged() {
         ("--cause delivery-limit", ""),
         ("--until 1h", ""),
     ];
-    for (filter, expected) in rows {
-        let found = user.run(&format!("messages kr-look {filter} -o name 2>notes"), 0).await;
-        assert_eq!(found.trim().replace('\n', " "), expected, "{filter}");
+    for (filter, expected) in cases {
+        let listed = user.run(&format!("messages kr-look {filter} -o name 2>notes"), 0).await;
+        assert_eq!(listed.trim().replace('\n', " "), expected, "{filter}");
     }
 
     let spec = json!({"groupId": "g", "kafka": {"bindingSecret": {"name": "missing"}}});
-    let broken = serde_json::from_value(json!({"metadata": {"name": "zz"}, "spec": spec})).expect("a queue");
-    story.dlqs().create(&Default::default(), &broken).await.expect("it is taken");
+    let broken = serde_json::from_value(json!({"metadata": {"name": "zz"}, "spec": spec})).expect("a valid queue");
+    story.dlqs().create(&Default::default(), &broken).await.expect("the queue is created");
     user.reads("", 0, &["LAST REPLAY zz ?", "kr-look/zz is not ready:", "kubectl redrive show zz"]).await;
 
     user.run("preview kr-look --key private-1 --key k1 --contains V1", 0).await;
@@ -45,12 +49,13 @@ async fn queues_and_messages_are_listed_filtered_and_paged() {
         user.shell("kubectl redrive report r.zip; jar xf r.zip; cat replays.json events.json queues.json", 0).await;
     assert!(report.contains("(hidden)") && report.contains("dlq.kr-look"));
     assert!(!report.contains("private-1"));
-    user.reads("report r.zip", 1, &["Name another file."]).await;
+    user.reads("report r.zip", 1, &["Specify another file."]).await;
 }
 
 #[tokio::test]
-async fn what_is_in_a_message_never_steers_the_terminal() {
-    let (story, user) = (Story::begin("kr-text").await, User::of("kr-text").await);
+async fn terminal_escapes_in_messages_are_printed_as_text() {
+    let story = Story::begin("kr-text").await;
+    let user = User::of("kr-text").await;
     story.apply_dlq(json!({})).await;
     story.until_dlq("Ready", "True").await;
     let text = format!("\x1b[2J\x1b]0;title\x07\u{9b}1m\u{202e}\x7f\r\n{}", "你好".repeat(20));
@@ -61,43 +66,47 @@ async fn what_is_in_a_message_never_steers_the_terminal() {
     user.write("reason", &text);
     user.reads("dismiss kr-text --yes --reason \"$(cat reason)\"", 0, &["all that are open", "1 of 1 dismissed."])
         .await;
-    let (list, one) = ("messages kr-text --include-replayed", "message kr-text 0@0");
-    let forms = ["", "--raw", "-o json", "-o yaml"].map(|form| format!("{one} {form}"));
-    for words in forms.iter().map(String::as_str).chain([list, "log", "show kr-text", "status kr-text"]) {
-        let mut terminal = user.on_terminal(&format!("NO_COLOR=1 kubectl redrive {words} 2>notes"));
+    let list = "messages kr-text --include-replayed";
+    let message = "message kr-text 0@0";
+    let formats = ["", "--raw", "-o json", "-o yaml"].map(|flags| format!("{message} {flags}"));
+    for args in formats.iter().map(String::as_str).chain([list, "log", "show kr-text", "status kr-text"]) {
+        let mut terminal = user.on_terminal(&format!("NO_COLOR=1 kubectl redrive {args} 2>notes"));
         terminal.ends(0).await;
-        let written = terminal.written();
+        let output = terminal.written();
         assert!(
-            written.contains("[2J") && !written.contains(['\x1b', '\x07', '\x7f', '\u{9b}', '\u{202e}']),
-            "{written:?}"
+            output.contains("[2J") && !output.contains(['\x1b', '\x07', '\x7f', '\u{9b}', '\u{202e}']),
+            "{output:?}"
         );
     }
-    assert_eq!(user.types(list).ends(0).await.lines().count(), 2, "a row fits 80 columns");
-    assert_eq!(user.run(&format!("{one} --raw 2>notes"), 0).await, text);
-    assert_eq!(user.json(one, 0).await["message"]["value"]["text"], text);
-    let yaml: Value = serde_saphyr::from_str(&user.run(&format!("{one} -o yaml 2>notes"), 0).await).expect("YAML");
+    assert_eq!(user.types(list).ends(0).await.lines().count(), 2, "the row must fit in 80 columns");
+    assert_eq!(user.run(&format!("{message} --raw 2>notes"), 0).await, text);
+    assert_eq!(user.json(message, 0).await["message"]["value"]["text"], text);
+    let yaml: Value = serde_saphyr::from_str(&user.run(&format!("{message} -o yaml 2>notes"), 0).await).expect("YAML");
     assert_eq!(yaml["message"]["value"]["text"], text);
-    assert_says(&user.run(&format!("{one} --hex"), 0).await, &["00000000 1b 5b 32 4a"]);
+    assert_says(&user.run(&format!("{message} --hex"), 0).await, &["00000000 1b 5b 32 4a"]);
 }
 
 #[tokio::test]
-async fn counting_stops_at_a_thousand_error_texts_and_says_so() {
-    let (story, user) = (Story::with_one_partition("kr-texts", 1).await, User::of("kr-texts").await);
-    let letter = |offset| {
-        let mut letter = forged(&story.name, &story.name, 0, offset, json!({}));
-        letter["headers"][4] = json!(["__dlq.errors.message", base64(&format!("no order {offset}"))]);
-        letter
+async fn counting_stops_at_1000_distinct_errors() {
+    let story = Story::with_one_partition("kr-texts", 1).await;
+    let user = User::of("kr-texts").await;
+    let dead_letter = |offset| {
+        let mut dead_letter = forged(&story.name, &story.name, 0, offset, json!({}));
+        dead_letter["headers"][4] = json!(["__dlq.errors.message", base64(&format!("no order {offset}"))]);
+        dead_letter
     };
     for (offsets, is_truncated) in [(1..150, false), (150..3000, true)] {
-        let records: Value = offsets.map(letter).collect();
+        let records: Value = offsets.map(dead_letter).collect();
         story.clients.ask("produce", json!({"topic": story.dead_letter_topic(), "records": records})).await;
-        let (shown, data) = (user.run("show kr-texts", 0).await, user.json("show kr-texts", 0).await);
-        assert!(shown.lines().count() < 35 && says(&shown, "These are the 20 largest of"), "{shown}");
-        assert_says(&shown, &["no order "]);
-        assert_eq!(says(&shown, "only the newest 1,0"), is_truncated, "{shown}");
-        assert_eq!(data["groupsTruncated"], is_truncated);
-        let groups = data["groups"].as_array().expect("groups").len();
-        assert!(if is_truncated { 1000..1100 } else { 150..151 }.contains(&groups), "{groups}");
+        let output = user.run("show kr-texts", 0).await;
+        let json = user.json("show kr-texts", 0).await;
+        assert!(output.lines().count() < 35, "{output}");
+        assert_says(&output, &["Showing the 20 largest of", "no order "]);
+        assert_eq!(says(&output, "only the newest 1,0"), is_truncated, "{output}");
+        assert_eq!(json["groupsTruncated"], is_truncated);
+        let groups = json["groups"].as_array().expect("groups is an array").len();
+        let expected = if is_truncated { 1000..1100 } else { 150..151 };
+        assert!(expected.contains(&groups), "{groups}");
     }
-    assert_eq!(user.json("", 0).await["items"][0]["mainCause"], Value::Null, "a part does not tell it");
+    assert_eq!(user.json("", 0).await["items"][0]["mainCause"], Value::Null, "a partial count has no main cause");
 }

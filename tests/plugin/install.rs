@@ -5,49 +5,48 @@ use sha2::{Digest, Sha256};
 use std::fs;
 
 #[tokio::test]
-async fn the_archive_fits_its_krew_manifest_and_completes_through_kubectl() {
-    let (user, script) =
-        (User::without_cluster(), concat!(env!("CARGO_MANIFEST_DIR"), "/crates/kubectl-redrive/dist.sh"));
-    user.shell(
-        &format!("'{script}' \"$(command -v kubectl-redrive)\" dist; mkdir bin; tar -C bin -xf dist/*.tar.gz"),
-        0,
-    )
-    .await;
-    let read = |name: &str| fs::read(user.file("dist").join(name)).expect("a file");
-    let manifest: Value = serde_saphyr::from_slice(&read("redrive.yaml")).expect("YAML");
+async fn archive_matches_krew_manifest_and_provides_completion() {
+    let user = User::without_cluster();
+    let script = concat!(env!("CARGO_MANIFEST_DIR"), "/crates/kubectl-redrive/dist.sh");
+    let install = format!("'{script}' \"$(command -v kubectl-redrive)\" dist; mkdir bin; tar -C bin -xf dist/*.tar.gz");
+    user.shell(&install, 0).await;
+    let read = |name: &str| fs::read(user.file("dist").join(name)).expect("dist.sh wrote the file");
+    let manifest: Value = serde_saphyr::from_slice(&read("redrive.yaml")).expect("the manifest is YAML");
     let platform = &manifest["spec"]["platforms"][0];
-    let archive = platform["uri"].as_str().and_then(|uri| uri.rsplit('/').next()).expect("a name");
+    let archive = platform["uri"].as_str().and_then(|uri| uri.rsplit('/').next()).expect("the URI names the archive");
     assert_eq!(platform["sha256"], hex::encode(Sha256::digest(read(archive))));
-    assert_says(
-        &user.shell(&format!("bin/{} version --client", platform["bin"]), 0).await,
-        &[env!("CARGO_PKG_VERSION")],
-    );
-    for (typed, offered) in
-        [("-n shop pa", "pause pace :4"), ("replay x --rea", "--reason :4"), ("messages x --cause=r", "rejected :4")]
-    {
-        assert_says(&user.shell(&format!("kubectl __complete redrive {typed}"), 0).await, &[offered]);
+    let version = user.shell(&format!("bin/{} version --client", platform["bin"]), 0).await;
+    assert_says(&version, &[env!("CARGO_PKG_VERSION")]);
+    for (typed, completions) in [
+        ("-n shop pa", "pause :4"),
+        ("ra", "rate :4"),
+        ("replay x --rea", "--reason :4"),
+        ("messages x --cause=r", "rejected :4"),
+    ] {
+        assert_says(&user.shell(&format!("kubectl __complete redrive {typed}"), 0).await, &[completions]);
     }
 }
 
 #[tokio::test]
-async fn a_wrong_use_names_the_cause_and_exits_with_one() {
-    let rows = [
-        ("", "There is no kubeconfig."),
-        ("--kubeconfig absent", "The kubeconfig can't be used"),
+async fn usage_errors_name_the_cause_and_exit_with_1() {
+    let cases = [
+        ("", "No kubeconfig found."),
+        ("--kubeconfig absent", "Invalid kubeconfig"),
         ("replya x", "'replay'"),
         ("replay x --cause broken", "Rejected"),
         ("replay x --contains ''", "--contains"),
         ("replay x --message ''", "such as 0@4711"),
         ("replay x --header tenant", "NAME=VALUE"),
-        ("replay x -A", "Name the namespace with -n."),
-        ("pace x 0", "1..=1000000"),
+        ("replay x -A", "Specify the namespace with -n."),
+        ("rate x 0", "1..=1000000"),
     ];
-    for (words, cause) in rows {
-        User::without_cluster().reads(words, 1, &[cause]).await;
+    for (args, cause) in cases {
+        User::without_cluster().reads(args, 1, &[cause]).await;
     }
 }
 
-const OLD_INSTALL: &str = r#"
+/// Makes the installation look like an older version, whose CRD lacks one filter.
+const DOWNGRADE: &str = r#"
 kubectl wait crd --all --for condition=Established
 kubectl patch crd dlqreplays.redrive.dev --type json -p '[{"op": "remove",
   "path": "/spec/versions/0/schema/openAPIV3Schema/properties/spec/properties/selection/properties/payloadContains"}]'
@@ -56,19 +55,19 @@ kubectl create deployment redrive --image redrive:0.0.9
 kubectl label deployment redrive app.kubernetes.io/name=redrive"#;
 
 #[tokio::test]
-async fn an_install_that_is_missing_or_older_is_told_and_drops_no_filter() {
-    let (cluster, user, repo) = (Cluster::bare().await, User::without_cluster(), env!("CARGO_MANIFEST_DIR"));
+async fn missing_or_old_install_fails_instead_of_dropping_a_filter() {
+    let cluster = Cluster::bare().await;
+    let user = User::without_cluster();
+    let repo = env!("CARGO_MANIFEST_DIR");
     user.write("config", &cluster.kubeconfig_by_way_of(cluster.port()));
-    for words in ["", "show orders", "version"] {
-        user.reads(words, 1, &["Redrive is not installed"]).await;
+    for args in ["", "show orders", "version"] {
+        user.reads(args, 1, &["Redrive is not installed"]).await;
     }
-    user.shell(&format!("kubectl create -f '{repo}/crds'{OLD_INSTALL}"), 0).await;
+    user.shell(&format!("kubectl create -f '{repo}/crds'{DOWNGRADE}"), 0).await;
     user.shell(&format!("kubectl create -f '{repo}/manifests/examples/sharegroupdlq.yaml'"), 0).await;
-    let is_old = |told: &String| says(told, "no DLQReplay.spec.selection.payloadContains");
-    assert_says(
-        &until("the old CRD", || user.run("version || true", 0), is_old).await,
-        &["0.0.9", "not the plugin's version"],
-    );
+    let reports_old_crd = |output: &String| says(output, "DLQReplay.spec.selection.payloadContains is missing");
+    let versions = until("the old CRD to be reported", || user.run("version || true", 0), reports_old_crd).await;
+    assert_says(&versions, &["0.0.9", "differs from the plugin version"]);
     user.reads("replay orders -n shop --contains EUR --yes", 1, &["too old"]).await;
     user.reads("-A", 0, &["NAMESPACE QUEUE", "shop orders", "kubectl redrive show orders -n shop"]).await;
     user.reads("show orders", 1, &["add -n shop"]).await;

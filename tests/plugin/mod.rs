@@ -1,8 +1,8 @@
-//! `kubectl redrive` as people run it: through kubectl, from a shell, on a terminal and without one.
+//! Tests `kubectl redrive` the way users run it: through kubectl, from a shell, with and without a terminal.
 
 mod access;
-mod install;
 mod inspecting;
+mod install;
 pub mod manual;
 mod replaying;
 pub mod user;

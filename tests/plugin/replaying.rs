@@ -1,31 +1,41 @@
-use super::user::{CTRL_C, User, advised, assert_says};
+use super::manual::code_blocks;
+use super::user::{CTRL_C, User, advised, assert_says, says};
 use crate::queue::World;
 use crate::support::{Cluster, Operator, Story, accept, base64, forged, reject, until};
 use kube::ResourceExt;
 use serde_json::{Value, json};
 
-async fn objects(story: &Story) -> Vec<String> {
-    story.replays().list(&Default::default()).await.expect("the replays").iter().map(ResourceExt::name_any).collect()
+/// The plugin prints this when the operator has stopped updating a replay.
+const STALE_WARNING: &str = "No recent updates";
+
+/// Sets up a queue with `count` dead letters, and a user in its namespace.
+async fn set_up(name: &str, count: usize) -> (Story, User) {
+    (Story::with_one_partition(name, count).await, User::of(name).await)
 }
 
-/// How often the message with each of the keys k0, k1, ... was replayed, as an independent consumer finds it.
+async fn replay_names(story: &Story) -> Vec<String> {
+    let replays = story.replays().list(&Default::default()).await.expect("the replays are listed");
+    replays.iter().map(ResourceExt::name_any).collect()
+}
+
+/// Counts how often each of the keys k0, k1, ... was replayed, as seen by an independent consumer.
 async fn times_sent(story: &Story, keys: usize) -> Vec<usize> {
-    let mut found = story.clients.read(&story.name, "read_uncommitted").await;
-    found.retain(|record| record.header("redrive.replay").is_some());
-    (0..keys).map(|key| found.iter().filter(|record| record.key == Some(format!("k{key}").into())).count()).collect()
+    let mut records = story.clients.read(&story.name, "read_uncommitted").await;
+    records.retain(|record| record.header("redrive.replay").is_some());
+    (0..keys).map(|key| records.iter().filter(|record| record.key == Some(format!("k{key}").into())).count()).collect()
 }
 
 #[tokio::test]
-async fn an_incident_is_ended_by_the_commands_that_the_terminal_shows() {
-    let (story, user) = (Story::with_one_partition("kr-incident", 40).await, User::of("kr-incident").await);
+async fn suggested_commands_resolve_an_incident() {
+    let (story, user) = set_up("kr-incident", 40).await;
     story.start_consumer(reject()).await;
     let mut terminal = user.types("replay kr-incident --first-step 1 --reason 'a guess'");
     terminal.shows("Send 40 messages to kr-incident? [y/N]").await;
     terminal.press("y\n");
     let stopped = terminal.ends(2).await;
-    assert_says(&stopped, &["Stopped: 1 of 1 message came back. Not sent: 39. 0@40 rejected"]);
+    assert_says(&stopped, &["Stopped: 1 of 1 message returned. Not sent: 39. 0@40 rejected"]);
     assert!(terminal.written().contains("\x1b[31mStopped"));
-    user.reads(advised(&stopped, "message"), 0, &["\"a guess\"). It came back.", "Key: k0"]).await;
+    user.reads(advised(&stopped, "message"), 0, &["\"a guess\"). It returned.", "Key: k0"]).await;
     let mut plain = user.on_terminal("NO_COLOR=1 kubectl redrive status kr-incident");
     plain.ends(2).await;
     assert!(!plain.written().contains('\x1b'));
@@ -35,39 +45,39 @@ async fn an_incident_is_ended_by_the_commands_that_the_terminal_shows() {
     terminal.shows("Send 40 messages to kr-incident? [y/N]").await;
     terminal.press("yes\n");
     let screen = terminal.ends(0).await;
-    let drawn: Vec<_> = screen.lines().skip_while(|line| !line.ends_with("[y/N] yes")).skip(3).collect();
+    let progress: Vec<_> = screen.lines().skip_while(|line| !line.ends_with("[y/N] yes")).skip(3).collect();
     let steps = ["  10   ██████████   done", "  20   ██████████   done", "  10   ██████████   done"];
-    assert_eq!(drawn, [&steps[..], &["Done: 40 messages. None came back."]].concat());
+    assert_eq!(progress, [&steps[..], &["Done: 40 messages. None returned."]].concat());
     assert_eq!(times_sent(&story, 40).await, [vec![2], vec![1; 39]].concat());
 
     user.shell("kubectl delete dlqreplays --all", 0).await;
-    user.reads("log", 0, &["all 40 done fixed", "stopped, 1 came back a guess"]).await;
+    user.reads("log", 0, &["all 40 done fixed", "stopped, 1 returned a guess"]).await;
 }
 
 #[tokio::test]
-async fn a_replay_does_not_depend_on_an_earlier_preview_of_the_same_messages() {
-    let (story, user) = (Story::with_one_partition("kr-twin", 4).await, User::of("kr-twin").await);
+async fn replay_does_not_depend_on_an_identical_earlier_preview() {
+    let (story, user) = set_up("kr-twin", 4).await;
     story.create_replay("earlier", json!({})).await;
     story.previewed("earlier").await;
     story.start_consumer(reject()).await;
     let stopped = user.run("replay kr-twin --first-step 1 --yes", 2).await;
     assert_says(&stopped, &["0@4 rejected"]);
-    user.reads("message kr-twin 0@0", 0, &["If it came back, it has a newer dead letter."]).await;
+    user.reads("message kr-twin 0@0", 0, &["If it returned, it has a newer dead letter."]).await;
     user.shell("kubectl delete dlqreplay earlier", 0).await;
     story.clients.change_rules(&story.name, accept()).await;
     user.reads(&format!("{} --yes", advised(&stopped, "rest")), 0, &["Done: 4 messages."]).await;
 }
 
 #[tokio::test]
-async fn what_came_back_is_named_by_its_dead_letter_in_this_queue() {
-    let (story, user) = (Story::with_one_partition("kr-named", 3).await, User::of("kr-named").await);
+async fn returned_message_is_shown_by_its_offset_in_this_queue() {
+    let (story, user) = set_up("kr-named", 3).await;
     story.start_consumer(reject()).await;
-    story.create_replay("looked", json!({"selection": {"limit": 1}})).await;
-    let token = story.previewed("looked").await.token;
+    story.create_replay("quoted", json!({"selection": {"limit": 1}})).await;
+    let token = story.previewed("quoted").await.token;
     story.create_replay("quoting", json!({"action": "Replay", "previewToken": token})).await;
     user.reads("status quoting --watch", 2, &["0@3 rejected"]).await;
 
-    // Another group fails 0@2, as the first dead letter of its own queue.
+    // Another group rejects message 0@2, which becomes the first dead letter in that group's queue.
     let other = "kr-named-other";
     story.clients.create_topic(other, 1, json!({})).await;
     let world = World { client: Cluster::shared().await.client().await, namespace: story.namespace.clone() };
@@ -75,7 +85,8 @@ async fn what_came_back_is_named_by_its_dead_letter_in_this_queue() {
     world.apply(other, &story.kafka.proxied(), spec).await;
     world.reaches(other, "Ready").await;
     story.clients.start_share_consumer(other, other, other, reject()).await;
-    let (offsets, target) = (json!([{"partition": 0, "ranges": "2"}]), json!({"topic": other, "groupId": other}));
+    let offsets = json!([{"partition": 0, "ranges": "2"}]);
+    let target = json!({"topic": other, "groupId": other});
     story
         .create_replay("elsewhere", json!({"action": "Replay", "selection": {"offsets": offsets}, "target": target}))
         .await;
@@ -85,36 +96,36 @@ async fn what_came_back_is_named_by_its_dead_letter_in_this_queue() {
 }
 
 #[tokio::test]
-async fn the_rest_never_takes_other_messages_or_sends_one_twice() {
-    let (story, user) = (Story::with_one_partition("kr-rest", 80).await, User::of("kr-rest").await);
-    // More come back than a status lists. The consumer starts once all of the step is sent.
+async fn rest_sends_only_the_remaining_messages_once() {
+    let (story, user) = set_up("kr-rest", 80).await;
+    // More messages return than the status can list. The consumer starts only after the whole step is sent.
     user.run("replay kr-rest --limit 70 --include-replayed --first-step 60 --yes --no-wait", 0).await;
-    let first = objects(&story).await.remove(0);
+    let first = replay_names(&story).await.remove(0);
     story.until_sent(&first, 60).await;
-    user.reads(&format!("rest {first} --yes"), 1, &["has no rest"]).await;
+    user.reads(&format!("rest {first} --yes"), 1, &["is not a finished replay"]).await;
     story.reject_until(140).await;
     user.run("status kr-rest --watch", 2).await;
     story.start_consumer(accept()).await;
     user.reads(&format!("rest {first} --yes"), 0, &["Done: 70 messages."]).await;
     user.run(&format!("rest {first} --yes"), 0).await;
-    user.reads("rest kr-rest --yes", 0, &["has left nothing"]).await;
+    user.reads("rest kr-rest --yes", 0, &["has no remaining messages"]).await;
     assert_eq!(times_sent(&story, 80).await, [vec![2; 60], vec![1; 10], vec![0; 10]].concat());
 }
 
 #[tokio::test]
-async fn the_rest_of_a_blocked_replay_keeps_its_target_and_leaves_newer_dead_letters() {
-    let (story, user) = (Story::with_one_partition("kr-blocked", 4).await, User::of("kr-blocked").await);
-    let wish = "kr-blocked --to kr-scratch --strategy all-at-once";
-    user.reads(&format!("replay {wish} --yes"), 4, &["Blocked:", "kr-scratch"]).await;
+async fn rest_of_blocked_replay_keeps_target_and_skips_newer_messages() {
+    let (story, user) = set_up("kr-blocked", 4).await;
+    let args = "kr-blocked --to kr-scratch --strategy all-at-once";
+    user.reads(&format!("replay {args} --yes"), 4, &["Blocked:", "kr-scratch"]).await;
     let mut blocked = Vec::new();
     for filter in ["--limit 1", "--message 0@3-9", ""] {
-        let shown = user.run(&format!("preview {wish} {filter}"), 4).await;
-        blocked.push(user.json(advised(&shown, "start"), 5).await["metadata"]["name"].clone());
+        let preview = user.run(&format!("preview {args} {filter}"), 4).await;
+        blocked.push(user.json(advised(&preview, "start"), 5).await["metadata"]["name"].clone());
     }
     story.clients.produce(&story.name, 2, 1).await;
     story.reject_until(6).await;
     story.clients.create_topic("kr-scratch", 1, json!({})).await;
-    user.reads(&format!("rest {} --yes", blocked[0]), 1, &["its limit may take other messages"]).await;
+    user.reads(&format!("rest {} --yes", blocked[0]), 1, &["its limit may now select different messages"]).await;
     for (name, sent) in [(&blocked[1], 1), (&blocked[2], 4)] {
         user.run(&format!("rest {name} --yes"), 0).await;
         assert_eq!(story.clients.read("kr-scratch", "read_uncommitted").await.len(), sent);
@@ -122,50 +133,52 @@ async fn the_rest_of_a_blocked_replay_keeps_its_target_and_leaves_newer_dead_let
 }
 
 #[tokio::test]
-async fn nothing_is_sent_without_a_yes_or_the_very_token() {
-    let (story, user) = (Story::with_one_partition("kr-consent", 3).await, User::of("kr-consent").await);
+async fn nothing_is_sent_without_confirmation_or_the_matching_token() {
+    let (story, user) = set_up("kr-consent", 3).await;
     assert_says(&user.shell("echo y | kubectl redrive replay kr-consent", 1).await, &["3 messages", "Add --yes"]);
     for keys in ["\n", "no\n", "\x04", CTRL_C] {
         let mut terminal = user.types("replay kr-consent >log");
-        terminal.shows("up to 100 a second. Send 3 messages to kr-consent? [y/N]").await;
+        terminal.shows("up to 100 per second. Send 3 messages to kr-consent? [y/N]").await;
         terminal.press(keys);
         assert_says(&terminal.ends(5).await, &["Nothing was changed."]);
     }
-    assert_eq!(objects(&story).await, [""; 0]);
+    assert_eq!(replay_names(&story).await, [""; 0]);
 
-    let shown = user.run("preview kr-consent --key k1", 0).await;
-    let name = objects(&story).await.remove(0);
-    let other = user.json("preview kr-consent", 0).await["status"]["preview"]["token"].clone();
-    user.reads(&format!("start {name} --token {other}"), 1, &["another preview"]).await;
+    let preview = user.run("preview kr-consent --key k1", 0).await;
+    let name = replay_names(&story).await.remove(0);
+    let other_token = user.json("preview kr-consent", 0).await["status"]["preview"]["token"].clone();
+    user.reads(&format!("start {name} --token {other_token}"), 1, &["token does not match"]).await;
     story.start_consumer(accept()).await;
-    let ended = user.json(&format!("{} --reason late", advised(&shown, "start")), 0).await;
-    assert_eq!((&ended["spec"]["reason"], ended["spec"].get("ttlSecondsAfterFinished")), (&json!("late"), None));
-    user.reads(advised(&shown, "start"), 1, &["was started already"]).await;
-    let shown = user.run("preview kr-consent", 0).await;
-    let ended = user.json(&format!("{} --dismiss", advised(&shown, "start")), 0).await;
-    assert_eq!(ended["status"]["progress"]["dismissed"], 2);
+    let finished = user.json(&format!("{} --reason late", advised(&preview, "start")), 0).await;
+    assert_eq!((&finished["spec"]["reason"], finished["spec"].get("ttlSecondsAfterFinished")), (&json!("late"), None));
+    user.reads(advised(&preview, "start"), 1, &["has already been started"]).await;
+    let preview = user.run("preview kr-consent", 0).await;
+    let finished = user.json(&format!("{} --dismiss", advised(&preview, "start")), 0).await;
+    assert_eq!(finished["status"]["progress"]["dismissed"], 2);
     assert_eq!(times_sent(&story, 3).await, [0, 1, 0]);
 }
 
 #[tokio::test]
-async fn a_replay_outlives_ctrl_c_and_is_steered_by_the_name_of_its_queue() {
-    let (story, user) = (Story::with_one_partition("kr-steer", 30).await, User::of("kr-steer").await);
+async fn replay_survives_ctrl_c_and_is_controlled_by_queue_name() {
+    let (story, user) = set_up("kr-steer", 30).await;
     let mut terminal = user.types("replay kr-steer --yes --step-timeout 10m");
-    terminal.shows("10 of 30 sent, 0 done, none came back. Group kr-steer has no consumer").await;
+    terminal.shows("10 of 30 sent, 0 done, none returned. Group kr-steer has no consumer").await;
     terminal.press(CTRL_C);
-    let left = terminal.ends(3).await;
-    let piped = user.run(&format!("{} --timeout 1s", advised(&left, "status")), 3).await;
-    assert!(left.contains('░') && !piped.contains(['░', '\x1b']));
+    let screen = terminal.ends(3).await;
+    let piped = user.run(&format!("{} --timeout 1s", advised(&screen, "status")), 3).await;
+    assert!(screen.contains('░') && !piped.contains(['░', '\x1b']));
+    assert_says(&piped, &["Still running."]);
     user.reads("pause kr-steer", 0, &["is paused: 10 of 30 sent"]).await;
-    assert_eq!(user.json("pace kr-steer 7", 0).await["spec"]["messagesPerSecond"], 7);
+    assert_eq!(user.json("rate kr-steer 7", 0).await["spec"]["messagesPerSecond"], 7);
+    assert_eq!(user.json("pace kr-steer 8", 0).await["spec"]["messagesPerSecond"], 8, "pace is an alias of rate");
     user.run(advised(&user.run("status kr-steer --watch", 4).await, "resume"), 0).await;
-    let name = objects(&story).await.remove(0);
+    let name = replay_names(&story).await.remove(0);
     assert_eq!(user.run("__complete cancel ''", 0).await, format!("{name}\n:4\n"));
 
     story.create_replay("second", json!({"action": "Replay", "suspend": true})).await;
-    user.reads("cancel kr-steer", 1, &["Name one", "second", &name]).await;
+    user.reads("cancel kr-steer", 1, &["Specify one", "second", &name]).await;
     assert_eq!(user.json("cancel second", 0).await["spec"]["cancel"], true);
-    user.reads("pause second", 1, &["has ended already"]).await;
+    user.reads("pause second", 1, &["has already ended"]).await;
 
     let mut terminal = user.types("status kr-steer -w");
     terminal.shows("Ctrl-C leaves it running.").await;
@@ -174,40 +187,40 @@ async fn a_replay_outlives_ctrl_c_and_is_steered_by_the_name_of_its_queue() {
 }
 
 #[tokio::test]
-async fn an_operator_that_is_down_is_named_and_nothing_is_claimed() {
-    let (story, user) = (Story::with_one_partition("kr-down", 3).await, User::of("kr-down").await);
+async fn commands_report_that_the_operator_is_down() {
+    let (story, user) = set_up("kr-down", 3).await;
     story.create_replay("running", json!({"action": "Replay", "selection": {"limit": 1}})).await;
     story.until_sent("running", 1).await;
     story.operator.kill();
     let mut terminal = user.types("replay kr-down --yes");
-    terminal.shows("Taking the preview.").await;
+    terminal.shows("Preparing the preview.").await;
     terminal.press(CTRL_C);
     assert_says(&terminal.ends(5).await, &["Nothing was changed."]);
     story.patch_replay("running", json!({"suspend": true})).await;
-    assert!(!user.run("status running", 3).await.contains("It goes on"));
-    let silent = ["The operator does not answer.", "kubectl get pods"];
+    assert!(!says(&user.run("status running", 3).await, "Still running"));
+    let operator_down = ["The operator is not responding.", "kubectl get pods"];
     tokio::join!(
         user.reads("", 0, &["kr-down"]),
-        user.reads("messages kr-down", 1, &silent),
-        user.reads("replay kr-down --yes", 1, &silent),
-        user.reads("check", 1, &silent),
+        user.reads("messages kr-down", 1, &operator_down),
+        user.reads("replay kr-down --yes", 1, &operator_down),
+        user.reads("check", 1, &operator_down),
         user.reads("pause running", 3, &["has not confirmed it"]),
     );
     let status = user.run("status running", 3).await;
-    assert!(status.contains("No news for a while") && !status.contains("It goes on"), "{status}");
-    assert_says(&status, &["A pause is saved, but the operator has not confirmed it yet."]);
+    assert!(!says(&status, "Still running"), "{status}");
+    assert_says(&status, &[STALE_WARNING, "pause request is saved, but the operator has not confirmed it"]);
     let watched = user.run("status running --watch --timeout 1s", 3).await;
-    assert_eq!(watched.matches("No news for a while").count(), 2, "at once, and at the end: {watched}");
-    user.reads("", 0, &["The replay of kr-down/kr-down: No news for a while"]).await;
-    assert_eq!(objects(&story).await, ["running"]);
+    assert_eq!(watched.matches(STALE_WARNING).count(), 2, "expected a warning at the start and at the end: {watched}");
+    user.reads("", 0, &[&format!("The replay of kr-down/kr-down: {STALE_WARNING}")]).await;
+    assert_eq!(replay_names(&story).await, ["running"]);
 }
 
 #[tokio::test]
-async fn the_commands_of_the_manual_work_in_their_order() {
-    let (story, user) = (Story::with_one_partition("kr-manual", 200).await, User::of("kr-manual").await);
+async fn reference_page_commands_work_in_order() {
+    let (story, user) = set_up("kr-manual", 200).await;
     story.start_consumer(accept()).await;
-    let manual = include_str!("../../docs/reference/kubectl-redrive.md").replace("payments", "kr-manual");
-    for block in manual.split("```sh\n").skip(1).filter_map(|rest| rest.split("```").next()) {
+    let page = include_str!("../../docs/reference/kubectl-redrive.md").replace("payments", "kr-manual");
+    for block in code_blocks(&page, "sh") {
         let mut terminal = user.on_terminal(block);
         terminal.press("y\n");
         terminal.ends(0).await;
@@ -216,12 +229,12 @@ async fn the_commands_of_the_manual_work_in_their_order() {
 }
 
 #[tokio::test]
-async fn the_name_of_a_queue_means_neither_an_idle_namesake_nor_a_dismissal() {
-    let (story, user) = (Story::with_one_partition("kr-names", 30).await, User::of("kr-names").await);
+async fn queue_name_never_resolves_to_an_idle_replay_or_a_dismissal() {
+    let (story, user) = set_up("kr-names", 30).await;
     story.create_replay("kr-names", json!({})).await;
     story.create_replay("running", json!({"action": "Replay"})).await;
     story.until_sent("running", 10).await;
-    user.reads("cancel kr-names", 1, &["Name the one that runs: running"]).await;
+    user.reads("cancel kr-names", 1, &["Specify the running replay: running"]).await;
     user.shell("kubectl delete dlqreplay kr-names", 0).await;
     user.run("cancel kr-names", 0).await;
     user.run("dismiss kr-names --message 0@29 --yes", 0).await;
@@ -230,33 +243,33 @@ async fn the_name_of_a_queue_means_neither_an_idle_namesake_nor_a_dismissal() {
 }
 
 #[tokio::test]
-async fn a_replay_that_is_cancelled_before_the_ledger_knows_it_has_a_rest() {
-    let (story, user) = (Story::with_one_partition("kr-early", 5).await, User::of("kr-early").await);
+async fn rest_works_for_replay_canceled_before_first_ledger_entry() {
+    let (story, user) = set_up("kr-early", 5).await;
     story.start_consumer(accept()).await;
     story.create_replay("other", json!({"action": "Replay", "selection": {"limit": 1}})).await;
-    let owner = story.finished("other").await.1.owner.expect("an owner");
+    let owner = story.finished("other").await.1.owner.expect("the replay has an owner");
     story.create_replay("early", json!({})).await;
     story.previewed("early").await;
     story.patch_replay("early", json!({"action": "Replay", "cancel": true})).await;
     story.finished("early").await;
-    // The moment between getting an owner and the first entry is too short to aim a cancel at.
-    let owned = kube::api::Patch::Merge(json!({"status": {"owner": owner}}));
-    story.replays().patch_status("early", &Default::default(), &owned).await.expect("it is taken");
+    // The window between setting the owner and writing the first ledger entry is too short to hit, so it is simulated.
+    let set_owner = kube::api::Patch::Merge(json!({"status": {"owner": owner}}));
+    story.replays().patch_status("early", &Default::default(), &set_owner).await.expect("the status is patched");
     user.run("rest early --yes", 0).await;
     assert_eq!(times_sent(&story, 5).await, [1; 5]);
 }
 
 #[tokio::test]
-async fn a_blocked_preview_advises_only_what_can_be_followed() {
-    let (story, user) = (Story::with_one_partition("kr-advice", 1).await, User::of("kr-advice").await);
-    let shown = user.run("preview kr-advice --to dlq.kr-advice", 4).await;
-    assert_says(&shown, &["dlq.kr-advice is a dead-letter topic"]);
-    assert!(!shown.contains("--token"), "{shown}");
+async fn blocked_preview_suggests_only_remedies_that_work() {
+    let (story, user) = set_up("kr-advice", 1).await;
+    let preview = user.run("preview kr-advice --to dlq.kr-advice", 4).await;
+    assert_says(&preview, &["dlq.kr-advice is a dead-letter topic"]);
+    assert!(!preview.contains("--token"), "{preview}");
 
     story.clients.produce(&story.name, 1, 1).await;
-    let mut letter = forged(&story.name, &story.name, 0, 1, json!({}));
-    letter["headers"][4] = json!(["__dlq.errors.message", base64(&"x".repeat(5000))]);
-    story.clients.ask("produce", json!({"topic": story.dead_letter_topic(), "records": [letter]})).await;
+    let mut dead_letter = forged(&story.name, &story.name, 0, 1, json!({}));
+    dead_letter["headers"][4] = json!(["__dlq.errors.message", base64(&"x".repeat(5000))]);
+    story.clients.ask("produce", json!({"topic": story.dead_letter_topic(), "records": [dead_letter]})).await;
     story.clients.create_topic("kr-advice-to", 1, json!({})).await;
     let replay = "replay kr-advice --to kr-advice-to --strategy all-at-once --yes";
     user.reads(replay, 4, &["--error-headers drop"]).await;
@@ -265,9 +278,9 @@ async fn a_blocked_preview_advises_only_what_can_be_followed() {
 }
 
 #[tokio::test]
-async fn a_queue_that_is_not_ready_is_warned_of_before_the_question() {
-    const WARNING: &str = "kr-unready is not ready. A replay waits for that, then sends by itself.";
-    let (story, user) = (Story::with_one_partition("kr-unready", 2).await, User::of("kr-unready").await);
+async fn preview_warns_that_the_queue_is_not_ready() {
+    const WARNING: &str = "kr-unready is not ready. A replay waits until it is";
+    let (story, user) = set_up("kr-unready", 2).await;
     assert!(!user.run("preview kr-unready", 0).await.contains("not ready"));
     let spec = json!({"spec": {"topic": {"config": {"segment.ms": "soon"}}}});
     user.shell(&format!("kubectl patch sharegroupdlq kr-unready --type merge -p '{spec}'"), 0).await;
@@ -277,45 +290,49 @@ async fn a_queue_that_is_not_ready_is_warned_of_before_the_question() {
     assert!(!user.run("dismiss kr-unready --yes", 0).await.contains("not ready"), "a dismissal does not wait");
 }
 
-/// A hundred messages were at the same offset of a topic that was made anew each time, and that the group has no offsets for.
+/// Simulates 100 messages from the same offset of a topic that was recreated after each one. The group has no offsets
+/// for that topic.
 #[tokio::test]
-async fn the_rest_keeps_its_source_topics_and_tells_copies_from_one_offset_apart() {
-    let (story, user) = (Story::with_one_partition("kr-copies", 1).await, User::of("kr-copies").await);
+async fn rest_keeps_source_topics_and_distinguishes_embedded_payloads() {
+    let (story, user) = set_up("kr-copies", 1).await;
     story.clients.create_topic("kr-copies-from", 1, json!({})).await;
     story.clients.create_topic("kr-copies-to", 1, json!({})).await;
-    let letter = |i| forged(&story.name, "kr-copies-from", 0, 0, json!({"value": base64(&format!("copy{i}"))}));
-    let records: Value = (0..100).map(letter).collect();
+    let dead_letter = |i| forged(&story.name, "kr-copies-from", 0, 0, json!({"value": base64(&format!("copy{i}"))}));
+    let records: Value = (0..100).map(dead_letter).collect();
     story.clients.ask("produce", json!({"topic": story.dead_letter_topic(), "records": records})).await;
     let replay = "replay kr-copies --source-topic kr-copies-from --to kr-copies-to --strategy all-at-once";
+    // --pace is an alias of --rate.
     user.run(&format!("{replay} --pace 1 --yes --no-wait"), 0).await;
-    let first = objects(&story).await.remove(0);
+    let first = replay_names(&story).await.remove(0);
     story.until_sent(&first, 1).await;
     user.run(&format!("cancel {first}"), 0).await;
-    user.run(&format!("rest {first} --pace 100 --yes"), 0).await;
+    user.run(&format!("rest {first} --rate 100 --yes"), 0).await;
     let sent = story.clients.read("kr-copies-to", "read_uncommitted").await;
     assert_eq!(sent.len(), 100);
 }
 
 #[tokio::test]
-async fn what_a_crash_has_cut_off_is_named_until_it_is_sent_or_dismissed() {
-    const CUT_OFF: &str = "Consumers with read_committed did not get them";
-    let (story, user) = (Story::with_one_partition("kr-crash", 12).await, User::of("kr-crash").await);
+async fn uncertain_messages_are_reported_until_sent_or_dismissed() {
+    const NOT_RECEIVED: &str = "Consumers with read_committed did not receive them";
+    let (story, user) = set_up("kr-crash", 12).await;
     story.apply_dlq(json!({"groupConfig": {"share.isolation.level": "read_committed"}})).await;
-    let heard = async || story.until_dlq("Ready", "True").await.status.and_then(|status| status.observed_generation);
-    until("the isolation level", heard, |generation| *generation == Some(2)).await;
+    let generation =
+        async || story.until_dlq("Ready", "True").await.status.and_then(|status| status.observed_generation);
+    until("the isolation level to be applied", generation, |generation| *generation == Some(2)).await;
     story.cut_off_first_slice("cut", json!({})).await;
-    let _next = Operator::start(&story.namespace, &[]).await;
+    let _successor = Operator::start(&story.namespace, &[]).await;
     assert_eq!(story.finished("cut").await.0, "Interrupted");
     story.start_consumer(accept()).await;
-    user.reads("rest cut --yes", 0, &["cut off while sending 10 messages", "Done: 2 messages."]).await;
+    user.reads("rest cut --yes", 0, &["interrupted while sending 10 messages", "Done: 2 messages."]).await;
     user.reads("preview kr-crash", 0, &["No other dead letter matches", "10 dead letters left out as uncertain"]).await;
-    user.reads("message kr-crash 0@0", 0, &["Cut off on its way to kr-crash", "did not get that copy"]).await;
-    user.reads("messages kr-crash", 0, &["while sending 10 messages", CUT_OFF, "--message 0@0-9"]).await;
+    user.reads("message kr-crash 0@0", 0, &["Interrupted while sending to kr-crash", "did not receive that record"])
+        .await;
+    user.reads("messages kr-crash", 0, &["while sending 10 messages", NOT_RECEIVED, "--message 0@0-9"]).await;
 
     user.run("dismiss kr-crash --include-replayed --message 0@4 --yes", 0).await;
-    let shown = user.run("show kr-crash", 0).await;
-    assert_says(&shown, &["while sending 9 messages", CUT_OFF, "--message 0@0-3,0@5-9"]);
-    let sent = user.run(&format!("{} --yes", advised(&shown, "replay")), 0).await;
+    let queue = user.run("show kr-crash", 0).await;
+    assert_says(&queue, &["while sending 9 messages", NOT_RECEIVED, "--message 0@0-3,0@5-9"]);
+    let sent = user.run(&format!("{} --yes", advised(&queue, "replay")), 0).await;
     assert_says(&sent, &["9 messages were cut off on the way", "Done: 9 messages."]);
     assert!(!sent.contains("SECOND TIME"), "{sent}");
     assert_eq!(user.json("show kr-crash", 0).await["uncertain"], Value::Null);
@@ -325,23 +342,25 @@ async fn what_a_crash_has_cut_off_is_named_until_it_is_sent_or_dismissed() {
 }
 
 #[tokio::test]
-async fn a_replay_that_waits_for_a_paused_one_is_no_sign_that_the_operator_is_down() {
-    let (story, user) = (Story::with_one_partition("kr-waits", 30).await, User::of("kr-waits").await);
+async fn waiting_for_a_paused_replay_is_not_reported_as_stale() {
+    let (story, user) = set_up("kr-waits", 30).await;
     story.create_replay("first", json!({"action": "Replay", "selection": {"limit": 20}})).await;
     story.until_sent("first", 10).await;
     user.run("pause first", 0).await;
     story.create_replay("second", json!({"action": "Replay"})).await;
-    until("that it waits", || user.run("show kr-waits", 0), |shown| shown.contains("waits for another replay")).await;
-    // As if it was last written long ago.
+    let is_waiting = |output: &String| says(output, "waiting for another replay");
+    until("the second replay to wait", || user.run("show kr-waits", 0), is_waiting).await;
+    // Replacing the managed fields makes the replay look as if it was last updated long ago.
     let entry = json!({"manager": "old", "operation": "Update", "apiVersion": "redrive.dev/v1alpha1",
         "time": "2026-01-01T00:00:00Z", "fieldsType": "FieldsV1", "fieldsV1": {"f:spec": {"f:action": {}}}});
-    let aged = json!({"metadata": {"managedFields": [entry]}});
-    let age = || async {
-        user.shell(&format!("kubectl patch dlqreplay second --type merge -p '{aged}'"), 0).await;
+    let patch = json!({"metadata": {"managedFields": [entry]}});
+    let backdate = || async {
+        user.shell(&format!("kubectl patch dlqreplay second --type merge -p '{patch}'"), 0).await;
         story.replay("second").await.managed_fields().len()
     };
-    until("that nobody has written since", age, |writers| *writers == 1).await;
-    let (status, list) = (user.run("status second", 3).await, user.run("", 0).await);
-    assert!(!status.contains("No news") && !list.contains("No news"), "{status}{list}");
+    until("the backdated entry to be the only one", backdate, |managers| *managers == 1).await;
+    let status = user.run("status second", 3).await;
+    let list = user.run("", 0).await;
+    assert!(!says(&status, STALE_WARNING) && !says(&list, STALE_WARNING), "{status}{list}");
     assert_says(&list, &["paused, 10 of 20 sent"]);
 }

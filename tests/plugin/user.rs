@@ -1,4 +1,4 @@
-//! Somebody with a home folder, a kubeconfig and the plugin on their PATH.
+//! A simulated user with a home directory, a kubeconfig and the plugin on the PATH.
 
 use crate::support::{self, Cluster, PATIENCE, until};
 use rustix::pty::{self, OpenptFlags};
@@ -18,12 +18,13 @@ pub struct User {
 
 impl User {
     pub fn without_cluster() -> Self {
-        Self { home: tempfile::tempdir().expect("a folder") }
+        Self { home: tempfile::tempdir().expect("the home directory is created") }
     }
 
-    /// An administrator whose context has that namespace.
+    /// Returns a cluster administrator whose context defaults to `namespace`.
     pub async fn of(namespace: &str) -> Self {
-        let (user, cluster) = (Self::without_cluster(), Cluster::shared().await);
+        let user = Self::without_cluster();
+        let cluster = Cluster::shared().await;
         user.write("config", &cluster.kubeconfig_by_way_of(cluster.port()));
         user.shell(&format!("kubectl config set-context --current --namespace {namespace}"), 0).await;
         user
@@ -34,88 +35,97 @@ impl User {
     }
 
     pub fn write(&self, name: &str, text: &str) {
-        fs::write(self.file(name), text).expect("a file");
+        fs::write(self.file(name), text).expect("the file is written");
     }
 
-    /// In a session of its own, so that it has no terminal but the one it is given.
-    fn command(&self, options: &str, script: &str) -> Command {
-        let built = Path::new(env!("CARGO_BIN_EXE_redrive")).parent().expect("a folder");
-        assert!(built.join("kubectl-redrive").exists(), "the plugin is not built: cargo test --workspace");
-        let (tools, path) = (support::cache("cluster").join("bin"), std::env::var("PATH").expect("a PATH"));
+    /// Builds a command that runs `script` in a new session, so that it does not inherit the test runner's terminal.
+    fn command(&self, setsid_flags: &str, script: &str) -> Command {
+        let target_dir = Path::new(env!("CARGO_BIN_EXE_redrive")).parent().expect("the binary is in a directory");
+        assert!(target_dir.join("kubectl-redrive").exists(), "the plugin is not built; run cargo test --workspace");
+        let tools = support::cache("cluster").join("bin");
+        let path = std::env::var("PATH").expect("PATH is set");
         let mut command = Command::new("setsid");
         command
-            .args([options, "bash", "-e", "-c", script])
+            .args([setsid_flags, "bash", "-e", "-c", script])
             .current_dir(self.home.path())
             .kill_on_drop(true)
             .env_clear();
-        command.env("PATH", format!("{}:{}:{}:{path}", self.file("bin").display(), built.display(), tools.display()));
+        command
+            .env("PATH", format!("{}:{}:{}:{path}", self.file("bin").display(), target_dir.display(), tools.display()));
         command.env("HOME", self.home.path()).env("KUBECONFIG", self.file("config")).env("TERM", "xterm");
         command
     }
 
-    /// Stdout and then stderr of a script that has to exit with that code.
+    /// Runs a script, checks its exit code, and returns its stdout followed by its stderr.
     pub async fn shell(&self, script: &str, code: i32) -> String {
         let output = timeout(PATIENCE, self.command("-w", script).stdin(Stdio::null()).output()).await;
-        let output = output.unwrap_or_else(|_| panic!("{script} does not end")).expect("it runs");
-        let text = String::from_utf8([output.stdout, output.stderr].concat()).expect("text");
+        let output = output.unwrap_or_else(|_| panic!("timed out: {script}")).expect("the shell starts");
+        let text = String::from_utf8([output.stdout, output.stderr].concat()).expect("the output is UTF-8");
         println!("$ {script}\n{text}");
         assert_eq!(output.status.code(), Some(code), "{script}");
         text
     }
 
-    pub async fn run(&self, words: &str, code: i32) -> String {
-        self.shell(&format!("kubectl redrive {words}"), code).await
+    /// Runs `kubectl redrive` with these arguments, checks its exit code, and returns its output.
+    pub async fn run(&self, args: &str, code: i32) -> String {
+        self.shell(&format!("kubectl redrive {args}"), code).await
     }
 
-    pub async fn reads(&self, words: &str, code: i32, expected: &[&str]) {
-        assert_says(&self.run(words, code).await, expected);
+    /// Runs `kubectl redrive` and checks that its output contains every expected phrase.
+    pub async fn reads(&self, args: &str, code: i32, expected: &[&str]) {
+        assert_says(&self.run(args, code).await, expected);
     }
 
-    pub async fn json(&self, words: &str, code: i32) -> Value {
-        self.run(&format!("{words} -o json >out.json"), code).await;
-        serde_json::from_slice(&fs::read(self.file("out.json")).expect("a file")).expect("nothing but JSON")
+    pub async fn json(&self, args: &str, code: i32) -> Value {
+        self.run(&format!("{args} -o json >out.json"), code).await;
+        let stdout = fs::read(self.file("out.json")).expect("stdout was saved");
+        serde_json::from_slice(&stdout).expect("stdout contains only JSON")
     }
 
-    pub fn types(&self, words: &str) -> Terminal {
-        self.on_terminal(&format!("exec kubectl redrive {words}"))
+    /// Starts `kubectl redrive` on a terminal.
+    pub fn types(&self, args: &str) -> Terminal {
+        self.on_terminal(&format!("exec kubectl redrive {args}"))
     }
 
-    /// On a terminal of 80 columns and 24 rows.
+    /// Starts a script on a pseudoterminal of 80 columns and 24 rows.
     pub fn on_terminal(&self, script: &str) -> Terminal {
         let flags = OpenptFlags::RDWR | OpenptFlags::NOCTTY | OpenptFlags::CLOEXEC;
-        let keyboard = File::from(pty::openpt(flags).expect("a terminal"));
-        pty::unlockpt(&keyboard).expect("it is unlocked");
-        tcsetwinsize(&keyboard, Winsize { ws_row: 24, ws_col: 80, ws_xpixel: 0, ws_ypixel: 0 }).expect("a size");
-        let end = || pty::ioctl_tiocgptpeer(&keyboard, flags).expect("its other end");
-        let child = self.command("-wc", script).stdin(end()).stdout(end()).stderr(end()).spawn().expect("it runs");
-        let written = Arc::new(Mutex::new(Vec::new()));
-        let (mut from, into, mut piece) = (keyboard.try_clone().expect("a copy"), written.clone(), [0; 4096]);
+        let pty = File::from(pty::openpt(flags).expect("the pty opens"));
+        pty::unlockpt(&pty).expect("the pty is unlocked");
+        tcsetwinsize(&pty, Winsize { ws_row: 24, ws_col: 80, ws_xpixel: 0, ws_ypixel: 0 }).expect("the size is set");
+        let peer = || pty::ioctl_tiocgptpeer(&pty, flags).expect("the pty's peer opens");
+        let child =
+            self.command("-wc", script).stdin(peer()).stdout(peer()).stderr(peer()).spawn().expect("the shell starts");
+        let output = Arc::new(Mutex::new(Vec::new()));
+        let mut source = pty.try_clone().expect("the pty is cloned");
+        let sink = output.clone();
         let reader = std::thread::spawn(move || {
-            while let Ok(length @ 1..) = from.read(&mut piece) {
-                into.lock().expect("no panic").extend(&piece[..length]);
+            let mut buffer = [0; 4096];
+            while let Ok(length @ 1..) = source.read(&mut buffer) {
+                sink.lock().expect("the lock is not poisoned").extend(&buffer[..length]);
             }
         });
-        Terminal { keyboard, child, written, reader }
+        Terminal { pty, child, output, reader }
     }
 }
 
 pub const CTRL_C: &str = "\x03";
 
 pub struct Terminal {
-    keyboard: File,
+    pty: File,
     child: Child,
-    written: Arc<Mutex<Vec<u8>>>,
+    output: Arc<Mutex<Vec<u8>>>,
     reader: std::thread::JoinHandle<()>,
 }
 
 impl Terminal {
     pub fn press(&self, keys: &str) {
-        (&self.keyboard).write_all(keys.as_bytes()).expect("it takes keys");
+        (&self.pty).write_all(keys.as_bytes()).expect("the terminal accepts input");
     }
 
-    /// With its escape sequences.
+    /// Returns everything that the program has written, including escape sequences.
     pub fn written(&self) -> String {
-        String::from_utf8_lossy(&self.written.lock().expect("no panic")).into_owned()
+        String::from_utf8_lossy(&self.output.lock().expect("the lock is not poisoned")).into_owned()
     }
 
     fn screen(&self) -> String {
@@ -124,21 +134,23 @@ impl Terminal {
         parser.screen().rows(0, 80).collect::<Vec<_>>().join("\n").trim_end().into()
     }
 
-    /// The screen, once it says that.
+    /// Waits until the screen contains `text`, and returns the screen.
     pub async fn shows(&self, text: &str) -> String {
         until(text, || async { self.screen() }, |screen| says(screen, text)).await
     }
 
-    /// The screen, once the program has exited with that code.
+    /// Waits for the program to exit, checks its exit code, and returns the screen.
     pub async fn ends(&mut self, code: i32) -> String {
-        until("the end", || async { (self.reader.is_finished(), self.screen()) }, |(has_ended, _)| *has_ended).await;
+        // The screen is included so that a timeout prints it.
+        let poll = || async { (self.reader.is_finished(), self.screen()) };
+        until("the program to exit", poll, |(has_exited, _)| *has_exited).await;
         println!("{}\n", self.screen());
-        assert_eq!(self.child.wait().await.expect("an exit").code(), Some(code));
+        assert_eq!(self.child.wait().await.expect("the exit status is available").code(), Some(code));
         self.screen()
     }
 }
 
-/// However it is wrapped and aligned.
+/// Returns whether `text` contains `expected`, ignoring line wrapping and column alignment.
 pub fn says(text: &str, expected: &str) -> bool {
     text.split_whitespace().collect::<Vec<_>>().join(" ").contains(expected)
 }
@@ -150,8 +162,8 @@ pub fn assert_says(text: &str, expected: &[&str]) {
     }
 }
 
-/// The words of the printed command that begins so, to be run as they stand.
-pub fn advised<'t>(text: &'t str, command: &str) -> &'t str {
-    let mut all = text.lines().filter_map(|line| Some(line.split_once("kubectl redrive ")?.1));
-    all.find(|words| words.starts_with(command)).unwrap_or_else(|| panic!("no {command} in:\n{text}"))
+/// Finds the first printed `kubectl redrive` command with this subcommand, and returns its arguments.
+pub fn advised<'t>(text: &'t str, subcommand: &str) -> &'t str {
+    let mut commands = text.lines().filter_map(|line| Some(line.split_once("kubectl redrive ")?.1));
+    commands.find(|args| args.starts_with(subcommand)).unwrap_or_else(|| panic!("no {subcommand} command in:\n{text}"))
 }

@@ -1,9 +1,9 @@
-//! DLQQuery, asked as the plugin asks it.
+//! Tests DLQQuery through the same client code that the plugin uses.
 
+mod confidentiality;
 mod history;
 mod lifecycle;
 mod lists;
-mod confidentiality;
 
 use crate::support::{PATIENCE, Story, base64};
 use kube::runtime::wait::await_condition;
@@ -16,42 +16,44 @@ fn queries(story: &Story) -> Api<DLQQuery> {
     Api::namespaced(story.dlqs().into_client(), &story.namespace)
 }
 
-async fn over(api: &Api<DLQQuery>, name: &str) -> DLQQuery {
-    let over = await_condition(api.clone(), name, |query: Option<&DLQQuery>| query.is_some_and(DLQQuery::is_over));
-    tokio::time::timeout(PATIENCE, over).await.expect("an answer").expect("a watch").expect("the query")
+async fn wait_until_finished(api: &Api<DLQQuery>, name: &str) -> DLQQuery {
+    let finished = await_condition(api.clone(), name, |query: Option<&DLQQuery>| query.is_some_and(DLQQuery::is_over));
+    let result = tokio::time::timeout(PATIENCE, finished).await.expect("the query finishes in time");
+    result.expect("the watch succeeds").expect("the query exists")
 }
 
-/// Creates it, waits for its end and deletes it.
+/// Creates the query, waits for it to finish, and deletes it.
 pub async fn round_trip(story: &Story, query: &DLQQuery) -> DLQQuery {
     let api = queries(story);
-    let name = api.create(&Default::default(), query).await.expect("it is taken").name_any();
-    let query = over(&api, &name).await;
-    api.delete(&name, &Default::default()).await.expect("it is deleted");
+    let name = api.create(&Default::default(), query).await.expect("the query is created").name_any();
+    let query = wait_until_finished(&api, &name).await;
+    api.delete(&name, &Default::default()).await.expect("the query is deleted");
     query
 }
 
 pub fn asking<Q: Question + DeserializeOwned>(story: &Story, question: Value) -> Asking<Q> {
-    Asking::new(&story.name, serde_json::from_value(question).expect("a question"))
+    Asking::new(&story.name, serde_json::from_value(question).expect("the question is valid"))
 }
 
-async fn try_ask<Q: Question + DeserializeOwned>(story: &Story, question: Value) -> Result<Asking<Q>, AskError> {
-    let mut asking = asking(story, question);
-    while let Some(query) = asking.next_query() {
-        asking.take(&round_trip(story, &query).await)?;
+/// Runs queries until the pager has a complete result, and returns the pager.
+async fn run_pager<Q: Question + DeserializeOwned>(story: &Story, question: Value) -> Asking<Q> {
+    let mut pager = asking(story, question);
+    while let Some(query) = pager.next_query() {
+        pager.take(&round_trip(story, &query).await).expect("the query succeeds");
     }
-    Ok(asking)
+    pager
 }
 
 pub async fn ask<Q: Question + DeserializeOwned>(story: &Story, question: Value) -> Q::Answer {
-    try_ask::<Q>(story, question).await.expect("it is answered").answer.expect("a page")
+    run_pager::<Q>(story, question).await.answer.expect("the query has a result")
 }
 
 async fn list(story: &Story, question: Value) -> Vec<Message> {
     ask::<MessagesQuestion>(story, question).await.messages
 }
 
-async fn whole(story: &Story, of: &Message) -> MessageAnswer {
-    ask::<MessageQuestion>(story, json!({"partition": of.partition, "offset": of.offset})).await
+async fn read_message(story: &Story, row: &Message) -> MessageAnswer {
+    ask::<MessageQuestion>(story, json!({"partition": row.partition, "offset": row.offset})).await
 }
 
 fn text(content: &Option<Content>) -> &str {
@@ -66,8 +68,8 @@ fn record(key: &str, value: &str, header: &str) -> Value {
     json!({"key": base64(key), "value": base64(value), "partition": 0, "headers": [["h", base64(header)]]})
 }
 
-/// A story in which a consumer has rejected these records.
-async fn rejected(name: &str, dlq: Value, records: &[Value]) -> Story {
+/// Sets up a queue whose consumer has rejected these records.
+async fn queue_with_rejected(name: &str, dlq: Value, records: &[Value]) -> Story {
     let story = Story::begin(name).await;
     story.apply_dlq(dlq).await;
     story.until_dlq("Ready", "True").await;
@@ -76,8 +78,8 @@ async fn rejected(name: &str, dlq: Value, records: &[Value]) -> Story {
     story
 }
 
-/// In clear, unless the spec says otherwise.
-fn query(dlq: &str, spec: Value) -> DLQQuery {
+/// Builds a query. Its result is unencrypted unless `spec` sets `answerTo`.
+fn new_query(dlq: &str, spec: Value) -> DLQQuery {
     let spec = crate::support::apply::with(&json!({"dlqRef": {"name": dlq}}), spec);
-    serde_json::from_value(json!({"metadata": {"generateName": "q-"}, "spec": spec})).expect("a DLQQuery")
+    serde_json::from_value(json!({"metadata": {"generateName": "q-"}, "spec": spec})).expect("the query is valid")
 }
