@@ -6,15 +6,21 @@ fn partition() -> TopicPartition {
     TopicPartition::new("orders", 0)
 }
 
-fn at(log_start: i64, start: Option<i64>, lag: i64, high_watermark: i64) -> Sample {
-    let one =
-        PartitionSample { topic_id: TOPIC, log_start, high_watermark, stable: high_watermark, start, lag: Some(lag) };
-    Sample { group: GroupSample::default(), partitions: BTreeMap::from([(partition(), one)]) }
+fn sample(log_start: i64, start: Option<i64>, lag: i64, high_watermark: i64) -> Sample {
+    let sampled = PartitionSample {
+        topic_id: TOPIC,
+        log_start,
+        high_watermark,
+        last_stable: high_watermark,
+        start,
+        lag: Some(lag),
+    };
+    Sample { group: GroupSample::default(), partitions: BTreeMap::from([(partition(), sampled)]) }
 }
 
-fn watched(base: &Sample, offsets: std::ops::RangeInclusive<i64>) -> Watched {
-    let mut watched = Watched::default();
-    watched.begin(base.clone());
+fn watched(base: &Sample, offsets: std::ops::RangeInclusive<i64>) -> WatchedMessages {
+    let mut watched = WatchedMessages::default();
+    watched.set_baseline(base.clone());
     watched.add(partition(), &offsets.collect());
     watched
 }
@@ -24,189 +30,196 @@ fn judge(base: &Sample, before: &Sample, now: &Sample) -> Standing {
 }
 
 #[test]
-fn lag_zero_seen_twice_settles_although_the_start_offset_is_one_write_behind() {
-    let base = at(0, Some(95), 5, 100);
-    let done = at(0, Some(105), 0, 111);
+fn lag_zero_twice_settles_despite_trailing_start_offset() {
+    let base = sample(0, Some(95), 5, 100);
+    let done = sample(0, Some(105), 0, 111);
     assert_eq!(judge(&base, &done, &done).settled, 10);
     assert_eq!(
         judge(&base, &base, &done).settled,
         0,
-        "one sample is not enough: its numbers are read without one lock"
+        "one sample is not enough, because its numbers are not read atomically"
     );
 }
 
 #[test]
-fn a_start_offset_beyond_settles_under_live_traffic() {
-    let base = at(0, Some(100), 0, 100);
-    let standing = judge(&base, &at(0, Some(104), 50, 154), &at(0, Some(120), 60, 180));
-    assert_eq!((standing.settled, standing.pending), (4, 6));
-    assert_eq!(judge(&base, &at(0, Some(110), 50, 160), &at(0, Some(120), 60, 180)).pending, 0);
+fn start_offset_settles_under_live_traffic() {
+    let base = sample(0, Some(100), 0, 100);
+    let settlement = judge(&base, &sample(0, Some(104), 50, 154), &sample(0, Some(120), 60, 180));
+    assert_eq!((settlement.settled, settlement.pending), (4, 6));
+    assert_eq!(judge(&base, &sample(0, Some(110), 50, 160), &sample(0, Some(120), 60, 180)).pending, 0);
 }
 
 #[test]
-fn deleted_records_are_expired_and_not_settled() {
-    let base = at(0, Some(100), 0, 100);
-    let sent = at(0, Some(100), 11, 111);
-    let cut = at(111, Some(111), 0, 111);
-    let standing = judge(&base, &sent, &cut);
-    assert_eq!((standing.settled, standing.expired, standing.pending), (0, 10, 0));
-    assert_eq!(judge(&base, &cut, &cut).settled, 0, "not either when the deletion is seen in both samples");
+fn deleted_records_expire() {
+    let base = sample(0, Some(100), 0, 100);
+    let sent = sample(0, Some(100), 11, 111);
+    let truncated = sample(111, Some(111), 0, 111);
+    let settlement = judge(&base, &sent, &truncated);
+    assert_eq!((settlement.settled, settlement.expired, settlement.pending), (0, 10, 0));
+    assert_eq!(judge(&base, &truncated, &truncated).settled, 0, "both samples show the deletion");
 }
 
 #[test]
-fn what_was_settled_stays_so_when_retention_comes_later() {
-    let base = at(0, Some(100), 0, 100);
-    let done = at(0, Some(110), 0, 111);
+fn settlement_survives_retention() {
+    let base = sample(0, Some(100), 0, 100);
+    let done = sample(0, Some(110), 0, 111);
     let mut watched = watched(&base, 100..=109);
     assert_eq!(watched.judge(&done, &done).settled, 10);
-    let standing = watched.judge(&at(111, Some(111), 0, 111), &at(111, Some(111), 0, 111));
-    assert_eq!((standing.settled, standing.expired), (10, 0));
+    let settlement = watched.judge(&sample(111, Some(111), 0, 111), &sample(111, Some(111), 0, 111));
+    assert_eq!((settlement.settled, settlement.expired), (10, 0));
 }
 
 #[test]
-fn nothing_settled_is_told_from_undecided() {
-    let base = at(0, Some(100), 0, 100);
-    let untouched = at(0, Some(100), 11, 111);
-    assert!(judge(&base, &untouched, &untouched).surely_none);
-    let some_out_of_order = at(0, Some(100), 8, 111);
-    assert!(!judge(&base, &some_out_of_order, &some_out_of_order).surely_none);
+fn none_processed_differs_from_undecided() {
+    let base = sample(0, Some(100), 0, 100);
+    let untouched = sample(0, Some(100), 11, 111);
+    assert!(judge(&base, &untouched, &untouched).none_processed);
+    let some_out_of_order = sample(0, Some(100), 8, 111);
+    assert!(!judge(&base, &some_out_of_order, &some_out_of_order).none_processed);
 }
 
 #[test]
-fn a_start_offset_that_is_one_write_behind_does_not_hide_that_nothing_was_done() {
-    let base = at(0, Some(90), 0, 100);
-    let untouched = at(0, Some(90), 11, 111);
-    assert!(judge(&base, &untouched, &untouched).surely_none);
-    let one_done = at(0, Some(90), 10, 111);
-    assert!(!judge(&base, &one_done, &one_done).surely_none);
+fn none_processed_is_detected_despite_trailing_start_offset() {
+    let base = sample(0, Some(90), 0, 100);
+    let untouched = sample(0, Some(90), 11, 111);
+    assert!(judge(&base, &untouched, &untouched).none_processed);
+    let one_done = sample(0, Some(90), 10, 111);
+    assert!(!judge(&base, &one_done, &one_done).none_processed);
 }
 
 #[test]
-fn a_record_held_earlier_is_named() {
-    let base = at(0, Some(97), 1, 100);
-    let held = at(0, Some(97), 1, 111);
-    let standing = judge(&base, &held, &held);
-    assert_eq!(standing.cause, Cause::BlockedAt { partition: partition(), offset: 97 });
-    assert!(!standing.surely_none);
+fn blocking_record_is_reported() {
+    let base = sample(0, Some(97), 1, 100);
+    let held = sample(0, Some(97), 1, 111);
+    let settlement = judge(&base, &held, &held);
+    assert_eq!(settlement.cause, Cause::BlockedAt { partition: partition(), offset: 97 });
+    assert!(!settlement.none_processed);
 }
 
 #[test]
-fn a_lag_inflated_by_deletion_is_named() {
-    let base = at(0, Some(2), 98, 100);
-    let cut = at(50, Some(2), 45, 111);
-    assert!(matches!(judge(&base, &cut, &cut).cause, Cause::LagUnreliable { .. }));
+fn lag_inflated_by_deletion_is_reported() {
+    let base = sample(0, Some(2), 98, 100);
+    let truncated = sample(50, Some(2), 45, 111);
+    assert!(matches!(judge(&base, &truncated, &truncated).cause, Cause::LagUnreliable { .. }));
 }
 
 #[test]
-fn what_is_appended_below_a_start_offset_beyond_the_end_is_never_settled() {
-    let far = |high_watermark| at(0, Some(500), 0, high_watermark);
-    // Also once other producers have filled the log beyond that offset.
+fn start_offset_past_the_end_settles_nothing() {
+    let far = |high_watermark| sample(0, Some(500), 0, high_watermark);
+    // With an end offset of 600, other producers have filled the log past the start offset.
     for end in [111, 600] {
-        let standing = judge(&far(100), &far(end), &far(end));
-        assert_eq!((standing.settled, standing.pending, standing.surely_none), (0, 10, false), "{end}");
-        assert_eq!(standing.cause, Cause::BeyondEnd { partition: partition(), offset: 500 });
+        let settlement = judge(&far(100), &far(end), &far(end));
+        assert_eq!((settlement.settled, settlement.pending, settlement.none_processed), (0, 10, false), "{end}");
+        assert_eq!(settlement.cause, Cause::BeyondEnd { partition: partition(), offset: 500 });
     }
-    let base = at(0, Some(100), 0, 100);
-    assert_eq!(judge(&base, &far(111), &far(111)).settled, 0, "set there in the middle of the step");
-    let ahead = at(0, Some(160), 0, 155);
-    assert_eq!(judge(&base, &at(0, Some(150), 4, 154), &ahead).settled, 10, "a consumer that is faster than the look");
+    let base = sample(0, Some(100), 0, 100);
+    assert_eq!(judge(&base, &far(111), &far(111)).settled, 0, "the offset was altered during the step");
+    let ahead = sample(0, Some(160), 0, 155);
+    assert_eq!(
+        judge(&base, &sample(0, Some(150), 4, 154), &ahead).settled,
+        10,
+        "the consumer advanced during the sample"
+    );
 }
 
 #[test]
-fn an_open_transaction_is_named() {
-    let of = |isolation: &str, lag, end, stable| {
-        let mut sample = at(0, Some(100), lag, end);
+fn open_transaction_is_reported() {
+    let with_isolation = |isolation: &str, lag, end, stable| {
+        let mut sample = sample(0, Some(100), lag, end);
         sample.group.isolation = isolation.into();
-        sample.partitions.values_mut().for_each(|p| p.stable = stable);
+        sample.partitions.values_mut().for_each(|p| p.last_stable = stable);
         sample
     };
     let judged = |isolation| {
-        let open = of(isolation, 20, 120, 111);
-        judge(&of(isolation, 0, 100, 100), &open, &open)
+        let open = with_isolation(isolation, 20, 120, 111);
+        judge(&with_isolation(isolation, 0, 100, 100), &open, &open)
     };
-    let standing = judged("read_committed");
-    assert!(matches!(standing.cause, Cause::OpenTransaction { .. }) && !standing.surely_none, "{standing:?}");
-    let standing = judged("read_uncommitted");
-    assert!(standing.surely_none, "a group that reads uncommitted records waits for no transaction: {standing:?}");
+    let settlement = judged("read_committed");
+    assert!(matches!(settlement.cause, Cause::OpenTransaction { .. }) && !settlement.none_processed, "{settlement:?}");
+    let settlement = judged("read_uncommitted");
+    assert!(
+        settlement.none_processed,
+        "a group that reads uncommitted records waits for no transaction: {settlement:?}"
+    );
 }
 
 #[test]
-fn a_start_offset_that_was_gone_may_have_begun_again_beyond_what_was_open() {
-    let base = at(0, Some(100), 0, 100);
-    let (mut gone, anew) = (at(0, None, -1, 111), at(0, Some(111), 0, 111));
+fn deleted_start_offset_invalidates() {
+    let base = sample(0, Some(100), 0, 100);
+    let (mut gone, reinitialized) = (sample(0, None, -1, 111), sample(0, Some(111), 0, 111));
     let judged = |gone: &Sample| {
         let mut watched = watched(&base, 100..=109);
         watched.judge(&base, gone);
-        watched.judge(&anew, &anew)
+        watched.judge(&reinitialized, &reinitialized)
     };
-    assert_eq!(judged(&gone).settled, 10, "of a group with members it is but an odd answer");
+    assert_eq!(judged(&gone).settled, 10, "the offsets of a group with members cannot have been deleted");
     gone.group.epoch = 1;
-    assert_eq!(judged(&gone).settled, 0, "they may have left and come back");
+    assert_eq!(judged(&gone).settled, 0, "the members may have left and rejoined");
     (gone.group.epoch, gone.group.empty) = (0, true);
-    let standing = judged(&gone);
-    assert_eq!((standing.settled, standing.pending, standing.surely_none), (0, 10, false));
-    assert!(matches!(standing.cause, Cause::Changed { .. }), "{:?}", standing.cause);
+    let settlement = judged(&gone);
+    assert_eq!((settlement.settled, settlement.pending, settlement.none_processed), (0, 10, false));
+    assert!(matches!(settlement.cause, Cause::Changed { .. }), "{:?}", settlement.cause);
 }
 
 #[test]
-fn a_group_that_was_made_anew_settles_nothing_once_two_looks_say_so() {
+fn recreated_group_invalidates_after_two_samples() {
     let with = |epoch| {
-        let mut sample = at(0, Some(111), 0, 111);
+        let mut sample = sample(0, Some(111), 0, 111);
         sample.group.epoch = epoch;
         sample
     };
     let (base, older) = (with(7), with(6));
     let begun = || watched(&base, 100..=109);
-    assert_eq!(begun().judge(&base, &older).settled, 10, "a coordinator that has just begun may tell an older one");
+    assert_eq!(begun().judge(&base, &older).settled, 10, "a new coordinator may report an older epoch once");
     assert_eq!(begun().judge(&older, &older).settled, 0);
 }
 
 #[test]
-fn each_step_is_judged_by_what_was_so_as_it_began() {
-    let (mut steps, first) = (Watched::default(), at(0, Some(100), 0, 100));
-    steps.begin(first);
+fn each_step_has_its_own_baseline() {
+    let (mut steps, first) = (WatchedMessages::default(), sample(0, Some(100), 0, 100));
+    steps.set_baseline(first);
     steps.add(partition(), &(100..=109).collect());
-    let mut done = at(0, Some(111), 0, 111);
+    let mut done = sample(0, Some(111), 0, 111);
     assert_eq!(steps.judge(&done, &done).settled, 10);
     done.group.isolation = "read_committed".into();
-    steps.begin(done.clone());
+    steps.set_baseline(done.clone());
     steps.add(partition(), &(111..=120).collect());
-    done.partitions.values_mut().for_each(|p| (p.start, p.high_watermark, p.stable) = (Some(122), 122, 122));
+    done.partitions.values_mut().for_each(|p| (p.start, p.high_watermark, p.last_stable) = (Some(122), 122, 122));
     assert_eq!(steps.judge(&done, &done).settled, 20, "changed between the steps, and not in one");
 }
 
 #[test]
-fn a_group_that_never_read_settles_nothing() {
-    let base = at(0, None, -1, 100);
-    let standing = judge(&base, &at(0, None, -1, 111), &at(0, None, -1, 111));
-    assert_eq!((standing.settled, standing.surely_none), (0, true));
+fn group_without_offsets_settles_nothing() {
+    let base = sample(0, None, -1, 100);
+    let settlement = judge(&base, &sample(0, None, -1, 111), &sample(0, None, -1, 111));
+    assert_eq!((settlement.settled, settlement.none_processed), (0, true));
 }
 
-/// The same for an ordinary consumer group.
+/// A sample of a consumer group.
 fn committed(offset: Option<i64>, high_watermark: i64) -> Sample {
-    let mut sample = at(0, offset, 0, high_watermark);
-    sample.partitions.values_mut().for_each(|one| one.lag = None);
-    sample.group.commits = true;
+    let mut sample = sample(0, offset, 0, high_watermark);
+    sample.partitions.values_mut().for_each(|sampled| sampled.lag = None);
+    sample.group.is_consumer_group = true;
     sample
 }
 
 #[test]
-fn a_consumer_group_settles_what_its_committed_offset_has_passed() {
+fn consumer_group_settles_by_committed_offset() {
     let base = committed(Some(100), 100);
     let half = committed(Some(105), 111);
-    let standing = judge(&base, &half, &half);
-    assert_eq!((standing.settled, standing.pending, standing.surely_none), (5, 5, false));
+    let settlement = judge(&base, &half, &half);
+    assert_eq!((settlement.settled, settlement.pending, settlement.none_processed), (5, 5, false));
     let all = committed(Some(111), 111);
     assert_eq!(judge(&base, &all, &all).pending, 0);
 }
 
 #[test]
-fn a_consumer_group_that_commits_nothing_has_settled_nothing() {
+fn consumer_group_without_commits_settles_nothing() {
     for before in [Some(100), Some(90), None] {
         let base = committed(before, 100);
         let still = committed(before, 111);
-        let standing = judge(&base, &still, &still);
-        assert_eq!((standing.settled, standing.surely_none), (0, true), "{before:?}");
+        let settlement = judge(&base, &still, &still);
+        assert_eq!((settlement.settled, settlement.none_processed), (0, true), "{before:?}");
     }
     let base = committed(Some(100), 100);
     let back = committed(Some(50), 111);
@@ -214,46 +227,46 @@ fn a_consumer_group_that_commits_nothing_has_settled_nothing() {
 }
 
 #[test]
-fn a_start_offset_that_moves_while_nobody_is_there_settles_with_a_warning() {
+fn empty_group_settles_with_a_warning() {
     let with = |empty, start| {
-        let mut sample = at(0, Some(start), 0, 111);
+        let mut sample = sample(0, Some(start), 0, 111);
         (sample.group.empty, sample.group.epoch) = (empty, if empty { 2 } else { 1 });
         sample
     };
-    let base = at(0, Some(100), 0, 100);
+    let base = sample(0, Some(100), 0, 100);
     let mut altered = watched(&base, 100..=109);
     altered.judge(&with(true, 100), &with(true, 111));
-    let standing = altered.judge(&with(true, 111), &with(true, 111));
-    assert_eq!((standing.settled, standing.pending, standing.group_was_empty), (10, 0, true));
+    let settlement = altered.judge(&with(true, 111), &with(true, 111));
+    assert_eq!((settlement.settled, settlement.pending, settlement.group_was_empty), (10, 0, true));
     let mut done = watched(&base, 100..=109);
     done.judge(&with(false, 100), &with(false, 111));
-    let standing = done.judge(&with(false, 111), &with(true, 111));
-    assert_eq!((standing.settled, standing.group_was_empty), (10, false), "done, and only then left alone");
+    let settlement = done.judge(&with(false, 111), &with(true, 111));
+    assert_eq!((settlement.settled, settlement.group_was_empty), (10, false), "the members left after processing");
 }
 
 #[test]
-fn what_was_open_while_dead_letters_were_dropped_is_never_settled() {
-    let (base, done) = (at(0, Some(100), 0, 100), at(0, Some(110), 0, 111));
+fn dropped_dead_letters_invalidate() {
+    let (base, done) = (sample(0, Some(100), 0, 100), sample(0, Some(110), 0, 111));
     let mut watched = watched(&base, 100..=109);
-    watched.disturb(Cause::Dropped { why: "dlq took none".into() });
-    let standing = watched.judge(&done, &done);
-    assert_eq!((standing.settled, standing.pending, standing.surely_none), (0, 10, false));
-    assert!(standing.cause.to_string().contains("dlq took none"), "{}", standing.cause);
+    watched.invalidate(Cause::Dropped { why: "dlq took none".into() });
+    let settlement = watched.judge(&done, &done);
+    assert_eq!((settlement.settled, settlement.pending, settlement.none_processed), (0, 10, false));
+    assert!(settlement.cause.to_string().contains("dlq took none"), "{}", settlement.cause);
 }
 
 #[test]
-fn any_other_change_is_undecided() {
-    let base = at(0, Some(100), 0, 100);
-    let done = at(0, Some(110), 0, 111);
+fn topic_or_group_change_invalidates() {
+    let base = sample(0, Some(100), 0, 100);
+    let done = sample(0, Some(110), 0, 111);
     let mut other_topic = done.clone();
     other_topic.partitions.values_mut().for_each(|p| p.topic_id = TopicId::from_u128(8));
     let mut other_isolation = done.clone();
     other_isolation.group.isolation = "read_committed".into();
     let mut other_dlq = done.clone();
     other_dlq.group.dead_letter_topic = "dlq.other".into();
-    for changed in [other_topic, other_isolation, other_dlq, at(0, Some(90), 0, 111), at(0, None, 0, 111)] {
-        let standing = judge(&base, &changed, &changed);
-        assert_eq!((standing.settled, standing.pending, standing.surely_none), (0, 10, false));
-        assert!(matches!(standing.cause, Cause::Changed { .. }), "{:?}", standing.cause);
+    for changed in [other_topic, other_isolation, other_dlq, sample(0, Some(90), 0, 111), sample(0, None, 0, 111)] {
+        let settlement = judge(&base, &changed, &changed);
+        assert_eq!((settlement.settled, settlement.pending, settlement.none_processed), (0, 10, false));
+        assert!(matches!(settlement.cause, Cause::Changed { .. }), "{:?}", settlement.cause);
     }
 }

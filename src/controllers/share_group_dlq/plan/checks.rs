@@ -1,0 +1,310 @@
+//! The results of a plan's checks, and the conditions derived from them.
+
+use super::Action;
+use crate::api::DlqReason as Reason;
+use crate::api::conditions::{self, ConditionStatus};
+use crate::connect::ConnectError;
+use crate::controllers::share_group_dlq::apply::error::ApplyError;
+use crate::controllers::share_group_dlq::strimzi::client::KafkaTopicError;
+use crate::kafka::admin::AdminError;
+use crate::kafka::oauth::TokenError;
+
+/// Kafka's error code for an illegal topic name, or one that differs from another only in `.` and `_`.
+const INVALID_TOPIC: i16 = 17;
+
+/// Returns whether the reason means that a change is in flight.
+pub fn is_pending(reason: Reason) -> bool {
+    matches!(reason, Reason::Creating | Reason::Changing)
+}
+
+fn reason_for(error: &AdminError) -> Reason {
+    match error {
+        AdminError::Unreachable { .. } | AdminError::UseConnection(_) => Reason::KafkaUnreachable,
+        AdminError::Authenticate { .. } | AdminError::GetToken(TokenError::BeTrusted { .. }) => Reason::KafkaAuthFailed,
+        AdminError::TrustBroker { .. } | AdminError::GetToken(TokenError::TrustEndpoint { .. }) => {
+            Reason::SecretInvalid
+        }
+        AdminError::GetToken(_) => Reason::KafkaUnreachable,
+        AdminError::NotAuthorized { .. } => Reason::NotAuthorized,
+        _ => Reason::KafkaRefused,
+    }
+}
+
+fn remedy(error: &AdminError) -> &'static str {
+    match error {
+        AdminError::Unreachable { .. } | AdminError::UseConnection(_) => {
+            " Check that spec.kafka.bootstrapServers lists brokers of the cluster, that the operator can reach them and their advertised addresses, and that spec.kafka.tls and spec.kafka.sasl match the listener."
+        }
+        AdminError::Authenticate { .. } => {
+            " Check that the Secrets in spec.kafka.sasl and spec.kafka.tls.clientSecret hold valid credentials for this user."
+        }
+        AdminError::TrustBroker { .. } => {
+            " To trust another CA, put its certificate in a Secret and reference it in spec.kafka.tls.caSecret."
+        }
+        AdminError::GetToken(error) => token_remedy(error),
+        _ => "",
+    }
+}
+
+fn token_remedy(error: &TokenError) -> &'static str {
+    match error {
+        TokenError::ReachEndpoint { .. } => " Check that the operator can reach spec.kafka.sasl.oauth.tokenEndpoint.",
+        TokenError::TrustEndpoint { .. } => {
+            " Check that spec.kafka.sasl.oauth.caSecret holds the CA that signed the server's certificate, and that the certificate covers the endpoint's host."
+        }
+        TokenError::BeTrusted { .. } => {
+            " Check that spec.kafka.sasl.secret holds the client ID and secret, and that the client may use the client credentials grant with spec.kafka.sasl.oauth.scope and audience, if set."
+        }
+        TokenError::ReadToken { .. } => {
+            " Check that spec.kafka.sasl.oauth.tokenEndpoint is the authorization server's token endpoint."
+        }
+    }
+}
+
+/// Determines the kstatus conditions `Reconciling` and `Stalled`.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Health {
+    Healthy,
+    /// A retry may resolve the problem.
+    Progressing,
+    /// A user has to change something.
+    Stalled,
+}
+
+/// The result of one check that contributes to Ready.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Check {
+    pub status: ConditionStatus,
+    pub reason: Reason,
+    pub message: String,
+    pub health: Health,
+}
+
+impl Check {
+    pub fn passed(reason: Reason, message: impl Into<String>) -> Self {
+        Self { status: ConditionStatus::True, reason, message: message.into(), health: Health::Healthy }
+    }
+
+    pub fn progressing(reason: Reason, message: impl Into<String>) -> Self {
+        Self { status: ConditionStatus::False, reason, message: message.into(), health: Health::Progressing }
+    }
+
+    /// Describes a Kafka error that is retried with backoff.
+    pub fn kafka_error(error: &AdminError) -> Self {
+        Self::progressing(reason_for(error), format!("{error}.{} Redrive will retry", remedy(error)))
+    }
+
+    /// Describes connection settings that could not be resolved. This is retried, because a Secret may be created later.
+    pub fn connect_error(error: &ConnectError) -> Self {
+        let reason = match error {
+            ConnectError::FindSecret { .. } | ConnectError::FindKey { .. } => Reason::SecretMissing,
+            ConnectError::GetLeave { .. } => Reason::NotAuthorized,
+            ConnectError::AskApiServer { .. } => Reason::ApiServerUnavailable,
+            ConnectError::UseValue { .. } | ConnectError::UseTls { .. } => Reason::SecretInvalid,
+            ConnectError::FindCluster { .. }
+            | ConnectError::FindListener { .. }
+            | ConnectError::AwaitAddress { .. }
+            | ConnectError::ParseEndpoint { .. }
+            | ConnectError::FindOauth
+            | ConnectError::FindConnection => Reason::KafkaUnreachable,
+        };
+        Self::progressing(reason, format!("{error}. Redrive will retry"))
+    }
+
+    pub fn stalled(reason: Reason, message: impl Into<String>) -> Self {
+        Self { status: ConditionStatus::False, reason, message: message.into(), health: Health::Stalled }
+    }
+
+    /// Describes a check that could not run because of `cause`.
+    fn unknown(cause: &Self) -> Self {
+        Self { status: ConditionStatus::Unknown, ..cause.clone() }
+    }
+
+    pub fn is_true(&self) -> bool {
+        self.status == ConditionStatus::True
+    }
+}
+
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Warning {
+    pub reason: Reason,
+    pub message: String,
+}
+
+/// Everything that the object's conditions report.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Checks {
+    pub supported: Check,
+    pub topic: Check,
+    pub group: Check,
+    pub conflict: Option<Check>,
+    pub warnings: Vec<Warning>,
+    pub suspended: bool,
+    /// Ready's message while it is True.
+    pub summary: String,
+}
+
+/// A desired condition, without its transition time.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct PlannedCondition {
+    pub type_: &'static str,
+    pub status: ConditionStatus,
+    pub reason: Reason,
+    pub message: String,
+}
+
+impl Checks {
+    /// Reports the topic and group as unknown because of `cause`.
+    pub fn without_kafka(cause: Check, suspended: bool) -> Self {
+        let topic = Check::unknown(&cause);
+        let group = Check::unknown(&cause);
+        Self { supported: cause, topic, group, conflict: None, warnings: vec![], suspended, summary: String::new() }
+    }
+
+    /// Updates the checks after `action` failed.
+    pub fn after_failure(self, action: &Action, error: &ApplyError) -> Self {
+        match error {
+            ApplyError::Kafka(error) => self.after_kafka_error(action, error),
+            ApplyError::KafkaTopic(KafkaTopicError::Conflict { .. }) => self,
+            ApplyError::KafkaTopic(error @ KafkaTopicError::Forbidden { .. }) => {
+                Self { topic: Check::stalled(Reason::NotAuthorized, error.to_string()), ..self }
+            }
+            ApplyError::KafkaTopic(error @ KafkaTopicError::Unavailable { .. }) => {
+                let message = format!("{error}. Redrive will retry");
+                Self { topic: Check::progressing(Reason::TopicOperatorSilent, message), ..self }
+            }
+            ApplyError::KafkaTopic(error) => {
+                Self { topic: Check::stalled(Reason::InvalidConfig, error.to_string()), ..self }
+            }
+        }
+    }
+
+    fn after_kafka_error(mut self, action: &Action, error: &AdminError) -> Self {
+        let reason = match (reason_for(error), error) {
+            // The topic exists or soon will, and the next reconcile will see it.
+            (_, AdminError::TopicExists { .. } | AdminError::AwaitLeaders { .. }) => return self,
+            (_, AdminError::AwaitCreation { .. }) => {
+                let message = format!("{error}. Redrive will check whether the topic appears");
+                return Self { topic: Check::progressing(Reason::Creating, message), ..self };
+            }
+            (Reason::KafkaUnreachable | Reason::KafkaAuthFailed | Reason::SecretInvalid, _) => {
+                return self.disconnected(error);
+            }
+            (Reason::KafkaRefused, _) => Reason::InvalidConfig,
+            (reason, _) => reason,
+        };
+        let failed = match error.refusal() {
+            Some(refusal) if refusal.is_passing() => {
+                Check::progressing(Reason::KafkaRefused, format!("{error}. Redrive will retry"))
+            }
+            Some(refusal) if refusal.code == INVALID_TOPIC => Check::stalled(
+                Reason::InvalidTopicName,
+                format!("{error}. Delete this ShareGroupDLQ and create one with another spec.topic.name"),
+            ),
+            _ if reason == Reason::InvalidConfig && action.concerns_topic() => {
+                Check::stalled(reason, format!("{error}. Correct or remove that setting in spec.topic"))
+            }
+            _ => Check::stalled(reason, error.to_string()),
+        };
+        if action.concerns_topic() {
+            self.topic = failed;
+        } else {
+            self.group = failed;
+        }
+        self
+    }
+
+    fn disconnected(self, error: &AdminError) -> Self {
+        let without = Self::without_kafka(Check::kafka_error(error), self.suspended);
+        Self { conflict: self.conflict, warnings: self.warnings, ..without }
+    }
+
+    /// Returns the Ready condition, which reports the first failed check.
+    pub fn ready(&self) -> Check {
+        let parts = [self.conflict.as_ref(), Some(&self.supported), Some(&self.topic), Some(&self.group)];
+        let worst = parts.into_iter().flatten().find(|part| !part.is_true());
+        match worst {
+            Some(worst) => Check { status: ConditionStatus::False, ..worst.clone() },
+            None => self.ready_when_passing(),
+        }
+    }
+
+    fn ready_when_passing(&self) -> Check {
+        match self.warnings.iter().find(|warning| Reason::GRAVE.contains(&warning.reason)) {
+            Some(severe) => Check::passed(severe.reason, severe.message.clone()),
+            None => Check::passed(Reason::Ready, self.summary.clone()),
+        }
+    }
+
+    /// Returns all conditions in display order.
+    pub fn conditions(&self) -> Vec<PlannedCondition> {
+        let mut ready = self.ready();
+        if self.suspended && self.conflict.is_none() {
+            // Suspension is intentional, so GitOps tools should see the object as neither failed nor progressing.
+            ready.health = Health::Healthy;
+        }
+        let planned = |type_, check: &Check| PlannedCondition {
+            type_,
+            status: check.status,
+            reason: check.reason,
+            message: check.message.clone(),
+        };
+        vec![
+            planned(conditions::READY, &ready),
+            planned(conditions::SUPPORTED, &self.supported),
+            planned(conditions::TOPIC_READY, &self.topic),
+            planned(conditions::GROUP_CONFIGURED, &self.group),
+            self.degraded(),
+            self.suspension(),
+            PlannedCondition::reconciling(&ready),
+            PlannedCondition::stalled(&ready),
+        ]
+    }
+
+    /// Degraded is unknown if Kafka could not be checked for warnings.
+    fn degraded(&self) -> PlannedCondition {
+        if self.warnings.is_empty() && !self.supported.is_true() {
+            let Check { reason, message, .. } = self.supported.clone();
+            return PlannedCondition { type_: conditions::DEGRADED, status: ConditionStatus::Unknown, reason, message };
+        }
+        let messages: Vec<_> = self.warnings.iter().map(|warning| warning.message.as_str()).collect();
+        PlannedCondition {
+            type_: conditions::DEGRADED,
+            status: ConditionStatus::from(!self.warnings.is_empty()),
+            reason: self.warnings.first().map_or(Reason::NoWarnings, |warning| warning.reason),
+            message: messages.join("\n"),
+        }
+    }
+
+    fn suspension(&self) -> PlannedCondition {
+        let (reason, message) = if self.suspended {
+            (Reason::Suspended, "Redrive changes nothing in Kafka while spec.suspend is true")
+        } else {
+            (Reason::NotSuspended, "")
+        };
+        PlannedCondition {
+            type_: conditions::SUSPENDED,
+            status: ConditionStatus::from(self.suspended),
+            reason,
+            message: message.into(),
+        }
+    }
+}
+
+/// The kstatus conditions, derived from the health of Ready.
+impl PlannedCondition {
+    fn reconciling(ready: &Check) -> Self {
+        Self::kstatus(conditions::RECONCILING, ready, Health::Progressing, Reason::Progressing, Reason::UpToDate)
+    }
+
+    fn stalled(ready: &Check) -> Self {
+        Self::kstatus(conditions::STALLED, ready, Health::Stalled, ready.reason, Reason::NotStalled)
+    }
+
+    fn kstatus(type_: &'static str, ready: &Check, health: Health, true_reason: Reason, false_reason: Reason) -> Self {
+        let is_set = ready.health == health;
+        let (reason, message) =
+            if is_set { (true_reason, ready.message.clone()) } else { (false_reason, String::new()) };
+        Self { type_, status: is_set.into(), reason, message }
+    }
+}
