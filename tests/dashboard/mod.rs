@@ -12,18 +12,18 @@ const ROOT: &str = env!("CARGO_MANIFEST_DIR");
 
 #[tokio::test]
 async fn incident_is_resolved_by_keyboard_alone() {
-    Stage::installed("checkout").await.play("incident").await;
+    Stage::with_chart("checkout").await.play("incident").await;
 }
 
 #[tokio::test]
 async fn dismissals_take_effect_and_stay_in_the_activity_log() {
-    Stage::installed("dashboard-dismissal").await.play("dismissal").await;
+    Stage::with_chart("dashboard-dismissal").await.play("dismissal").await;
 }
 
 // tests/run.sh skips the dashboard tests with "shared" in their name if nginx is missing.
 #[tokio::test]
 async fn shared_mode_uses_user_permissions_and_escapes_messages() {
-    Stage::installed("dashboard-shared").await.play("shared").await;
+    Stage::with_chart("dashboard-shared").await.play("shared").await;
 }
 
 #[tokio::test]
@@ -44,7 +44,7 @@ impl<'c> Stage<'c> {
 
     /// Installs the chart with its policies and roles, starts an operator under the chart's service account, and
     /// creates an empty queue.
-    async fn installed(name: &str) -> Self {
+    async fn with_chart(name: &str) -> Self {
         let (cluster, kafka) = tokio::join!(Cluster::shared(), Kafka::shared());
         cluster.namespace(name).await;
         let values = format!(

@@ -1,4 +1,4 @@
-use super::user::{User, advised, assert_says, says};
+use super::user::{User, assert_contains, contains_phrase, suggested_command};
 use crate::support::{Cluster, Story, accept, proxy::ApiProxy, until};
 
 /// Installs the chart's roles, and its admission policies for one namespace. The policy on status updates is skipped,
@@ -26,7 +26,7 @@ async fn roles_limit_commands_and_denials_name_the_missing_role() {
     let user = User::of("kr-roles").await;
     let bind = "kubectl create rolebinding $role --clusterrole kr-redrive-$role --user $role --group ${role}s";
     user.shell(&format!("for role in viewer previewer replayer; do {bind}; done"), 0).await;
-    let can_replay = |output: &String| says(output, "replay messages ok");
+    let can_replay = |output: &String| contains_phrase(output, "replay messages ok");
     until("the role bindings to take effect", || user.run("check --as replayer", 0), can_replay).await;
     user.reads("--as nobody", 1, &["not allowed to list"]).await;
     user.reads("check --as viewer", 0, &["CRDs ok", "see queues ok", "read messages no"]).await;
@@ -34,12 +34,12 @@ async fn roles_limit_commands_and_denials_name_the_missing_role() {
     user.reads("messages kr-roles --as viewer", 1, &["Ask for the role redrive-previewer in namespace kr-roles."])
         .await;
     user.reads("messages kr-roles --as previewer", 0, &["k2 v2"]).await;
-    let denied = user.types("replay kr-roles --as previewer").ends(1).await;
-    assert!(says(&denied, "Ask for the role redrive-replayer") && !denied.contains("[y/N]"));
+    let denied = user.run_on_terminal("replay kr-roles --as previewer").wait_for_exit(1).await;
+    assert!(contains_phrase(&denied, "Ask for the role redrive-replayer") && !denied.contains("[y/N]"));
     let preview = user.run("preview kr-roles --as previewer", 0).await;
-    user.reads(advised(&preview, "start"), 1, &["redrive-replayer"]).await;
+    user.reads(suggested_command(&preview, "start"), 1, &["redrive-replayer"]).await;
     story.start_consumer(accept()).await;
-    user.reads(&advised(&preview, "start").replace("previewer", "replayer"), 0, &["Done: 3 messages."]).await;
+    user.reads(&suggested_command(&preview, "start").replace("previewer", "replayer"), 0, &["Done: 3 messages."]).await;
 }
 
 /// Writes a second kubeconfig whose user authenticates through an exec plugin that prints the file `credential`.
@@ -69,14 +69,14 @@ async fn watch_survives_expired_credentials_and_a_hung_connection() {
     let replay =
         "KUBECONFIG=first:absent:second exec kubectl redrive --context ana replay kr-login -y --step-timeout 10m";
     let mut terminal = user.on_terminal(replay);
-    terminal.shows("10 of 12 sent").await;
-    terminal.shows("--context ana").await;
+    terminal.wait_for("10 of 12 sent").await;
+    terminal.wait_for("--context ana").await;
     user.shell("kubectl delete serviceaccount ana", 0).await;
-    terminal.shows("Log in again.").await;
+    terminal.wait_for("Log in again.").await;
     proxy.freeze();
     user.shell(CREATE_ACCOUNT, 0).await;
     story.start_consumer(accept()).await;
-    terminal.shows("The cluster is not responding").await;
+    terminal.wait_for("The cluster is not responding").await;
     proxy.thaw();
-    assert_says(&terminal.ends(0).await, &["Done: 12 messages."]);
+    assert_contains(&terminal.wait_for_exit(0).await, &["Done: 12 messages."]);
 }

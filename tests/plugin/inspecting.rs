@@ -1,4 +1,4 @@
-use super::user::{User, assert_says, says};
+use super::user::{User, assert_contains, contains_phrase};
 use crate::support::{Story, base64, forged, until};
 use serde_json::{Value, json};
 
@@ -6,7 +6,7 @@ use serde_json::{Value, json};
 async fn queues_and_messages_are_listed_filtered_and_paged() {
     let story = Story::with_one_partition("kr-look", 25).await;
     let user = User::of("kr-look").await;
-    let is_counted = |list: &String| says(list, "kr-look 25") && says(list, "rejected");
+    let is_counted = |list: &String| contains_phrase(list, "kr-look 25") && contains_phrase(list, "rejected");
     until("the count and the cause", || user.run("", 0), is_counted).await;
     user.reads(
         "show kr-look",
@@ -71,19 +71,19 @@ async fn terminal_escapes_in_messages_are_printed_as_text() {
     let formats = ["", "--raw", "-o json", "-o yaml"].map(|flags| format!("{message} {flags}"));
     for args in formats.iter().map(String::as_str).chain([list, "log", "show kr-text", "status kr-text"]) {
         let mut terminal = user.on_terminal(&format!("NO_COLOR=1 kubectl redrive {args} 2>notes"));
-        terminal.ends(0).await;
-        let output = terminal.written();
+        terminal.wait_for_exit(0).await;
+        let output = terminal.raw_output();
         assert!(
             output.contains("[2J") && !output.contains(['\x1b', '\x07', '\x7f', '\u{9b}', '\u{202e}']),
             "{output:?}"
         );
     }
-    assert_eq!(user.types(list).ends(0).await.lines().count(), 2, "the row must fit in 80 columns");
+    assert_eq!(user.run_on_terminal(list).wait_for_exit(0).await.lines().count(), 2, "the row must fit in 80 columns");
     assert_eq!(user.run(&format!("{message} --raw 2>notes"), 0).await, text);
     assert_eq!(user.json(message, 0).await["message"]["value"]["text"], text);
     let yaml: Value = serde_saphyr::from_str(&user.run(&format!("{message} -o yaml 2>notes"), 0).await).expect("YAML");
     assert_eq!(yaml["message"]["value"]["text"], text);
-    assert_says(&user.run(&format!("{message} --hex"), 0).await, &["00000000 1b 5b 32 4a"]);
+    assert_contains(&user.run(&format!("{message} --hex"), 0).await, &["00000000 1b 5b 32 4a"]);
 }
 
 #[tokio::test]
@@ -101,8 +101,8 @@ async fn counting_stops_at_1000_distinct_errors() {
         let output = user.run("show kr-texts", 0).await;
         let json = user.json("show kr-texts", 0).await;
         assert!(output.lines().count() < 35, "{output}");
-        assert_says(&output, &["Showing the 20 largest of", "no order "]);
-        assert_eq!(says(&output, "only the newest 1,0"), is_truncated, "{output}");
+        assert_contains(&output, &["Showing the 20 largest of", "no order "]);
+        assert_eq!(contains_phrase(&output, "only the newest 1,0"), is_truncated, "{output}");
         assert_eq!(json["groupsTruncated"], is_truncated);
         let groups = json["groups"].as_array().expect("groups is an array").len();
         let expected = if is_truncated { 1000..1100 } else { 150..151 };

@@ -1,4 +1,4 @@
-use super::user::{User, assert_says, says};
+use super::user::{User, assert_contains, contains_phrase};
 use crate::support::{Cluster, until};
 use serde_json::Value;
 use sha2::{Digest, Sha256};
@@ -16,14 +16,14 @@ async fn archive_matches_krew_manifest_and_provides_completion() {
     let archive = platform["uri"].as_str().and_then(|uri| uri.rsplit('/').next()).expect("the URI names the archive");
     assert_eq!(platform["sha256"], hex::encode(Sha256::digest(read(archive))));
     let version = user.shell(&format!("bin/{} version --client", platform["bin"]), 0).await;
-    assert_says(&version, &[env!("CARGO_PKG_VERSION")]);
+    assert_contains(&version, &[env!("CARGO_PKG_VERSION")]);
     for (typed, completions) in [
         ("-n shop pa", "pause :4"),
         ("ra", "rate :4"),
         ("replay x --rea", "--reason :4"),
         ("messages x --cause=r", "rejected :4"),
     ] {
-        assert_says(&user.shell(&format!("kubectl __complete redrive {typed}"), 0).await, &[completions]);
+        assert_contains(&user.shell(&format!("kubectl __complete redrive {typed}"), 0).await, &[completions]);
     }
 }
 
@@ -65,9 +65,10 @@ async fn missing_or_old_install_fails_instead_of_dropping_a_filter() {
     }
     user.shell(&format!("kubectl create -f '{repo}/crds'{DOWNGRADE}"), 0).await;
     user.shell(&format!("kubectl create -f '{repo}/manifests/examples/sharegroupdlq.yaml'"), 0).await;
-    let reports_old_crd = |output: &String| says(output, "DLQReplay.spec.selection.payloadContains is missing");
+    let reports_old_crd =
+        |output: &String| contains_phrase(output, "DLQReplay.spec.selection.payloadContains is missing");
     let versions = until("the old CRD to be reported", || user.run("version || true", 0), reports_old_crd).await;
-    assert_says(&versions, &["0.0.9", "differs from the plugin version"]);
+    assert_contains(&versions, &["0.0.9", "differs from the plugin version"]);
     user.reads("replay orders -n shop --contains EUR --yes", 1, &["too old"]).await;
     user.reads("-A", 0, &["NAMESPACE QUEUE", "shop orders", "kubectl redrive show orders -n shop"]).await;
     user.reads("show orders", 1, &["add -n shop"]).await;

@@ -45,11 +45,11 @@ async fn readme_commands_resolve_an_incident() {
     for block in code_blocks(&readme, "sh") {
         let mut terminal = user.on_terminal(block);
         if block.contains("redrive replay") {
-            terminal.shows("[y/N]").await;
+            terminal.wait_for("[y/N]").await;
             story.start_consumer(accept()).await;
             terminal.press("y\n");
         }
-        terminal.ends(0).await;
+        terminal.wait_for_exit(0).await;
     }
     assert_eq!(story.clients.read("readme", "read_committed").await.len(), 24);
 }
@@ -65,7 +65,8 @@ async fn documented_kubectl_commands_succeed() {
     let lines = lines.map(|line| line.trim_start_matches([' ', '$']));
     let commands = lines.filter(|line| line.starts_with("kubectl")).filter_map(|line| line.split(" #").next());
 
-    // Some commands conflict, such as dismissing and starting the same replay, so edits and deletions run first as dry runs.
+    // Some commands conflict, such as dismissing and starting the same replay, so edits and deletions run first as
+    // dry runs.
     let modifies_object =
         |command: &&str| [" patch ", " delete ", " annotate "].iter().any(|verb| command.contains(verb));
     let (dry_runs, real_runs): (Vec<_>, Vec<_>) = commands.partition(modifies_object);

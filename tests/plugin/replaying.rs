@@ -1,5 +1,5 @@
 use super::manual::code_blocks;
-use super::user::{CTRL_C, User, advised, assert_says, says};
+use super::user::{CTRL_C, User, assert_contains, contains_phrase, suggested_command};
 use crate::queue::World;
 use crate::support::{Cluster, Operator, Story, accept, base64, forged, reject, until};
 use kube::ResourceExt;
@@ -29,22 +29,23 @@ async fn times_sent(story: &Story, keys: usize) -> Vec<usize> {
 async fn suggested_commands_resolve_an_incident() {
     let (story, user) = set_up("kr-incident", 40).await;
     story.start_consumer(reject()).await;
-    let mut terminal = user.types("replay kr-incident --first-step 1 --reason 'a guess'");
-    terminal.shows("Send 40 messages to kr-incident? [y/N]").await;
+    let mut terminal = user.run_on_terminal("replay kr-incident --first-step 1 --reason 'a guess'");
+    terminal.wait_for("Send 40 messages to kr-incident? [y/N]").await;
     terminal.press("y\n");
-    let stopped = terminal.ends(2).await;
-    assert_says(&stopped, &["Stopped: 1 of 1 message returned. Not sent: 39. 0@40 rejected"]);
-    assert!(terminal.written().contains("\x1b[31mStopped"));
-    user.reads(advised(&stopped, "message"), 0, &["\"a guess\"). It returned.", "Key: k0"]).await;
+    let stopped = terminal.wait_for_exit(2).await;
+    assert_contains(&stopped, &["Stopped: 1 of 1 message returned. Not sent: 39. 0@40 rejected"]);
+    assert!(terminal.raw_output().contains("\x1b[31mStopped"));
+    user.reads(suggested_command(&stopped, "message"), 0, &["\"a guess\"). It returned.", "Key: k0"]).await;
     let mut plain = user.on_terminal("NO_COLOR=1 kubectl redrive status kr-incident");
-    plain.ends(2).await;
-    assert!(!plain.written().contains('\x1b'));
+    plain.wait_for_exit(2).await;
+    assert!(!plain.raw_output().contains('\x1b'));
 
     story.clients.change_rules(&story.name, accept()).await;
-    let mut terminal = user.types(&format!("{} --first-step 10 --reason fixed", advised(&stopped, "rest")));
-    terminal.shows("Send 40 messages to kr-incident? [y/N]").await;
+    let mut terminal =
+        user.run_on_terminal(&format!("{} --first-step 10 --reason fixed", suggested_command(&stopped, "rest")));
+    terminal.wait_for("Send 40 messages to kr-incident? [y/N]").await;
     terminal.press("yes\n");
-    let screen = terminal.ends(0).await;
+    let screen = terminal.wait_for_exit(0).await;
     let progress: Vec<_> = screen.lines().skip_while(|line| !line.ends_with("[y/N] yes")).skip(3).collect();
     let steps = ["  10   ██████████   done", "  20   ██████████   done", "  10   ██████████   done"];
     assert_eq!(progress, [&steps[..], &["Done: 40 messages. None returned."]].concat());
@@ -61,11 +62,11 @@ async fn replay_does_not_depend_on_an_identical_earlier_preview() {
     story.previewed("earlier").await;
     story.start_consumer(reject()).await;
     let stopped = user.run("replay kr-twin --first-step 1 --yes", 2).await;
-    assert_says(&stopped, &["0@4 rejected"]);
+    assert_contains(&stopped, &["0@4 rejected"]);
     user.reads("message kr-twin 0@0", 0, &["If it returned, it has a newer dead letter."]).await;
     user.shell("kubectl delete dlqreplay earlier", 0).await;
     story.clients.change_rules(&story.name, accept()).await;
-    user.reads(&format!("{} --yes", advised(&stopped, "rest")), 0, &["Done: 4 messages."]).await;
+    user.reads(&format!("{} --yes", suggested_command(&stopped, "rest")), 0, &["Done: 4 messages."]).await;
 }
 
 #[tokio::test]
@@ -120,7 +121,7 @@ async fn rest_of_blocked_replay_keeps_target_and_skips_newer_messages() {
     let mut blocked = Vec::new();
     for filter in ["--limit 1", "--message 0@3-9", ""] {
         let preview = user.run(&format!("preview {args} {filter}"), 4).await;
-        blocked.push(user.json(advised(&preview, "start"), 5).await["metadata"]["name"].clone());
+        blocked.push(user.json(suggested_command(&preview, "start"), 5).await["metadata"]["name"].clone());
     }
     story.clients.produce(&story.name, 2, 1).await;
     story.reject_until(6).await;
@@ -135,12 +136,12 @@ async fn rest_of_blocked_replay_keeps_target_and_skips_newer_messages() {
 #[tokio::test]
 async fn nothing_is_sent_without_confirmation_or_the_matching_token() {
     let (story, user) = set_up("kr-consent", 3).await;
-    assert_says(&user.shell("echo y | kubectl redrive replay kr-consent", 1).await, &["3 messages", "Add --yes"]);
+    assert_contains(&user.shell("echo y | kubectl redrive replay kr-consent", 1).await, &["3 messages", "Add --yes"]);
     for keys in ["\n", "no\n", "\x04", CTRL_C] {
-        let mut terminal = user.types("replay kr-consent >log");
-        terminal.shows("up to 100 per second. Send 3 messages to kr-consent? [y/N]").await;
+        let mut terminal = user.run_on_terminal("replay kr-consent >log");
+        terminal.wait_for("up to 100 per second. Send 3 messages to kr-consent? [y/N]").await;
         terminal.press(keys);
-        assert_says(&terminal.ends(5).await, &["Nothing was changed."]);
+        assert_contains(&terminal.wait_for_exit(5).await, &["Nothing was changed."]);
     }
     assert_eq!(replay_names(&story).await, [""; 0]);
 
@@ -149,11 +150,11 @@ async fn nothing_is_sent_without_confirmation_or_the_matching_token() {
     let other_token = user.json("preview kr-consent", 0).await["status"]["preview"]["token"].clone();
     user.reads(&format!("start {name} --token {other_token}"), 1, &["token does not match"]).await;
     story.start_consumer(accept()).await;
-    let finished = user.json(&format!("{} --reason late", advised(&preview, "start")), 0).await;
+    let finished = user.json(&format!("{} --reason late", suggested_command(&preview, "start")), 0).await;
     assert_eq!((&finished["spec"]["reason"], finished["spec"].get("ttlSecondsAfterFinished")), (&json!("late"), None));
-    user.reads(advised(&preview, "start"), 1, &["has already been started"]).await;
+    user.reads(suggested_command(&preview, "start"), 1, &["has already been started"]).await;
     let preview = user.run("preview kr-consent", 0).await;
-    let finished = user.json(&format!("{} --dismiss", advised(&preview, "start")), 0).await;
+    let finished = user.json(&format!("{} --dismiss", suggested_command(&preview, "start")), 0).await;
     assert_eq!(finished["status"]["progress"]["dismissed"], 2);
     assert_eq!(times_sent(&story, 3).await, [0, 1, 0]);
 }
@@ -161,17 +162,17 @@ async fn nothing_is_sent_without_confirmation_or_the_matching_token() {
 #[tokio::test]
 async fn replay_survives_ctrl_c_and_is_controlled_by_queue_name() {
     let (story, user) = set_up("kr-steer", 30).await;
-    let mut terminal = user.types("replay kr-steer --yes --step-timeout 10m");
-    terminal.shows("10 of 30 sent, 0 done, none returned. Group kr-steer has no consumer").await;
+    let mut terminal = user.run_on_terminal("replay kr-steer --yes --step-timeout 10m");
+    terminal.wait_for("10 of 30 sent, 0 done, none returned. Group kr-steer has no consumer").await;
     terminal.press(CTRL_C);
-    let screen = terminal.ends(3).await;
-    let piped = user.run(&format!("{} --timeout 1s", advised(&screen, "status")), 3).await;
+    let screen = terminal.wait_for_exit(3).await;
+    let piped = user.run(&format!("{} --timeout 1s", suggested_command(&screen, "status")), 3).await;
     assert!(screen.contains('░') && !piped.contains(['░', '\x1b']));
-    assert_says(&piped, &["Still running."]);
+    assert_contains(&piped, &["Still running."]);
     user.reads("pause kr-steer", 0, &["is paused: 10 of 30 sent"]).await;
     assert_eq!(user.json("rate kr-steer 7", 0).await["spec"]["messagesPerSecond"], 7);
     assert_eq!(user.json("pace kr-steer 8", 0).await["spec"]["messagesPerSecond"], 8, "pace is an alias of rate");
-    user.run(advised(&user.run("status kr-steer --watch", 4).await, "resume"), 0).await;
+    user.run(suggested_command(&user.run("status kr-steer --watch", 4).await, "resume"), 0).await;
     let name = replay_names(&story).await.remove(0);
     assert_eq!(user.run("__complete cancel ''", 0).await, format!("{name}\n:4\n"));
 
@@ -180,10 +181,10 @@ async fn replay_survives_ctrl_c_and_is_controlled_by_queue_name() {
     assert_eq!(user.json("cancel second", 0).await["spec"]["cancel"], true);
     user.reads("pause second", 1, &["has already ended"]).await;
 
-    let mut terminal = user.types("status kr-steer -w");
-    terminal.shows("Ctrl-C leaves it running.").await;
+    let mut terminal = user.run_on_terminal("status kr-steer -w");
+    terminal.wait_for("Ctrl-C leaves it running.").await;
     user.shell(&format!("kubectl delete dlqreplay {name}"), 0).await;
-    assert_says(&terminal.ends(5).await, &["was deleted"]);
+    assert_contains(&terminal.wait_for_exit(5).await, &["was deleted"]);
 }
 
 #[tokio::test]
@@ -192,12 +193,12 @@ async fn commands_report_that_the_operator_is_down() {
     story.create_replay("running", json!({"action": "Replay", "selection": {"limit": 1}})).await;
     story.until_sent("running", 1).await;
     story.operator.kill();
-    let mut terminal = user.types("replay kr-down --yes");
-    terminal.shows("Preparing the preview.").await;
+    let mut terminal = user.run_on_terminal("replay kr-down --yes");
+    terminal.wait_for("Preparing the preview.").await;
     terminal.press(CTRL_C);
-    assert_says(&terminal.ends(5).await, &["Nothing was changed."]);
+    assert_contains(&terminal.wait_for_exit(5).await, &["Nothing was changed."]);
     story.patch_replay("running", json!({"suspend": true})).await;
-    assert!(!says(&user.run("status running", 3).await, "Still running"));
+    assert!(!contains_phrase(&user.run("status running", 3).await, "Still running"));
     let operator_down = ["The operator is not responding.", "kubectl get pods"];
     tokio::join!(
         user.reads("", 0, &["kr-down"]),
@@ -207,8 +208,8 @@ async fn commands_report_that_the_operator_is_down() {
         user.reads("pause running", 3, &["has not confirmed it"]),
     );
     let status = user.run("status running", 3).await;
-    assert!(!says(&status, "Still running"), "{status}");
-    assert_says(&status, &[STALE_WARNING, "pause request is saved, but the operator has not confirmed it"]);
+    assert!(!contains_phrase(&status, "Still running"), "{status}");
+    assert_contains(&status, &[STALE_WARNING, "pause request is saved, but the operator has not confirmed it"]);
     let watched = user.run("status running --watch --timeout 1s", 3).await;
     assert_eq!(watched.matches(STALE_WARNING).count(), 2, "expected a warning at the start and at the end: {watched}");
     user.reads("", 0, &[&format!("The replay of kr-down/kr-down: {STALE_WARNING}")]).await;
@@ -223,7 +224,7 @@ async fn reference_page_commands_work_in_order() {
     for block in code_blocks(&page, "sh") {
         let mut terminal = user.on_terminal(block);
         terminal.press("y\n");
-        terminal.ends(0).await;
+        terminal.wait_for_exit(0).await;
     }
     assert_eq!(times_sent(&story, 200).await, [vec![1; 3], vec![0], vec![1; 196]].concat());
 }
@@ -263,7 +264,7 @@ async fn rest_works_for_replay_canceled_before_first_ledger_entry() {
 async fn blocked_preview_suggests_only_remedies_that_work() {
     let (story, user) = set_up("kr-advice", 1).await;
     let preview = user.run("preview kr-advice --to dlq.kr-advice", 4).await;
-    assert_says(&preview, &["dlq.kr-advice is a dead-letter topic"]);
+    assert_contains(&preview, &["dlq.kr-advice is a dead-letter topic"]);
     assert!(!preview.contains("--token"), "{preview}");
 
     story.clients.produce(&story.name, 1, 1).await;
@@ -324,16 +325,16 @@ async fn uncertain_messages_are_reported_until_sent_or_dismissed() {
     assert_eq!(story.finished("cut").await.0, "Interrupted");
     story.start_consumer(accept()).await;
     user.reads("rest cut --yes", 0, &["interrupted while sending 10 messages", "Done: 2 messages."]).await;
-    user.reads("preview kr-crash", 0, &["No other dead letter matches", "10 dead letters left out as uncertain"]).await;
+    user.reads("preview kr-crash", 0, &["No other dead letter matches", "skipped 10 uncertain dead letters"]).await;
     user.reads("message kr-crash 0@0", 0, &["Interrupted while sending to kr-crash", "did not receive that record"])
         .await;
     user.reads("messages kr-crash", 0, &["while sending 10 messages", NOT_RECEIVED, "--message 0@0-9"]).await;
 
     user.run("dismiss kr-crash --include-replayed --message 0@4 --yes", 0).await;
     let queue = user.run("show kr-crash", 0).await;
-    assert_says(&queue, &["while sending 9 messages", NOT_RECEIVED, "--message 0@0-3,0@5-9"]);
-    let sent = user.run(&format!("{} --yes", advised(&queue, "replay")), 0).await;
-    assert_says(&sent, &["9 messages were cut off on the way", "Done: 9 messages."]);
+    assert_contains(&queue, &["while sending 9 messages", NOT_RECEIVED, "--message 0@0-3,0@5-9"]);
+    let sent = user.run(&format!("{} --yes", suggested_command(&queue, "replay")), 0).await;
+    assert_contains(&sent, &["9 messages were in an aborted transaction", "Done: 9 messages."]);
     assert!(!sent.contains("SECOND TIME"), "{sent}");
     assert_eq!(user.json("show kr-crash", 0).await["uncertain"], Value::Null);
     user.reads("preview kr-crash --include-replayed --message 0@0", 0, &["A SECOND TIME"]).await;
@@ -348,7 +349,7 @@ async fn waiting_for_a_paused_replay_is_not_reported_as_stale() {
     story.until_sent("first", 10).await;
     user.run("pause first", 0).await;
     story.create_replay("second", json!({"action": "Replay"})).await;
-    let is_waiting = |output: &String| says(output, "waiting for another replay");
+    let is_waiting = |output: &String| contains_phrase(output, "waiting for another replay");
     until("the second replay to wait", || user.run("show kr-waits", 0), is_waiting).await;
     // Replacing the managed fields makes the replay look as if it was last updated long ago.
     let entry = json!({"manager": "old", "operation": "Update", "apiVersion": "redrive.dev/v1alpha1",
@@ -361,6 +362,6 @@ async fn waiting_for_a_paused_replay_is_not_reported_as_stale() {
     until("the backdated entry to be the only one", backdate, |managers| *managers == 1).await;
     let status = user.run("status second", 3).await;
     let list = user.run("", 0).await;
-    assert!(!says(&status, STALE_WARNING) && !says(&list, STALE_WARNING), "{status}{list}");
-    assert_says(&list, &["paused, 10 of 20 sent"]);
+    assert!(!contains_phrase(&status, STALE_WARNING) && !contains_phrase(&list, STALE_WARNING), "{status}{list}");
+    assert_contains(&list, &["paused, 10 of 20 sent"]);
 }

@@ -73,7 +73,7 @@ impl User {
 
     /// Runs `kubectl redrive` and checks that its output contains every expected phrase.
     pub async fn reads(&self, args: &str, code: i32, expected: &[&str]) {
-        assert_says(&self.run(args, code).await, expected);
+        assert_contains(&self.run(args, code).await, expected);
     }
 
     pub async fn json(&self, args: &str, code: i32) -> Value {
@@ -83,7 +83,7 @@ impl User {
     }
 
     /// Starts `kubectl redrive` on a terminal.
-    pub fn types(&self, args: &str) -> Terminal {
+    pub fn run_on_terminal(&self, args: &str) -> Terminal {
         self.on_terminal(&format!("exec kubectl redrive {args}"))
     }
 
@@ -124,23 +124,23 @@ impl Terminal {
     }
 
     /// Returns everything that the program has written, including escape sequences.
-    pub fn written(&self) -> String {
+    pub fn raw_output(&self) -> String {
         String::from_utf8_lossy(&self.output.lock().expect("the lock is not poisoned")).into_owned()
     }
 
     fn screen(&self) -> String {
         let mut parser = vt100::Parser::new(24, 80, 0);
-        parser.process(self.written().as_bytes());
+        parser.process(self.raw_output().as_bytes());
         parser.screen().rows(0, 80).collect::<Vec<_>>().join("\n").trim_end().into()
     }
 
     /// Waits until the screen contains `text`, and returns the screen.
-    pub async fn shows(&self, text: &str) -> String {
-        until(text, || async { self.screen() }, |screen| says(screen, text)).await
+    pub async fn wait_for(&self, text: &str) -> String {
+        until(text, || async { self.screen() }, |screen| contains_phrase(screen, text)).await
     }
 
     /// Waits for the program to exit, checks its exit code, and returns the screen.
-    pub async fn ends(&mut self, code: i32) -> String {
+    pub async fn wait_for_exit(&mut self, code: i32) -> String {
         // The screen is included so that a timeout prints it.
         let poll = || async { (self.reader.is_finished(), self.screen()) };
         until("the program to exit", poll, |(has_exited, _)| *has_exited).await;
@@ -151,19 +151,19 @@ impl Terminal {
 }
 
 /// Returns whether `text` contains `expected`, ignoring line wrapping and column alignment.
-pub fn says(text: &str, expected: &str) -> bool {
+pub fn contains_phrase(text: &str, expected: &str) -> bool {
     text.split_whitespace().collect::<Vec<_>>().join(" ").contains(expected)
 }
 
 #[track_caller]
-pub fn assert_says(text: &str, expected: &[&str]) {
+pub fn assert_contains(text: &str, expected: &[&str]) {
     for expected in expected {
-        assert!(says(text, expected), "{expected:?} is not in:\n{text}");
+        assert!(contains_phrase(text, expected), "{expected:?} is not in:\n{text}");
     }
 }
 
 /// Finds the first printed `kubectl redrive` command with this subcommand, and returns its arguments.
-pub fn advised<'t>(text: &'t str, subcommand: &str) -> &'t str {
+pub fn suggested_command<'t>(text: &'t str, subcommand: &str) -> &'t str {
     let mut commands = text.lines().filter_map(|line| Some(line.split_once("kubectl redrive ")?.1));
     commands.find(|args| args.starts_with(subcommand)).unwrap_or_else(|| panic!("no {subcommand} command in:\n{text}"))
 }
