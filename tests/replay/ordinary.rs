@@ -1,4 +1,4 @@
-//! Previews and replays on ordinary clusters, of specs as people type them.
+//! Previews and replays under everyday conditions: other applications' groups and producers, and handwritten specs.
 
 mod groups;
 mod records;
@@ -8,26 +8,26 @@ use crate::support::{Story, message};
 use redrive::api::{DLQReplayStatus, Preview, Problem, ProblemType};
 use serde_json::{Value, json};
 
-fn problem(preview: &Preview, of: ProblemType) -> &Problem {
-    let found = preview.problems.iter().find(|problem| problem.type_ == of);
-    found.unwrap_or_else(|| panic!("no {of}: {}", preview.summary))
+fn problem(preview: &Preview, type_: ProblemType) -> &Problem {
+    let problem = preview.problems.iter().find(|problem| problem.type_ == type_);
+    problem.unwrap_or_else(|| panic!("no {type_} problem: {}", preview.summary))
 }
 
-fn blocks(preview: &Preview) -> bool {
+fn is_blocked(preview: &Preview) -> bool {
     preview.problems.iter().any(|problem| problem.blocking)
 }
 
-fn now() -> i64 {
+fn now_millis() -> i64 {
     jiff::Timestamp::now().as_millisecond()
 }
 
 #[track_caller]
-fn assert_says(text: &str, part: &str) {
+fn assert_contains(text: &str, part: &str) {
     assert!(text.contains(part), "{part:?} is not in: {text}");
 }
 
-/// A queue that is Ready, and empty.
-async fn declared(name: &str) -> Story {
+/// Sets up a Ready ShareGroupDLQ that has no dead letters.
+async fn empty_queue(name: &str) -> Story {
     let story = Story::begin(name).await;
     story.apply_dlq(json!({})).await;
     story.until_dlq("Ready", "True").await;
@@ -43,8 +43,8 @@ async fn preview(story: &Story, name: &str, spec: Value) -> Preview {
     story.previewed(name).await
 }
 
-/// Starts a preview.
-async fn assert_ends_as(story: &Story, name: &str, expected: &str) -> DLQReplayStatus {
+/// Starts an existing preview and asserts that the replay finishes with the expected reason.
+async fn replay_expecting(story: &Story, name: &str, expected: &str) -> DLQReplayStatus {
     story.patch_replay(name, json!({"action": "Replay"})).await;
     let (reason, status) = story.finished(name).await;
     assert_eq!(reason, expected, "{}", message(&status));

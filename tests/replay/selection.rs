@@ -1,4 +1,4 @@
-//! What a DLQReplay selects, what its token stands for, and what it refuses.
+//! What a DLQReplay selects, when its token stops matching, and which specs it rejects.
 
 use crate::support::{Story, accept, base64, forged, message, reason, reject, until};
 use redrive::api::{Preview, ProblemType};
@@ -11,10 +11,10 @@ async fn preview(story: &Story, name: &str, spec: Value) -> Preview {
 }
 
 #[tokio::test]
-async fn messages_are_selected_by_key_header_cause_place_and_number() {
+async fn selects_by_key_header_cause_offset_and_limit() {
     let story = Story::with_dead_letters("selection-parts", 8).await;
     let header = |id: &str| json!([{"name": "app.id", "value": id}]);
-    let table = [
+    let cases = [
         ("keys", json!({"keys": ["k1", "k3", "none"]}), 2),
         ("header", json!({"headers": header("id-2")}), 1),
         ("no-header", json!({"headers": [{"name": "app.null", "value": ""}]}), 0),
@@ -31,7 +31,7 @@ async fn messages_are_selected_by_key_header_cause_place_and_number() {
             6,
         ),
     ];
-    for (name, selection, expected) in table {
+    for (name, selection, expected) in cases {
         let preview = preview(&story, name, json!({"selection": selection})).await;
         assert_eq!(preview.messages, expected, "{selection}: {}", preview.summary);
     }
@@ -39,27 +39,28 @@ async fn messages_are_selected_by_key_header_cause_place_and_number() {
     story.create_replay("run", json!({"action": "Replay", "selection": {"keys": ["k1", "k3"]}})).await;
     let (reason, status) = story.finished("run").await;
     assert_eq!(reason, "AllSettled", "{}", message(&status));
-    let found = story.clients.read("selection-parts", "read_committed").await;
-    let ours = found.iter().filter(|record| record.header("redrive.replay").is_some());
-    let mut keys: Vec<_> = ours.map(|record| record.key.clone().unwrap_or_default()).collect();
+    let records = story.clients.read("selection-parts", "read_committed").await;
+    let replayed = records.iter().filter(|record| record.header("redrive.replay").is_some());
+    let mut keys: Vec<_> = replayed.map(|record| record.key.clone().unwrap_or_default()).collect();
     keys.sort();
     assert_eq!(keys, [b"k1", b"k3"]);
 }
 
 #[tokio::test]
-async fn a_message_is_left_out_by_whichever_of_its_dead_letters_is_excluded() {
+async fn excluding_any_duplicate_dead_letter_excludes_the_message() {
     let name = "selection-double";
     let story = Story::with_dead_letters(name, 4).await;
     let first = story.dead_letters().await.remove(1);
-    let number = |of: &str| first.header(of).and_then(|text| text.parse::<i64>().ok()).expect("a number");
-    let (partition, offset) = (number("__dlq.errors.partition"), number("__dlq.errors.offset"));
-    let again = forged(name, name, partition as i32, offset, json!({}));
-    let sent = story.clients.ask("produce", json!({"topic": story.dead_letter_topic(), "records": [again]})).await;
+    let number = |header: &str| first.header(header).and_then(|text| text.parse::<i64>().ok()).expect("a number");
+    let partition = number("__dlq.errors.partition");
+    let offset = number("__dlq.errors.offset");
+    let duplicate = forged(name, name, partition as i32, offset, json!({}));
+    let sent = story.clients.ask("produce", json!({"topic": story.dead_letter_topic(), "records": [duplicate]})).await;
     let second = sent[0]["offset"].as_i64().expect("an offset");
     let without = |offset: i64| json!({"excludeOffsets": [{"partition": 0, "ranges": offset.to_string()}]});
     for offset in [first.offset, second] {
-        let seen = preview(&story, &format!("without-{offset}"), json!({"selection": without(offset)})).await;
-        assert_eq!((seen.messages, seen.entries), (3, 3), "without {offset}: {}", seen.summary);
+        let plan = preview(&story, &format!("without-{offset}"), json!({"selection": without(offset)})).await;
+        assert_eq!((plan.messages, plan.entries), (3, 3), "without {offset}: {}", plan.summary);
     }
     story.start_consumer(accept()).await;
     story.create_replay("run", json!({"action": "Replay", "selection": without(first.offset)})).await;
@@ -69,7 +70,7 @@ async fn a_message_is_left_out_by_whichever_of_its_dead_letters_is_excluded() {
 }
 
 #[tokio::test]
-async fn dead_letters_taken_by_retention_change_a_selection_only_if_they_were_in_it() {
+async fn retention_changes_only_selections_that_lose_dead_letters() {
     let story = Story::with_dead_letters("selection-retention", 8).await;
     story.start_consumer(accept()).await;
     let dlq = story.dead_letter_topic();
@@ -92,10 +93,10 @@ async fn dead_letters_taken_by_retention_change_a_selection_only_if_they_were_in
 }
 
 #[tokio::test]
-async fn a_token_whose_messages_were_replayed_is_refused_and_nothing_left_says_why() {
+async fn token_of_replayed_messages_is_rejected() {
     let story = Story::with_dead_letters("selection-done", 4).await;
     story.start_consumer(accept()).await;
-    let token = preview(&story, "look", json!({})).await.token;
+    let token = preview(&story, "plan", json!({})).await.token;
     story.create_replay("run", json!({"action": "Replay", "previewToken": token})).await;
     assert_eq!(story.finished("run").await.0, "AllSettled");
     story.create_replay("again", json!({"action": "Replay", "previewToken": token})).await;
@@ -109,34 +110,34 @@ async fn a_token_whose_messages_were_replayed_is_refused_and_nothing_left_says_w
 }
 
 #[tokio::test]
-async fn a_message_that_came_back_has_two_dead_letters_and_goes_once_to_another_topic() {
+async fn returned_message_is_sent_once_to_another_topic() {
     let story = Story::with_dead_letters("selection-back", 6).await;
     story.start_consumer(reject()).await;
     story.create_replay("first", json!({"action": "Replay"})).await;
     assert_eq!(story.finished("first").await.0, "MessagesReturned");
-    until("what came back", || story.dead_letters(), |letters| letters.len() == 12).await;
+    until("the returned messages", || story.dead_letters(), |records| records.len() == 12).await;
 
     story.clients.create_topic("selection-back-to", 1, json!({})).await;
     let elsewhere = json!({"target": {"topic": "selection-back-to"}, "strategy": "AllAtOnce"});
-    let seen = preview(&story, "elsewhere", elsewhere.clone()).await;
-    assert_eq!((seen.messages, seen.entries), (6, 12));
-    story.patch_replay("elsewhere", json!({"action": "Replay", "previewToken": seen.token})).await;
+    let plan = preview(&story, "elsewhere", elsewhere.clone()).await;
+    assert_eq!((plan.messages, plan.entries), (6, 12));
+    story.patch_replay("elsewhere", json!({"action": "Replay", "previewToken": plan.token})).await;
     let (reason, status) = story.finished("elsewhere").await;
     assert_eq!(reason, "SentWithoutCheck", "{}", message(&status));
-    let there = story.clients.read("selection-back-to", "read_committed").await;
-    let ids: BTreeSet<_> = there.iter().filter_map(|record| record.header("app.id")).collect();
-    assert_eq!((there.len(), ids.len()), (6, 6));
+    let replayed = story.clients.read("selection-back-to", "read_committed").await;
+    let ids: BTreeSet<_> = replayed.iter().filter_map(|record| record.header("app.id")).collect();
+    assert_eq!((replayed.len(), ids.len()), (6, 6));
     story.create_replay("again", elsewhere).await;
     assert_eq!(story.finished("again").await.0, "NothingSelected");
-    // Where they came back from they are still to be replayed.
+    // The messages are still open for their source topic.
     assert_eq!(preview(&story, "rest", json!({})).await.messages, 6);
 }
 
 #[tokio::test]
-async fn of_two_replays_that_include_what_was_replayed_the_one_that_waited_sends_nothing() {
+async fn queued_include_replayed_replay_does_not_resend() {
     let story = Story::with_dead_letters("selection-twice", 6).await;
     story.start_consumer(accept()).await;
-    let spec = |pace: i32| json!({"messagesPerSecond": pace, "selection": {"includeReplayed": true}});
+    let spec = |rate: i32| json!({"messagesPerSecond": rate, "selection": {"includeReplayed": true}});
     preview(&story, "second", spec(1000)).await;
     story.create_replay("first", spec(2)).await;
     story.previewed("first").await;
@@ -151,108 +152,107 @@ async fn of_two_replays_that_include_what_was_replayed_the_one_that_waited_sends
     assert_eq!(reason, "SelectionChanged", "{}", message(&status));
     assert!(message(&status).contains("selection-twice/first has replayed"), "{}", message(&status));
     assert!(story.replayed("selection-twice", "second", "read_uncommitted").await.is_empty());
-    // Whoever looks again and wants them all the same gets them.
+    // A new preview shows them as replayed, so a replay based on it may send them again.
     story.create_replay("third", json!({"action": "Replay", "selection": {"includeReplayed": true}})).await;
     assert_eq!(story.finished("third").await.0, "AllSettled");
 }
 
 #[tokio::test]
-async fn what_a_preview_asks_for_can_be_done_and_then_its_own_command_works() {
-    let story = Story::with_dead_letters("selection-mend", 3).await;
-    let target = json!({"target": {"topic": "selection-mended", "groupId": "selection-testers"}});
-    let seen = preview(&story, "look", target).await;
-    assert!(seen.problems.iter().any(|problem| problem.type_ == ProblemType::TargetMissing), "{:?}", seen.problems);
-    let status = story.until_replay("look", "AwaitingReplay", |status| reason(status) == "AwaitingReplay").await.status;
-    let told = message(&status.expect("a status"));
-    assert!(told.contains("a replay would be blocked (TargetMissing"), "{told}");
+async fn token_stays_valid_after_a_blocking_problem_is_fixed() {
+    let story = Story::with_dead_letters("selection-fix", 3).await;
+    let target = json!({"target": {"topic": "selection-fixed", "groupId": "selection-testers"}});
+    let plan = preview(&story, "plan", target).await;
+    assert!(plan.problems.iter().any(|problem| problem.type_ == ProblemType::TargetMissing), "{:?}", plan.problems);
+    let status = story.until_replay("plan", "AwaitingReplay", |status| reason(status) == "AwaitingReplay").await.status;
+    let text = message(&status.expect("a status"));
+    assert!(text.contains("a replay would be blocked (TargetMissing"), "{text}");
     let clients = &story.clients;
-    clients.create_topic("selection-mended", 2, json!({})).await;
+    clients.create_topic("selection-fixed", 2, json!({})).await;
     let configs = json!({
         "share.auto.offset.reset": "earliest", "errors.deadletterqueue.topic.name": story.dead_letter_topic(),
     });
     clients.ask("alterConfigs", json!({"resource": "GROUP", "name": "selection-testers", "set": configs})).await;
-    clients.start_share_consumer("selection-testers", "selection-testers", "selection-mended", accept()).await;
-    story.patch_replay("look", json!({"action": "Replay", "previewToken": seen.token})).await;
-    let (reason, status) = story.finished("look").await;
+    clients.start_share_consumer("selection-testers", "selection-testers", "selection-fixed", accept()).await;
+    story.patch_replay("plan", json!({"action": "Replay", "previewToken": plan.token})).await;
+    let (reason, status) = story.finished("plan").await;
     assert_eq!(reason, "AllSettled", "{}", message(&status));
-    assert_eq!(story.replayed("selection-mended", "look", "read_committed").await.len(), 3);
+    assert_eq!(story.replayed("selection-fixed", "plan", "read_committed").await.len(), 3);
 }
 
 #[tokio::test]
-async fn a_preview_is_taken_again_when_what_it_may_do_changes() {
+async fn changing_allow_other_readers_refreshes_the_preview() {
     let story = Story::with_dead_letters("selection-again", 3).await;
     let reader = json!({"name": "sa-reader", "group": "selection-again-reader", "topics": ["selection-again"]});
     story.clients.ask("startConsumer", reader).await;
-    let blocks = |preview: &Preview| preview.problems.iter().any(|problem| problem.type_ == ProblemType::OtherReaders);
-    story.create_replay("look", json!({})).await;
-    story.until_replay("look", "a preview", |status| status.preview.is_some()).await;
-    crate::support::until(
-        "the other reader",
-        || async {
-            story
-                .patch_replay("look", json!({"messagesPerSecond": 1 + jiff::Timestamp::now().as_millisecond() % 1000}))
-                .await;
-            story.previewed("look").await
-        },
-        blocks,
-    )
-    .await;
-    story.patch_replay("look", json!({"allowOtherReaders": ["selection-again-reader"]})).await;
+    let has_other_readers = |preview: &Preview| preview.problems.iter().any(|problem| problem.type_ == ProblemType::OtherReaders);
+    story.create_replay("plan", json!({})).await;
+    story.until_replay("plan", "a preview", |status| status.preview.is_some()).await;
+    // The reader may not have joined yet. Each change of the spec triggers another preview.
+    let refresh_preview = || async {
+        let rate = 1 + jiff::Timestamp::now().as_millisecond() % 1000;
+        story.patch_replay("plan", json!({"messagesPerSecond": rate})).await;
+        story.previewed("plan").await
+    };
+    until("the other reader", refresh_preview, has_other_readers).await;
+    story.patch_replay("plan", json!({"allowOtherReaders": ["selection-again-reader"]})).await;
     story
-        .until_replay("look", "a preview that allows the reader", |status| {
-            status.preview.as_ref().is_some_and(|preview| !blocks(preview))
+        .until_replay("plan", "a preview that allows the reader", |status| {
+            status.preview.as_ref().is_some_and(|preview| !has_other_readers(preview))
         })
         .await;
 }
 
 #[tokio::test]
-async fn a_dead_letter_topic_the_ledger_and_ranges_that_run_backwards_are_refused() {
+async fn reserved_targets_and_reversed_ranges_block() {
     let story = Story::with_dead_letters("selection-refused", 2).await;
-    let table = [
+    let cases = [
         ("dlq", json!({"target": {"topic": "dlq.selection-refused"}}), "is a dead-letter topic"),
         ("ledger", json!({"target": {"topic": story.ledger()}}), "is the ledger"),
         ("ranges", json!({"selection": {"offsets": [{"partition": 0, "ranges": "9-1"}]}}), "spec.selection.offsets"),
     ];
-    for (name, spec, told) in table {
-        let mut spec = spec;
+    for (name, mut spec, expected) in cases {
         spec["action"] = json!("Replay");
         story.create_replay(name, spec).await;
         let (reason, status) = story.finished(name).await;
         assert_eq!(reason, "Blocked", "{name}: {}", message(&status));
-        assert!(message(&status).contains(told), "{name}: {}", message(&status));
+        assert!(message(&status).contains(expected), "{name}: {}", message(&status));
     }
 }
 
 #[tokio::test]
-async fn a_token_stands_for_a_random_half_of_a_hundred_thousand_however_many_come_after() {
-    const ALL: usize = 100_000;
+async fn token_pins_a_scattered_half_of_100_000_messages() {
+    const TOTAL: usize = 100_000;
     const CHUNK: usize = 10_000;
     let name = "selection-half";
     let story = Story::with_dead_letters(name, 2).await;
     story.clients.create_topic("selection-half-scratch", 2, json!({})).await;
-    // Whether one is of the chosen half is as good as random, and the same in each run.
-    let chosen = |i: usize| (i.wrapping_mul(2_654_435_761) >> 13).is_multiple_of(2);
-    let letter = |i: usize| {
-        let mut letter = forged(name, name, (i % 2) as i32, (1 + i / 2) as i64, json!({"partition": 0}));
-        if chosen(i) {
-            let told = letter["headers"].as_array_mut().expect("headers");
-            told.retain(|header| header[0] != "__dlq.errors.message");
-            told.push(json!(["__dlq.errors.message", base64("of the chosen half")]));
+    // A multiplicative hash scatters the chosen half and picks the same one in every run.
+    let is_chosen = |i: usize| (i.wrapping_mul(2_654_435_761) >> 13).is_multiple_of(2);
+    let dead_letter = |i: usize| {
+        let mut dead_letter = forged(name, name, (i % 2) as i32, (1 + i / 2) as i64, json!({"partition": 0}));
+        if is_chosen(i) {
+            let headers = dead_letter["headers"].as_array_mut().expect("headers");
+            headers.retain(|header| header[0] != "__dlq.errors.message");
+            headers.push(json!(["__dlq.errors.message", base64("of the chosen half")]));
         }
-        letter
+        dead_letter
     };
-    for begin in (0..ALL).step_by(CHUNK) {
+    for start in (0..TOTAL).step_by(CHUNK) {
         story.clients.produce(name, CHUNK, 2).await;
-        let letters: Vec<Value> = (begin..begin + CHUNK).map(letter).collect();
-        story.clients.ask("produce", json!({"topic": story.dead_letter_topic(), "records": letters})).await;
+        let dead_letters: Vec<Value> = (start..start + CHUNK).map(dead_letter).collect();
+        story.clients.ask("produce", json!({"topic": story.dead_letter_topic(), "records": dead_letters})).await;
     }
-    let expected = (0..ALL).filter(|i| chosen(*i)).count();
-    let look = json!({"selection": {"messageContains": "chosen half"}, "target": {"topic": "selection-half-scratch"}, "strategy": "AllAtOnce"});
-    let seen = preview(&story, "look", look).await;
-    assert_eq!(seen.messages as usize, expected, "{}", seen.summary);
-    let later: Vec<Value> = (0..10).map(letter).collect();
+    let expected = (0..TOTAL).filter(|i| is_chosen(*i)).count();
+    let spec = json!({
+        "selection": {"messageContains": "chosen half"},
+        "target": {"topic": "selection-half-scratch"},
+        "strategy": "AllAtOnce",
+    });
+    let plan = preview(&story, "plan", spec).await;
+    assert_eq!(plan.messages as usize, expected, "{}", plan.summary);
+    let later: Vec<Value> = (0..10).map(dead_letter).collect();
     story.clients.ask("produce", json!({"topic": story.dead_letter_topic(), "records": later})).await;
-    let run = json!({"action": "Replay", "previewToken": seen.token, "strategy": "AllAtOnce", "messagesPerSecond": 1_000_000});
+    let run = json!({"action": "Replay", "previewToken": plan.token, "strategy": "AllAtOnce", "messagesPerSecond": 1_000_000});
     story.create_replay("run", run).await;
     let (reason, status) = story.finished("run").await;
     assert_eq!(reason, "SentWithoutCheck", "{}", message(&status));

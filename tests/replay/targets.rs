@@ -1,46 +1,46 @@
-//! Where messages go, and which group says that they are done: another topic, by number or by key, share groups of others
-//! and ordinary consumer groups.
+//! Replays to another topic: how records are partitioned, and how share groups and consumer groups settle them.
 
 use crate::support::{Clients, Found, Story, accept, base64, message, reject, until};
 use redrive::kafka::partitioner;
 use serde_json::{Value, json};
 use std::collections::BTreeMap;
 
-/// One record in every partition, and a consumer that has committed behind them.
-async fn start_committed(clients: &Clients, group: &str, topic: &str, partitions: i32, protocol: &str) {
+/// Produces one record to each partition and starts a consumer that commits past them.
+async fn start_committed_consumer(clients: &Clients, group: &str, topic: &str, partitions: i32, protocol: &str) {
     let first: Vec<_> =
         (0..partitions).map(|partition| json!({"partition": partition, "value": base64("first")})).collect();
     clients.ask("produce", json!({"topic": topic, "records": first})).await;
     let arguments = json!({"name": group, "group": group, "topics": [topic], "protocol": protocol});
     clients.ask("startConsumer", arguments).await;
-    let look = || clients.ask("consumerOffsets", json!({"group": group}));
-    let all = |offsets: &Value| offsets.as_array().is_some_and(|all| all.len() == partitions as usize);
-    until("committed offsets", look, all).await;
+    let offsets = || clients.ask("consumerOffsets", json!({"group": group}));
+    let is_complete = |offsets: &Value| offsets.as_array().is_some_and(|list| list.len() == partitions as usize);
+    until("committed offsets", offsets, is_complete).await;
 }
 
 async fn replayed(story: &Story, topic: &str) -> Vec<Found> {
-    let found = story.clients.read(topic, "read_committed").await;
-    found.into_iter().filter(|record| record.header("redrive.replay").is_some()).collect()
+    let records = story.clients.read(topic, "read_committed").await;
+    records.into_iter().filter(|record| record.header("redrive.replay").is_some()).collect()
 }
 
-fn from_partition(record: &Found) -> i32 {
+fn source_partition(record: &Found) -> i32 {
     let from = record.header("redrive.replayed_from").unwrap_or_default();
-    let place = from.split('@').next().unwrap_or_default();
-    place.rsplit('-').next().and_then(|number| number.parse().ok()).unwrap_or(-1)
+    let topic_partition = from.split('@').next().unwrap_or_default();
+    topic_partition.rsplit('-').next().and_then(|number| number.parse().ok()).unwrap_or(-1)
 }
 
 #[tokio::test]
-async fn by_key_a_record_goes_where_the_java_client_sends_that_key() {
+async fn key_partitioning_matches_the_java_client() {
     let story = Story::begin("targets-key").await;
-    let (clients, target) = (&story.clients, "targets-key-scratch");
+    let clients = &story.clients;
+    let target = "targets-key-scratch";
     clients.create_topic(target, 7, json!({})).await;
-    // Where the real producer puts each key.
+    // The Java producer provides the expected partition of each key.
     let keys: Vec<String> = (0..40).map(|i| format!("key {i}")).chain([String::new()]).collect();
     let keyed: Vec<_> = keys.iter().map(|key| json!({"key": base64(key), "value": base64("java")})).collect();
     let sent = clients.ask("produce", json!({"topic": target, "records": keyed})).await;
-    let java = |index: usize| sent[index]["partition"].as_i64().expect("a partition") as i32;
+    let java_partition = |index: usize| sent[index]["partition"].as_i64().expect("a partition") as i32;
     let expected: BTreeMap<Vec<u8>, i32> =
-        keys.iter().enumerate().map(|(i, key)| (key.clone().into_bytes(), java(i))).collect();
+        keys.iter().enumerate().map(|(i, key)| (key.clone().into_bytes(), java_partition(i))).collect();
     for (key, partition) in &expected {
         assert_eq!(partitioner::KeyHash::Murmur2.partition(key, 7), *partition, "{}", String::from_utf8_lossy(key));
     }
@@ -50,7 +50,7 @@ async fn by_key_a_record_goes_where_the_java_client_sends_that_key() {
     let records: Vec<_> = keys
         .iter()
         .enumerate()
-        .map(|(i, key)| json!({"key": base64(key), "value": base64("ours"), "partition": i % 2}))
+        .map(|(i, key)| json!({"key": base64(key), "value": base64("keyed"), "partition": i % 2}))
         .chain(keyless)
         .collect();
     clients.ask("produce", json!({"topic": "targets-key", "records": records})).await;
@@ -64,13 +64,13 @@ async fn by_key_a_record_goes_where_the_java_client_sends_that_key() {
     let replayed = replayed(&story, target).await;
     assert_eq!(replayed.len(), records.len());
     for record in replayed {
-        let expected = record.key.as_ref().map_or(from_partition(&record), |key| expected[key]);
+        let expected = record.key.as_ref().map_or(source_partition(&record), |key| expected[key]);
         assert_eq!(record.partition, expected, "{:?}", record.key);
     }
 }
 
 #[tokio::test]
-async fn source_keeps_the_partition_and_goes_by_key_where_the_target_has_fewer() {
+async fn source_partitioning_falls_back_on_a_smaller_target() {
     let story = Story::with_dead_letters("targets-fewer", 24).await;
     story.clients.create_topic("targets-fewer-one", 1, json!({})).await;
     story.clients.create_topic("targets-fewer-two", 2, json!({})).await;
@@ -85,17 +85,18 @@ async fn source_keeps_the_partition_and_goes_by_key_where_the_target_has_fewer()
     assert_eq!(replayed(&story, "targets-fewer-one").await.len(), 24);
     let two = replayed(&story, "targets-fewer-two").await;
     assert_eq!(two.len(), 24);
-    assert!(two.iter().all(|record| record.partition == from_partition(record)));
+    assert!(two.iter().all(|record| record.partition == source_partition(record)));
 }
 
 #[tokio::test]
-async fn an_ordinary_consumer_group_settles_what_it_has_committed() {
+async fn consumer_group_settles_by_committing() {
     for protocol in ["consumer", "classic"] {
-        let (name, target) = (format!("targets-{protocol}"), format!("targets-{protocol}-scratch"));
+        let name = format!("targets-{protocol}");
+        let target = format!("{name}-scratch");
         let story = Story::with_dead_letters(&name, 30).await;
         story.clients.create_topic(&target, 2, json!({})).await;
         let group = format!("{name}-group");
-        start_committed(&story.clients, &group, &target, 2, protocol).await;
+        start_committed_consumer(&story.clients, &group, &target, 2, protocol).await;
         let spec = json!({"action": "Replay", "target": {"topic": target}, "messagesPerSecond": 1000});
         story.create_replay("healthy", spec).await;
         let (reason, status) = story.finished("healthy").await;
@@ -108,18 +109,18 @@ async fn an_ordinary_consumer_group_settles_what_it_has_committed() {
             "action": "Replay", "target": {"topic": target, "groupId": group}, "canary": {"stepTimeoutSeconds": 3},
             "selection": {"includeReplayed": true},
         });
-        story.create_replay("nobody", spec).await;
-        let (reason, status) = story.finished("nobody").await;
+        story.create_replay("unread", spec).await;
+        let (reason, status) = story.finished("unread").await;
         assert_eq!(reason, "NoneSettled", "{protocol}: {}", message(&status));
         assert_eq!(status.progress.map(|progress| progress.sent), Some(10));
     }
 }
 
 #[tokio::test]
-async fn a_consumer_group_without_members_that_has_committed_nothing_blocks() {
+async fn empty_consumer_group_without_offsets_blocks() {
     let story = Story::with_dead_letters("targets-uncommitted", 3).await;
     story.clients.create_topic("targets-uncommitted-scratch", 1, json!({})).await;
-    start_committed(&story.clients, "targets-uncommitted-g", "targets-uncommitted-scratch", 1, "consumer").await;
+    start_committed_consumer(&story.clients, "targets-uncommitted-g", "targets-uncommitted-scratch", 1, "consumer").await;
     story.clients.ask("stopConsumer", json!({"name": "targets-uncommitted-g"})).await;
     story.clients.ask("growPartitions", json!({"topic": "targets-uncommitted-scratch", "partitions": 3})).await;
     let target = json!({"topic": "targets-uncommitted-scratch", "groupId": "targets-uncommitted-g"});
@@ -129,33 +130,35 @@ async fn a_consumer_group_without_members_that_has_committed_nothing_blocks() {
     assert!(message(&status).contains("has no committed offset on"), "{}", message(&status));
 }
 
-/// A share group on a topic of its own, with a dead-letter topic of its own.
-async fn testers(clients: &Clients, group: &str, topic: &str, dead_letters: &str, rules: Value) {
+/// Creates a topic and a share group that reads it and has its own dead-letter topic.
+async fn create_target_group(clients: &Clients, group: &str, topic: &str, dlq_topic: &str, rules: Value) {
     clients.create_topic(topic, 1, json!({})).await;
-    clients.create_topic(dead_letters, 1, json!({"errors.deadletterqueue.group.enable": "true"})).await;
-    let configs = json!({"share.auto.offset.reset": "earliest", "errors.deadletterqueue.topic.name": dead_letters});
+    clients.create_topic(dlq_topic, 1, json!({"errors.deadletterqueue.group.enable": "true"})).await;
+    let configs = json!({"share.auto.offset.reset": "earliest", "errors.deadletterqueue.topic.name": dlq_topic});
     clients.ask("alterConfigs", json!({"resource": "GROUP", "name": group, "set": configs})).await;
     clients.start_share_consumer(group, group, topic, rules).await;
 }
 
 #[tokio::test]
-async fn what_another_share_group_rejects_is_found_in_its_own_dead_letter_topic() {
+async fn returns_are_found_in_the_target_groups_dead_letter_topic() {
     let story = Story::with_dead_letters("targets-other", 30).await;
-    let (group, topic) = ("targets-other-g", "targets-other-scratch");
-    testers(&story.clients, group, topic, "dlq.targets-other-g", reject()).await;
+    let group = "targets-other-g";
+    let topic = "targets-other-scratch";
+    create_target_group(&story.clients, group, topic, "dlq.targets-other-g", reject()).await;
     story.create_replay("try", json!({"action": "Replay", "target": {"topic": topic, "groupId": group}})).await;
     let (reason, status) = story.finished("try").await;
     assert_eq!(reason, "MessagesReturned", "{}", message(&status));
-    assert_eq!(story.replayed(topic, "try", "read_uncommitted").await.len(), 10, "the first step and no more");
+    assert_eq!(story.replayed(topic, "try", "read_uncommitted").await.len(), 10, "only the first step is sent");
     assert!(!status.returned.is_empty());
-    assert_eq!(story.dead_letters().await.len(), 30, "nothing in the ShareGroupDLQ's own");
+    assert_eq!(story.dead_letters().await.len(), 30, "the ShareGroupDLQ's topic is unchanged");
 }
 
 #[tokio::test]
-async fn a_dead_letter_topic_that_comes_into_force_in_mid_step_is_looked_at_too_and_by_the_next_owner() {
+async fn dead_letter_topic_switched_mid_step_is_watched_after_restart() {
     let story = Story::with_dead_letters("targets-moved", 30).await;
-    let (group, topic) = ("targets-moved-g", "targets-moved-scratch");
-    testers(&story.clients, group, topic, "dlq.targets-moved-a", json!({"default": "HOLD"})).await;
+    let group = "targets-moved-g";
+    let topic = "targets-moved-scratch";
+    create_target_group(&story.clients, group, topic, "dlq.targets-moved-a", json!({"default": "HOLD"})).await;
     let configs = json!({"errors.deadletterqueue.group.enable": "true"});
     story.clients.create_topic("dlq.targets-moved-b", 1, configs).await;
     let target = json!({"topic": topic, "groupId": group});
@@ -163,27 +166,27 @@ async fn a_dead_letter_topic_that_comes_into_force_in_mid_step_is_looked_at_too_
     story.until_replay("try", "a step to settle", |status| crate::support::reason(status) == "Settling").await;
     let set = json!({"errors.deadletterqueue.topic.name": "dlq.targets-moved-b"});
     story.clients.ask("alterConfigs", json!({"resource": "GROUP", "name": group, "set": set})).await;
-    let ledger = || async {
-        let found = story.clients.read(&story.ledger(), "read_committed").await;
-        let start =
-            |record: &Found| record.key.as_ref().is_some_and(|key| String::from_utf8_lossy(key).contains("/start/"));
-        let starts = found.into_iter().filter(start).filter_map(|record| record.value);
-        starts.map(|value| String::from_utf8_lossy(&value).into_owned()).next_back().unwrap_or_default()
+    let last_start_entry = || async {
+        let entries = story.clients.read(&story.ledger(), "read_committed").await;
+        let is_start =
+            |entry: &Found| entry.key.as_ref().is_some_and(|key| String::from_utf8_lossy(key).contains("/start/"));
+        let value = entries.into_iter().filter(is_start).filter_map(|entry| entry.value).next_back();
+        String::from_utf8_lossy(&value.unwrap_or_default()).into_owned()
     };
-    until("the new topic in the ledger", ledger, |start| start.contains("dlq.targets-moved-b")).await;
+    until("the new topic in the ledger", last_start_entry, |start| start.contains("dlq.targets-moved-b")).await;
     story.operator.kill();
     story.operator.ended().await;
     story.clients.change_rules(group, reject()).await;
-    let count = || story.clients.read("dlq.targets-moved-b", "read_uncommitted");
-    until("what came back while nobody looked", count, |letters| letters.len() >= 10).await;
-    let _second = crate::support::Operator::start("targets-moved", &[]).await;
+    let returns = || story.clients.read("dlq.targets-moved-b", "read_uncommitted");
+    until("the returns while no operator runs", returns, |records| records.len() >= 10).await;
+    let _next_operator = crate::support::Operator::start("targets-moved", &[]).await;
     let (reason, status) = story.finished("try").await;
     assert_eq!(reason, "MessagesReturned", "{}", message(&status));
     assert_eq!(story.replayed(topic, "try", "read_uncommitted").await.len(), 10);
 }
 
 #[tokio::test]
-async fn all_at_once_sends_everything_in_one_step_and_watches_it() {
+async fn all_at_once_sends_and_settles_one_step() {
     let story = Story::with_dead_letters("targets-once", 300).await;
     story.start_consumer(accept()).await;
     let spec = json!({"action": "Replay", "strategy": "AllAtOnce", "messagesPerSecond": 1_000_000});
@@ -195,16 +198,17 @@ async fn all_at_once_sends_everything_in_one_step_and_watches_it() {
 }
 
 #[tokio::test]
-async fn all_at_once_ends_where_something_comes_back_and_where_nobody_takes_anything() {
+async fn all_at_once_fails_on_timeout_or_return() {
     let story = Story::with_dead_letters("targets-once-bad", 40).await;
-    let spec = |more: Value| {
-        let mut spec = json!({"action": "Replay", "strategy": "AllAtOnce", "messagesPerSecond": 1_000_000});
-        more.as_object().into_iter().flatten().for_each(|(name, value)| spec[name] = value.clone());
+    let spec = |mut spec: Value| {
+        spec["action"] = json!("Replay");
+        spec["strategy"] = json!("AllAtOnce");
+        spec["messagesPerSecond"] = json!(1_000_000);
         spec
     };
     let half = json!({"selection": {"limit": 20}, "canary": {"stepTimeoutSeconds": 2}});
-    story.create_replay("nobody", spec(half)).await;
-    let (reason, status) = story.finished("nobody").await;
+    story.create_replay("unread", spec(half)).await;
+    let (reason, status) = story.finished("unread").await;
     assert_eq!(reason, "NoneSettled", "{}", message(&status));
     story.start_consumer(reject()).await;
     story.create_replay("broken", spec(json!({}))).await;
@@ -213,16 +217,17 @@ async fn all_at_once_ends_where_something_comes_back_and_where_nobody_takes_anyt
 }
 
 #[tokio::test]
-async fn a_look_at_messages_on_another_topic_takes_none_from_their_source_and_is_not_repeated() {
-    let (name, scratch) = ("targets-look", "targets-look-scratch");
+async fn replays_are_tracked_per_target_topic() {
+    let name = "targets-inspect";
+    let scratch = "targets-inspect-scratch";
     let story = Story::with_dead_letters(name, 10).await;
     story.clients.create_topic(scratch, 1, json!({})).await;
     let target = json!({"topic": scratch});
-    let some = json!({
+    let first_four = json!({
         "action": "Replay", "strategy": "AllAtOnce", "target": target, "selection": {"limit": 4}, "messagesPerSecond": 1000,
     });
-    story.create_replay("look", some).await;
-    let (reason, status) = story.finished("look").await;
+    story.create_replay("inspect", first_four).await;
+    let (reason, status) = story.finished("inspect").await;
     assert_eq!(reason, "SentWithoutCheck", "{}", message(&status));
     story.create_replay("rest", json!({"strategy": "AllAtOnce", "target": target})).await;
     assert_eq!(story.previewed("rest").await.messages, 6);

@@ -1,95 +1,97 @@
-//! A topic that is deleted or made anew under a replay: nothing is sent to or from what only has the same name.
+//! A replay ends when one of its topics is deleted or recreated, and never uses a new topic of the same name.
 
 use crate::support::{Operator, Story, accept, letters, message, reason, until};
 use redrive::api::DLQReplayStatus;
-use serde_json::json;
+use serde_json::{Value, json};
 
 fn sent(status: &DLQReplayStatus) -> i64 {
     status.progress.as_ref().map_or(0, |progress| progress.sent)
 }
 
-/// With counts and a way out.
-fn tells_all(status: &DLQReplayStatus) {
-    let told = message(status);
-    assert!(told.contains(&format!("{} of 40 sent", sent(status))), "{told}");
-    assert!(told.contains("make a new DLQReplay"), "{told}");
+#[track_caller]
+fn assert_reports_count_and_remedy(status: &DLQReplayStatus) {
+    let text = message(status);
+    assert!(text.contains(&format!("{} of 40 sent", sent(status))), "{text}");
+    assert!(text.contains("make a new DLQReplay"), "{text}");
 }
 
-async fn delete(story: &Story, topic: &str) {
+async fn delete_topic(story: &Story, topic: &str) {
     story.clients.ask("deleteTopic", json!({"topic": topic})).await;
 }
 
-async fn started(name: &str) -> Story {
+/// Retries the creation, which fails until the brokers have finished deleting the old topic.
+async fn create_deleted_topic(story: &Story, topic: &str, partitions: i32, configs: Value) {
+    let arguments = json!({"topic": topic, "partitions": partitions, "configs": configs});
+    let create = || story.clients.try_ask("createTopic", arguments.clone());
+    until("the recreated topic", create, Result::is_ok).await.expect("the topic is created");
+}
+
+async fn start_slow_replay(name: &str) -> Story {
     let story = Story::with_dead_letters(name, 40).await;
     story.start_consumer(accept()).await;
     story.create_replay("slow", json!({"action": "Replay", "messagesPerSecond": 5, "onInterruption": "Resume"})).await;
-    story.until_replay("slow", "something sent", |status| sent(status) >= 2).await;
+    story.until_sent("slow", 2).await;
     story
 }
 
 #[tokio::test]
-async fn a_dead_letter_topic_that_is_deleted_in_mid_run_ends_it() {
-    let story = started("topics-dlq").await;
-    delete(&story, &story.dead_letter_topic()).await;
+async fn deleting_the_dead_letter_topic_ends_the_replay() {
+    let story = start_slow_replay("topics-dlq").await;
+    delete_topic(&story, &story.dead_letter_topic()).await;
     let (reason, status) = story.finished("slow").await;
     assert_eq!(reason, "TargetChanged", "{}", message(&status));
-    tells_all(&status);
+    assert_reports_count_and_remedy(&status);
     assert_eq!(story.replayed("topics-dlq", "slow", "read_uncommitted").await.len() as i64, sent(&status));
 }
 
 #[tokio::test]
-async fn a_source_topic_that_is_made_anew_in_mid_run_ends_it() {
-    let story = started("topics-source").await;
+async fn recreating_the_source_topic_ends_the_replay() {
+    let story = start_slow_replay("topics-source").await;
     story.clients.stop_share_consumer("topics-source").await;
-    delete(&story, "topics-source").await;
-    let make =
-        || story.clients.try_ask("createTopic", json!({"topic": "topics-source", "partitions": 2, "configs": {}}));
-    until("another topic of the name", make, |made| made.is_ok()).await.expect("it is made");
+    delete_topic(&story, "topics-source").await;
+    create_deleted_topic(&story, "topics-source", 2, json!({})).await;
     let (reason, status) = story.finished("slow").await;
     assert_eq!(reason, "TargetChanged", "{}", message(&status));
-    tells_all(&status);
-    // What was on its way when the topic went may have come to the other one, and is told as sent.
-    let there = story.replayed("topics-source", "slow", "read_uncommitted").await;
-    let told = letters(&story.dead_letter_topic(), &[&status.sent, &status.uncertain]);
-    assert!(there.len() <= 3 && there.iter().all(|letter| told.contains(letter)), "{there:?} of {told:?}");
+    assert_reports_count_and_remedy(&status);
+    // Records in flight during the deletion may have reached the new topic. The status must list them.
+    let appended = story.replayed("topics-source", "slow", "read_uncommitted").await;
+    let reported = letters(&story.dead_letter_topic(), &[&status.sent, &status.uncertain]);
+    assert!(appended.len() <= 3, "{appended:?}");
+    assert!(appended.iter().all(|dead_letter| reported.contains(dead_letter)), "{appended:?} is not in {reported:?}");
 }
 
-/// With the operator away, and `again` made anew or not.
-async fn between_owners(name: &str, again: bool, gracefully: bool) {
-    let story = started(name).await;
-    if gracefully {
-        story.operator.terminate();
-    } else {
-        story.operator.kill();
-    }
+/// Starts a new operator and asserts that it ends the replay with an accurate count.
+async fn assert_next_operator_ends_replay(story: &Story) {
+    let _next_operator = Operator::start(&story.namespace, &[]).await;
+    let (reason, status) = story.finished("slow").await;
+    assert_eq!(reason, "TargetChanged", "{}", message(&status));
+    assert_reports_count_and_remedy(&status);
+    let committed = story.replayed(&story.name, "slow", "read_committed").await;
+    assert_eq!(committed.len() as i64, sent(&status), "the status counts every committed record");
+}
+
+#[tokio::test]
+async fn dead_letter_topic_deleted_during_downtime_ends_the_replay() {
+    let story = start_slow_replay("topics-away").await;
+    story.operator.terminate();
+    story.operator.ended().await;
+    delete_topic(&story, &story.dead_letter_topic()).await;
+    assert_next_operator_ends_replay(&story).await;
+}
+
+#[tokio::test]
+async fn dead_letter_topic_recreated_after_a_crash_ends_the_replay() {
+    let story = start_slow_replay("topics-recreated").await;
+    story.operator.kill();
     story.operator.ended().await;
     let dlq = story.dead_letter_topic();
-    delete(&story, &dlq).await;
-    if again {
-        let configs = json!({"errors.deadletterqueue.group.enable": "true"});
-        let make = || story.clients.try_ask("createTopic", json!({"topic": dlq, "partitions": 1, "configs": configs}));
-        until("another topic of the name", make, |made| made.is_ok()).await.expect("it is made");
-    }
-    let _second = Operator::start(name, &[]).await;
-    let (reason, status) = story.finished("slow").await;
-    assert_eq!(reason, "TargetChanged", "{}", message(&status));
-    tells_all(&status);
-    let seen = story.replayed(name, "slow", "read_committed").await;
-    assert_eq!(seen.len() as i64, sent(&status), "what was sent is told all the same");
+    delete_topic(&story, &dlq).await;
+    create_deleted_topic(&story, &dlq, 1, json!({"errors.deadletterqueue.group.enable": "true"})).await;
+    assert_next_operator_ends_replay(&story).await;
 }
 
 #[tokio::test]
-async fn a_dead_letter_topic_that_is_deleted_while_no_operator_runs_ends_it() {
-    between_owners("topics-away", false, true).await;
-}
-
-#[tokio::test]
-async fn a_dead_letter_topic_that_is_made_anew_while_no_operator_runs_ends_it() {
-    between_owners("topics-anew", true, false).await;
-}
-
-#[tokio::test]
-async fn a_begun_replay_does_not_wait_for_a_dead_letter_topic_that_nobody_makes() {
+async fn started_replay_does_not_wait_for_a_deleted_adopted_topic() {
     let story = Story::begin("topics-never").await;
     let configs = json!({"errors.deadletterqueue.group.enable": "true"});
     story.clients.create_topic(&story.dead_letter_topic(), 1, configs).await;
@@ -99,28 +101,27 @@ async fn a_begun_replay_does_not_wait_for_a_dead_letter_topic_that_nobody_makes(
     story.reject_until(40).await;
     story.start_consumer(accept()).await;
     story.create_replay("slow", json!({"action": "Replay", "messagesPerSecond": 5})).await;
-    story.until_replay("slow", "something sent", |status| sent(status) >= 2).await;
+    story.until_sent("slow", 2).await;
     story.operator.kill();
     story.operator.ended().await;
-    delete(&story, &story.dead_letter_topic()).await;
-    let second = Operator::start("topics-never", &[]).await;
+    delete_topic(&story, &story.dead_letter_topic()).await;
+    let _next_operator = Operator::start("topics-never", &[]).await;
     let (reason, status) = story.finished("slow").await;
     assert_eq!(reason, "TargetChanged", "{}", message(&status));
-    tells_all(&status);
-    drop(second);
+    assert_reports_count_and_remedy(&status);
 }
 
 #[tokio::test]
-async fn a_dead_letter_topic_that_is_made_anew_before_the_first_send_sends_nothing() {
+async fn dead_letter_topic_recreated_before_the_start_sends_nothing() {
     let story = Story::with_dead_letters("topics-before", 40).await;
     story.start_consumer(accept()).await;
     story.create_replay("early", json!({"action": "Replay", "suspend": true})).await;
-    story.until_replay("early", "a pause", |status| reason(status) == "Suspended").await;
+    story.until_replay("early", "Suspended", |status| reason(status) == "Suspended").await;
     let dlq = story.dead_letter_topic();
-    delete(&story, &dlq).await;
-    // Its ShareGroupDLQ makes it again.
-    let remade = || story.clients.try_ask("describeTopic", json!({"topic": dlq}));
-    until("the topic again", remade, |found| found.is_ok()).await.expect("it is made");
+    delete_topic(&story, &dlq).await;
+    // The ShareGroupDLQ controller recreates the topic.
+    let describe = || story.clients.try_ask("describeTopic", json!({"topic": dlq}));
+    until("the recreated topic", describe, Result::is_ok).await.expect("the topic exists");
     story.patch_replay("early", json!({"suspend": false})).await;
     let (reason, status) = story.finished("early").await;
     assert!(["SelectionChanged", "TargetChanged"].contains(&reason.as_str()), "{reason}: {}", message(&status));

@@ -1,13 +1,13 @@
-//! What a selection finds, and what it says when it finds nothing.
+//! What handwritten selections match, and how the preview explains an empty result.
 
-use super::{assert_ends_as, assert_says, declared, preview, produce};
+use super::{replay_expecting, assert_contains, empty_queue, preview, produce};
 use crate::plugin::user::User;
 use crate::support::{Cluster, Story, accept, base64, message, until};
 use serde_json::json;
 
 #[tokio::test]
-async fn messages_are_selected_by_text_in_them_and_by_keys_that_are_no_text() {
-    let story = declared("typed-content").await;
+async fn selects_by_payload_text_and_binary_key() {
+    let story = empty_queue("typed-content").await;
     let records = json!([
         {"key": "AAAAAAAAA+g=", "value": base64("{\"name\": \"M\\u00fcller\"}")},
         {"key": base64("k"), "value": base64("{}"), "headers": [["customer", base64("MÜLLER")]]},
@@ -15,7 +15,7 @@ async fn messages_are_selected_by_text_in_them_and_by_keys_that_are_no_text() {
     ]);
     produce(&story, records).await;
     story.reject_until(3).await;
-    let rows = [
+    let cases = [
         (json!({"payloadContains": "müller"}), 2),
         (json!({"payloadContains": "rejected"}), 0),
         (json!({"errorContains": "Rejected by Client"}), 3),
@@ -24,20 +24,20 @@ async fn messages_are_selected_by_text_in_them_and_by_keys_that_are_no_text() {
         (json!({"offsets": [{"partition": 0, "ranges": 1}]}), 1),
         (json!({"offsets": [{"partition": 0, "ranges": "0 - 1, 20,\n"}]}), 2),
     ];
-    for (row, (selection, expected)) in rows.into_iter().enumerate() {
-        let seen = preview(&story, &format!("row-{row}"), json!({"selection": selection})).await;
-        assert_eq!(seen.messages, expected, "{selection}: {}", seen.summary);
+    for (case, (selection, expected)) in cases.into_iter().enumerate() {
+        let plan = preview(&story, &format!("case-{case}"), json!({"selection": selection})).await;
+        assert_eq!(plan.messages, expected, "{selection}: {}", plan.summary);
     }
-    story.create_replay("odd", json!({"selection": {"keys": ["xyz"], "keyEncoding": "Hex"}})).await;
-    let (reason, status) = story.finished("odd").await;
+    story.create_replay("invalid", json!({"selection": {"keys": ["xyz"], "keyEncoding": "Hex"}})).await;
+    let (reason, status) = story.finished("invalid").await;
     assert_eq!(reason, "Blocked");
-    assert_says(&message(&status), "spec.selection.keys[0] is not Hex");
+    assert_contains(&message(&status), "spec.selection.keys[0] is not Hex");
 }
 
 #[tokio::test]
-async fn a_selection_that_finds_nothing_says_which_part_left_all_out_and_what_there_is() {
+async fn empty_selection_names_the_filter_that_excluded_all() {
     let story = Story::with_dead_letters("typed-miss", 4).await;
-    let rows = [
+    let cases = [
         (json!({"sourceTopics": ["Typed-Miss"]}), "selection.sourceTopics left out 4: they came from typed-miss"),
         (
             json!({"messageContains": "v1"}),
@@ -50,38 +50,39 @@ async fn a_selection_that_finds_nothing_says_which_part_left_all_out_and_what_th
         (json!({"causes": ["DeliveryLimit"]}), "their cause is Rejected"),
         (json!({"deadLettered": {"until": "2020-01-01T00:00:00Z"}}), "deadLettered left out 4: they are from 20"),
     ];
-    for (row, (selection, expected)) in rows.into_iter().enumerate() {
-        assert_says(&preview(&story, &format!("row-{row}"), json!({"selection": selection})).await.summary, expected);
+    for (case, (selection, expected)) in cases.into_iter().enumerate() {
+        assert_contains(&preview(&story, &format!("case-{case}"), json!({"selection": selection})).await.summary, expected);
     }
 }
 
 #[tokio::test]
-async fn fields_that_a_template_left_empty_show_in_the_words_of_summary_and_event() {
+async fn summary_and_event_show_the_effect_of_empty_fields() {
     let story = Story::with_dead_letters("typed-empty", 3).await;
     story.start_consumer(accept()).await;
     let manifest = "{apiVersion: redrive.dev/v1alpha1, kind: DLQReplay, metadata: {name: all}, spec: {action: Replay, dlqRef: {name: typed-empty}, target: {topic: }, selection: {messageContains: }}}";
-    let (apply, yaml) = (["apply", "-n", "typed-empty", "-f", "-"], format!("---\n{manifest}"));
-    Cluster::shared().await.kubectl_with(&apply, &yaml).await.expect("it is taken");
-    let words = "every dead letter of the group, back to typed-empty";
-    assert_says(&story.previewed("all").await.summary, words);
-    assert_says(&until("an Event", || story.events("Previewed"), |notes| !notes.is_empty()).await[0], words);
+    let apply = ["apply", "-n", "typed-empty", "-f", "-"];
+    let yaml = format!("---\n{manifest}");
+    Cluster::shared().await.kubectl_with(&apply, &yaml).await.expect("the manifest is accepted");
+    let description = "every dead letter of the group, back to typed-empty";
+    assert_contains(&story.previewed("all").await.summary, description);
+    assert_contains(&until("an Event", || story.events("Previewed"), |notes| !notes.is_empty()).await[0], description);
 }
 
 #[tokio::test]
-async fn the_printed_start_needs_no_inner_quotes_and_a_reason_can_go_with_it() {
+async fn printed_start_command_has_no_nested_quotes_and_takes_a_reason() {
     let story = Story::with_dead_letters("typed-start", 3).await;
     story.start_consumer(accept()).await;
     story.clients.produce("typed-start", 3, 2).await;
-    let problems = preview(&story, "look", json!({})).await.problems;
-    let is_early = |problem: &redrive::api::Problem| problem.type_ == redrive::api::ProblemType::NoLiveConsumers;
-    assert!(problems.iter().all(is_early), "no warning about defaults or about keys that recur: {problems:?}");
-    let told = message(&story.replay("look").await.status.expect("a status"));
-    let command = told.split_once("Replay exactly this: kubectl ").expect("a command").1;
+    let problems = preview(&story, "plan", json!({})).await.problems;
+    let is_no_consumers = |problem: &redrive::api::Problem| problem.type_ == redrive::api::ProblemType::NoLiveConsumers;
+    assert!(problems.iter().all(is_no_consumers), "defaults and repeated keys must not warn: {problems:?}");
+    let text = message(&story.replay("plan").await.status.expect("a status"));
+    let command = text.split_once("Replay exactly this: kubectl ").expect("a command").1;
     let [before, patch, ""] = command.split(['"', '\'']).collect::<Vec<_>>()[..] else { panic!("{command}") };
     let patch = patch.replace('}', ", reason: INC-77}");
     let arguments: Vec<_> = before.split_whitespace().chain([patch.as_str()]).collect();
-    Cluster::shared().await.kubectl(&arguments).await.expect("it starts");
-    assert_eq!(story.finished("look").await.0, "AllSettled");
+    Cluster::shared().await.kubectl(&arguments).await.expect("the printed command succeeds");
+    assert_eq!(story.finished("plan").await.0, "AllSettled");
     let ledger = story.clients.read(&story.ledger(), "read_committed").await;
     assert!(
         ledger.iter().flat_map(|entry| &entry.value).any(|value| String::from_utf8_lossy(value).contains("INC-77"))
@@ -89,18 +90,19 @@ async fn the_printed_start_needs_no_inner_quotes_and_a_reason_can_go_with_it() {
 }
 
 #[tokio::test]
-async fn a_message_that_came_back_is_sent_once_though_both_its_dead_letters_are_selected() {
+async fn returned_message_with_two_dead_letters_is_sent_once() {
     let story = Story::with_dead_letters("typed-both", 4).await;
     story.create_replay("first", json!({"action": "Replay"})).await;
     story.until_sent("first", 4).await;
     story.reject_until(8).await;
     story.finished("first").await;
     story.start_consumer(accept()).await;
-    let (user, older) = (User::of("typed-both").await, "typed-both --include-replayed --message 0@0");
+    let user = User::of("typed-both").await;
+    let older = "typed-both --include-replayed --message 0@0";
     user.reads(&format!("preview {older}"), 0, &["choose its newer dead letter instead"]).await;
     user.reads(&format!("dismiss {older} --yes"), 0, &["stays open unless its newest dead letter"]).await;
     preview(&story, "all", json!({"selection": {"includeReplayed": true}})).await;
-    assert_ends_as(&story, "all", "AllSettled").await;
+    replay_expecting(&story, "all", "AllSettled").await;
     user.reads("show typed-both", 0, &["4 done, 4 skipped"]).await;
     let newer = [4, 5, 6, 7].map(|offset| format!("dlq.typed-both-0@{offset}"));
     assert_eq!(story.replayed("typed-both", "all", "read_committed").await, newer);

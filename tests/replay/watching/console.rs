@@ -1,4 +1,4 @@
-//! Kafka's own console share consumer, which polls without end, with the example's ShareGroupDLQ.
+//! Replays to Kafka's console share consumer, which polls without a timeout, using the example ShareGroupDLQ's configs.
 
 use crate::support::{Setting, Story, java, message, until};
 use serde_json::{Value, json};
@@ -20,19 +20,19 @@ async fn replay_to_console(name: &str, partitions: usize, count: usize, replay: 
     let (reason, status) = story.finished("try").await;
     assert_eq!(reason, "AllSettled", "{}", message(&status));
     let printed = || async {
-        let text = std::fs::read_to_string(output.path()).expect("what it has printed");
+        let text = std::fs::read_to_string(output.path()).expect("the console output");
         text.lines().filter(|line| line.contains("redrive.dead_letter")).collect::<BTreeSet<_>>().len()
     };
     until("every message on the console", printed, |printed| *printed == count).await;
 }
 
 #[tokio::test]
-async fn the_console_share_consumer_gets_every_message_with_all_defaults() {
+async fn receives_every_message_with_default_settings() {
     replay_to_console("console-defaults", 3, 1300, json!({"action": "Replay"})).await;
 }
 
 #[tokio::test]
-async fn the_console_share_consumer_gets_transactions_of_a_whole_fetch_and_more() {
+async fn receives_transactions_as_large_as_a_fetch() {
     let replay = json!({"action": "Replay", "messagesPerSecond": 5000, "canary": {"initialStepSize": 250}});
     replay_to_console("console-large", 1, 3000, replay).await;
 }

@@ -1,28 +1,28 @@
-//! Dead letters that get dropped, and rights that are taken away, while messages are watched.
+//! Brokers drop dead letters, or an ACL is revoked, while Redrive waits for messages to settle.
 
-use super::{counts, impatient, restart, timed_out, until_status, until_told, watched_out};
+use super::{counts, short_timeout_spec, restart_operator, timed_out_replay, until_status, until_message, until_watch_ends};
 use crate::support::secured::{PASSWORD, Secured, USER};
 use crate::support::{Cluster, Kafka, Options, Story, accept, message, reason, reject};
 use serde_json::json;
 
 #[tokio::test]
-async fn what_was_open_while_dead_letters_were_dropped_after_the_end_never_counts_as_settled() {
-    let mut story = timed_out("watching-dropped", 10).await;
-    let off = json!({"errors.deadletterqueue.group.enable": "false"});
+async fn messages_never_settle_once_dead_letters_may_be_dropped() {
+    let mut story = timed_out_replay("watching-dropped", 10).await;
+    let disable = json!({"errors.deadletterqueue.group.enable": "false"});
     story
         .clients
-        .ask("alterConfigs", json!({"resource": "TOPIC", "name": story.dead_letter_topic(), "set": off}))
+        .ask("alterConfigs", json!({"resource": "TOPIC", "name": story.dead_letter_topic(), "set": disable}))
         .await;
-    until_told(&story, "Do not send them again yet").await;
-    restart(&mut story).await;
+    until_message(&story, "Do not send them again yet").await;
+    restart_operator(&mut story).await;
     story.start_consumer(accept()).await;
-    let status = watched_out(&story).await;
+    let status = until_watch_ends(&story).await;
     assert_eq!(counts(&status), (10, 0, 0, Some(10)));
     assert!(status.watch.and_then(|watch| watch.doubt).is_some_and(|doubt| doubt.contains("DeadLettersDropped")));
 }
 
-/// A share group that reads the topic of its name, and whose dead-letter topic the brokers have yet to create.
-async fn scratch_group(story: &Story, name: &str) {
+/// Creates a topic and a share group, both called `name`. The brokers have yet to create the group's dead-letter topic.
+async fn create_target_group(story: &Story, name: &str) {
     story.clients.create_topic(name, 1, json!({})).await;
     let set =
         json!({"share.auto.offset.reset": "earliest", "errors.deadletterqueue.topic.name": format!("dlq.{name}")});
@@ -31,12 +31,12 @@ async fn scratch_group(story: &Story, name: &str) {
 }
 
 #[tokio::test]
-async fn another_groups_dead_letter_topic_may_appear_late_but_must_keep_the_brokers_prefix() {
+async fn target_groups_dlq_may_appear_late_but_needs_the_prefix() {
     let properties = "errors.deadletterqueue.auto.create.topics.enable=true\n".into();
     let kafka = Kafka::own(Options { properties, ..Options::default() }).await;
     let story = Story::with_one_partition_on(kafka, "watching-prefix", 10).await;
-    scratch_group(&story, "scratch-late").await;
-    let mut late = impatient();
+    create_target_group(&story, "scratch-late").await;
+    let mut late = short_timeout_spec();
     late["target"] = json!({"topic": "scratch-late", "groupId": "scratch-late"});
     story.create_replay("late", late).await;
     let (_, status) = story.finished("late").await;
@@ -44,22 +44,22 @@ async fn another_groups_dead_letter_topic_may_appear_late_but_must_keep_the_brok
     story.clients.change_rules("scratch-late", reject()).await;
     story.until_replay("late", "the returns", |status| counts(status) == (10, 0, 10, Some(0))).await;
 
-    scratch_group(&story, "scratch-lost").await;
+    create_target_group(&story, "scratch-lost").await;
     let target = json!({"topic": "scratch-lost", "groupId": "scratch-lost"});
     story.create_replay("try", json!({"action": "Replay", "target": target})).await;
     story.until_sent("try", 10).await;
     let prefix = json!({"errors.deadletterqueue.topic.name.prefix": "dlq.watching"});
     story.clients.ask("alterConfigs", json!({"resource": "BROKER", "name": "", "set": prefix})).await;
-    let held = until_status(&story, "the hold", |status| reason(status) == "DLQNotReady").await;
-    assert!(message(&held).contains("dlq.scratch-lost"), "{}", message(&held));
+    let blocked = until_status(&story, "DLQNotReady", |status| reason(status) == "DLQNotReady").await;
+    assert!(message(&blocked).contains("dlq.scratch-lost"), "{}", message(&blocked));
     story.clients.change_rules("scratch-lost", reject()).await;
     story.patch_replay("try", json!({"cancel": true})).await;
-    assert_eq!(counts(&watched_out(&story).await), (10, 0, 0, Some(10)), "lost, and not told as settled");
+    assert_eq!(counts(&until_watch_ends(&story).await), (10, 0, 0, Some(10)), "lost messages must not count as settled");
 }
 
 #[tokio::test]
-async fn a_right_that_is_taken_away_in_mid_run_is_not_told_as_kafka_being_unreachable() {
-    let name = "watching-right";
+async fn revoked_acl_is_not_reported_as_kafka_unreachable() {
+    let name = "watching-acl";
     let authorizer = "authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer";
     let properties = format!("{authorizer}\nsuper.users=User:ANONYMOUS\nallow.everyone.if.no.acl.found=true\n");
     let secured = Secured::start(&properties).await;
@@ -67,7 +67,7 @@ async fn a_right_that_is_taken_away_in_mid_run_is_not_told_as_kafka_being_unreac
     let data = json!({"ca.crt": secured.ca, "username": USER, "password": PASSWORD});
     let secret = json!({"apiVersion": "v1", "kind": "Secret", "metadata": {"name": name}, "stringData": data});
     let cluster = Cluster::shared().await;
-    cluster.kubectl_with(&["apply", "-n", name, "-f", "-"], &secret.to_string()).await.expect("the Secret is taken");
+    cluster.kubectl_with(&["apply", "-n", name, "-f", "-"], &secret.to_string()).await.expect("the Secret is accepted");
     let kafka = json!({
         "bootstrapServers": secured.address("SCRAM"),
         "tls": {"caSecret": {"name": name}},
@@ -75,13 +75,13 @@ async fn a_right_that_is_taken_away_in_mid_run_is_not_told_as_kafka_being_unreac
     });
     let story = story.and_dead_letters(10, json!({"kafka": kafka})).await;
     story.create_replay("try", json!({"action": "Replay"})).await;
-    for (resource, told) in [("TOPIC", "Describe on it"), ("GROUP", "on group watching-right")] {
+    for (resource, expected) in [("TOPIC", "Describe on it"), ("GROUP", "on group watching-acl")] {
         until_status(&story, "a step to settle", |status| reason(status) == "Settling").await;
         let acl =
             json!({"resource": resource, "name": name, "operation": "DESCRIBE", "principal": format!("User:{USER}")});
         story.clients.ask("deny", acl.clone()).await;
-        let is_told = |status: &_| reason(status) == "DLQNotReady" && message(status).contains(told);
-        until_status(&story, "the missing right", is_told).await;
+        let is_reported = |status: &_| reason(status) == "DLQNotReady" && message(status).contains(expected);
+        until_status(&story, "the missing ACL", is_reported).await;
         story.clients.ask("withdraw", acl).await;
     }
     story.start_consumer(accept()).await;
