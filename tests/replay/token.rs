@@ -1,5 +1,7 @@
 //! A replay with a preview token sends exactly the messages that the preview showed.
 
+mod left_out;
+
 use crate::support::{Story, accept, message, reject, until};
 use serde_json::json;
 
