@@ -106,7 +106,7 @@ async fn consumer_group_settles_by_committing() {
 
         story.clients.ask("stopConsumer", json!({"name": group})).await;
         let spec = json!({
-            "action": "Replay", "target": {"topic": target, "groupId": group}, "canary": {"stepTimeoutSeconds": 3},
+            "action": "Replay", "target": {"topic": target, "groupId": group}, "canary": {"stepTimeoutSeconds": 3, "consumerWaitSeconds": 0},
             "selection": {"includeReplayed": true},
         });
         story.create_replay("unread", spec).await;
@@ -206,7 +206,7 @@ async fn all_at_once_fails_on_timeout_or_return() {
         spec["messagesPerSecond"] = json!(1_000_000);
         spec
     };
-    let half = json!({"selection": {"limit": 20}, "canary": {"stepTimeoutSeconds": 2}});
+    let half = json!({"selection": {"limit": 20}, "canary": {"stepTimeoutSeconds": 2, "consumerWaitSeconds": 0}});
     story.create_replay("unread", spec(half)).await;
     let (reason, status) = story.finished("unread").await;
     assert_eq!(reason, "NoneSettled", "{}", message(&status));
