@@ -28,7 +28,7 @@ async fn reports_problems_without_changing_kafka() {
     assert_eq!((preview.messages, preview.entries), (12, 12));
     assert!(has_problem(&preview, ProblemType::NoLiveConsumers), "{:?}", preview.problems);
     assert!(
-        preview.summary.starts_with("no member of group preview-report reads preview-report"),
+        preview.summary.starts_with("no member of group preview-report is reading preview-report"),
         "{}",
         preview.summary
     );
@@ -60,7 +60,9 @@ async fn reports_problems_without_changing_kafka() {
     let repeated = preview.already_replayed.clone().expect("earlier replays");
     assert_eq!(preview.messages, 12, "8 never replayed and 4 returned");
     assert_eq!(repeated.last_replay.as_deref(), Some("preview-report/again"));
-    assert!(has_problem(&preview, ProblemType::AlreadyReplayed) && !has_problem(&preview, ProblemType::NoLiveConsumers));
+    assert!(
+        has_problem(&preview, ProblemType::AlreadyReplayed) && !has_problem(&preview, ProblemType::NoLiveConsumers)
+    );
     assert_eq!(preview.sample.iter().filter(|sample| sample.attempt == 2).count(), 4);
 }
 
@@ -119,7 +121,7 @@ async fn key_filter_without_read_acl_blocks() {
     let (reason, status) = story.finished("plan").await;
     let text = message(&status);
     assert_eq!(reason, "Blocked", "{text}");
-    assert!(text.contains(&format!("4 dead letters; grant Read on topic {name}")), "{text}");
+    assert!(text.contains("4 dead letters") && text.contains(&format!("grant Read on topic {name}")), "{text}");
 }
 
 #[tokio::test]
@@ -144,7 +146,12 @@ async fn reports_target_problems_and_duplicate_dead_letters() {
     let preview = story.previewed("unread").await;
     assert!(has_problem(&preview, ProblemType::NoSettlingGroup), "{:?}", preview.problems);
     let mismatch = preview.problems.iter().find(|problem| problem.type_ == ProblemType::PartitionsDiffer);
-    assert_eq!(mismatch.map(|problem| (problem.messages, problem.blocking)), Some((3, false)), "{:?}", preview.problems);
+    assert_eq!(
+        mismatch.map(|problem| (problem.messages, problem.blocking)),
+        Some((3, false)),
+        "{:?}",
+        preview.problems
+    );
     story.create_replay("latest", json!({"target": {"topic": scratch, "groupId": "preview-testers"}})).await;
     let preview = story.previewed("latest").await;
     assert!(has_problem(&preview, ProblemType::GroupNotInitialised), "{:?}", preview.problems);

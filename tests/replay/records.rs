@@ -69,7 +69,8 @@ async fn unavailable_payload_blocks_until_excluded() {
         dead_letter.header("__dlq.errors.partition").as_deref() == Some("0")
             && dead_letter.header("__dlq.errors.offset").is_some_and(|offset| ["0", "1"].contains(&offset.as_str()))
     };
-    let offsets: Vec<_> = dead_letters.iter().filter(is_deleted).map(|dead_letter| dead_letter.offset.to_string()).collect();
+    let offsets: Vec<_> =
+        dead_letters.iter().filter(is_deleted).map(|dead_letter| dead_letter.offset.to_string()).collect();
     let exclude = json!([{"partition": 0, "ranges": offsets.join(",")}]);
     story.create_replay("rest", json!({"action": "Replay", "selection": {"excludeOffsets": exclude}})).await;
     let (reason, status) = story.finished("rest").await;
@@ -98,6 +99,6 @@ async fn shared_topic_skips_other_groups_and_malformed_records() {
     story.create_replay("plan", json!({})).await;
     let preview = story.previewed("plan").await;
     assert_eq!(preview.messages, 6, "{}", preview.summary);
-    assert!(preview.summary.contains("6 dead letters of other groups, left out"), "{}", preview.summary);
-    assert!(preview.summary.contains("3 records that are no dead letters, left out"), "{}", preview.summary);
+    assert!(preview.summary.contains("skipped 6 dead letters of other groups"), "{}", preview.summary);
+    assert!(preview.summary.contains("skipped 3 records that are not dead letters"), "{}", preview.summary);
 }

@@ -81,7 +81,7 @@ async fn retention_changes_only_selections_that_lose_dead_letters() {
     story.patch_replay("all", json!({"action": "Replay"})).await;
     let (reason, status) = story.finished("all").await;
     assert_eq!(reason, "SelectionChanged", "{}", message(&status));
-    assert!(message(&status).contains("showed 8 messages, the same look now finds 5"), "{}", message(&status));
+    assert!(message(&status).contains("showed 8 messages, but the same scan now finds 5"), "{}", message(&status));
     story.patch_replay("later", json!({"action": "Replay"})).await;
     let (reason, status) = story.finished("later").await;
     assert_eq!(reason, "AllSettled", "{}", message(&status));
@@ -106,7 +106,7 @@ async fn token_of_replayed_messages_is_rejected() {
     story.create_replay("rest", json!({})).await;
     let (reason, status) = story.finished("rest").await;
     assert_eq!(reason, "NothingSelected");
-    assert!(message(&status).contains("4 dead letters of messages that were replayed before"), "{}", message(&status));
+    assert!(message(&status).contains("4 dead letters whose messages were already replayed"), "{}", message(&status));
 }
 
 #[tokio::test]
@@ -165,7 +165,7 @@ async fn token_stays_valid_after_a_blocking_problem_is_fixed() {
     assert!(plan.problems.iter().any(|problem| problem.type_ == ProblemType::TargetMissing), "{:?}", plan.problems);
     let status = story.until_replay("plan", "AwaitingReplay", |status| reason(status) == "AwaitingReplay").await.status;
     let text = message(&status.expect("a status"));
-    assert!(text.contains("a replay would be blocked (TargetMissing"), "{text}");
+    assert!(text.contains("A replay would be blocked (TargetMissing"), "{text}");
     let clients = &story.clients;
     clients.create_topic("selection-fixed", 2, json!({})).await;
     let configs = json!({
@@ -184,7 +184,8 @@ async fn changing_allow_other_readers_refreshes_the_preview() {
     let story = Story::with_dead_letters("selection-again", 3).await;
     let reader = json!({"name": "sa-reader", "group": "selection-again-reader", "topics": ["selection-again"]});
     story.clients.ask("startConsumer", reader).await;
-    let has_other_readers = |preview: &Preview| preview.problems.iter().any(|problem| problem.type_ == ProblemType::OtherReaders);
+    let has_other_readers =
+        |preview: &Preview| preview.problems.iter().any(|problem| problem.type_ == ProblemType::OtherReaders);
     story.create_replay("plan", json!({})).await;
     story.until_replay("plan", "a preview", |status| status.preview.is_some()).await;
     // The reader may not have joined yet. Each change of the spec triggers another preview.

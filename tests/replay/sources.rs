@@ -63,7 +63,11 @@ async fn offsets_past_the_end_of_a_recreated_source_block() {
     let preview = status.preview.expect("a preview");
     let recreated = problem(&preview, ProblemType::SourceRecreated);
     assert_eq!((recreated.messages, recreated.blocking), (6, true));
-    assert!(recreated.message.contains("selection.excludeOffsets: [{partition: 0, ranges: \"0-"), "{}", recreated.message);
+    assert!(
+        recreated.message.contains("selection.excludeOffsets: [{partition: 0, ranges: \"0-"),
+        "{}",
+        recreated.message
+    );
     assert_eq!(preview.payload.map(|payload| (payload.original, payload.unavailable)), Some((0, 6)));
     assert!(story.clients.read("sources-empty", "read_uncommitted").await.is_empty());
 }
@@ -86,7 +90,7 @@ async fn ledger_reveals_a_source_recreated_and_refilled() {
     let preview = status.preview.expect("a preview");
     assert_eq!(problem(&preview, ProblemType::SourceRecreated).messages, 4);
     assert!(
-        preview.summary.contains("2 dead letters of messages that were replayed before, left out"),
+        preview.summary.contains("skipped 2 dead letters whose messages were already replayed"),
         "{}",
         preview.summary
     );
@@ -106,7 +110,7 @@ async fn embedded_payload_is_sent_when_the_source_was_recreated() {
     assert_eq!(reason, "AllSettled", "{}", message(&status));
     let preview = status.preview.expect("a preview");
     let headers_lost = problem(&preview, ProblemType::HeadersLost);
-    assert!(headers_lost.message.contains("for 4 of them the topic was made anew"), "{}", headers_lost.message);
+    assert!(headers_lost.message.contains("for 4 of them, the topic was recreated"), "{}", headers_lost.message);
     assert_eq!(sent_values(&story, "try").await, ["v0", "v1", "v2", "v3"]);
 }
 
@@ -269,7 +273,7 @@ async fn deleted_source_is_replayed_elsewhere_once_named() {
     story.create_replay("blocked", spec(json!({}))).await;
     let (reason, status) = story.finished("blocked").await;
     assert_eq!(reason, "Blocked", "{}", message(&status));
-    assert!(message(&status).contains("once spec.selection.sourceTopics names these"), "{}", message(&status));
+    assert!(message(&status).contains("in spec.selection.sourceTopics"), "{}", message(&status));
     story.create_replay("named", spec(json!({"sourceTopics": [name]}))).await;
     let (reason, status) = story.finished("named").await;
     assert_eq!(reason, "SentWithoutCheck", "{}", message(&status));
@@ -366,8 +370,9 @@ async fn recreation_is_detected_despite_old_timestamps() {
     let story = Story::with_dead_letters("sources-old", 4).await;
     let before = until_source_status(&story, |_| true).await;
     recreate_source(&story).await;
-    let old: Vec<Value> =
-        (0..4).map(|i| json!({"partition": i % 2, "value": "b3RoZXI=", "timestamp": now_millis() - 3_600_000})).collect();
+    let old: Vec<Value> = (0..4)
+        .map(|i| json!({"partition": i % 2, "value": "b3RoZXI=", "timestamp": now_millis() - 3_600_000}))
+        .collect();
     story.clients.ask("produce", json!({"topic": "sources-old", "records": old})).await;
     for name in ["at-once", "later"] {
         story.create_replay(name, json!({})).await;

@@ -120,7 +120,8 @@ async fn consumer_group_settles_by_committing() {
 async fn empty_consumer_group_without_offsets_blocks() {
     let story = Story::with_dead_letters("targets-uncommitted", 3).await;
     story.clients.create_topic("targets-uncommitted-scratch", 1, json!({})).await;
-    start_committed_consumer(&story.clients, "targets-uncommitted-g", "targets-uncommitted-scratch", 1, "consumer").await;
+    start_committed_consumer(&story.clients, "targets-uncommitted-g", "targets-uncommitted-scratch", 1, "consumer")
+        .await;
     story.clients.ask("stopConsumer", json!({"name": "targets-uncommitted-g"})).await;
     story.clients.ask("growPartitions", json!({"topic": "targets-uncommitted-scratch", "partitions": 3})).await;
     let target = json!({"topic": "targets-uncommitted-scratch", "groupId": "targets-uncommitted-g"});

@@ -83,7 +83,7 @@ async fn recreated_partial_replay_reports_the_remainder() {
     story.create_replay("part", slow).await;
     let (reason, status) = story.finished("part").await;
     assert_eq!(reason, "SelectionChanged", "{}", message(&status));
-    assert!(message(&status).contains("was run before, and left"), "{}", message(&status));
+    assert!(message(&status).contains("has already run, and left"), "{}", message(&status));
 }
 
 #[tokio::test]

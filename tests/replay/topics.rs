@@ -12,7 +12,7 @@ fn sent(status: &DLQReplayStatus) -> i64 {
 fn assert_reports_count_and_remedy(status: &DLQReplayStatus) {
     let text = message(status);
     assert!(text.contains(&format!("{} of 40 sent", sent(status))), "{text}");
-    assert!(text.contains("make a new DLQReplay"), "{text}");
+    assert!(text.contains("create a new DLQReplay"), "{text}");
 }
 
 async fn delete_topic(story: &Story, topic: &str) {

@@ -47,7 +47,11 @@ async fn dead_letter_for_a_commit_marker_blocks_or_is_skipped() {
     let (reason, status) = story.finished("skips").await;
     assert_eq!(reason, "AllSettled", "{}", message(&status));
     assert_eq!(progress(&status), (9, 8, 1, 0));
-    assert!(message(&status).contains(&format!("skipped: dead letters {forged_offset} of partition 0")), "{}", message(&status));
+    assert!(
+        message(&status).contains(&format!("skipped: dead letters {forged_offset} of partition 0")),
+        "{}",
+        message(&status)
+    );
     assert_eq!(story.replayed("unsendable-marker", "skips", "read_uncommitted").await.len(), 8);
     // A skipped message stays open, so excluding it as the message advised leaves nothing to select.
     let exclude = json!({"excludeOffsets": [{"partition": 0, "ranges": forged_offset.to_string()}]});
@@ -102,7 +106,8 @@ async fn preview_stays_small_with_hundreds_of_missing_topics() {
     story.create_replay("plan", json!({})).await;
     let preview = story.previewed("plan").await;
     assert_eq!(preview.messages, 602, "{}", preview.summary);
-    let missing: Vec<_> = preview.problems.iter().filter(|problem| problem.type_ == ProblemType::TargetMissing).collect();
+    let missing: Vec<_> =
+        preview.problems.iter().filter(|problem| problem.type_ == ProblemType::TargetMissing).collect();
     assert_eq!(missing.iter().map(|problem| problem.messages).sum::<i64>(), 600);
     assert!(missing.iter().any(|problem| problem.message.contains("595 more problems of this type")), "{missing:?}");
     let size = serde_json::to_vec(&preview).expect("JSON").len();

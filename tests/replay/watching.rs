@@ -33,7 +33,11 @@ async fn timed_out_replay(name: &str, count: usize) -> Story {
     story
 }
 
-async fn until_status(story: &Story, description: &str, predicate: impl Fn(&DLQReplayStatus) -> bool) -> DLQReplayStatus {
+async fn until_status(
+    story: &Story,
+    description: &str,
+    predicate: impl Fn(&DLQReplayStatus) -> bool,
+) -> DLQReplayStatus {
     story.until_replay("try", description, predicate).await.status.expect("a status")
 }
 
@@ -82,7 +86,7 @@ async fn returns_after_the_end_are_reported() {
     story.start_consumer(accept_but("13,16", "REJECT")).await;
     let status = until_watch_ends(&story).await;
     assert_eq!((reason(&status).as_str(), counts(&status)), ("MessagesReturned", (10, 8, 2, Some(0))));
-    assert!(message(&status).starts_with("2 of 10 sent messages came back"), "{}", message(&status));
+    assert!(message(&status).starts_with("2 of 10 sent messages returned"), "{}", message(&status));
 }
 
 #[tokio::test]
@@ -90,7 +94,7 @@ async fn status_lists_unsettled_messages_after_a_return() {
     let story = Story::with_one_partition("watching-held", 10).await;
     story.start_consumer(json!({"default": "RENEW", "rules": [{"then": "REJECT", "offsets": "10"}]})).await;
     story.create_replay("try", json!({"action": "Replay"})).await;
-    let status = until_message(&story, "9 sent messages are still with the consumers").await;
+    let status = until_message(&story, "9 sent messages have not settled yet").await;
     assert_eq!((reason(&status).as_str(), ranges(&status.unsettled)), ("MessagesReturned", vec!["1-9"]));
     story.clients.change_rules(&story.name, accept()).await;
     assert_eq!(counts(&until_watch_ends(&story).await), (10, 9, 1, Some(0)));
@@ -106,7 +110,7 @@ async fn counts_keep_updating_after_cancel_or_interruption() {
             "Cancelled" => story.patch_replay("try", json!({"cancel": true})).await,
             _ => restart_operator(&mut story).await,
         }
-        until_message(&story, "10 sent messages are still with the consumers").await;
+        until_message(&story, "10 sent messages have not settled yet").await;
         story.start_consumer(accept()).await;
         let status = until_watch_ends(&story).await;
         assert_eq!((reason(&status).as_str(), counts(&status)), (expected_reason, (10, 10, 0, Some(0))));
@@ -117,7 +121,7 @@ async fn counts_keep_updating_after_cancel_or_interruption() {
 async fn expired_messages_are_listed_and_can_be_selected() {
     let story = timed_out_replay("watching-expired", 10).await;
     story.clients.ask("deleteRecords", json!({"topic": story.name, "partition": 0, "before": 14})).await;
-    let status = until_message(&story, "which of status.expired").await;
+    let status = until_message(&story, "which messages in status.expired").await;
     assert_eq!((reason(&status).as_str(), counts(&status)), ("Expired", (10, 0, 0, Some(6))));
     assert_eq!((ranges(&status.expired), ranges(&status.unsettled)), (vec!["0-3"], vec!["4-9"]));
     story.create_replay("again", json!({"selection": {"offsets": status.expired, "includeReplayed": true}})).await;

@@ -1,6 +1,6 @@
 //! Previews of targets that other applications' groups read.
 
-use super::{replay_expecting, assert_contains, is_blocked, empty_queue, now_millis, preview, problem, produce};
+use super::{assert_contains, empty_queue, is_blocked, now_millis, preview, problem, produce, replay_expecting};
 use crate::support::{Story, accept, forged, java, message, reason, until};
 use rdkafka::consumer::{BaseConsumer, CommitMode, Consumer};
 use rdkafka::{ClientConfig, Offset, TopicPartitionList};
@@ -87,7 +87,10 @@ async fn settling_group_that_would_lose_dead_letters_blocks() {
         let spec = create_target_group(&story, name, "earliest", dlq_topic).await;
         let small = json!({"resource": "TOPIC", "name": dlq_topic, "set": {"max.message.bytes": "100"}});
         story.clients.ask("alterConfigs", small).await;
-        assert_contains(&problem(&preview(&story, name, spec).await, ProblemType::DeadLettersWouldBeLost).message, cause);
+        assert_contains(
+            &problem(&preview(&story, name, spec).await, ProblemType::DeadLettersWouldBeLost).message,
+            cause,
+        );
         replay_expecting(&story, name, "Blocked").await;
         assert_eq!(story.clients.read(name, "read_uncommitted").await, []);
     }

@@ -1,6 +1,6 @@
 //! Replays of records that are compressed, carry their own timestamps, use another partitioner or are compacted.
 
-use super::{replay_expecting, assert_contains, is_blocked, empty_queue, now_millis, preview, problem, produce};
+use super::{assert_contains, empty_queue, is_blocked, now_millis, preview, problem, produce, replay_expecting};
 use crate::support::{Found, accept, base64, forged, until};
 use rdkafka::producer::{FutureProducer, FutureRecord};
 use redrive::api::ProblemType;
@@ -38,7 +38,11 @@ async fn compressed_and_near_limit_records_are_replayed() {
 async fn trust_sources_overrides_a_guess_caused_by_clock_skew() {
     let name = "records-clock";
     let story = empty_queue(name).await.and_dead_letters(1, json!({})).await;
-    produce(&story, json!([{"partition": 0, "value": "YQ==", "timestamp": now_millis() - HOUR_MILLIS}, {"partition": 0}])).await;
+    produce(
+        &story,
+        json!([{"partition": 0, "value": "YQ==", "timestamp": now_millis() - HOUR_MILLIS}, {"partition": 0}]),
+    )
+    .await;
     // A broker cannot be made to write dead letters with past timestamps, so the test forges them.
     let dead_letter = |offset, time: i64| forged(name, name, 0, offset, json!({"timestamp": time}));
     let dead_letters = [dead_letter(1, now_millis() - HOUR_MILLIS - 300_000), dead_letter(2, 86_400_000)];
@@ -48,7 +52,7 @@ async fn trust_sources_overrides_a_guess_caused_by_clock_skew() {
     let guess = problem(&plan, ProblemType::SourceRecreated);
     assert_eq!((guess.messages, guess.blocking), (1, true));
     assert_eq!(problem(&plan, ProblemType::TimestampsImplausible).messages, 1);
-    for part in ["This is a guess", "a record of 20", "its dead letter of 20", "spec.trustSources: [records-clock]"] {
+    for part in ["may have been recreated", "a record from 20", "a dead letter from 20", "spec.trustSources: [records-clock]"] {
         assert_contains(&guess.message, part);
     }
     story.patch_replay("plan", json!({"trustSources": [name]})).await;
@@ -73,7 +77,12 @@ async fn compacted_messages_do_not_block_and_can_be_dismissed() {
     until("compaction", first_offset, |offset| *offset == 2).await;
     for (name, expected_reason) in [("first", "AllSettled"), ("second", "NothingSelected")] {
         let plan = preview(&story, name, json!({})).await;
-        assert_eq!((problem(&plan, ProblemType::Superseded).messages, is_blocked(&plan)), (2, false), "{}", plan.summary);
+        assert_eq!(
+            (problem(&plan, ProblemType::Superseded).messages, is_blocked(&plan)),
+            (2, false),
+            "{}",
+            plan.summary
+        );
         replay_expecting(&story, name, expected_reason).await;
     }
     story.create_replay("dismiss", json!({"action": "Dismiss"})).await;
@@ -96,7 +105,7 @@ async fn original_timestamps_are_kept_and_checked_against_retention() {
     }
     story.start_consumer(accept()).await;
     let plan = preview(&story, "back", json!({"target": {"timestamp": "Original"}})).await;
-    assert_contains(&plan.summary, "may delete the oldest in 16");
+    assert_contains(&plan.summary, "may delete the oldest record in 16");
     replay_expecting(&story, "back", "AllSettled").await;
     let records = story.clients.ask("readTopic", json!({"topic": story.name, "isolation": "read_committed"})).await;
     assert_eq!([3, 4, 5].map(|index| records[index]["timestamp"].clone()), times.map(Value::from));

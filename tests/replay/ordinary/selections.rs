@@ -1,6 +1,6 @@
 //! What handwritten selections match, and how the preview explains an empty result.
 
-use super::{replay_expecting, assert_contains, empty_queue, preview, produce};
+use super::{assert_contains, empty_queue, preview, produce, replay_expecting};
 use crate::plugin::user::User;
 use crate::support::{Cluster, Story, accept, base64, message, until};
 use serde_json::json;
@@ -31,27 +31,30 @@ async fn selects_by_payload_text_and_binary_key() {
     story.create_replay("invalid", json!({"selection": {"keys": ["xyz"], "keyEncoding": "Hex"}})).await;
     let (reason, status) = story.finished("invalid").await;
     assert_eq!(reason, "Blocked");
-    assert_contains(&message(&status), "spec.selection.keys[0] is not Hex");
+    assert_contains(&message(&status), "spec.selection.keys[0] is not valid Hex");
 }
 
 #[tokio::test]
 async fn empty_selection_names_the_filter_that_excluded_all() {
     let story = Story::with_dead_letters("typed-miss", 4).await;
     let cases = [
-        (json!({"sourceTopics": ["Typed-Miss"]}), "selection.sourceTopics left out 4: they came from typed-miss"),
+        (json!({"sourceTopics": ["Typed-Miss"]}), "selection.sourceTopics excluded 4: they came from typed-miss"),
         (
             json!({"messageContains": "v1"}),
             "\"Offset rejected by client.\". To search the message, use payloadContains",
         ),
         (json!({"headers": [{"name": "App-Id", "value": "id-1"}]}), "no header of that name; some have \"app.id\""),
-        (json!({"headers": [{"name": "app.id", "value": "ID-1"}]}), "the header with another value"),
-        (json!({"excludeOffsets": [{"partition": 5, "ranges": 1}]}), "has no 5@1, so excluding it keeps nothing back"),
+        (json!({"headers": [{"name": "app.id", "value": "ID-1"}]}), "the header with a different value"),
+        (json!({"excludeOffsets": [{"partition": 5, "ranges": 1}]}), "has no 5@1, so excluding it has no effect"),
         (json!({"keys": ["6b31"]}), "selection.keyEncoding"),
         (json!({"causes": ["DeliveryLimit"]}), "their cause is Rejected"),
-        (json!({"deadLettered": {"until": "2020-01-01T00:00:00Z"}}), "deadLettered left out 4: they are from 20"),
+        (json!({"deadLettered": {"until": "2020-01-01T00:00:00Z"}}), "deadLettered excluded 4: they are from 20"),
     ];
     for (case, (selection, expected)) in cases.into_iter().enumerate() {
-        assert_contains(&preview(&story, &format!("case-{case}"), json!({"selection": selection})).await.summary, expected);
+        assert_contains(
+            &preview(&story, &format!("case-{case}"), json!({"selection": selection})).await.summary,
+            expected,
+        );
     }
 }
 
@@ -77,7 +80,7 @@ async fn printed_start_command_has_no_nested_quotes_and_takes_a_reason() {
     let is_no_consumers = |problem: &redrive::api::Problem| problem.type_ == redrive::api::ProblemType::NoLiveConsumers;
     assert!(problems.iter().all(is_no_consumers), "defaults and repeated keys must not warn: {problems:?}");
     let text = message(&story.replay("plan").await.status.expect("a status"));
-    let command = text.split_once("Replay exactly this: kubectl ").expect("a command").1;
+    let command = text.split_once("without the plugin: kubectl ").expect("a command").1;
     let [before, patch, ""] = command.split(['"', '\'']).collect::<Vec<_>>()[..] else { panic!("{command}") };
     let patch = patch.replace('}', ", reason: INC-77}");
     let arguments: Vec<_> = before.split_whitespace().chain([patch.as_str()]).collect();
@@ -99,7 +102,7 @@ async fn returned_message_with_two_dead_letters_is_sent_once() {
     story.start_consumer(accept()).await;
     let user = User::of("typed-both").await;
     let older = "typed-both --include-replayed --message 0@0";
-    user.reads(&format!("preview {older}"), 0, &["choose its newer dead letter instead"]).await;
+    user.reads(&format!("preview {older}"), 0, &["select its newer dead letter instead"]).await;
     user.reads(&format!("dismiss {older} --yes"), 0, &["stays open unless its newest dead letter"]).await;
     preview(&story, "all", json!({"selection": {"includeReplayed": true}})).await;
     replay_expecting(&story, "all", "AllSettled").await;

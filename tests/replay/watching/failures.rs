@@ -1,6 +1,8 @@
 //! Brokers drop dead letters, or an ACL is revoked, while Redrive waits for messages to settle.
 
-use super::{counts, short_timeout_spec, restart_operator, timed_out_replay, until_status, until_message, until_watch_ends};
+use super::{
+    counts, restart_operator, short_timeout_spec, timed_out_replay, until_message, until_status, until_watch_ends,
+};
 use crate::support::secured::{PASSWORD, Secured, USER};
 use crate::support::{Cluster, Kafka, Options, Story, accept, message, reason, reject};
 use serde_json::json;
@@ -54,7 +56,11 @@ async fn target_groups_dlq_may_appear_late_but_needs_the_prefix() {
     assert!(message(&blocked).contains("dlq.scratch-lost"), "{}", message(&blocked));
     story.clients.change_rules("scratch-lost", reject()).await;
     story.patch_replay("try", json!({"cancel": true})).await;
-    assert_eq!(counts(&until_watch_ends(&story).await), (10, 0, 0, Some(10)), "lost messages must not count as settled");
+    assert_eq!(
+        counts(&until_watch_ends(&story).await),
+        (10, 0, 0, Some(10)),
+        "lost messages must not count as settled"
+    );
 }
 
 #[tokio::test]
