@@ -52,7 +52,9 @@ async fn trust_sources_overrides_a_guess_caused_by_clock_skew() {
     let guess = problem(&plan, ProblemType::SourceRecreated);
     assert_eq!((guess.messages, guess.blocking), (1, true));
     assert_eq!(problem(&plan, ProblemType::TimestampsImplausible).messages, 1);
-    for part in ["may have been recreated", "a record from 20", "a dead letter from 20", "spec.trustSources: [records-clock]"] {
+    for part in
+        ["may have been recreated", "a record from 20", "a dead letter from 20", "spec.trustSources: [records-clock]"]
+    {
         assert_contains(&guess.message, part);
     }
     story.patch_replay("plan", json!({"trustSources": [name]})).await;
