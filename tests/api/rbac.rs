@@ -1,84 +1,95 @@
-//! Who may preview, replay, and write a status: tried on the API server as users who have and who lack the right.
+//! The admission policies and the chart's roles, tested by impersonating users with and without each permission.
 
-use crate::support::Cluster;
+use crate::install::chart::chart;
+use crate::support::apply::with;
+use crate::support::{Cluster, until};
 use serde_json::{Value, json};
-use std::path::Path;
 
-const NAMESPACE: &str = "who-may";
+const NAMESPACE: &str = "permissions";
 const IMAGE: &str = "--set=image.repository=redrive";
-const OPERATOR: &str = "system:serviceaccount:who-may:who-redrive";
+const OPERATOR: &str = "system:serviceaccount:permissions:rbac-redrive";
 
-/// A user, what further rights beside writing DLQReplays, and their statuses, the user has.
+const NEEDS_PREVIEW: &str = "the verb preview on sharegroupdlqs/orders";
+const NEEDS_REPLAY: &str = "the verb replay on";
+const NEEDS_PUBLISH: &str = "the verb publish on";
+const NEEDS_PUBLISH_ANYWHERE: &str = "the verb publish on all targettopics";
+const OPERATOR_ONLY: &str = "only the operator";
+
+/// The RBAC rules of every user. They allow all writes, so any denial comes from an admission policy.
+const BASE_RULES: &str = "[\
+    {apiGroups: [redrive.dev], verbs: [get, list, create, update, patch, delete], \
+     resources: [dlqqueries, dlqqueries/status, dlqreplays, dlqreplays/status, sharegroupdlqs/status]}, \
+    {apiGroups: [redrive.dev], resources: [sharegroupdlqs], verbs: [create]}]";
+
+/// Each user's name and RBAC rules in addition to [`BASE_RULES`].
 const USERS: [(&str, &str); 5] = [
-    ("nina", "[]"),
-    ("pia", "[{apiGroups: [redrive.dev], resources: [sharegroupdlqs], resourceNames: [orders], verbs: [preview]}]"),
+    ("basic", "[]"),
     (
-        "rob",
+        "previewer",
+        "[{apiGroups: [redrive.dev], resources: [sharegroupdlqs], resourceNames: [orders], verbs: [preview]}]",
+    ),
+    (
+        "replayer",
         "[{apiGroups: [redrive.dev], resources: [sharegroupdlqs], resourceNames: [orders], verbs: [preview, replay, publish]}, \
           {apiGroups: [''], resources: [secrets], resourceNames: [kafka-user], verbs: [get]}]",
     ),
     (
-        "sam",
+        "scratch-replayer",
         "[{apiGroups: [redrive.dev], resources: [sharegroupdlqs], resourceNames: [orders], verbs: [preview, replay]}, \
           {apiGroups: [redrive.dev], resources: [targettopics], resourceNames: [scratch], verbs: [publish]}]",
     ),
     (
-        "ann",
+        "publisher",
         "[{apiGroups: [redrive.dev], resources: [sharegroupdlqs, targettopics], verbs: [preview, replay, publish]}]",
     ),
 ];
 
-struct World {
+/// Returns the YAML of a Role and of a RoleBinding that grants it to `user`.
+fn role_and_binding(name: &str, user: &str, rules: &str) -> String {
+    let metadata = json!({"name": name, "namespace": NAMESPACE});
+    let role = format!("{{apiVersion: rbac.authorization.k8s.io/v1, kind: Role, metadata: {{name: {name}, namespace: {NAMESPACE}}}, rules: {rules}}}");
+    let binding = json!({
+        "apiVersion": "rbac.authorization.k8s.io/v1", "kind": "RoleBinding", "metadata": metadata,
+        "roleRef": {"apiGroup": "rbac.authorization.k8s.io", "kind": "Role", "name": name},
+        "subjects": [{"apiGroup": "rbac.authorization.k8s.io", "kind": "User", "name": user}],
+    });
+    format!("{role}\n---\n{binding}")
+}
+
+/// A chart release whose policies cover only [`NAMESPACE`], with [`USERS`] bound to their roles.
+struct Fixture {
     cluster: &'static Cluster,
 }
 
-impl World {
-    async fn begin() -> Self {
+impl Fixture {
+    async fn install() -> Self {
         let cluster = Cluster::shared().await;
         cluster.namespace(NAMESPACE).await;
-        let chart = Path::new(env!("CARGO_MANIFEST_DIR")).join("charts/redrive").to_string_lossy().into_owned();
-        let only_here = format!("watchNamespaces={{{NAMESPACE}}}");
-        let install = ["install", "who", &chart, "-n", NAMESPACE, "--set", "crds.install=false", "--set", &only_here];
-        cluster.helm(&[&install[..], &[IMAGE]].concat()).await.expect("it is installed");
-        for (user, rights) in USERS {
-            let binding = json!({
-                "apiVersion": "rbac.authorization.k8s.io/v1", "kind": "RoleBinding",
-                "metadata": {"name": user, "namespace": NAMESPACE},
-                "roleRef": {"apiGroup": "rbac.authorization.k8s.io", "kind": "Role", "name": user},
-                "subjects": [{"apiGroup": "rbac.authorization.k8s.io", "kind": "User", "name": user}],
-            });
-            let role = format!(
-                "{{apiVersion: rbac.authorization.k8s.io/v1, kind: Role, metadata: {{name: {user}, namespace: {NAMESPACE}}}, rules: \
-                 [{{apiGroups: [redrive.dev], resources: [dlqqueries, dlqqueries/status, dlqreplays, dlqreplays/status, sharegroupdlqs/status], verbs: [get, list, create, update, patch, delete]}}, \
-                 {{apiGroups: [redrive.dev], resources: [sharegroupdlqs], verbs: [create]}}]}}\n---\n\
-                 {{apiVersion: rbac.authorization.k8s.io/v1, kind: Role, metadata: {{name: {user}-more, namespace: {NAMESPACE}}}, rules: {rights}}}\n---\n{binding}\n---\n{}",
-                json!({
-                    "apiVersion": "rbac.authorization.k8s.io/v1", "kind": "RoleBinding",
-                    "metadata": {"name": format!("{user}-more"), "namespace": NAMESPACE},
-                    "roleRef": {"apiGroup": "rbac.authorization.k8s.io", "kind": "Role", "name": format!("{user}-more")},
-                    "subjects": [{"apiGroup": "rbac.authorization.k8s.io", "kind": "User", "name": user}],
-                })
-            );
-            cluster.kubectl_with(&["apply", "-f", "-"], &role).await.expect("the rights are taken");
+        let values = format!("--set=crds.install=false,watchNamespaces={{{NAMESPACE}}}");
+        cluster.helm(&["install", "rbac", &chart(), "-n", NAMESPACE, &values, IMAGE]).await.expect("helm install");
+        for (user, extra_rules) in USERS {
+            let base = role_and_binding(user, user, BASE_RULES);
+            let extra = role_and_binding(&format!("{user}-extra"), user, extra_rules);
+            cluster.kubectl_with(&["apply", "-f", "-"], &format!("{base}\n---\n{extra}")).await.expect("apply the roles");
         }
-        let world = Self { cluster };
-        // A policy counts a moment after it is made.
-        let refused = || async { world.create("nina", "probe", json!({}), json!({})).await };
-        crate::support::until("the policies", refused, |answer| answer.is_err()).await.expect_err("refused");
-        world
+        let fixture = Self { cluster };
+        // The API server starts to enforce a policy shortly after it is created. Until then the probe succeeds or already exists.
+        let probe = async || fixture.create_replay("basic", "probe", json!({}), json!({})).await;
+        let is_denied = |result: &Result<String, String>| result.as_ref().is_err_and(|error| error.contains(NEEDS_PREVIEW));
+        until("the policies to take effect", probe, is_denied).await.expect_err("a denial");
+        fixture
     }
 
-    async fn create(&self, user: &str, name: &str, spec: Value, annotations: Value) -> Result<String, String> {
-        let mut whole = json!({"dlqRef": {"name": "orders"}});
-        spec.as_object().into_iter().flatten().for_each(|(field, value)| whole[field] = value.clone());
+    async fn create_replay(&self, user: &str, name: &str, spec: Value, annotations: Value) -> Result<String, String> {
+        let spec = with(&json!({"dlqRef": {"name": "orders"}}), spec);
         let metadata = json!({"name": name, "namespace": NAMESPACE, "annotations": annotations});
         let object =
-            json!({"apiVersion": "redrive.dev/v1alpha1", "kind": "DLQReplay", "metadata": metadata, "spec": whole});
+            json!({"apiVersion": "redrive.dev/v1alpha1", "kind": "DLQReplay", "metadata": metadata, "spec": spec});
         self.cluster.kubectl_with(&["create", "--as", user, "--validate=false", "-f", "-"], &object.to_string()).await
     }
 
-    /// A ShareGroupDLQ that is to connect so.
-    async fn declare(&self, user: &str, kafka: &Value) -> Result<String, String> {
+    /// Dry-runs the creation of a ShareGroupDLQ with the given `spec.kafka`.
+    async fn try_create_dlq(&self, user: &str, kafka: &Value) -> Result<String, String> {
         let spec = json!({"kafka": kafka, "groupId": "orders"});
         let metadata = json!({"name": "orders", "namespace": NAMESPACE});
         let object =
@@ -87,24 +98,19 @@ impl World {
         self.cluster.kubectl_with(&create, &object.to_string()).await
     }
 
-    async fn patch(&self, user: &str, name: &str, patch: Value) -> Result<String, String> {
+    async fn patch_replay(&self, user: &str, name: &str, patch: Value) -> Result<String, String> {
         let patch = patch.to_string();
-        let of = ["-n", NAMESPACE, "patch", "dlqreplay", name, "--as", user, "--type", "merge", "-p", &patch];
-        self.cluster.kubectl(&of).await
+        self.kubectl_as(user, &["patch", "dlqreplay", name, "--type", "merge", "-p", &patch]).await
     }
 
-    async fn tell(&self, user: &str, name: &str, token: &str) -> Result<String, String> {
-        self.tell_quoting(user, name, token, None).await
-    }
-
-    /// A status whose preview is, if `quoted` names it, another DLQReplay's.
-    async fn tell_quoting(&self, user: &str, name: &str, token: &str, quoted: Option<&str>) -> Result<String, String> {
+    /// Writes `status.preview` of a DLQReplay. `quotes` names the DLQReplay that the preview was taken from, if any.
+    async fn write_preview(&self, user: &str, name: &str, token: &str, quotes: Option<&str>) -> Result<String, String> {
         let time = "2026-01-01T00:00:00Z";
         let mut preview = json!({
             "token": token, "takenAt": time, "evaluationTime": time, "summary": "s", "messages": 1, "entries": 1,
         });
-        if let Some(quoted) = quoted {
-            preview["quotes"] = quoted.into();
+        if let Some(quotes) = quotes {
+            preview["quotes"] = quotes.into();
         }
         let object = json!({
             "apiVersion": "redrive.dev/v1alpha1", "kind": "DLQReplay", "metadata": {"name": name, "namespace": NAMESPACE},
@@ -114,132 +120,154 @@ impl World {
         self.cluster.kubectl_with(&apply, &object.to_string()).await
     }
 
-    /// The status of a ShareGroupDLQ is not the user's to write either.
-    async fn tell_dlq(&self, user: &str) {
-        let object = json!({
-            "apiVersion": "redrive.dev/v1alpha1", "kind": "ShareGroupDLQ",
-            "metadata": {"name": "told", "namespace": NAMESPACE},
-            "spec": {"kafka": {"bootstrapServers": "elsewhere:9092"}, "groupId": "told"},
-        });
-        self.cluster.kubectl_with(&["create", "-f", "-"], &object.to_string()).await.expect("it is taken");
-        let patch = json!({"status": {"observedGeneration": 7}}).to_string();
-        let patch = ["patch", "sharegroupdlq", "told", "--subresource", "status", "--type", "merge", "-p", &patch];
-        let answer = self.cluster.kubectl(&[&["-n", NAMESPACE, "--as", user][..], &patch].concat()).await;
-        check("a status of a ShareGroupDLQ by a user", answer, Some("only the operator"));
+    async fn kubectl_as(&self, user: &str, arguments: &[&str]) -> Result<String, String> {
+        self.cluster.kubectl(&[&["-n", NAMESPACE, "--as", user], arguments].concat()).await
     }
 
-    async fn questions_take_the_verb_preview(&self) {
-        let ask = async |user: &str, dlq: &str| {
-            let spec = json!({"dlqRef": {"name": dlq}, "groups": {}});
-            let object = json!({"apiVersion": "redrive.dev/v1alpha1", "kind": "DLQQuery", "metadata": {"name": user}, "spec": spec});
-            self.cluster.kubectl_with(&["-n", NAMESPACE, "create", "--as", user, "-f", "-"], &object.to_string()).await
-        };
-        check("nina asks", ask("nina", "orders").await, Some("the verb preview on sharegroupdlqs/orders"));
-        check("pia asks about another queue", ask("pia", "others").await, Some("sharegroupdlqs/others"));
-        check("pia asks", ask("pia", "orders").await, None);
-        let patch = ["patch", "dlqquery", "pia", "--subresource=status", "--type=merge", "-p", "status: {answer: x}"];
-        check(
-            "an answer by a user",
-            self.cluster.kubectl(&[&["-n", NAMESPACE, "--as", "nina"][..], &patch].concat()).await,
-            Some("only the operator"),
-        );
-    }
-
-    async fn asked_by(&self, name: &str) -> String {
+    async fn requested_by(&self, name: &str) -> String {
         let path = r"jsonpath={.metadata.annotations.redrive\.dev/replay-requested-by}";
-        self.cluster.kubectl(&["-n", NAMESPACE, "get", "dlqreplay", name, "-o", path]).await.expect("the object")
+        self.cluster.kubectl(&["-n", NAMESPACE, "get", "dlqreplay", name, "-o", path]).await.expect("get the DLQReplay")
     }
 }
 
-fn check(what: &str, answer: Result<String, String>, refusal: Option<&str>) {
-    match (answer, refusal) {
-        (Ok(_), None) => {}
-        (Err(error), Some(refusal)) => assert!(error.contains(refusal), "{what}: {error}"),
-        (answer, refusal) => panic!("{what}: {answer:?}, expected {refusal:?}"),
-    }
+#[track_caller]
+fn assert_allowed(case: &str, result: Result<String, String>) {
+    assert!(result.is_ok(), "{case}: {result:?}");
 }
 
+#[track_caller]
+fn assert_denied(case: &str, result: Result<String, String>, expected: &str) {
+    assert!(result.as_ref().is_err_and(|error| error.contains(expected)), "{case}: {result:?}, expected {expected:?}");
+}
+
+fn replay_spec(overrides: Value) -> Value {
+    with(&json!({"action": "Replay"}), overrides)
+}
+
+/// The steps share one Helm release and run in order, because later steps use the DLQReplay `preview` that the first one creates.
 #[tokio::test]
-async fn each_path_to_a_replay_asks_for_its_rights_and_who_asked_is_recorded() {
-    let world = World::begin().await;
-    let scratch = json!({"topic": "scratch"});
-    let replay = |more: Value| {
-        let mut spec = json!({"action": "Replay"});
-        more.as_object().into_iter().flatten().for_each(|(field, value)| spec[field] = value.clone());
-        spec
-    };
-    let (preview, verb_replay, publish) =
-        ("the verb preview on sharegroupdlqs/orders", "the verb replay on", "the verb publish on");
-    let created = [
-        ("nina", "n", json!({}), Some(preview)),
-        ("pia", "p", json!({}), None),
-        ("pia", "p-replay", replay(json!({})), Some(verb_replay)),
-        ("pia", "p-dismiss", json!({"action": "Dismiss"}), Some(verb_replay)),
-        ("rob", "r", replay(json!({})), None),
-        ("rob", "r-dismiss", json!({"action": "Dismiss"}), None),
-        ("rob", "r-elsewhere", json!({"dlqRef": {"name": "others"}}), Some("sharegroupdlqs/others")),
-        ("rob", "r-scratch", replay(json!({"target": scratch})), Some("targettopics/scratch")),
-        (
-            "rob",
-            "r-quote",
-            replay(json!({"previewToken": "pv1-00000000000000000000"})),
-            Some("the token of another DLQReplay"),
-        ),
-        ("sam", "s", replay(json!({})), Some(publish)),
-        ("sam", "s-scratch", replay(json!({"target": scratch})), None),
-        ("sam", "s-other", replay(json!({"target": {"topic": "other"}})), Some("targettopics/other")),
+async fn policies_enforce_permissions_and_record_the_requester() {
+    let fixture = Fixture::install().await;
+    check_creating_replays(&fixture).await;
+    check_updating_a_replay(&fixture).await;
+    check_resuming_with_a_quoted_token(&fixture).await;
+    check_secret_references(&fixture).await;
+    check_dlq_status(&fixture).await;
+    check_queries(&fixture).await;
+    check_requester_annotation(&fixture).await;
+    let deleted = fixture.kubectl_as("basic", &["delete", "dlqreplay", "preview", "--wait=false"]).await;
+    assert_allowed("delete without custom verbs", deleted);
+}
+
+async fn check_creating_replays(fixture: &Fixture) {
+    let dismiss = json!({"action": "Dismiss"});
+    let replay_to = |topic: &str| replay_spec(json!({"target": {"topic": topic}}));
+    let with_token = replay_spec(json!({"previewToken": "pv1-00000000000000000000"}));
+    let cases = [
+        ("basic", "denied-preview", json!({}), Some(NEEDS_PREVIEW)),
+        ("previewer", "preview", json!({}), None),
+        ("previewer", "denied-replay", replay_spec(json!({})), Some(NEEDS_REPLAY)),
+        ("previewer", "denied-dismiss", dismiss.clone(), Some(NEEDS_REPLAY)),
+        ("replayer", "replay", replay_spec(json!({})), None),
+        ("replayer", "dismiss", dismiss, None),
+        ("replayer", "denied-queue", json!({"dlqRef": {"name": "other"}}), Some("sharegroupdlqs/other")),
+        ("replayer", "denied-scratch", replay_to("scratch"), Some("targettopics/scratch")),
+        ("replayer", "denied-token", with_token, Some(NEEDS_PUBLISH_ANYWHERE)),
+        ("scratch-replayer", "denied-source", replay_spec(json!({})), Some(NEEDS_PUBLISH)),
+        ("scratch-replayer", "scratch", replay_to("scratch"), None),
+        ("scratch-replayer", "denied-target", replay_to("other"), Some("targettopics/other")),
     ];
-    for (user, name, spec, refusal) in created {
-        check(name, world.create(user, name, spec, json!({})).await, refusal);
+    for (user, name, spec, denial) in cases {
+        let result = fixture.create_replay(user, name, spec, json!({})).await;
+        match denial {
+            Some(expected) => assert_denied(name, result, expected),
+            None => assert_allowed(name, result),
+        }
     }
-    let start = json!({"spec": {"action": "Replay", "previewToken": "pv1-11111111111111111111"}});
-    check("a status by a user", world.tell("rob", "p", "pv1-11111111111111111111").await, Some("only the operator"));
-    check("a status by the operator", world.tell(OPERATOR, "p", "pv1-11111111111111111111").await, None);
-    check("pia starts hers", world.patch("pia", "p", start.clone()).await, Some(verb_replay));
-    check("rob starts pia's", world.patch("rob", "p", start).await, None);
-    for change in [
+}
+
+async fn check_updating_a_replay(fixture: &Fixture) {
+    let token = "pv1-11111111111111111111";
+    assert_denied("user writes status", fixture.write_preview("replayer", "preview", token, None).await, OPERATOR_ONLY);
+    assert_allowed("operator writes status", fixture.write_preview(OPERATOR, "preview", token, None).await);
+    for patch in [
+        json!({"spec": {"action": "Replay", "previewToken": token}}),
         json!({"spec": {"suspend": true}}),
         json!({"spec": {"messagesPerSecond": 5}}),
         json!({"spec": {"cancel": true}}),
     ] {
-        check("pia changes a replay", world.patch("pia", "p", change.clone()).await, Some(verb_replay));
-        check("rob changes a replay", world.patch("rob", "p", change).await, None);
+        let case = patch.to_string();
+        assert_denied(&case, fixture.patch_replay("previewer", "preview", patch.clone()).await, NEEDS_REPLAY);
+        assert_allowed(&case, fixture.patch_replay("replayer", "preview", patch).await);
     }
+    let label = json!({"metadata": {"labels": {"team": "shop"}}});
+    assert_allowed("label without custom verbs", fixture.patch_replay("basic", "preview", label).await);
+}
+
+/// A policy can't see the target of the DLQReplay that a token was taken from, so the user must be allowed to publish anywhere.
+async fn check_resuming_with_a_quoted_token(fixture: &Fixture) {
     let token = "pv1-22222222222222222222";
-    let quoting = replay(json!({"previewToken": token, "suspend": true}));
-    check("ann may publish everywhere", world.create("ann", "q", quoting, json!({})).await, None);
-    check("its target is another's", world.tell_quoting(OPERATOR, "q", token, Some("p")).await, None);
-    let resumed = world.patch("rob", "q", json!({"spec": {"suspend": false}})).await;
-    check("rob resumes what goes to where he can't see", resumed, Some("the token of another DLQReplay"));
+    let spec = replay_spec(json!({"previewToken": token, "suspend": true}));
+    assert_allowed("create with a token", fixture.create_replay("publisher", "quoting", spec, json!({})).await);
+    assert_allowed("operator writes status", fixture.write_preview(OPERATOR, "quoting", token, Some("preview")).await);
+    let resumed = fixture.patch_replay("replayer", "quoting", json!({"spec": {"suspend": false}})).await;
+    assert_denied("resume with a quoted token", resumed, NEEDS_PUBLISH_ANYWHERE);
+}
+
+async fn check_secret_references(fixture: &Fixture) {
     let secret = json!({"name": "kafka-user"});
     for kafka in [
         json!({"bootstrapServers": "elsewhere:9092", "sasl": {"mechanism": "PLAIN", "secret": secret}}),
         json!({"bootstrapServers": "elsewhere:9092", "tls": {"clientSecret": secret}}),
         json!({"bindingSecret": secret}),
     ] {
-        check("nina has a Secret used", world.declare("nina", &kafka).await, Some("secrets/kafka-user"));
-        check("rob has one used that he may read", world.declare("rob", &kafka).await, None);
+        assert_denied("unreadable Secret", fixture.try_create_dlq("basic", &kafka).await, "secrets/kafka-user");
+        assert_allowed("readable Secret", fixture.try_create_dlq("replayer", &kafka).await);
     }
-    let open = json!({"bootstrapServers": "elsewhere:9092"});
-    check("nina needs none", world.declare("nina", &open).await, None);
-    world.tell_dlq("nina").await;
-    world.questions_take_the_verb_preview().await;
-    let label = json!({"metadata": {"labels": {"team": "shop"}}});
-    check("metadata is nobody's replay", world.patch("nina", "p", label).await, None);
+    let plaintext = json!({"bootstrapServers": "elsewhere:9092"});
+    assert_allowed("no Secret", fixture.try_create_dlq("basic", &plaintext).await);
+}
 
-    assert_eq!(world.asked_by("p").await, "rob", "who started it, and not who made it");
-    let boss = json!({"redrive.dev/replay-requested-by": "boss"});
-    check("a forged name", world.create("rob", "forged", replay(json!({})), boss.clone()).await, None);
-    assert_eq!(world.asked_by("forged").await, "rob");
-    check("a forged name on it", world.patch("rob", "forged", json!({"metadata": {"annotations": boss}})).await, None);
-    assert_eq!(world.asked_by("forged").await, "rob");
-    let delete = ["-n", NAMESPACE, "delete", "dlqreplay", "p", "--as", "nina", "--wait=false"];
-    check("nina deletes", world.cluster.kubectl(&delete).await, None);
+async fn check_dlq_status(fixture: &Fixture) {
+    let object = json!({
+        "apiVersion": "redrive.dev/v1alpha1", "kind": "ShareGroupDLQ",
+        "metadata": {"name": "guarded", "namespace": NAMESPACE},
+        "spec": {"kafka": {"bootstrapServers": "elsewhere:9092"}, "groupId": "guarded"},
+    });
+    fixture.cluster.kubectl_with(&["create", "-f", "-"], &object.to_string()).await.expect("create the ShareGroupDLQ");
+    let status = json!({"status": {"observedGeneration": 7}}).to_string();
+    let patch = ["patch", "sharegroupdlq", "guarded", "--subresource", "status", "--type", "merge", "-p", &status];
+    assert_denied("user writes ShareGroupDLQ status", fixture.kubectl_as("basic", &patch).await, OPERATOR_ONLY);
+}
+
+async fn check_queries(fixture: &Fixture) {
+    let query = async |user: &str, dlq: &str| {
+        let spec = json!({"dlqRef": {"name": dlq}, "groups": {}});
+        let object =
+            json!({"apiVersion": "redrive.dev/v1alpha1", "kind": "DLQQuery", "metadata": {"name": user}, "spec": spec});
+        fixture.cluster.kubectl_with(&["-n", NAMESPACE, "create", "--as", user, "-f", "-"], &object.to_string()).await
+    };
+    assert_denied("query without preview", query("basic", "orders").await, NEEDS_PREVIEW);
+    assert_denied("query of another queue", query("previewer", "other").await, "sharegroupdlqs/other");
+    assert_allowed("query with preview", query("previewer", "orders").await);
+    let patch = ["patch", "dlqquery", "previewer", "--subresource=status", "--type=merge", "-p", "status: {answer: x}"];
+    assert_denied("user writes DLQQuery status", fixture.kubectl_as("basic", &patch).await, OPERATOR_ONLY);
+}
+
+async fn check_requester_annotation(fixture: &Fixture) {
+    assert_eq!(fixture.requested_by("preview").await, "replayer", "the user who started it, not the one who created it");
+    let forged = json!({"redrive.dev/replay-requested-by": "boss"});
+    let created = fixture.create_replay("replayer", "forged", replay_spec(json!({})), forged.clone()).await;
+    assert_allowed("create with a forged requester", created);
+    assert_eq!(fixture.requested_by("forged").await, "replayer");
+    let patched = fixture.patch_replay("replayer", "forged", json!({"metadata": {"annotations": forged}})).await;
+    assert_allowed("patch with a forged requester", patched);
+    assert_eq!(fixture.requested_by("forged").await, "replayer");
 }
 
 const ROLES: [&str; 4] = ["viewer", "previewer", "replayer", "admin"];
 
-/// Verb and resource, and whom of `ROLES` they are allowed.
+/// A verb, a resource, and whether each of [`ROLES`] allows them.
 const ALLOWED: [(&str, &str, [bool; 4]); 13] = [
     ("get", "dlqqueries", [false, true, true, true]),
     ("watch", "dlqqueries", [false, true, true, true]),
@@ -256,53 +284,55 @@ const ALLOWED: [(&str, &str, [bool; 4]); 13] = [
     ("publish", "targettopics", [false, false, false, true]),
 ];
 
-/// Asked as the policies do, which also ask about a resource that no API server has.
-async fn may(cluster: &Cluster, user: &str, verb: &str, resource: &str) -> bool {
-    let about = json!({"namespace": "default", "verb": verb, "group": "redrive.dev", "resource": resource});
+/// Runs the same authorization check as the policies. It also works for `targettopics`, which the API server does not serve.
+async fn is_allowed(cluster: &Cluster, user: &str, verb: &str, resource: &str) -> bool {
+    let attributes = json!({"namespace": "default", "verb": verb, "group": "redrive.dev", "resource": resource});
     let review = json!({
         "apiVersion": "authorization.k8s.io/v1", "kind": "SubjectAccessReview",
-        "spec": {"user": user, "resourceAttributes": about},
+        "spec": {"user": user, "resourceAttributes": attributes},
     });
-    let ask = ["create", "-f", "-", "-o", "jsonpath={.status.allowed}"];
-    cluster.kubectl_with(&ask, &review.to_string()).await.expect("an answer") == "true"
+    let create = ["create", "-f", "-", "-o", "jsonpath={.status.allowed}"];
+    cluster.kubectl_with(&create, &review.to_string()).await.expect("create the SubjectAccessReview") == "true"
+}
+
+async fn bind_cluster_role(cluster: &Cluster, role: &str, user: &str) {
+    let bind =
+        ["create", "rolebinding", user, "-n", "default", &format!("--clusterrole={role}"), &format!("--user={user}")];
+    cluster.kubectl(&bind).await.expect("create the RoleBinding");
 }
 
 #[tokio::test]
-async fn the_roles_that_come_along_allow_what_their_names_say() {
+async fn chart_roles_grant_the_expected_verbs() {
     let cluster = Cluster::bare().await;
-    let chart = Path::new(env!("CARGO_MANIFEST_DIR")).join("charts/redrive").to_string_lossy().into_owned();
-    let install = ["install", "redrive", &chart, "-n", "redrive-system", "--create-namespace"];
-    cluster.helm(&[&install[..], &[IMAGE]].concat()).await.expect("it is installed");
+    let install = ["install", "redrive", &chart(), "-n", "redrive-system", "--create-namespace", IMAGE];
+    cluster.helm(&install).await.expect("helm install");
     for role in ROLES {
-        let (of, user) = (format!("--clusterrole=redrive-{role}"), format!("--user={role}"));
-        let bind = ["create", "rolebinding", role, "-n", "default", &of, &user];
-        cluster.kubectl(&bind).await.expect("it is bound");
+        bind_cluster_role(&cluster, &format!("redrive-{role}"), role).await;
     }
     for (verb, resource, allowed) in ALLOWED {
         for (role, allowed) in ROLES.into_iter().zip(allowed) {
-            assert_eq!(may(&cluster, role, verb, resource).await, allowed, "{role}: {verb} {resource}");
+            assert_eq!(is_allowed(&cluster, role, verb, resource).await, allowed, "{role}: {verb} {resource}");
         }
     }
-    // By aggregation the cluster's own roles have them too.
-    for (role, verb, allowed) in [("view", "list", true), ("edit", "patch", false), ("admin", "patch", true)] {
-        let (of, who) = (format!("--clusterrole={role}"), format!("own-{role}"));
-        let bind = ["create", "rolebinding", &who, "-n", "default", &of, &format!("--user={who}")];
-        cluster.kubectl(&bind).await.expect("it is bound");
-        let may = async || may(&cluster, &who, verb, "sharegroupdlqs").await;
-        crate::support::until(&format!("{role} to {verb}: {allowed}"), may, |may| *may == allowed).await;
+    // The roles aggregate into the built-in ones. The denial comes last, because it would also hold before aggregation.
+    for (role, verb, expected) in [("view", "list", true), ("admin", "patch", true), ("edit", "patch", false)] {
+        let user = format!("builtin-{role}");
+        bind_cluster_role(&cluster, role, &user).await;
+        let allowed = async || is_allowed(&cluster, &user, verb, "sharegroupdlqs").await;
+        until(&format!("{role} can {verb}: {expected}"), allowed, |allowed| *allowed == expected).await;
     }
-    let create = async |user: &str, name: &str, action: &str| {
-        let object = format!(
-            r#"{{"apiVersion": "redrive.dev/v1alpha1", "kind": "DLQReplay", "metadata": {{"name": "{name}", "namespace": "default"}},
-            "spec": {{"dlqRef": {{"name": "orders"}}, "action": "{action}"}}}}"#
-        );
-        cluster.kubectl_with(&["create", "--dry-run=server", "--as", user, "-f", "-"], &object).await
+    let create = async |user: &str, action: &str| {
+        let object = json!({
+            "apiVersion": "redrive.dev/v1alpha1", "kind": "DLQReplay", "metadata": {"name": user, "namespace": "default"},
+            "spec": {"dlqRef": {"name": "orders"}, "action": action},
+        });
+        cluster.kubectl_with(&["create", "--dry-run=server", "--as", user, "-f", "-"], &object.to_string()).await
     };
-    // A policy counts a moment after it is made.
-    let refused = async || create("previewer", "probe", "Replay").await;
-    let told = crate::support::until("the policies", refused, Result::is_err).await.expect_err("refused");
-    assert!(told.contains("ValidatingAdmissionPolicy"), "{told}");
-    create("previewer", "looks", "Preview").await.expect("a previewer may look");
-    create("viewer", "views", "Preview").await.expect_err("a viewer may not");
-    create("replayer", "replays", "Replay").await.expect("a replayer may replay");
+    // The API server starts to enforce a policy shortly after it is created.
+    let probe = async || create("previewer", "Replay").await;
+    let result = until("the policies to take effect", probe, Result::is_err).await;
+    assert_denied("previewer replays", result, "ValidatingAdmissionPolicy");
+    assert_allowed("previewer previews", create("previewer", "Preview").await);
+    assert_denied("viewer previews", create("viewer", "Preview").await, "forbidden");
+    assert_allowed("replayer replays", create("replayer", "Replay").await);
 }

@@ -1,4 +1,4 @@
-//! The Helm chart: the API server takes what it renders, every value counts, and with the rights it gives the operator works.
+//! The Helm chart: the API server accepts its output, upgrades keep data, and its RBAC rules suffice for the operator.
 
 mod values;
 
@@ -10,7 +10,8 @@ use std::path::Path;
 
 const IMAGE: &str = "--set=image.repository=redrive";
 
-static MUTATING: tokio::sync::OnceCell<Option<String>> = tokio::sync::OnceCell::const_new();
+/// Caches the API version of MutatingAdmissionPolicy, which `helm template` can't discover by itself.
+static MUTATING_POLICY_API: tokio::sync::OnceCell<Option<String>> = tokio::sync::OnceCell::const_new();
 
 pub fn chart() -> String {
     Path::new(env!("CARGO_MANIFEST_DIR")).join("charts/redrive").to_string_lossy().into_owned()
@@ -19,69 +20,71 @@ pub fn chart() -> String {
 async fn render(cluster: &Cluster, values: &[&str]) -> Result<String, String> {
     let chart = chart();
     let mut arguments = vec!["template", "dead", &chart, "--namespace", "default"];
-    let mutating = MUTATING.get_or_init(|| cluster.mutating_policies()).await;
-    arguments.extend(["--api-versions", mutating.as_deref().expect("it has them")]);
-    values.iter().for_each(|value| arguments.extend(["--set", value]));
+    let mutating = MUTATING_POLICY_API.get_or_init(|| cluster.mutating_policies()).await;
+    arguments.extend(["--api-versions", mutating.as_deref().expect("the cluster serves MutatingAdmissionPolicy")]);
+    for value in values {
+        arguments.extend(["--set", value]);
+    }
     cluster.helm(&arguments).await
 }
 
 #[tokio::test]
-async fn the_api_server_takes_what_it_renders_and_linting_finds_nothing() {
+async fn chart_lints_and_applies_without_drift() {
     let cluster = Cluster::shared().await;
-    let lint = cluster.helm(&["lint", "--strict", &chart()]).await.expect("a clean chart");
+    let lint = cluster.helm(&["lint", "--strict", &chart()]).await.expect("helm lint");
     assert!(lint.contains("0 chart(s) failed"), "{lint}");
     for values in [&[][..], &["watchNamespaces={default,kube-public}", "replicas=1", "readSecrets=false"]] {
         let rendered = render(cluster, values).await.expect("manifests");
-        let dry = ["apply", "--server-side", "--force-conflicts", "--dry-run=server", "-o", "json", "-f", "-"];
-        let taken = cluster.kubectl_with(&dry, &rendered).await.unwrap_or_else(|error| panic!("{values:?}: {error}"));
-        // What the API server adds to a policy would be a difference to Argo CD for ever.
-        let written = policies(parsed(cluster, &rendered).await);
-        assert_eq!(written.len(), 10, "{values:?}");
-        assert_eq!(policies(printed(&taken)), written, "{values:?}");
+        let dry_run = ["apply", "--server-side", "--force-conflicts", "--dry-run=server", "-o", "json", "-f", "-"];
+        let applied = cluster.kubectl_with(&dry_run, &rendered).await.unwrap_or_else(|error| panic!("{values:?}: {error}"));
+        // Argo CD would report any default that the API server adds to a policy as permanent drift.
+        let expected = policy_specs(parse_with_kubectl(cluster, &rendered).await);
+        assert_eq!(expected.len(), 10, "{values:?}");
+        assert_eq!(policy_specs(json_objects(&applied)), expected, "{values:?}");
     }
 }
 
-/// Flux adds a digest to a chart's version, and a release may be named like a number.
+/// Flux appends `+digest` to the chart version, which a label can't contain, and YAML may read a release name as a number.
 #[tokio::test]
-async fn its_labels_are_taken_whatever_the_version_and_the_release_are() {
+async fn labels_are_valid_for_unusual_versions_and_names() {
     let cluster = Cluster::shared().await;
-    let folder = tempfile::tempdir().expect("a folder");
-    let version = ["package", &chart(), "--version", "0.1.0+5062550e75fe", "-d", &folder.path().to_string_lossy()];
-    cluster.helm(&version).await.expect("a package");
+    let folder = tempfile::tempdir().expect("a directory");
+    let destination = folder.path().to_string_lossy();
+    cluster.helm(&["package", &chart(), "--version", "0.1.0+5062550e75fe", "-d", &destination]).await.expect("helm package");
     let package = folder.path().join("redrive-0.1.0+5062550e75fe.tgz").to_string_lossy().into_owned();
     let rendered = cluster.helm(&["template", "2025", &package, "--namespace", "default"]).await.expect("manifests");
-    let dry = ["apply", "--server-side", "--force-conflicts", "--dry-run=server", "-f", "-"];
-    cluster.kubectl_with(&dry, &rendered).await.expect("the API server takes them");
+    let dry_run = ["apply", "--server-side", "--force-conflicts", "--dry-run=server", "-f", "-"];
+    cluster.kubectl_with(&dry_run, &rendered).await.expect("the API server accepts the manifests");
 }
 
-/// The objects of a YAML stream, whether or not the API server knows their kinds.
+/// Parses a YAML stream. Unlike [`parse_with_kubectl`], it also works for kinds that the API server does not serve.
 pub fn documents(yaml: &str) -> Vec<Value> {
-    let all = yaml.split("\n---\n").map(|text| serde_saphyr::from_str::<Value>(text).expect("YAML"));
-    all.filter(Value::is_object).collect()
+    let documents = yaml.split("\n---\n").map(|text| serde_saphyr::from_str::<Value>(text).expect("YAML"));
+    documents.filter(Value::is_object).collect()
 }
 
-async fn parsed(cluster: &Cluster, manifests: &str) -> Vec<Value> {
+async fn parse_with_kubectl(cluster: &Cluster, manifests: &str) -> Vec<Value> {
     let parse = ["create", "--dry-run=client", "-o", "json", "-f", "-"];
-    printed(&cluster.kubectl_with(&parse, manifests).await.expect("JSON"))
+    json_objects(&cluster.kubectl_with(&parse, manifests).await.expect("JSON"))
 }
 
-/// The objects that kubectl printed as JSON: in a list, or one after the other.
-fn printed(json: &str) -> Vec<Value> {
+/// Parses kubectl's JSON output, which is either a List or a stream of objects.
+fn json_objects(json: &str) -> Vec<Value> {
     let objects = serde_json::Deserializer::from_str(json).into_iter::<Value>().map(|object| object.expect("JSON"));
     objects.flat_map(|object| object["items"].as_array().cloned().unwrap_or_else(|| vec![object])).collect()
 }
 
-/// The specs of the admission policies and of their bindings.
-fn policies(objects: Vec<Value>) -> Vec<Value> {
-    let is_one = |object: &Value| object["kind"].as_str().is_some_and(|kind| kind.contains("AdmissionPolicy"));
-    objects.into_iter().filter(is_one).map(|mut object| object["spec"].take()).collect()
+/// Returns the specs of the admission policies and their bindings.
+fn policy_specs(objects: Vec<Value>) -> Vec<Value> {
+    let is_policy = |object: &Value| object["kind"].as_str().is_some_and(|kind| kind.contains("AdmissionPolicy"));
+    objects.into_iter().filter(is_policy).map(|mut object| object["spec"].take()).collect()
 }
 
-/// With a CRD would go all its objects.
+/// Deleting a CRD would delete all of its objects.
 #[tokio::test]
-async fn neither_argo_cd_nor_helm_nor_flux_deletes_its_crds() {
+async fn crds_are_protected_from_pruning() {
     let cluster = Cluster::shared().await;
-    let objects = parsed(cluster, &render(cluster, &[]).await.expect("manifests")).await.into_iter();
+    let objects = parse_with_kubectl(cluster, &render(cluster, &[]).await.expect("manifests")).await.into_iter();
     let crds = objects.filter(|object| object["kind"] == "CustomResourceDefinition");
     let annotations: Vec<_> = crds.map(|mut crd| crd["metadata"]["annotations"].take()).collect();
     let keep = json!({
@@ -93,53 +96,56 @@ async fn neither_argo_cd_nor_helm_nor_flux_deletes_its_crds() {
 }
 
 #[tokio::test]
-async fn the_operator_has_the_same_rights_by_the_chart_and_by_the_manifests() {
+async fn chart_and_manifests_grant_the_same_permissions() {
     let cluster = Cluster::shared().await;
     let manifests = Path::new(env!("CARGO_MANIFEST_DIR")).join("manifests/rbac.yaml");
-    let manifests = std::fs::read_to_string(manifests).expect("the rights");
+    let manifests = std::fs::read_to_string(manifests).expect("read rbac.yaml");
     let rendered = render(cluster, &["policies.enabled=false", "crds.install=false"]).await.expect("manifests");
-    let rules = async |kind: &str, text: &str| {
-        let objects = parsed(cluster, text).await.into_iter();
-        let of_users = |name: &Value| {
-            ["viewer", "previewer", "replayer", "admin"]
-                .iter()
-                .any(|role| name.as_str().is_some_and(|name| name.ends_with(role)))
-        };
-        let roles = objects.filter(|object| object["kind"] == kind && !of_users(&object["metadata"]["name"]));
-        let rules = roles.flat_map(|role| role["rules"].as_array().cloned().unwrap_or_default());
-        // What names the lease names the release.
-        let mut rules: Vec<_> =
-            rules.map(|rule| format!("{} {} {}", rule["apiGroups"], rule["resources"], rule["verbs"])).collect();
-        rules.sort();
-        rules
-    };
     for kind in ["ClusterRole", "Role"] {
-        let of_chart = rules(kind, &rendered).await;
-        assert!(!of_chart.is_empty(), "{kind}");
-        assert_eq!(of_chart, rules(kind, &manifests).await, "{kind}");
+        let chart_rules = operator_rules(cluster, kind, &rendered).await;
+        assert!(!chart_rules.is_empty(), "{kind}");
+        assert_eq!(chart_rules, operator_rules(cluster, kind, &manifests).await, "{kind}");
     }
 }
 
+/// Returns the sorted rules of the operator's roles of one kind. It omits `resourceNames`, as the Lease is named after the release.
+async fn operator_rules(cluster: &Cluster, kind: &str, manifests: &str) -> Vec<String> {
+    let mut rules = Vec::new();
+    for object in parse_with_kubectl(cluster, manifests).await {
+        let name = object["metadata"]["name"].as_str().unwrap_or_default();
+        let is_user_role = ["viewer", "previewer", "replayer", "admin"].iter().any(|role| name.ends_with(role));
+        if object["kind"] != kind || is_user_role {
+            continue;
+        }
+        for rule in object["rules"].as_array().into_iter().flatten() {
+            rules.push(format!("{} {} {}", rule["apiGroups"], rule["resources"], rule["verbs"]));
+        }
+    }
+    rules.sort();
+    rules
+}
+
 #[tokio::test]
-async fn with_the_rights_for_one_namespace_the_main_job_is_done_and_nothing_is_forbidden() {
-    let (name, cluster) = ("chart-rights", Cluster::shared().await);
+async fn namespaced_permissions_suffice_for_a_replay() {
+    let name = "chart-permissions";
+    let cluster = Cluster::shared().await;
     cluster.namespace(name).await;
-    let only_here = format!("watchNamespaces={{{name}}}");
+    let watch_one = format!("watchNamespaces={{{name}}}");
     let chart = chart();
-    let install = ["install", "redrive", &chart, IMAGE, "-n", name, "--set", "crds.install=false", "--set", &only_here];
-    cluster.helm(&install).await.expect("it is installed");
+    let install = ["install", "redrive", &chart, IMAGE, "-n", name, "--set", "crds.install=false", "--set", &watch_one];
+    cluster.helm(&install).await.expect("helm install");
     let roles = cluster.kubectl(&["get", "clusterroles,clusterrolebindings", "-o", "name"]).await.expect("the roles");
     assert!(!roles.contains("redrive"), "{roles}");
 
     let account = format!("system:serviceaccount:{name}:redrive");
-    for (verb, namespace, may) in
+    for (verb, namespace, allowed) in
         [("get", name, true), ("list", name, false), ("watch", name, false), ("get", "default", false)]
     {
-        let question = ["auth", "can-i", verb, "secrets", "-n", namespace, "--as", &account];
-        assert_eq!(cluster.kubectl(&question).await.is_ok(), may, "{verb} Secrets in {namespace}");
+        let can_i = ["auth", "can-i", verb, "secrets", "-n", namespace, "--as", &account];
+        assert_eq!(cluster.kubectl(&can_i).await.is_ok(), allowed, "{verb} Secrets in {namespace}");
     }
-    let elsewhere = World::new("chart-elsewhere").await;
-    elsewhere.apply("elsewhere", "kafka:9092", json!({"deletionPolicy": "Delete"})).await;
+    let unwatched = World::new("chart-elsewhere").await;
+    unwatched.apply("elsewhere", "kafka:9092", json!({"deletionPolicy": "Delete"})).await;
 
     let operator = Operator::start_as(cluster, name, "redrive", &[]).await;
     let kafka = Kafka::shared().await;
@@ -152,24 +158,24 @@ async fn with_the_rights_for_one_namespace_the_main_job_is_done_and_nothing_is_f
     let (reason, status) = story.finished("try").await;
     assert_eq!(reason, "AllSettled", "{}", message(&status));
     until("an Event", || story.events("AllSettled"), |events| !events.is_empty()).await;
-    let replay = || async { story.replays().get_opt("try").await.expect("an answer").is_none() };
-    until("that the replay is deleted in its time", replay, |gone| *gone).await;
-    story.dlqs().delete(name, &Default::default()).await.expect("taken");
-    let gone = || async { story.dlqs().get_opt(name).await.expect("an answer").is_none() };
-    until("that it is gone", gone, |gone| *gone).await;
-    by_way_of_strimzi(name).await;
+    let replay_is_gone = async || story.replays().get_opt("try").await.expect("get the DLQReplay").is_none();
+    until("the DLQReplay to be deleted after its TTL", replay_is_gone, |gone| *gone).await;
+    story.dlqs().delete(name, &Default::default()).await.expect("delete the ShareGroupDLQ");
+    let dlq_is_gone = async || story.dlqs().get_opt(name).await.expect("get the ShareGroupDLQ").is_none();
+    until("the ShareGroupDLQ to be deleted", dlq_is_gone, |gone| *gone).await;
+    create_and_delete_kafka_topic(name).await;
     let log = story.operator.log().to_lowercase();
     assert!(!log.contains("forbidden"), "{log}");
-    let untouched = elsewhere.get("elsewhere").await;
-    assert!(
-        untouched.metadata.finalizers.is_none() && untouched.status.is_none_or(|status| status.conditions.len() <= 1)
-    );
-    cluster.helm(&["uninstall", "redrive", "-n", name]).await.expect("it is uninstalled");
+    let untouched = unwatched.get("elsewhere").await;
+    assert!(untouched.metadata.finalizers.is_none());
+    assert!(untouched.status.is_none_or(|status| status.conditions.len() <= 1));
+    cluster.helm(&["uninstall", "redrive", "-n", name]).await.expect("helm uninstall");
 }
 
-/// A topic that is made by way of a KafkaTopic, and goes with it.
-async fn by_way_of_strimzi(namespace: &str) {
-    let (cluster, kafka) = (Cluster::shared().await, Kafka::shared().await);
+/// Exercises the operator's permissions on Strimzi resources by provisioning a topic through a KafkaTopic and deleting it.
+async fn create_and_delete_kafka_topic(namespace: &str) {
+    let cluster = Cluster::shared().await;
+    let kafka = Kafka::shared().await;
     strimzi::kafka(cluster, namespace, "plain", false, &kafka.direct()).await;
     strimzi::kafka_topics(cluster).await;
     let world = World { client: cluster.client().await, namespace: namespace.into() };
@@ -180,78 +186,79 @@ async fn by_way_of_strimzi(namespace: &str) {
     });
     world.apply("by-strimzi", "", spec).await;
     world.reaches("by-strimzi", "Ready").await;
-    world.objects().delete("by-strimzi", &Default::default()).await.expect("taken");
+    world.objects().delete("by-strimzi", &Default::default()).await.expect("delete the ShareGroupDLQ");
     let topics = strimzi::topics(&world.client, namespace);
-    let gone = || async { topics.get_opt("dlq.by-strimzi").await.expect("an answer").is_none() };
-    until("that its KafkaTopic is gone", gone, |gone| *gone).await;
+    let gone = || async { topics.get_opt("dlq.by-strimzi").await.expect("get the KafkaTopic").is_none() };
+    until("the KafkaTopic to be deleted", gone, |gone| *gone).await;
 }
 
-/// The chart as it was before DLQReplays had `onInterruption`, in a folder of its own.
-fn chart_before() -> tempfile::TempDir {
-    let folder = tempfile::tempdir().expect("a folder");
-    copy(Path::new(&chart()), folder.path());
+/// Copies the chart and removes [`NEW_FIELD`] from the DLQReplay CRD, to simulate an older version.
+fn older_chart() -> tempfile::TempDir {
+    let folder = tempfile::tempdir().expect("a directory");
+    copy_dir(Path::new(&chart()), folder.path());
     let path = folder.path().join("files/crds/dlqreplays.yaml");
     let text = std::fs::read_to_string(&path).expect("the CRD");
     let mut crd: Value = serde_saphyr::from_str(&text).expect("YAML");
     let fields = crd.pointer_mut("/spec/versions/0/schema/openAPIV3Schema/properties/spec/properties");
     fields.and_then(Value::as_object_mut).and_then(|fields| fields.remove(NEW_FIELD)).expect("the field");
-    std::fs::write(&path, serde_saphyr::to_string(&crd).expect("YAML")).expect("written");
+    std::fs::write(&path, serde_saphyr::to_string(&crd).expect("YAML")).expect("write the file");
     folder
 }
 
 const NEW_FIELD: &str = "onInterruption";
 
-fn copy(from: &Path, to: &Path) {
-    for entry in std::fs::read_dir(from).expect("a folder") {
+fn copy_dir(from: &Path, to: &Path) {
+    for entry in std::fs::read_dir(from).expect("a directory") {
         let entry = entry.expect("an entry");
         let to = to.join(entry.file_name());
         if entry.path().is_dir() {
-            std::fs::create_dir(&to).expect("a folder");
-            copy(&entry.path(), &to);
+            std::fs::create_dir(&to).expect("a directory");
+            copy_dir(&entry.path(), &to);
         } else {
-            std::fs::copy(entry.path(), &to).expect("a copy");
+            std::fs::copy_dir(entry.path(), &to).expect("copy the file");
         }
     }
 }
 
 #[tokio::test]
-async fn its_pods_are_let_into_a_namespace_with_the_restricted_pod_security_standard() {
-    let (name, cluster) = ("chart-restricted", Cluster::shared().await);
+async fn pods_meet_the_restricted_pod_security_standard() {
+    let name = "chart-restricted";
+    let cluster = Cluster::shared().await;
     cluster.namespace(name).await;
     let enforce = "pod-security.kubernetes.io/enforce=restricted";
-    cluster.kubectl(&["label", "namespace", name, enforce]).await.expect("it is labelled");
+    cluster.kubectl(&["label", "namespace", name, enforce]).await.expect("label the namespace");
     let rendered = render(cluster, &["policies.enabled=false", "crds.install=false"]).await.expect("manifests");
-    let deployment = parsed(cluster, &rendered).await.into_iter().find(|object| object["kind"] == "Deployment");
+    let deployment = parse_with_kubectl(cluster, &rendered).await.into_iter().find(|object| object["kind"] == "Deployment");
     let deployment = deployment.expect("a Deployment");
-    let pod = &deployment["spec"]["template"]["spec"];
-    let container = &pod["containers"][0];
+    let pod_spec = &deployment["spec"]["template"]["spec"];
+    let container = &pod_spec["containers"][0];
     assert_eq!(container["securityContext"]["readOnlyRootFilesystem"], true);
     assert_eq!(container["livenessProbe"]["httpGet"]["path"], "/healthz");
     assert_eq!(container["readinessProbe"]["httpGet"]["path"], "/readyz");
-    assert_eq!(pod["topologySpreadConstraints"][0]["topologyKey"], "kubernetes.io/hostname");
-    let mut pod = json!({"apiVersion": "v1", "kind": "Pod", "metadata": {"name": "redrive"}});
-    pod["spec"] = deployment["spec"]["template"]["spec"].clone();
+    assert_eq!(pod_spec["topologySpreadConstraints"][0]["topologyKey"], "kubernetes.io/hostname");
+    let mut pod = json!({"apiVersion": "v1", "kind": "Pod", "metadata": {"name": "redrive"}, "spec": pod_spec});
     pod["spec"]["serviceAccountName"] = json!("default");
     let create = ["create", "--dry-run=server", "-n", name, "-f", "-"];
-    cluster.kubectl_with(&create, &pod.to_string()).await.expect("it is let in");
+    cluster.kubectl_with(&create, &pod.to_string()).await.expect("the pod is admitted");
     pod["spec"]["containers"][0]["securityContext"]["allowPrivilegeEscalation"] = json!(true);
-    let refused = cluster.kubectl_with(&create, &pod.to_string()).await.expect_err("it is kept out");
-    assert!(refused.contains("violates PodSecurity"), "{refused}");
+    let error = cluster.kubectl_with(&create, &pod.to_string()).await.expect_err("a pod that allows privilege escalation is rejected");
+    assert!(error.contains("violates PodSecurity"), "{error}");
 }
 
 #[tokio::test]
-async fn objects_and_crds_outlive_an_upgrade_and_an_uninstallation() {
+async fn objects_and_crds_survive_upgrade_and_uninstall() {
     let cluster = Cluster::bare().await;
-    let (chart, before) = (chart(), chart_before());
-    let before = before.path().to_string_lossy();
-    let install = ["install", "redrive", &before, IMAGE, "-n", "redrive-system", "--create-namespace"];
-    cluster.helm(&install).await.expect("it is installed");
+    let chart = chart();
+    let older = older_chart();
+    let older = older.path().to_string_lossy();
+    let install = ["install", "redrive", &older, IMAGE, "-n", "redrive-system", "--create-namespace"];
+    cluster.helm(&install).await.expect("helm install");
     cluster.kubectl(&["wait", "--for=condition=Established", "crd", "--all", "--timeout=30s"]).await.expect("CRDs");
     let object = r#"{"apiVersion": "redrive.dev/v1alpha1", "kind": "ShareGroupDLQ", "metadata": {"name": "orders", "namespace": "default"},
         "spec": {"kafka": {"bootstrapServers": "kafka:9092"}, "groupId": "orders", "topic": {}}}"#;
-    cluster.kubectl_with(&["apply", "-f", "-"], object).await.expect("the object is taken");
+    cluster.kubectl_with(&["apply", "-f", "-"], object).await.expect("create the ShareGroupDLQ");
     let upgrade = ["upgrade", "redrive", &chart, IMAGE, "-n", "redrive-system", "--set", "replicas=3"];
-    cluster.helm(&upgrade).await.expect("it is upgraded");
+    cluster.helm(&upgrade).await.expect("helm upgrade");
     let replicas = ["get", "deployment", "redrive", "-n", "redrive-system", "-o", "jsonpath={.spec.replicas}"];
     assert_eq!(cluster.kubectl(&replicas).await, Ok("3".into()));
     let replay = format!(
@@ -259,15 +266,15 @@ async fn objects_and_crds_outlive_an_upgrade_and_an_uninstallation() {
         "spec": {{"dlqRef": {{"name": "orders"}}, "{NEW_FIELD}": "Resume"}}}}"#
     );
     let field = ["get", "dlqreplay", "new", "-o", &format!("jsonpath={{.spec.{NEW_FIELD}}}")];
-    let kept = async || {
-        let taken = cluster.kubectl_with(&["apply", "--validate=strict", "-f", "-"], &replay).await;
-        taken.is_ok() && cluster.kubectl(&field).await == Ok("Resume".into())
+    let field_is_stored = async || {
+        let applied = cluster.kubectl_with(&["apply", "--validate=strict", "-f", "-"], &replay).await;
+        applied.is_ok() && cluster.kubectl(&field).await == Ok("Resume".into())
     };
-    until("the new field to be kept", kept, |kept| *kept).await;
-    cluster.helm(&["uninstall", "redrive", "-n", "redrive-system"]).await.expect("it is uninstalled");
+    until("the upgraded CRD to store the new field", field_is_stored, |stored| *stored).await;
+    cluster.helm(&["uninstall", "redrive", "-n", "redrive-system"]).await.expect("helm uninstall");
     cluster.kubectl(&replicas).await.expect_err("the operator is gone");
     let group = ["get", "sharegroupdlq", "orders", "-o", "jsonpath={.spec.groupId}"];
     assert_eq!(cluster.kubectl(&group).await, Ok("orders".into()));
-    let again = ["install", "redrive", &chart, IMAGE, "-n", "redrive-system"];
-    cluster.helm(&again).await.expect("it is installed again, with the CRDs that are there");
+    let reinstall = ["install", "redrive", &chart, IMAGE, "-n", "redrive-system"];
+    cluster.helm(&reinstall).await.expect("helm install adopts the remaining CRDs");
 }

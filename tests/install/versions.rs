@@ -1,17 +1,18 @@
-//! The whole in short, on the version of Kubernetes that is there: `make test-version KUBERNETES=1.30` runs it on another.
+//! A smoke test from installation to replay. `make test-version KUBERNETES=1.30` runs it on another Kubernetes version.
 
+use super::chart::chart;
 use crate::support::{Cluster, Kafka, Operator, accept, reject, until};
 use serde_json::{Value, json};
-use std::path::Path;
 
 const NAMESPACE: &str = "shop";
-/// Of the topic, its group, the ShareGroupDLQ and the DLQReplay alike.
+/// The name of the topic, the share group, the ShareGroupDLQ and the DLQReplay.
 const NAME: &str = "versions";
 const MESSAGES: usize = 20;
 
 #[tokio::test]
-async fn installed_by_the_chart_it_replays_what_it_declared_for_those_who_may() {
-    let (cluster, kafka) = (Cluster::bare().await, Kafka::shared().await);
+async fn chart_install_replays_for_authorized_users() {
+    let cluster = Cluster::bare().await;
+    let kafka = Kafka::shared().await;
     install(&cluster).await;
     let _operator = Operator::start_as(&cluster, NAMESPACE, "redrive", &[]).await;
     let clients = kafka.clients();
@@ -21,7 +22,7 @@ async fn installed_by_the_chart_it_replays_what_it_declared_for_those_who_may() 
         "kafka": {"bootstrapServers": kafka.direct()}, "groupId": NAME, "topic": {"create": "Always"},
         "groupConfig": {"share.auto.offset.reset": "earliest"},
     });
-    create(&cluster, "admin", "ShareGroupDLQ", dlq).await.expect("it is declared");
+    create(&cluster, "admin", "ShareGroupDLQ", dlq, &[]).await.expect("create the ShareGroupDLQ");
     wait(&cluster, "sharegroupdlq", "condition=Ready").await;
     clients.produce(NAME, MESSAGES, 1).await;
     clients.start_share_consumer(NAME, NAME, NAME, reject()).await;
@@ -29,45 +30,47 @@ async fn installed_by_the_chart_it_replays_what_it_declared_for_those_who_may() 
     clients.change_rules(NAME, accept()).await;
 
     let replay = json!({"dlqRef": {"name": NAME}, "action": "Replay"});
-    // A policy counts a moment after it is made.
-    let by_previewer = async || create(&cluster, "previewer", "DLQReplay", replay.clone()).await;
-    let refused = until("the policies", by_previewer, Result::is_err).await.expect_err("refused");
-    assert!(refused.contains("the verb replay on"), "{refused}");
-    create(&cluster, "replayer", "DLQReplay", replay).await.expect("a replayer may");
+    // The API server starts to enforce a policy shortly after it is created, so probe with a dry run.
+    let probe = async || create(&cluster, "previewer", "DLQReplay", replay.clone(), &["--dry-run=server"]).await;
+    let error = until("the policies to take effect", probe, Result::is_err).await.expect_err("a denial");
+    assert!(error.contains("the verb replay on"), "{error}");
+    create(&cluster, "replayer", "DLQReplay", replay, &[]).await.expect("a replayer can replay");
     wait(&cluster, "dlqreplay", "condition=Succeeded").await;
-    let found = clients.read(NAME, "read_committed").await;
-    assert_eq!(found.iter().filter(|record| record.header("redrive.replay").is_some()).count(), MESSAGES);
-    who_asked_is_recorded_where_it_can_be(&cluster).await;
+    let records = clients.read(NAME, "read_committed").await;
+    assert_eq!(records.iter().filter(|record| record.header("redrive.replay").is_some()).count(), MESSAGES);
+    assert_requester_recorded_if_supported(&cluster).await;
 }
 
 async fn install(cluster: &Cluster) {
-    let chart = Path::new(env!("CARGO_MANIFEST_DIR")).join("charts/redrive").to_string_lossy().into_owned();
+    let chart = chart();
     let install =
         ["install", "redrive", &chart, "-n", NAMESPACE, "--create-namespace", "--set=image.repository=redrive"];
-    cluster.helm(&install).await.expect("it is installed");
+    cluster.helm(&install).await.expect("helm install");
     cluster.kubectl(&["wait", "--for=condition=Established", "crd", "--all", "--timeout=30s"]).await.expect("CRDs");
     for role in ["previewer", "replayer"] {
-        let (of, user) = (format!("--clusterrole=redrive-{role}"), format!("--user={role}"));
-        cluster.kubectl(&["create", "rolebinding", role, "-n", NAMESPACE, &of, &user]).await.expect("it is bound");
+        let cluster_role = format!("--clusterrole=redrive-{role}");
+        let user = format!("--user={role}");
+        let bind = ["create", "rolebinding", role, "-n", NAMESPACE, &cluster_role, &user];
+        cluster.kubectl(&bind).await.expect("create the RoleBinding");
     }
 }
 
-async fn create(cluster: &Cluster, user: &str, kind: &str, spec: Value) -> Result<String, String> {
+async fn create(cluster: &Cluster, user: &str, kind: &str, spec: Value, flags: &[&str]) -> Result<String, String> {
     let metadata = json!({"name": NAME, "namespace": NAMESPACE});
     let object = json!({"apiVersion": "redrive.dev/v1alpha1", "kind": kind, "metadata": metadata, "spec": spec});
     let group = if user == "admin" { "system:masters" } else { "system:authenticated" };
     let create = ["create", "--as", user, "--as-group", group, "--validate=false", "-f", "-"];
-    cluster.kubectl_with(&create, &object.to_string()).await
+    cluster.kubectl_with(&[&create, flags].concat(), &object.to_string()).await
 }
 
-async fn wait(cluster: &Cluster, kind: &str, what: &str) {
-    let wait = ["-n", NAMESPACE, "wait", kind, NAME, "--timeout=90s", &format!("--for={what}")];
-    cluster.kubectl(&wait).await.unwrap_or_else(|error| panic!("{kind} {what}: {error}"));
+async fn wait(cluster: &Cluster, kind: &str, condition: &str) {
+    let wait = ["-n", NAMESPACE, "wait", kind, NAME, "--timeout=90s", &format!("--for={condition}")];
+    cluster.kubectl(&wait).await.unwrap_or_else(|error| panic!("{kind} {condition}: {error}"));
 }
 
-async fn who_asked_is_recorded_where_it_can_be(cluster: &Cluster) {
-    let can = cluster.mutating_policies().await.is_some();
+async fn assert_requester_recorded_if_supported(cluster: &Cluster) {
+    let supported = cluster.mutating_policies().await.is_some();
     let path = r"jsonpath={.metadata.annotations.redrive\.dev/replay-requested-by}";
-    let asked = cluster.kubectl(&["-n", NAMESPACE, "get", "dlqreplay", NAME, "-o", path]).await.expect("it is there");
-    assert_eq!(asked, if can { "replayer" } else { "" });
+    let requester = cluster.kubectl(&["-n", NAMESPACE, "get", "dlqreplay", NAME, "-o", path]).await.expect("get the DLQReplay");
+    assert_eq!(requester, if supported { "replayer" } else { "" });
 }

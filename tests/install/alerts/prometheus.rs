@@ -1,4 +1,4 @@
-//! A real Prometheus that scrapes one operator, and its promtool.
+//! Runs promtool, and a real Prometheus that scrapes one operator.
 
 use crate::support::{Operator, free, tool, until};
 use serde_json::{Value, json};
@@ -13,7 +13,7 @@ pub struct Prometheus {
 }
 
 impl Prometheus {
-    /// `folder` holds `rules.json`.
+    /// Starts Prometheus in `folder`, which must contain `rules.json`.
     pub fn start(operator: &Operator, folder: TempDir) -> Self {
         let targets = [format!("127.0.0.1:{}", operator.port)];
         let config = json!({
@@ -21,8 +21,9 @@ impl Prometheus {
             "rule_files": ["rules.json"],
             "scrape_configs": [{"job_name": "redrive", "honor_labels": true, "static_configs": [{"targets": targets}]}],
         });
-        let (file, address) = (folder.path().join("config.json"), format!("127.0.0.1:{}", free()));
-        std::fs::write(&file, config.to_string()).expect("its settings");
+        let file = folder.path().join("config.json");
+        let address = format!("127.0.0.1:{}", free());
+        std::fs::write(&file, config.to_string()).expect("write the config");
         let mut command = Command::new(tool("prometheus"));
         command.arg("--config.file").arg(file).args(["--web.listen-address", &address]);
         command.arg("--storage.tsdb.path").arg(folder.path().join("data"));
@@ -34,22 +35,22 @@ impl Prometheus {
     }
 
     pub async fn query(&self, query: &str) -> Result<Vec<Value>, String> {
-        let answer = promtool(self.folder.path(), &["query", "instant", "-o", "json", &self.address, query]).await?;
-        Ok(serde_json::from_str(&answer).expect("a list of series"))
+        let output = promtool(self.folder.path(), &["query", "instant", "-o", "json", &self.address, query]).await?;
+        Ok(serde_json::from_str(&output).expect("a list of series"))
     }
 
-    /// Waits until the query finds a series.
+    /// Waits until the query returns at least one series.
     pub async fn finds(&self, query: &str) {
-        let look = || self.query(query);
-        let found = until(query, look, |found| found.as_ref().is_ok_and(|series| !series.is_empty())).await;
-        found.expect("an answer");
+        let poll = || self.query(query);
+        let result = until(query, poll, |result| result.as_ref().is_ok_and(|series| !series.is_empty())).await;
+        result.expect("a query result");
     }
 }
 
-/// What it printed.
+/// Runs promtool and returns its stdout, or stdout and stderr if it fails.
 pub async fn promtool(folder: &Path, arguments: &[&str]) -> Result<String, String> {
     let output = Command::new(tool("promtool")).args(arguments).current_dir(folder).output().await;
     let output = output.expect("promtool, which comes with Prometheus, is installed");
-    let printed = String::from_utf8_lossy(&output.stdout).into_owned();
-    if output.status.success() { Ok(printed) } else { Err(printed + String::from_utf8_lossy(&output.stderr).as_ref()) }
+    let stdout = String::from_utf8_lossy(&output.stdout).into_owned();
+    if output.status.success() { Ok(stdout) } else { Err(stdout + String::from_utf8_lossy(&output.stderr).as_ref()) }
 }

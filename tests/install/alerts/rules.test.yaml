@@ -1,7 +1,7 @@
 # Cases for `promtool test rules`, with the chart's rules in rules.json. Time starts at 0, with one sample per minute.
 rule_files: [rules.json]
 tests:
-- name: nothing fires in an hour of ordinary work
+- name: no alert fires during an hour of normal operation
   interval: 1m
   input_series:
   # The operator is upgraded, and there is no leader for a minute.
@@ -30,25 +30,25 @@ tests:
   promql_expr_test:
   - {expr: 'count_over_time(ALERTS{alertstate="firing"}[1h])', eval_time: 1h, exp_samples: []}
 
-- name: each trouble fires its alert and no other
+- name: each failure fires only its own alert
   interval: 1m
   input_series:
   - {series: redrive_leader, values: 1x60}
   - {series: 'redrive_queue_ready{name="prefix",reason="PrefixMismatch"}', values: 0x60}
-  - {series: 'redrive_queue_ready{name="barred",reason="BrokersNotAuthorized"}', values: 1x60}
-  - {series: 'redrive_queue_degraded{name="barred",reason="BrokersNotAuthorized"}', values: 1x60}
+  - {series: 'redrive_queue_ready{name="denied",reason="BrokersNotAuthorized"}', values: 1x60}
+  - {series: 'redrive_queue_degraded{name="denied",reason="BrokersNotAuthorized"}', values: 1x60}
   - {series: 'redrive_queue_ready{name="mistyped",reason="GroupNotSeen"}', values: 1x60}
   # The alert keeps firing when the leader changes.
-  - {series: 'redrive_queue_ready{name="away",reason="KafkaUnreachable",pod="a"}', values: 0x37 stale}
-  - {series: 'redrive_queue_ready{name="away",reason="KafkaUnreachable",pod="b"}', values: _x38 0x22}
+  - {series: 'redrive_queue_ready{name="unreachable",reason="KafkaUnreachable",pod="a"}', values: 0x37 stale}
+  - {series: 'redrive_queue_ready{name="unreachable",reason="KafkaUnreachable",pod="b"}', values: _x38 0x22}
   - {series: 'redrive_queue_ready{name="ledger",reason="Ready"}', values: 1x60}
   - {series: 'redrive_queue_degraded{name="ledger",reason="LedgerLost"}', values: 1x60}
   - {series: 'redrive_oldest_open_timestamp_seconds{name="old"}', values: -400000x60}
   - {series: 'redrive_open_expiry_timestamp_seconds{name="old"}', values: 204800x60}
-  - {series: 'redrive_oldest_open_timestamp_seconds{name="brief"}', values: 0x60}
-  - {series: 'redrive_open_expiry_timestamp_seconds{name="brief"}', values: 3600x60}
-  - {series: 'redrive_replay_end_timestamp_seconds{name="back",state="Succeeded",reason="AllSettled"}', values: -60x60}
-  - {series: 'redrive_replay_end_timestamp_seconds{name="back",state="Failed",reason="MessagesReturned"}', values: 0x60}
+  - {series: 'redrive_oldest_open_timestamp_seconds{name="short-retention"}', values: 0x60}
+  - {series: 'redrive_open_expiry_timestamp_seconds{name="short-retention"}', values: 3600x60}
+  - {series: 'redrive_replay_end_timestamp_seconds{name="returned",state="Succeeded",reason="AllSettled"}', values: -60x60}
+  - {series: 'redrive_replay_end_timestamp_seconds{name="returned",state="Failed",reason="MessagesReturned"}', values: 0x60}
   - {series: 'redrive_replay_end_timestamp_seconds{name="yesterday",state="Failed",reason="Unsettled"}', values: -86400x60}
   - {series: 'redrive_replays{name="stuck",state="Working",reason="DLQNotReady"}', values: 1x60}
   - {series: 'redrive_errors_total{kind="WriteStatus"}', values: 0+1x60}
@@ -58,17 +58,17 @@ tests:
     eval_time: 40m
     exp_samples:
     - {value: 1, labels: '{alertname="RedriveDeadLettersLost",name="prefix"}'}
-    - {value: 1, labels: '{alertname="RedriveDeadLettersLost",name="barred"}'}
+    - {value: 1, labels: '{alertname="RedriveDeadLettersLost",name="denied"}'}
     - {value: 1, labels: '{alertname="RedriveQueueNotReady",name="mistyped"}'}
-    - {value: 1, labels: '{alertname="RedriveQueueNotReady",name="away"}'}
+    - {value: 1, labels: '{alertname="RedriveQueueNotReady",name="unreachable"}'}
     - {value: 1, labels: '{alertname="RedriveQueueDegraded",name="ledger"}'}
     - {value: 1, labels: '{alertname="RedriveDeadLettersWaiting",name="old"}'}
-    - {value: 1, labels: '{alertname="RedriveDeadLettersExpireSoon",name="brief"}'}
-    - {value: 1, labels: '{alertname="RedriveReplayFailed",name="back"}'}
+    - {value: 1, labels: '{alertname="RedriveDeadLettersExpireSoon",name="short-retention"}'}
+    - {value: 1, labels: '{alertname="RedriveReplayFailed",name="returned"}'}
     - {value: 1, labels: '{alertname="RedriveReplayStuck",name="stuck"}'}
     - {value: 2, labels: '{alertname="RedriveStatusStale"}'}
 
-- name: nobody leads, and then nobody answers
+- name: no replica is the leader, and then none can be scraped
   interval: 1m
   input_series:
   - {series: redrive_leader, values: 0x10 stale}

@@ -1,10 +1,10 @@
-//! The chart's values: each one counts, an empty one is its default, and a wrong one is refused with the way out.
+//! The chart's values: each has an effect, an empty one falls back to its default, and an invalid one is rejected with a remedy.
 
 use super::{IMAGE, chart, documents, render};
 use crate::support::Cluster;
 use serde_json::{Map, Value};
 
-/// Values, a text, and whether they bring it or take it away.
+/// A `--set` argument, a piece of the output, and whether the argument adds that piece (true) or removes it (false).
 const EFFECTS: &[(&str, &str, bool)] = &[
     ("image.repository=registry.example/redrive", "image: \"registry.example/redrive:0.1.0\"", true),
     ("image.tag=1.2.3", "image: \"redrive:1.2.3\"", true),
@@ -85,8 +85,8 @@ const EFFECTS: &[(&str, &str, bool)] = &[
     ("prometheusRule.enabled=true,prometheusRule.disabled={RedriveNoLeader}", "RedriveNoLeader", false),
 ];
 
-/// Switches on every object that is off by default.
-const OPTIONAL: &str =
+/// Enables the objects that are disabled by default.
+const ENABLE_OPTIONAL_OBJECTS: &str =
     "serviceMonitor.enabled=true,dashboard.enabled=true,prometheusRule.enabled=true,grafanaDashboard.enabled=true";
 
 fn defaults() -> Map<String, Value> {
@@ -94,98 +94,109 @@ fn defaults() -> Map<String, Value> {
 }
 
 #[tokio::test]
-async fn every_value_counts() {
+async fn every_value_changes_the_output() {
     let cluster = Cluster::shared().await;
-    let unchanged = render(cluster, &[]).await.expect("manifests");
-    assert!(unchanged.contains("\n    redrive.dev/release: dead\n"), "by that a ServiceMonitor finds the Service");
-    for &(value, text, there) in EFFECTS {
+    let baseline = render(cluster, &[]).await.expect("manifests");
+    assert!(baseline.contains("\n    redrive.dev/release: dead\n"), "the ServiceMonitor selects the Service by this label");
+    for &(value, text, present) in EFFECTS {
         let rendered = render(cluster, &[value]).await.unwrap_or_else(|error| panic!("{value}: {error}"));
-        assert_eq!(rendered.contains(text), there, "{value}: {text}");
+        assert_eq!(rendered.contains(text), present, "{value}: {text}");
+        // A value of an optional feature is compared with the output that only enables the feature.
         let without = match value.split_once(',').filter(|(first, _)| first.ends_with(".enabled=true")) {
             Some((switch, _)) => &render(cluster, &[switch]).await.expect("manifests"),
-            None => &unchanged,
+            None => &baseline,
         };
-        assert_eq!(without.contains(text), !there, "without {value}: {text}");
+        assert_eq!(without.contains(text), !present, "without {value}: {text}");
     }
 }
 
 #[test]
-fn no_value_is_left_untried() {
-    let is_tried = |name: &str| EFFECTS.iter().flat_map(|effect| effect.0.split(',')).any(|set| set.starts_with(name));
+fn effects_cover_every_value() {
+    let is_covered = |name: &str| EFFECTS.iter().flat_map(|effect| effect.0.split(',')).any(|set| set.starts_with(name));
     for (name, default) in defaults() {
-        assert!(is_tried(&name), "{name}");
-        let is_passed_on = ["resources", "podSecurityContext", "securityContext"].contains(&name.as_str());
-        for field in default.as_object().filter(|_| !is_passed_on).into_iter().flat_map(Map::keys) {
-            assert!(is_tried(&format!("{name}.{field}")), "{name}.{field}");
+        assert!(is_covered(&name), "{name}");
+        // The chart passes these through verbatim, so one case each is enough.
+        if ["resources", "podSecurityContext", "securityContext"].contains(&name.as_str()) {
+            continue;
+        }
+        for field in default.as_object().into_iter().flat_map(Map::keys) {
+            assert!(is_covered(&format!("{name}.{field}")), "{name}.{field}");
         }
     }
 }
 
 #[tokio::test]
-async fn a_section_with_every_line_commented_out_has_its_defaults() {
-    let (cluster, chart) = (Cluster::shared().await, chart());
+async fn commented_out_section_keeps_its_defaults() {
+    let cluster = Cluster::shared().await;
+    let chart = chart();
     let sections = defaults().into_iter().filter(|(name, _)| name != "resources");
     let sections: Vec<_> = sections.map(|(name, _)| format!("{name}:\n  # commented: out\n")).collect();
-    let unchanged = cluster.helm(&["template", &chart]).await.expect("manifests");
+    let baseline = cluster.helm(&["template", &chart]).await.expect("manifests");
     for values in [sections.concat(), "serviceAccount:\n  annotations:\nserviceMonitor:\n  labels:\n".into()] {
         let file = tempfile::NamedTempFile::new().expect("a file");
-        std::fs::write(&file, &values).expect("written");
+        std::fs::write(&file, &values).expect("write the file");
         let rendered = cluster.helm(&["template", &chart, "-f", &file.path().to_string_lossy()]).await;
-        assert!(rendered.expect("manifests") == unchanged, "{values}");
+        assert!(rendered.expect("manifests") == baseline, "{values}");
     }
 }
 
 #[tokio::test]
-async fn common_labels_and_annotations_are_on_every_object_and_leave_selectors_alone() {
+async fn common_metadata_applies_everywhere_but_selectors() {
     let common = r"commonLabels.team=shop,commonAnnotations.owner=ops,commonLabels.app\.kubernetes\.io/name=other";
     for scope in ["watchNamespaces=null", "watchNamespaces={a}"] {
-        let rendered = render(Cluster::shared().await, &[OPTIONAL, common, scope]).await.expect("manifests");
+        let rendered = render(Cluster::shared().await, &[ENABLE_OPTIONAL_OBJECTS, common, scope]).await.expect("manifests");
         let objects = documents(&rendered);
         let pods = objects.iter().filter_map(|object| object.pointer("/spec/template"));
         for metadata in objects.iter().chain(pods).map(|object| &object["metadata"]) {
             assert!(metadata["labels"]["team"] == "shop" && metadata["annotations"]["owner"] == "ops", "{metadata}");
             assert_ne!(metadata["labels"]["app.kubernetes.io/name"], "other", "{metadata}");
         }
+        for selector in objects.iter().filter_map(|object| object.pointer("/spec/selector")) {
+            let labels = selector.get("matchLabels").unwrap_or(selector);
+            assert!(labels["team"].is_null() && labels["app.kubernetes.io/name"] != "other", "{selector}");
+        }
     }
 }
 
 #[tokio::test]
-async fn the_image_is_asked_for_unless_the_release_runs_the_former_default() {
-    let (name, cluster, chart) = ("chart-image", Cluster::shared().await, chart());
-    cluster.namespace(name).await;
-    let alone = format!("--set=crds.install=false,policies.enabled=false,replicas=0,watchNamespaces={{{name}}}");
-    let install = ["upgrade", "--install", "image", &chart, "-n", name, &alone];
-    let asked = cluster.helm(&install).await.expect_err("there is no image");
-    assert!(asked.contains("add --set image.repository="), "{asked}");
-    for (image, may_be_left_out) in [(IMAGE, true), ("--set=image.repository=registry.example/redrive", false)] {
-        cluster.helm(&[&install[..], &[image]].concat()).await.expect("it is installed");
-        assert_eq!(cluster.helm(&install).await.is_ok(), may_be_left_out, "{image}");
-    }
-}
-
-#[tokio::test]
-async fn wrong_values_are_refused() {
+async fn image_is_required_unless_release_uses_old_default() {
+    let name = "chart-image";
     let cluster = Cluster::shared().await;
-    let of_schema = "don't meet the specifications of the schema";
-    let refused = [
-        ("replicas=-1", of_schema),
-        ("replica=2", of_schema),
-        ("operator.leaseSeconds=1", of_schema),
-        ("image.digest=latest", of_schema),
-        ("watchNamespaces={A}", of_schema),
-        // To Helm that is a list with one empty name.
-        ("watchNamespaces={}", of_schema),
-        ("policies.anyName=true,watchNamespaces={a}", "leave one of them out"),
+    let chart = chart();
+    cluster.namespace(name).await;
+    let isolated = format!("--set=crds.install=false,policies.enabled=false,replicas=0,watchNamespaces={{{name}}}");
+    let install = ["upgrade", "--install", "image", &chart, "-n", name, &isolated];
+    let error = cluster.helm(&install).await.expect_err("image.repository is required");
+    assert!(error.contains("add --set image.repository="), "{error}");
+    for (image, can_be_omitted) in [(IMAGE, true), ("--set=image.repository=registry.example/redrive", false)] {
+        cluster.helm(&[&install[..], &[image]].concat()).await.expect("helm install");
+        assert_eq!(cluster.helm(&install).await.is_ok(), can_be_omitted, "{image}");
+    }
+}
+
+#[tokio::test]
+async fn invalid_values_are_rejected() {
+    let cluster = Cluster::shared().await;
+    let schema_error = "don't meet the specifications of the schema";
+    let cases = [
+        ("replicas=-1", schema_error),
+        ("replica=2", schema_error),
+        ("operator.leaseSeconds=1", schema_error),
+        ("image.digest=latest", schema_error),
+        ("watchNamespaces={A}", schema_error),
+        // Helm parses this as a list with one empty name.
+        ("watchNamespaces={}", schema_error),
+        ("policies.anyName=true,watchNamespaces={a}", "unset one of them"),
         ("serviceAccount.create=false", "set serviceAccount.name"),
         ("serviceMonitor.enabled=true,podMonitor.enabled=true", "enable one of them"),
         ("extraArgs={--log-format=text}", "set operator.logFormat instead"),
         ("extraArgs={--namespaces,a}", "set watchNamespaces instead"),
-        ("extraEnv[0].name=A,extraEnv[0].value=1", of_schema),
+        ("extraEnv[0].name=A,extraEnv[0].value=1", schema_error),
         ("extraVolumeMounts[0].name=roots", "mountPath"),
         ("fullnameOverride=Our_Name", "fullnameOverride"),
     ];
-    for (value, told) in refused {
+    for (value, expected) in cases {
         let error = render(cluster, &[value]).await.expect_err(value);
-        assert!(error.contains(told), "{value}: {error}");
+        assert!(error.contains(expected), "{value}: {error}");
     }
 }

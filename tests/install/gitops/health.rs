@@ -6,41 +6,43 @@ use crate::support::{Cluster, Story, free, until};
 use redrive::api::outcome::{self, Reason, Stage};
 use redrive::api::{DLQReplay, ShareGroupDLQ, Time};
 
-fn read(path: PathBuf) -> Value {
+fn read_yaml(path: PathBuf) -> Value {
     yaml(&std::fs::read_to_string(path).expect("a file"))
 }
 
-fn rows(list: &Value) -> &[Value] {
-    list.as_array().filter(|rows| !rows.is_empty()).expect("some rows")
+fn non_empty(list: &Value) -> &[Value] {
+    let items = list.as_array().expect("an array");
+    assert!(!items.is_empty(), "the fixture has no entries");
+    items
 }
 
 #[test]
-fn the_tests_in_argo_cds_own_format_pass() {
+fn argo_cd_test_fixtures_pass() {
     for kind in ["ShareGroupDLQ", "DLQReplay"] {
-        let folder = argocd().join("resource_customizations/redrive.dev").join(kind);
-        for test in rows(&read(folder.join("health_test.yaml"))["tests"]) {
-            assert_eq!(health(&read(folder.join(text(&test["inputPath"])))), test["healthStatus"], "{test}");
+        let folder = argocd_dir().join("resource_customizations/redrive.dev").join(kind);
+        for test in non_empty(&read_yaml(folder.join("health_test.yaml"))["tests"]) {
+            assert_eq!(health(&read_yaml(folder.join(text(&test["inputPath"])))), test["healthStatus"], "{test}");
         }
-        let tests = read(folder.join("actions/action_test.yaml"));
-        let object = |path: &Value| read(folder.join("actions").join(text(path)));
-        for test in rows(&tests["discoveryTests"]) {
+        let tests = read_yaml(folder.join("actions/action_test.yaml"));
+        let object = |path: &Value| read_yaml(folder.join("actions").join(text(path)));
+        for test in non_empty(&tests["discoveryTests"]) {
             let expected =
-                rows(&test["result"]).iter().map(|one| (text(&one["name"]), json!({"disabled": one["disabled"]})));
-            assert_eq!(offered(&object(&test["inputPath"])), expected.collect::<Value>(), "{test}");
+                non_empty(&test["result"]).iter().map(|action| (text(&action["name"]), json!({"disabled": action["disabled"]})));
+            assert_eq!(offered_actions(&object(&test["inputPath"])), expected.collect::<Value>(), "{test}");
         }
-        for test in rows(&tests["actionTests"]) {
-            assert_eq!(act(text(&test["action"]), &object(&test["inputPath"])), object(&test["expectedOutputPath"]));
+        for test in non_empty(&tests["actionTests"]) {
+            assert_eq!(run_action(text(&test["action"]), &object(&test["inputPath"])), object(&test["expectedOutputPath"]));
         }
     }
 }
 
 #[tokio::test]
-async fn every_state_of_a_replay_has_its_health() {
+async fn every_replay_reason_maps_to_a_health_status() {
     let cluster = Cluster::shared().await;
     cluster.namespace("gitops-states").await;
     let replays = Objects::of::<DLQReplay>(cluster.client().await, "gitops-states");
     let spec = json!({"dlqRef": {"name": "orders"}});
-    assert_eq!(verdicts(&replays.apply("r", &spec).await.expect("it is taken")), ["Progressing", "InProgress"]);
+    assert_eq!(health_statuses(&replays.apply("r", &spec).await.expect("the API server accepts the object")), ["Progressing", "InProgress"]);
     for reason in Reason::ALL {
         let mut conditions = Vec::new();
         outcome::set(&mut conditions, reason, "why", Some(1), &Time(jiff::Timestamp::now()));
@@ -51,41 +53,41 @@ async fn every_state_of_a_replay_has_its_health() {
             Stage::Succeeded | Stage::Cancelled => ["Healthy", "Current"],
             Stage::Failed => ["Degraded", "Failed"],
         };
-        assert_eq!(verdicts(&stored.expect("it is taken")), expected, "{reason}");
+        assert_eq!(health_statuses(&stored.expect("the API server accepts the object")), expected, "{reason}");
     }
-    let changed = replays.apply("r", &with(&spec, json!({"suspend": true}))).await.expect("it is taken");
-    assert_eq!(verdicts(&changed), ["Progressing", "InProgress"]);
+    let changed = replays.apply("r", &with(&spec, json!({"suspend": true}))).await.expect("the API server accepts the object");
+    assert_eq!(health_statuses(&changed), ["Progressing", "InProgress"]);
 }
 
 #[tokio::test]
-async fn every_state_of_a_queue_has_its_health() {
+async fn every_queue_state_maps_to_a_health_status() {
     let story = Story::begin("gitops-queues").await;
     let queues = Objects::of::<ShareGroupDLQ>(story.dlqs().into_client(), &story.namespace);
     let kafka = json!({"bootstrapServers": story.kafka.proxied()});
     let spec = json!({"kafka": kafka, "groupId": story.name, "topic": {"create": "Always"}});
-    let nowhere = json!({"groupId": "gitops-nowhere", "kafka": {"bootstrapServers": format!("127.0.0.1:{}", free())}});
+    let unreachable = json!({"groupId": "gitops-nowhere", "kafka": {"bootstrapServers": format!("127.0.0.1:{}", free())}});
     for (name, change, expected) in [
         ("first", json!({}), ["Healthy", "Current"]),
         ("second", json!({}), ["Degraded", "Failed"]),
         ("first", json!({"suspend": true}), ["Suspended", "Current"]),
         ("second", json!({"suspend": true}), ["Degraded", "Failed"]),
-        ("unmade", json!({"groupId": "gitops-unmade", "suspend": true}), ["Suspended", "InProgress"]),
-        ("unreachable", nowhere, ["Progressing", "InProgress"]),
+        ("no-topic", json!({"groupId": "gitops-no-topic", "suspend": true}), ["Suspended", "InProgress"]),
+        ("unreachable", unreachable, ["Progressing", "InProgress"]),
     ] {
-        let unseen = queues.apply(name, &with(&spec, change)).await.expect("it is taken");
-        assert_eq!(verdicts(&unseen), ["Progressing", "InProgress"]);
-        let is_seen = |queue: &Value| queue["status"]["observedGeneration"] == queue["metadata"]["generation"];
+        let unreconciled = queues.apply(name, &with(&spec, change)).await.expect("the API server accepts the object");
+        assert_eq!(health_statuses(&unreconciled), ["Progressing", "InProgress"]);
+        let is_reconciled = |queue: &Value| queue["status"]["observedGeneration"] == queue["metadata"]["generation"];
         let queue = async || json!(story.dlqs().get(name).await.expect("the queue"));
-        until(&format!("{name} as {expected:?}"), queue, |queue| is_seen(queue) && verdicts(queue) == expected).await;
+        until(&format!("{name} as {expected:?}"), queue, |queue| is_reconciled(queue) && health_statuses(queue) == expected).await;
     }
 }
 
 #[tokio::test]
-async fn the_patch_keeps_what_else_argo_cd_is_set_to() {
+async fn config_patch_keeps_other_argo_cd_settings() {
     let cluster = Cluster::shared().await;
     cluster.namespace("argocd").await;
-    cluster.kubectl(&["-n", "argocd", "create", "configmap", "argocd-cm", "--from-literal=url=x"]).await.expect("one");
+    cluster.kubectl(&["-n", "argocd", "create", "configmap", "argocd-cm", "--from-literal=url=x"]).await.expect("create the ConfigMap");
     let patch = ["-n", "argocd", "patch", "configmap", "argocd-cm", "--patch-file", "/dev/stdin", "-o", "json"];
-    let patched = cluster.kubectl_with(&patch, &CONFIG.to_string()).await.expect("it is taken");
+    let patched = cluster.kubectl_with(&patch, &CONFIG.to_string()).await.expect("the API server accepts the object");
     assert_eq!(yaml(&patched)["data"], with(&CONFIG["data"], json!({"url": "x"})));
 }
