@@ -264,7 +264,11 @@ async fn loose_selection_syntax_is_accepted_or_explained() {
         ("a key as a number", json!({"selection": {"keys": [4711]}}), "put it in quotes"),
         ("payloadContains as a number", json!({"selection": {"payloadContains": 4711}}), "put it in quotes"),
         ("an empty payloadContains", json!({"selection": {"payloadContains": ""}}), "at least 1 chars"),
-        ("a header value as a number", json!({"selection": {"headers": [{"name": "x", "value": 1}]}}), "put it in quotes"),
+        (
+            "a header value as a number",
+            json!({"selection": {"headers": [{"name": "x", "value": 1}]}}),
+            "put it in quotes",
+        ),
     ];
     rows.extend(["0-9, 20", "0 - 9", "0-9,", "0-9\n"].map(|input| (input, ranges(json!(input)), TAKEN)));
     let times = ["2026-12-24", "2026-12-24T19:02:43", "2026-12-24 19:02:43Z", "2026-12-24T19:02:43.1234567890123Z"];
@@ -325,15 +329,15 @@ async fn immutable_fields_cannot_change() {
     let action_is_final = "action cannot change once it is Replay or Dismiss";
     let rows = vec![
         // These fields are immutable, except that reason can be set until the replay starts.
-        (
-            "change dlqRef",
-            preview.clone(),
-            json!({"dlqRef": {"name": "b"}}),
-            "dlqRef cannot change",
-        ),
+        ("change dlqRef", preview.clone(), json!({"dlqRef": {"name": "b"}}), "dlqRef cannot change"),
         ("add a reason at the start", preview.clone(), json!({"reason": "a", "action": "Replay"}), TAKEN),
         ("add a reason after the start", replay.clone(), json!({"reason": "a"}), "reason cannot change"),
-        ("change the reason", json!({"reason": "a", "action": "Replay"}), json!({"reason": "b"}), "reason cannot change"),
+        (
+            "change the reason",
+            json!({"reason": "a", "action": "Replay"}),
+            json!({"reason": "b"}),
+            "reason cannot change",
+        ),
         (
             "remove the reason",
             json!({"reason": "a", "action": "Replay"}),
@@ -424,12 +428,7 @@ async fn immutable_fields_cannot_change() {
         // Cancel is final.
         ("cancel a preview", preview.clone(), cancelled.clone(), TAKEN),
         ("cancel a replay", replay.clone(), cancelled.clone(), TAKEN),
-        (
-            "undo cancel",
-            cancelled.clone(),
-            json!({"cancel": false}),
-            "cancel cannot be undone; create a new DLQReplay",
-        ),
+        ("undo cancel", cancelled.clone(), json!({"cancel": false}), "cancel cannot be undone; create a new DLQReplay"),
         ("undo cancel by omitting it", cancelled.clone(), json!({"cancel": null}), "cancel cannot be undone"),
         ("replay a canceled preview", cancelled.clone(), replay.clone(), "action cannot change after cancel"),
         ("change the rate after cancel", cancelled.clone(), json!({"messagesPerSecond": 5}), TAKEN),
@@ -447,7 +446,10 @@ async fn replay_with_large_selection_can_be_suspended() {
     let keys: Vec<_> = (0..1000).map(|key| format!("{key:0>256}")).collect();
     let spec = with(&minimal_spec(), json!({"selection": {"offsets": offsets, "keys": keys}}));
     objects.apply("large", &spec).await.expect("a large selection");
-    objects.apply("large", &with(&spec, json!({"suspend": true, "action": "Replay"}))).await.expect("suspend the replay");
+    objects
+        .apply("large", &with(&spec, json!({"suspend": true, "action": "Replay"})))
+        .await
+        .expect("suspend the replay");
     let result = objects.try_apply("large", &with(&spec, json!({"selection": {"limit": 1}}))).await;
     assert!(result.is_err_and(|error| error.contains("selection cannot change")));
 }
@@ -502,7 +504,10 @@ async fn invalid_status_is_rejected() {
             json!({"conditions": [with(condition, json!({"status": "Maybe"}))]}),
             "status.conditions[0].status: Unsupported value",
         ),
-        (json!({"conditions": [with(condition, json!({"reason": null}))]}), "status.conditions[0].reason: Required value"),
+        (
+            json!({"conditions": [with(condition, json!({"reason": null}))]}),
+            "status.conditions[0].reason: Required value",
+        ),
         (json!({"progress": {"selected": -1}}), "progress.selected in body should be greater than or equal to 0"),
         (json!({"phase": "Running"}), ".status.phase: field not declared in schema"),
     ];
@@ -533,7 +538,9 @@ async fn kubectl_prints_columns_and_explains_fields() {
     assert_eq!(table[1][11..].join(" "), "fixed in 1.4.2");
     let wide = kubectl_table(&["get", "dlqreplays", "-o", "wide"]).await;
     assert!(wide[0].contains(&"TOKEN".into()) && wide[1].contains(&TOKEN.into()), "{wide:?}");
-    assert!(kubectl_table(&["explain", "replay.spec.messagesPerSecond"]).await.concat().join(" ").contains("Default: 100."));
+    assert!(
+        kubectl_table(&["explain", "replay.spec.messagesPerSecond"]).await.concat().join(" ").contains("Default: 100.")
+    );
     assert_eq!(kubectl_table(&["get", "redrive"]).await.len(), 2);
     for path in ["spec.canary.stepTimeoutSeconds", "spec.selection.deadLettered", "status.preview.problems"] {
         let explained = cluster.kubectl(&["explain", &format!("replay.{path}")]).await.expect("an explanation");

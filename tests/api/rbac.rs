@@ -47,7 +47,9 @@ const USERS: [(&str, &str); 5] = [
 /// Returns the YAML of a Role and of a RoleBinding that grants it to `user`.
 fn role_and_binding(name: &str, user: &str, rules: &str) -> String {
     let metadata = json!({"name": name, "namespace": NAMESPACE});
-    let role = format!("{{apiVersion: rbac.authorization.k8s.io/v1, kind: Role, metadata: {{name: {name}, namespace: {NAMESPACE}}}, rules: {rules}}}");
+    let role = format!(
+        "{{apiVersion: rbac.authorization.k8s.io/v1, kind: Role, metadata: {{name: {name}, namespace: {NAMESPACE}}}, rules: {rules}}}"
+    );
     let binding = json!({
         "apiVersion": "rbac.authorization.k8s.io/v1", "kind": "RoleBinding", "metadata": metadata,
         "roleRef": {"apiGroup": "rbac.authorization.k8s.io", "kind": "Role", "name": name},
@@ -70,12 +72,16 @@ impl Fixture {
         for (user, extra_rules) in USERS {
             let base = role_and_binding(user, user, BASE_RULES);
             let extra = role_and_binding(&format!("{user}-extra"), user, extra_rules);
-            cluster.kubectl_with(&["apply", "-f", "-"], &format!("{base}\n---\n{extra}")).await.expect("apply the roles");
+            cluster
+                .kubectl_with(&["apply", "-f", "-"], &format!("{base}\n---\n{extra}"))
+                .await
+                .expect("apply the roles");
         }
         let fixture = Self { cluster };
         // The API server starts to enforce a policy shortly after it is created. Until then the probe succeeds or already exists.
         let probe = async || fixture.create_replay("basic", "probe", json!({}), json!({})).await;
-        let is_denied = |result: &Result<String, String>| result.as_ref().is_err_and(|error| error.contains(NEEDS_PREVIEW));
+        let is_denied =
+            |result: &Result<String, String>| result.as_ref().is_err_and(|error| error.contains(NEEDS_PREVIEW));
         until("the policies to take effect", probe, is_denied).await.expect_err("a denial");
         fixture
     }
@@ -255,7 +261,11 @@ async fn check_queries(fixture: &Fixture) {
 }
 
 async fn check_requester_annotation(fixture: &Fixture) {
-    assert_eq!(fixture.requested_by("preview").await, "replayer", "the user who started it, not the one who created it");
+    assert_eq!(
+        fixture.requested_by("preview").await,
+        "replayer",
+        "the user who started it, not the one who created it"
+    );
     let forged = json!({"redrive.dev/replay-requested-by": "boss"});
     let created = fixture.create_replay("replayer", "forged", replay_spec(json!({})), forged.clone()).await;
     assert_allowed("create with a forged requester", created);

@@ -113,7 +113,11 @@ async fn invalid_spec_is_rejected_with_a_message() {
             topic(json!({"provisioner": "KafkaTopic"})),
             "KafkaTopic requires kafka.strimziCluster",
         ),
-        ("sasl without a Secret", kafka(json!({"sasl": {"mechanism": "PLAIN"}})), "spec.kafka.sasl.secret: Required value"),
+        (
+            "sasl without a Secret",
+            kafka(json!({"sasl": {"mechanism": "PLAIN"}})),
+            "spec.kafka.sasl.secret: Required value",
+        ),
         (
             "an unknown mechanism",
             kafka(json!({"sasl": {"mechanism": "GSSAPI", "secret": {"name": "a"}}})),
@@ -131,7 +135,11 @@ async fn invalid_spec_is_rejected_with_a_message() {
             ),
             "not allowed with any other mechanism",
         ),
-        ("a token endpoint without a scheme", token_endpoint("sso.example/token"), "tokenEndpoint must be an http or https URL"),
+        (
+            "a token endpoint without a scheme",
+            token_endpoint("sso.example/token"),
+            "tokenEndpoint must be an http or https URL",
+        ),
         ("a token endpoint with a password", token_endpoint("https://a:b@sso/token"), "without a username"),
         (
             "an invalid Secret key",
@@ -145,11 +153,7 @@ async fn invalid_spec_is_rejected_with_a_message() {
         ("an empty topic", topic(json!({"name": ""})), "spec.topic.name in body should be at least 1 chars long"),
         ("a topic with a slash", topic(json!({"name": "dlq/orders"})), "not a legal Kafka topic name"),
         ("the topic .", topic(json!({"name": "."})), "not a legal Kafka topic name"),
-        (
-            "an internal topic",
-            topic(json!({"name": "__share_group_state"})),
-            "names that start with __ are reserved",
-        ),
+        ("an internal topic", topic(json!({"name": "__share_group_state"})), "names that start with __ are reserved"),
         (
             "an unknown policy",
             topic(json!({"create": "Sometimes"})),

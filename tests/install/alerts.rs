@@ -50,13 +50,15 @@ fn text(value: &Value) -> &str {
 }
 
 fn metrics_in(text: &str) -> impl Iterator<Item = &str> {
-    text.split(|character: char| !character.is_alphanumeric() && character != '_').filter(|word| word.starts_with("redrive_"))
+    text.split(|character: char| !character.is_alphanumeric() && character != '_')
+        .filter(|word| word.starts_with("redrive_"))
 }
 
 #[tokio::test]
 async fn alert_rules_pass_promtool_tests() {
     let folder = rule_file("prometheusRule.enabled=true").await;
-    std::fs::write(folder.path().join("test.yaml"), include_str!("alerts/rules.test.yaml")).expect("write the test cases");
+    std::fs::write(folder.path().join("test.yaml"), include_str!("alerts/rules.test.yaml"))
+        .expect("write the test cases");
     for arguments in [["check", "rules", "rules.json"], ["test", "rules", "test.yaml"]] {
         promtool(folder.path(), &arguments).await.unwrap_or_else(|failure| panic!("{failure}"));
     }

@@ -36,7 +36,8 @@ async fn chart_lints_and_applies_without_drift() {
     for values in [&[][..], &["watchNamespaces={default,kube-public}", "replicas=1", "readSecrets=false"]] {
         let rendered = render(cluster, values).await.expect("manifests");
         let dry_run = ["apply", "--server-side", "--force-conflicts", "--dry-run=server", "-o", "json", "-f", "-"];
-        let applied = cluster.kubectl_with(&dry_run, &rendered).await.unwrap_or_else(|error| panic!("{values:?}: {error}"));
+        let applied =
+            cluster.kubectl_with(&dry_run, &rendered).await.unwrap_or_else(|error| panic!("{values:?}: {error}"));
         // Argo CD would report any default that the API server adds to a policy as permanent drift.
         let expected = policy_specs(parse_with_kubectl(cluster, &rendered).await);
         assert_eq!(expected.len(), 10, "{values:?}");
@@ -50,7 +51,10 @@ async fn labels_are_valid_for_unusual_versions_and_names() {
     let cluster = Cluster::shared().await;
     let folder = tempfile::tempdir().expect("a directory");
     let destination = folder.path().to_string_lossy();
-    cluster.helm(&["package", &chart(), "--version", "0.1.0+5062550e75fe", "-d", &destination]).await.expect("helm package");
+    cluster
+        .helm(&["package", &chart(), "--version", "0.1.0+5062550e75fe", "-d", &destination])
+        .await
+        .expect("helm package");
     let package = folder.path().join("redrive-0.1.0+5062550e75fe.tgz").to_string_lossy().into_owned();
     let rendered = cluster.helm(&["template", "2025", &package, "--namespace", "default"]).await.expect("manifests");
     let dry_run = ["apply", "--server-side", "--force-conflicts", "--dry-run=server", "-f", "-"];
@@ -215,7 +219,7 @@ fn copy_dir(from: &Path, to: &Path) {
             std::fs::create_dir(&to).expect("a directory");
             copy_dir(&entry.path(), &to);
         } else {
-            std::fs::copy_dir(entry.path(), &to).expect("copy the file");
+            std::fs::copy(entry.path(), &to).expect("copy the file");
         }
     }
 }
@@ -228,7 +232,8 @@ async fn pods_meet_the_restricted_pod_security_standard() {
     let enforce = "pod-security.kubernetes.io/enforce=restricted";
     cluster.kubectl(&["label", "namespace", name, enforce]).await.expect("label the namespace");
     let rendered = render(cluster, &["policies.enabled=false", "crds.install=false"]).await.expect("manifests");
-    let deployment = parse_with_kubectl(cluster, &rendered).await.into_iter().find(|object| object["kind"] == "Deployment");
+    let deployment =
+        parse_with_kubectl(cluster, &rendered).await.into_iter().find(|object| object["kind"] == "Deployment");
     let deployment = deployment.expect("a Deployment");
     let pod_spec = &deployment["spec"]["template"]["spec"];
     let container = &pod_spec["containers"][0];
@@ -241,7 +246,10 @@ async fn pods_meet_the_restricted_pod_security_standard() {
     let create = ["create", "--dry-run=server", "-n", name, "-f", "-"];
     cluster.kubectl_with(&create, &pod.to_string()).await.expect("the pod is admitted");
     pod["spec"]["containers"][0]["securityContext"]["allowPrivilegeEscalation"] = json!(true);
-    let error = cluster.kubectl_with(&create, &pod.to_string()).await.expect_err("a pod that allows privilege escalation is rejected");
+    let error = cluster
+        .kubectl_with(&create, &pod.to_string())
+        .await
+        .expect_err("a pod that allows privilege escalation is rejected");
     assert!(error.contains("violates PodSecurity"), "{error}");
 }
 

@@ -15,7 +15,8 @@ const NAMESPACE: &str = "image";
 async fn run(program: &str, arguments: &[&str]) -> String {
     let mut command = Command::new(program);
     command.args(arguments).current_dir(env!("CARGO_MANIFEST_DIR")).stdin(Stdio::null());
-    let output = tokio::task::spawn_blocking(move || command.output()).await.expect("a thread").expect("run the command");
+    let output =
+        tokio::task::spawn_blocking(move || command.output()).await.expect("a thread").expect("run the command");
     let text = |bytes: &[u8]| String::from_utf8_lossy(bytes).into_owned();
     assert!(output.status.success(), "{program} {arguments:?}: {}{}", text(&output.stdout), text(&output.stderr));
     text(&output.stdout)

@@ -14,7 +14,10 @@ async fn install(cluster: &Cluster, folder: &Path) {
     let supported = cluster.mutating_policies().await.is_some();
     assert_eq!(cluster.kubectl(&["get", MUTATING_POLICY_KINDS, "redrive-asker"]).await.is_ok(), supported);
     assert_eq!(String::from_utf8_lossy(&output.stdout).contains("is not recorded"), !supported);
-    cluster.kubectl(&["get", "pdb,networkpolicy", "redrive", "-n", "redrive-system"]).await.expect("the PodDisruptionBudget and NetworkPolicy exist");
+    cluster
+        .kubectl(&["get", "pdb,networkpolicy", "redrive", "-n", "redrive-system"])
+        .await
+        .expect("the PodDisruptionBudget and NetworkPolicy exist");
 }
 
 #[tokio::test]
@@ -26,7 +29,10 @@ async fn manifests_and_examples_apply() {
     let probe = async || operator.get("/readyz").await.unwrap_or_default();
     let reports_missing_crd = |response: &String| response.contains(" 503 ") && response.contains("is not installed");
     until("the operator to report a missing CRD", probe, reports_missing_crd).await;
-    assert!(operator.get("/healthz").await.is_ok_and(|response| response.contains(" 200 ")), "the operator stays live while it waits");
+    assert!(
+        operator.get("/healthz").await.is_ok_and(|response| response.contains(" 200 ")),
+        "the operator stays live while it waits"
+    );
     let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join("manifests");
     let apply = async |flags: &[&str], path: &Path| {
         let path = path.to_string_lossy();
@@ -45,7 +51,11 @@ async fn manifests_and_examples_apply() {
         apply(&["-n", "shop", "--dry-run=server", "-f"], &path).await;
         let text = std::fs::read_to_string(&path).expect("read the example");
         let works_by_default = !text.contains("kind: ShareGroupDLQ") || text.contains("create: Always");
-        assert!(works_by_default, "{} needs create: Always, because brokers don't create dead-letter topics by default", path.display());
+        assert!(
+            works_by_default,
+            "{} needs create: Always, because brokers don't create dead-letter topics by default",
+            path.display()
+        );
         count += 1;
     }
     assert!(count > 0, "no examples found");
@@ -104,7 +114,9 @@ async fn assert_only_operator_writes_status(cluster: &Cluster) {
     };
     let as_impostor = async || write_status("shop").await;
     // The API server starts to enforce a policy shortly after it is created.
-    let error = until("the policy to deny the other ServiceAccount", as_impostor, Result::is_err).await.expect_err("a rejection");
+    let error = until("the policy to deny the other ServiceAccount", as_impostor, Result::is_err)
+        .await
+        .expect_err("a rejection");
     assert!(error.contains("only the operator writes this status"), "{error}");
     write_status("redrive-system").await.expect("the operator can write the status");
 }

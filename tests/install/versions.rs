@@ -71,6 +71,7 @@ async fn wait(cluster: &Cluster, kind: &str, condition: &str) {
 async fn assert_requester_recorded_if_supported(cluster: &Cluster) {
     let supported = cluster.mutating_policies().await.is_some();
     let path = r"jsonpath={.metadata.annotations.redrive\.dev/replay-requested-by}";
-    let requester = cluster.kubectl(&["-n", NAMESPACE, "get", "dlqreplay", NAME, "-o", path]).await.expect("get the DLQReplay");
+    let requester =
+        cluster.kubectl(&["-n", NAMESPACE, "get", "dlqreplay", NAME, "-o", path]).await.expect("get the DLQReplay");
     assert_eq!(requester, if supported { "replayer" } else { "" });
 }

@@ -97,7 +97,10 @@ fn defaults() -> Map<String, Value> {
 async fn every_value_changes_the_output() {
     let cluster = Cluster::shared().await;
     let baseline = render(cluster, &[]).await.expect("manifests");
-    assert!(baseline.contains("\n    redrive.dev/release: dead\n"), "the ServiceMonitor selects the Service by this label");
+    assert!(
+        baseline.contains("\n    redrive.dev/release: dead\n"),
+        "the ServiceMonitor selects the Service by this label"
+    );
     for &(value, text, present) in EFFECTS {
         let rendered = render(cluster, &[value]).await.unwrap_or_else(|error| panic!("{value}: {error}"));
         assert_eq!(rendered.contains(text), present, "{value}: {text}");
@@ -112,7 +115,8 @@ async fn every_value_changes_the_output() {
 
 #[test]
 fn effects_cover_every_value() {
-    let is_covered = |name: &str| EFFECTS.iter().flat_map(|effect| effect.0.split(',')).any(|set| set.starts_with(name));
+    let is_covered =
+        |name: &str| EFFECTS.iter().flat_map(|effect| effect.0.split(',')).any(|set| set.starts_with(name));
     for (name, default) in defaults() {
         assert!(is_covered(&name), "{name}");
         // The chart passes these through verbatim, so one case each is enough.
@@ -144,7 +148,8 @@ async fn commented_out_section_keeps_its_defaults() {
 async fn common_metadata_applies_everywhere_but_selectors() {
     let common = r"commonLabels.team=shop,commonAnnotations.owner=ops,commonLabels.app\.kubernetes\.io/name=other";
     for scope in ["watchNamespaces=null", "watchNamespaces={a}"] {
-        let rendered = render(Cluster::shared().await, &[ENABLE_OPTIONAL_OBJECTS, common, scope]).await.expect("manifests");
+        let rendered =
+            render(Cluster::shared().await, &[ENABLE_OPTIONAL_OBJECTS, common, scope]).await.expect("manifests");
         let objects = documents(&rendered);
         let pods = objects.iter().filter_map(|object| object.pointer("/spec/template"));
         for metadata in objects.iter().chain(pods).map(|object| &object["metadata"]) {

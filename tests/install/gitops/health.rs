@@ -26,12 +26,16 @@ fn argo_cd_test_fixtures_pass() {
         let tests = read_yaml(folder.join("actions/action_test.yaml"));
         let object = |path: &Value| read_yaml(folder.join("actions").join(text(path)));
         for test in non_empty(&tests["discoveryTests"]) {
-            let expected =
-                non_empty(&test["result"]).iter().map(|action| (text(&action["name"]), json!({"disabled": action["disabled"]})));
+            let expected = non_empty(&test["result"])
+                .iter()
+                .map(|action| (text(&action["name"]), json!({"disabled": action["disabled"]})));
             assert_eq!(offered_actions(&object(&test["inputPath"])), expected.collect::<Value>(), "{test}");
         }
         for test in non_empty(&tests["actionTests"]) {
-            assert_eq!(run_action(text(&test["action"]), &object(&test["inputPath"])), object(&test["expectedOutputPath"]));
+            assert_eq!(
+                run_action(text(&test["action"]), &object(&test["inputPath"])),
+                object(&test["expectedOutputPath"])
+            );
         }
     }
 }
@@ -42,7 +46,10 @@ async fn every_replay_reason_maps_to_a_health_status() {
     cluster.namespace("gitops-states").await;
     let replays = Objects::of::<DLQReplay>(cluster.client().await, "gitops-states");
     let spec = json!({"dlqRef": {"name": "orders"}});
-    assert_eq!(health_statuses(&replays.apply("r", &spec).await.expect("the API server accepts the object")), ["Progressing", "InProgress"]);
+    assert_eq!(
+        health_statuses(&replays.apply("r", &spec).await.expect("the API server accepts the object")),
+        ["Progressing", "InProgress"]
+    );
     for reason in Reason::ALL {
         let mut conditions = Vec::new();
         outcome::set(&mut conditions, reason, "why", Some(1), &Time(jiff::Timestamp::now()));
@@ -55,7 +62,8 @@ async fn every_replay_reason_maps_to_a_health_status() {
         };
         assert_eq!(health_statuses(&stored.expect("the API server accepts the object")), expected, "{reason}");
     }
-    let changed = replays.apply("r", &with(&spec, json!({"suspend": true}))).await.expect("the API server accepts the object");
+    let changed =
+        replays.apply("r", &with(&spec, json!({"suspend": true}))).await.expect("the API server accepts the object");
     assert_eq!(health_statuses(&changed), ["Progressing", "InProgress"]);
 }
 
@@ -65,7 +73,8 @@ async fn every_queue_state_maps_to_a_health_status() {
     let queues = Objects::of::<ShareGroupDLQ>(story.dlqs().into_client(), &story.namespace);
     let kafka = json!({"bootstrapServers": story.kafka.proxied()});
     let spec = json!({"kafka": kafka, "groupId": story.name, "topic": {"create": "Always"}});
-    let unreachable = json!({"groupId": "gitops-nowhere", "kafka": {"bootstrapServers": format!("127.0.0.1:{}", free())}});
+    let unreachable =
+        json!({"groupId": "gitops-nowhere", "kafka": {"bootstrapServers": format!("127.0.0.1:{}", free())}});
     for (name, change, expected) in [
         ("first", json!({}), ["Healthy", "Current"]),
         ("second", json!({}), ["Degraded", "Failed"]),
@@ -78,7 +87,10 @@ async fn every_queue_state_maps_to_a_health_status() {
         assert_eq!(health_statuses(&unreconciled), ["Progressing", "InProgress"]);
         let is_reconciled = |queue: &Value| queue["status"]["observedGeneration"] == queue["metadata"]["generation"];
         let queue = async || json!(story.dlqs().get(name).await.expect("the queue"));
-        until(&format!("{name} as {expected:?}"), queue, |queue| is_reconciled(queue) && health_statuses(queue) == expected).await;
+        until(&format!("{name} as {expected:?}"), queue, |queue| {
+            is_reconciled(queue) && health_statuses(queue) == expected
+        })
+        .await;
     }
 }
 
@@ -86,7 +98,10 @@ async fn every_queue_state_maps_to_a_health_status() {
 async fn config_patch_keeps_other_argo_cd_settings() {
     let cluster = Cluster::shared().await;
     cluster.namespace("argocd").await;
-    cluster.kubectl(&["-n", "argocd", "create", "configmap", "argocd-cm", "--from-literal=url=x"]).await.expect("create the ConfigMap");
+    cluster
+        .kubectl(&["-n", "argocd", "create", "configmap", "argocd-cm", "--from-literal=url=x"])
+        .await
+        .expect("create the ConfigMap");
     let patch = ["-n", "argocd", "patch", "configmap", "argocd-cm", "--patch-file", "/dev/stdin", "-o", "json"];
     let patched = cluster.kubectl_with(&patch, &CONFIG.to_string()).await.expect("the API server accepts the object");
     assert_eq!(yaml(&patched)["data"], with(&CONFIG["data"], json!({"url": "x"})));

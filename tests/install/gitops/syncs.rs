@@ -48,13 +48,17 @@ async fn sync_keeps_manual_changes_to_fields_not_in_git() {
         assert_eq!(write(namespace, sync, &in_git(json!({}))).await, with(&initial, manual_change.clone()), "{name}");
         assert_eq!(write(namespace, sync, &in_git(json!({"suspend": false}))).await["suspend"], false, "{name}");
         for forbidden_change in [json!({"action": "Preview"}), json!({"selection": {"limit": 1}})] {
-            assert!(kubectl(namespace, sync, &in_git(forbidden_change)).await.expect_err(name).contains("cannot change"));
+            assert!(
+                kubectl(namespace, sync, &in_git(forbidden_change)).await.expect_err(name).contains("cannot change")
+            );
         }
     }
     let preview = replay("argo", "orders", json!({}));
     let started = replay("argo", "orders", json!({"action": "Replay"}));
     patch(namespace, "redrive-cli", &preview, &manual_change).await;
-    assert!(kubectl(namespace, ARGO_REPLACE, &preview).await.expect_err("a rejection").contains("action cannot change"));
+    assert!(
+        kubectl(namespace, ARGO_REPLACE, &preview).await.expect_err("a rejection").contains("action cannot change")
+    );
     assert_eq!(write(namespace, ARGO_REPLACE, &started).await["suspend"], false);
 }
 
@@ -95,7 +99,8 @@ async fn actions_control_a_replay_and_prune_cancels_it() {
 
     kubectl(name, "delete", &in_git).await.expect("prune the DLQReplay");
     let activity = async || crate::query::ask::<ActivityQuestion>(&story, json!({})).await.replays.remove(0);
-    let activity = until("the ledger to record the end of the replay", activity, |activity| activity.end.is_some()).await;
+    let activity =
+        until("the ledger to record the end of the replay", activity, |activity| activity.end.is_some()).await;
     assert_eq!(activity.end.expect("a finished replay").reason, "Cancelled");
 
     // Recreating the ShareGroupDLQ keeps the dead letters by default.
