@@ -35,7 +35,7 @@ impl Cluster {
 
     /// One of a test's own, without the CRDs.
     pub async fn bare() -> Self {
-        let folder = super::state::folder("c-").keep();
+        let folder = super::temp_dir::folder("c-").keep();
         let started = tokio::task::spawn_blocking(move || Self::start_in(&folder)).await;
         started.expect("the API server starts")
     }

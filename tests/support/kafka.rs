@@ -99,7 +99,7 @@ impl Kafka {
 
     /// Brokers of the caller's own.
     pub async fn start(options: Options) -> Kafka {
-        let folder = super::state::folder("k-");
+        let folder = super::temp_dir::folder("k-");
         let ports: Vec<_> =
             (0..options.nodes).map(|_| Ports { direct: free(), proxied: free(), controller: free() }).collect();
         let further: BTreeMap<_, _> = options.listeners.iter().map(|(name, _)| (*name, free())).collect();

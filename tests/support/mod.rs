@@ -5,7 +5,7 @@
 
 mod api_gate;
 pub mod apply;
-mod chance;
+mod rng;
 mod clients;
 mod cluster;
 mod forged;
@@ -15,21 +15,21 @@ mod ports;
 mod process;
 pub mod proxy;
 pub mod secured;
-mod state;
-mod story;
+mod temp_dir;
+mod scenario;
 pub mod strimzi;
 pub mod tokens;
 mod until;
 
 pub use api_gate::ApiGate;
-pub use chance::Chance;
+pub use rng::Chance;
 pub use clients::{Clients, Found, base64, java};
 pub use cluster::Cluster;
 pub use forged::forged;
 pub use kafka::{AS_SHIPPED, Kafka, Options};
 pub use operator::Operator;
 pub use ports::free;
-pub use story::{Setting, Story, accept, accept_but, letters, message, reason, reject};
+pub use scenario::{Setting, Story, accept, accept_but, letters, message, reason, reject};
 pub use until::{PATIENCE, until, until_within};
 
 use std::env;

@@ -54,7 +54,7 @@ impl Operator {
     /// One that trusts these roots where a spec names none.
     pub async fn start_trusting(namespace: &str, roots: &str) -> Self {
         let (api, cluster) = (ApiProxy::start(Cluster::shared().await.port()), Cluster::shared().await);
-        let file = super::state::folder("roots-").keep().join("roots.crt");
+        let file = super::temp_dir::folder("roots-").keep().join("roots.crt");
         std::fs::write(&file, roots).expect("a file");
         let reach = cluster.kubeconfig_by_way_of(api.port);
         let operator = Self::launch(namespace, &[], api, &reach, &[("SSL_CERT_FILE", &file.to_string_lossy())]);
@@ -76,7 +76,7 @@ impl Operator {
     }
 
     fn launch(namespace: &str, arguments: &[&str], api: ApiProxy, reach: &str, more: &[(&str, &str)]) -> Self {
-        let folder = super::state::folder("o-");
+        let folder = super::temp_dir::folder("o-");
         let (log, port) = (folder.path().join("log"), free());
         let kubeconfig = folder.path().join("kubeconfig");
         std::fs::write(&kubeconfig, reach).expect("a kubeconfig");
