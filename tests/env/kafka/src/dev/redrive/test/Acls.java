@@ -15,7 +15,7 @@ import org.apache.kafka.common.resource.PatternType;
 import org.apache.kafka.common.resource.ResourcePattern;
 import org.apache.kafka.common.resource.ResourceType;
 
-/** Who may do what, on brokers with an authorizer. */
+/** Manages ACLs and SCRAM credentials. */
 final class Acls {
     private final Admin admin;
 
@@ -24,22 +24,22 @@ final class Acls {
     }
 
     void register(Map<String, Cluster.Verb> verbs) {
-        verbs.put("allow", arguments -> grant(arguments, AclPermissionType.ALLOW));
-        verbs.put("deny", arguments -> grant(arguments, AclPermissionType.DENY));
-        verbs.put("withdraw", this::withdraw);
+        verbs.put("allow", arguments -> createAcl(arguments, AclPermissionType.ALLOW));
+        verbs.put("deny", arguments -> createAcl(arguments, AclPermissionType.DENY));
+        verbs.put("withdraw", this::deleteAcls);
         verbs.put("setPassword", this::setPassword);
     }
 
-    private Object grant(JsonNode arguments, AclPermissionType type) throws Exception {
+    private Object createAcl(JsonNode arguments, AclPermissionType type) throws Exception {
         admin.createAcls(List.of(binding(arguments, type))).all().get();
         return null;
     }
 
-    /** For SCRAM, by both hashes. */
+    /** Sets a user's password for both SCRAM mechanisms. */
     private Object setPassword(JsonNode arguments) throws Exception {
         String user = Arguments.text(arguments, "user");
         String password = Arguments.text(arguments, "password");
-        // The brokers take one change of a user at a time.
+        // Brokers accept only one change per user in a request.
         for (ScramMechanism mechanism : List.of(ScramMechanism.SCRAM_SHA_256, ScramMechanism.SCRAM_SHA_512)) {
             var change = new UserScramCredentialUpsertion(user, new ScramCredentialInfo(mechanism, 4096), password);
             admin.alterUserScramCredentials(List.of(change)).all().get();
@@ -47,15 +47,18 @@ final class Acls {
         return null;
     }
 
-    /** Takes back what was allowed and what was denied. */
-    private Object withdraw(JsonNode arguments) throws Exception {
+    /** Deletes both the ALLOW and the DENY binding. */
+    private Object deleteAcls(JsonNode arguments) throws Exception {
         var allowed = binding(arguments, AclPermissionType.ALLOW).toFilter();
         var denied = binding(arguments, AclPermissionType.DENY).toFilter();
         admin.deleteAcls(List.of(allowed, denied)).all().get();
         return null;
     }
 
-    /** {@code principal}: User:ANONYMOUS if not given, as which plaintext listeners know everybody. {@code pattern}: LITERAL or PREFIXED. */
+    /**
+     * {@code principal} defaults to User:ANONYMOUS, the principal of every client on a plaintext listener. {@code pattern} is
+     * LITERAL or PREFIXED.
+     */
     private static AclBinding binding(JsonNode arguments, AclPermissionType type) {
         var resource = ResourceType.valueOf(Arguments.text(arguments, "resource"));
         var patternType = PatternType.valueOf(Arguments.text(arguments, "pattern", "LITERAL"));

@@ -10,7 +10,7 @@ import java.util.Map;
 import java.util.Properties;
 import org.apache.kafka.common.TopicPartition;
 
-/** Reads the arguments of requests; null and absent are the same. */
+/** Reads request arguments. A null argument counts as absent. */
 final class Arguments {
     private Arguments() {}
 
@@ -20,20 +20,20 @@ final class Arguments {
 
     static String text(JsonNode node, String name) {
         if (!has(node, name)) {
-            throw new IllegalArgumentException("no " + name + " in " + node);
+            throw new IllegalArgumentException("missing argument " + name + " in " + node);
         }
         return node.get(name).textValue();
     }
 
-    static String text(JsonNode node, String name, String otherwise) {
-        return has(node, name) ? node.get(name).textValue() : otherwise;
+    static String text(JsonNode node, String name, String defaultValue) {
+        return has(node, name) ? node.get(name).textValue() : defaultValue;
     }
 
     static byte[] bytes(JsonNode node) {
         try {
             return node == null || node.isNull() ? null : node.binaryValue();
         } catch (IOException malformed) {
-            throw new UncheckedIOException("no base64: " + node, malformed);
+            throw new UncheckedIOException("invalid base64: " + node, malformed);
         }
     }
 
@@ -59,11 +59,11 @@ final class Arguments {
         return new TopicPartition(text(node, "topic"), node.path("partition").asInt());
     }
 
-    /** Settings of a client: the cluster's own and those that a request adds. */
-    static Properties properties(Properties connection, Map<String, String> more) {
+    /** Returns the cluster's connection properties with a request's overrides applied. */
+    static Properties properties(Properties connection, Map<String, String> overrides) {
         Properties properties = new Properties();
         properties.putAll(connection);
-        properties.putAll(more);
+        properties.putAll(overrides);
         return properties;
     }
 }

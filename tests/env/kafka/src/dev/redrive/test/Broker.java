@@ -14,14 +14,14 @@ import kafka.tools.StorageTool;
 import org.apache.kafka.common.utils.Time;
 
 /**
- * One Kafka node: {@code Broker PROPERTIES SHARE_VERSION [CLUSTER_ID]}.
+ * Runs one Kafka node: {@code Broker PROPERTIES SHARE_VERSION [CLUSTER_ID]}.
  *
- * <p>Formats its log folder where that is new, prints "ready" once clients can connect, shuts down at a line "stop" on stdin,
- * and ends at once, as if killed, when stdin closes: so it never outlives the tests that started it.
+ * <p>The node formats its log directory if necessary and prints "ready" once clients can connect. The line "stop" on stdin shuts
+ * it down cleanly. If stdin closes, it halts immediately, so it never outlives the tests that started it.
  */
 final class Broker {
-    /** All nodes of a cluster are formatted with one id: this, where none is given. */
-    private static final String CLUSTER_ID = "MkU3OEVBNTcwNTJENDM2Qk";
+    /** All nodes of a cluster must be formatted with the same ID. */
+    private static final String DEFAULT_CLUSTER_ID = "MkU3OEVBNTcwNTJENDM2Qk";
 
     private Broker() {}
 
@@ -32,10 +32,10 @@ final class Broker {
             properties.load(reader);
         }
         if (!Files.exists(Path.of(properties.getProperty("log.dirs"), "meta.properties"))) {
-            format(file, arguments[1], arguments.length > 2 ? arguments[2] : CLUSTER_ID);
+            format(file, arguments[1], arguments.length > 2 ? arguments[2] : DEFAULT_CLUSTER_ID);
         }
         KafkaRaftServer server = new KafkaRaftServer(KafkaConfig.fromProps(properties, false), Time.SYSTEM);
-        obeyStdin(server);
+        watchStdin(server);
         server.startup();
         System.out.println("ready");
         server.awaitShutdown();
@@ -48,12 +48,12 @@ final class Broker {
         };
         int status = StorageTool.execute(command, System.err);
         if (status != 0) {
-            System.err.println("the log folder could not be formatted");
+            System.err.println("failed to format the log directory");
             Runtime.getRuntime().halt(status);
         }
     }
 
-    private static void obeyStdin(KafkaRaftServer server) {
+    private static void watchStdin(KafkaRaftServer server) {
         Thread listener = new Thread(() -> {
             try (var lines = new BufferedReader(new InputStreamReader(System.in, StandardCharsets.UTF_8))) {
                 for (String line = lines.readLine(); line != null; line = lines.readLine()) {
@@ -62,7 +62,7 @@ final class Broker {
                     }
                 }
             } catch (IOException closed) {
-                // As good as the end of the input.
+                // A read error is treated like end of input.
             }
             Runtime.getRuntime().halt(1);
         }, "stdin");

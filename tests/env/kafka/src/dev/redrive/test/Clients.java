@@ -17,16 +17,17 @@ import java.util.concurrent.Executors;
 import org.apache.kafka.common.protocol.Errors;
 
 /**
- * The Kafka clients of the tests, all in one process: starting a JVM for each would cost seconds.
+ * Runs all of the tests' Kafka clients in one process, because starting a JVM for each would take seconds.
  *
- * <p>A line on stdin is a request, {@code {"id": 1, "verb": "createTopic", "bootstrap": "127.0.0.1:9092", ...}}; it is answered on
- * stdout by {@code {"id": 1, "ok": ...}} or {@code {"id": 1, "error": "TOPIC_ALREADY_EXISTS", "message": "..."}}, in the order in which
- * requests finish. Bytes are base64. Ends at once, without leaving any group, when stdin closes.
+ * <p>Each line on stdin is a request, such as {@code {"id": 1, "verb": "createTopic", "bootstrap": "127.0.0.1:9092", ...}}. Its
+ * response on stdout is {@code {"id": 1, "ok": ...}} or {@code {"id": 1, "error": "TOPIC_ALREADY_EXISTS", "message": "..."}}.
+ * Responses are written in order of completion, and bytes are base64-encoded. If stdin closes, the process halts immediately
+ * without leaving any group.
  */
 final class Clients {
     static final ObjectMapper JSON = new ObjectMapper();
 
-    private final PrintStream answers = new PrintStream(System.out, false, StandardCharsets.UTF_8);
+    private final PrintStream stdout = new PrintStream(System.out, false, StandardCharsets.UTF_8);
     private final ExecutorService threads = Executors.newCachedThreadPool();
     private final Map<String, Cluster> clusters = new ConcurrentHashMap<>();
 
@@ -41,50 +42,50 @@ final class Clients {
         var lines = new BufferedReader(new InputStreamReader(System.in, StandardCharsets.UTF_8));
         for (String line = lines.readLine(); line != null; line = lines.readLine()) {
             JsonNode request = JSON.readTree(line);
-            threads.execute(() -> answer(request));
+            threads.execute(() -> handle(request));
         }
     }
 
-    private void answer(JsonNode request) {
-        Map<String, Object> answer = new LinkedHashMap<>();
-        answer.put("id", request.get("id"));
+    private void handle(JsonNode request) {
+        Map<String, Object> response = new LinkedHashMap<>();
+        response.put("id", request.get("id"));
         try {
-            answer.put("ok", run(request));
+            response.put("ok", run(request));
         } catch (Throwable failure) {
-            Throwable cause = cause(failure);
-            answer.put("error", name(cause));
-            answer.put("message", String.valueOf(cause.getMessage()));
+            Throwable cause = unwrap(failure);
+            response.put("error", errorName(cause));
+            response.put("message", String.valueOf(cause.getMessage()));
         }
         try {
-            write(JSON.writeValueAsString(answer));
+            write(JSON.writeValueAsString(response));
         } catch (IOException unwritable) {
-            throw new IllegalStateException("an answer that is no JSON", unwritable);
+            throw new IllegalStateException("failed to serialize the response", unwritable);
         }
     }
 
     private synchronized void write(String line) {
-        answers.println(line);
-        answers.flush();
+        stdout.println(line);
+        stdout.flush();
     }
 
     private Object run(JsonNode request) throws Exception {
         String bootstrap = request.get("bootstrap").textValue();
         String verb = request.get("verb").textValue();
         if (verb.equals("forget")) {
-            Cluster known = clusters.remove(bootstrap);
-            if (known != null) {
-                known.close();
+            Cluster cluster = clusters.remove(bootstrap);
+            if (cluster != null) {
+                cluster.close();
             }
             return null;
         }
         if (verb.startsWith("stop") && !clusters.containsKey(bootstrap)) {
-            // All that ran there has ended with the cluster.
+            // The cluster's clients have already been closed.
             return null;
         }
         return clusters.computeIfAbsent(bootstrap, Cluster::new).run(verb, request);
     }
 
-    private static Throwable cause(Throwable failure) {
+    private static Throwable unwrap(Throwable failure) {
         Throwable cause = failure;
         while ((cause instanceof ExecutionException || cause instanceof CompletionException) && cause.getCause() != null) {
             cause = cause.getCause();
@@ -92,8 +93,8 @@ final class Clients {
         return cause;
     }
 
-    /** The name of Kafka's error code, or that of the exception where the broker did not send it. */
-    static String name(Throwable failure) {
+    /** Returns the name of Kafka's error code, or the exception's class name for a client-side failure. */
+    static String errorName(Throwable failure) {
         Errors error = Errors.forException(failure);
         return error == Errors.UNKNOWN_SERVER_ERROR ? failure.getClass().getSimpleName() : error.name();
     }

@@ -7,31 +7,31 @@ import java.util.Map;
 import java.util.Properties;
 import org.apache.kafka.clients.admin.Admin;
 
-/** What this process knows of one Kafka cluster: its clients and the verbs that use them. */
+/** Holds the clients of one Kafka cluster and dispatches requests to them. */
 final class Cluster implements AutoCloseable {
-    /** One thing that can be asked for. */
+    /** Handles one kind of request. */
     interface Verb {
         Object run(JsonNode arguments) throws Exception;
     }
 
     private final Map<String, Verb> verbs = new HashMap<>();
     private final Admin admin;
-    private final Producing producing;
+    private final Producers producers;
     private final ShareConsumers shareConsumers;
-    private final Consuming consuming;
+    private final Consumers consumers;
 
     Cluster(String bootstrap) {
         Properties connection = new Properties();
         connection.put("bootstrap.servers", bootstrap);
-        // A broker that was killed and comes back is found again within the patience of a test.
+        // Reconnect quickly to a restarted broker, so that tests do not time out.
         connection.put("reconnect.backoff.max.ms", "500");
         admin = Admin.create(connection);
-        producing = new Producing(connection);
+        producers = new Producers(connection);
         shareConsumers = new ShareConsumers(connection);
-        consuming = new Consuming(connection);
-        producing.register(verbs);
+        consumers = new Consumers(connection);
+        producers.register(verbs);
         shareConsumers.register(verbs);
-        consuming.register(verbs);
+        consumers.register(verbs);
         new Topics(admin).register(verbs);
         new Configs(admin).register(verbs);
         new Groups(admin).register(verbs);
@@ -42,7 +42,7 @@ final class Cluster implements AutoCloseable {
     Object run(String name, JsonNode arguments) throws Exception {
         Verb verb = verbs.get(name);
         if (verb == null) {
-            throw new IllegalArgumentException("no verb " + name);
+            throw new IllegalArgumentException("unknown verb " + name);
         }
         return verb.run(arguments);
     }
@@ -50,8 +50,8 @@ final class Cluster implements AutoCloseable {
     @Override
     public void close() {
         shareConsumers.close();
-        consuming.close();
-        producing.close();
+        consumers.close();
+        producers.close();
         admin.close(Duration.ofSeconds(1));
     }
 }

@@ -14,7 +14,7 @@ import org.apache.kafka.clients.admin.FeatureUpdate;
 import org.apache.kafka.clients.admin.UpdateFeaturesOptions;
 import org.apache.kafka.common.config.ConfigResource;
 
-/** Configs of topics, groups and brokers, and the cluster's feature levels. */
+/** Manages the configs of topics, groups and brokers, and the cluster's feature levels. */
 final class Configs {
     private final Admin admin;
 
@@ -29,7 +29,7 @@ final class Configs {
         verbs.put("featureLevel", this::featureLevel);
     }
 
-    /** {@code overrides}: only what is set on the resource itself. */
+    /** With {@code overrides}, returns only the configs that are set on the resource itself. */
     private Object get(JsonNode arguments) throws Exception {
         ConfigResource resource = resource(arguments);
         Config config = admin.describeConfigs(List.of(resource)).all().get().get(resource);
@@ -37,11 +37,11 @@ final class Configs {
     }
 
     static Map<String, String> overrides(Config config) {
-        var own = config.entries().stream().filter(entry -> switch (entry.source()) {
+        var dynamic = config.entries().stream().filter(entry -> switch (entry.source()) {
             case DYNAMIC_TOPIC_CONFIG, DYNAMIC_GROUP_CONFIG, DYNAMIC_BROKER_CONFIG, DYNAMIC_DEFAULT_BROKER_CONFIG -> true;
             default -> false;
         });
-        return values(own.toList());
+        return values(dynamic.toList());
     }
 
     private static Map<String, String> values(Collection<ConfigEntry> entries) {
@@ -60,7 +60,7 @@ final class Configs {
         return null;
     }
 
-    /** A broker's name is its id, or empty for what holds for all brokers. */
+    /** A broker's name is its ID. An empty name selects the cluster-wide default. */
     private static ConfigResource resource(JsonNode arguments) {
         ConfigResource.Type type = ConfigResource.Type.valueOf(Arguments.text(arguments, "resource"));
         return new ConfigResource(type, Arguments.text(arguments, "name"));
@@ -69,8 +69,8 @@ final class Configs {
     private Object updateFeature(JsonNode arguments) throws Exception {
         short level = (short) arguments.get("level").asInt();
         String feature = Arguments.text(arguments, "feature");
-        boolean up = level >= level(feature);
-        var kind = up ? FeatureUpdate.UpgradeType.UPGRADE : FeatureUpdate.UpgradeType.SAFE_DOWNGRADE;
+        boolean isUpgrade = level >= level(feature);
+        var kind = isUpgrade ? FeatureUpdate.UpgradeType.UPGRADE : FeatureUpdate.UpgradeType.SAFE_DOWNGRADE;
         admin.updateFeatures(Map.of(feature, new FeatureUpdate(level, kind)), new UpdateFeaturesOptions()).all().get();
         return null;
     }
@@ -79,7 +79,7 @@ final class Configs {
         return level(Arguments.text(arguments, "feature"));
     }
 
-    /** 0 where the feature is not finalized. */
+    /** Returns the feature's level, or 0 if it is not finalized. */
     private short level(String feature) throws Exception {
         var finalized = admin.describeFeatures().featureMetadata().get().finalizedFeatures().get(feature);
         return finalized == null ? 0 : finalized.maxVersionLevel();

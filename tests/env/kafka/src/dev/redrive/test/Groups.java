@@ -16,7 +16,7 @@ import org.apache.kafka.clients.consumer.OffsetAndMetadata;
 import org.apache.kafka.common.TopicPartition;
 import org.apache.kafka.common.errors.GroupIdNotFoundException;
 
-/** Share groups and consumer groups, and where they are in their topics. */
+/** Manages share groups, consumer groups and their offsets. */
 final class Groups {
     private final Admin admin;
 
@@ -43,7 +43,7 @@ final class Groups {
 
     record ShareGroup(String state, int epoch, List<Member> members) {}
 
-    /** Null where there is no such group. */
+    /** Returns null if the group does not exist. */
     private Object describe(JsonNode arguments) throws Exception {
         String group = Arguments.text(arguments, "group");
         try {
@@ -63,15 +63,15 @@ final class Groups {
         return new ShareGroup(group.groupState().toString(), group.groupEpoch(), members);
     }
 
-    /** A start offset of null: the partition was never read. */
+    /** {@code start} is null if the partition has never been read. */
     record ShareOffset(String topic, int partition, Long start, Long lag) {}
 
     static List<ShareOffset> shareOffsets(Admin admin, String group) throws Exception {
         var offsets = admin.listShareGroupOffsets(Map.of(group, new ListShareGroupOffsetsSpec())).partitionsToOffsetInfo(group).get();
-        List<ShareOffset> found = new ArrayList<>();
-        offsets.forEach((partition, offset) -> found.add(shareOffset(partition, offset)));
-        found.sort(Comparator.comparing(ShareOffset::topic).thenComparing(ShareOffset::partition));
-        return found;
+        List<ShareOffset> result = new ArrayList<>();
+        offsets.forEach((partition, offset) -> result.add(shareOffset(partition, offset)));
+        result.sort(Comparator.comparing(ShareOffset::topic).thenComparing(ShareOffset::partition));
+        return result;
     }
 
     private static ShareOffset shareOffset(TopicPartition partition, SharePartitionOffsetInfo offset) {
@@ -102,9 +102,9 @@ final class Groups {
 
     static List<ConsumerOffset> consumerOffsets(Admin admin, String group) throws Exception {
         Map<TopicPartition, OffsetAndMetadata> offsets = admin.listConsumerGroupOffsets(group).partitionsToOffsetAndMetadata().get();
-        List<ConsumerOffset> found = new ArrayList<>();
-        offsets.forEach((p, offset) -> found.add(new ConsumerOffset(p.topic(), p.partition(), offset == null ? -1 : offset.offset())));
-        found.sort(Comparator.comparing(ConsumerOffset::topic).thenComparing(ConsumerOffset::partition));
-        return found;
+        List<ConsumerOffset> result = new ArrayList<>();
+        offsets.forEach((p, offset) -> result.add(new ConsumerOffset(p.topic(), p.partition(), offset == null ? -1 : offset.offset())));
+        result.sort(Comparator.comparing(ConsumerOffset::topic).thenComparing(ConsumerOffset::partition));
+        return result;
     }
 }

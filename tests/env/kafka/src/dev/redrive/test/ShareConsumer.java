@@ -13,25 +13,25 @@ import org.apache.kafka.clients.consumer.KafkaShareConsumer;
 import org.apache.kafka.common.errors.WakeupException;
 import org.apache.kafka.common.serialization.ByteArrayDeserializer;
 
-/** A real share consumer, on a thread of its own, that acknowledges by {@link Rules}. */
+/** A share consumer that runs on its own thread and acknowledges records according to {@link Rules}. */
 final class ShareConsumer implements Runnable {
-    private static final Duration CLOSING = Duration.ofSeconds(5);
-    /** Between two renewals of a lock: well below the shortest that the tests' brokers allow. */
-    private static final long RENEWING_MILLIS = 250;
+    private static final Duration CLOSE_TIMEOUT = Duration.ofSeconds(5);
+    /** This is well below the shortest lock duration that the test brokers allow. */
+    private static final long RENEW_INTERVAL_MILLIS = 250;
 
     private final KafkaShareConsumer<byte[], byte[]> consumer;
     private final Thread thread;
-    private final Duration patience;
+    private final Duration pollTimeout;
     private final List<Delivery> deliveries = new ArrayList<>();
     private final List<String> errors = new ArrayList<>();
     private Rules rules;
     private boolean stopping;
     private boolean renewed;
 
-    /** One record as it was given to this consumer, and what was done with it. */
+    /** One delivery of a record to this consumer, and the verdict that was applied. */
     record Delivery(String topic, int partition, long offset, int count, byte[] key, byte[] value, Rules.Verdict verdict) {}
 
-    record Seen(List<Delivery> deliveries, List<String> errors) {}
+    record History(List<Delivery> deliveries, List<String> errors) {}
 
     ShareConsumer(Properties connection, JsonNode arguments) {
         Map<String, String> settings = new HashMap<>(Arguments.map(arguments, "properties"));
@@ -42,7 +42,7 @@ final class ShareConsumer implements Runnable {
             Arguments.properties(connection, settings), new ByteArrayDeserializer(), new ByteArrayDeserializer());
         consumer.subscribe(Arguments.texts(arguments, "topics"));
         rules = new Rules(arguments.get("rules"));
-        patience = Duration.ofMillis(arguments.path("pollMillis").asLong(500));
+        pollTimeout = Duration.ofMillis(arguments.path("pollMillis").asLong(500));
         thread = new Thread(this, "share consumer " + Arguments.text(arguments, "name"));
     }
 
@@ -50,12 +50,12 @@ final class ShareConsumer implements Runnable {
         thread.start();
     }
 
-    synchronized void change(Rules changed) {
+    synchronized void setRules(Rules changed) {
         rules = changed;
         notifyAll();
     }
 
-    void askToStop() {
+    void requestStop() {
         synchronized (this) {
             stopping = true;
             notifyAll();
@@ -63,14 +63,14 @@ final class ShareConsumer implements Runnable {
         consumer.wakeup();
     }
 
-    /** Leaves the group; what is held is released. */
+    /** Leaves the group, which releases any held records. */
     void stop() throws InterruptedException {
-        askToStop();
+        requestStop();
         thread.join();
     }
 
-    synchronized Seen seen() {
-        return new Seen(List.copyOf(deliveries), List.copyOf(errors));
+    synchronized History history() {
+        return new History(List.copyOf(deliveries), List.copyOf(errors));
     }
 
     @Override
@@ -78,17 +78,17 @@ final class ShareConsumer implements Runnable {
         try {
             while (!isStopping()) {
                 List<ConsumerRecord<byte[], byte[]>> polled = new ArrayList<>();
-                consumer.poll(patience).forEach(polled::add);
+                consumer.poll(pollTimeout).forEach(polled::add);
                 handle(polled);
             }
         } catch (WakeupException woken) {
-            // The way to end a poll.
+            // A wakeup is the normal way to interrupt a poll.
         } catch (RuntimeException failure) {
-            fail(failure);
+            recordError(failure);
         } catch (InterruptedException interrupted) {
             Thread.currentThread().interrupt();
         } finally {
-            consumer.close(CLOSING);
+            consumer.close(CLOSE_TIMEOUT);
         }
     }
 
@@ -96,29 +96,29 @@ final class ShareConsumer implements Runnable {
         return stopping;
     }
 
-    private synchronized void fail(Exception failure) {
-        errors.add(Clients.name(failure) + ": " + failure.getMessage());
+    private synchronized void recordError(Exception failure) {
+        errors.add(Clients.errorName(failure) + ": " + failure.getMessage());
     }
 
-    /** Acknowledges all of them, waiting for other rules as long as some are to be held. */
+    /** Acknowledges all records. While any are held, it waits for the rules to change. */
     private void handle(List<ConsumerRecord<byte[], byte[]>> records) throws InterruptedException {
         List<ConsumerRecord<byte[], byte[]>> waiting = records;
         while (!waiting.isEmpty()) {
-            Rules inForce = rules();
+            Rules currentRules = rules();
             List<ConsumerRecord<byte[], byte[]>> held = new ArrayList<>();
             for (var record : waiting) {
-                if (!settle(record, inForce.verdict(record))) {
+                if (!applyVerdict(record, currentRules.verdict(record))) {
                     held.add(record);
                 }
             }
             if (held.size() < waiting.size()) {
-                consumer.commitSync().values().forEach(result -> result.ifPresent(this::fail));
+                consumer.commitSync().values().forEach(result -> result.ifPresent(this::recordError));
             }
             if (renewed) {
                 pause();
             }
             waiting = held;
-            if (!waiting.isEmpty() && !awaitOtherRules(inForce)) {
+            if (!waiting.isEmpty() && !awaitRuleChange(currentRules)) {
                 return;
             }
         }
@@ -127,7 +127,7 @@ final class ShareConsumer implements Runnable {
     private synchronized void pause() throws InterruptedException {
         renewed = false;
         if (!stopping) {
-            wait(RENEWING_MILLIS);
+            wait(RENEW_INTERVAL_MILLIS);
         }
     }
 
@@ -135,17 +135,17 @@ final class ShareConsumer implements Runnable {
         return rules;
     }
 
-    /** False where the consumer is to stop instead. */
-    private synchronized boolean awaitOtherRules(Rules inForce) throws InterruptedException {
-        while (rules == inForce && !stopping) {
+    /** Returns false if the consumer is stopping. */
+    private synchronized boolean awaitRuleChange(Rules currentRules) throws InterruptedException {
+        while (rules == currentRules && !stopping) {
             wait();
         }
         return !stopping;
     }
 
-    /** False where the record is held. */
-    private boolean settle(ConsumerRecord<byte[], byte[]> record, Rules.Verdict verdict) {
-        note(record, verdict);
+    /** Returns false if the record is held. */
+    private boolean applyVerdict(ConsumerRecord<byte[], byte[]> record, Rules.Verdict verdict) {
+        recordDelivery(record, verdict);
         switch (verdict) {
             case ACCEPT -> consumer.acknowledge(record, AcknowledgeType.ACCEPT);
             case REJECT -> consumer.acknowledge(record, AcknowledgeType.REJECT);
@@ -162,7 +162,7 @@ final class ShareConsumer implements Runnable {
         return true;
     }
 
-    private synchronized void note(ConsumerRecord<byte[], byte[]> record, Rules.Verdict verdict) {
+    private synchronized void recordDelivery(ConsumerRecord<byte[], byte[]> record, Rules.Verdict verdict) {
         int count = record.deliveryCount().orElse((short) 0);
         deliveries.add(new Delivery(record.topic(), record.partition(), record.offset(), count, record.key(), record.value(), verdict));
     }

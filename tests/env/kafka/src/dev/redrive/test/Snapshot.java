@@ -13,8 +13,8 @@ import org.apache.kafka.common.GroupType;
 import org.apache.kafka.common.config.ConfigResource;
 
 /**
- * All that a cluster holds: equal snapshots mean that nothing was changed in between. {@code about} leaves out topics and groups
- * whose name does not contain it, as other tests change theirs meanwhile.
+ * Captures a cluster's topics, groups and configs, so that a test can check that nothing changed. {@code about} restricts the
+ * snapshot to names that contain it, because other tests modify their own resources concurrently.
  */
 final class Snapshot implements Cluster.Verb {
     private final Admin admin;
@@ -31,21 +31,21 @@ final class Snapshot implements Cluster.Verb {
 
     @Override
     public Object run(JsonNode arguments) throws Exception {
-        String about = Arguments.text(arguments, "about", "");
-        return new State(topics(about), groups(about), groupConfigs(about));
+        String nameFilter = Arguments.text(arguments, "about", "");
+        return new State(topics(nameFilter), groups(nameFilter), groupConfigs(nameFilter));
     }
 
-    private Map<String, Topic> topics(String about) throws Exception {
-        List<String> names = admin.listTopics().names().get().stream().filter(name -> name.contains(about)).toList();
+    private Map<String, Topic> topics(String nameFilter) throws Exception {
+        List<String> names = admin.listTopics().names().get().stream().filter(name -> name.contains(nameFilter)).toList();
         var descriptions = admin.describeTopics(names).allTopicNames().get();
         var configs = configs(ConfigResource.Type.TOPIC, names);
         var ends = Topics.ends(admin, names);
         Map<String, Topic> topics = new TreeMap<>();
         for (String name : names) {
             Map<Integer, Topics.Ends> offsets = new TreeMap<>();
-            ends.forEach((partition, found) -> {
+            ends.forEach((partition, partitionEnds) -> {
                 if (partition.topic().equals(name)) {
-                    offsets.put(partition.partition(), found);
+                    offsets.put(partition.partition(), partitionEnds);
                 }
             });
             topics.put(name, new Topic(Topics.view(descriptions.get(name)), configs.get(name), offsets));
@@ -53,10 +53,10 @@ final class Snapshot implements Cluster.Verb {
         return topics;
     }
 
-    private Map<String, Group> groups(String about) throws Exception {
+    private Map<String, Group> groups(String nameFilter) throws Exception {
         Map<String, Group> groups = new TreeMap<>();
         for (GroupListing group : admin.listGroups().all().get()) {
-            if (group.groupId().contains(about)) {
+            if (group.groupId().contains(nameFilter)) {
                 groups.put(group.groupId(), view(group));
             }
         }
@@ -70,12 +70,12 @@ final class Snapshot implements Cluster.Verb {
         return new Group(type.toString(), group.groupState().map(Object::toString).orElse(""), offsets);
     }
 
-    /** Also of groups that are not there: a config needs no group. */
-    private Map<String, Map<String, String>> groupConfigs(String about) throws Exception {
+    /** Includes groups that do not exist, because a group config can be set without a group. */
+    private Map<String, Map<String, String>> groupConfigs(String nameFilter) throws Exception {
         List<String> names = new ArrayList<>();
         admin.listConfigResources(Set.of(ConfigResource.Type.GROUP), new ListConfigResourcesOptions())
             .all().get().forEach(resource -> names.add(resource.name()));
-        return configs(ConfigResource.Type.GROUP, names.stream().filter(name -> name.contains(about)).toList());
+        return configs(ConfigResource.Type.GROUP, names.stream().filter(name -> name.contains(nameFilter)).toList());
     }
 
     private Map<String, Map<String, String>> configs(ConfigResource.Type type, List<String> names) throws Exception {

@@ -4,7 +4,7 @@ import java.util.Map;
 import org.apache.kafka.common.errors.PolicyViolationException;
 import org.apache.kafka.server.policy.CreateTopicPolicy;
 
-/** A company's rules for new topics: no word on elections, and no large messages in topics with "small" in their names. */
+/** A sample topic policy. It forbids setting unclean leader election, and large messages in topics with "small" in their name. */
 public final class TopicPolicy implements CreateTopicPolicy {
     @Override
     public void validate(RequestMetadata topic) {
@@ -14,8 +14,8 @@ public final class TopicPolicy implements CreateTopicPolicy {
         if (topic.configs().containsKey("unclean.leader.election.enable")) {
             throw new PolicyViolationException("unclean.leader.election.enable may not be set");
         }
-        long largest = Long.parseLong(topic.configs().getOrDefault("max.message.bytes", "0"));
-        if (topic.topic().contains("small") && largest > 8 << 20) {
+        long maxMessageBytes = Long.parseLong(topic.configs().getOrDefault("max.message.bytes", "0"));
+        if (topic.topic().contains("small") && maxMessageBytes > 8 << 20) {
             throw new PolicyViolationException("max.message.bytes is above 8 MiB");
         }
     }

@@ -17,7 +17,7 @@ import org.apache.kafka.clients.admin.TopicDescription;
 import org.apache.kafka.common.IsolationLevel;
 import org.apache.kafka.common.TopicPartition;
 
-/** Topics, their offsets, and the deletion of records. */
+/** Manages topics, lists their offsets and deletes records. */
 final class Topics {
     private final Admin admin;
 
@@ -35,7 +35,7 @@ final class Topics {
         verbs.put("deleteRecords", this::deleteRecords);
     }
 
-    /** {@code replicas}: the brokers of each partition, the leader first, in place of partitions and replicationFactor. */
+    /** {@code replicas} lists each partition's brokers, leader first. It replaces {@code partitions} and {@code replicationFactor}. */
     private Object create(JsonNode arguments) throws Exception {
         NewTopic topic = newTopic(Arguments.text(arguments, "topic"), arguments);
         topic.configs(Arguments.map(arguments, "configs"));
@@ -56,7 +56,7 @@ final class Topics {
             Optional.ofNullable(arguments.get("replicationFactor")).map(factor -> (short) factor.asInt()));
     }
 
-    /** Gives a partition to these brokers; it has moved once describeTopic says so. */
+    /** Starts reassigning a partition to the given brokers. Poll describeTopic to see when it has moved. */
     private Object reassign(JsonNode arguments) throws Exception {
         var replicas = Optional.of(new NewPartitionReassignment(Arguments.numbers(arguments.get("replicas"))));
         admin.alterPartitionReassignments(Map.of(Arguments.partition(arguments), replicas)).all().get();
@@ -67,7 +67,7 @@ final class Topics {
         return view(admin.describeTopics(List.of(topic)).allTopicNames().get().get(topic));
     }
 
-    /** A topic in the shape that answers give it. */
+    /** A topic as it appears in responses. */
     record View(String id, int partitions, int replicationFactor, Map<Integer, Integer> leaders) {}
 
     static View view(TopicDescription topic) {
@@ -88,7 +88,7 @@ final class Topics {
         return null;
     }
 
-    /** First and next offset of a partition, and the end that read_committed sees. */
+    /** A partition's log start offset, end offset and last stable offset. */
     record Ends(long start, long end, long stable) {}
 
     private Object offsets(JsonNode arguments) throws Exception {
@@ -108,11 +108,11 @@ final class Topics {
         var starts = admin.listOffsets(earliest).all();
         var ends = admin.listOffsets(latest).all();
         var stable = admin.listOffsets(latest, new ListOffsetsOptions(IsolationLevel.READ_COMMITTED)).all();
-        Map<TopicPartition, Ends> found = new HashMap<>();
+        Map<TopicPartition, Ends> result = new HashMap<>();
         for (TopicPartition p : latest.keySet()) {
-            found.put(p, new Ends(starts.get().get(p).offset(), ends.get().get(p).offset(), stable.get().get(p).offset()));
+            result.put(p, new Ends(starts.get().get(p).offset(), ends.get().get(p).offset(), stable.get().get(p).offset()));
         }
-        return found;
+        return result;
     }
 
     private Object deleteRecords(JsonNode arguments) throws Exception {

@@ -17,16 +17,16 @@ import org.apache.kafka.common.header.Header;
 import org.apache.kafka.common.header.internals.RecordHeader;
 import org.apache.kafka.common.serialization.ByteArraySerializer;
 
-/** Producers: single batches, transactions, and traffic that goes on until it is stopped. */
-final class Producing implements AutoCloseable {
-    private static final Duration PATIENCE = Duration.ofSeconds(2);
+/** Runs producers for one-off sends, transactions and continuous background traffic. */
+final class Producers implements AutoCloseable {
+    private static final Duration CLOSE_TIMEOUT = Duration.ofSeconds(2);
 
     private final Properties connection;
     private final Map<Map<String, String>, KafkaProducer<byte[], byte[]>> producers = new ConcurrentHashMap<>();
     private final Map<String, KafkaProducer<byte[], byte[]>> transactions = new ConcurrentHashMap<>();
     private final Map<String, Traffic> traffic = new ConcurrentHashMap<>();
 
-    Producing(Properties connection) {
+    Producers(Properties connection) {
         this.connection = connection;
     }
 
@@ -39,7 +39,10 @@ final class Producing implements AutoCloseable {
 
     record Sent(int partition, long offset) {}
 
-    /** {@code transaction}: none, commit, abort, or open, which leaves it open under the name {@code transactionName}. */
+    /**
+     * {@code transaction} is "none", "commit", "abort" or "open". An open transaction is stored under {@code transactionName}
+     * until endTransaction is called.
+     */
     private Object produce(JsonNode arguments) throws Exception {
         Map<String, String> settings = Arguments.map(arguments, "properties");
         List<ProducerRecord<byte[], byte[]>> records = new ArrayList<>();
@@ -53,17 +56,17 @@ final class Producing implements AutoCloseable {
     }
 
     private List<Sent> transact(
-        Map<String, String> settings, String ending, String name, List<ProducerRecord<byte[], byte[]>> records) throws Exception {
+        Map<String, String> settings, String outcome, String name, List<ProducerRecord<byte[], byte[]>> records) throws Exception {
         Map<String, String> transactional = new HashMap<>(settings);
         transactional.putIfAbsent("transactional.id", "test-" + UUID.randomUUID());
         KafkaProducer<byte[], byte[]> producer = producer(transactional);
         producer.initTransactions();
         producer.beginTransaction();
         List<Sent> sent = send(producer, records);
-        if (ending.equals("open")) {
+        if (outcome.equals("open")) {
             transactions.put(name, producer);
         } else {
-            end(producer, ending.equals("commit"));
+            end(producer, outcome.equals("commit"));
         }
         return sent;
     }
@@ -84,9 +87,9 @@ final class Producing implements AutoCloseable {
     }
 
     private KafkaProducer<byte[], byte[]> producer(Map<String, String> settings) {
-        Map<String, String> all = new HashMap<>(settings);
-        all.putIfAbsent("linger.ms", "5");
-        return new KafkaProducer<>(Arguments.properties(connection, all), new ByteArraySerializer(), new ByteArraySerializer());
+        Map<String, String> merged = new HashMap<>(settings);
+        merged.putIfAbsent("linger.ms", "5");
+        return new KafkaProducer<>(Arguments.properties(connection, merged), new ByteArraySerializer(), new ByteArraySerializer());
     }
 
     private static List<Sent> send(
@@ -110,7 +113,7 @@ final class Producing implements AutoCloseable {
         return new ProducerRecord<>(topic, partition, timestamp, key, Arguments.bytes(record.get("value")), headers);
     }
 
-    /** Sends the records of the request over and over, one each {@code everyMillis}. */
+    /** Cycles through the request's records until it is stopped, sending one every {@code everyMillis}. */
     private final class Traffic implements Runnable {
         private final List<ProducerRecord<byte[], byte[]>> records = new ArrayList<>();
         private final long everyMillis;
@@ -132,7 +135,7 @@ final class Producing implements AutoCloseable {
                     Thread.sleep(everyMillis);
                 }
             } catch (InterruptedException | org.apache.kafka.common.errors.InterruptException stopped) {
-                // The way to end it; closing the producer sends what is left.
+                // An interrupt is the normal way to stop. Closing the producer flushes the remaining records.
             }
         }
 
@@ -157,7 +160,7 @@ final class Producing implements AutoCloseable {
     @Override
     public void close() {
         traffic.values().forEach(running -> running.thread.interrupt());
-        producers.values().forEach(producer -> producer.close(PATIENCE));
-        transactions.values().forEach(producer -> producer.close(PATIENCE));
+        producers.values().forEach(producer -> producer.close(CLOSE_TIMEOUT));
+        transactions.values().forEach(producer -> producer.close(CLOSE_TIMEOUT));
     }
 }

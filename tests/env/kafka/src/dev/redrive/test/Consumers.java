@@ -17,12 +17,12 @@ import org.apache.kafka.common.errors.WakeupException;
 import org.apache.kafka.common.header.Header;
 import org.apache.kafka.common.serialization.ByteArrayDeserializer;
 
-/** Ordinary consumers: the independent count of what a topic holds, and consumer groups. */
-final class Consuming implements AutoCloseable {
+/** Runs regular consumers, both to verify a topic's contents independently of Redrive and to form consumer groups. */
+final class Consumers implements AutoCloseable {
     private final Properties connection;
     private final Map<String, Member> members = new ConcurrentHashMap<>();
 
-    Consuming(Properties connection) {
+    Consumers(Properties connection) {
         this.connection = connection;
     }
 
@@ -32,14 +32,14 @@ final class Consuming implements AutoCloseable {
         verbs.put("stopConsumer", this::stopConsumer);
     }
 
-    record Read(int partition, long offset, long timestamp, byte[] key, byte[] value, List<byte[][]> headers) {
-        static Read of(ConsumerRecord<byte[], byte[]> record) {
+    record ConsumedRecord(int partition, long offset, long timestamp, byte[] key, byte[] value, List<byte[][]> headers) {
+        static ConsumedRecord of(ConsumerRecord<byte[], byte[]> record) {
             List<byte[][]> headers = new ArrayList<>();
             record.headers().forEach(header -> headers.add(new byte[][] {keyBytes(header), header.value()}));
-            return new Read(record.partition(), record.offset(), record.timestamp(), record.key(), record.value(), headers);
+            return new ConsumedRecord(record.partition(), record.offset(), record.timestamp(), record.key(), record.value(), headers);
         }
 
-        /** The key as it is on the wire: key() has what is not UTF-8 replaced, and works once. */
+        /** Returns the raw key. {@code Header.key()} replaces invalid UTF-8 and discards the original bytes. */
         private static byte[] keyBytes(Header header) {
             try {
                 Field field = header.getClass().getDeclaredField("keyBuffer");
@@ -52,16 +52,16 @@ final class Consuming implements AutoCloseable {
                 buffer.duplicate().get(key);
                 return key;
             } catch (ReflectiveOperationException changed) {
-                throw new IllegalStateException("this Kafka keeps header keys elsewhere", changed);
+                throw new IllegalStateException("this Kafka version has no keyBuffer field in its headers", changed);
             }
         }
     }
 
-    /** Every record from the log's start to the end at the time of the call, as {@code isolation} sees it. */
+    /** Reads every record up to the current end offsets at the given {@code isolation} level. */
     private Object readTopic(JsonNode arguments) {
         String topic = Arguments.text(arguments, "topic");
         Map<String, String> settings = Map.of("isolation.level", Arguments.text(arguments, "isolation"), "enable.auto.commit", "false");
-        List<Read> found = new ArrayList<>();
+        List<ConsumedRecord> records = new ArrayList<>();
         try (var consumer = consumer(settings)) {
             List<TopicPartition> partitions =
                 consumer.partitionsFor(topic).stream().map(info -> new TopicPartition(topic, info.partition())).toList();
@@ -71,12 +71,12 @@ final class Consuming implements AutoCloseable {
             while (partitions.stream().anyMatch(partition -> consumer.position(partition) < ends.get(partition))) {
                 for (var record : consumer.poll(Duration.ofMillis(200))) {
                     if (record.offset() < ends.get(new TopicPartition(topic, record.partition()))) {
-                        found.add(Read.of(record));
+                        records.add(ConsumedRecord.of(record));
                     }
                 }
             }
         }
-        return found;
+        return records;
     }
 
     private KafkaConsumer<byte[], byte[]> consumer(Map<String, String> settings) {
@@ -84,8 +84,8 @@ final class Consuming implements AutoCloseable {
     }
 
     /**
-     * A member of a consumer group that commits what it reads, from the log's start, and stays until it is stopped. {@code
-     * protocol}: consumer or classic.
+     * A consumer group member that reads from the earliest offset and commits until it is stopped. {@code protocol} is
+     * "consumer" or "classic".
      */
     private final class Member implements Runnable {
         private final KafkaConsumer<byte[], byte[]> consumer;
@@ -111,7 +111,7 @@ final class Consuming implements AutoCloseable {
                     count += polled;
                 }
             } catch (WakeupException woken) {
-                // The way to end it.
+                // A wakeup is the normal way to stop the consumer.
             }
         }
 
