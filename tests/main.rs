@@ -1,4 +1,4 @@
-//! Tests of the whole on real parts: one program, so that what takes long to start is started once.
+//! End-to-end tests. They are one binary so that the API server, broker and Java clients start only once per run.
 
 mod api;
 mod bench;

@@ -1,6 +1,6 @@
-//! Many replays at once on one cluster, with all defaults.
+//! Measures many concurrent replays on one cluster with default settings.
 
-use super::{broker, compare, number, queues, seconds};
+use super::{env_number, format_seconds, print_comparison, queues, start_broker};
 use crate::support::{Cluster, Operator, Story};
 use futures::future::join_all;
 use std::time::{Duration, Instant};
@@ -8,31 +8,37 @@ use std::time::{Duration, Instant};
 const NAME: &str = "bench-concurrent";
 const MESSAGES: usize = 1000;
 
-async fn replay(story: &Story, all: &[String]) -> Duration {
-    let began = Instant::now();
-    let one = async |queue: &String| {
-        story.create_replay(queue, queues::of(queue, "Replay")).await;
-        queues::settles(story, queue, MESSAGES).await;
+/// Replays all queues concurrently and returns how long they take to settle.
+async fn time_replays(scenario: &Story, names: &[String]) -> Duration {
+    let start = Instant::now();
+    let replay = async |queue: &String| {
+        scenario.create_replay(queue, queues::replay_spec(queue, "Replay")).await;
+        queues::until_settled(scenario, queue, MESSAGES).await;
     };
-    join_all(all.iter().map(one)).await;
-    began.elapsed()
+    join_all(names.iter().map(replay)).await;
+    start.elapsed()
 }
 
 #[tokio::test]
-#[ignore = "a measurement: make bench"]
+#[ignore = "benchmark: run with make bench"]
 async fn replays() {
-    let (kafka, count) = (broker().await, number("BENCH_REPLAYS", 100));
+    let kafka = start_broker().await;
+    let count = env_number("BENCH_REPLAYS", 100);
     Cluster::shared().await.namespace(NAME).await;
     let operator = Operator::start(NAME, &["--resync-seconds", "60"]).await;
-    let story = Story::begin_with_operator(kafka, NAME, 1, operator).await;
-    let all = queues::declare(&story, count + 1, &kafka.direct()).await;
-    join_all(all.iter().map(|queue| queues::fail(&story, queue, MESSAGES))).await;
-    let alone = replay(&story, &all[..1]).await;
-    let together = replay(&story, &all[1..]).await;
-    compare(&format!("{count} replays of {MESSAGES} messages at once, beside one alone"), together, alone);
-    println!("processor time of the operator: {}", seconds(story.operator.cpu_time()));
-    println!("peak memory of the operator: {} MiB", story.operator.peak_memory() >> 20);
-    for queue in &all {
-        assert_eq!(story.replayed(queue, queue, "read_uncommitted").await.len(), MESSAGES, "{queue}");
+    let scenario = Story::begin_with_operator(kafka, NAME, 1, operator).await;
+    let names = queues::declare(&scenario, count + 1, &kafka.direct()).await;
+    join_all(names.iter().map(|queue| queues::produce_dead_letters(&scenario, queue, MESSAGES))).await;
+    let alone = time_replays(&scenario, &names[..1]).await;
+    let together = time_replays(&scenario, &names[1..]).await;
+    print_comparison(
+        &format!("{count} concurrent replays of {MESSAGES} messages vs. a single replay"),
+        together,
+        alone,
+    );
+    println!("CPU time of the operator: {}", format_seconds(scenario.operator.cpu_time()));
+    println!("peak memory of the operator: {} MiB", scenario.operator.peak_memory() >> 20);
+    for queue in &names {
+        assert_eq!(scenario.replayed(queue, queue, "read_uncommitted").await.len(), MESSAGES, "{queue}");
     }
 }

@@ -1,6 +1,6 @@
-//! Many ShareGroupDLQs: until all are Ready, at rest, all of them changed, and taken over by a new process.
+//! Measures many ShareGroupDLQs: the time until all are Ready, the idle load, an update to all of them, and a takeover.
 
-use super::{PATIENCE, compare, number, seconds};
+use super::{TIMEOUT, env_number, format_seconds, print_comparison};
 use crate::support::{Cluster, Kafka, Operator, Options, until_within};
 use futures::future::try_join_all;
 use futures::{StreamExt, stream};
@@ -14,36 +14,37 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::{Duration, Instant};
 
 const NAMESPACE: &str = "bench-declaring";
-/// As whom all work here: tokens of service accounts are remembered by the API server, client certificates checked at each request.
+/// All clients use this service account, because the API server caches tokens but verifies client certificates on every request.
 const ACCOUNT: &str = "bench";
-/// For objects that no operator sees.
-const FLOOR: &str = "bench-floor";
-/// Requests to the API server at the same time, as the operator has them.
-const WRITES: usize = 32;
-/// Kafka writes 10,000 records at most for one call: one for each topic, and for each partition.
-const MOST_TOPICS: usize = 5000;
+/// The namespace for the baseline's objects, which no operator watches.
+const BASELINE_NAMESPACE: &str = "bench-baseline";
+/// This matches the operator's limit on concurrent API requests.
+const CONCURRENT_WRITES: usize = 32;
+/// Kafka writes at most 10,000 metadata records per request: one per topic and one per partition.
+const MAX_TOPICS_PER_REQUEST: usize = 5000;
 
 struct Bench {
     kafka: &'static Kafka,
-    /// For the bare writes. A broker is slower the more topics it has, and keeps a file open for each.
-    peer: &'static Kafka,
+    /// The baseline gets its own broker, because a broker slows down and keeps a file open with every topic it holds.
+    baseline_kafka: &'static Kafka,
     cluster: &'static Cluster,
     count: usize,
 }
 
 impl Bench {
-    async fn begin() -> Self {
+    async fn start() -> Self {
         let cluster = Cluster::shared().await;
         cluster.namespace(NAMESPACE).await;
-        cluster.namespace(FLOOR).await;
+        cluster.namespace(BASELINE_NAMESPACE).await;
         let account = format!("--serviceaccount={NAMESPACE}:{ACCOUNT}");
         let binding = ["create", "clusterrolebinding", ACCOUNT, "--clusterrole=cluster-admin", &account];
         for command in [&["create", "serviceaccount", ACCOUNT, "-n", NAMESPACE][..], &binding] {
-            cluster.kubectl(command).await.expect("it is made");
+            cluster.kubectl(command).await.expect("the object is created");
         }
-        // With the Java options of Kafka's scripts a broker compiles itself for minutes, with a third of the machine.
-        let (kafka, peer) = (Kafka::own(Options::default()).await, Kafka::own(Options::default()).await);
-        Self { kafka, peer, cluster, count: number("BENCH_OBJECTS", 10_000) }
+        // With Kafka's default JVM options, JIT compilation would use a third of the machine for minutes.
+        let kafka = Kafka::own(Options::default()).await;
+        let baseline_kafka = Kafka::own(Options::default()).await;
+        Self { kafka, baseline_kafka, cluster, count: env_number("BENCH_OBJECTS", 10_000) }
     }
 
     async fn objects(&self, namespace: &str) -> Api<ShareGroupDLQ> {
@@ -55,37 +56,32 @@ impl Bench {
     }
 
     /// Applies all objects.
-    async fn apply(&self, namespace: &str, topic: Value) {
-        let (api, servers) = (&self.objects(namespace).await, self.kafka.proxied());
-        let object = |number: usize| {
-            let name = name(number);
+    async fn apply(&self, namespace: &str, topic: &Value) {
+        let api = &self.objects(namespace).await;
+        let servers = &self.kafka.proxied();
+        let apply = |name: String| async move {
             let spec = json!({"kafka": {"bootstrapServers": servers}, "groupId": name, "topic": topic});
-            (
-                name.clone(),
-                json!({
-                    "apiVersion": "redrive.dev/v1alpha1", "kind": "ShareGroupDLQ", "metadata": {"name": name}, "spec": spec,
-                }),
-            )
+            let object = json!({
+                "apiVersion": "redrive.dev/v1alpha1", "kind": "ShareGroupDLQ", "metadata": {"name": name}, "spec": spec,
+            });
+            let params = PatchParams::apply("bench").force();
+            api.patch(&name, &params, &Patch::Apply(object)).await.expect("the object is applied");
         };
-        let apply = |(name, object): (String, Value)| async move {
-            let how = PatchParams::apply("bench").force();
-            api.patch(&name, &how, &Patch::Apply(object)).await.expect("the object is taken");
-        };
-        stream::iter((0..self.count).map(object)).for_each_concurrent(WRITES, apply).await;
+        stream::iter((0..self.count).map(object_name)).for_each_concurrent(CONCURRENT_WRITES, apply).await;
     }
 
-    /// How long it takes from `began` until all are Ready as they were declared that many times.
-    async fn until_ready(&self, began: Instant, generation: i64) -> Duration {
+    /// Returns the time from `start` until all objects are Ready at the given generation.
+    async fn until_ready(&self, start: Instant, generation: i64) -> Duration {
         let is_ready = |object: &ShareGroupDLQ| {
             let Some(status) = &object.status else { return false };
             status.observed_generation == Some(generation) && conditions::is_true(&status.conditions, conditions::READY)
         };
-        // Watched, as looking at all of them again and again would be most of what the API server does.
+        // Use a watch, because polling all objects would dominate the API server's load.
         let from_cache = watcher::Config::default().any_semantic();
         let objects = watcher(self.objects(NAMESPACE).await, from_cache).applied_objects();
         let mut objects = std::pin::pin!(objects);
-        let mut waiting: BTreeSet<_> = (0..self.count).map(name).collect();
-        let all = async {
+        let mut waiting: BTreeSet<_> = (0..self.count).map(object_name).collect();
+        let all_ready = async {
             while !waiting.is_empty() {
                 let object = objects.next().await.expect("a watch does not end").expect("a watch");
                 if is_ready(&object) {
@@ -93,62 +89,72 @@ impl Bench {
                 }
             }
         };
-        let ended = tokio::time::timeout(PATIENCE, all).await;
-        assert!(ended.is_ok(), "not Ready: {waiting:?}");
-        began.elapsed()
+        let result = tokio::time::timeout(TIMEOUT, all_ready).await;
+        assert!(result.is_ok(), "not Ready: {waiting:?}");
+        start.elapsed()
     }
 
-    /// How long it takes without an operator: as many objects applied, their statuses written, and `new` topics made in as few calls as Kafka takes.
-    async fn floor(&self, topic: Value, new: usize) -> Duration {
+    /// Times the same writes without an operator: applying the objects, writing their statuses, and creating `new_topics`
+    /// topics in as few requests as Kafka allows.
+    async fn time_baseline(&self, topic: Value, new_topics: usize) -> Duration {
         let ready = self.objects(NAMESPACE).await.list(&ListParams::default()).await.expect("a list").items;
-        let api = &self.objects(FLOOR).await;
+        let api = &self.objects(BASELINE_NAMESPACE).await;
         let write = |ready: ShareGroupDLQ| async move {
             let patch = json!({
                 "apiVersion": "redrive.dev/v1alpha1", "kind": "ShareGroupDLQ", "metadata": {"name": ready.name_any()},
                 "status": ready.status,
             });
-            let how = PatchParams::apply("bench").force();
-            api.patch_status(&ready.name_any(), &how, &Patch::Apply(patch)).await.expect("written");
+            let params = PatchParams::apply("bench").force();
+            api.patch_status(&ready.name_any(), &params, &Patch::Apply(patch)).await.expect("the status is written");
         };
-        let topic_of = |number| {
-            let (name, configs) = (format!("floor-{number}"), BTreeMap::new());
-            (name.clone(), NewTopic { name, partitions: Some(1), replication_factor: Some(1), configs })
+        let new_topic = |index| {
+            let name = format!("baseline-{index}");
+            (
+                name.clone(),
+                NewTopic { name, partitions: Some(1), replication_factor: Some(1), configs: BTreeMap::new() },
+            )
         };
-        let began = Instant::now();
-        self.apply(FLOOR, topic).await;
-        let admin = Admin::connect(&self.peer.settings()).with_timeout(PATIENCE);
-        for some in (0..new).collect::<Vec<_>>().chunks(MOST_TOPICS) {
-            let made = admin.create_topics(&some.iter().copied().map(topic_of).collect()).await;
-            assert!(made.values().all(Result::is_ok), "{made:?}");
+        let start = Instant::now();
+        self.apply(BASELINE_NAMESPACE, &topic).await;
+        let admin = Admin::connect(&self.baseline_kafka.settings()).with_timeout(TIMEOUT);
+        for chunk in (0..new_topics).collect::<Vec<_>>().chunks(MAX_TOPICS_PER_REQUEST) {
+            let results = admin.create_topics(&chunk.iter().copied().map(new_topic).collect()).await;
+            assert!(results.values().all(Result::is_ok), "{results:?}");
         }
-        stream::iter(ready).for_each_concurrent(WRITES, write).await;
-        began.elapsed()
+        stream::iter(ready).for_each_concurrent(CONCURRENT_WRITES, write).await;
+        start.elapsed()
     }
 
-    /// How long Kafka alone takes until a new setting is in force on as many topics.
+    /// Times how long Kafka alone takes to apply a config change to the same number of topics.
     async fn alter_topics(&self) -> Duration {
-        let (admin, began) = (Admin::connect(&self.peer.settings()).with_timeout(PATIENCE), Instant::now());
+        let admin = Admin::connect(&self.baseline_kafka.settings()).with_timeout(TIMEOUT);
+        let start = Instant::now();
         let change = [ConfigChange::set("retention.ms", "3600000")];
-        let topics: Vec<_> = (0..self.count).map(|number| format!("floor-{number}")).collect();
-        try_join_all(topics.iter().map(|topic| admin.alter_topic_config(topic, &change))).await.expect("changed");
-        // A broker shows a change before it has carried it out, and the next only after that.
-        let (first, next) = (BTreeSet::from([topics[0].clone()]), [ConfigChange::set("retention.ms", "7200000")]);
-        admin.alter_topic_config(&topics[0], &next).await.expect("changed");
-        let look = async || admin.topic_configs(&first).await.expect("an answer").remove(&topics[0])?.ok();
-        let is_next =
-            |configs: &Option<Configs>| configs.iter().any(|all| all.value("retention.ms") == Some("7200000"));
-        until_within(PATIENCE, "the change", look, is_next).await;
-        began.elapsed()
+        let topics: Vec<_> = (0..self.count).map(|index| format!("baseline-{index}")).collect();
+        try_join_all(topics.iter().map(|topic| admin.alter_topic_config(topic, &change)))
+            .await
+            .expect("the configs are altered");
+        // A broker reports a change before it has applied it, but reports the next change only afterward. A second change
+        // therefore marks the end of the first.
+        let marker = [ConfigChange::set("retention.ms", "7200000")];
+        admin.alter_topic_config(&topics[0], &marker).await.expect("the config is altered");
+        let first_topic = BTreeSet::from([topics[0].clone()]);
+        let describe = async || admin.topic_configs(&first_topic).await.expect("a response").remove(&topics[0])?.ok();
+        let has_marker = |configs: &Option<Configs>| {
+            configs.as_ref().is_some_and(|configs| configs.value("retention.ms") == Some("7200000"))
+        };
+        until_within(TIMEOUT, "the config change", describe, has_marker).await;
+        start.elapsed()
     }
 }
 
-/// How long the operator is watched at rest: two looks at everything.
-fn rest() -> Duration {
-    Duration::from_secs(number("BENCH_REST", 120) as u64)
+/// Returns how long to observe the idle operator. The default covers two resyncs.
+fn idle_duration() -> Duration {
+    Duration::from_secs(env_number("BENCH_REST", 120) as u64)
 }
 
-/// Waits until the Events are written, too, and nothing else is under way.
-async fn until_calm(operator: &Operator) {
+/// Waits until the operator has finished all background work, including writing Events.
+async fn until_idle(operator: &Operator) {
     loop {
         let before = operator.cpu_time();
         tokio::time::sleep(Duration::from_secs(2)).await;
@@ -158,71 +164,74 @@ async fn until_calm(operator: &Operator) {
     }
 }
 
-fn name(number: usize) -> String {
-    format!("bench-{number}")
+fn object_name(index: usize) -> String {
+    format!("bench-{index}")
 }
 
-/// Before the peer is timed, which its resyncs would slow down.
+/// Stops the operator, so that its resyncs do not slow down the baseline.
 async fn stop(operator: Operator) {
-    until_calm(&operator).await;
+    until_idle(&operator).await;
     println!("peak memory of the operator: {} MiB", operator.peak_memory() >> 20);
     operator.terminate();
     operator.ended().await;
 }
 
 #[tokio::test]
-#[ignore = "a measurement: make bench"]
+#[ignore = "benchmark: run with make bench"]
 async fn declaring() {
-    let bench = Bench::begin().await;
+    let bench = Bench::start().await;
     create_all(&bench).await;
     let operator = bench.operator().await;
-    super::until_looked_at(&operator, bench.count).await;
-    watch_at_rest(&bench, &operator).await;
+    super::until_reconciled(&operator, bench.count).await;
+    measure_idle(&bench, &operator).await;
     change_all(&bench, operator).await;
     take_over(&bench).await;
 }
 
 async fn create_all(bench: &Bench) {
-    let (operator, declared) = (bench.operator().await, json!({"create": "Always"}));
-    let began = Instant::now();
-    bench.apply(NAMESPACE, declared.clone()).await;
-    let ready = bench.until_ready(began, 1).await;
+    let operator = bench.operator().await;
+    let declared = json!({"create": "Always"});
+    let start = Instant::now();
+    bench.apply(NAMESPACE, &declared).await;
+    let ready = bench.until_ready(start, 1).await;
     stop(operator).await;
-    let what =
-        format!("{} ShareGroupDLQs applied until Ready, beside the same writes without an operator", bench.count);
-    compare(&what, ready, bench.floor(declared, bench.count).await);
+    let label = format!("{} ShareGroupDLQs from apply to Ready vs. the same writes without an operator", bench.count);
+    print_comparison(&label, ready, bench.time_baseline(declared, bench.count).await);
 }
 
-async fn watch_at_rest(bench: &Bench, operator: &Operator) {
-    until_calm(operator).await;
+async fn measure_idle(bench: &Bench, operator: &Operator) {
+    until_idle(operator).await;
     bench.kafka.proxy.requests();
-    let (began, cpu) = (Instant::now(), operator.cpu_time());
-    tokio::time::sleep(rest()).await;
-    let percent = 100.0 * (operator.cpu_time() - cpu).as_secs_f64() / began.elapsed().as_secs_f64();
-    let asked = bench.kafka.proxy.requests();
-    let per_minute = 60.0 * asked.values().sum::<usize>() as f64 / began.elapsed().as_secs_f64();
-    println!("at rest: {percent:.2} % of a core, {per_minute:.0} Kafka requests a minute: {asked:?}");
+    let start = Instant::now();
+    let cpu = operator.cpu_time();
+    tokio::time::sleep(idle_duration()).await;
+    let percent = 100.0 * (operator.cpu_time() - cpu).as_secs_f64() / start.elapsed().as_secs_f64();
+    let requests = bench.kafka.proxy.requests();
+    let per_minute = 60.0 * requests.values().sum::<usize>() as f64 / start.elapsed().as_secs_f64();
+    println!("idle: {percent:.2}% of a core, {per_minute:.0} Kafka requests per minute: {requests:?}");
 }
 
 async fn change_all(bench: &Bench, operator: Operator) {
-    let (began, changed) = (Instant::now(), json!({"create": "Always", "config": {"retention.ms": "3600000"}}));
-    bench.apply(NAMESPACE, changed.clone()).await;
-    let ready = bench.until_ready(began, 2).await;
+    let start = Instant::now();
+    let changed = json!({"create": "Always", "config": {"retention.ms": "3600000"}});
+    bench.apply(NAMESPACE, &changed).await;
+    let ready = bench.until_ready(start, 2).await;
     println!("Kafka requests for the change: {:?}", bench.kafka.proxy.requests());
     stop(operator).await;
-    let (objects, topics) = (bench.floor(changed, 0).await, bench.alter_topics().await);
-    println!("the bare writes: {} to the API server, {} to Kafka", seconds(objects), seconds(topics));
-    let what = format!("one setting of all {} topics changed, beside the same writes without an operator", bench.count);
-    compare(&what, ready, objects + topics);
+    let objects = bench.time_baseline(changed, 0).await;
+    let topics = bench.alter_topics().await;
+    println!("baseline writes: {} to the API server, {} to Kafka", format_seconds(objects), format_seconds(topics));
+    let label = format!("changing one config on all {} topics vs. the same writes without an operator", bench.count);
+    print_comparison(&label, ready, objects + topics);
 }
 
 async fn take_over(bench: &Bench) {
     let leader = bench.operator().await;
-    until_within(PATIENCE, "the lease", || leader.leads(), |leads| *leads).await;
+    until_within(TIMEOUT, "the lease", || leader.leads(), |leads| *leads).await;
     leader.kill();
     leader.ended().await;
-    let began = Instant::now();
+    let start = Instant::now();
     let operator = bench.operator().await;
-    super::until_looked_at(&operator, bench.count).await;
-    println!("after a kill, a new process has looked at all of them after {}", seconds(began.elapsed()));
+    super::until_reconciled(&operator, bench.count).await;
+    println!("after a kill, a new process reconciled all objects in {}", format_seconds(start.elapsed()));
 }

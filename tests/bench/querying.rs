@@ -1,6 +1,6 @@
-//! DLQQuery: the round trip of a page, and a search through all dead letters.
+//! Measures DLQQuery: the round trip for one page, and a search through all dead letters.
 
-use super::{consumer_time, filled, number, row};
+use super::{consumer_time, env_number, filled_scenario, print_row};
 use crate::query::{ask, asking, round_trip};
 use crate::support::Story;
 use futures::future::join_all;
@@ -10,57 +10,64 @@ use std::time::{Duration, Instant};
 
 const ROUNDS: usize = 15;
 
-fn told(time: Duration) -> String {
+fn format_millis(time: Duration) -> String {
     format!("{} ms", time.as_millis())
 }
 
-/// Of so many who each do it again and again.
-async fn median(askers: usize, work: impl AsyncFn()) -> Duration {
-    let asker = async || {
+/// Returns the median latency of `work` when `clients` concurrent clients each repeat it.
+async fn median_latency(clients: usize, work: impl AsyncFn()) -> Duration {
+    let run_client = async || {
         let mut times = Vec::new();
         for _ in 0..ROUNDS {
-            let began = Instant::now();
+            let start = Instant::now();
             work().await;
-            times.push(began.elapsed());
+            times.push(start.elapsed());
         }
         times
     };
-    let mut times = join_all((0..askers).map(|_| asker())).await.concat();
+    let mut times = join_all((0..clients).map(|_| run_client())).await.concat();
     times.sort();
     times[times.len() / 2]
 }
 
 #[tokio::test]
-#[ignore = "a measurement: make bench"]
-async fn pages_and_a_search() {
-    let count = number("BENCH_LETTERS", 1_000_000);
-    let story = filled("bench-querying", count, 200).await;
-    let page = async || assert_eq!(ask::<MessagesQuestion>(&story, json!({})).await.messages.len(), 50);
+#[ignore = "benchmark: run with make bench"]
+async fn paging_and_search() {
+    let count = env_number("BENCH_LETTERS", 1_000_000);
+    let scenario = filled_scenario("bench-querying", count, 200).await;
+    let page = async || assert_eq!(ask::<MessagesQuestion>(&scenario, json!({})).await.messages.len(), 50);
     let without_kafka = Asking::new("missing", MessagesQuestion::default()).next_query().expect("a query");
-    for askers in [1, 20] {
-        let peer = median(askers, async || drop(round_trip(&story, &without_kafka).await)).await;
-        let ours = median(askers, page).await;
-        let what = format!("a page of 50 for each of {askers} askers, beside the same round trip without Kafka");
-        row(&what, told(ours), told(peer), peer.div_duration_f64(ours));
+    for clients in [1, 20] {
+        let baseline = median_latency(clients, async || drop(round_trip(&scenario, &without_kafka).await)).await;
+        let measured = median_latency(clients, page).await;
+        let label = format!("a page of 50 with {clients} concurrent clients vs. the same round trip without Kafka");
+        print_row(&label, format_millis(measured), format_millis(baseline), baseline.div_duration_f64(measured));
     }
-    search(&story, count).await;
+    search(&scenario, count).await;
 }
 
-async fn search(story: &Story, count: usize) {
-    let letters = consumer_time(story.kafka, &story.dead_letter_topic(), count).await;
-    let peer = letters + consumer_time(story.kafka, &story.name, count).await;
-    // Only one of the two oldest messages has it.
-    let (mut asked, mut pages) = (asking::<MessagesQuestion>(story, json!({"contains": "ID-1"})), Vec::new());
-    while let Some(query) = asked.next_query() {
-        let began = Instant::now();
-        asked.take(&round_trip(story, &query).await).expect("a page");
-        pages.push((began.elapsed(), story.operator.peak_memory() >> 20));
+async fn search(scenario: &Story, count: usize) {
+    let dlq_time = consumer_time(scenario.kafka, &scenario.dead_letter_topic(), count).await;
+    let baseline = dlq_time + consumer_time(scenario.kafka, &scenario.name, count).await;
+    // Only one of the two oldest messages matches, so the search has to scan everything.
+    let mut pager = asking::<MessagesQuestion>(scenario, json!({"contains": "ID-1"}));
+    let mut page_times = Vec::new();
+    let mut peak_mib = Vec::new();
+    while let Some(query) = pager.next_query() {
+        let start = Instant::now();
+        pager.take(&round_trip(scenario, &query).await).expect("a page");
+        page_times.push(start.elapsed());
+        peak_mib.push(scenario.operator.peak_memory() >> 20);
     }
-    assert_eq!(asked.answer.expect("rows").messages.len(), 1);
-    let ours = pages.iter().map(|page| page.0).sum();
-    let what = format!("searching {count} dead letters, beside kafka-consumer-perf-test on both topics");
-    row(&what, told(ours), told(peer), peer.div_duration_f64(ours));
-    let (slowest, last) = (pages.iter().map(|page| page.0).max().unwrap_or_default(), pages[pages.len() - 1]);
-    println!("{} pages, the slowest in {}", pages.len(), told(slowest));
-    println!("peak memory of the operator: {} MiB after the first, {} MiB after the last", pages[0].1, last.1);
+    assert_eq!(pager.answer.expect("rows").messages.len(), 1);
+    let measured = page_times.iter().sum();
+    let label = format!("searching {count} dead letters vs. kafka-consumer-perf-test on both topics");
+    print_row(&label, format_millis(measured), format_millis(baseline), baseline.div_duration_f64(measured));
+    let slowest = page_times.iter().copied().max().unwrap_or_default();
+    println!("{} pages, the slowest in {}", page_times.len(), format_millis(slowest));
+    println!(
+        "peak memory of the operator: {} MiB after the first page, {} MiB after the last",
+        peak_mib[0],
+        peak_mib[peak_mib.len() - 1]
+    );
 }

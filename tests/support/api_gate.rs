@@ -1,5 +1,5 @@
-//! Stands before the API server and reads what it is asked, so that a test can have chosen patches refused, some objects kept
-//! back, or have every operator believe that it holds the lease.
+//! An HTTP proxy in front of the API server. Tests use it to record requests, reject chosen patches, fail chosen reads, or
+//! make every operator believe that it holds the lease.
 
 use super::Cluster;
 use super::ports::free;
@@ -11,89 +11,87 @@ use kube::Client;
 use serde_json::{Value, json};
 use std::sync::{Arc, Mutex};
 
-/// The largest object that the API server takes is smaller.
-const MOST_BYTES: usize = 8 << 20;
+/// This exceeds the largest object that the API server accepts.
+const MAX_BODY_BYTES: usize = 8 << 20;
 
-/// The next patch that says so, of a status or of anything else, is answered with that code.
-struct Refusal {
-    of_status: bool,
-    says: String,
+/// Rejects the next patch whose body contains `contains`.
+struct PatchRule {
+    /// Whether the rule matches patches of the status subresource or all other patches.
+    is_status: bool,
+    contains: String,
     code: StatusCode,
-    met: Mutex<Option<String>>,
+    rejected_patch: Mutex<Option<String>>,
 }
 
-type Refusals = Arc<Mutex<Vec<Arc<Refusal>>>>;
-
-/// Method and path of all that came.
-type Requests = Arc<Mutex<Vec<String>>>;
-
-/// While it is there, whoever asks for something whose path contains this is answered with that code.
-type KeptBack = Arc<Mutex<Option<(String, StatusCode)>>>;
+/// State shared by the test and the server thread.
+#[derive(Default)]
+struct Shared {
+    patch_rules: Mutex<Vec<Arc<PatchRule>>>,
+    /// While this is set, GET requests whose path contains the string fail with the code.
+    failing_reads: Mutex<Option<(String, StatusCode)>>,
+    /// The method and URI of each request.
+    requests: Mutex<Vec<String>>,
+}
 
 #[derive(Clone)]
-struct Passing {
+struct ServerState {
     client: Client,
-    refusals: Refusals,
-    kept_back: KeptBack,
-    requests: Requests,
-    everybody_leads: bool,
+    shared: Arc<Shared>,
+    split_brain: bool,
 }
 
-/// Speaks plain HTTP; passes on with the rights of the tests' own client.
+/// Serves plain HTTP and forwards requests with the test's own admin credentials.
 pub struct ApiGate {
     pub port: u16,
-    refusals: Refusals,
-    kept_back: KeptBack,
-    requests: Requests,
+    shared: Arc<Shared>,
 }
 
-/// A refusal as its test sees it.
-pub struct Refused(Arc<Refusal>);
+/// A handle for checking whether a patch has been rejected.
+pub struct Refused(Arc<PatchRule>);
 
 impl Refused {
-    /// The patch that was refused, once one was.
+    /// Returns the body of the rejected patch, or `None` if no patch has matched yet.
     pub fn patch(&self) -> Option<String> {
-        self.0.met.lock().expect("no panic while locked").clone()
+        self.0.rejected_patch.lock().expect("no panic while locked").clone()
     }
 }
 
 impl ApiGate {
     pub fn start(cluster: &'static Cluster) -> Self {
-        Self::begin(cluster, false)
+        Self::spawn(cluster, false)
     }
 
-    /// Tells every operator that the lease is its own, for the same term of the same lease.
+    /// Starts a gate that grants every operator the same lease for the same term.
     pub fn where_everybody_leads(cluster: &'static Cluster) -> Self {
-        Self::begin(cluster, true)
+        Self::spawn(cluster, true)
     }
 
-    fn begin(cluster: &'static Cluster, everybody_leads: bool) -> Self {
-        let (port, refusals, requests) = (free(), Refusals::default(), Requests::default());
-        let kept_back = KeptBack::default();
+    fn spawn(cluster: &'static Cluster, split_brain: bool) -> Self {
+        let port = free();
+        let shared = Arc::new(Shared::default());
+        let server_shared = shared.clone();
         let (ready, started) = std::sync::mpsc::channel();
-        let (known, kept, noted) = (refusals.clone(), kept_back.clone(), requests.clone());
-        // On a thread of its own, as every test has another runtime.
+        // The server needs its own thread because every test has a separate runtime.
         std::thread::spawn(move || {
             let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().expect("a runtime");
             runtime.block_on(async move {
-                let client = cluster.client().await;
-                let passing = Passing { client, refusals: known, kept_back: kept, requests: noted, everybody_leads };
-                let gate = axum::Router::new().fallback(pass).with_state(passing);
+                let state = ServerState { client: cluster.client().await, shared: server_shared, split_brain };
+                let router = axum::Router::new().fallback(handle).with_state(state);
                 let listener = tokio::net::TcpListener::bind(("127.0.0.1", port)).await.expect("a port for the gate");
-                ready.send(()).expect("the test waits");
-                axum::serve(listener, gate).await.expect("the gate serves");
+                ready.send(()).expect("the test is waiting");
+                axum::serve(listener, router).await.expect("the gate serves");
             });
         });
         started.recv().expect("the gate starts");
-        Self { port, refusals, kept_back, requests }
+        Self { port, shared }
     }
 
-    /// Method and path of what came since this was asked last.
+    /// Returns the method and URI of each request since the last call.
     pub fn requests(&self) -> Vec<String> {
-        std::mem::take(&mut self.requests.lock().expect("no panic while locked"))
+        std::mem::take(&mut self.shared.requests.lock().expect("no panic while locked"))
     }
 
-    /// How to reach the API server by way of `port`.
+    /// Returns a kubeconfig without credentials that points at `port` over plain HTTP.
     pub fn kubeconfig_by_way_of(port: u16) -> String {
         let cluster = json!({"name": "gate", "cluster": {"server": format!("http://127.0.0.1:{port}")}});
         let context = json!({"name": "gate", "context": {"cluster": "gate", "user": "nobody"}});
@@ -105,91 +103,95 @@ impl ApiGate {
         config.to_string()
     }
 
-    /// From now on nobody gets what has such a path, but that code; None: everything again.
-    pub fn keep_back(&self, what: Option<(&str, u16)>) {
-        let what = what.map(|(path, code)| (path.into(), StatusCode::from_u16(code).expect("a code")));
-        *self.kept_back.lock().expect("no panic while locked") = what;
+    /// Fails GET requests whose path contains the string with the given code. `None` lets them through again.
+    pub fn keep_back(&self, rule: Option<(&str, u16)>) {
+        let rule = rule.map(|(path, code)| (path.into(), StatusCode::from_u16(code).expect("a status code")));
+        *self.shared.failing_reads.lock().expect("no panic while locked") = rule;
     }
 
-    /// Answers the next write of a status that contains `says` with 409.
-    pub fn refuse_status(&self, says: &str) -> Refused {
-        self.refuse(true, says, StatusCode::CONFLICT)
+    /// Rejects the next status patch that contains the given text with 409 Conflict.
+    pub fn refuse_status(&self, contains: &str) -> Refused {
+        self.add_patch_rule(true, contains, StatusCode::CONFLICT)
     }
 
-    /// Answers the next patch that contains `says`, and is none of a status, with that code.
-    pub fn refuse_patch(&self, says: &str, code: u16) -> Refused {
-        self.refuse(false, says, StatusCode::from_u16(code).expect("a code"))
+    /// Rejects the next patch that contains the given text with `code`. Status patches do not match.
+    pub fn refuse_patch(&self, contains: &str, code: u16) -> Refused {
+        self.add_patch_rule(false, contains, StatusCode::from_u16(code).expect("a status code"))
     }
 
-    fn refuse(&self, of_status: bool, says: &str, code: StatusCode) -> Refused {
-        let refusal = Arc::new(Refusal { of_status, says: says.into(), code, met: Mutex::default() });
-        self.refusals.lock().expect("no panic while locked").push(refusal.clone());
-        Refused(refusal)
+    fn add_patch_rule(&self, is_status: bool, contains: &str, code: StatusCode) -> Refused {
+        let rule = Arc::new(PatchRule { is_status, contains: contains.into(), code, rejected_patch: Mutex::default() });
+        self.shared.patch_rules.lock().expect("no panic while locked").push(rule.clone());
+        Refused(rule)
     }
 }
 
-/// What this patch is to be refused with; it is then noted, and not refused again.
-fn refused_with(refusals: &Refusals, of_status: bool, patch: &str) -> Option<StatusCode> {
-    let refusals = refusals.lock().expect("no panic while locked");
-    let meets = |refusal: &&Arc<Refusal>| {
-        let met = refusal.met.lock().expect("no panic while locked");
-        met.is_none() && refusal.of_status == of_status && patch.contains(&refusal.says)
-    };
-    let refusal = refusals.iter().find(meets)?;
-    *refusal.met.lock().expect("no panic while locked") = Some(patch.into());
-    Some(refusal.code)
+impl Shared {
+    /// Returns the code to reject a patch with, if a rule matches it. Each rule fires once.
+    fn match_patch(&self, is_status: bool, patch: &str) -> Option<StatusCode> {
+        for rule in self.patch_rules.lock().expect("no panic while locked").iter() {
+            let mut rejected_patch = rule.rejected_patch.lock().expect("no panic while locked");
+            if rejected_patch.is_none() && rule.is_status == is_status && patch.contains(&rule.contains) {
+                *rejected_patch = Some(patch.into());
+                return Some(rule.code);
+            }
+        }
+        None
+    }
 }
 
-async fn pass(State(passing): State<Passing>, request: Request) -> Response {
-    let Passing { client, refusals, kept_back, requests, everybody_leads } = passing;
+async fn handle(State(state): State<ServerState>, request: Request) -> Response {
+    let ServerState { client, shared, split_brain } = state;
     let (mut head, body) = request.into_parts();
-    requests.lock().expect("no panic while locked").push(format!("{} {}", head.method, head.uri));
-    let Ok(body) = to_bytes(body, MOST_BYTES).await else { return StatusCode::BAD_REQUEST.into_response() };
-    let of_status = head.uri.path().ends_with("/status");
+    shared.requests.lock().expect("no panic while locked").push(format!("{} {}", head.method, head.uri));
+    let Ok(body) = to_bytes(body, MAX_BODY_BYTES).await else { return StatusCode::BAD_REQUEST.into_response() };
+    let is_status = head.uri.path().ends_with("/status");
     if head.method == Method::PATCH
-        && let Some(code) = refused_with(&refusals, of_status, &String::from_utf8_lossy(&body))
+        && let Some(code) = shared.match_patch(is_status, &String::from_utf8_lossy(&body))
     {
-        return refusal(code);
+        return error_response(code);
     }
-    let kept_back = kept_back.lock().expect("no panic while locked").clone();
-    if let Some((_, code)) = kept_back.filter(|(path, _)| head.method == Method::GET && head.uri.path().contains(path))
+    let failing_reads = shared.failing_reads.lock().expect("no panic while locked").clone();
+    if head.method == Method::GET
+        && let Some((path, code)) = failing_reads
+        && head.uri.path().contains(&path)
     {
-        return refusal(code);
+        return error_response(code);
     }
-    if everybody_leads && head.uri.path().contains("/leases") {
-        return lease(&head.method, &body);
+    if split_brain && head.uri.path().contains("/leases") {
+        return fake_lease(&head.method, &body);
     }
-    for own in [header::HOST, header::AUTHORIZATION, header::CONNECTION, header::CONTENT_LENGTH] {
-        head.headers.remove(own);
+    for name in [header::HOST, header::AUTHORIZATION, header::CONNECTION, header::CONTENT_LENGTH] {
+        head.headers.remove(name);
     }
     let forwarded = Request::from_parts(head, kube::client::Body::from(body.to_vec()));
     match client.send(forwarded).await {
-        Ok(answer) => answer.map(Body::new),
+        Ok(response) => response.map(Body::new),
         Err(error) => (StatusCode::BAD_GATEWAY, error.to_string()).into_response(),
     }
 }
 
-/// There is none, whoever looks; and whoever writes one has it.
-fn lease(method: &Method, written: &[u8]) -> Response {
+/// Reports on every read that the lease does not exist and accepts every write, so that each operator acquires it.
+fn fake_lease(method: &Method, body: &[u8]) -> Response {
     if *method == Method::GET {
         let status = json!({
             "kind": "Status", "apiVersion": "v1", "status": "Failure", "reason": "NotFound", "code": 404,
             "message": "leases.coordination.k8s.io not found",
         });
-        return answer(StatusCode::NOT_FOUND, &status);
+        return json_response(StatusCode::NOT_FOUND, &status);
     }
-    let mut lease: Value = serde_json::from_slice(written).unwrap_or_default();
-    lease["metadata"]["uid"] = json!("everybodys");
+    let mut lease: Value = serde_json::from_slice(body).unwrap_or_default();
+    lease["metadata"]["uid"] = json!("shared-lease");
     lease["metadata"]["resourceVersion"] = json!("1");
-    answer(StatusCode::OK, &lease)
+    json_response(StatusCode::OK, &lease)
 }
 
-fn answer(code: StatusCode, body: &Value) -> Response {
+fn json_response(code: StatusCode, body: &Value) -> Response {
     (code, [(header::CONTENT_TYPE, "application/json")], body.to_string()).into_response()
 }
 
-/// As the API server says it, say when another has written the object in between.
-fn refusal(code: StatusCode) -> Response {
+/// Builds the `Status` response that the API server sends with this code.
+fn error_response(code: StatusCode) -> Response {
     let (reason, message) = match code {
         StatusCode::CONFLICT => (
             "Conflict",
@@ -202,5 +204,5 @@ fn refusal(code: StatusCode) -> Response {
     let status = json!({
         "kind": "Status", "apiVersion": "v1", "status": "Failure", "reason": reason, "code": code.as_u16(), "message": message,
     });
-    answer(code, &status)
+    json_response(code, &status)
 }

@@ -1,4 +1,4 @@
-//! Applies objects to the API server as `kubectl apply --server-side` does, strictly, and reads its sentences.
+//! Applies objects like `kubectl apply --server-side` with strict validation, and checks the API server's error messages.
 
 use kube::{
     Api, Client, CustomResourceExt,
@@ -6,10 +6,10 @@ use kube::{
 };
 use serde_json::{Value, json};
 
-/// What the API server is expected to say to an object that it takes.
+/// The expected error message for an object that the API server accepts.
 pub const TAKEN: &str = "";
 
-/// One kind of object in one namespace.
+/// Applies objects of one kind in one namespace.
 pub struct Objects {
     api: Api<DynamicObject>,
     resource: ApiResource,
@@ -21,80 +21,80 @@ impl Objects {
         Self { api: Api::namespaced_with(client, namespace, &resource), resource }
     }
 
-    /// The object as stored, or the sentence it was refused with.
+    /// Returns the stored object, or the message that it was rejected with.
     pub async fn apply(&self, name: &str, spec: &Value) -> Result<Value, String> {
         self.send(name, json!({"spec": spec}), &PatchParams::apply("test").validation_strict()).await
     }
 
-    /// The same without storing it.
+    /// Applies an object as a dry run.
     pub async fn try_apply(&self, name: &str, spec: &Value) -> Result<Value, String> {
         self.send(name, json!({"spec": spec}), &PatchParams::apply("test").validation_strict().dry_run()).await
     }
 
-    async fn send(&self, name: &str, content: Value, how: &PatchParams) -> Result<Value, String> {
-        let answer = self.api.patch(name, how, &Patch::Apply(self.object(name, content))).await;
-        answer.map(|object| json!(object)).map_err(sentence)
+    async fn send(&self, name: &str, content: Value, params: &PatchParams) -> Result<Value, String> {
+        let result = self.api.patch(name, params, &Patch::Apply(self.object(name, content))).await;
+        result.map(|object| json!(object)).map_err(error_message)
     }
 
     /// Applies the status as the operator does.
     pub async fn apply_status(&self, name: &str, status: &Value) -> Result<Value, String> {
-        let how = PatchParams::apply("operator").validation_strict();
+        let params = PatchParams::apply("operator").validation_strict();
         let object = self.object(name, json!({"status": status}));
-        let answer = self.api.patch_status(name, &how, &Patch::Apply(object)).await;
-        answer.map(|object| json!(object)).map_err(sentence)
+        let result = self.api.patch_status(name, &params, &Patch::Apply(object)).await;
+        result.map(|object| json!(object)).map_err(error_message)
     }
 
     fn object(&self, name: &str, content: Value) -> Value {
-        let head = json!({
+        let skeleton = json!({
             "apiVersion": self.resource.api_version, "kind": self.resource.kind, "metadata": {"name": name},
         });
-        with(&head, content)
+        with(&skeleton, content)
     }
 
-    /// Tries a new object for each row: what it is about, a change to `good`, a part of the sentence or [`TAKEN`].
-    pub async fn try_new(&self, good: &Value, rows: Vec<(&str, Value, &str)>) {
-        let mut surprises = Vec::new();
-        for (about, change, expected) in rows {
-            let answer = self.try_apply("new", &with(good, change)).await;
-            surprises.extend(surprise(about, answer, expected));
+    /// Dry-runs a new object per case: a description, a change to `valid`, and part of the expected error or `ACCEPTED`.
+    pub async fn try_new(&self, valid: &Value, cases: Vec<(&str, Value, &str)>) {
+        let mut failures = Vec::new();
+        for (description, change, expected) in cases {
+            let result = self.try_apply("new", &with(valid, change)).await;
+            failures.extend(describe_mismatch(description, result, expected));
         }
-        assert!(surprises.is_empty(), "{}", surprises.join("\n"));
+        assert!(failures.is_empty(), "{}", failures.join("\n"));
     }
 
-    /// For each row stores `good` with a first change, then tries a second one on top.
-    pub async fn try_changes(&self, good: &Value, rows: Vec<(&str, Value, Value, &str)>) {
-        let mut surprises = Vec::new();
-        for (row, (about, first, second, expected)) in rows.into_iter().enumerate() {
-            let name = format!("row-{row}");
-            let old = with(good, first);
-            if let Err(sentence) = self.apply(&name, &old).await {
-                surprises.push(format!("{about}: the first version was refused: {sentence}"));
+    /// For each case, stores `valid` with the first change and then dry-runs the second change as an update.
+    pub async fn try_changes(&self, valid: &Value, cases: Vec<(&str, Value, Value, &str)>) {
+        let mut failures = Vec::new();
+        for (index, (description, first, second, expected)) in cases.into_iter().enumerate() {
+            let name = format!("row-{index}");
+            let old = with(valid, first);
+            if let Err(message) = self.apply(&name, &old).await {
+                failures.push(format!("{description}: the first version was rejected: {message}"));
                 continue;
             }
-            let answer = self.try_apply(&name, &with(&old, second)).await;
-            surprises.extend(surprise(about, answer, expected));
+            let result = self.try_apply(&name, &with(&old, second)).await;
+            failures.extend(describe_mismatch(description, result, expected));
         }
-        assert!(surprises.is_empty(), "{}", surprises.join("\n"));
+        assert!(failures.is_empty(), "{}", failures.join("\n"));
     }
 }
 
-fn sentence(error: kube::Error) -> String {
+fn error_message(error: kube::Error) -> String {
     match error {
         kube::Error::Api(status) => status.message,
         other => other.to_string(),
     }
 }
 
-fn surprise(about: &str, answer: Result<Value, String>, expected: &str) -> Option<String> {
-    match answer {
+fn describe_mismatch(description: &str, result: Result<Value, String>, expected: &str) -> Option<String> {
+    match result {
         Ok(_) if expected == TAKEN => None,
-        Ok(_) => Some(format!("{about}: taken, not refused with {expected:?}")),
-        Err(sentence) if expected != TAKEN && sentence.contains(expected) => None,
-        Err(sentence) => Some(format!("{about}: refused with {sentence:?}, expected {expected:?}")),
+        Ok(_) => Some(format!("{description}: accepted, expected a rejection with {expected:?}")),
+        Err(message) if expected != TAKEN && message.contains(expected) => None,
+        Err(message) => Some(format!("{description}: rejected with {message:?}, expected {expected:?}")),
     }
 }
 
-/// `base` with `change` merged in (RFC 7396): null takes a field away.
+/// Applies `change` to `base` as a JSON merge patch (RFC 7396), in which null removes a field.
 pub fn with(base: &Value, change: Value) -> Value {
     let Value::Object(change) = change else { return change };
     let mut merged = base.as_object().cloned().unwrap_or_default();

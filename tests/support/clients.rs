@@ -1,5 +1,5 @@
-//! Kafka's own clients, in one Java process for the whole run, asked by lines of JSON (tests/env/kafka). A consumer that is
-//! to crash has a process of its own.
+//! Drives Kafka's Java clients (`tests/env/kafka`) with JSON lines. One JVM serves the whole run, except that a consumer
+//! that is meant to crash gets its own.
 
 use super::cache;
 use base64::Engine;
@@ -12,41 +12,48 @@ use std::process::{Child, ChildStdin, Command, Stdio};
 use std::sync::{Arc, LazyLock, Mutex};
 use tokio::sync::oneshot;
 
-type Asker = oneshot::Sender<Result<Value, String>>;
-type Answers = Arc<Mutex<HashMap<u64, Asker>>>;
+type ResponseSender = oneshot::Sender<Result<Value, String>>;
+/// Requests that await a response, by request ID.
+type PendingRequests = Arc<Mutex<HashMap<u64, ResponseSender>>>;
 
-/// Ends with its stdin: when it is dropped, and when the tests are killed.
+/// The JVM that runs the clients. It exits when its stdin closes: on drop, or when the tests are killed.
 struct Process {
     child: Mutex<Child>,
-    stdin: Mutex<(ChildStdin, u64)>,
-    waiting: Answers,
+    writer: Mutex<RequestWriter>,
+    pending: PendingRequests,
+}
+
+struct RequestWriter {
+    stdin: ChildStdin,
+    last_id: u64,
 }
 
 static SHARED: LazyLock<Arc<Process>> = LazyLock::new(|| Arc::new(Process::start()));
 
 thread_local! {
-    /// What the test of this thread has started in the shared process: left to itself it would cost all later tests time.
-    static STARTED: RefCell<Vec<Started>> = const { RefCell::new(Vec::new()) };
+    /// The clients that this thread's test started in the shared JVM. Left running, they would slow down all later tests.
+    static RUNNING: RefCell<Vec<StopGuard>> = const { RefCell::new(Vec::new()) };
 }
 
-/// A consumer or producer that goes on until it is stopped, at the latest when this is dropped.
-struct Started {
-    stop: String,
+/// Stops a background consumer or producer when dropped.
+struct StopGuard {
+    stop_verb: String,
     arguments: Value,
 }
 
-impl Started {
-    fn by(verb: &str, arguments: &Value) -> Option<Self> {
-        let what = verb.strip_prefix("start")?;
+impl StopGuard {
+    /// Returns a guard if the request starts a background client.
+    fn for_request(verb: &str, arguments: &Value) -> Option<Self> {
+        let client_kind = verb.strip_prefix("start")?;
         let arguments = json!({"name": arguments["name"], "bootstrap": arguments["bootstrap"]});
-        Some(Self { stop: format!("stop{what}"), arguments })
+        Some(Self { stop_verb: format!("stop{client_kind}"), arguments })
     }
 }
 
-impl Drop for Started {
+impl Drop for StopGuard {
     fn drop(&mut self) {
-        // Where it was stopped already nobody hears the answer that says so, and where the process has ended it has too.
-        let _ = SHARED.request(&self.stop, &mut self.arguments, None);
+        // This can only fail if the client has already stopped or the JVM has exited.
+        let _ = SHARED.send(&self.stop_verb, &mut self.arguments, None);
     }
 }
 
@@ -57,7 +64,7 @@ pub struct Clients {
     process: Option<Arc<Process>>,
 }
 
-/// A record as an independent consumer found it.
+/// A record as read by Kafka's Java consumer.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Found {
     pub partition: i32,
@@ -68,23 +75,24 @@ pub struct Found {
 }
 
 impl Found {
+    /// Returns the value of the last header with this key.
     pub fn header(&self, key: &str) -> Option<String> {
-        let found = self.headers.iter().rev().find(|(name, _)| name == key.as_bytes());
-        found.and_then(|(_, value)| value.as_ref()).map(|value| String::from_utf8_lossy(value).into_owned())
+        let (_, value) = self.headers.iter().rfind(|(name, _)| name == key.as_bytes())?;
+        Some(String::from_utf8_lossy(value.as_ref()?).into_owned())
     }
 }
 
-/// Bytes as requests of the clients have them.
+/// Encodes a key, value or header value for a request to the Java clients.
 pub fn base64(text: &str) -> String {
     BASE64_STANDARD.encode(text)
 }
 
-/// A JVM that has Kafka's classes, its own tools and our clients.
+/// Returns a `java` command with Kafka, its tools and the test clients on the class path.
 pub fn java() -> Command {
-    let folder = cache("kafka");
-    let classpath = std::fs::read_to_string(folder.join("classpath")).expect("the class path of the Kafka clients");
+    let dir = cache("kafka");
+    let classpath = std::fs::read_to_string(dir.join("classpath")).expect("the class path of the Kafka clients");
     let mut command = Command::new("java");
-    command.arg(format!("-Dlog4j2.configurationFile={}", folder.join("log4j2.yaml").display())).args([
+    command.arg(format!("-Dlog4j2.configurationFile={}", dir.join("log4j2.yaml").display())).args([
         "-Dlog.level=ERROR",
         "-cp",
         &classpath,
@@ -101,45 +109,46 @@ impl Process {
         command.arg("dev.redrive.test.Clients");
         command.stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::null());
         let mut child = command.spawn().expect("java starts: install a JDK 17 or newer");
-        let stdin = Mutex::new((child.stdin.take().expect("it is piped"), 0));
-        let stdout = child.stdout.take().expect("it is piped");
-        let waiting = Answers::default();
-        let heard = waiting.clone();
-        std::thread::spawn(move || hear(BufReader::new(stdout), &heard));
-        Process { child: Mutex::new(child), stdin, waiting }
+        let writer = RequestWriter { stdin: child.stdin.take().expect("stdin is piped"), last_id: 0 };
+        let stdout = child.stdout.take().expect("stdout is piped");
+        let pending = PendingRequests::default();
+        let reader_pending = pending.clone();
+        std::thread::spawn(move || dispatch_responses(BufReader::new(stdout), &reader_pending));
+        Process { child: Mutex::new(child), writer: Mutex::new(writer), pending }
     }
 
-    fn request(&self, verb: &str, arguments: &mut Value, asker: Option<Asker>) -> std::io::Result<()> {
-        let mut stdin = self.stdin.lock().expect("no panic while locked");
-        stdin.1 += 1;
-        arguments["id"] = json!(stdin.1);
+    fn send(&self, verb: &str, arguments: &mut Value, reply_to: Option<ResponseSender>) -> std::io::Result<()> {
+        let mut writer = self.writer.lock().expect("no panic while locked");
+        writer.last_id += 1;
+        arguments["id"] = json!(writer.last_id);
         arguments["verb"] = json!(verb);
-        if let Some(asker) = asker {
-            self.waiting.lock().expect("no panic while locked").insert(stdin.1, asker);
+        if let Some(reply_to) = reply_to {
+            self.pending.lock().expect("no panic while locked").insert(writer.last_id, reply_to);
         }
-        writeln!(stdin.0, "{arguments}")
+        writeln!(writer.stdin, "{arguments}")
     }
 
-    fn has_ended(&self) -> bool {
-        self.child.lock().expect("no panic while locked").try_wait().expect("a child of ours").is_some()
+    fn has_exited(&self) -> bool {
+        self.child.lock().expect("no panic while locked").try_wait().expect("the JVM's exit status").is_some()
     }
 }
 
-fn hear(answers: impl BufRead, waiting: &Answers) {
-    for line in answers.lines().map_while(Result::ok) {
-        let answer: Value = serde_json::from_str(&line).expect("an answer in JSON");
-        let asker = waiting.lock().expect("no panic while locked").remove(&answer["id"].as_u64().unwrap_or(0));
-        let result = match answer.get("error") {
+fn dispatch_responses(stdout: impl BufRead, pending: &PendingRequests) {
+    for line in stdout.lines().map_while(Result::ok) {
+        let response: Value = serde_json::from_str(&line).expect("a JSON response");
+        let id = response["id"].as_u64().unwrap_or(0);
+        let Some(reply_to) = pending.lock().expect("no panic while locked").remove(&id) else { continue };
+        let result = match response.get("error") {
             Some(error) => {
-                Err(format!("{}: {}", error.as_str().unwrap_or(""), answer["message"].as_str().unwrap_or("")))
+                Err(format!("{}: {}", error.as_str().unwrap_or(""), response["message"].as_str().unwrap_or("")))
             }
-            None => Ok(answer["ok"].clone()),
+            None => Ok(response["ok"].clone()),
         };
-        // A test that has ended does not wait any more.
-        asker.map(|asker| asker.send(result));
+        // The receiver is gone if its test has finished.
+        let _ = reply_to.send(result);
     }
-    // Whoever still waits is told that the process has ended.
-    waiting.lock().expect("no panic while locked").clear();
+    // The JVM has exited. Dropping the senders fails the requests that are still pending.
+    pending.lock().expect("no panic while locked").clear();
 }
 
 impl Clients {
@@ -147,7 +156,7 @@ impl Clients {
         Self { bootstrap: bootstrap.into(), process: None }
     }
 
-    /// Clients of the same cluster in a process of their own, which may crash.
+    /// Returns clients for the same cluster in a separate JVM, which a test may crash.
     pub fn apart(&self) -> Self {
         Self { bootstrap: self.bootstrap.clone(), process: Some(Arc::new(Process::start())) }
     }
@@ -156,31 +165,34 @@ impl Clients {
         self.process.as_ref().unwrap_or(&SHARED)
     }
 
-    /// Returns once the process of its own has ended.
+    /// Waits until the separate JVM has exited.
     pub async fn crashed(&self) {
-        super::until("the crash", || async { self.process().has_ended() }, |ended| *ended).await;
+        super::until("the consumer to crash", || async { self.process().has_exited() }, |exited| *exited).await;
     }
 
-    /// The answer to a request; the error is Kafka's name for it and a message.
+    /// Sends a request and returns its result. An error consists of Kafka's error name and a message.
     pub async fn try_ask(&self, verb: &str, mut arguments: Value) -> Result<Value, String> {
-        let (sender, answer) = oneshot::channel();
+        let (reply_to, response) = oneshot::channel();
         arguments["bootstrap"] = json!(self.bootstrap);
-        self.process().request(verb, &mut arguments, Some(sender)).expect("the clients hear");
-        if let Some(started) = Started::by(verb, &arguments).filter(|_| self.process.is_none()) {
-            STARTED.with_borrow_mut(|all| all.push(started));
+        self.process().send(verb, &mut arguments, Some(reply_to)).expect("the clients' JVM is running");
+        if self.process.is_none()
+            && let Some(guard) = StopGuard::for_request(verb, &arguments)
+        {
+            RUNNING.with_borrow_mut(|guards| guards.push(guard));
         }
-        answer.await.unwrap_or_else(|_| Err("the process of the clients has ended".into()))
+        response.await.unwrap_or_else(|_| Err("the clients' JVM has exited".into()))
     }
 
-    /// Ends all clients of the cluster, which is about to be gone.
+    /// Closes all clients of this cluster. Call it before stopping the brokers for good.
     pub fn forget(&self) {
-        // Where the process has ended, its clients have too.
-        let _ = self.process().request("forget", &mut json!({"bootstrap": self.bootstrap}), None);
+        // If the JVM has exited, there is nothing left to close.
+        let _ = self.process().send("forget", &mut json!({"bootstrap": self.bootstrap}), None);
     }
 
+    /// Sends a request and returns its result, or panics if it fails.
     pub async fn ask(&self, verb: &str, arguments: Value) -> Value {
-        let told = arguments.to_string();
-        self.try_ask(verb, arguments).await.unwrap_or_else(|error| panic!("{verb} {told:.300}: {error}"))
+        let request = arguments.to_string();
+        self.try_ask(verb, arguments).await.unwrap_or_else(|error| panic!("{verb} {request:.300}: {error}"))
     }
 
     pub async fn create_topic(&self, topic: &str, partitions: i32, configs: Value) {
@@ -197,7 +209,7 @@ impl Clients {
         self.ask("produce", json!({"topic": topic, "records": records})).await;
     }
 
-    /// A share consumer that treats every record by `rules` (see Rules.java).
+    /// Starts a share consumer that acknowledges each record according to `rules` (see `Rules.java`).
     pub async fn start_share_consumer(&self, name: &str, group: &str, topic: &str, rules: Value) {
         self.ask("startShareConsumer", json!({"name": name, "group": group, "topics": [topic], "rules": rules})).await;
     }
@@ -210,9 +222,9 @@ impl Clients {
         self.ask("stopShareConsumer", json!({"name": name})).await;
     }
 
-    /// Everything on the topic, as a consumer of that isolation level sees it.
+    /// Reads the whole topic at the given isolation level.
     pub async fn read(&self, topic: &str, isolation: &str) -> Vec<Found> {
-        let found = self.ask("readTopic", json!({"topic": topic, "isolation": isolation})).await;
+        let records = self.ask("readTopic", json!({"topic": topic, "isolation": isolation})).await;
         let bytes = |value: &Value| value.as_str().map(|text| BASE64_STANDARD.decode(text).expect("base64"));
         let pair = |pair: &Value| (bytes(&pair[0]).unwrap_or_default(), bytes(&pair[1]));
         let record = |record: &Value| Found {
@@ -222,6 +234,6 @@ impl Clients {
             value: bytes(&record["value"]),
             headers: record["headers"].as_array().into_iter().flatten().map(pair).collect(),
         };
-        found.as_array().expect("a list of records").iter().map(record).collect()
+        records.as_array().expect("a list of records").iter().map(record).collect()
     }
 }

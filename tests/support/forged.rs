@@ -1,10 +1,10 @@
-//! Dead letters as the broker writes them, but written by somebody else.
+//! Builds dead letters in the broker's format, for tests that write to a dead-letter topic directly.
 
 use super::base64;
 use serde_json::{Value, json};
 
-/// A record for the dead-letter topic; `more` are further fields of it, such as a timestamp.
-pub fn forged(group: &str, topic: &str, partition: i32, offset: i64, more: Value) -> Value {
+/// Returns a dead letter for a `produce` request. `extra_fields` adds record fields, such as a timestamp.
+pub fn forged(group: &str, topic: &str, partition: i32, offset: i64, extra_fields: Value) -> Value {
     let headers = json!([
         ["__dlq.errors.topic", base64(topic)],
         ["__dlq.errors.partition", base64(&partition.to_string())],
@@ -13,6 +13,8 @@ pub fn forged(group: &str, topic: &str, partition: i32, offset: i64, more: Value
         ["__dlq.errors.message", base64("Offset rejected by client.")],
     ]);
     let mut record = json!({"headers": headers});
-    more.as_object().into_iter().flatten().for_each(|(name, value)| record[name] = value.clone());
+    for (name, value) in extra_fields.as_object().into_iter().flatten() {
+        record[name] = value.clone();
+    }
     record
 }

@@ -1,4 +1,4 @@
-//! Real Kafka 4.4 brokers, one or three, each reachable directly and by way of a proxy.
+//! Real Kafka 4.4 clusters of one or three brokers. Each broker is reachable directly and through a proxy.
 
 use super::clients::Clients;
 use super::ports::free;
@@ -18,28 +18,28 @@ use tokio::sync::OnceCell;
 pub struct Options {
     pub nodes: usize,
     pub share_version: u8,
-    /// Names and protocols of further listeners.
+    /// The names and security protocols of extra listeners.
     pub listeners: &'static [(&'static str, &'static str)],
-    /// Further lines of server.properties.
+    /// Extra lines for `server.properties`.
     pub properties: String,
-    /// Of the Java machine that brokers run on.
+    /// JVM options for the brokers.
     pub jvm: &'static [&'static str],
 }
 
-/// It begins quickly, and stays slow.
-const QUICK: [&str; 4] = ["-Xms256m", "-Xmx1g", "-XX:+UseSerialGC", "-XX:TieredStopAtLevel=1"];
-/// What Kafka's own scripts give it.
+/// JVM options that trade peak throughput for a fast start.
+const FAST_START_JVM_OPTIONS: [&str; 4] = ["-Xms256m", "-Xmx1g", "-XX:+UseSerialGC", "-XX:TieredStopAtLevel=1"];
+/// The JVM options that Kafka's own start scripts use.
 pub const AS_SHIPPED: [&str; 5] =
     ["-Xms1g", "-Xmx1g", "-XX:+UseG1GC", "-XX:MaxGCPauseMillis=20", "-XX:InitiatingHeapOccupancyPercent=35"];
 
 impl Default for Options {
     fn default() -> Self {
-        Self { nodes: 1, share_version: 2, listeners: &[], properties: String::new(), jvm: &QUICK }
+        Self { nodes: 1, share_version: 2, listeners: &[], properties: String::new(), jvm: &FAST_START_JVM_OPTIONS }
     }
 }
 
 struct Node {
-    folder: PathBuf,
+    dir: PathBuf,
     broker: Mutex<Option<Kept>>,
     share_version: u8,
     cluster_id: String,
@@ -57,92 +57,100 @@ struct Ports {
 pub struct Kafka {
     nodes: Vec<Node>,
     ports: Vec<Ports>,
-    /// Of the further listeners of the first node.
-    further: BTreeMap<&'static str, u16>,
+    /// The ports of the first node's extra listeners.
+    extra_ports: BTreeMap<&'static str, u16>,
     pub proxy: KafkaProxy,
-    _folder: tempfile::TempDir,
+    _dir: tempfile::TempDir,
 }
 
 static SHARED: OnceCell<Kafka> = OnceCell::const_new();
 
 thread_local! {
-    static OWN: RefCell<Vec<Own>> = const { RefCell::new(Vec::new()) };
+    static DEDICATED: RefCell<Vec<KillGuard>> = const { RefCell::new(Vec::new()) };
 }
 
-/// Ends its brokers when dropped.
-struct Own(&'static Kafka);
+/// Kills a test's dedicated brokers when dropped.
+struct KillGuard(&'static Kafka);
 
-impl Drop for Own {
+impl Drop for KillGuard {
     fn drop(&mut self) {
         self.0.clients().forget();
-        (0..self.0.nodes.len()).for_each(|index| self.0.kill(index));
+        for index in 0..self.0.nodes.len() {
+            self.0.kill(index);
+        }
     }
 }
 
 impl Kafka {
-    /// The broker of this run: settings as by default, but for times short enough to test with.
+    /// Returns the shared broker. It has Kafka's default settings, except for shorter timeouts.
     pub async fn shared() -> &'static Kafka {
         SHARED.get_or_init(|| Self::start(Options::default())).await
     }
 
-    /// Brokers of one test's own, which end with its thread.
+    /// Starts brokers for one test. They are killed when the test's thread exits.
     pub async fn own(options: Options) -> &'static Kafka {
         let kafka = Self::lasting(options).await;
-        OWN.with_borrow_mut(|own| own.push(Own(kafka)));
+        DEDICATED.with_borrow_mut(|guards| guards.push(KillGuard(kafka)));
         kafka
     }
 
-    /// Brokers that some tests share, for as long as the run lasts.
+    /// Starts brokers that live until the end of the run, for several tests to share.
     pub async fn lasting(options: Options) -> &'static Kafka {
         Box::leak(Box::new(Self::start(options).await))
     }
 
-    /// Brokers of the caller's own.
+    /// Starts brokers that are killed when the returned value is dropped.
     pub async fn start(options: Options) -> Kafka {
-        let folder = super::temp_dir::folder("k-");
+        let dir = super::temp_dir::folder("k-");
         let ports: Vec<_> =
             (0..options.nodes).map(|_| Ports { direct: free(), proxied: free(), controller: free() }).collect();
-        let further: BTreeMap<_, _> = options.listeners.iter().map(|(name, _)| (*name, free())).collect();
+        let extra_ports: BTreeMap<_, _> = options.listeners.iter().map(|(name, _)| (*name, free())).collect();
         let proxy = KafkaProxy::start(ports.iter().map(|ports| ports.proxied).collect());
         let cluster_id = cluster_id();
-        let nodes = (0..options.nodes).map(|index| {
-            let folder = folder.path().join(index.to_string());
-            std::fs::create_dir_all(&folder).expect("a folder");
-            let properties = properties(index, &ports, &proxy.ports, &folder.join("data"));
-            let more = listeners(&properties, options.listeners, &further) + &options.properties;
-            let properties =
-                properties.into_iter().map(|(name, value)| format!("{name}={value}\n")).collect::<String>() + &more;
-            std::fs::write(folder.join("server.properties"), properties).expect("its settings");
-            let (share_version, cluster_id) = (options.share_version, cluster_id.clone());
-            Node { folder, broker: Mutex::new(None), share_version, cluster_id, jvm: options.jvm }
-        });
-        let nodes = nodes.collect();
-        let kafka = Kafka { nodes, ports, further, proxy, _folder: folder };
+        let mut nodes = Vec::new();
         for index in 0..options.nodes {
-            kafka.nodes[index].launch();
+            let dir = dir.path().join(index.to_string());
+            std::fs::create_dir_all(&dir).expect("the broker's directory");
+            let defaults = default_properties(index, &ports, &proxy.ports, &dir.join("data"));
+            let mut properties: String = defaults.iter().map(|(name, value)| format!("{name}={value}\n")).collect();
+            properties += &listener_properties(&defaults, options.listeners, &extra_ports);
+            properties += &options.properties;
+            std::fs::write(dir.join("server.properties"), properties).expect("server.properties is written");
+            nodes.push(Node {
+                dir,
+                broker: Mutex::new(None),
+                share_version: options.share_version,
+                cluster_id: cluster_id.clone(),
+                jvm: options.jvm,
+            });
         }
-        for index in 0..options.nodes {
-            kafka.nodes[index].until_ready().await;
+        let kafka = Kafka { nodes, ports, extra_ports, proxy, _dir: dir };
+        // Launch all nodes before waiting, because none becomes ready without a quorum.
+        for node in &kafka.nodes {
+            node.launch();
+        }
+        for node in &kafka.nodes {
+            node.until_ready().await;
         }
         kafka
     }
 
-    /// Addresses for the tests' own clients.
+    /// Returns bootstrap servers that bypass the proxy, for the tests' own clients.
     pub fn direct(&self) -> String {
         addresses(self.ports.iter().map(|ports| ports.direct))
     }
 
-    /// Addresses by way of the proxy, for the operator.
+    /// Returns bootstrap servers that go through the proxy, for the operator.
     pub fn proxied(&self) -> String {
         addresses(self.proxy.ports.iter().copied())
     }
 
-    /// Of one of the further listeners.
+    /// Returns the port of an extra listener.
     pub fn port(&self, listener: &str) -> u16 {
-        self.further[listener]
+        self.extra_ports[listener]
     }
 
-    /// The addresses for the tests' own clients, as the product takes them.
+    /// Returns settings for Redrive's Kafka client that bypass the proxy.
     pub fn settings(&self) -> Settings {
         Settings::plaintext(self.direct())
     }
@@ -151,12 +159,12 @@ impl Kafka {
         Clients::of(&self.direct())
     }
 
-    /// As if the machine had lost power.
+    /// Kills a broker without a clean shutdown.
     pub fn kill(&self, index: usize) {
         drop(self.nodes[index].broker.lock().expect("no panic while locked").take());
     }
 
-    /// Starts whatever a test that failed has left dead.
+    /// Restarts any broker that a failed test left stopped.
     pub async fn restart_all(&self) {
         for index in 0..self.nodes.len() {
             if self.nodes[index].broker.lock().expect("no panic while locked").is_none() {
@@ -165,11 +173,11 @@ impl Kafka {
         }
     }
 
-    /// Further lines of its settings, for when it starts again; they count in place of earlier ones of the same name.
+    /// Appends lines to a broker's `server.properties`. They override earlier lines and apply from the next restart.
     pub fn set(&self, index: usize, lines: &str) {
-        let path = self.nodes[index].folder.join("server.properties");
-        let before = std::fs::read_to_string(&path).expect("its settings");
-        std::fs::write(path, before + lines).expect("its settings");
+        let path = self.nodes[index].dir.join("server.properties");
+        let existing = std::fs::read_to_string(&path).expect("server.properties is read");
+        std::fs::write(path, existing + lines).expect("server.properties is written");
     }
 
     pub async fn restart(&self, index: usize) {
@@ -189,19 +197,19 @@ impl Node {
             .arg(format!("-Dlog4j2.configurationFile={}", cache.join("log4j2.yaml").display()))
             .arg("-Dlog.level=WARN");
         command.args(["-cp", &classpath, "dev.redrive.test.Broker"]);
-        command.arg(self.folder.join("server.properties")).arg(self.share_version.to_string()).arg(&self.cluster_id);
-        *self.broker.lock().expect("no panic while locked") = Some(Kept::start(&command, &self.folder.join("log")));
+        command.arg(self.dir.join("server.properties")).arg(self.share_version.to_string()).arg(&self.cluster_id);
+        *self.broker.lock().expect("no panic while locked") = Some(Kept::start(&command, &self.dir.join("log")));
     }
 
     async fn until_ready(&self) {
-        let log = self.folder.join("log");
-        let look = || async { std::fs::read_to_string(&log).unwrap_or_default() };
-        let ready = |log: &String| log.lines().any(|line| line == "ready");
-        until(&format!("a broker that is ready ({})", end_of(&log)), look, ready).await;
+        let log = self.dir.join("log");
+        let read_log = || async { std::fs::read_to_string(&log).unwrap_or_default() };
+        let is_ready = |log: &String| log.lines().any(|line| line == "ready");
+        until(&format!("the broker to be ready ({})", end_of(&log)), read_log, is_ready).await;
     }
 }
 
-/// Each cluster has one of its own: 16 bytes as Kafka writes them, of which the first keeps it from looking like an option.
+/// Returns a random cluster ID. The first byte is fixed so that the ID cannot start with `-` and be parsed as a flag.
 fn cluster_id() -> String {
     let mut id = uuid::Uuid::new_v4().into_bytes();
     id[0] = 1;
@@ -214,11 +222,12 @@ fn addresses(ports: impl Iterator<Item = u16>) -> String {
 
 type Properties = BTreeMap<&'static str, String>;
 
-fn properties(index: usize, ports: &[Ports], proxies: &[u16], data: &std::path::Path) -> Properties {
+fn default_properties(index: usize, ports: &[Ports], proxies: &[u16], data: &std::path::Path) -> Properties {
     let Ports { direct, proxied, controller } = ports[index];
     let voters = ports.iter().enumerate().map(|(node, ports)| format!("{}@127.0.0.1:{}", node + 1, ports.controller));
-    let (replicas, in_sync) = (ports.len().min(3), if ports.len() >= 3 { 2 } else { 1 });
-    let mut all = BTreeMap::from([
+    let replicas = ports.len().min(3);
+    let in_sync = if ports.len() >= 3 { 2 } else { 1 };
+    let mut properties = BTreeMap::from([
         ("process.roles", "broker,controller".to_string()),
         ("node.id", (index + 1).to_string()),
         (
@@ -237,7 +246,7 @@ fn properties(index: usize, ports: &[Ports], proxies: &[u16], data: &std::path::
         ("group.share.assignment.interval.ms", "0".into()),
         ("group.initial.rebalance.delay.ms", "0".into()),
         ("auto.create.topics.enable", "false".into()),
-        // A broker that was killed is missed soon.
+        // The controller should notice a killed broker quickly.
         ("broker.session.timeout.ms", "3000".into()),
         ("broker.heartbeat.interval.ms", "500".into()),
         ("metadata.max.idle.interval.ms", "0".into()),
@@ -252,23 +261,23 @@ fn properties(index: usize, ports: &[Ports], proxies: &[u16], data: &std::path::
         ("transaction.state.log.num.partitions", "transaction.state.log.replication.factor"),
         ("share.coordinator.state.topic.num.partitions", "share.coordinator.state.topic.replication.factor"),
     ] {
-        all.extend([(partitions, "1".to_string()), (factor, replicas.to_string())]);
+        properties.extend([(partitions, "1".to_string()), (factor, replicas.to_string())]);
     }
     for name in ["transaction.state.log.min.isr", "share.coordinator.state.topic.min.isr"] {
-        all.insert(name, in_sync.to_string());
+        properties.insert(name, in_sync.to_string());
     }
-    all
+    properties
 }
 
-/// What takes the place of the listeners' lines, where there are further ones.
-fn listeners(of: &Properties, more: &[(&str, &str)], ports: &BTreeMap<&str, u16>) -> String {
-    let line = |name: &str, one: &dyn Fn(&str, &str) -> String| {
-        let all = more.iter().map(|(listener, protocol)| one(listener, protocol));
-        format!("{name}={}\n", [of[name].clone()].into_iter().chain(all).collect::<Vec<_>>().join(","))
-    };
-    let address = |listener: &str, _: &str| format!("{listener}://127.0.0.1:{}", ports[listener]);
-    let protocol = |listener: &str, protocol: &str| format!("{listener}:{protocol}");
-    line("listeners", &address)
-        + &line("advertised.listeners", &address)
-        + &line("listener.security.protocol.map", &protocol)
+/// Returns lines that override the default listener properties to add the extra listeners.
+fn listener_properties(defaults: &Properties, extra: &[(&str, &str)], ports: &BTreeMap<&str, u16>) -> String {
+    let mut addresses = String::new();
+    let mut protocols = String::new();
+    for (listener, protocol) in extra {
+        addresses += &format!(",{listener}://127.0.0.1:{}", ports[listener]);
+        protocols += &format!(",{listener}:{protocol}");
+    }
+    [("listeners", &addresses), ("advertised.listeners", &addresses), ("listener.security.protocol.map", &protocols)]
+        .map(|(name, suffix)| format!("{name}={}{suffix}\n", defaults[name]))
+        .concat()
 }

@@ -1,11 +1,10 @@
-//! The environment of the tests: a real API server, real brokers, real clients and the real operator program.
+//! The end-to-end test environment: a real API server, real brokers, Kafka's Java clients and the operator binary.
 //!
-//! What takes long to start is started once for the whole run and shared; every test has names of its own. Everything
-//! started here ends with the test program, also when it panics or is killed: each child watches its stdin.
+//! Anything slow to start is shared by the whole run, so every test must use unique names. Child processes watch their
+//! stdin and exit with the test binary, even if it panics or is killed.
 
 mod api_gate;
 pub mod apply;
-mod rng;
 mod clients;
 mod cluster;
 mod forged;
@@ -14,33 +13,37 @@ mod operator;
 mod ports;
 mod process;
 pub mod proxy;
-pub mod secured;
-mod temp_dir;
+mod rng;
 mod scenario;
+pub mod secured;
 pub mod strimzi;
+mod temp_dir;
 pub mod tokens;
 mod until;
 
 pub use api_gate::ApiGate;
-pub use rng::Chance;
 pub use clients::{Clients, Found, base64, java};
 pub use cluster::Cluster;
 pub use forged::forged;
 pub use kafka::{AS_SHIPPED, Kafka, Options};
 pub use operator::Operator;
 pub use ports::free;
+pub use rng::Chance;
 pub use scenario::{Setting, Story, accept, accept_but, letters, message, reason, reject};
 pub use until::{PATIENCE, until, until_within};
 
 use std::env;
 use std::path::{Path, PathBuf};
 
-/// Where the programs of the environment are built to.
-pub fn cache(folder: &str) -> PathBuf {
-    let cache = env::var_os("REDRIVE_CACHE").map(PathBuf::from);
-    let found = cache.unwrap_or_else(|| Path::new(env!("CARGO_MANIFEST_DIR")).join(".cache")).join(folder);
-    assert!(found.exists(), "{} is missing: run `make test-environment`", found.display());
-    found
+/// Returns a directory in the cache that `make test-environment` fills.
+pub fn cache(name: &str) -> PathBuf {
+    let root = match env::var_os("REDRIVE_CACHE") {
+        Some(root) => PathBuf::from(root),
+        None => Path::new(env!("CARGO_MANIFEST_DIR")).join(".cache"),
+    };
+    let path = root.join(name);
+    assert!(path.exists(), "{} is missing: run `make test-environment`", path.display());
+    path
 }
 
 /// Returns the path of a program that `tests/env/fetch.sh` provides.

@@ -1,4 +1,4 @@
-//! The operator, as the real program in a process of its own.
+//! Runs the operator binary as a child process.
 
 use super::Cluster;
 use super::api_gate::ApiGate;
@@ -14,18 +14,18 @@ pub struct Operator {
     process: Kept,
     log: PathBuf,
     pub port: u16,
-    /// Between the operator and the API server.
+    /// The proxy between the operator and the API server.
     pub api: ApiProxy,
-    _folder: tempfile::TempDir,
+    _dir: tempfile::TempDir,
 }
 
 impl Operator {
-    /// Starts one for a namespace, with a lease and a ledger of that namespace's own, and waits until it is ready.
+    /// Starts an operator for one namespace, with a separate lease and ledger, and waits until it is ready.
     pub async fn start(namespace: &str, arguments: &[&str]) -> Self {
         Self::start_at(Cluster::shared().await, namespace, arguments).await
     }
 
-    /// The same in another cluster than the one that is shared.
+    /// Starts an operator in a dedicated cluster.
     pub async fn start_in(cluster: &Cluster, namespace: &str) -> Self {
         Self::start_at(cluster, namespace, &[]).await
     }
@@ -36,51 +36,59 @@ impl Operator {
         Self::start_with(namespace, arguments, api, &kubeconfig).await
     }
 
-    /// The same by way of a gate before the API server.
+    /// Starts an operator that reaches the API server through `gate`.
     pub async fn start_behind(gate: &ApiGate, namespace: &str, arguments: &[&str]) -> Self {
         let api = ApiProxy::start(gate.port);
         let kubeconfig = ApiGate::kubeconfig_by_way_of(api.port);
         Self::start_with(namespace, arguments, api, &kubeconfig).await
     }
 
-    /// The same with the rights of a service account.
+    /// Starts an operator that authenticates as a service account.
     pub async fn start_as(cluster: &Cluster, namespace: &str, account: &str, arguments: &[&str]) -> Self {
         let api = ApiProxy::start(cluster.port());
-        let own = cluster.kubeconfig_of(namespace, account).await;
-        let reach = own.replace(&format!("127.0.0.1:{}", cluster.port()), &format!("127.0.0.1:{}", api.port));
-        Self::start_with(namespace, arguments, api, &reach).await
+        let direct = cluster.kubeconfig_of(namespace, account).await;
+        let kubeconfig = direct.replace(&format!("127.0.0.1:{}", cluster.port()), &format!("127.0.0.1:{}", api.port));
+        Self::start_with(namespace, arguments, api, &kubeconfig).await
     }
 
-    /// One that trusts these roots where a spec names none.
+    /// Starts an operator with `roots` as its system trust store, which applies when a spec names no CA.
     pub async fn start_trusting(namespace: &str, roots: &str) -> Self {
-        let (api, cluster) = (ApiProxy::start(Cluster::shared().await.port()), Cluster::shared().await);
+        let cluster = Cluster::shared().await;
+        let api = ApiProxy::start(cluster.port());
         let file = super::temp_dir::folder("roots-").keep().join("roots.crt");
         std::fs::write(&file, roots).expect("a file");
-        let reach = cluster.kubeconfig_by_way_of(api.port);
-        let operator = Self::launch(namespace, &[], api, &reach, &[("SSL_CERT_FILE", &file.to_string_lossy())]);
+        let kubeconfig = cluster.kubeconfig_by_way_of(api.port);
+        let operator = Self::launch(namespace, &[], api, &kubeconfig, &[("SSL_CERT_FILE", &file.to_string_lossy())]);
         operator.until_ready().await;
         operator
     }
 
-    /// One that is not waited for.
+    /// Starts an operator without waiting for it to be ready.
     pub fn begin_in(cluster: &Cluster, namespace: &str) -> Self {
         let api = ApiProxy::start(cluster.port());
-        let reach = cluster.kubeconfig_by_way_of(api.port);
-        Self::launch(namespace, &[], api, &reach, &[])
+        let kubeconfig = cluster.kubeconfig_by_way_of(api.port);
+        Self::launch(namespace, &[], api, &kubeconfig, &[])
     }
 
-    async fn start_with(namespace: &str, arguments: &[&str], api: ApiProxy, reach: &str) -> Self {
-        let operator = Self::launch(namespace, arguments, api, reach, &[]);
+    async fn start_with(namespace: &str, arguments: &[&str], api: ApiProxy, kubeconfig: &str) -> Self {
+        let operator = Self::launch(namespace, arguments, api, kubeconfig, &[]);
         operator.until_ready().await;
         operator
     }
 
-    fn launch(namespace: &str, arguments: &[&str], api: ApiProxy, reach: &str, more: &[(&str, &str)]) -> Self {
-        let folder = super::temp_dir::folder("o-");
-        let (log, port) = (folder.path().join("log"), free());
-        let kubeconfig = folder.path().join("kubeconfig");
-        std::fs::write(&kubeconfig, reach).expect("a kubeconfig");
-        // `make bench` measures the program that the image has.
+    fn launch(
+        namespace: &str,
+        arguments: &[&str],
+        api: ApiProxy,
+        kubeconfig: &str,
+        extra_env: &[(&str, &str)],
+    ) -> Self {
+        let dir = super::temp_dir::folder("o-");
+        let log = dir.path().join("log");
+        let port = free();
+        let kubeconfig_path = dir.path().join("kubeconfig");
+        std::fs::write(&kubeconfig_path, kubeconfig).expect("the kubeconfig is written");
+        // `make bench` sets this variable to measure the binary that ships in the image.
         let program = std::env::var_os("REDRIVE_OPERATOR").unwrap_or(env!("CARGO_BIN_EXE_redrive").into());
         let mut command = Command::new(program);
         command.args(["run", "--namespaces", namespace, "--lease-namespace", namespace]);
@@ -91,48 +99,48 @@ impl Operator {
             command.args(["--resync-seconds", "2"]);
         }
         command.args(["--ledger-topic", &Self::ledger(namespace), "--ledger-partitions", "1"]);
-        command.args(["--listen", &format!("127.0.0.1:{port}")]).args(arguments).env("KUBECONFIG", &kubeconfig);
-        command.envs(more.iter().copied());
-        Self { process: Kept::start(&command, &log), log, port, api, _folder: folder }
+        command.args(["--listen", &format!("127.0.0.1:{port}")]).args(arguments).env("KUBECONFIG", &kubeconfig_path);
+        command.envs(extra_env.iter().copied());
+        Self { process: Kept::start(&command, &log), log, port, api, _dir: dir }
     }
 
-    /// All that it has logged.
+    /// Returns everything that the operator has logged so far.
     pub fn log(&self) -> String {
-        std::fs::read_to_string(&self.log).expect("its log")
+        std::fs::read_to_string(&self.log).expect("the operator's log")
     }
 
-    /// The ledger topic of a test's operators.
+    /// Returns the ledger topic of the operators in a namespace.
     pub fn ledger(namespace: &str) -> String {
         format!("redrive.{namespace}")
     }
 
     pub async fn until_ready(&self) {
-        let look = || async { self.get("/readyz").await.unwrap_or_default() };
-        until("an operator that is ready", look, |answer: &String| answer.contains(" 200 ")).await;
+        let probe = || async { self.get("/readyz").await.unwrap_or_default() };
+        until("the operator to be ready", probe, |response: &String| response.contains(" 200 ")).await;
     }
 
-    /// The answer of the operator's own server, headers and all.
+    /// Sends a GET request to the operator and returns the raw response, including its headers.
     pub async fn get(&self, path: &str) -> std::io::Result<String> {
         use tokio::io::{AsyncReadExt, AsyncWriteExt};
         let mut stream = tokio::net::TcpStream::connect(("127.0.0.1", self.port)).await?;
         stream
             .write_all(format!("GET {path} HTTP/1.1\r\nHost: redrive\r\nConnection: close\r\n\r\n").as_bytes())
             .await?;
-        let mut answer = String::new();
-        stream.read_to_string(&mut answer).await?;
-        Ok(answer)
+        let mut response = String::new();
+        stream.read_to_string(&mut response).await?;
+        Ok(response)
     }
 
-    /// Whether it believes to lead.
+    /// Returns whether the operator reports itself as the leader.
     pub async fn leads(&self) -> bool {
         self.get("/metrics").await.is_ok_and(|page| page.contains("\nredrive_leader 1"))
     }
 
-    /// The most memory it has had so far, in bytes.
+    /// Returns the peak resident memory in bytes.
     pub fn peak_memory(&self) -> u64 {
         let status =
             std::fs::read_to_string(format!("/proc/{}/status", self.process.pid())).expect("the process's status");
-        let line = status.lines().find_map(|line| line.strip_prefix("VmHWM:")).expect("its peak");
+        let line = status.lines().find_map(|line| line.strip_prefix("VmHWM:")).expect("a VmHWM line");
         line.trim().trim_end_matches(" kB").parse::<u64>().expect("a number") << 10
     }
 
@@ -140,12 +148,12 @@ impl Operator {
         std::fs::read_dir(format!("/proc/{}/fd", self.process.pid())).expect("the process's files").count()
     }
 
-    /// The processor time it has taken so far.
+    /// Returns the CPU time used so far.
     pub fn cpu_time(&self) -> Duration {
         let stat =
-            std::fs::read_to_string(format!("/proc/{}/stat", self.process.pid())).expect("the process's figures");
-        let fields = stat.rsplit(')').next().expect("the fields after its name").split_whitespace();
-        // Ticks of a hundredth of a second, in user and in kernel mode.
+            std::fs::read_to_string(format!("/proc/{}/stat", self.process.pid())).expect("the process's stat file");
+        let fields = stat.rsplit(')').next().expect("the fields after the command name").split_whitespace();
+        // These fields are utime and stime, in ticks of 10 ms.
         let ticks: u64 = fields.skip(11).take(2).filter_map(|field| field.parse::<u64>().ok()).sum();
         Duration::from_millis(10 * ticks)
     }
@@ -154,12 +162,12 @@ impl Operator {
         self.process.signal("KILL");
     }
 
-    /// Asks it to end in good order.
+    /// Requests a graceful shutdown.
     pub fn terminate(&self) {
         self.process.signal("TERM");
     }
 
-    /// Stops it as the kernel would, without its knowing.
+    /// Suspends the process with SIGSTOP, which it cannot detect.
     pub fn stop(&self) {
         self.process.signal("STOP");
     }
@@ -168,15 +176,16 @@ impl Operator {
         self.process.signal("CONT");
     }
 
+    /// Waits until the process has exited.
     pub async fn ended(&self) {
-        until("the operator's end", || async { self.process.is_running() }, |running| !running).await;
+        until("the operator to exit", || async { self.process.is_running() }, |running| !running).await;
     }
 }
 
 impl Drop for Operator {
     fn drop(&mut self) {
         if std::thread::panicking() {
-            eprintln!("--- the end of the operator's log\n{}\n---", end_of(&self.log));
+            eprintln!("--- last lines of the operator's log\n{}\n---", end_of(&self.log));
         }
     }
 }

@@ -1,5 +1,5 @@
-//! A proxy before the brokers that understands just enough of Kafka's protocol to stop a chosen request or its answer,
-//! or to hold up all of them for a while by chance, and a plain one before the API server that can be frozen.
+//! Fault-injecting TCP proxies. The Kafka proxy parses just enough of the protocol to hold a chosen request or response,
+//! and can add random delays. Both it and the API server proxy can be frozen to simulate a network partition.
 
 use super::Chance;
 use super::ports::free;
@@ -12,7 +12,7 @@ use tokio::net::tcp::{OwnedReadHalf, OwnedWriteHalf};
 use tokio::net::{TcpListener, TcpStream};
 use tokio::sync::watch;
 
-/// Kafka's numbers of the requests that tests stop.
+// The API keys of the requests that tests hold.
 pub const PRODUCE: i16 = 0;
 pub const CREATE_TOPICS: i16 = 19;
 pub const INIT_PRODUCER_ID: i16 = 22;
@@ -24,7 +24,7 @@ pub enum Side {
     Answer,
 }
 
-/// What is to be stopped: the `nth` (from 1) request of that kind whose bytes contain all of `contains`, or its answer.
+/// Selects the `nth` request (counting from 1) with this API key whose bytes include all of `contains`, or its response.
 #[derive(Clone, Debug)]
 pub struct Gate {
     pub api: i16,
@@ -33,38 +33,38 @@ pub struct Gate {
     pub side: Side,
 }
 
-struct Watching {
+struct GateState {
     gate: Gate,
-    seen: Mutex<u32>,
+    match_count: Mutex<u32>,
     held: watch::Sender<bool>,
     released: watch::Sender<bool>,
 }
 
-impl Watching {
-    /// Whether this very request is the one.
-    fn takes(&self, api: i16, frame: &[u8]) -> bool {
+impl GateState {
+    /// Counts the request if it matches, and returns whether it is the one to hold.
+    fn should_hold(&self, api: i16, frame: &[u8]) -> bool {
         let contains = |text: &String| frame.windows(text.len()).any(|window| window == text.as_bytes());
         if api != self.gate.api || !self.gate.contains.iter().all(contains) {
             return false;
         }
-        let mut seen = self.seen.lock().expect("no panic while locked");
-        *seen += 1;
-        *seen == self.gate.nth
+        let mut match_count = self.match_count.lock().expect("no panic while locked");
+        *match_count += 1;
+        *match_count == self.gate.nth
     }
 
     async fn hold(&self) {
         self.held.send_replace(true);
         let mut released = self.released.subscribe();
-        // An error means that the test is over.
+        // An error means that the test has finished.
         let _ = released.wait_for(|released| *released).await;
     }
 }
 
-/// A gate as its test sees it; released when dropped.
-pub struct Held(Arc<Watching>);
+/// A handle to an installed gate. Dropping it releases the held request or response.
+pub struct Held(Arc<GateState>);
 
 impl Held {
-    /// Returns when the request or answer has come and is held.
+    /// Waits until the request or response has arrived and is being held.
     pub async fn reached(&self) {
         let mut held = self.0.held.subscribe();
         let waited = tokio::time::timeout(super::PATIENCE, held.wait_for(|held| *held)).await;
@@ -82,12 +82,12 @@ impl Drop for Held {
     }
 }
 
-type Gates = Arc<Mutex<Vec<Arc<Watching>>>>;
+type Gates = Arc<Mutex<Vec<Arc<GateState>>>>;
 
-/// How long requests and answers are held up, at most; none where they are not.
+/// The generator and upper bound for random delays, or `None` if delays are off.
 type Delays = Arc<Mutex<Option<(Chance, Duration)>>>;
 
-/// How many requests came, by Kafka's number of their kind.
+/// Request counts by API key.
 type Counts = Arc<Mutex<BTreeMap<i16, usize>>>;
 
 pub struct KafkaProxy {
@@ -95,35 +95,38 @@ pub struct KafkaProxy {
     gates: Gates,
     counts: Counts,
     delays: Delays,
-    /// False: nothing passes, in either direction.
+    /// While this is false, no traffic passes in either direction.
     open: Arc<watch::Sender<bool>>,
 }
 
 impl KafkaProxy {
-    /// One port for each broker.
+    /// Starts a listener for each broker port.
     pub fn start(brokers: Vec<u16>) -> Self {
-        let (gates, delays, open) = (Gates::default(), Delays::default(), Arc::new(watch::Sender::new(true)));
+        let gates = Gates::default();
         let counts = Counts::default();
-        let ports = brokers.into_iter().map(|broker| {
-            let (gates, counts, delays, open) = (gates.clone(), counts.clone(), delays.clone(), open.clone());
-            serve(move |client| {
-                let (gates, counts) = (gates.clone(), counts.clone());
-                let way = Way { gates, counts, delays: delays.clone(), open: open.subscribe() };
-                pass_kafka(client, broker, way)
-            })
-        });
-        let ports = ports.collect();
+        let delays = Delays::default();
+        let open = Arc::new(watch::Sender::new(true));
+        let mut ports = Vec::new();
+        for broker in brokers {
+            let faults =
+                Faults { gates: gates.clone(), counts: counts.clone(), delays: delays.clone(), open: open.subscribe() };
+            // The listener keeps the sender alive, so that a frozen proxy stays frozen after it is dropped.
+            let open = open.clone();
+            ports.push(serve(move |client| {
+                proxy_kafka(client, broker, Faults { open: open.subscribe(), ..faults.clone() })
+            }));
+        }
         Self { ports, gates, counts, delays, open }
     }
 
-    /// The requests that came since this was asked last, by Kafka's number of their kind.
+    /// Returns the number of requests since the last call, by API key.
     pub fn requests(&self) -> BTreeMap<i16, usize> {
         std::mem::take(&mut self.counts.lock().expect("no panic while locked"))
     }
 
-    /// From now on holds up every third request and answer, on every connection, for up to that long.
-    pub fn delay(&self, chance: &mut Chance, most: Duration) {
-        *self.delays.lock().expect("no panic while locked") = Some((chance.fork(), most));
+    /// Delays a random third of all requests and responses by up to `max_delay` each.
+    pub fn delay(&self, rng: &mut Chance, max_delay: Duration) {
+        *self.delays.lock().expect("no panic while locked") = Some((rng.fork(), max_delay));
     }
 
     pub fn delay_no_more(&self) {
@@ -131,18 +134,18 @@ impl KafkaProxy {
     }
 
     pub fn hold(&self, gate: Gate) -> Held {
-        let watching = Watching {
+        let state = GateState {
             gate,
-            seen: Mutex::new(0),
+            match_count: Mutex::new(0),
             held: watch::Sender::new(false),
             released: watch::Sender::new(false),
         };
-        let watching = Arc::new(watching);
-        self.gates.lock().expect("no panic while locked").push(watching.clone());
-        Held(watching)
+        let state = Arc::new(state);
+        self.gates.lock().expect("no panic while locked").push(state.clone());
+        Held(state)
     }
 
-    /// Lets nothing through any more, as a network that swallows everything.
+    /// Blocks all traffic without closing connections, like a network partition.
     pub fn freeze(&self) {
         self.open.send_replace(false);
     }
@@ -152,7 +155,7 @@ impl KafkaProxy {
     }
 }
 
-/// Passes bytes on to the API server until it is frozen.
+/// Forwards bytes to the API server, except while frozen.
 pub struct ApiProxy {
     pub port: u16,
     open: Arc<watch::Sender<bool>>,
@@ -161,8 +164,8 @@ pub struct ApiProxy {
 impl ApiProxy {
     pub fn start(server: u16) -> Self {
         let open = Arc::new(watch::Sender::new(true));
-        let passing = open.clone();
-        Self { port: serve(move |client| pass_plain(client, server, passing.subscribe())), open }
+        let listener_open = open.clone();
+        Self { port: serve(move |client| proxy_bytes(client, server, listener_open.subscribe())), open }
     }
 
     pub fn freeze(&self) {
@@ -174,8 +177,8 @@ impl ApiProxy {
     }
 }
 
-/// Serves on a thread of its own, as every test has another runtime.
-fn serve<F>(pass: impl Fn(TcpStream) -> F + Send + 'static) -> u16
+/// Listens on a free port and returns it. The listener needs its own thread because every test has a separate runtime.
+fn serve<F>(handle: impl Fn(TcpStream) -> F + Send + 'static) -> u16
 where
     F: Future<Output = io::Result<()>> + Send + 'static,
 {
@@ -187,9 +190,9 @@ where
             let listener = TcpListener::bind(("127.0.0.1", port)).await.expect("a port for the proxy");
             ready.send(()).expect("the test waits");
             while let Ok((client, _)) = listener.accept().await {
-                let passing = pass(client);
-                // A connection that breaks is the business of both its ends.
-                tokio::spawn(async move { drop(passing.await) });
+                let connection = handle(client);
+                // Both peers notice a broken connection, so the proxy need not report it.
+                tokio::spawn(async move { drop(connection.await) });
             }
         });
     });
@@ -197,14 +200,13 @@ where
     port
 }
 
-async fn pass_plain(client: TcpStream, server: u16, open: watch::Receiver<bool>) -> io::Result<()> {
+async fn proxy_bytes(client: TcpStream, server: u16, open: watch::Receiver<bool>) -> io::Result<()> {
     let server = TcpStream::connect(("127.0.0.1", server)).await?;
     let (from_client, to_client) = client.into_split();
     let (from_server, to_server) = server.into_split();
-    let (one, other) = (copy(from_client, to_server, open.clone()), copy(from_server, to_client, open));
     tokio::select! {
-        done = one => done,
-        done = other => done,
+        result = copy(from_client, to_server, open.clone()) => result,
+        result = copy(from_server, to_client, open) => result,
     }
 }
 
@@ -221,104 +223,107 @@ async fn copy(mut from: OwnedReadHalf, mut to: OwnedWriteHalf, mut open: watch::
 }
 
 async fn until_open(open: &mut watch::Receiver<bool>) {
-    // An error means that the test is over, and with it all that could be held up.
+    // An error means that the test has finished, so there is no reason to keep blocking.
     let _ = open.wait_for(|open| *open).await;
 }
 
-/// What a frame has to pass.
+/// One connection's view of the faults to inject.
 #[derive(Clone)]
-struct Way {
+struct Faults {
     gates: Gates,
     counts: Counts,
     delays: Delays,
-    /// False: nothing passes.
     open: watch::Receiver<bool>,
 }
 
-impl Way {
-    async fn pass(&mut self) {
-        let delay = self
-            .delays
-            .lock()
-            .expect("no panic while locked")
-            .as_mut()
-            .map(|(chance, most)| if chance.below(3) == 0 { chance.up_to(*most) } else { Duration::ZERO });
-        if let Some(delay) = delay.filter(|delay| !delay.is_zero()) {
+impl Faults {
+    /// Waits out any random delay and any freeze.
+    async fn delay_frame(&mut self) {
+        let delay = self.next_delay();
+        if !delay.is_zero() {
             tokio::time::sleep(delay).await;
         }
         until_open(&mut self.open).await;
     }
+
+    fn next_delay(&self) -> Duration {
+        let mut delays = self.delays.lock().expect("no panic while locked");
+        let Some((rng, max_delay)) = delays.as_mut() else { return Duration::ZERO };
+        if rng.below(3) == 0 { rng.up_to(*max_delay) } else { Duration::ZERO }
+    }
 }
 
-/// Gates that wait for the answer of a request, by its correlation id.
-type Expected = Arc<Mutex<HashMap<i32, Arc<Watching>>>>;
+/// Gates that are waiting for a response, by correlation ID.
+type ResponseGates = Arc<Mutex<HashMap<i32, Arc<GateState>>>>;
 
-async fn pass_kafka(client: TcpStream, broker: u16, way: Way) -> io::Result<()> {
+async fn proxy_kafka(client: TcpStream, broker: u16, faults: Faults) -> io::Result<()> {
     let broker = TcpStream::connect(("127.0.0.1", broker)).await?;
     client.set_nodelay(true)?;
     broker.set_nodelay(true)?;
     let (from_client, to_client) = client.into_split();
     let (from_broker, to_broker) = broker.into_split();
-    let expected = Expected::default();
-    let requests = pass_requests(from_client, to_broker, expected.clone(), way.clone());
-    let answers = pass_answers(from_broker, to_client, expected, way);
+    let response_gates = ResponseGates::default();
+    let requests = proxy_requests(from_client, to_broker, response_gates.clone(), faults.clone());
+    let responses = proxy_responses(from_broker, to_client, response_gates, faults);
     tokio::select! {
-        done = requests => done,
-        done = answers => done,
+        result = requests => result,
+        result = responses => result,
     }
 }
 
-async fn frame(from: &mut OwnedReadHalf) -> io::Result<Vec<u8>> {
+async fn read_frame(from: &mut OwnedReadHalf) -> io::Result<Vec<u8>> {
     let length = from.read_i32().await?;
     let mut frame = vec![0; usize::try_from(length).unwrap_or(0)];
     from.read_exact(&mut frame).await?;
     Ok(frame)
 }
 
-async fn forward(to: &mut OwnedWriteHalf, frame: &[u8]) -> io::Result<()> {
+async fn write_frame(to: &mut OwnedWriteHalf, frame: &[u8]) -> io::Result<()> {
     let mut bytes = Vec::with_capacity(frame.len() + 4);
     bytes.extend(i32::try_from(frame.len()).unwrap_or(0).to_be_bytes());
     bytes.extend(frame);
     to.write_all(&bytes).await
 }
 
-async fn pass_requests(
+async fn proxy_requests(
     mut from: OwnedReadHalf,
     mut to: OwnedWriteHalf,
-    expected: Expected,
-    mut way: Way,
+    response_gates: ResponseGates,
+    mut faults: Faults,
 ) -> io::Result<()> {
     loop {
-        let frame = frame(&mut from).await?;
+        let frame = read_frame(&mut from).await?;
         let api = i16::from_be_bytes([frame[0], frame[1]]);
-        let correlation = i32::from_be_bytes([frame[4], frame[5], frame[6], frame[7]]);
-        *way.counts.lock().expect("no panic while locked").entry(api).or_default() += 1;
-        let gates: Vec<_> = way.gates.lock().expect("no panic while locked").clone();
-        for gate in gates.iter().filter(|gate| gate.takes(api, &frame)) {
+        let correlation_id = i32::from_be_bytes([frame[4], frame[5], frame[6], frame[7]]);
+        *faults.counts.lock().expect("no panic while locked").entry(api).or_default() += 1;
+        let gates: Vec<_> = faults.gates.lock().expect("no panic while locked").clone();
+        for gate in gates.iter().filter(|gate| gate.should_hold(api, &frame)) {
             match gate.gate.side {
                 Side::Request => gate.hold().await,
-                Side::Answer => drop(expected.lock().expect("no panic while locked").insert(correlation, gate.clone())),
+                Side::Answer => {
+                    response_gates.lock().expect("no panic while locked").insert(correlation_id, gate.clone());
+                }
             }
         }
-        way.pass().await;
-        forward(&mut to, &frame).await?;
+        faults.delay_frame().await;
+        write_frame(&mut to, &frame).await?;
     }
 }
 
-async fn pass_answers(
+async fn proxy_responses(
     mut from: OwnedReadHalf,
     mut to: OwnedWriteHalf,
-    expected: Expected,
-    mut way: Way,
+    response_gates: ResponseGates,
+    mut faults: Faults,
 ) -> io::Result<()> {
     loop {
-        let frame = frame(&mut from).await?;
-        let correlation = i32::from_be_bytes([frame[0], frame[1], frame[2], frame[3]]);
-        let gate = expected.lock().expect("no panic while locked").remove(&correlation);
+        let frame = read_frame(&mut from).await?;
+        let correlation_id = i32::from_be_bytes([frame[0], frame[1], frame[2], frame[3]]);
+        let gate = response_gates.lock().expect("no panic while locked").remove(&correlation_id);
         if let Some(gate) = gate {
             gate.hold().await;
         }
-        way.pass().await;
-        forward(&mut to, &frame).await?;
+        faults.delay_frame().await;
+        write_frame(&mut to, &frame).await?;
     }
 }

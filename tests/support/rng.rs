@@ -1,17 +1,17 @@
-//! Chance from a seed: what a test did by it can be done again.
+//! A seeded random number generator, so that a failed randomized test can be reproduced.
 
 use std::time::Duration;
 
-/// SplitMix64.
+/// A SplitMix64 generator.
 #[derive(Clone, Debug)]
 pub struct Chance(u64);
 
 impl Chance {
-    /// The seed in REDRIVE_SEED, or a new one; printed either way.
-    pub fn seeded(about: &str) -> Self {
-        let given = std::env::var("REDRIVE_SEED").ok().and_then(|seed| seed.parse().ok());
-        let seed = given.unwrap_or_else(|| u64::from(uuid::Uuid::new_v4().as_fields().0));
-        eprintln!("{about}: REDRIVE_SEED={seed}");
+    /// Uses the seed in `REDRIVE_SEED` or else a random one, and prints it after `label`.
+    pub fn seeded(label: &str) -> Self {
+        let from_env = std::env::var("REDRIVE_SEED").ok().and_then(|seed| seed.parse().ok());
+        let seed = from_env.unwrap_or_else(|| u64::from(uuid::Uuid::new_v4().as_fields().0));
+        eprintln!("{label}: REDRIVE_SEED={seed}");
         Self(seed)
     }
 
@@ -19,7 +19,7 @@ impl Chance {
         Self(seed)
     }
 
-    /// A chance of its own that follows from this one.
+    /// Returns an independent generator that is seeded from this one.
     pub fn fork(&mut self) -> Self {
         Self(self.next())
     }
@@ -36,7 +36,7 @@ impl Chance {
         self.next() % end
     }
 
-    pub fn up_to(&mut self, most: Duration) -> Duration {
-        Duration::from_micros(self.below(most.as_micros() as u64 + 1))
+    pub fn up_to(&mut self, max: Duration) -> Duration {
+        Duration::from_micros(self.below(max.as_micros() as u64 + 1))
     }
 }

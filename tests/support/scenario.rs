@@ -1,4 +1,4 @@
-//! What most tests of a replay begin with: a source topic, a group, its dead-letter topic, an operator, and dead letters.
+//! The common fixture of replay tests: a source topic, a share group, its dead-letter topic, an operator and dead letters.
 
 use super::proxy::{Gate, PRODUCE, Side};
 use super::{Clients, Cluster, Found, Kafka, Operator, PATIENCE, until, until_within};
@@ -11,7 +11,7 @@ use std::time::Duration;
 
 pub struct Story {
     pub namespace: String,
-    /// Name of the source topic, the group and the ShareGroupDLQ alike.
+    /// The name of the source topic, the share group and the ShareGroupDLQ.
     pub name: String,
     pub kafka: &'static Kafka,
     pub clients: Clients,
@@ -20,17 +20,17 @@ pub struct Story {
     client: Client,
 }
 
-/// What a story begins with.
+/// Options for setting up a scenario.
 #[derive(Clone, Default)]
 pub struct Setting {
-    /// Partitions of the source topic; 2 if it is 0.
+    /// The number of partitions in the source topic.
     pub partitions: usize,
-    /// More of the ShareGroupDLQ's spec.
+    /// Extra fields for the ShareGroupDLQ's spec.
     pub dlq: Value,
 }
 
 impl Setting {
-    /// A delivery limit of two and locks of so many milliseconds, so that crashes show within a test's time.
+    /// Sets a delivery limit of 2 and a short record lock, so that consumer crashes produce dead letters quickly.
     pub fn with_locks_of(millis: u32) -> Self {
         let group = json!({
             "share.record.lock.duration.ms": millis.to_string(),
@@ -42,48 +42,56 @@ impl Setting {
     }
 }
 
-/// Rules of a share consumer.
+/// Returns share consumer rules that accept every record.
 pub fn accept() -> Value {
     json!({"default": "ACCEPT"})
 }
 
+/// Returns share consumer rules that reject every record.
 pub fn reject() -> Value {
     json!({"default": "REJECT"})
 }
 
-/// Rules that treat the records of these offsets so, and accept all others.
-pub fn accept_but(offsets: &str, then: &str) -> Value {
-    json!({"default": "ACCEPT", "rules": [{"then": then, "offsets": offsets}]})
+/// Returns share consumer rules that apply `verdict` to the given offsets and accept all other records.
+pub fn accept_but(offsets: &str, verdict: &str) -> Value {
+    json!({"default": "ACCEPT", "rules": [{"then": verdict, "offsets": offsets}]})
 }
 
 impl Story {
-    /// A namespace, a source topic of two partitions and an operator.
+    /// Creates a namespace and a source topic with two partitions, and starts an operator.
     pub async fn begin(name: &str) -> Self {
         Self::begin_on(Kafka::shared().await, name).await
     }
 
-    /// The same on brokers of the test's own, which it may kill or cut off.
+    /// Starts a scenario on the given brokers, such as dedicated ones that the test may kill or disconnect.
     pub async fn begin_on(kafka: &'static Kafka, name: &str) -> Self {
         let partitions = 2;
         kafka.clients().create_topic(name, partitions as i32, json!({})).await;
         Self::begin_with_topic(kafka, name, partitions).await
     }
 
-    /// The same with a source topic that the test has made.
+    /// Starts a scenario with a source topic that the test has already created.
     pub async fn begin_with_topic(kafka: &'static Kafka, name: &str, partitions: usize) -> Self {
         Cluster::shared().await.namespace(name).await;
         let operator = Operator::start(name, &[]).await;
         Self::begin_with_operator(kafka, name, partitions, operator).await
     }
 
-    /// The same with an operator that the test has started in the namespace of that name.
+    /// Starts a scenario with an operator that the test has already started in the namespace `name`.
     pub async fn begin_with_operator(kafka: &'static Kafka, name: &str, partitions: usize, operator: Operator) -> Self {
         let client = Cluster::shared().await.client().await;
-        let (namespace, name, clients) = (name.into(), name.into(), kafka.clients());
-        Self { namespace, name, kafka, clients, operator, partitions, client }
+        Self {
+            namespace: name.into(),
+            name: name.into(),
+            kafka,
+            clients: kafka.clients(),
+            operator,
+            partitions,
+            client,
+        }
     }
 
-    /// The same, with that many dead letters: the consumer has rejected every record, and stopped.
+    /// Starts a scenario with `count` dead letters, from a consumer that rejected every record and then stopped.
     pub async fn with_dead_letters(name: &str, count: usize) -> Self {
         Self::with_dead_letters_on(Kafka::shared().await, name, count).await
     }
@@ -92,11 +100,11 @@ impl Story {
         Self::begin_on(kafka, name).await.and_dead_letters(count, json!({})).await
     }
 
-    pub async fn with_setting(name: &str, count: usize, setting: Setting) -> Self {
-        Self::with_setting_on(Kafka::shared().await, name, count, setting).await
+    pub async fn with_setting(name: &str, count: usize, options: Setting) -> Self {
+        Self::with_setting_on(Kafka::shared().await, name, count, options).await
     }
 
-    /// With one partition each slice is one request to the brokers, so that a gate can tell them apart.
+    /// With one partition, each batch is a single Produce request, so a proxy gate can select a specific batch.
     pub async fn with_one_partition_on(kafka: &'static Kafka, name: &str, count: usize) -> Self {
         Self::with_setting_on(kafka, name, count, Setting { partitions: 1, dlq: json!({}) }).await
     }
@@ -105,13 +113,13 @@ impl Story {
         Self::with_one_partition_on(Kafka::shared().await, name, count).await
     }
 
-    async fn with_setting_on(kafka: &'static Kafka, name: &str, count: usize, setting: Setting) -> Self {
-        kafka.clients().create_topic(name, setting.partitions as i32, json!({})).await;
-        let story = Self::begin_with_topic(kafka, name, setting.partitions).await;
-        story.and_dead_letters(count, setting.dlq).await
+    async fn with_setting_on(kafka: &'static Kafka, name: &str, count: usize, options: Setting) -> Self {
+        kafka.clients().create_topic(name, options.partitions as i32, json!({})).await;
+        let scenario = Self::begin_with_topic(kafka, name, options.partitions).await;
+        scenario.and_dead_letters(count, options.dlq).await
     }
 
-    /// Declares the dead-letter topic and fills it.
+    /// Applies the ShareGroupDLQ and fills its topic with `count` dead letters.
     pub async fn and_dead_letters(self, count: usize, dlq: Value) -> Self {
         self.apply_dlq(dlq).await;
         self.until_dlq("Ready", "True").await;
@@ -128,11 +136,11 @@ impl Story {
         Operator::ledger(&self.namespace)
     }
 
-    /// Runs a rejecting consumer until the dead-letter topic holds that many records.
+    /// Runs a rejecting consumer until the dead-letter topic holds at least `count` records.
     pub async fn reject_until(&self, count: usize) {
         let consumer = format!("{}-failing", self.name);
         self.clients.start_share_consumer(&consumer, &self.name, &self.name, reject()).await;
-        until("the dead letters", || self.dead_letters(), |letters| letters.len() >= count).await;
+        until("the dead letters", || self.dead_letters(), |records| records.len() >= count).await;
         self.clients.stop_share_consumer(&consumer).await;
     }
 
@@ -144,18 +152,20 @@ impl Story {
         self.clients.read(&self.dead_letter_topic(), "read_uncommitted").await
     }
 
-    /// What of the replay of that name an independent consumer finds on a topic: the dead letters named, in order.
+    /// Reads `topic` with the Java consumer and returns the sorted `redrive.dead_letter` headers of a replay's records.
     pub async fn replayed(&self, topic: &str, replay: &str, isolation: &str) -> Vec<String> {
-        let ours = format!("{}/{replay}/", self.namespace);
-        let found = self.clients.read(topic, isolation).await;
-        let ours = |record: &&Found| record.header("redrive.replay").is_some_and(|replay| replay.starts_with(&ours));
-        let mut letters: Vec<_> =
-            found.iter().filter(ours).filter_map(|record| record.header("redrive.dead_letter")).collect();
-        letters.sort();
-        letters
+        let prefix = format!("{}/{replay}/", self.namespace);
+        let mut ids = Vec::new();
+        for record in self.clients.read(topic, isolation).await {
+            if record.header("redrive.replay").is_some_and(|replay| replay.starts_with(&prefix)) {
+                ids.extend(record.header("redrive.dead_letter"));
+            }
+        }
+        ids.sort();
+        ids
     }
 
-    /// What Kafka holds is what the status says, to both kinds of readers; and nothing is there twice.
+    /// Asserts that the source topic holds exactly the records that the status lists, once each, at both isolation levels.
     pub async fn is_told_truly(&self, replay: &str, status: &DLQReplayStatus) {
         let dlq = self.dead_letter_topic();
         let committed = self.replayed(&self.name, replay, "read_committed").await;
@@ -164,21 +174,21 @@ impl Story {
         assert_eq!(appended, letters(&dlq, &[&status.sent, &status.uncertain]), "sent and uncertain");
     }
 
-    pub async fn apply_dlq(&self, more: Value) {
+    pub async fn apply_dlq(&self, overrides: Value) {
         let mut spec = json!({
             "kafka": {"bootstrapServers": self.kafka.proxied()},
             "groupId": self.name,
             "topic": {"create": "Always"},
             "groupConfig": {"share.auto.offset.reset": "earliest"},
         });
-        merge(&mut spec, more);
+        merge(&mut spec, overrides);
         self.apply::<ShareGroupDLQ>(&self.name, spec).await;
     }
 
-    /// Creates a DLQReplay of the ShareGroupDLQ.
-    pub async fn create_replay(&self, name: &str, more: Value) {
+    /// Creates a DLQReplay that refers to the scenario's ShareGroupDLQ.
+    pub async fn create_replay(&self, name: &str, overrides: Value) {
         let mut spec = json!({"dlqRef": {"name": self.name}});
-        merge(&mut spec, more);
+        merge(&mut spec, overrides);
         self.apply::<DLQReplay>(name, spec).await;
     }
 
@@ -188,18 +198,20 @@ impl Story {
         let metadata = json!({"name": name, "namespace": self.namespace});
         let object =
             json!({"apiVersion": resource.api_version, "kind": resource.kind, "metadata": metadata, "spec": spec});
-        api.patch(name, &PatchParams::apply("test").force(), &Patch::Apply(object)).await.expect("the object is taken");
+        api.patch(name, &PatchParams::apply("test").force(), &Patch::Apply(object))
+            .await
+            .expect("the object is applied");
     }
 
-    /// Changes the spec of a DLQReplay, as kubectl patch does.
+    /// Applies a merge patch to a DLQReplay's spec.
     pub async fn patch_replay(&self, name: &str, spec: Value) {
         let patch = Patch::Merge(json!({"spec": spec}));
-        self.replays().patch(name, &PatchParams::default(), &patch).await.expect("the change is taken");
+        self.replays().patch(name, &PatchParams::default(), &patch).await.expect("the patch is accepted");
     }
 
-    /// From now on the API server refuses statuses of this namespace's DLQReplays for which the expression holds. `replay`: one
-    /// that is there.
-    pub async fn refuse_statuses(&self, replay: &str, of: &str) {
+    /// Makes the API server reject DLQReplay status updates in this namespace that match a CEL expression. `replay` names an
+    /// existing DLQReplay, which is used to detect when the policy takes effect.
+    pub async fn refuse_statuses(&self, replay: &str, expression: &str) {
         use k8s_openapi::api::admissionregistration::v1 as admission;
         let name = format!("refuse-{}", self.namespace);
         let rule = json!({
@@ -209,8 +221,8 @@ impl Story {
             "metadata": {"name": name},
             "spec": {
                 "matchConstraints": {"resourceRules": [rule]},
-                // Also every dry run, by which it is seen when the policy counts.
-                "validations": [{"expression": format!("!({of}) && !request.?dryRun.orValue(false)"), "message": "not with these figures"}],
+                // The policy also rejects every dry run, which shows when it has taken effect.
+                "validations": [{"expression": format!("!({expression}) && !request.?dryRun.orValue(false)"), "message": "not with these figures"}],
             },
         });
         let labels = json!({"matchLabels": {"kubernetes.io/metadata.name": self.namespace}});
@@ -218,23 +230,23 @@ impl Story {
             "metadata": {"name": name},
             "spec": {"policyName": name, "validationActions": ["Deny"], "matchResources": {"namespaceSelector": labels}},
         });
-        let (policies, bindings) = (Api::all(self.client.clone()), Api::all(self.client.clone()));
         let policy: admission::ValidatingAdmissionPolicy = serde_json::from_value(policy).expect("a policy");
         let binding: admission::ValidatingAdmissionPolicyBinding = serde_json::from_value(binding).expect("a binding");
-        policies.create(&Default::default(), &policy).await.expect("the policy is taken");
-        bindings.create(&Default::default(), &binding).await.expect("the binding is taken");
-        let (dry, nothing) = (PatchParams { dry_run: true, ..PatchParams::default() }, Patch::Merge(json!({})));
+        Api::all(self.client.clone()).create(&Default::default(), &policy).await.expect("the policy is created");
+        Api::all(self.client.clone()).create(&Default::default(), &binding).await.expect("the binding is created");
+        let dry_run = PatchParams { dry_run: true, ..PatchParams::default() };
+        let empty_patch = Patch::Merge(json!({}));
         let replays = self.replays();
-        let tried = async || replays.patch_status(replay, &dry, &nothing).await.map(drop);
-        until("that the policy counts", tried, Result::is_err).await.expect_err("it is refused");
+        let probe = async || replays.patch_status(replay, &dry_run, &empty_patch).await.map(drop);
+        until("the policy to take effect", probe, Result::is_err).await.expect_err("the dry run is rejected");
     }
 
-    /// Notes of the Events of that reason in the namespace.
+    /// Returns the notes of the namespace's Events that have this reason.
     pub async fn events(&self, reason: &str) -> Vec<String> {
         let api: Api<k8s_openapi::api::events::v1::Event> = Api::namespaced(self.client.clone(), &self.namespace);
-        let found = api.list(&Default::default()).await.expect("the events").items;
-        let of_reason = found.into_iter().filter(|event| event.reason.as_deref() == Some(reason));
-        of_reason.filter_map(|event| event.note).collect()
+        let events = api.list(&Default::default()).await.expect("the events").items;
+        let matching = events.into_iter().filter(|event| event.reason.as_deref() == Some(reason));
+        matching.filter_map(|event| event.note).collect()
     }
 
     pub fn replays(&self) -> Api<DLQReplay> {
@@ -249,33 +261,39 @@ impl Story {
         self.replays().get(name).await.expect("the DLQReplay")
     }
 
+    /// Waits until the ShareGroupDLQ's condition has the given status.
     pub async fn until_dlq(&self, condition: &str, status: &str) -> ShareGroupDLQ {
-        let look = || async { self.dlqs().get(&self.name).await.expect("the ShareGroupDLQ") };
-        let so = |dlq: &ShareGroupDLQ| {
+        let get = || async { self.dlqs().get(&self.name).await.expect("the ShareGroupDLQ") };
+        let predicate = |dlq: &ShareGroupDLQ| {
             let conditions = dlq.status.as_ref().map(|status| status.conditions.as_slice()).unwrap_or_default();
-            redrive::api::conditions::find(conditions, condition).is_some_and(|one| one.status == status)
+            redrive::api::conditions::find(conditions, condition).is_some_and(|actual| actual.status == status)
         };
-        until(&format!("{condition}={status}"), look, so).await
+        until(&format!("{condition}={status}"), get, predicate).await
     }
 
-    /// The DLQReplay once `so` holds of its status.
-    pub async fn until_replay(&self, name: &str, what: &str, so: impl Fn(&DLQReplayStatus) -> bool) -> DLQReplay {
-        self.until_replay_within(PATIENCE, name, what, so).await
+    /// Waits until the DLQReplay's status satisfies `predicate`.
+    pub async fn until_replay(
+        &self,
+        name: &str,
+        description: &str,
+        predicate: impl Fn(&DLQReplayStatus) -> bool,
+    ) -> DLQReplay {
+        self.until_replay_within(PATIENCE, name, description, predicate).await
     }
 
-    /// The same with another patience.
+    /// Waits up to `timeout` until the DLQReplay's status satisfies `predicate`.
     pub async fn until_replay_within(
         &self,
-        patience: Duration,
+        timeout: Duration,
         name: &str,
-        what: &str,
-        so: impl Fn(&DLQReplayStatus) -> bool,
+        description: &str,
+        predicate: impl Fn(&DLQReplayStatus) -> bool,
     ) -> DLQReplay {
-        let look = || self.replay(name);
-        until_within(patience, what, look, |replay| replay.status.as_ref().is_some_and(&so)).await
+        let get = || self.replay(name);
+        until_within(timeout, description, get, |replay| replay.status.as_ref().is_some_and(&predicate)).await
     }
 
-    /// Starts a replay and kills the operator with the first slice written, but not committed.
+    /// Starts a replay and kills the operator after it has written the first batch but before it commits.
     pub async fn cut_off_first_slice(&self, name: &str, mut spec: Value) {
         let contains = vec![self.ledger(), "\"kind\":\"outcome\"".into()];
         let held = self.kafka.proxy.hold(Gate { api: PRODUCE, contains, nth: 1, side: Side::Request });
@@ -286,53 +304,57 @@ impl Story {
         self.operator.ended().await;
     }
 
-    /// The DLQReplay once that much of it was sent.
+    /// Waits until the replay has sent at least `count` messages.
     pub async fn until_sent(&self, name: &str, count: i64) -> DLQReplay {
         let sent = |status: &DLQReplayStatus| status.progress.as_ref().is_some_and(|progress| progress.sent >= count);
         self.until_replay(name, &format!("{count} sent"), sent).await
     }
 
-    /// The DLQReplay once it is previewed.
+    /// Waits for the replay's preview and returns it.
     pub async fn previewed(&self, name: &str) -> redrive::api::Preview {
         let replay = self.until_replay(name, "a preview", |status| status.preview.is_some()).await;
         replay.status.and_then(|status| status.preview).expect("a preview")
     }
 
-    /// The DLQReplay once it is over, and the reason why.
+    /// Waits until the replay has finished, and returns the reason of its `Succeeded` condition and its status.
     pub async fn finished(&self, name: &str) -> (String, redrive::api::DLQReplayStatus) {
-        let replay = self.until_replay(name, "the end of the replay", |status| status.completion_time.is_some()).await;
+        let replay = self.until_replay(name, "the replay to finish", |status| status.completion_time.is_some()).await;
         let status = replay.status.expect("a status");
         (reason(&status), status)
     }
 }
 
+/// Returns the reason of the `Succeeded` condition.
 pub fn reason(status: &redrive::api::DLQReplayStatus) -> String {
     let succeeded = redrive::api::conditions::find(&status.conditions, "Succeeded");
     succeeded.map(|condition| condition.reason.clone()).unwrap_or_default()
 }
 
-/// The message of `Succeeded`.
+/// Returns the message of the `Succeeded` condition.
 pub fn message(status: &redrive::api::DLQReplayStatus) -> String {
     let succeeded = redrive::api::conditions::find(&status.conditions, "Succeeded");
     succeeded.map(|condition| condition.message.clone()).unwrap_or_default()
 }
 
-/// The dead letters of such lists, as the header `redrive.dead_letter` names them, in order.
+/// Expands offset ranges into the sorted values that their `redrive.dead_letter` headers would have.
 pub fn letters(topic: &str, lists: &[&[PartitionRanges]]) -> Vec<String> {
-    let one = |list: &PartitionRanges| {
-        let set = OffsetSet::parse(&list.ranges).expect("ranges");
-        set.iter().map(|offset| format!("{topic}-{}@{offset}", list.partition)).collect::<Vec<_>>()
-    };
-    let mut letters: Vec<_> = lists.iter().flat_map(|list| list.iter()).flat_map(one).collect();
-    letters.sort();
-    letters
+    let mut ids = Vec::new();
+    for ranges in lists.iter().copied().flatten() {
+        let offsets = OffsetSet::parse(&ranges.ranges).expect("valid offset ranges");
+        ids.extend(offsets.iter().map(|offset| format!("{topic}-{}@{offset}", ranges.partition)));
+    }
+    ids.sort();
+    ids
 }
 
-fn merge(into: &mut Value, more: Value) {
-    match (into, more) {
-        (Value::Object(into), Value::Object(more)) => {
-            more.into_iter().for_each(|(name, value)| merge(into.entry(name).or_insert(Value::Null), value));
+/// Merges `overrides` into `target` recursively. Unlike a JSON merge patch, it keeps nulls.
+fn merge(target: &mut Value, overrides: Value) {
+    match (target, overrides) {
+        (Value::Object(target), Value::Object(overrides)) => {
+            for (name, value) in overrides {
+                merge(target.entry(name).or_insert(Value::Null), value);
+            }
         }
-        (into, more) => *into = more,
+        (target, overrides) => *target = overrides,
     }
 }

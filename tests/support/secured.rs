@@ -1,4 +1,4 @@
-//! Brokers with a listener for each way to prove who one is, and the certificates and passwords for them.
+//! A broker with one listener per authentication method, along with its certificates and passwords.
 
 use super::{Kafka, Options};
 use rcgen::{BasicConstraints, CertificateParams, CertifiedIssuer, DnType, IsCa, KeyPair};
@@ -6,7 +6,7 @@ use serde_json::json;
 
 pub const USER: &str = "redrive";
 pub const PASSWORD: &str = "correct-horse-battery";
-/// Name and protocol of the listeners.
+/// The name and security protocol of each listener.
 const LISTENERS: [(&str, &str); 5] = [
     ("TLS", "SSL"),
     ("MUTUAL", "SSL"),
@@ -14,37 +14,37 @@ const LISTENERS: [(&str, &str); 5] = [
     ("PLAIN", "SASL_PLAINTEXT"),
     ("TOKEN", "SASL_PLAINTEXT"),
 ];
-/// Of a connection that showed a token, in milliseconds: after it the broker wants to hear again who that is.
-const TOKEN_SESSION: &str = "3000";
+/// The broker requires OAUTHBEARER connections to reauthenticate after this many milliseconds.
+const MAX_REAUTH_MS: &str = "3000";
 
-/// Where Kafka has what gives and takes tokens without a signature.
-const UNSECURED: &str = "org.apache.kafka.common.security.oauthbearer.internals.unsecured";
+/// The package with Kafka's callback handlers for unsigned tokens.
+const UNSECURED_PACKAGE: &str = "org.apache.kafka.common.security.oauthbearer.internals.unsecured";
 
 pub struct Secured {
     pub kafka: &'static Kafka,
-    /// Certificate of the CA of brokers and clients, in PEM.
+    /// The PEM certificate of the CA that signed the broker, server and client certificates.
     pub ca: String,
-    /// That of a CA that has signed nothing here, unless the broker is turned to it.
+    /// The PEM certificate of a second CA, which the broker only uses after its credentials are rotated.
     pub other_ca: String,
-    /// Certificate and key of a broker, by the other CA.
+    /// A broker certificate and key signed by the second CA.
     other_broker: (String, String),
-    /// Certificate and key of a server that is no broker.
+    /// A certificate and key for another server, such as the token endpoint.
     pub server: (String, String),
-    /// Certificate and key of a client.
+    /// A client certificate and key.
     pub client: (String, String),
 }
 
 type Ca = CertifiedIssuer<'static, KeyPair>;
 
-fn ca(name: &str) -> Ca {
+fn new_ca(name: &str) -> Ca {
     let mut params = CertificateParams::new(Vec::new()).expect("parameters");
     params.is_ca = IsCa::Ca(BasicConstraints::Unconstrained);
     params.distinguished_name.push(DnType::CommonName, name);
     CertifiedIssuer::self_signed(params, KeyPair::generate().expect("a key")).expect("a certificate")
 }
 
-/// Certificate and key, for an address of this machine or a name.
-fn signed(ca: &Ca, name: &str) -> (String, String) {
+/// Returns a certificate and key that are valid for localhost, with `name` as the common name.
+fn issue_certificate(ca: &Ca, name: &str) -> (String, String) {
     let mut params = CertificateParams::new(vec!["127.0.0.1".into(), "localhost".into()]).expect("parameters");
     params.distinguished_name.push(DnType::CommonName, name);
     let key = KeyPair::generate().expect("a key");
@@ -52,17 +52,18 @@ fn signed(ca: &Ca, name: &str) -> (String, String) {
 }
 
 impl Secured {
-    pub async fn start(more: &str) -> Self {
-        let (ca, other) = (ca("the brokers' CA"), ca("another CA"));
-        let properties = properties(&ca.pem(), &signed(&ca, "broker")) + more;
+    pub async fn start(extra_properties: &str) -> Self {
+        let ca = new_ca("the brokers' CA");
+        let other = new_ca("another CA");
+        let properties = properties(&ca.pem(), &issue_certificate(&ca, "broker")) + extra_properties;
         let kafka = Kafka::own(Options { listeners: &LISTENERS, properties, ..Options::default() }).await;
         let secured = Self {
             kafka,
             ca: ca.pem(),
             other_ca: other.pem(),
-            other_broker: signed(&other, "broker"),
-            server: signed(&ca, "server"),
-            client: signed(&ca, USER),
+            other_broker: issue_certificate(&other, "broker"),
+            server: issue_certificate(&ca, "server"),
+            client: issue_certificate(&ca, USER),
         };
         secured.set_password(PASSWORD).await;
         secured
@@ -73,9 +74,9 @@ impl Secured {
         self.kafka.clients().ask("setPassword", user).await;
     }
 
-    /// The broker comes back with a certificate of the other CA, and takes another password.
+    /// Restarts the broker with a certificate from the second CA and sets a new SCRAM password.
     pub async fn turn(&self, password: &str) {
-        // Connections that are open stay so: they end with the broker.
+        // Established connections would survive the rotation, so kill the broker to close them.
         self.kafka.kill(0);
         self.kafka.set(0, &keystore(&self.other_broker));
         self.kafka.restart(0).await;
@@ -87,7 +88,7 @@ impl Secured {
     }
 }
 
-/// As Java reads such files, a line break in a value is an escape.
+/// Escapes the line breaks in a PEM value for a Java properties file.
 pub fn value(pem: &str) -> String {
     pem.replace("\r\n", "\n").replace('\n', "\\n")
 }
@@ -115,13 +116,13 @@ fn properties(ca: &str, broker: &(String, String)) -> String {
         ("listener.name.token.oauthbearer.sasl.jaas.config", token.into()),
         (
             "listener.name.token.oauthbearer.sasl.login.callback.handler.class",
-            format!("{UNSECURED}.OAuthBearerUnsecuredLoginCallbackHandler"),
+            format!("{UNSECURED_PACKAGE}.OAuthBearerUnsecuredLoginCallbackHandler"),
         ),
         (
             "listener.name.token.oauthbearer.sasl.server.callback.handler.class",
-            format!("{UNSECURED}.OAuthBearerUnsecuredValidatorCallbackHandler"),
+            format!("{UNSECURED_PACKAGE}.OAuthBearerUnsecuredValidatorCallbackHandler"),
         ),
-        ("listener.name.token.oauthbearer.connections.max.reauth.ms", TOKEN_SESSION.into()),
+        ("listener.name.token.oauthbearer.connections.max.reauth.ms", MAX_REAUTH_MS.into()),
     ]
     .map(|(name, value): (&str, String)| format!("{name}={value}\n"))
     .concat()

@@ -1,4 +1,4 @@
-//! What Strimzi brings to a cluster: its CRDs, as far as they matter here, a `Kafka`, and a stand-in for its Topic Operator.
+//! Stand-ins for Strimzi: the relevant parts of its CRDs, a `Kafka` object and a fake Topic Operator.
 
 use super::Cluster;
 use kube::api::{ApiResource, DynamicObject, GroupVersionKind, ListParams, Patch, PatchParams};
@@ -14,33 +14,33 @@ use tokio::task::JoinHandle;
 
 const APPLY: [&str; 4] = ["apply", "--server-side", "-f", "-"];
 
-async fn crd(cluster: &Cluster, kind: &str, plural: &str, versions: Value) {
+async fn install_crd(cluster: &Cluster, kind: &str, plural: &str, versions: Value) {
     let name = format!("{plural}.kafka.strimzi.io");
     let names = json!({"kind": kind, "plural": plural, "singular": kind.to_lowercase()});
     let crd = json!({
         "apiVersion": "apiextensions.k8s.io/v1", "kind": "CustomResourceDefinition", "metadata": {"name": name},
         "spec": {"group": "kafka.strimzi.io", "scope": "Namespaced", "names": names, "versions": versions},
     });
-    cluster.kubectl_with(&APPLY, &crd.to_string()).await.expect("the CRD is taken");
+    cluster.kubectl_with(&APPLY, &crd.to_string()).await.expect("the CRD is applied");
     let established = ["wait", "--for=condition=Established", &format!("crd/{name}"), "--timeout=30s"];
     cluster.kubectl(&established).await.expect("the CRD is established");
 }
 
-/// A `Kafka` named `our` with one internal listener.
+/// Installs the Kafka CRD and applies a `Kafka` named `our` with one internal listener.
 pub async fn kafka(cluster: &Cluster, namespace: &str, listener: &str, tls: bool, address: &str) {
     let schema = json!({"openAPIV3Schema": {"type": "object", "x-kubernetes-preserve-unknown-fields": true}});
     let versions = json!([{"name": "v1beta2", "served": true, "storage": true, "schema": schema}]);
-    crd(cluster, "Kafka", "kafkas", versions).await;
+    install_crd(cluster, "Kafka", "kafkas", versions).await;
     let kafka = json!({
         "apiVersion": "kafka.strimzi.io/v1beta2", "kind": "Kafka",
         "metadata": {"name": "our", "namespace": namespace},
         "spec": {"kafka": {"listeners": [{"name": listener, "port": 9093, "type": "internal", "tls": tls}]}},
         "status": {"listeners": [{"name": listener, "bootstrapServers": address}]},
     });
-    cluster.kubectl_with(&APPLY, &kafka.to_string()).await.expect("the Kafka is taken");
+    cluster.kubectl_with(&APPLY, &kafka.to_string()).await.expect("the Kafka is applied");
 }
 
-/// The CRD of KafkaTopics in its published shape, in both versions.
+/// Installs the KafkaTopic CRD with its published schema, in both versions.
 pub async fn kafka_topics(cluster: &Cluster) {
     let condition = json!({"type": "object", "properties": {
         "type": {"type": "string"}, "status": {"type": "string"}, "lastTransitionTime": {"type": "string"},
@@ -62,10 +62,10 @@ pub async fn kafka_topics(cluster: &Cluster) {
         let status = json!({"status": {}});
         json!({"name": name, "served": true, "storage": storage, "schema": schema, "subresources": status})
     };
-    crd(cluster, "KafkaTopic", "kafkatopics", json!([version("v1", true), version("v1beta2", false)])).await;
+    install_crd(cluster, "KafkaTopic", "kafkatopics", json!([version("v1", true), version("v1beta2", false)])).await;
 }
 
-/// The CRD of KafkaUsers, as far as ACLs are concerned, in its published shape.
+/// Installs the KafkaUser CRD with the parts of its published schema that concern ACLs.
 pub async fn kafka_users(cluster: &Cluster) {
     let one_of = |words: &[&str]| json!({"type": "string", "enum": words});
     let resource = json!({"type": "object", "required": ["type"], "properties": {
@@ -99,8 +99,13 @@ pub async fn kafka_users(cluster: &Cluster) {
             }},
         }},
     }}});
-    crd(cluster, "KafkaUser", "kafkausers", json!([{"name": "v1", "served": true, "storage": true, "schema": schema}]))
-        .await;
+    install_crd(
+        cluster,
+        "KafkaUser",
+        "kafkausers",
+        json!([{"name": "v1", "served": true, "storage": true, "schema": schema}]),
+    )
+    .await;
 }
 
 pub fn topics(client: &Client, namespace: &str) -> Api<DynamicObject> {
@@ -109,39 +114,39 @@ pub fn topics(client: &Client, namespace: &str) -> Api<DynamicObject> {
 }
 
 const FINALIZER: &str = "strimzi.io/topic-operator";
-/// How often it looks at all of Kafka again; the real one every 120 s.
-const LOOKS: Duration = Duration::from_millis(300);
+/// The real Topic Operator resyncs every 120 seconds.
+const RESYNC_INTERVAL: Duration = Duration::from_millis(300);
 
-/// Makes, changes and deletes topics as KafkaTopics say, takes back what others set on them, and tells of it.
+/// Creates, alters and deletes topics to match KafkaTopics, reverts config changes by other clients, and reports a status.
 pub struct TopicOperator {
     task: JoinHandle<()>,
-    taken_back: Arc<AtomicUsize>,
+    reverts: Arc<AtomicUsize>,
 }
 
-struct Work {
+struct Reconciler {
     api: Api<DynamicObject>,
     admin: Admin,
-    taken_back: Arc<AtomicUsize>,
+    reverts: Arc<AtomicUsize>,
 }
 
 impl TopicOperator {
     pub fn start(client: &Client, namespace: &str, settings: &Settings) -> Self {
-        let taken_back = Arc::new(AtomicUsize::new(0));
-        let (api, admin) = (topics(client, namespace), Admin::connect(settings));
-        let work = Work { api, admin, taken_back: taken_back.clone() };
+        let reverts = Arc::new(AtomicUsize::new(0));
+        let reconciler =
+            Reconciler { api: topics(client, namespace), admin: Admin::connect(settings), reverts: reverts.clone() };
         let task = tokio::spawn(async move {
-            let mut looks = tokio::time::interval(LOOKS);
+            let mut interval = tokio::time::interval(RESYNC_INTERVAL);
             loop {
-                looks.tick().await;
-                work.look().await;
+                interval.tick().await;
+                reconciler.reconcile_all().await;
             }
         });
-        Self { task, taken_back }
+        Self { task, reverts }
     }
 
-    /// How many changes by others it has taken back.
+    /// Returns how often the operator has altered a topic's config to match its KafkaTopic.
     pub fn taken_back(&self) -> usize {
-        self.taken_back.load(Ordering::Relaxed)
+        self.reverts.load(Ordering::Relaxed)
     }
 }
 
@@ -151,101 +156,104 @@ impl Drop for TopicOperator {
     }
 }
 
-impl Work {
-    async fn look(&self) {
-        let ours = ListParams::default().labels("strimzi.io/cluster=our");
-        for object in self.api.list(&ours).await.map(|list| list.items).unwrap_or_default() {
+impl Reconciler {
+    async fn reconcile_all(&self) {
+        let selector = ListParams::default().labels("strimzi.io/cluster=our");
+        for object in self.api.list(&selector).await.map(|list| list.items).unwrap_or_default() {
             let topic = object.data["spec"]["topicName"].as_str().map_or_else(|| object.name_any(), str::to_owned);
             if object.metadata.deletion_timestamp.is_some() {
-                self.remove(&object, &topic).await;
+                self.delete_topic(&object, &topic).await;
                 continue;
             }
             if object.annotations().get("strimzi.io/managed").is_some_and(|managed| managed == "false") {
                 continue;
             }
             if object.finalizers().is_empty() {
-                self.finalizers(&object, &[FINALIZER]).await;
+                self.set_finalizers(&object, &[FINALIZER]).await;
             }
-            let told = match self.bring(&object, &topic).await {
+            let condition = match self.reconcile_topic(&object, &topic).await {
                 Ok(()) => json!({"type": "Ready", "status": "True"}),
                 Err((reason, message)) => {
                     json!({"type": "Ready", "status": "False", "reason": reason, "message": message})
                 }
             };
-            self.tell(&object, told).await;
+            self.write_status(&object, condition).await;
         }
     }
 
-    async fn remove(&self, object: &DynamicObject, topic: &str) {
+    async fn delete_topic(&self, object: &DynamicObject, topic: &str) {
         let Ok(lookup) = self.admin.topic(topic).await else { return };
-        if let Some(found) = lookup.found()
-            && self.admin.delete_topic_of(found.id).await.is_err_and(|error| !error.is_unknown())
+        if let Some(existing) = lookup.found()
+            && self.admin.delete_topic_of(existing.id).await.is_err_and(|error| !error.is_unknown())
         {
             return;
         }
-        self.finalizers(object, &[]).await;
+        self.set_finalizers(object, &[]).await;
     }
 
-    async fn finalizers(&self, object: &DynamicObject, all: &[&str]) {
-        let patch = Patch::Merge(json!({"metadata": {"finalizers": all}}));
-        // Where it failed the next look does it.
+    async fn set_finalizers(&self, object: &DynamicObject, finalizers: &[&str]) {
+        let patch = Patch::Merge(json!({"metadata": {"finalizers": finalizers}}));
+        // The next resync retries a failed patch.
         let _ = self.api.patch(&object.name_any(), &PatchParams::default(), &patch).await;
     }
 
-    async fn bring(&self, object: &DynamicObject, topic: &str) -> Result<(), (&'static str, String)> {
-        let refused = |error: AdminError| ("KafkaError", error.to_string());
+    async fn reconcile_topic(&self, object: &DynamicObject, topic: &str) -> Result<(), (&'static str, String)> {
+        let kafka_error = |error: AdminError| ("KafkaError", error.to_string());
         let spec = &object.data["spec"];
         let text = |value: &Value| value.as_str().map_or_else(|| value.to_string(), str::to_owned);
         let config = spec["config"].as_object().cloned().unwrap_or_default();
         let configs: BTreeMap<_, _> = config.iter().map(|(name, value)| (name.clone(), text(value))).collect();
         let partitions = spec["partitions"].as_i64().map(|number| number as i32);
-        match self.admin.topic(topic).await.map_err(refused)? {
-            TopicLookup::Found(found) => self.change(&found, partitions, &configs).await,
+        match self.admin.topic(topic).await.map_err(kafka_error)? {
+            TopicLookup::Found(existing) => self.alter_topic(&existing, partitions, &configs).await,
             _ => {
                 let replication_factor = spec["replicas"].as_i64().map(|number| number as i16);
                 let new = NewTopic { name: topic.into(), partitions, replication_factor, configs };
-                self.admin.create_topic(&new).await.map(drop).map_err(refused)
+                self.admin.create_topic(&new).await.map(drop).map_err(kafka_error)
             }
         }
     }
 
-    async fn change(
+    async fn alter_topic(
         &self,
-        found: &Topic,
+        existing: &Topic,
         partitions: Option<i32>,
-        wanted: &BTreeMap<String, String>,
+        desired: &BTreeMap<String, String>,
     ) -> Result<(), (&'static str, String)> {
-        let refused = |error: AdminError| ("KafkaError", error.to_string());
-        let has = found.partitions.len() as i32;
+        let kafka_error = |error: AdminError| ("KafkaError", error.to_string());
+        let current = existing.partitions.len() as i32;
         match partitions {
-            Some(wanted) if wanted < has => {
+            Some(desired) if desired < current => {
                 return Err(("NotSupported", "Decreasing partitions not supported".into()));
             }
-            Some(wanted) if wanted > has => self.admin.grow_partitions(&found.name, wanted).await.map_err(refused)?,
+            Some(desired) if desired > current => {
+                self.admin.grow_partitions(&existing.name, desired).await.map_err(kafka_error)?
+            }
             _ => {}
         }
-        let Ok(configs) = self.admin.topic_config(&found.name, ConfigNames::All).await.map_err(refused)? else {
+        let Ok(configs) = self.admin.topic_config(&existing.name, ConfigNames::All).await.map_err(kafka_error)? else {
             return Ok(());
         };
-        let set = configs.0.iter().filter(|(_, entry)| entry.source == ConfigSource::Topic);
-        let foreign = set.filter(|(name, _)| !wanted.contains_key(*name)).map(|(name, _)| ConfigChange::delete(name));
+        let overrides = configs.0.iter().filter(|(_, entry)| entry.source == ConfigSource::Topic);
+        let deletions =
+            overrides.filter(|(name, _)| !desired.contains_key(*name)).map(|(name, _)| ConfigChange::delete(name));
         let differs = |(name, value): &(&String, &String)| configs.value(name) != Some(value.as_str());
-        let differing = wanted.iter().filter(differs).map(|(name, value)| ConfigChange::set(name, value));
-        let changes: Vec<_> = foreign.chain(differing).collect();
+        let updates = desired.iter().filter(differs).map(|(name, value)| ConfigChange::set(name, value));
+        let changes: Vec<_> = deletions.chain(updates).collect();
         if changes.is_empty() {
             return Ok(());
         }
-        self.taken_back.fetch_add(1, Ordering::Relaxed);
-        self.admin.alter_topic_config(&found.name, &changes).await.map_err(refused)
+        self.reverts.fetch_add(1, Ordering::Relaxed);
+        self.admin.alter_topic_config(&existing.name, &changes).await.map_err(kafka_error)
     }
 
-    async fn tell(&self, object: &DynamicObject, ready: Value) {
+    async fn write_status(&self, object: &DynamicObject, ready: Value) {
         let status = json!({"observedGeneration": object.metadata.generation, "conditions": [ready]});
         if object.data["status"] == status {
             return;
         }
         let patch = Patch::Merge(json!({"status": status}));
-        // Where it failed the next look does it.
+        // The next resync retries a failed patch.
         let _ = self.api.patch_status(&object.name_any(), &PatchParams::default(), &patch).await;
     }
 }

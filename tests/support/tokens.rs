@@ -1,4 +1,4 @@
-//! An authorization server that gives tokens by client credentials, over TLS, in the form that brokers take unsigned.
+//! A mock OAuth server. It serves the client credentials grant over TLS and issues unsigned tokens that the brokers accept.
 
 use axum::extract::{Request, State};
 use axum::http::{StatusCode, header};
@@ -19,81 +19,82 @@ use tokio_rustls::rustls::pki_types::{CertificateDer, PrivateKeyDer};
 use tokio_rustls::server::TlsStream;
 
 pub const CLIENT: &str = "redrive";
-/// With characters that have to be encoded on the way.
+/// The secret includes characters that must be form-encoded.
 pub const SECRET: &str = "s3cret: with+space";
-/// Of the tokens. So short that they are renewed within a test.
-const LIFETIME: u64 = 10;
+/// Tokens expire quickly so that they are refreshed within a test.
+const LIFETIME_SECONDS: u64 = 10;
 
 #[derive(Clone)]
 pub struct Tokens {
     port: u16,
-    /// The forms that were posted by whom the server knows.
-    asked: Arc<Mutex<Vec<String>>>,
+    /// The form bodies of authenticated requests.
+    requests: Arc<Mutex<Vec<String>>>,
 }
 
 impl Tokens {
-    /// Runs until the test's runtime ends.
+    /// Starts the server, which runs until the test's runtime shuts down.
     pub async fn start((certificate, key): &(String, String)) -> Self {
         let listener = TcpListener::bind("127.0.0.1:0").await.expect("a free port");
-        let tokens = Self { port: listener.local_addr().expect("its address").port(), asked: Arc::default() };
-        let app = axum::Router::new().fallback(answer).with_state(tokens.clone());
-        let secured = Secured { listener, acceptor: acceptor(certificate, key) };
-        tokio::spawn(async move { axum::serve(secured, app).await.expect("it serves") });
+        let tokens = Self { port: listener.local_addr().expect("its address").port(), requests: Arc::default() };
+        let app = axum::Router::new().fallback(issue_token).with_state(tokens.clone());
+        let tls_listener = TlsListener { listener, acceptor: acceptor(certificate, key) };
+        tokio::spawn(async move { axum::serve(tls_listener, app).await.expect("the token server runs") });
         tokens
     }
 
-    /// `/token` gives good tokens, `/old` such as have expired, `/literal` good ones without decoding the credentials;
-    /// anything else is a page for people.
+    /// Returns an endpoint's URL. `/token` issues valid tokens, `/old` issues expired ones, and `/literal` issues valid ones
+    /// but does not form-decode the credentials. Any other path returns an HTML page.
     pub fn url(&self, path: &str) -> String {
         format!("https://127.0.0.1:{}{path}", self.port)
     }
 
+    /// Returns the form bodies of the authenticated requests so far.
     pub fn asked(&self) -> Vec<String> {
-        self.asked.lock().expect("no panic while locked").clone()
+        self.requests.lock().expect("no panic while locked").clone()
     }
 }
 
-async fn answer(State(tokens): State<Tokens>, request: Request) -> Response {
+async fn issue_token(State(tokens): State<Tokens>, request: Request) -> Response {
     let path = request.uri().path().to_owned();
     let credentials = format!("{CLIENT}:{}", if path == "/literal" { SECRET } else { "s3cret%3A+with%2Bspace" });
     let basic = format!("Basic {}", BASE64_STANDARD.encode(credentials));
-    let is_known =
-        request.headers().get(header::AUTHORIZATION).is_some_and(|given| given.as_bytes() == basic.as_bytes());
+    let is_authenticated =
+        request.headers().get(header::AUTHORIZATION).is_some_and(|actual| actual.as_bytes() == basic.as_bytes());
     let form = axum::body::to_bytes(request.into_body(), 1 << 16).await.expect("a form");
     let form = String::from_utf8(form.to_vec()).expect("text");
     if !matches!(path.as_str(), "/token" | "/old" | "/literal") {
         return "<html>Welcome</html>".into_response();
     }
-    if !is_known {
-        let told = json!({"error": "invalid_client", "error_description": "who are you?"});
-        return (StatusCode::UNAUTHORIZED, told.to_string()).into_response();
+    if !is_authenticated {
+        let body = json!({"error": "invalid_client", "error_description": "who are you?"});
+        return (StatusCode::UNAUTHORIZED, body.to_string()).into_response();
     }
-    tokens.asked.lock().expect("no panic while locked").push(form);
+    tokens.requests.lock().expect("no panic while locked").push(form);
     let now = SystemTime::now().duration_since(UNIX_EPOCH).expect("after 1970").as_secs();
-    let expires = if path == "/old" { now - 1000 } else { now + LIFETIME };
+    let expires = if path == "/old" { now - 1000 } else { now + LIFETIME_SECONDS };
     let claims = json!({"sub": CLIENT, "iat": now - 2000, "exp": expires, "scope": "kafka"});
-    let told = json!({"access_token": unsigned(&claims), "token_type": "Bearer", "expires_in": LIFETIME});
-    told.to_string().into_response()
+    let body = json!({"access_token": unsigned_jwt(&claims), "token_type": "Bearer", "expires_in": LIFETIME_SECONDS});
+    body.to_string().into_response()
 }
 
-/// A JSON web token without a signature.
-fn unsigned(claims: &Value) -> String {
+/// Encodes an unsigned JSON Web Token.
+fn unsigned_jwt(claims: &Value) -> String {
     let part = |part: &Value| BASE64_URL_SAFE_NO_PAD.encode(part.to_string());
     format!("{}.{}.", part(&json!({"alg": "none"})), part(claims))
 }
 
-struct Secured {
+struct TlsListener {
     listener: TcpListener,
     acceptor: TlsAcceptor,
 }
 
-impl Listener for Secured {
+impl Listener for TlsListener {
     type Io = TlsStream<TcpStream>;
     type Addr = SocketAddr;
 
     async fn accept(&mut self) -> (Self::Io, Self::Addr) {
         loop {
-            // A client that does not trust us ends its own connection alone.
+            // A client that rejects the certificate must not stop the server.
             if let Ok((stream, address)) = self.listener.accept().await
                 && let Ok(stream) = self.acceptor.accept(stream).await
             {

@@ -1,33 +1,40 @@
-//! Waiting for conditions: never for a time.
+//! Polls for a condition, so that tests never sleep for a fixed time.
 
 use std::fmt::Debug;
 use std::time::{Duration, Instant};
 
-/// How long a test waits for what should be so before long, also on a machine that has much else to do.
+/// The default timeout. It is generous so that tests also pass on a heavily loaded machine.
 pub const PATIENCE: Duration = Duration::from_secs(120);
-/// Between two looks: an eighth of the time waited so far, within these bounds, as looks are a good part of what the machine has
-/// to do.
-const LOOKS: [Duration; 2] = [Duration::from_millis(50), Duration::from_millis(500)];
+const MIN_POLL_INTERVAL: Duration = Duration::from_millis(50);
+const MAX_POLL_INTERVAL: Duration = Duration::from_millis(500);
 
-/// Looks again and again until `found` holds, and gives what was seen then. `what` is told if it never does.
-pub async fn until<T: Debug, F: Future<Output = T>>(what: &str, look: impl Fn() -> F, found: impl Fn(&T) -> bool) -> T {
-    until_within(PATIENCE, what, look, found).await
+/// Calls `poll` until its result satisfies `predicate`, and returns that result. Panics with `description` on timeout.
+pub async fn until<T: Debug, F: Future<Output = T>>(
+    description: &str,
+    poll: impl Fn() -> F,
+    predicate: impl Fn(&T) -> bool,
+) -> T {
+    until_within(PATIENCE, description, poll, predicate).await
 }
 
-/// The same with another patience.
+/// Works like [`until`], with a custom timeout.
 pub async fn until_within<T: Debug, F: Future<Output = T>>(
-    patience: Duration,
-    what: &str,
-    look: impl Fn() -> F,
-    found: impl Fn(&T) -> bool,
+    timeout: Duration,
+    description: &str,
+    poll: impl Fn() -> F,
+    predicate: impl Fn(&T) -> bool,
 ) -> T {
-    let began = Instant::now();
+    let start = Instant::now();
     loop {
-        let seen = look().await;
-        if found(&seen) {
-            return seen;
+        let value = poll().await;
+        if predicate(&value) {
+            return value;
         }
-        assert!(began.elapsed() < patience, "{what} did not come about in {patience:?}; last seen: {seen:#?}");
-        tokio::time::sleep((began.elapsed() / 8).clamp(LOOKS[0], LOOKS[1])).await;
+        assert!(
+            start.elapsed() < timeout,
+            "timed out after {timeout:?} waiting for {description}; last value: {value:#?}"
+        );
+        // Back off as the wait grows, because polling is a large part of the load during a test run.
+        tokio::time::sleep((start.elapsed() / 8).clamp(MIN_POLL_INTERVAL, MAX_POLL_INTERVAL)).await;
     }
 }
