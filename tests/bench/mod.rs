@@ -10,7 +10,9 @@ mod soak;
 mod takeover;
 mod transactions;
 
-use crate::support::{AS_SHIPPED, Kafka, Operator, Options, Story, accept, java, message, reason, until, until_within};
+use crate::support::{
+    DEFAULT_JVM_OPTIONS, Kafka, Operator, Options, Story, accept, java, message, reason, until, until_within,
+};
 use redrive::api::DLQReplayStatus;
 use redrive::kafka::TopicPartition;
 use redrive::kafka::record::Header;
@@ -51,7 +53,7 @@ async fn filled_scenario(name: &str, count: usize, size: usize) -> Story {
 }
 
 async fn start_broker() -> &'static Kafka {
-    Kafka::own(Options { jvm: &AS_SHIPPED, ..Options::default() }).await
+    Kafka::own(Options { jvm: &DEFAULT_JVM_OPTIONS, ..Options::default() }).await
 }
 
 /// Starts a scenario with two dead letters on a dedicated broker.

@@ -47,9 +47,9 @@ pub struct ApiGate {
 }
 
 /// A handle for checking whether a patch has been rejected.
-pub struct Refused(Arc<PatchRule>);
+pub struct PatchRejection(Arc<PatchRule>);
 
-impl Refused {
+impl PatchRejection {
     /// Returns the body of the rejected patch, or `None` if no patch has matched yet.
     pub fn patch(&self) -> Option<String> {
         self.0.rejected_patch.lock().expect("no panic while locked").clone()
@@ -92,7 +92,7 @@ impl ApiGate {
     }
 
     /// Returns a kubeconfig without credentials that points at `port` over plain HTTP.
-    pub fn kubeconfig_by_way_of(port: u16) -> String {
+    pub fn kubeconfig_for_port(port: u16) -> String {
         let cluster = json!({"name": "gate", "cluster": {"server": format!("http://127.0.0.1:{port}")}});
         let context = json!({"name": "gate", "context": {"cluster": "gate", "user": "nobody"}});
         let user = json!({"name": "nobody", "user": {}});
@@ -110,19 +110,19 @@ impl ApiGate {
     }
 
     /// Rejects the next status patch that contains the given text with 409 Conflict.
-    pub fn refuse_status(&self, contains: &str) -> Refused {
+    pub fn refuse_status(&self, contains: &str) -> PatchRejection {
         self.add_patch_rule(true, contains, StatusCode::CONFLICT)
     }
 
     /// Rejects the next patch that contains the given text with `code`. Status patches do not match.
-    pub fn refuse_patch(&self, contains: &str, code: u16) -> Refused {
+    pub fn refuse_patch(&self, contains: &str, code: u16) -> PatchRejection {
         self.add_patch_rule(false, contains, StatusCode::from_u16(code).expect("a status code"))
     }
 
-    fn add_patch_rule(&self, is_status: bool, contains: &str, code: StatusCode) -> Refused {
+    fn add_patch_rule(&self, is_status: bool, contains: &str, code: StatusCode) -> PatchRejection {
         let rule = Arc::new(PatchRule { is_status, contains: contains.into(), code, rejected_patch: Mutex::default() });
         self.shared.patch_rules.lock().expect("no panic while locked").push(rule.clone());
-        Refused(rule)
+        PatchRejection(rule)
     }
 }
 

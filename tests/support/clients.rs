@@ -184,7 +184,7 @@ impl Clients {
     }
 
     /// Closes all clients of this cluster. Call it before stopping the brokers for good.
-    pub fn forget(&self) {
+    pub fn close_all(&self) {
         // If the JVM has exited, there is nothing left to close.
         let _ = self.process().send("forget", &mut json!({"bootstrap": self.bootstrap}), None);
     }

@@ -35,7 +35,7 @@ impl Cluster {
 
     /// Starts a dedicated cluster without the CRDs.
     pub async fn bare() -> Self {
-        let dir = super::temp_dir::folder("c-").keep();
+        let dir = super::temp_dir::create("c-").keep();
         let started = tokio::task::spawn_blocking(move || Self::start_in(&dir)).await;
         started.expect("the API server starts")
     }
@@ -88,7 +88,7 @@ impl Cluster {
 
     /// Returns a client that authenticates as a service account.
     pub async fn client_as(&self, namespace: &str, account: &str) -> Client {
-        client_from(Kubeconfig::from_yaml(&self.kubeconfig_of(namespace, account).await)).await
+        client_from(Kubeconfig::from_yaml(&self.kubeconfig_as(namespace, account).await)).await
     }
 
     pub async fn namespace(&self, name: &str) {
@@ -154,7 +154,7 @@ impl Cluster {
     }
 
     /// Returns a kubeconfig that authenticates as a service account.
-    pub async fn kubeconfig_of(&self, namespace: &str, account: &str) -> String {
+    pub async fn kubeconfig_as(&self, namespace: &str, account: &str) -> String {
         let token = self.kubectl(&["create", "token", account, "-n", namespace]).await.expect("a token");
         let file = std::fs::read_to_string(&self.kubeconfig).expect("a kubeconfig");
         let mut kubeconfig = String::new();

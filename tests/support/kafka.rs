@@ -2,7 +2,7 @@
 
 use super::clients::Clients;
 use super::ports::free;
-use super::process::{Kept, end_of};
+use super::process::{SupervisedProcess, log_tail};
 use super::proxy::KafkaProxy;
 use super::{cache, until};
 use base64::Engine;
@@ -29,7 +29,7 @@ pub struct Options {
 /// JVM options that trade peak throughput for a fast start.
 const FAST_START_JVM_OPTIONS: [&str; 4] = ["-Xms256m", "-Xmx1g", "-XX:+UseSerialGC", "-XX:TieredStopAtLevel=1"];
 /// The JVM options that Kafka's own start scripts use.
-pub const AS_SHIPPED: [&str; 5] =
+pub const DEFAULT_JVM_OPTIONS: [&str; 5] =
     ["-Xms1g", "-Xmx1g", "-XX:+UseG1GC", "-XX:MaxGCPauseMillis=20", "-XX:InitiatingHeapOccupancyPercent=35"];
 
 impl Default for Options {
@@ -40,7 +40,7 @@ impl Default for Options {
 
 struct Node {
     dir: PathBuf,
-    broker: Mutex<Option<Kept>>,
+    broker: Mutex<Option<SupervisedProcess>>,
     share_version: u8,
     cluster_id: String,
     jvm: &'static [&'static str],
@@ -74,7 +74,7 @@ struct KillGuard(&'static Kafka);
 
 impl Drop for KillGuard {
     fn drop(&mut self) {
-        self.0.clients().forget();
+        self.0.clients().close_all();
         for index in 0..self.0.nodes.len() {
             self.0.kill(index);
         }
@@ -101,7 +101,7 @@ impl Kafka {
 
     /// Starts brokers that are killed when the returned value is dropped.
     pub async fn start(options: Options) -> Kafka {
-        let dir = super::temp_dir::folder("k-");
+        let dir = super::temp_dir::create("k-");
         let ports: Vec<_> =
             (0..options.nodes).map(|_| Ports { direct: free(), proxied: free(), controller: free() }).collect();
         let extra_ports: BTreeMap<_, _> = options.listeners.iter().map(|(name, _)| (*name, free())).collect();
@@ -174,7 +174,7 @@ impl Kafka {
     }
 
     /// Appends lines to a broker's `server.properties`. They override earlier lines and apply from the next restart.
-    pub fn set(&self, index: usize, lines: &str) {
+    pub fn append_properties(&self, index: usize, lines: &str) {
         let path = self.nodes[index].dir.join("server.properties");
         let existing = std::fs::read_to_string(&path).expect("server.properties is read");
         std::fs::write(path, existing + lines).expect("server.properties is written");
@@ -198,14 +198,15 @@ impl Node {
             .arg("-Dlog.level=WARN");
         command.args(["-cp", &classpath, "dev.redrive.test.Broker"]);
         command.arg(self.dir.join("server.properties")).arg(self.share_version.to_string()).arg(&self.cluster_id);
-        *self.broker.lock().expect("no panic while locked") = Some(Kept::start(&command, &self.dir.join("log")));
+        *self.broker.lock().expect("no panic while locked") =
+            Some(SupervisedProcess::start(&command, &self.dir.join("log")));
     }
 
     async fn until_ready(&self) {
         let log = self.dir.join("log");
         let read_log = || async { std::fs::read_to_string(&log).unwrap_or_default() };
         let is_ready = |log: &String| log.lines().any(|line| line == "ready");
-        until(&format!("the broker to be ready ({})", end_of(&log)), read_log, is_ready).await;
+        until(&format!("the broker to be ready ({})", log_tail(&log)), read_log, is_ready).await;
     }
 }
 

@@ -25,7 +25,7 @@ pub use api_gate::ApiGate;
 pub use clients::{Clients, Found, base64, java};
 pub use cluster::Cluster;
 pub use forged::forged;
-pub use kafka::{AS_SHIPPED, Kafka, Options};
+pub use kafka::{DEFAULT_JVM_OPTIONS, Kafka, Options};
 pub use operator::Operator;
 pub use ports::free;
 pub use rng::Chance;

@@ -3,7 +3,7 @@
 use super::Cluster;
 use super::api_gate::ApiGate;
 use super::ports::free;
-use super::process::{Kept, end_of};
+use super::process::{SupervisedProcess, log_tail};
 use super::proxy::ApiProxy;
 use super::until;
 use std::path::PathBuf;
@@ -11,7 +11,7 @@ use std::process::Command;
 use std::time::Duration;
 
 pub struct Operator {
-    process: Kept,
+    process: SupervisedProcess,
     log: PathBuf,
     pub port: u16,
     /// The proxy between the operator and the API server.
@@ -39,14 +39,14 @@ impl Operator {
     /// Starts an operator that reaches the API server through `gate`.
     pub async fn start_behind(gate: &ApiGate, namespace: &str, arguments: &[&str]) -> Self {
         let api = ApiProxy::start(gate.port);
-        let kubeconfig = ApiGate::kubeconfig_by_way_of(api.port);
+        let kubeconfig = ApiGate::kubeconfig_for_port(api.port);
         Self::start_with(namespace, arguments, api, &kubeconfig).await
     }
 
     /// Starts an operator that authenticates as a service account.
     pub async fn start_as(cluster: &Cluster, namespace: &str, account: &str, arguments: &[&str]) -> Self {
         let api = ApiProxy::start(cluster.port());
-        let direct = cluster.kubeconfig_of(namespace, account).await;
+        let direct = cluster.kubeconfig_as(namespace, account).await;
         let kubeconfig = direct.replace(&format!("127.0.0.1:{}", cluster.port()), &format!("127.0.0.1:{}", api.port));
         Self::start_with(namespace, arguments, api, &kubeconfig).await
     }
@@ -55,7 +55,7 @@ impl Operator {
     pub async fn start_trusting(namespace: &str, roots: &str) -> Self {
         let cluster = Cluster::shared().await;
         let api = ApiProxy::start(cluster.port());
-        let file = super::temp_dir::folder("roots-").keep().join("roots.crt");
+        let file = super::temp_dir::create("roots-").keep().join("roots.crt");
         std::fs::write(&file, roots).expect("a file");
         let kubeconfig = cluster.kubeconfig_by_way_of(api.port);
         let operator = Self::launch(namespace, &[], api, &kubeconfig, &[("SSL_CERT_FILE", &file.to_string_lossy())]);
@@ -83,7 +83,7 @@ impl Operator {
         kubeconfig: &str,
         extra_env: &[(&str, &str)],
     ) -> Self {
-        let dir = super::temp_dir::folder("o-");
+        let dir = super::temp_dir::create("o-");
         let log = dir.path().join("log");
         let port = free();
         let kubeconfig_path = dir.path().join("kubeconfig");
@@ -101,7 +101,7 @@ impl Operator {
         command.args(["--ledger-topic", &Self::ledger(namespace), "--ledger-partitions", "1"]);
         command.args(["--listen", &format!("127.0.0.1:{port}")]).args(arguments).env("KUBECONFIG", &kubeconfig_path);
         command.envs(extra_env.iter().copied());
-        Self { process: Kept::start(&command, &log), log, port, api, _dir: dir }
+        Self { process: SupervisedProcess::start(&command, &log), log, port, api, _dir: dir }
     }
 
     /// Returns everything that the operator has logged so far.
@@ -185,7 +185,7 @@ impl Operator {
 impl Drop for Operator {
     fn drop(&mut self) {
         if std::thread::panicking() {
-            eprintln!("--- last lines of the operator's log\n{}\n---", end_of(&self.log));
+            eprintln!("--- last lines of the operator's log\n{}\n---", log_tail(&self.log));
         }
     }
 }

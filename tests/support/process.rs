@@ -11,12 +11,12 @@ const SUPERVISOR_SCRIPT: &str =
     r#"log=$1; shift; exec 3<&0; "$@" >"$log" 2>&1 <&3 & echo $!; read -r _; kill -9 $! 2>/dev/null; wait"#;
 
 /// A child process under a supervising shell. The process is killed on drop.
-pub struct Kept {
+pub struct SupervisedProcess {
     supervisor: Child,
     pid: u32,
 }
 
-impl Kept {
+impl SupervisedProcess {
     /// Starts `command` with its stdout and stderr redirected to `log`.
     pub fn start(command: &Command, log: &Path) -> Self {
         let mut shell = Command::new("sh");
@@ -56,7 +56,7 @@ impl Kept {
     }
 }
 
-impl Drop for Kept {
+impl Drop for SupervisedProcess {
     fn drop(&mut self) {
         self.signal("CONT");
         self.signal("KILL");
@@ -66,7 +66,7 @@ impl Drop for Kept {
 }
 
 /// Returns the last lines of a log, to show when a test fails.
-pub fn end_of(log: &Path) -> String {
+pub fn log_tail(log: &Path) -> String {
     let Ok(file) = File::open(log) else { return String::new() };
     let lines: Vec<_> = BufReader::new(file).lines().map_while(Result::ok).collect();
     lines[lines.len().saturating_sub(60)..].join("\n")

@@ -61,9 +61,9 @@ impl GateState {
 }
 
 /// A handle to an installed gate. Dropping it releases the held request or response.
-pub struct Held(Arc<GateState>);
+pub struct GateHandle(Arc<GateState>);
 
-impl Held {
+impl GateHandle {
     /// Waits until the request or response has arrived and is being held.
     pub async fn reached(&self) {
         let mut held = self.0.held.subscribe();
@@ -76,7 +76,7 @@ impl Held {
     }
 }
 
-impl Drop for Held {
+impl Drop for GateHandle {
     fn drop(&mut self) {
         self.release();
     }
@@ -133,7 +133,7 @@ impl KafkaProxy {
         *self.delays.lock().expect("no panic while locked") = None;
     }
 
-    pub fn hold(&self, gate: Gate) -> Held {
+    pub fn hold(&self, gate: Gate) -> GateHandle {
         let state = GateState {
             gate,
             match_count: Mutex::new(0),
@@ -142,7 +142,7 @@ impl KafkaProxy {
         };
         let state = Arc::new(state);
         self.gates.lock().expect("no panic while locked").push(state.clone());
-        Held(state)
+        GateHandle(state)
     }
 
     /// Blocks all traffic without closing connections, like a network partition.

@@ -101,19 +101,19 @@ impl Story {
     }
 
     pub async fn with_setting(name: &str, count: usize, options: Setting) -> Self {
-        Self::with_setting_on(Kafka::shared().await, name, count, options).await
+        Self::with_options_on(Kafka::shared().await, name, count, options).await
     }
 
     /// With one partition, each batch is a single Produce request, so a proxy gate can select a specific batch.
     pub async fn with_one_partition_on(kafka: &'static Kafka, name: &str, count: usize) -> Self {
-        Self::with_setting_on(kafka, name, count, Setting { partitions: 1, dlq: json!({}) }).await
+        Self::with_options_on(kafka, name, count, Setting { partitions: 1, dlq: json!({}) }).await
     }
 
     pub async fn with_one_partition(name: &str, count: usize) -> Self {
         Self::with_one_partition_on(Kafka::shared().await, name, count).await
     }
 
-    async fn with_setting_on(kafka: &'static Kafka, name: &str, count: usize, options: Setting) -> Self {
+    async fn with_options_on(kafka: &'static Kafka, name: &str, count: usize, options: Setting) -> Self {
         kafka.clients().create_topic(name, options.partitions as i32, json!({})).await;
         let scenario = Self::begin_with_topic(kafka, name, options.partitions).await;
         scenario.and_dead_letters(count, options.dlq).await

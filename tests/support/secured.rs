@@ -78,7 +78,7 @@ impl Secured {
     pub async fn turn(&self, password: &str) {
         // Established connections would survive the rotation, so kill the broker to close them.
         self.kafka.kill(0);
-        self.kafka.set(0, &keystore(&self.other_broker));
+        self.kafka.append_properties(0, &keystore(&self.other_broker));
         self.kafka.restart(0).await;
         self.set_password(password).await;
     }

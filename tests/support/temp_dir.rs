@@ -23,7 +23,7 @@ struct Root {
 static ROOT: OnceLock<Root> = OnceLock::new();
 
 /// Creates a directory that is removed on drop, or else at the end of the run. Its path is short enough for Unix sockets.
-pub fn folder(prefix: &str) -> tempfile::TempDir {
+pub fn create(prefix: &str) -> tempfile::TempDir {
     let root = ROOT.get_or_init(Root::create);
     tempfile::Builder::new().prefix(prefix).tempdir_in(&root.path).expect("a temporary directory")
 }
