@@ -14,7 +14,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::{Duration, Instant};
 
 const NAMESPACE: &str = "bench-declaring";
-/// All clients use this service account, because the API server caches tokens but verifies client certificates on every request.
+/// All clients use this service account, because the API server caches tokens but verifies a client certificate on
+/// every request.
 const ACCOUNT: &str = "bench";
 /// The namespace for the baseline's objects, which no operator watches.
 const BASELINE_NAMESPACE: &str = "bench-baseline";

@@ -11,8 +11,8 @@ const TMPFS: &str = "/dev/shm";
 /// The free space that tmpfs must have to be used.
 const MIN_FREE_KIB: u64 = 6 << 20;
 /// Removes the directory once the test binary exits or is killed. It retries because child processes exit a moment later.
-const CLEANUP_SCRIPT: &str = r#"folder=$(mktemp -d "$1/rd.XXXXXX"); echo "$folder"; read -r _
-for _ in 1 2 3 4 5 6 7 8 9; do sleep 1; rm -rf "$folder" && exit; done"#;
+const CLEANUP_SCRIPT: &str = r#"dir=$(mktemp -d "$1/rd.XXXXXX"); echo "$dir"; read -r _
+for _ in 1 2 3 4 5 6 7 8 9; do sleep 1; rm -rf "$dir" && exit; done"#;
 
 struct Root {
     path: PathBuf,
