@@ -1,5 +1,4 @@
-//! The least rights in Kafka, as docs/how-to/connections.md lists them: with exactly these the main job is done, and each one that
-//! is missing is told.
+//! The minimal Kafka ACLs in docs/how-to/connections.md are sufficient, and each missing one is reported.
 
 use crate::support::apply::with;
 use crate::support::secured::{PASSWORD, Secured, USER};
@@ -14,40 +13,42 @@ use serde_json::{Value, json};
 use std::collections::BTreeSet;
 use std::path::Path;
 
-/// An operation that the least rights allow on a resource, in the words of Kafka's classes.
+/// One allowed operation on a resource, spelled as in Kafka's Java enums.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
-struct Right {
+struct Acl {
     resource: String,
     name: String,
     pattern: &'static str,
     operation: String,
 }
 
-/// `DescribeConfigs` as `DESCRIBE_CONFIGS`.
-fn screaming(camel: &str) -> String {
-    let letter = |letter: char| if letter.is_uppercase() { format!("_{letter}") } else { letter.to_string() };
-    camel.chars().map(letter).collect::<String>().trim_start_matches('_').to_uppercase()
+/// Converts `DescribeConfigs` to `DESCRIBE_CONFIGS`.
+fn screaming_snake_case(camel: &str) -> String {
+    let character = |character: char| if character.is_uppercase() { format!("_{character}") } else { character.to_string() };
+    camel.chars().map(character).collect::<String>().trim_start_matches('_').to_uppercase()
 }
 
-fn page(path: &str) -> String {
-    std::fs::read_to_string(Path::new(env!("CARGO_MANIFEST_DIR")).join(path)).expect("a page")
+fn read_repo_file(path: &str) -> String {
+    std::fs::read_to_string(Path::new(env!("CARGO_MANIFEST_DIR")).join(path)).expect(path)
 }
 
-/// What the commands of the documentation grant, for a group and a topic `orders`.
-fn documented() -> Vec<Right> {
-    let page = page("docs/how-to/connections.md");
-    page.lines().filter_map(|line| line.strip_prefix("acls --")).flat_map(granted).collect()
+/// Returns the ACLs that the documented commands grant for the group and topic `orders`.
+fn documented_acls() -> Vec<Acl> {
+    let page = read_repo_file("docs/how-to/connections.md");
+    let acls: Vec<_> = page.lines().filter_map(|line| line.strip_prefix("acls --")).flat_map(parse_command).collect();
+    assert!(acls.len() >= 20, "the page no longer lists the `acls` commands: {acls:?}");
+    acls
 }
 
-/// `topic dlq. --resource-pattern-type prefixed --operation Create --operation Read`
-fn granted(command: &str) -> Vec<Right> {
+/// Parses a command such as `topic dlq. --resource-pattern-type prefixed --operation Create --operation Read`.
+fn parse_command(command: &str) -> Vec<Acl> {
     let mut options = command.split(" --").map(|option| option.split_once(' ').unwrap_or((option, "")));
     let (kind, name) = options.next().expect("a resource");
     let resource = kind.replace('-', "_").to_uppercase();
     let name = if kind == "cluster" { "kafka-cluster" } else { name.trim_matches('\'') };
     let pattern = if command.contains("prefixed") { "PREFIXED" } else { "LITERAL" };
-    let right = |operation| Right { resource: resource.clone(), name: name.into(), pattern, operation };
-    options.filter(|(option, _)| *option == "operation").map(|(_, operation)| right(screaming(operation))).collect()
+    let acl = |operation| Acl { resource: resource.clone(), name: name.into(), pattern, operation };
+    options.filter(|(option, _)| *option == "operation").map(|(_, operation)| acl(screaming_snake_case(operation))).collect()
 }
 
 async fn begin(name: &str) -> (Story, Secured) {
@@ -60,128 +61,127 @@ async fn begin(name: &str) -> (Story, Secured) {
         [("ca", json!({"ca.crt": secured.ca})), ("user", json!({"username": USER, "password": PASSWORD}))]
     {
         let secret = json!({"apiVersion": "v1", "kind": "Secret", "metadata": {"name": name}, "stringData": data});
-        api.patch(name, &PatchParams::apply("test").force(), &Patch::Apply(secret)).await.expect("the Secret is taken");
+        api.patch(name, &PatchParams::apply("test").force(), &Patch::Apply(secret)).await.expect("the Secret is accepted");
     }
     (story, secured)
 }
 
-/// The same for the story's own group, source topic and ledger.
-fn rights(story: &Story) -> Vec<Right> {
-    let own = |mut right: Right| {
-        right.name = match right.name.as_str() {
+/// Returns the documented ACLs for the story's group, source topic and ledger.
+fn story_acls(story: &Story) -> Vec<Acl> {
+    let localize = |mut acl: Acl| {
+        acl.name = match acl.name.as_str() {
             "orders" => story.name.clone(),
             "redrive.ledger" => story.ledger(),
             other => other.into(),
         };
-        right
+        acl
     };
-    documented().into_iter().map(own).collect()
+    documented_acls().into_iter().map(localize).collect()
 }
 
-impl Right {
-    /// `verb`: allow, deny or withdraw.
-    async fn is(&self, verb: &str, story: &Story) {
+impl Acl {
+    /// `verb` is allow, deny or withdraw.
+    async fn apply(&self, verb: &str, story: &Story) {
         let Self { resource, name, pattern, operation } = self;
         let principal = format!("User:{USER}");
         let acl = json!({"resource": resource, "name": name, "pattern": pattern, "operation": operation, "principal": principal});
         story.clients.ask(verb, acl).await;
     }
 
-    async fn is_given_back(&self, story: &Story) {
-        self.is("withdraw", story).await;
-        self.is("allow", story).await;
+    async fn restore(&self, story: &Story) {
+        self.apply("withdraw", story).await;
+        self.apply("allow", story).await;
     }
 }
 
-async fn dlq(story: &Story, secured: &Secured, more: Value) {
+async fn apply_dlq(story: &Story, secured: &Secured, overrides: Value) {
     let kafka = json!({
         "bootstrapServers": secured.address("SCRAM"),
         "tls": {"caSecret": {"name": "ca"}},
         "sasl": {"mechanism": "SCRAM-SHA-512", "secret": {"name": "user"}},
     });
-    story.apply_dlq(with(&json!({"kafka": kafka}), more)).await;
+    story.apply_dlq(with(&json!({"kafka": kafka}), overrides)).await;
 }
 
-/// Message of Ready once its reason is as expected.
+/// Waits until Ready has the expected reason, and returns its message.
 async fn until_ready(story: &Story, expected: &str) -> String {
-    until_told(story, conditions::READY, expected).await
+    until_reason(story, conditions::READY, expected).await
 }
 
-/// The same of any condition of the ShareGroupDLQ.
-async fn until_told(story: &Story, condition: &str, expected: &str) -> String {
-    let look = || async {
+/// Waits until a condition of the ShareGroupDLQ has the expected reason, and returns its message.
+async fn until_reason(story: &Story, condition: &str, expected: &str) -> String {
+    let get = || async {
         let dlq = story.dlqs().get(&story.name).await.expect("the ShareGroupDLQ");
-        let found = conditions::find(dlq.conditions(), condition).cloned();
-        found.map(|found| (found.reason, found.message)).unwrap_or_default()
+        let condition = conditions::find(dlq.conditions(), condition).cloned();
+        condition.map(|condition| (condition.reason, condition.message)).unwrap_or_default()
     };
-    until(&format!("{condition}: {expected}"), look, |(reason, _)| reason == expected).await.1
+    until(&format!("{condition}: {expected}"), get, |(reason, _)| reason == expected).await.1
 }
 
-/// A story with a few dead letters and all rights.
-async fn with_all(name: &str) -> (Story, Secured) {
-    with_all_but(name, |_| false).await
+/// Starts a story with six dead letters and all documented ACLs.
+async fn with_all_acls(name: &str) -> (Story, Secured) {
+    with_acls_except(name, |_| false).await
 }
 
-/// The same, where some rights are still to be given.
-async fn with_all_but(name: &str, withheld: impl Fn(&Right) -> bool) -> (Story, Secured) {
+/// Starts a story with six dead letters and all documented ACLs except the withheld ones.
+async fn with_acls_except(name: &str, withheld: impl Fn(&Acl) -> bool) -> (Story, Secured) {
     let (story, secured) = begin(name).await;
-    for right in rights(&story).iter().filter(|right| !withheld(right)) {
-        right.is("allow", &story).await;
+    for acl in story_acls(&story).iter().filter(|acl| !withheld(acl)) {
+        acl.apply("allow", &story).await;
     }
-    dlq(&story, &secured, json!({})).await;
+    apply_dlq(&story, &secured, json!({})).await;
     story.until_dlq("Ready", "True").await;
     story.clients.produce(name, 6, 2).await;
     story.reject_until(6).await;
     (story, secured)
 }
 
-/// The right to that operation on that resource, of those in the list.
-fn right(story: &Story, resource: &str, name: &str, operation: &str) -> Right {
-    let found = rights(story)
+/// Finds the documented ACL for this operation and resource.
+fn find_acl(story: &Story, resource: &str, name: &str, operation: &str) -> Acl {
+    let acl = story_acls(story)
         .into_iter()
-        .find(|right| right.resource == resource && right.name == name && right.operation == operation);
-    found.unwrap_or_else(|| panic!("{operation} on {resource} {name} is not in the list"))
+        .find(|acl| acl.resource == resource && acl.name == name && acl.operation == operation);
+    acl.unwrap_or_else(|| panic!("{operation} on {resource} {name} is not in the list"))
 }
 
 #[test]
-fn the_kafka_user_of_the_examples_has_exactly_the_rights_that_are_documented() {
-    let user: Value = serde_saphyr::from_str(&page("manifests/examples/kafkauser.yaml")).expect("YAML");
-    let of = |acl: &Value| {
+fn example_kafka_user_has_exactly_the_documented_acls() {
+    let user: Value = serde_saphyr::from_str(&read_repo_file("manifests/examples/kafkauser.yaml")).expect("YAML");
+    let parse = |acl: &Value| {
         let text = |value: &Value| value.as_str().unwrap_or_default().to_owned();
-        let of = &acl["resource"];
-        let name = if of["type"] == "cluster" { "kafka-cluster".into() } else { text(&of["name"]) };
-        let pattern = if of["patternType"] == "prefix" { "PREFIXED" } else { "LITERAL" };
-        let resource = screaming(&text(&of["type"]));
+        let spec = &acl["resource"];
+        let name = if spec["type"] == "cluster" { "kafka-cluster".into() } else { text(&spec["name"]) };
+        let pattern = if spec["patternType"] == "prefix" { "PREFIXED" } else { "LITERAL" };
+        let resource = screaming_snake_case(&text(&spec["type"]));
         let operations = acl["operations"].as_array().cloned().unwrap_or_default();
-        let right = move |operation: Value| {
-            let operation = screaming(&text(&operation));
-            Right { resource: resource.clone(), name: name.clone(), pattern, operation }
+        let to_acl = move |operation: Value| {
+            let operation = screaming_snake_case(&text(&operation));
+            Acl { resource: resource.clone(), name: name.clone(), pattern, operation }
         };
-        operations.into_iter().map(right).collect::<Vec<_>>()
+        operations.into_iter().map(to_acl).collect::<Vec<_>>()
     };
     let acls = user["spec"]["authorization"]["acls"].as_array().expect("ACLs");
-    let (given, documented): (BTreeSet<_>, BTreeSet<_>) =
-        (acls.iter().flat_map(of).collect(), documented().into_iter().collect());
-    assert!(documented.len() >= 20, "{documented:?}");
-    assert_eq!(given, documented);
+    let (granted, documented_acls): (BTreeSet<_>, BTreeSet<_>) =
+        (acls.iter().flat_map(parse).collect(), documented_acls().into_iter().collect());
+    assert_eq!(granted, documented_acls);
 }
 
 #[tokio::test]
-async fn with_exactly_the_rights_that_are_documented_the_main_job_is_done_whatever_else_is_on_the_cluster() {
+async fn documented_acls_suffice_for_a_replay() {
     let name = "permissions-least";
-    let (story, _secured) = with_all(name).await;
-    // Another team's group, at work on a topic that Redrive's user may not even see.
+    let (story, _secured) = with_all_acls(name).await;
+    // Another team's group consumes a topic that Redrive's user may not describe.
     story.clients.create_topic("permissions-foreign", 1, json!({})).await;
     story.clients.start_share_consumer("foreign", "foreign", "permissions-foreign", accept()).await;
     let admin = Admin::connect(&story.kafka.settings());
-    let members = async || admin.share_group("foreign").await.expect("an answer").map(|group| group.members);
-    let is_at_work = |members: &Option<Vec<Member>>| {
+    let members = async || admin.share_group("foreign").await.expect("a response").map(|group| group.members);
+    let is_assigned = |members: &Option<Vec<Member>>| {
         members.as_ref().is_some_and(|all| all.iter().any(|member| !member.partitions.is_empty()))
     };
-    until("a foreign group at work", members, is_at_work).await;
+    until("the other group's assignment", members, is_assigned).await;
     story.start_consumer(accept()).await;
-    story.create_replay("look", json!({})).await;
-    let preview = story.previewed("look").await;
+    story.create_replay("preview", json!({})).await;
+    let preview = story.previewed("preview").await;
     assert!(preview.problems.iter().all(|problem| !problem.blocking), "{:?}", preview.problems);
     story.create_replay("try", json!({"action": "Replay", "messagesPerSecond": 1000})).await;
     let (reason, status) = story.finished("try").await;
@@ -191,16 +191,16 @@ async fn with_exactly_the_rights_that_are_documented_the_main_job_is_done_whatev
 }
 
 #[tokio::test]
-async fn each_right_that_the_dead_letter_topic_needs_is_told_where_it_is_missing() {
+async fn each_missing_queue_acl_is_reported() {
     let name = "permissions-dlq";
-    let (story, secured) = with_all(name).await;
+    let (story, secured) = with_all_acls(name).await;
     // Without Describe on a topic that its members read, Kafka does not describe a group.
     story.start_consumer(accept()).await;
-    let same = || json!({});
-    // What is missing, what is asked for meanwhile, and a part of what is told.
+    let unchanged = || json!({});
+    // Each case has the denied ACL, a spec change that needs it, and a phrase of the expected message.
     let table = [
-        ("CLUSTER", "kafka-cluster", "DESCRIBE_CONFIGS", same(), "Grant it DescribeConfigs on the cluster"),
-        ("GROUP", "*", "DESCRIBE_CONFIGS", same(), "Grant it DescribeConfigs and AlterConfigs on the group"),
+        ("CLUSTER", "kafka-cluster", "DESCRIBE_CONFIGS", unchanged(), "Grant it DescribeConfigs on the cluster"),
+        ("GROUP", "*", "DESCRIBE_CONFIGS", unchanged(), "Grant it DescribeConfigs and AlterConfigs on the group"),
         (
             "GROUP",
             name,
@@ -215,8 +215,8 @@ async fn each_right_that_the_dead_letter_topic_needs_is_told_where_it_is_missing
             json!({"groupConfig": {"share.delivery.count.limit": "3"}}),
             "Grant it AlterConfigs on the group",
         ),
-        ("TOPIC", "dlq.", "DESCRIBE", same(), "Grant it Describe and DescribeConfigs on the topic"),
-        ("TOPIC", "dlq.", "DESCRIBE_CONFIGS", same(), "Grant it Describe and DescribeConfigs on the topic"),
+        ("TOPIC", "dlq.", "DESCRIBE", unchanged(), "Grant it Describe and DescribeConfigs on the topic"),
+        ("TOPIC", "dlq.", "DESCRIBE_CONFIGS", unchanged(), "Grant it Describe and DescribeConfigs on the topic"),
         (
             "TOPIC",
             "dlq.",
@@ -225,65 +225,65 @@ async fn each_right_that_the_dead_letter_topic_needs_is_told_where_it_is_missing
             "Grant it AlterConfigs on topic dlq.permissions-dlq",
         ),
     ];
-    for (resource, of, operation, change, told) in table {
-        let right = right(&story, resource, of, operation);
-        right.is("deny", &story).await;
-        dlq(&story, &secured, change).await;
+    for (resource, resource_name, operation, change, phrase) in table {
+        let acl = find_acl(&story, resource, resource_name, operation);
+        acl.apply("deny", &story).await;
+        apply_dlq(&story, &secured, change).await;
         let message = until_ready(&story, "NotAuthorized").await;
-        assert!(message.contains(told), "{operation} on {resource}: {message}");
-        right.is_given_back(&story).await;
+        assert!(message.contains(phrase), "{operation} on {resource}: {message}");
+        acl.restore(&story).await;
         until_ready(&story, "Ready").await;
     }
-    // A group that may not be looked at is pointed to its topic all the same, and that is kept in order.
+    // A group that cannot be described is still configured, and the object stays Ready.
     let table = [
         ("GROUP", "*", "Grant it Describe on group permissions-dlq"),
         ("TOPIC", name, "and on every topic that its members read"),
     ];
-    for (resource, of, told) in table {
-        let right = right(&story, resource, of, "DESCRIBE");
-        right.is("deny", &story).await;
-        let message = until_told(&story, conditions::DEGRADED, "NotAuthorized").await;
-        assert!(message.contains(told), "{resource}: {message}");
+    for (resource, resource_name, phrase) in table {
+        let acl = find_acl(&story, resource, resource_name, "DESCRIBE");
+        acl.apply("deny", &story).await;
+        let message = until_reason(&story, conditions::DEGRADED, "NotAuthorized").await;
+        assert!(message.contains(phrase), "{resource}: {message}");
         until_ready(&story, "Ready").await;
-        right.is_given_back(&story).await;
-        // Then it is known again what the group reads, and compared.
-        until_told(&story, conditions::DEGRADED, "RetentionBelowSource").await;
+        acl.restore(&story).await;
+        // The group's source topics are visible again, so their retention is compared again.
+        until_reason(&story, conditions::DEGRADED, "RetentionBelowSource").await;
     }
-    let create = right(&story, "TOPIC", "dlq.", "CREATE");
-    create.is("deny", &story).await;
+    let create = find_acl(&story, "TOPIC", "dlq.", "CREATE");
+    create.apply("deny", &story).await;
     story.clients.ask("deleteTopic", json!({"topic": story.dead_letter_topic()})).await;
     let message = until_ready(&story, "NotAuthorized").await;
     assert!(message.contains("--operation Create --topic dlq.permissions-dlq"), "{message}");
-    create.is_given_back(&story).await;
+    create.restore(&story).await;
     until_ready(&story, "Ready").await;
 }
 
-/// A replay is asked for without the right, and told so.
-async fn is_told(story: &Story, replay: &str, right: &Right, expected: &str, told: &str) {
-    right.is("deny", story).await;
+/// Denies the ACL, checks that a new replay reports it, and restores the ACL.
+async fn assert_replay_reports(story: &Story, replay: &str, acl: &Acl, expected: &str, phrase: &str) {
+    acl.apply("deny", story).await;
     story.create_replay(replay, json!({"action": "Replay", "messagesPerSecond": 1000})).await;
-    let is_told = |status: &DLQReplayStatus| reason(status) == expected && message(status).contains(told);
-    story.until_replay(replay, &format!("{expected}: {told}"), is_told).await;
-    story.replays().delete(replay, &Default::default()).await.expect("it can be deleted");
-    let gone = async || story.replays().get_opt(replay).await.expect("an answer").is_none();
-    until("that it is gone", gone, |gone| *gone).await;
-    right.is_given_back(story).await;
+    let is_reported = |status: &DLQReplayStatus| reason(status) == expected && message(status).contains(phrase);
+    story.until_replay(replay, &format!("{expected}: {phrase}"), is_reported).await;
+    story.replays().delete(replay, &Default::default()).await.expect("the delete succeeds");
+    let gone = async || story.replays().get_opt(replay).await.expect("a response").is_none();
+    until("the object to be gone", gone, |gone| *gone).await;
+    acl.restore(story).await;
     until_ready(story, "Ready").await;
 }
 
 #[tokio::test]
-async fn each_right_that_a_replay_needs_is_told_where_it_is_missing_and_nothing_is_sent() {
+async fn each_missing_replay_acl_is_reported() {
     let name = "permissions-replay";
-    // The ledger is made with the first dead-letter topic where that is allowed, else by the first replay.
-    let makes_ledger = |right: &Right| right.name == Operator::ledger(name) && right.operation == "CREATE";
-    let (story, _secured) = with_all_but(name, makes_ledger).await;
+    // Without Create, the ledger is not created with the dead-letter topic, so the first replay has to create it.
+    let creates_ledger = |acl: &Acl| acl.name == Operator::ledger(name) && acl.operation == "CREATE";
+    let (story, _secured) = with_acls_except(name, creates_ledger).await;
     story.start_consumer(accept()).await;
     let ledger = &story.ledger();
-    let of_ledger = |operation| right(&story, "TOPIC", ledger, operation);
+    let ledger_acl = |operation| find_acl(&story, "TOPIC", ledger, operation);
     let create = format!("Grant it Create on topic {ledger}");
-    is_told(&story, "ledger-create", &of_ledger("CREATE"), "DLQNotReady", &create).await;
+    assert_replay_reports(&story, "ledger-create", &ledger_acl("CREATE"), "DLQNotReady", &create).await;
     let configs = "Grant DescribeConfigs on it";
-    is_told(&story, "ledger-configs", &of_ledger("DESCRIBE_CONFIGS"), "DLQNotReady", configs).await;
+    assert_replay_reports(&story, "ledger-configs", &ledger_acl("DESCRIBE_CONFIGS"), "DLQNotReady", configs).await;
     story.create_replay("dismiss", json!({"action": "Dismiss", "selection": {"limit": 1}})).await;
     assert_eq!(story.finished("dismiss").await.0, "Dismissed");
 
@@ -306,80 +306,80 @@ async fn each_right_that_a_replay_needs_is_told_where_it_is_missing_and_nothing_
         ("fence", ("TRANSACTIONAL_ID", "redrive.", "WRITE"), "Blocked", fence()),
         ("find", ("TRANSACTIONAL_ID", "redrive.", "DESCRIBE"), "Blocked", fence()),
     ];
-    for (replay, (resource, of, operation), expected, told) in table {
-        is_told(&story, replay, &right(&story, resource, of, operation), expected, &told).await;
+    for (replay, (resource, resource_name, operation), expected, phrase) in table {
+        assert_replay_reports(&story, replay, &find_acl(&story, resource, resource_name, operation), expected, &phrase).await;
     }
     assert_eq!(story.clients.read(name, "read_uncommitted").await.len(), 6, "nothing is sent");
 
-    // Taken away on the way, it is named too, and the replay goes on once it is back.
-    let right = right(&story, "TOPIC", ledger, "WRITE");
+    // An ACL that is revoked during a replay is also reported, and the replay resumes once it is restored.
+    let acl = find_acl(&story, "TOPIC", ledger, "WRITE");
     let spec = json!({"action": "Replay", "messagesPerSecond": 1, "onInterruption": "Resume"});
     story.create_replay("on", spec).await;
     story.until_sent("on", 1).await;
-    right.is("deny", &story).await;
-    let named = format!("no right to write to {ledger} any more");
-    story.until_replay("on", "the missing right", |status| message(status).contains(&named)).await;
-    right.is_given_back(&story).await;
+    acl.apply("deny", &story).await;
+    let phrase = format!("no right to write to {ledger} any more");
+    story.until_replay("on", "the missing ACL", |status| message(status).contains(&phrase)).await;
+    acl.restore(&story).await;
     let (reason, status) = story.finished("on").await;
-    let told = status.progress.clone().unwrap_or_default();
+    let progress = status.progress.clone().unwrap_or_default();
     // One was dismissed above.
-    assert_eq!((told.sent + told.uncertain, told.remaining), (5, 0), "{reason}: {}", message(&status));
+    assert_eq!((progress.sent + progress.uncertain, progress.remaining), (5, 0), "{reason}: {}", message(&status));
 }
 
-/// Kafka leaves out what may not be described, or does not say whether it exists: that is not taken for an answer.
+/// Kafka omits resources that the user may not describe. Redrive must not conclude that they do not exist.
 #[tokio::test]
-async fn what_may_not_be_looked_at_is_told_as_that_and_nothing_is_deleted_for_it() {
+async fn hidden_resources_are_reported_and_block_deletion() {
     let name = "permissions-hidden";
-    let (story, _secured) = with_all(name).await;
-    let ledger = right(&story, "TOPIC", &story.ledger(), "DESCRIBE");
-    ledger.is("deny", &story).await;
+    let (story, _secured) = with_all_acls(name).await;
+    let ledger = find_acl(&story, "TOPIC", &story.ledger(), "DESCRIBE");
+    ledger.apply("deny", &story).await;
     let dlq = story.until_dlq("Degraded", "True").await.status.unwrap_or_default();
     let warning = conditions::find(&dlq.conditions, "Degraded").expect("Degraded");
     assert_eq!(warning.reason, "NotAuthorized", "{}", warning.message);
     assert!(conditions::is_true(&dlq.conditions, "Ready"));
-    ledger.is_given_back(&story).await;
+    ledger.restore(&story).await;
     story.until_dlq("Degraded", "False").await;
 
-    let cluster = right(&story, "CLUSTER", "kafka-cluster", "DESCRIBE");
-    cluster.is("deny", &story).await;
-    let told = until_told(&story, conditions::DEGRADED, "NotAuthorized").await;
-    assert!(told.contains("whether the brokers themselves may write dead letters is not known"), "{told}");
-    cluster.is_given_back(&story).await;
+    let cluster = find_acl(&story, "CLUSTER", "kafka-cluster", "DESCRIBE");
+    cluster.apply("deny", &story).await;
+    let warning = until_reason(&story, conditions::DEGRADED, "NotAuthorized").await;
+    assert!(warning.contains("whether the brokers themselves may write dead letters is not known"), "{warning}");
+    cluster.restore(&story).await;
     story.until_dlq("Degraded", "False").await;
 
-    // What the group reads is remembered for a while: another process has to ask.
+    // The group's source topics are cached, so restart the operator to make it describe them again.
     story.operator.terminate();
     story.operator.ended().await;
-    right(&story, "TOPIC", name, "DESCRIBE").is("deny", &story).await;
+    find_acl(&story, "TOPIC", name, "DESCRIBE").apply("deny", &story).await;
     let _second = Operator::start(name, &[]).await;
     let message = || until_ready(&story, "Ready");
-    until("that the source is hidden", message, |message| message.contains("No topic is seen that")).await;
+    until("the hidden source topic to be reported", message, |message| message.contains("No topic is seen that")).await;
 
     let unseen = json!({
         "resource": "GROUP", "name": "permissions-unseen", "operation": "DESCRIBE_CONFIGS", "principal": format!("User:{USER}"),
     });
     story.clients.ask("deny", unseen.clone()).await;
-    let points = json!({"errors.deadletterqueue.topic.name": "dlq.another"});
-    story.clients.ask("alterConfigs", json!({"resource": "GROUP", "name": "permissions-unseen", "set": points})).await;
+    let configs = json!({"errors.deadletterqueue.topic.name": "dlq.another"});
+    story.clients.ask("alterConfigs", json!({"resource": "GROUP", "name": "permissions-unseen", "set": configs})).await;
     let delete = json!({
         "resource": "TOPIC", "name": "dlq.", "pattern": "PREFIXED", "operation": "DELETE", "principal": format!("User:{USER}"),
     });
     story.clients.ask("allow", delete).await;
     let policy = Patch::Merge(json!({"spec": {"deletionPolicy": "Delete"}}));
-    story.dlqs().patch(name, &PatchParams::default(), &policy).await.expect("it is taken");
-    let dlq = || async { story.dlqs().get_opt(name).await.expect("an answer") };
-    let is_held = |dlq: &Option<ShareGroupDLQ>| dlq.as_ref().is_some_and(|dlq| dlq.metadata.finalizers.is_some());
-    until("the finalizer", dlq, is_held).await;
-    story.dlqs().delete(name, &Default::default()).await.expect("it can be deleted");
+    story.dlqs().patch(name, &PatchParams::default(), &policy).await.expect("the request is accepted");
+    let dlq = || async { story.dlqs().get_opt(name).await.expect("a response") };
+    let has_finalizer = |dlq: &Option<ShareGroupDLQ>| dlq.as_ref().is_some_and(|dlq| dlq.metadata.finalizers.is_some());
+    until("the finalizer", dlq, has_finalizer).await;
+    story.dlqs().delete(name, &Default::default()).await.expect("the delete succeeds");
     let message = until_ready(&story, "DeletionBlocked").await;
     assert!(message.contains("the configs of group permissions-unseen can't be read"), "{message}");
     assert_eq!(story.dead_letters().await.len(), 6);
     story.clients.ask("withdraw", unseen).await;
-    until("that it is gone", dlq, Option::is_none).await;
+    until("the object to be gone", dlq, Option::is_none).await;
 }
 
 #[tokio::test]
-async fn brokers_that_may_not_write_to_the_dead_letter_topic_are_told_before_they_lose_dead_letters() {
+async fn brokers_without_write_acl_are_reported() {
     let name = "permissions-brokers";
     let login = "org.apache.kafka.common.security.plain.PlainLoginModule required username=\"broker\" password=\"b\" user_broker=\"b\";";
     let properties = format!(
@@ -388,41 +388,41 @@ async fn brokers_that_may_not_write_to_the_dead_letter_topic_are_told_before_the
          authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer\nsuper.users=User:ANONYMOUS\n"
     );
     let listeners = &[("AMONG", "SASL_PLAINTEXT")];
-    let kafka = Kafka::own(Options { listeners, properties, ..Options::default() }).await;
-    let right = |resource: &str, of: &str, operation: &str| json!({"resource": resource, "name": of, "operation": operation, "principal": "User:broker"});
-    kafka.clients().ask("allow", right("CLUSTER", "kafka-cluster", "ALL")).await;
-    // Without it they can't tell how far a group has got.
-    kafka.clients().ask("allow", right("TOPIC", "*", "DESCRIBE")).await;
+    let kafka = Kafka::localize(Options { listeners, properties, ..Options::default() }).await;
+    let acl = |resource: &str, resource_name: &str, operation: &str| json!({"resource": resource, "name": resource_name, "operation": operation, "principal": "User:broker"});
+    kafka.clients().ask("allow", acl("CLUSTER", "kafka-cluster", "ALL")).await;
+    // The brokers need Describe to report a group's progress.
+    kafka.clients().ask("allow", acl("TOPIC", "*", "DESCRIBE")).await;
     let story = Story::begin_on(kafka, name).await;
     story.apply_dlq(json!({})).await;
-    let told = until_told(&story, conditions::DEGRADED, "BrokersNotAuthorized").await;
-    let way_out = "--allow-principal 'User:broker' --operation Write --topic dlq.permissions-brokers";
-    assert!(told.contains(way_out), "{told}");
+    let warning = until_reason(&story, conditions::DEGRADED, "BrokersNotAuthorized").await;
+    let remedy = "--allow-principal 'User:broker' --operation Write --topic dlq.permissions-brokers";
+    assert!(warning.contains(remedy), "{warning}");
 
     until_ready(&story, "BrokersNotAuthorized").await;
 
-    // It is true: what is rejected now is lost.
+    // The warning is accurate: records that are rejected now are lost.
     story.clients.produce(name, 4, 2).await;
     story.start_consumer(reject()).await;
     let offsets = || story.clients.ask("shareOffsets", json!({"group": name}));
-    let is_done = |offsets: &Value| {
-        let all = offsets.as_array().filter(|all| all.len() == 2);
-        all.is_some_and(|all| all.iter().all(|one| one["lag"] == 0))
+    let is_settled = |offsets: &Value| {
+        let partitions = offsets.as_array().filter(|partitions| partitions.len() == 2);
+        partitions.is_some_and(|partitions| partitions.iter().all(|partition| partition["lag"] == 0))
     };
-    until("that all are settled", offsets, is_done).await;
+    until("all records to be settled", offsets, is_settled).await;
     assert_eq!(story.dead_letters().await, []);
 
-    story.clients.ask("allow", right("TOPIC", &story.dead_letter_topic(), "WRITE")).await;
-    until_told(&story, conditions::DEGRADED, "NoWarnings").await;
+    story.clients.ask("allow", acl("TOPIC", &story.dead_letter_topic(), "WRITE")).await;
+    until_reason(&story, conditions::DEGRADED, "NoWarnings").await;
     story.clients.produce(name, 4, 2).await;
-    until("the dead letters", || story.dead_letters(), |letters| letters.len() == 4).await;
+    until("the dead letters", || story.dead_letters(), |dead_letters| dead_letters.len() == 4).await;
 
-    // The same where they are given ClusterAction alone.
-    story.clients.ask("allow", right("CLUSTER", "kafka-cluster", "CLUSTER_ACTION")).await;
-    story.clients.ask("withdraw", right("CLUSTER", "kafka-cluster", "ALL")).await;
+    // The same applies to brokers that have only ClusterAction.
+    story.clients.ask("allow", acl("CLUSTER", "kafka-cluster", "CLUSTER_ACTION")).await;
+    story.clients.ask("withdraw", acl("CLUSTER", "kafka-cluster", "ALL")).await;
     // A canary would look healthy while it loses messages.
-    story.clients.ask("withdraw", right("TOPIC", &story.dead_letter_topic(), "WRITE")).await;
-    until_told(&story, conditions::DEGRADED, "BrokersNotAuthorized").await;
+    story.clients.ask("withdraw", acl("TOPIC", &story.dead_letter_topic(), "WRITE")).await;
+    until_reason(&story, conditions::DEGRADED, "BrokersNotAuthorized").await;
     story.create_replay("blind", json!({})).await;
     let preview = story.previewed("blind").await;
     let lost = preview.problems.iter().find(|problem| problem.type_ == ProblemType::DeadLettersWouldBeLost);

@@ -1,4 +1,4 @@
-//! Asking and changing a real Kafka: what the wire client reads is what the broker and librdkafka's clients have done.
+//! The admin client against a real broker, cross-checked with librdkafka's clients.
 
 use crate::support::Kafka;
 use rdkafka::consumer::{BaseConsumer, CommitMode, Consumer};
@@ -29,7 +29,7 @@ fn set(name: &str) -> BTreeSet<String> {
     BTreeSet::from([name.to_string()])
 }
 
-async fn make_topic(admin: &Admin, partitions: i32) -> String {
+async fn create_test_topic(admin: &Admin, partitions: i32) -> String {
     let name = unique("admin");
     let new = NewTopic {
         name: name.clone(),
@@ -41,21 +41,21 @@ async fn make_topic(admin: &Admin, partitions: i32) -> String {
     name
 }
 
-/// Looks until `found` gives something, as brokers learn of a change one after the other.
-async fn wait_for<T, F: Future<Output = Option<T>>>(mut look: impl FnMut() -> F) -> T {
-    let began = Instant::now();
+/// Polls until `poll` returns a value, because changes reach the brokers asynchronously.
+async fn wait_for<T, F: Future<Output = Option<T>>>(mut poll: impl FnMut() -> F) -> T {
+    let started = Instant::now();
     loop {
-        match look().await {
-            Some(found) => return found,
-            None => assert!(began.elapsed() < 30 * SECOND, "waited 30 s in vain"),
+        if let Some(value) = poll().await {
+            return value;
         }
+        assert!(started.elapsed() < 30 * SECOND, "timed out after 30 s");
         tokio::time::sleep(Duration::from_millis(50)).await;
     }
 }
 
-/// Kafka takes 10,000 partitions in one call, and refuses all of its topics otherwise.
+/// Kafka rejects every topic in a request that has more than 10,000 partitions in total.
 #[tokio::test]
-async fn a_topic_with_far_too_many_partitions_keeps_no_other_from_being_made() {
+async fn oversized_topic_does_not_fail_other_creations() {
     let admin = admin().await;
     let new = |partitions| NewTopic {
         name: unique("many"),
@@ -63,14 +63,16 @@ async fn a_topic_with_far_too_many_partitions_keeps_no_other_from_being_made() {
         replication_factor: None,
         configs: BTreeMap::new(),
     };
-    let (small, large, other) = (new(1), new(10_001), new(1));
-    let made = tokio::join!(admin.create_topic(&small), admin.create_topic(&large), admin.create_topic(&other));
-    assert!(made.0.is_ok() && made.2.is_ok(), "{made:?}");
-    assert!(made.1.unwrap_err().to_string().contains("POLICY_VIOLATION"));
+    let small = new(1);
+    let large = new(10_001);
+    let other = new(1);
+    let results = tokio::join!(admin.create_topic(&small), admin.create_topic(&large), admin.create_topic(&other));
+    assert!(results.0.is_ok() && results.2.is_ok(), "{results:?}");
+    assert!(results.1.unwrap_err().to_string().contains("POLICY_VIOLATION"));
 }
 
 #[tokio::test]
-async fn the_cluster_tells_its_brokers_features_and_their_settings() {
+async fn cluster_reports_brokers_features_and_configs() {
     let admin = admin().await;
     let cluster = admin.cluster().await.unwrap();
     assert!(!cluster.id.is_empty() && !cluster.brokers.is_empty());
@@ -78,20 +80,20 @@ async fn the_cluster_tells_its_brokers_features_and_their_settings() {
     let configs = admin.broker_configs(&["errors.deadletterqueue.topic.name.prefix"]).await.unwrap();
     assert!(configs.keys().eq(&cluster.brokers));
     assert!(
-        configs.values().all(|c| c.0.len() == 1 && c.value("errors.deadletterqueue.topic.name.prefix") == Some("dlq."))
+        configs.values().all(|broker| broker.0.len() == 1 && broker.value("errors.deadletterqueue.topic.name.prefix") == Some("dlq."))
     );
 }
 
 #[tokio::test]
-async fn topics_are_created_looked_up_grown_and_deleted() {
+async fn topics_are_created_described_grown_and_deleted() {
     let admin = admin().await;
     let name = unique("dlq.admin");
-    let consent = ("errors.deadletterqueue.group.enable".to_string(), "true".to_string());
+    let dlq_enabled = ("errors.deadletterqueue.group.enable".to_string(), "true".to_string());
     let new = NewTopic {
         name: name.clone(),
         partitions: Some(2),
         replication_factor: None,
-        configs: BTreeMap::from([consent]),
+        configs: BTreeMap::from([dlq_enabled]),
     };
     let id = admin.create_topic(&new).await.unwrap();
     assert!(matches!(admin.create_topic(&new).await, Err(AdminError::TopicExists { topic }) if topic == name));
@@ -104,7 +106,7 @@ async fn topics_are_created_looked_up_grown_and_deleted() {
     assert!(topic.operations.read && topic.operations.write);
 
     admin.grow_partitions(&name, 3).await.unwrap();
-    admin.grow_partitions(&name, 3).await.expect("has that many already");
+    admin.grow_partitions(&name, 3).await.expect("growing to the current count succeeds");
     let fewer = admin.grow_partitions(&name, 1).await.unwrap_err();
     assert!(matches!(fewer, AdminError::Refused { .. }), "{fewer}");
 
@@ -113,16 +115,16 @@ async fn topics_are_created_looked_up_grown_and_deleted() {
 }
 
 #[tokio::test]
-async fn settings_are_changed_one_by_one_and_put_back() {
+async fn topic_config_is_set_and_reset() {
     let admin = admin().await;
-    let topic = make_topic(&admin, 1).await;
+    let topic = create_test_topic(&admin, 1).await;
     let retention = || async {
         let configs = admin.topic_configs(&set(&topic)).await.unwrap().remove(&topic).unwrap().unwrap();
         configs.0["retention.ms"].clone()
     };
     admin.alter_topic_config(&topic, &[ConfigChange::set("retention.ms", "123000")]).await.unwrap();
-    let own = wait_for(|| async { Some(retention().await).filter(|entry| !entry.is_default) }).await;
-    assert_eq!((own.value.as_deref(), own.source), (Some("123000"), ConfigSource::Topic));
+    let entry = wait_for(|| async { Some(retention().await).filter(|entry| !entry.is_default) }).await;
+    assert_eq!((entry.value.as_deref(), entry.source), (Some("123000"), ConfigSource::Topic));
     admin.alter_topic_config(&topic, &[ConfigChange::delete("retention.ms")]).await.unwrap();
     wait_for(|| async { Some(retention().await).filter(|entry| entry.is_default) }).await;
 
@@ -131,7 +133,7 @@ async fn settings_are_changed_one_by_one_and_put_back() {
 }
 
 #[tokio::test]
-async fn groups_have_settings_before_they_exist() {
+async fn group_config_can_be_set_before_group_exists() {
     let admin = admin().await;
     let group = unique("group");
     let limit = |value| ConfigChange { name: "share.delivery.count.limit".into(), value };
@@ -145,16 +147,16 @@ async fn groups_have_settings_before_they_exist() {
     assert_eq!(configs.0["share.delivery.count.limit"].source, ConfigSource::Group);
     assert!(configs.0["share.isolation.level"].is_default);
 
-    let refused = admin.alter_group_config(&group, &[ConfigChange::set("no.such.setting", "1")]).await.unwrap_err();
-    assert!(refused.to_string().contains("INVALID_CONFIG"), "{refused}");
+    let error = admin.alter_group_config(&group, &[ConfigChange::set("no.such.setting", "1")]).await.unwrap_err();
+    assert!(error.to_string().contains("INVALID_CONFIG"), "{error}");
     admin.alter_group_config(&group, &[limit(None)]).await.unwrap();
     wait_for(|| async { read().await.0["share.delivery.count.limit"].is_default.then_some(()) }).await;
 }
 
 #[tokio::test]
-async fn offsets_are_told_by_end_time_and_isolation() {
+async fn offsets_are_listed_by_time_and_isolation() {
     let admin = admin().await;
-    let topic = make_topic(&admin, 2).await;
+    let topic = create_test_topic(&admin, 2).await;
     let mut config = super::helpers::rdkafka(&settings().await);
     let producer: FutureProducer = config.set("transactional.id", unique("offsets")).create().unwrap();
     producer.init_transactions(30 * SECOND).unwrap();
@@ -164,25 +166,26 @@ async fn offsets_are_told_by_end_time_and_isolation() {
         producer.send(record, 30 * SECOND).await.unwrap();
     }
 
-    let (zero, one, absent) =
-        (TopicPartition::new(&topic, 0), TopicPartition::new(&topic, 1), TopicPartition::new(&topic, 9));
-    let of = BTreeSet::from([zero.clone(), one.clone(), absent.clone()]);
-    let ask = |spec, isolation| admin.offsets(&of, spec, isolation);
-    let end = ask(OffsetSpec::Latest, Isolation::ReadUncommitted).await.unwrap();
+    let zero = TopicPartition::new(&topic, 0);
+    let one = TopicPartition::new(&topic, 1);
+    let absent = TopicPartition::new(&topic, 9);
+    let partitions = BTreeSet::from([zero.clone(), one.clone(), absent.clone()]);
+    let list_offsets = |spec, isolation| admin.offsets(&partitions, spec, isolation);
+    let end = list_offsets(OffsetSpec::Latest, Isolation::ReadUncommitted).await.unwrap();
     assert_eq!((end[&zero].as_ref(), end[&one].as_ref()), (Ok(&3), Ok(&0)));
     assert!(end[&absent].as_ref().unwrap_err().is_unknown());
-    let stable = ask(OffsetSpec::Latest, Isolation::ReadCommitted).await.unwrap();
+    let stable = list_offsets(OffsetSpec::Latest, Isolation::ReadCommitted).await.unwrap();
     assert_eq!(stable[&zero], Ok(0), "the transaction is open");
-    let timed = ask(OffsetSpec::AtTime(1500), Isolation::ReadUncommitted).await.unwrap();
+    let timed = list_offsets(OffsetSpec::AtTime(1500), Isolation::ReadUncommitted).await.unwrap();
     assert_eq!((timed[&zero].clone(), timed[&one].clone()), (Ok(1), Ok(-1)));
 
     producer.commit_transaction(30 * SECOND).unwrap();
-    let stable = || async { ask(OffsetSpec::Latest, Isolation::ReadCommitted).await.unwrap().remove(&zero).unwrap() };
+    let stable = || async { list_offsets(OffsetSpec::Latest, Isolation::ReadCommitted).await.unwrap().remove(&zero).unwrap() };
     wait_for(|| async { (stable().await == Ok(4)).then_some(()) }).await;
 }
 
 #[tokio::test]
-async fn groups_that_do_not_exist_have_no_members_and_no_offsets() {
+async fn missing_group_has_no_members_or_offsets() {
     let admin = admin().await;
     let group = unique("nobody");
     assert_eq!(admin.share_groups(&set(&group)).await.unwrap()[&group], None);
@@ -191,9 +194,9 @@ async fn groups_that_do_not_exist_have_no_members_and_no_offsets() {
 }
 
 #[tokio::test]
-async fn a_consumer_group_reads_its_topic_with_and_without_members() {
+async fn consumer_group_is_a_reader_even_without_members() {
     let admin = admin().await;
-    let topic = make_topic(&admin, 1).await;
+    let topic = create_test_topic(&admin, 1).await;
     let group = unique("reader");
     let mut config = super::helpers::rdkafka(&settings().await);
     let consumer: BaseConsumer = config.set("group.id", &group).set("auto.offset.reset", "earliest").create().unwrap();
@@ -206,9 +209,9 @@ async fn a_consumer_group_reads_its_topic_with_and_without_members() {
     })
     .await;
 
-    let mut place = rdkafka::TopicPartitionList::new();
-    place.add_partition_offset(&topic, 0, rdkafka::Offset::Offset(0)).unwrap();
-    consumer.commit(&place, CommitMode::Sync).unwrap();
+    let mut offsets = rdkafka::TopicPartitionList::new();
+    offsets.add_partition_offset(&topic, 0, rdkafka::Offset::Offset(0)).unwrap();
+    consumer.commit(&offsets, CommitMode::Sync).unwrap();
     drop(consumer);
     wait_for(|| async { (readers().await == [reader(0)]).then_some(()) }).await;
     let committed = admin.consumer_group_offsets(&group).await.unwrap();
@@ -216,14 +219,14 @@ async fn a_consumer_group_reads_its_topic_with_and_without_members() {
 }
 
 #[tokio::test]
-async fn a_cluster_that_is_down_is_told_by_its_address() {
+async fn unreachable_error_names_the_address() {
     let admin = Admin::connect(&Settings::plaintext("127.0.0.1:1")).with_timeout(2 * SECOND);
     let error = admin.cluster().await.unwrap_err();
     assert!(error.is_unreachable() && error.to_string().contains("127.0.0.1:1"), "{error}");
 }
 
 #[tokio::test]
-async fn bootstrap_servers_that_cannot_be_are_told_by_the_first_call() {
+async fn invalid_bootstrap_servers_fail_the_first_call() {
     let error = Admin::connect(&Settings::plaintext("nowhere")).cluster().await.unwrap_err();
     assert!(error.to_string().contains("\"nowhere\" in the bootstrap servers is not host:port"), "{error}");
 }

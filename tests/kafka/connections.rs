@@ -1,4 +1,4 @@
-//! Connections that are secured: every way in, everything that can be wrong with it, and credentials that change.
+//! Secured connections: every authentication method, its misconfigurations, and credential rotation.
 
 mod as_saved;
 mod as_typed;
@@ -16,7 +16,7 @@ use redrive::kafka::admin::Admin;
 use redrive::kafka::settings::Settings;
 use serde_json::{Value, json};
 
-/// A story whose ShareGroupDLQs have Secrets to name.
+/// A story on a secured broker, with Secrets for its CA, client certificate and user.
 struct World {
     story: Story,
     secured: Secured,
@@ -30,22 +30,22 @@ impl World {
     async fn begin_on(secured: Secured, name: &str) -> Self {
         let world = Self { story: Story::begin_on(secured.kafka, name).await, secured };
         let Secured { ca, other_ca, client, .. } = &world.secured;
-        world.put("ca", json!({"ca.crt": ca, "ca.p12": "binary"})).await;
-        world.put("other-ca", json!({"ca.crt": other_ca})).await;
-        world.put("client", json!({"user.crt": client.0, "user.key": client.1})).await;
-        world.put("user", json!({"username": USER, "password": PASSWORD})).await;
+        world.put_strings("ca", json!({"ca.crt": ca, "ca.p12": "binary"})).await;
+        world.put_strings("other-ca", json!({"ca.crt": other_ca})).await;
+        world.put_strings("client", json!({"user.crt": client.0, "user.key": client.1})).await;
+        world.put_strings("user", json!({"username": USER, "password": PASSWORD})).await;
         world
     }
 
-    async fn put(&self, name: &str, data: Value) {
-        self.put_labelled(name, data, json!({})).await;
+    async fn put_strings(&self, name: &str, data: Value) {
+        self.put_labeled(name, data, json!({})).await;
     }
 
-    async fn put_labelled(&self, name: &str, data: Value, labels: Value) {
+    async fn put_labeled(&self, name: &str, data: Value, labels: Value) {
         self.put_secret(name, json!({"metadata": {"labels": labels}, "stringData": data})).await;
     }
 
-    /// As `--from-file` does.
+    /// Applies a Secret with raw bytes, as `kubectl create secret --from-file` does.
     async fn put_files(&self, name: &str, files: &[(&str, &[u8])]) {
         let data = files.iter().map(|(key, bytes)| (*key, json!(k8s_openapi::ByteString(bytes.to_vec()))));
         self.put_secret(name, json!({"data": data.collect::<Value>()})).await;
@@ -54,34 +54,35 @@ impl World {
     async fn put_secret(&self, name: &str, mut secret: Value) {
         let api: Api<Secret> =
             Api::namespaced(crate::support::Cluster::shared().await.client().await, &self.story.namespace);
-        (secret["apiVersion"], secret["kind"], secret["metadata"]["name"]) =
-            (json!("v1"), json!("Secret"), json!(name));
-        api.patch(name, &PatchParams::apply("test").force(), &Patch::Apply(secret)).await.expect("the Secret is taken");
+        secret["apiVersion"] = json!("v1");
+        secret["kind"] = json!("Secret");
+        secret["metadata"]["name"] = json!(name);
+        api.patch(name, &PatchParams::apply("test").force(), &Patch::Apply(secret)).await.expect("the Secret is accepted");
     }
 
-    /// A ShareGroupDLQ of a group of its own that connects so.
+    /// Applies a ShareGroupDLQ with its own group and this `spec.kafka`.
     async fn apply(&self, name: &str, kafka: &Value) {
         let spec =
             json!({"kafka": kafka, "groupId": format!("{}-{name}", self.story.name), "topic": {"create": "Always"}});
         let object = json!({
             "apiVersion": "redrive.dev/v1alpha1", "kind": "ShareGroupDLQ", "metadata": {"name": name}, "spec": spec,
         });
-        self.story.dlqs().patch(name, &PatchParams::apply("test").force(), &Patch::Apply(object)).await.expect("taken");
+        self.story.dlqs().patch(name, &PatchParams::apply("test").force(), &Patch::Apply(object)).await.expect("the object is accepted");
     }
 
-    /// Reason and message of Ready, once the reason is as expected.
+    /// Waits until Ready has the expected reason, and returns its message.
     async fn until_ready_is(&self, name: &str, expected: &str) -> String {
-        self.until_told(name, expected, "").await
+        self.until_ready_says(name, expected, "").await
     }
 
-    /// Waits until Ready has that reason and says so.
-    async fn until_told(&self, name: &str, expected: &str, words: &str) -> String {
-        let look = async || ready(&self.story.dlqs().get(name).await.expect("the ShareGroupDLQ")).unwrap_or_default();
-        let is_so = |(reason, message): &(String, String)| reason == expected && message.contains(words);
-        until(&format!("{name}: {expected}, {words}"), look, is_so).await.1
+    /// Waits until Ready has the expected reason and its message contains `phrase`.
+    async fn until_ready_says(&self, name: &str, expected: &str, phrase: &str) -> String {
+        let get = async || ready(&self.story.dlqs().get(name).await.expect("the ShareGroupDLQ")).unwrap_or_default();
+        let matches = |(reason, message): &(String, String)| reason == expected && message.contains(phrase);
+        until(&format!("{name}: {expected}, {phrase}"), get, matches).await.1
     }
 
-    /// Through tokens from that path of the server.
+    /// Returns a `spec.kafka` that gets OAuth tokens from this path of the token server.
     fn token(&self, tokens: &Tokens, path: &str) -> Value {
         let oauth = json!({"tokenEndpoint": tokens.url(path), "scope": "kafka", "caSecret": {"name": "ca"}});
         json!({
@@ -91,7 +92,7 @@ impl World {
     }
 
     async fn token_server(&self) -> Tokens {
-        self.put("oauth", json!({"username": CLIENT, "password": SECRET})).await;
+        self.put_strings("oauth", json!({"username": CLIENT, "password": SECRET})).await;
         Tokens::start(&self.secured.server).await
     }
 
@@ -109,21 +110,22 @@ fn ready(dlq: &ShareGroupDLQ) -> Option<(String, String)> {
     Some((ready.reason.clone(), ready.message.clone()))
 }
 
-/// With other values at those paths; null: with none.
+/// Sets the value at each JSON pointer. A null removes the field.
 fn with(mut kafka: Value, change: &[(&str, Value)]) -> Value {
     for (path, value) in change {
         let (parent, field) = path.rsplit_once('/').expect("a path");
         let parent = kafka.pointer_mut(parent).and_then(Value::as_object_mut).expect("the parent");
-        match value {
-            Value::Null => drop(parent.remove(field)),
-            value => drop(parent.insert(field.into(), value.clone())),
+        if value.is_null() {
+            parent.remove(field);
+        } else {
+            parent.insert(field.into(), value.clone());
         }
     }
     kafka
 }
 
 #[tokio::test]
-async fn with_tls_and_scram_dead_letters_are_kept_previewed_and_replayed() {
+async fn replay_works_over_tls_and_scram() {
     let name = "connections-scram";
     let world = World::begin(name).await;
     let story = &world.story;
@@ -136,42 +138,45 @@ async fn with_tls_and_scram_dead_letters_are_kept_previewed_and_replayed() {
     let (reason, status) = story.finished("try").await;
     assert_eq!(reason, "AllSettled", "{}", message(&status));
     story.is_told_truly("try", &status).await;
-    let (log, seen) = (story.operator.log(), format!("{:?} {:?}", story.dlqs().get(name).await, status));
+    let log = story.operator.log();
+    let objects = format!("{:?} {:?}", story.dlqs().get(name).await, status);
     assert!(log.contains("leading"), "{log}");
-    assert!(!log.contains(PASSWORD) && !seen.contains(PASSWORD), "the password is seen");
+    assert!(!log.contains(PASSWORD) && !objects.contains(PASSWORD), "the password leaked");
 }
 
 #[tokio::test]
-async fn with_tokens_that_are_renewed_on_the_way_dead_letters_are_kept_previewed_and_replayed() {
+async fn replay_works_across_oauth_token_renewals() {
     let name = "connections-token";
     let world = World::begin(name).await;
-    let (story, tokens) = (&world.story, world.token_server().await);
+    let story = &world.story;
+    let tokens = world.token_server().await;
     story.apply_dlq(json!({"kafka": world.token(&tokens, "/token")})).await;
     story.until_dlq("Ready", "True").await;
     story.clients.produce(name, 40, 2).await;
     story.reject_until(40).await;
     story.start_consumer(accept()).await;
-    // Slow enough to outlast several tokens, and the time the broker gives a connection.
+    // The replay is slow enough to outlast several tokens and the broker's reauthentication interval.
     story.create_replay("try", json!({"action": "Replay", "messagesPerSecond": 2})).await;
     let (reason, status) = story.finished("try").await;
     assert_eq!(reason, "AllSettled", "{}", message(&status));
     story.is_told_truly("try", &status).await;
-    let asked = tokens.asked();
-    assert!((3..60).contains(&asked.len()), "tokens serve until they are old: {} were asked for", asked.len());
-    assert!(asked.iter().all(|form| form == "grant_type=client_credentials&scope=kafka"), "{asked:?}");
-    let (log, seen) = (story.operator.log(), format!("{:?} {:?}", story.dlqs().get(name).await, status));
+    let requests = tokens.asked();
+    assert!((3..60).contains(&requests.len()), "tokens are reused until they expire, but {} were requested", requests.len());
+    assert!(requests.iter().all(|form| form == "grant_type=client_credentials&scope=kafka"), "{requests:?}");
+    let log = story.operator.log();
+    let objects = format!("{:?} {:?}", story.dlqs().get(name).await, status);
     let is_hidden = |text: &str| !text.contains("s3cret") && !text.contains("eyJ");
-    assert!(log.contains("leading") && is_hidden(&log) && is_hidden(&seen), "a secret is seen");
+    assert!(log.contains("leading") && is_hidden(&log) && is_hidden(&objects), "a secret leaked");
 }
 
 #[tokio::test]
-async fn whatever_is_wrong_with_tokens_has_a_reason_and_a_way_out_and_is_mended_by_itself() {
+async fn oauth_errors_are_reported_until_fixed() {
     let world = World::begin("connections-no-token").await;
     let tokens = world.token_server().await;
-    world.put("other-client", json!({"username": CLIENT, "password": "other s3cret"})).await;
+    world.put_strings("other-client", json!({"username": CLIENT, "password": "other s3cret"})).await;
     let good = world.token(&tokens, "/token");
-    let at = |path: &str| world.token(&tokens, path);
-    let nobody = json!(format!("https://127.0.0.1:{}/token", crate::support::free()));
+    let with_endpoint = |path: &str| world.token(&tokens, path);
+    let closed_port = json!(format!("https://127.0.0.1:{}/token", crate::support::free()));
     let plain = json!(tokens.url("/token").replace("https", "http"));
     let table = [
         (
@@ -194,7 +199,7 @@ async fn whatever_is_wrong_with_tokens_has_a_reason_and_a_way_out_and_is_mended_
         ),
         (
             "nobody",
-            with(good.clone(), &[("/sasl/oauth/tokenEndpoint", nobody)]),
+            with(good.clone(), &[("/sasl/oauth/tokenEndpoint", closed_port)]),
             "KafkaUnreachable",
             "sasl.oauth.tokenEndpoint",
         ),
@@ -204,8 +209,8 @@ async fn whatever_is_wrong_with_tokens_has_a_reason_and_a_way_out_and_is_mended_
             "KafkaUnreachable",
             "no token comes from http:",
         ),
-        ("page", at("/page"), "KafkaUnreachable", "is no token"),
-        ("old", at("/old"), "KafkaAuthFailed", "does not take the token"),
+        ("page", with_endpoint("/page"), "KafkaUnreachable", "is no token"),
+        ("old", with_endpoint("/old"), "KafkaAuthFailed", "does not take the token"),
         (
             "no-mechanism",
             with(good.clone(), &[("/bootstrapServers", json!(world.secured.address("PLAIN")))]),
@@ -216,13 +221,13 @@ async fn whatever_is_wrong_with_tokens_has_a_reason_and_a_way_out_and_is_mended_
     for (name, kafka, ..) in &table {
         world.apply(name, kafka).await;
     }
-    for (name, _, reason, told) in &table {
+    for (name, _, reason, phrase) in &table {
         let message = world.until_ready_is(name, reason).await;
-        assert!(message.contains(told), "{name}: {message}");
+        assert!(message.contains(phrase), "{name}: {message}");
         assert!(!message.contains("s3cret"), "{name}: {message}");
     }
-    world.put("other-client", json!({"username": CLIENT, "password": SECRET})).await;
-    world.put("absent", json!({"ca.crt": world.secured.ca})).await;
+    world.put_strings("other-client", json!({"username": CLIENT, "password": SECRET})).await;
+    world.put_strings("absent", json!({"ca.crt": world.secured.ca})).await;
     world.apply("page", &good).await;
     for name in ["client", "no-token-ca", "page"] {
         world.until_ready_is(name, "Ready").await;
@@ -230,15 +235,15 @@ async fn whatever_is_wrong_with_tokens_has_a_reason_and_a_way_out_and_is_mended_
     assert!(!world.story.operator.log().contains("s3cret"), "a secret is in the log");
 }
 
-/// Waits until the cluster tells of these brokers alone.
+/// Waits until the cluster lists exactly these brokers.
 async fn until_live(admin: &Admin, brokers: &[i32]) {
-    let look = async || admin.cluster().await.map(|cluster| cluster.brokers);
-    let are_live = |told: &Result<Vec<i32>, _>| told.as_deref().is_ok_and(|told| told == brokers);
-    drop(until(&format!("brokers {brokers:?}"), look, are_live).await);
+    let get = async || admin.cluster().await.map(|cluster| cluster.brokers);
+    let are_live = |live: &Result<Vec<i32>, _>| live.as_deref().is_ok_and(|live| live == brokers);
+    drop(until(&format!("brokers {brokers:?}"), get, are_live).await);
 }
 
 #[tokio::test]
-async fn a_cluster_is_reached_while_the_only_broker_that_is_named_is_down() {
+async fn client_survives_loss_of_only_bootstrap_broker() {
     let kafka = Kafka::own(Options { nodes: 3, ..Options::default() }).await;
     let all = kafka.direct();
     let admin = Admin::connect(&Settings::plaintext(all.split(',').next().expect("an address")));
@@ -250,7 +255,7 @@ async fn a_cluster_is_reached_while_the_only_broker_that_is_named_is_down() {
 }
 
 #[tokio::test]
-async fn every_way_in_leads_to_ready() {
+async fn every_authentication_method_connects() {
     let world = World::begin("connections-ways").await;
     let tls =
         json!({"bootstrapServers": world.secured.address("TLS"), "tls": {"caSecret": {"name": "ca", "key": "ca.crt"}}});
@@ -262,19 +267,19 @@ async fn every_way_in_leads_to_ready() {
         "bootstrapServers": world.secured.address("PLAIN"), "sasl": {"mechanism": "PLAIN", "secret": {"name": "user"}},
     });
     let scram_256 = with(world.scram(), &[("/sasl/mechanism", json!("SCRAM-SHA-256"))]);
-    // While one CA takes the place of another its Secret has both.
-    world.put("rollover", json!({"ca.crt": world.secured.other_ca, "next.crt": world.secured.ca})).await;
+    // During a CA rollover, the Secret holds both certificates.
+    world.put_strings("rollover", json!({"ca.crt": world.secured.other_ca, "next.crt": world.secured.ca})).await;
     let rollover = json!({"bootstrapServers": world.secured.address("TLS"), "tls": {"caSecret": {"name": "rollover"}}});
-    let ways = [("tls", tls), ("mutual", mutual), ("plain", plain), ("scram-256", scram_256), ("rollover", rollover)];
-    for (name, kafka) in &ways {
+    let methods = [("tls", tls), ("mutual", mutual), ("plain", plain), ("scram-256", scram_256), ("rollover", rollover)];
+    for (name, kafka) in &methods {
         world.apply(name, kafka).await;
     }
-    for (name, _) in ways {
+    for (name, _) in methods {
         world.until_ready_is(name, "Ready").await;
     }
 
-    let by_the_system = json!({"bootstrapServers": world.secured.address("TLS"), "tls": {}});
-    world.apply("system", &by_the_system).await;
+    let system_roots = json!({"bootstrapServers": world.secured.address("TLS"), "tls": {}});
+    world.apply("system", &system_roots).await;
     world.until_ready_is("system", "SecretInvalid").await;
     world.story.operator.terminate();
     world.story.operator.ended().await;
@@ -283,7 +288,7 @@ async fn every_way_in_leads_to_ready() {
 }
 
 #[tokio::test]
-async fn a_strimzi_cluster_and_a_binding_bring_all_of_the_connection() {
+async fn strimzi_cluster_and_binding_supply_the_connection() {
     let world = World::begin("connections-others").await;
     let address = world.secured.address("SCRAM");
     world
@@ -298,17 +303,17 @@ async fn a_strimzi_cluster_and_a_binding_bring_all_of_the_connection() {
     assert!(message.contains("there is no Kafka our"), "{message}");
     let cluster = crate::support::Cluster::shared().await;
     crate::support::strimzi::kafka(cluster, &world.story.namespace, "scram", true, &address).await;
-    let look = || async { ready(&world.story.dlqs().get("strimzi").await.expect("it")).unwrap_or_default().1 };
-    until("the want of its CA", look, |message| message.contains("no Secret our-cluster-ca-cert")).await;
-    world.put("our-cluster-ca-cert", json!({"ca.crt": world.secured.ca, "ca.password": "x"})).await;
-    world.put_labelled(USER, json!({"password": PASSWORD}), json!({"strimzi.io/cluster": "our"})).await;
+    let get = || async { ready(&world.story.dlqs().get("strimzi").await.expect("the ShareGroupDLQ")).unwrap_or_default().1 };
+    until("the missing CA Secret to be reported", get, |message| message.contains("no Secret our-cluster-ca-cert")).await;
+    world.put_strings("our-cluster-ca-cert", json!({"ca.crt": world.secured.ca, "ca.password": "x"})).await;
+    world.put_labeled(USER, json!({"password": PASSWORD}), json!({"strimzi.io/cluster": "our"})).await;
     world.until_ready_is("strimzi", "Ready").await;
 
     let binding = json!({
         "type": "kafka", "bootstrapServers": address, "securityProtocol": "SASL_SSL", "saslMechanism": "SCRAM-SHA-512",
         "user": USER, "password": PASSWORD, "ssl.truststore.crt": world.secured.ca,
     });
-    world.put("bound", binding).await;
+    world.put_strings("bound", binding).await;
     world.apply("bound", &json!({"bindingSecret": {"name": "bound"}})).await;
     world.until_ready_is("bound", "Ready").await;
     let (certificates, key) = &world.secured.client;
@@ -316,11 +321,11 @@ async fn a_strimzi_cluster_and_a_binding_bring_all_of_the_connection() {
         "type": "kafka", "bootstrapServers": world.secured.address("MUTUAL"), "securityProtocol": "SSL",
         "ssl.truststore.crt": world.secured.ca, "ssl.keystore.crt": certificates, "ssl.keystore.key": key,
     });
-    world.put("bound-mutual", mutual).await;
+    world.put_strings("bound-mutual", mutual).await;
     world.apply("bound-mutual", &json!({"bindingSecret": {"name": "bound-mutual"}})).await;
     world.until_ready_is("bound-mutual", "Ready").await;
     world
-        .put("half", json!({"bootstrapServers": address, "securityProtocol": "SASL_SSL", "saslMechanism": "GSSAPI"}))
+        .put_strings("half", json!({"bootstrapServers": address, "securityProtocol": "SASL_SSL", "saslMechanism": "GSSAPI"}))
         .await;
     world.apply("half", &json!({"bindingSecret": {"name": "half"}})).await;
     let message = world.until_ready_is("half", "SecretInvalid").await;
@@ -328,11 +333,11 @@ async fn a_strimzi_cluster_and_a_binding_bring_all_of_the_connection() {
 }
 
 #[tokio::test]
-async fn whatever_is_wrong_has_a_reason_and_a_way_out_of_its_own_and_is_mended_by_itself() {
+async fn connection_errors_are_reported_until_fixed() {
     let world = World::begin("connections-wrong").await;
-    world.put("wrong", json!({"username": USER, "password": "wrong horse"})).await;
-    world.put("line", json!({"username": USER, "password": format!("{PASSWORD}\nmore")})).await;
-    world.put("no-certificate", json!({"ca.crt": "nothing"})).await;
+    world.put_strings("wrong", json!({"username": USER, "password": "wrong horse"})).await;
+    world.put_strings("line", json!({"username": USER, "password": format!("{PASSWORD}\nmore")})).await;
+    world.put_strings("no-certificate", json!({"ca.crt": "nothing"})).await;
     let address = |listener: &str| json!(world.secured.address(listener));
     let tls = json!({"bootstrapServers": address("TLS"), "tls": {"caSecret": {"name": "ca"}}});
     let plaintext = json!({"bootstrapServers": world.secured.kafka.direct()});
@@ -373,14 +378,14 @@ async fn whatever_is_wrong_has_a_reason_and_a_way_out_of_its_own_and_is_mended_b
     for (name, kafka, ..) in &table {
         world.apply(name, kafka).await;
     }
-    for (name, _, reason, told) in &table {
+    for (name, _, reason, phrase) in &table {
         let message = world.until_ready_is(name, reason).await;
-        assert!(message.contains(told), "{name}: {message}");
+        assert!(message.contains(phrase), "{name}: {message}");
         assert!(!message.contains("horse"), "{name}: {message}");
     }
-    world.put("wrong", json!({"username": USER, "password": PASSWORD})).await;
-    world.put("absent", json!({"username": USER, "password": PASSWORD})).await;
-    world.put("no-certificate", json!({"ca.crt": world.secured.ca})).await;
+    world.put_strings("wrong", json!({"username": USER, "password": PASSWORD})).await;
+    world.put_strings("absent", json!({"username": USER, "password": PASSWORD})).await;
+    world.put_strings("no-certificate", json!({"ca.crt": world.secured.ca})).await;
     for name in ["password", "secret", "pem"] {
         world.until_ready_is(name, "Ready").await;
     }
@@ -389,7 +394,7 @@ async fn whatever_is_wrong_has_a_reason_and_a_way_out_of_its_own_and_is_mended_b
 }
 
 #[tokio::test]
-async fn a_running_replay_waits_while_ca_and_password_are_others_and_goes_on_with_the_new_ones() {
+async fn replay_survives_ca_and_password_rotation() {
     let name = "connections-turned";
     let world = World::begin(name).await;
     let story = &world.story;
@@ -401,18 +406,18 @@ async fn a_running_replay_waits_while_ca_and_password_are_others_and_goes_on_wit
     story.create_replay("try", json!({"action": "Replay", "messagesPerSecond": 4})).await;
     story.until_sent("try", 4).await;
     world.secured.turn("another").await;
-    let waits = |why: &'static str| {
-        move |status: &DLQReplayStatus| reason(status) == "KafkaUnreachable" && message(status).contains(why)
+    let is_waiting = |phrase: &'static str| {
+        move |status: &DLQReplayStatus| reason(status) == "KafkaUnreachable" && message(status).contains(phrase)
     };
-    story.until_replay("try", "that it waits for the CA", waits("is not trusted")).await;
-    world.put("ca", json!({"ca.crt": world.secured.other_ca})).await;
-    story.until_replay("try", "that it waits for the password", waits("does not take the credentials")).await;
-    world.put("user", json!({"username": USER, "password": "another"})).await;
-    let since = std::time::Instant::now();
-    let goes_on = |status: &DLQReplayStatus| reason(status) != "KafkaUnreachable";
-    let replay = story.until_replay("try", "that it goes on", goes_on).await;
-    assert!(since.elapsed().as_secs() < 60, "it took {:?}", since.elapsed());
-    assert_eq!(replay.status.and_then(|status| status.completion_time), None, "its step goes on");
+    story.until_replay("try", "the CA error", is_waiting("is not trusted")).await;
+    world.put_strings("ca", json!({"ca.crt": world.secured.other_ca})).await;
+    story.until_replay("try", "the password error", is_waiting("does not take the credentials")).await;
+    world.put_strings("user", json!({"username": USER, "password": "another"})).await;
+    let started = std::time::Instant::now();
+    let has_resumed = |status: &DLQReplayStatus| reason(status) != "KafkaUnreachable";
+    let replay = story.until_replay("try", "the replay to resume", has_resumed).await;
+    assert!(started.elapsed().as_secs() < 60, "it took {:?}", started.elapsed());
+    assert_eq!(replay.status.and_then(|status| status.completion_time), None, "the replay is still running");
     story.patch_replay("try", json!({"messagesPerSecond": 1000})).await;
     let (reason, status) = story.finished("try").await;
     let progress = status.progress.clone().unwrap_or_default();
@@ -421,7 +426,7 @@ async fn a_running_replay_waits_while_ca_and_password_are_others_and_goes_on_wit
 }
 
 #[tokio::test]
-async fn secrets_may_go_before_an_object_that_has_to_clear_up_in_kafka() {
+async fn cleanup_works_after_secrets_are_deleted() {
     let name = "connections-parting";
     let world = World::begin(name).await;
     let story = &world.story;
@@ -430,11 +435,11 @@ async fn secrets_may_go_before_an_object_that_has_to_clear_up_in_kafka() {
     let client = crate::support::Cluster::shared().await.client().await;
     let secrets: Api<Secret> = Api::namespaced(client, name);
     for secret in ["user", "ca"] {
-        secrets.delete(secret, &Default::default()).await.expect("it can be deleted");
+        secrets.delete(secret, &Default::default()).await.expect("the delete succeeds");
     }
     world.until_ready_is(name, "SecretMissing").await;
-    story.dlqs().delete(name, &Default::default()).await.expect("it can be deleted");
-    let gone = async || story.dlqs().get_opt(name).await.expect("an answer").is_none();
+    story.dlqs().delete(name, &Default::default()).await.expect("the delete succeeds");
+    let gone = async || story.dlqs().get_opt(name).await.expect("a response").is_none();
     until("the object to be gone", gone, |gone| *gone).await;
     let topic = json!({"topic": story.dead_letter_topic()});
     let gone = async || story.clients.try_ask("describeTopic", topic.clone()).await.is_err();

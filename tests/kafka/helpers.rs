@@ -1,4 +1,4 @@
-//! What the tests of the data path need beyond it: topics of every kind, records of every kind, and groups looked for.
+//! Fixtures for the Kafka client tests. They use librdkafka, as an implementation that is independent of Redrive's.
 
 use rdkafka::ClientConfig;
 use rdkafka::admin::{AdminClient, AdminOptions, NewTopic, TopicReplication};
@@ -15,29 +15,29 @@ use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
 
 pub const SOON: Duration = Duration::from_secs(30);
 
-/// A topic of a test's own.
+/// A uniquely named topic for one test.
 pub struct Topic {
     pub name: String,
     pub settings: Settings,
 }
 
-/// The records of a test: key, value and a header that name the number.
+/// Returns the key and value of the test record with this number.
 pub fn numbered(number: usize) -> (String, String) {
     (format!("key-{number}"), format!("value-{number}"))
 }
 
-fn unique(stem: &str) -> String {
-    format!("{stem}.{}", &uuid::Uuid::new_v4().simple().to_string()[..8])
+fn unique(prefix: &str) -> String {
+    format!("{prefix}.{}", &uuid::Uuid::new_v4().simple().to_string()[..8])
 }
 
 impl Topic {
-    pub async fn create(settings: &Settings, stem: &str, partitions: i32, configs: &[(&str, &str)]) -> Self {
-        let topic = Self { name: unique(stem), settings: settings.clone() };
-        topic.create_again(partitions, configs).await;
+    pub async fn create(settings: &Settings, prefix: &str, partitions: i32, configs: &[(&str, &str)]) -> Self {
+        let topic = Self { name: unique(prefix), settings: settings.clone() };
+        topic.create_with(partitions, configs).await;
         topic
     }
 
-    pub async fn create_again(&self, partitions: i32, configs: &[(&str, &str)]) {
+    pub async fn create_with(&self, partitions: i32, configs: &[(&str, &str)]) {
         let mut new = NewTopic::new(&self.name, partitions, TopicReplication::Fixed(1));
         for (name, value) in configs {
             new = new.set(name, value);
@@ -49,11 +49,11 @@ impl Topic {
 
     fn wait_for_leaders(&self, partitions: i32) {
         let producer: BaseProducer = rdkafka(&self.settings).create().unwrap();
-        let since = Instant::now();
+        let started = Instant::now();
         for partition in 0..partitions {
-            // A broker may name the new leader before that one knows of it.
+            // Metadata may name a leader before that broker knows that it leads.
             while let Err(error) = producer.client().fetch_watermarks(&self.name, partition, SOON) {
-                assert!(since.elapsed() < SOON, "{error}");
+                assert!(started.elapsed() < SOON, "{error}");
                 std::thread::sleep(Duration::from_millis(20));
             }
         }
@@ -74,7 +74,7 @@ impl Topic {
         self.admin().delete_records(&offsets, &AdminOptions::new()).await.unwrap();
     }
 
-    /// The end of a partition, uncommitted records and markers included.
+    /// Returns the high watermark, which counts uncommitted records and transaction markers.
     pub fn end(&self, partition: i32) -> i64 {
         let mut config = rdkafka(&self.settings);
         let consumer: BaseConsumer = config.set("isolation.level", "read_uncommitted").create().unwrap();
@@ -85,7 +85,7 @@ impl Topic {
         producer(&self.settings, configs)
     }
 
-    /// Sends numbered records and waits for them.
+    /// Sends numbered records and waits for their acknowledgments.
     pub fn send(&self, producer: &BaseProducer, partition: i32, numbers: std::ops::Range<usize>) {
         let now = SystemTime::now().duration_since(UNIX_EPOCH).unwrap().as_millis() as i64;
         self.send_at(producer, partition, numbers, |_| now);
@@ -102,12 +102,10 @@ impl Topic {
             let (key, value) = numbered(number);
             let headers = OwnedHeaders::new().insert(Header { key: "number", value: Some(&number.to_string()) });
             let record = BaseRecord::to(&self.name).partition(partition).key(&key).payload(&value).headers(headers);
-            let mut record = Some(record.timestamp(time(number)));
-            while let Some(again) = record.take() {
-                if let Err((_, refused)) = producer.send(again) {
-                    producer.poll(Duration::from_millis(10));
-                    record = Some(refused);
-                }
+            let mut record = record.timestamp(time(number));
+            while let Err((_, unsent)) = producer.send(record) {
+                producer.poll(Duration::from_millis(10));
+                record = unsent;
             }
         }
         producer.flush(SOON).unwrap();
@@ -122,13 +120,13 @@ impl Topic {
         collect(reader).await
     }
 
-    /// Everything in a partition, up to its end now.
+    /// Reads a partition up to its current end.
     pub async fn read_all(&self, partition: i32, isolation: Isolation) -> Vec<Record> {
         self.read(self.span(partition, 0, self.end(partition)), isolation).await.unwrap()
     }
 }
 
-/// How the other implementation reaches the same brokers, which want no proof of who we are.
+/// Returns a librdkafka config for the same brokers, without authentication.
 pub fn rdkafka(settings: &Settings) -> ClientConfig {
     let mut config = ClientConfig::new();
     config.set("bootstrap.servers", &settings.bootstrap_servers);
@@ -151,7 +149,7 @@ pub fn producer(settings: &Settings, configs: &[(&str, &str)]) -> BaseProducer {
     config.create().unwrap()
 }
 
-/// A producer with a transaction begun.
+/// Returns a producer with an open transaction.
 pub fn in_transaction(settings: &Settings, id: &str) -> BaseProducer {
     let producer = producer(settings, &[("transactional.id", &unique(id)), ("transaction.timeout.ms", "60000")]);
     producer.init_transactions(SOON).unwrap();
@@ -168,7 +166,7 @@ pub fn values(records: &[Record]) -> Vec<String> {
     records.iter().map(text).collect()
 }
 
-/// All groups of the cluster, of whatever state.
+/// Lists all groups in the cluster, in any state.
 pub fn groups(settings: &Settings) -> Vec<String> {
     let consumer: BaseConsumer = rdkafka(settings).create().unwrap();
     let groups = consumer.fetch_group_list(None, SOON).unwrap();

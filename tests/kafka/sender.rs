@@ -1,4 +1,4 @@
-//! Sending in transactions to a real broker: what arrives, what does not, and who is cut off.
+//! Transactional sends to a real broker: commits, aborts and fencing.
 
 use super::helpers::{Topic, offsets};
 use crate::support::Kafka;
@@ -16,20 +16,20 @@ async fn settings() -> Settings {
     Kafka::shared().await.settings()
 }
 
-fn id() -> String {
+fn transactional_id() -> String {
     format!("redrive.test.{}", uuid::Uuid::new_v4())
 }
 
-fn at(topic: &Topic, partition: i32) -> Arc<TopicPartition> {
+fn partition_of(topic: &Topic, partition: i32) -> Arc<TopicPartition> {
     TopicPartition::new(&topic.name, partition).into()
 }
 
 fn outgoing(topic: &Topic, partition: i32, value: &str) -> Outgoing {
     let value = Some(value.as_bytes().to_vec().into());
-    Outgoing::new(at(topic, partition), None, value)
+    Outgoing::new(partition_of(topic, partition), None, value)
 }
 
-fn nothing(_: &[Acknowledged]) -> Vec<Outgoing> {
+fn no_closing_records(_: &[Acknowledged]) -> Vec<Outgoing> {
     Vec::new()
 }
 
@@ -37,8 +37,8 @@ fn header<'h>(key: &'h [u8], value: Option<&'h [u8]>) -> Header<'h> {
     Header { key, value }
 }
 
-/// Every way in which a record's bytes could come out other than they went in.
-fn peculiar(topic: &Topic) -> Vec<Outgoing> {
+/// Returns records with every combination of null, empty and binary keys, values and headers.
+fn edge_case_records(topic: &Topic) -> Vec<Outgoing> {
     let every_byte: Vec<u8> = (0..=255).collect();
     let parts: [Option<&[u8]>; 4] = [None, Some(b""), Some(b"text"), Some(&every_byte)];
     let headers = vec![
@@ -53,47 +53,47 @@ fn peculiar(topic: &Topic) -> Vec<Outgoing> {
     let mut records = Vec::new();
     for (key, value) in parts.iter().flat_map(|key| parts.iter().map(move |value| (key, value))) {
         for headers in [Vec::new(), headers.clone()] {
-            let (key, value) = (key.map(Bytes::copy_from_slice), value.map(Bytes::copy_from_slice));
+            let key = key.map(Bytes::copy_from_slice);
+            let value = value.map(Bytes::copy_from_slice);
             records
-                .push(Outgoing { headers: headers.into_iter().collect(), ..Outgoing::new(at(topic, 2), key, value) });
+                .push(Outgoing { headers: headers.into_iter().collect(), ..Outgoing::new(partition_of(topic, 2), key, value) });
         }
     }
     records
 }
 
 #[tokio::test]
-async fn records_arrive_byte_by_byte_and_in_order() {
+async fn records_arrive_unchanged_and_in_order() {
     let topic = Topic::create(&settings().await, "exact", 3, &[]).await;
-    let sender = Sender::own(&topic.settings, &id()).await.unwrap();
-    let records = peculiar(&topic);
-    let (_, sent, _) = sender.transact(records.clone(), nothing).await.unwrap();
-    assert!(sent.iter().all(|ack| ack.to == at(&topic, 2)));
+    let sender = Sender::own(&topic.settings, &transactional_id()).await.unwrap();
+    let records = edge_case_records(&topic);
+    let (_, sent, _) = sender.transact(records.clone(), no_closing_records).await.unwrap();
+    assert!(sent.iter().all(|ack| ack.to == partition_of(&topic, 2)));
     assert!(sent.iter().enumerate().all(|(index, ack)| ack.offset == index as i64));
 
-    let seen = topic.read_all(2, ReadCommitted).await;
-    assert_eq!(seen.len(), records.len());
-    for (record, sent) in seen.into_iter().zip(records) {
+    let read = topic.read_all(2, ReadCommitted).await;
+    assert_eq!(read.len(), records.len());
+    for (record, sent) in read.into_iter().zip(records) {
         assert_eq!((record.key, record.value, record.headers), (sent.key, sent.value, sent.headers));
     }
 }
 
 #[tokio::test]
-async fn the_closing_records_are_in_the_same_transaction() {
+async fn closing_records_join_the_transaction() {
     let topic = Topic::create(&settings().await, "closing", 2, &[]).await;
-    let sender = Sender::own(&topic.settings, &id()).await.unwrap();
-    let mut sender = Some(sender);
+    let mut sender = Sender::own(&topic.settings, &transactional_id()).await.unwrap();
     for round in 0..3i64 {
         let records = (0..100).map(|number| outgoing(&topic, 0, &format!("{round}/{number}"))).collect();
-        let ledger = at(&topic, 1);
+        let ledger = partition_of(&topic, 1);
         let closing = move |acks: &[Acknowledged]| {
             let offsets: Vec<i64> = acks.iter().map(|ack| ack.offset).collect();
             let value = Some(format!("{offsets:?}").into());
             vec![Outgoing::new(ledger, None, value)]
         };
-        let (again, sent, closed) = sender.take().unwrap().transact(records, closing).await.unwrap();
-        sender = Some(again);
-        let seen = topic.read_all(0, ReadCommitted).await;
-        let last: Vec<i64> = offsets(&seen).split_off(100 * round as usize);
+        let (next_sender, sent, closed) = sender.transact(records, closing).await.unwrap();
+        sender = next_sender;
+        let read = topic.read_all(0, ReadCommitted).await;
+        let last: Vec<i64> = offsets(&read).split_off(100 * round as usize);
         assert_eq!(last, sent.iter().map(|ack| ack.offset).collect::<Vec<_>>());
         let entries = topic.read_all(1, ReadCommitted).await;
         assert_eq!(offsets(&entries).last(), Some(&closed[0].offset));
@@ -102,78 +102,78 @@ async fn the_closing_records_are_in_the_same_transaction() {
 }
 
 #[tokio::test]
-async fn a_transaction_that_fails_leaves_nothing_committed() {
+async fn failed_transaction_commits_nothing() {
     let topic = Topic::create(&settings().await, "refused", 2, &[("max.message.bytes", "300000")]).await;
-    let id = id();
+    let id = transactional_id();
     let sender = Sender::own(&topic.settings, &id).await.unwrap();
     let mut records: Vec<_> = (0..500).map(|number| outgoing(&topic, number % 2, "small")).collect();
     records.insert(123, outgoing(&topic, 1, &"x".repeat(400_000)));
-    let error = sender.transact(records, nothing).await.err().unwrap();
+    let error = sender.transact(records, no_closing_records).await.err().unwrap();
     assert!(matches!(&error, SendError::Refuse { index: 123, .. }), "{error}");
 
-    // The next owner's start ends what the failed one left open.
+    // Initializing the next producer aborts the transaction that the failed one left open.
     let sender = Sender::own(&topic.settings, &id).await.unwrap();
     assert!(topic.read_all(0, ReadCommitted).await.is_empty());
     assert!(topic.read_all(1, ReadCommitted).await.is_empty());
-    let (_, sent, _) = sender.transact(vec![outgoing(&topic, 0, "again")], nothing).await.unwrap();
+    let (_, sent, _) = sender.transact(vec![outgoing(&topic, 0, "again")], no_closing_records).await.unwrap();
     assert_eq!(offsets(&topic.read_all(0, ReadCommitted).await), [sent[0].offset]);
 }
 
 #[tokio::test]
-async fn a_record_that_a_topic_refuses_is_no_fencing() {
+async fn rejected_record_is_not_reported_as_fencing() {
     let topic = Topic::create(&settings().await, "nameless", 2, &[("cleanup.policy", "compact")]).await;
-    let sender = Sender::own(&topic.settings, &id()).await.unwrap();
+    let sender = Sender::own(&topic.settings, &transactional_id()).await.unwrap();
     let keyed =
         |partition: i32| Outgoing { key: (partition == 0).then(|| vec![1].into()), ..outgoing(&topic, partition, "") };
-    let error = sender.transact(vec![keyed(0), keyed(0), keyed(1)], nothing).await.err().unwrap();
+    let error = sender.transact(vec![keyed(0), keyed(0), keyed(1)], no_closing_records).await.err().unwrap();
     assert!(matches!(&error, SendError::Refuse { index: 2, .. }), "{error}");
 }
 
 #[tokio::test]
-async fn a_missing_target_is_refused() {
+async fn missing_target_is_rejected() {
     let mut topic = Topic::create(&settings().await, "missing", 1, &[]).await;
-    let sender = Sender::own(&topic.settings, &id()).await.unwrap();
-    let error = sender.transact(vec![outgoing(&topic, 5, "value")], nothing).await.err().unwrap();
+    let sender = Sender::own(&topic.settings, &transactional_id()).await.unwrap();
+    let error = sender.transact(vec![outgoing(&topic, 5, "value")], no_closing_records).await.err().unwrap();
     assert!(matches!(&error, SendError::Refuse { index: 0, .. }), "{error}");
     topic.name.push_str(".never");
-    let sender = Sender::own(&topic.settings, &id()).await.unwrap();
-    let error = sender.transact(vec![outgoing(&topic, 0, "value")], nothing).await.err().unwrap();
+    let sender = Sender::own(&topic.settings, &transactional_id()).await.unwrap();
+    let error = sender.transact(vec![outgoing(&topic, 0, "value")], no_closing_records).await.err().unwrap();
     assert!(!matches!(&error, SendError::Fenced { .. }), "{error}");
 }
 
-/// Waits, in the middle of a transaction whose records are acknowledged, until told to go on.
-fn held(
-    reached: std::sync::mpsc::Sender<()>,
-    go: std::sync::mpsc::Receiver<()>,
+/// Returns a callback that pauses a transaction after its records are acknowledged, until `resumed` receives.
+fn pause(
+    paused: std::sync::mpsc::Sender<()>,
+    resumed: std::sync::mpsc::Receiver<()>,
     closing: Vec<Outgoing>,
 ) -> impl FnOnce(&[Acknowledged]) -> Vec<Outgoing> + Send + 'static {
     move |_| {
-        reached.send(()).unwrap();
-        tokio::task::block_in_place(|| go.recv().unwrap());
+        paused.send(()).unwrap();
+        tokio::task::block_in_place(|| resumed.recv().unwrap());
         closing
     }
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn an_owner_is_cut_off_by_the_next_in_mid_transaction() {
+async fn sender_is_fenced_during_transaction() {
     let topic = Topic::create(&settings().await, "fenced", 2, &[]).await;
-    let id = id();
+    let id = transactional_id();
     for closing in [vec![outgoing(&topic, 1, "entry")], Vec::new()] {
         let first = Sender::own(&topic.settings, &id).await.unwrap();
-        let (reached, is_reached) = std::sync::mpsc::channel();
-        let (go, may_go) = std::sync::mpsc::channel();
+        let (paused, is_paused) = std::sync::mpsc::channel();
+        let (resume, resumed) = std::sync::mpsc::channel();
         let records = vec![outgoing(&topic, 0, "of the first")];
         let before = topic.end(0);
-        let first = tokio::spawn(first.transact(records, held(reached, may_go, closing)));
-        tokio::task::spawn_blocking(move || is_reached.recv().unwrap()).await.unwrap();
-        assert_eq!(topic.end(0), before + 1, "it has arrived");
+        let first = tokio::spawn(first.transact(records, pause(paused, resumed, closing)));
+        tokio::task::spawn_blocking(move || is_paused.recv().unwrap()).await.unwrap();
+        assert_eq!(topic.end(0), before + 1, "the record has arrived");
 
         let second = Sender::own(&topic.settings, &id).await.unwrap();
-        go.send(()).unwrap();
+        resume.send(()).unwrap();
         let error = first.await.unwrap().err().unwrap();
         assert!(matches!(&error, SendError::Fenced { .. }), "{error}");
 
-        let (_, sent, _) = second.transact(vec![outgoing(&topic, 0, "of the second")], nothing).await.unwrap();
+        let (_, sent, _) = second.transact(vec![outgoing(&topic, 0, "of the second")], no_closing_records).await.unwrap();
         assert!(topic.read_all(0, ReadUncommitted).await.iter().any(|record| record.offset == before));
         let committed = offsets(&topic.read_all(0, ReadCommitted).await);
         assert!(!committed.contains(&before) && committed.contains(&sent[0].offset), "{committed:?}");
@@ -181,57 +181,58 @@ async fn an_owner_is_cut_off_by_the_next_in_mid_transaction() {
     }
 }
 
-/// The first request to commit is held up, asked again, and let go in the middle of the next transaction.
+/// The proxy holds the first EndTxn request, lets its retry through, and releases it during the next transaction.
 #[tokio::test(flavor = "multi_thread")]
-async fn a_commit_that_arrives_late_does_not_commit_the_next_transaction() {
+async fn late_commit_does_not_commit_next_transaction() {
     let kafka = Kafka::shared().await;
     let topic = Topic::create(&Settings::plaintext(kafka.proxied()), "stray", 1, &[]).await;
-    let id = id();
+    let id = transactional_id();
     let gate = |side| Gate { api: END_TXN, contains: vec![id.clone()], nth: 1, side };
-    let (request, answer) = (kafka.proxy.hold(gate(Side::Request)), kafka.proxy.hold(gate(Side::Answer)));
+    let request = kafka.proxy.hold(gate(Side::Request));
+    let response = kafka.proxy.hold(gate(Side::Answer));
     let sender = Sender::own(&topic.settings, &id).await.unwrap();
-    let (sender, first, _) = sender.transact(vec![outgoing(&topic, 0, "first")], nothing).await.unwrap();
+    let (sender, first, _) = sender.transact(vec![outgoing(&topic, 0, "first")], no_closing_records).await.unwrap();
 
-    let (reached, is_reached) = std::sync::mpsc::channel();
-    let (go, may_go) = std::sync::mpsc::channel();
+    let (paused, is_paused) = std::sync::mpsc::channel();
+    let (resume, resumed) = std::sync::mpsc::channel();
     let next = vec![outgoing(&topic, 0, "next")];
-    let next = tokio::spawn(sender.transact(next, held(reached, may_go, Vec::new())));
-    tokio::task::spawn_blocking(move || is_reached.recv().unwrap()).await.unwrap();
+    let next = tokio::spawn(sender.transact(next, pause(paused, resumed, Vec::new())));
+    tokio::task::spawn_blocking(move || is_paused.recv().unwrap()).await.unwrap();
     request.release();
-    answer.reached().await;
-    answer.release();
+    response.reached().await;
+    response.release();
     let partition = [TopicPartition::new(&topic.name, 0)].into();
     let stable = Admin::connect(&topic.settings).offsets(&partition, OffsetSpec::Latest, ReadCommitted).await.unwrap();
-    go.send(()).unwrap();
+    resume.send(()).unwrap();
     let (_, next, _) = next.await.unwrap().unwrap();
-    assert_eq!(stable.into_values().next(), Some(Ok(next[0].offset)), "it was still open");
+    assert_eq!(stable.into_values().next(), Some(Ok(next[0].offset)), "the second transaction was still open");
     assert_eq!(offsets(&topic.read_all(0, ReadCommitted).await), [first[0].offset, next[0].offset]);
 }
 
 #[tokio::test]
-async fn an_owner_that_was_cut_off_between_transactions_sends_nothing_more() {
+async fn sender_is_fenced_between_transactions() {
     let topic = Topic::create(&settings().await, "fenced", 1, &[]).await;
-    let id = id();
+    let id = transactional_id();
     let first = Sender::own(&topic.settings, &id).await.unwrap();
-    let (first, sent, _) = first.transact(vec![outgoing(&topic, 0, "early")], nothing).await.unwrap();
+    let (first, sent, _) = first.transact(vec![outgoing(&topic, 0, "early")], no_closing_records).await.unwrap();
     let _second = Sender::own(&topic.settings, &id).await.unwrap();
-    let error = first.transact(vec![outgoing(&topic, 0, "late")], nothing).await.err().unwrap();
+    let error = first.transact(vec![outgoing(&topic, 0, "late")], no_closing_records).await.err().unwrap();
     assert!(matches!(&error, SendError::Fenced { .. }), "{error}");
     assert_eq!(offsets(&topic.read_all(0, ReadUncommitted).await), [sent[0].offset]);
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn what_nobody_waits_for_is_not_committed() {
+async fn dropped_transaction_is_not_committed() {
     let topic = Topic::create(&settings().await, "abandoned", 1, &[]).await;
-    let id = id();
+    let id = transactional_id();
     let sender = Sender::own(&topic.settings, &id).await.unwrap();
-    let (reached, is_reached) = std::sync::mpsc::channel();
-    let (go, may_go) = std::sync::mpsc::channel();
-    let sending = tokio::spawn(sender.transact(vec![outgoing(&topic, 0, "value")], held(reached, may_go, Vec::new())));
-    tokio::task::spawn_blocking(move || is_reached.recv().unwrap()).await.unwrap();
+    let (paused, is_paused) = std::sync::mpsc::channel();
+    let (resume, resumed) = std::sync::mpsc::channel();
+    let sending = tokio::spawn(sender.transact(vec![outgoing(&topic, 0, "value")], pause(paused, resumed, Vec::new())));
+    tokio::task::spawn_blocking(move || is_paused.recv().unwrap()).await.unwrap();
     sending.abort();
     assert!(sending.await.is_err_and(|error| error.is_cancelled()));
-    go.send(()).unwrap();
+    resume.send(()).unwrap();
 
     Sender::own(&topic.settings, &id).await.unwrap();
     assert_eq!(topic.read_all(0, ReadUncommitted).await.len(), 1);
@@ -239,12 +240,12 @@ async fn what_nobody_waits_for_is_not_committed() {
 }
 
 #[tokio::test]
-async fn a_large_slice_over_many_partitions_is_one_transaction() {
-    let topic = Topic::create(&settings().await, "slice", 8, &[]).await;
-    let sender = Sender::own(&topic.settings, &id()).await.unwrap();
+async fn large_batch_spans_many_partitions() {
+    let topic = Topic::create(&settings().await, "batch", 8, &[]).await;
+    let sender = Sender::own(&topic.settings, &transactional_id()).await.unwrap();
     let value = "v".repeat(1000);
     let records: Vec<_> = (0..32_000).map(|number| outgoing(&topic, number % 8, &value)).collect();
-    let (_, sent, _) = sender.transact(records, nothing).await.unwrap();
+    let (_, sent, _) = sender.transact(records, no_closing_records).await.unwrap();
     for partition in 0..8 {
         let acknowledged: Vec<i64> =
             sent.iter().filter(|ack| ack.to.partition == partition).map(|ack| ack.offset).collect();

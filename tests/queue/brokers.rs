@@ -1,4 +1,4 @@
-//! What the brokers allow, and what becomes of the objects while they are away.
+//! How broker settings and broker outages affect a ShareGroupDLQ.
 
 use super::world::{Ask, World, condition, ready, spare_broker};
 use crate::support::{Kafka, Operator, Options, Story, reject, until};
@@ -7,9 +7,10 @@ use redrive::kafka::admin::Admin;
 use serde_json::json;
 
 #[tokio::test]
-async fn below_share_version_2_nothing_is_begun_and_after_the_upgrade_it_is() {
+async fn low_share_version_blocks_until_upgrade() {
     let kafka = Kafka::start(Options { share_version: 1, ..Options::default() }).await;
-    let (world, clients) = (World::new("dlq-version").await, kafka.clients());
+    let world = World::new("dlq-version").await;
+    let clients = kafka.clients();
     let _operator = world.operator("a").await;
     world.apply("version", &kafka.direct(), json!({"topic": {"create": "Always"}})).await;
     let object = world.reaches("version", "ShareVersionTooLow").await;
@@ -22,11 +23,13 @@ async fn below_share_version_2_nothing_is_begun_and_after_the_upgrade_it_is() {
 }
 
 #[tokio::test]
-async fn the_brokers_prefix_and_auto_creation_are_followed() {
+async fn broker_prefix_and_auto_create_are_followed() {
     const PREFIX: &str = "errors.deadletterqueue.topic.name.prefix";
     const AUTO_CREATE: &str = "errors.deadletterqueue.auto.create.topics.enable";
-    let (kafka, world) = (spare_broker().await, World::new("dlq-prefix").await);
-    let (_operator, clients) = (world.operator("a").await, kafka.clients());
+    let kafka = spare_broker().await;
+    let world = World::new("dlq-prefix").await;
+    let _operator = world.operator("a").await;
+    let clients = kafka.clients();
     world.apply("letters", &kafka.direct(), json!({"topic": {"name": "dead.letters"}})).await;
     let object = world.reaches("letters", "PrefixMismatch").await;
     assert!(ready(&object).is_some_and(|(_, message)| message.contains(r#"does not begin with "dlq.""#)));
@@ -35,7 +38,7 @@ async fn the_brokers_prefix_and_auto_creation_are_followed() {
     world.reaches("letters", "CreationNotAllowed").await;
     clients.configure("BROKER", "", AUTO_CREATE, Some("true")).await;
     world.reaches("letters", "Ready").await;
-    // An absent name is made of the brokers' prefix.
+    // The default topic name uses the brokers' prefix.
     world.apply("named", &kafka.direct(), json!({})).await;
     let object = world.reaches("named", "Ready").await;
     assert_eq!(object.status.and_then(|status| status.topic).map(|topic| topic.name), Some("dead.named".into()));
@@ -46,16 +49,17 @@ async fn the_brokers_prefix_and_auto_creation_are_followed() {
 }
 
 #[tokio::test]
-async fn where_brokers_ask_for_no_prefix_the_operator_does() {
+async fn required_prefix_applies_without_broker_prefix() {
     const PREFIX: &str = "errors.deadletterqueue.topic.name.prefix";
-    let (kafka, world) = (spare_broker().await, World::new("dlq-required").await);
+    let kafka = spare_broker().await;
+    let world = World::new("dlq-required").await;
     let _operator = Operator::start(&world.namespace, &["--required-prefix", "ours."]).await;
     kafka.clients().configure("BROKER", "", PREFIX, Some("")).await;
     world.apply("named", &kafka.direct(), json!({"topic": {"create": "Always", "name": "letters"}})).await;
-    // The broker may not have taken up its setting when it is looked at first.
-    let told =
+    // The first reconcile may still see the broker's old setting.
+    let names_flag =
         |object: &ShareGroupDLQ| ready(object).is_some_and(|(_, message)| message.contains("--required-prefix asks"));
-    until("the operator's own prefix", || world.get("named"), told).await;
+    until("the operator's own prefix", || world.get("named"), names_flag).await;
     world.apply("unnamed", &kafka.direct(), json!({"topic": {"create": "Always"}})).await;
     let object = world.reaches("unnamed", "Ready").await;
     assert_eq!(object.status.and_then(|status| status.topic).map(|topic| topic.name), Some("ours.unnamed".into()));
@@ -63,8 +67,9 @@ async fn where_brokers_ask_for_no_prefix_the_operator_does() {
 }
 
 #[tokio::test]
-async fn kafka_away_is_told_in_one_series_and_recovers_by_itself() {
-    let (kafka, world) = (spare_broker().await, World::new("dlq-away").await);
+async fn kafka_outage_emits_one_event_and_recovers() {
+    let kafka = spare_broker().await;
+    let world = World::new("dlq-away").await;
     let _operator = world.operator("a").await;
     world.apply("away", &kafka.direct(), json!({"topic": {"create": "Always"}})).await;
     let before = world.reaches("away", "Ready").await;
@@ -74,12 +79,12 @@ async fn kafka_away_is_told_in_one_series_and_recovers_by_itself() {
     assert!(condition(&object, conditions::RECONCILING).is_some_and(|(status, ..)| status == "True"));
     assert!(condition(&object, conditions::TOPIC_READY).is_some_and(|(status, ..)| status == "Unknown"));
     let topic = |object: &ShareGroupDLQ| object.status.clone().and_then(|status| status.topic);
-    assert_eq!(topic(&object), topic(&before), "what was known stays told");
-    // With Retain an object goes at once, Kafka or not.
+    assert_eq!(topic(&object), topic(&before), "the last known topic status is kept");
+    // With Retain, deletion does not need Kafka.
     world.apply("gone", &kafka.direct(), json!({})).await;
     world.reaches("gone", "KafkaUnreachable").await;
-    world.objects().delete("gone", &Default::default()).await.expect("it can be deleted");
-    assert!(world.objects().get_opt("gone").await.expect("the API server answers").is_none());
+    world.objects().delete("gone", &Default::default()).await.expect("the delete succeeds");
+    assert!(world.objects().get_opt("gone").await.expect("the API server responds").is_none());
 
     kafka.restart(0).await;
     world.reaches("away", "Ready").await;
@@ -87,27 +92,29 @@ async fn kafka_away_is_told_in_one_series_and_recovers_by_itself() {
 }
 
 #[tokio::test]
-async fn a_topic_that_a_broker_makes_anew_is_taken_over_and_mended() {
-    let (name, topic) = ("dlq-remade", "dlq.dlq-remade");
+async fn topic_recreated_by_broker_is_adopted_and_repaired() {
+    let name = "dlq-remade";
+    let topic = "dlq.dlq-remade";
     let properties = "errors.deadletterqueue.auto.create.topics.enable=true\n".into();
     let kafka = Kafka::own(Options { properties, ..Options::default() }).await;
-    let (story, admin) = (Story::begin_on(kafka, name).await, Admin::connect(&kafka.settings()));
+    let story = Story::begin_on(kafka, name).await;
+    let admin = Admin::connect(&kafka.settings());
     story.apply_dlq(json!({"topic": {"partitions": 3, "config": {"retention.ms": -1}}})).await;
     story.until_dlq("Ready", "True").await;
-    // So that the broker is first.
+    // Stop the operator, so that the broker recreates the topic first.
     story.operator.terminate();
     story.operator.ended().await;
     story.clients.ask("deleteTopic", json!({"topic": topic})).await;
     let partitions = async || story.clients.topic(topic).await.and_then(|topic| topic["partitions"].as_u64());
     until("the topic to be gone", partitions, Option::is_none).await;
-    assert_eq!(redrive::queue::loss::dead_letter_losses(&admin, name).await.expect("an answer"), []);
+    assert_eq!(redrive::queue::loss::dead_letter_losses(&admin, name).await.expect("a response"), []);
     story.clients.produce(name, 2, 2).await;
     story.start_consumer(reject()).await;
     until("the broker's topic", partitions, |count| *count == Some(1)).await;
 
     let _operator = Operator::start(name, &[]).await;
     until("its partitions", partitions, |count| *count == Some(3)).await;
-    until("its retention", || story.clients.config("TOPIC", topic, "retention.ms"), |is| is.as_deref() == Some("-1"))
+    until("its retention", || story.clients.config("TOPIC", topic, "retention.ms"), |value| value.as_deref() == Some("-1"))
         .await;
-    until("the dead letters", || story.dead_letters(), |letters| letters.len() == 2).await;
+    until("the dead letters", || story.dead_letters(), |dead_letters| dead_letters.len() == 2).await;
 }

@@ -1,6 +1,6 @@
-//! What becomes of topic and group when an object is deleted.
+//! What happens to the topic and the group when a ShareGroupDLQ is deleted.
 
-use super::world::{Ask, CONSENT, TOPIC_NAME, World, condition, ready, spare_broker};
+use super::world::{Ask, DLQ_ENABLED, TOPIC_NAME, World, condition, ready, spare_broker};
 use crate::support::{ApiGate, Cluster, Kafka, Operator, Options, Story, accept, until};
 use k8s_openapi::api::core::v1::Namespace;
 use kube::Api;
@@ -10,20 +10,20 @@ use serde_json::{Value, json};
 
 const LIMIT: &str = "share.delivery.count.limit";
 
-fn to_delete(more: Value) -> Value {
+fn with_delete_policy(overrides: Value) -> Value {
     let mut spec = json!({"topic": {"create": "Always"}, "groupConfig": {LIMIT: "3"}, "deletionPolicy": "Delete"});
-    spec.as_object_mut().expect("an object").extend(more.as_object().cloned().unwrap_or_default());
+    spec.as_object_mut().expect("an object").extend(overrides.as_object().cloned().unwrap_or_default());
     spec
 }
 
 impl World {
-    async fn delete(&self, name: &str) {
-        self.objects().delete(name, &Default::default()).await.expect("it can be deleted");
+    pub(super) async fn delete(&self, name: &str) {
+        self.objects().delete(name, &Default::default()).await.expect("the delete succeeds");
     }
 
-    async fn until_gone(&self, name: &str) {
-        let look = async || self.objects().get_opt(name).await.expect("the API server answers");
-        until(&format!("{name} to be gone"), look, Option::is_none).await;
+    pub(super) async fn until_gone(&self, name: &str) {
+        let get = async || self.objects().get_opt(name).await.expect("the API server responds");
+        until(&format!("{name} to be gone"), get, Option::is_none).await;
     }
 
     async fn orphan(&self, name: &str, value: &str) {
@@ -31,20 +31,22 @@ impl World {
         self.objects().patch(name, &PatchParams::default(), &patch).await.expect("it is annotated");
     }
 
-    async fn until_blocked(&self, name: &str, word: &str) {
-        let told = |told: &Option<(String, String)>| {
-            told.as_ref().is_some_and(|(reason, message)| reason == "DeletionBlocked" && message.contains(word))
+    async fn until_blocked(&self, name: &str, phrase: &str) {
+        let is_blocked = |ready: &Option<(String, String)>| {
+            ready.as_ref().is_some_and(|(reason, message)| reason == "DeletionBlocked" && message.contains(phrase))
         };
-        until(&format!("{name}: DeletionBlocked"), async || ready(&self.get(name).await), told).await;
+        until(&format!("{name}: DeletionBlocked"), async || ready(&self.get(name).await), is_blocked).await;
     }
 }
 
 #[tokio::test]
-async fn with_delete_the_group_is_reset_and_the_topic_goes() {
-    let (kafka, world) = (Kafka::shared().await, World::new("dlq-delete").await);
-    let (_operator, clients) = (world.operator("a").await, kafka.clients());
+async fn delete_policy_resets_group_and_deletes_topic() {
+    let kafka = Kafka::shared().await;
+    let world = World::new("dlq-delete").await;
+    let _operator = world.operator("a").await;
+    let clients = kafka.clients();
     clients.configure("GROUP", "delete", "share.record.lock.duration.ms", Some("20000")).await;
-    world.apply("delete", &kafka.direct(), to_delete(json!({}))).await;
+    world.apply("delete", &kafka.direct(), with_delete_policy(json!({}))).await;
     world.reaches("delete", "Ready").await;
     world.delete("delete").await;
     world.until_gone("delete").await;
@@ -52,47 +54,51 @@ async fn with_delete_the_group_is_reset_and_the_topic_goes() {
     until("the topic to be gone", topic, Option::is_none).await;
     for (name, value) in [(TOPIC_NAME, ""), (LIMIT, "5"), ("share.record.lock.duration.ms", "20000")] {
         let config = async || clients.config("GROUP", "delete", name).await.unwrap_or_default();
-        until(name, config, |is| is == value).await;
+        until(name, config, |actual| actual == value).await;
     }
     assert_eq!(world.hears("delete", "TopicDeleted").await.len(), 1);
 }
 
 #[tokio::test]
-async fn with_delete_a_topic_that_is_not_ours_stays_and_one_that_is_gone_is_no_error() {
-    let (kafka, world) = (Kafka::shared().await, World::new("dlq-not-ours").await);
-    let (_operator, clients) = (world.operator("a").await, kafka.clients());
-    clients.create_topic("dlq.here-before", 1, json!({CONSENT: "true"})).await;
+async fn delete_policy_skips_unowned_and_missing_topics() {
+    let kafka = Kafka::shared().await;
+    let world = World::new("dlq-not-ours").await;
+    let _operator = world.operator("a").await;
+    let clients = kafka.clients();
+    clients.create_topic("dlq.here-before", 1, json!({DLQ_ENABLED: "true"})).await;
     for name in ["here-before", "gone-before"] {
-        world.apply(name, &kafka.direct(), to_delete(json!({}))).await;
+        world.apply(name, &kafka.direct(), with_delete_policy(json!({}))).await;
         world.reaches(name, "Ready").await;
     }
-    // A topic that is made again by hand is nobody's of ours.
-    world.apply("made-anew", &kafka.direct(), to_delete(json!({}))).await;
-    world.reaches("made-anew", "Ready").await;
-    world.apply("made-anew", &kafka.direct(), to_delete(json!({"topic": {"create": "Never"}}))).await;
-    world.reaches("made-anew", "Ready").await;
-    clients.ask("deleteTopic", json!({"topic": "dlq.made-anew"})).await;
-    world.reaches("made-anew", "TopicMissing").await;
-    clients.create_topic("dlq.made-anew", 1, json!({CONSENT: "true"})).await;
-    world.apply("gone-before", &kafka.direct(), to_delete(json!({"topic": {"create": "Never"}}))).await;
+    // Redrive does not own a topic that a user has recreated.
+    world.apply("recreated", &kafka.direct(), with_delete_policy(json!({}))).await;
+    world.reaches("recreated", "Ready").await;
+    world.apply("recreated", &kafka.direct(), with_delete_policy(json!({"topic": {"create": "Never"}}))).await;
+    world.reaches("recreated", "Ready").await;
+    clients.ask("deleteTopic", json!({"topic": "dlq.recreated"})).await;
+    world.reaches("recreated", "TopicMissing").await;
+    clients.create_topic("dlq.recreated", 1, json!({DLQ_ENABLED: "true"})).await;
+    world.apply("gone-before", &kafka.direct(), with_delete_policy(json!({"topic": {"create": "Never"}}))).await;
     world.reaches("gone-before", "Ready").await;
     clients.ask("deleteTopic", json!({"topic": "dlq.gone-before"})).await;
     world.reaches("gone-before", "TopicMissing").await;
-    for name in ["here-before", "gone-before", "made-anew"] {
+    for name in ["here-before", "gone-before", "recreated"] {
         world.delete(name).await;
         world.until_gone(name).await;
         assert!(world.events(name, "TopicKept").await.is_empty(), "{name}");
     }
-    assert!(clients.topic("dlq.here-before").await.is_some() && clients.topic("dlq.made-anew").await.is_some());
+    assert!(clients.topic("dlq.here-before").await.is_some() && clients.topic("dlq.recreated").await.is_some());
 }
 
 #[tokio::test]
-async fn a_topic_that_another_object_uses_is_kept_until_that_goes_too() {
-    let (kafka, world) = (Kafka::shared().await, World::new("dlq-both").await);
-    let (_operator, clients) = (world.operator("a").await, kafka.clients());
+async fn topic_used_by_another_object_is_kept() {
+    let kafka = Kafka::shared().await;
+    let world = World::new("dlq-both").await;
+    let _operator = world.operator("a").await;
+    let clients = kafka.clients();
     let topic = json!({"topic": {"create": "Always", "adopt": true, "name": "dlq.both"}});
     for name in ["both-a", "both-b"] {
-        world.apply(name, &kafka.direct(), to_delete(topic.clone())).await;
+        world.apply(name, &kafka.direct(), with_delete_policy(topic.clone())).await;
         world.reaches(name, "Ready").await;
     }
     world.delete("both-a").await;
@@ -107,34 +113,37 @@ async fn a_topic_that_another_object_uses_is_kept_until_that_goes_too() {
 }
 
 #[tokio::test]
-async fn the_winner_of_two_leaves_topic_and_group_to_the_other() {
-    let (kafka, world) = (Kafka::shared().await, World::new("dlq-heir").await);
-    let (_operator, clients) = (world.operator("a").await, kafka.clients());
-    let of = to_delete(json!({"groupId": "heir"}));
-    world.apply("first", &kafka.direct(), of.clone()).await;
+async fn deleted_owner_hands_over_to_conflicting_object() {
+    let kafka = Kafka::shared().await;
+    let world = World::new("dlq-heir").await;
+    let _operator = world.operator("a").await;
+    let clients = kafka.clients();
+    let spec = with_delete_policy(json!({"groupId": "heir"}));
+    world.apply("first", &kafka.direct(), spec.clone()).await;
     world.reaches("first", "Ready").await;
     let id = clients.topic("dlq.heir").await.map(|topic| topic["id"].clone());
-    // Ages are told in seconds: the second one has to be younger.
+    // Creation timestamps have one-second resolution, and the second object must be younger.
     tokio::time::sleep(std::time::Duration::from_millis(1100)).await;
-    world.apply("second", &kafka.direct(), of).await;
+    world.apply("second", &kafka.direct(), spec).await;
     world.reaches("second", "ResourceConflict").await;
     world.delete("first").await;
     world.until_gone("first").await;
     world.reaches("second", "Ready").await;
     assert_eq!(clients.topic("dlq.heir").await.map(|topic| topic["id"].clone()), id);
     assert_eq!(clients.config("GROUP", "heir", TOPIC_NAME).await.as_deref(), Some("dlq.heir"));
-    // And so it is the heir's to remove.
+    // The second object now owns the topic, so deleting it deletes the topic.
     world.delete("second").await;
     world.until_gone("second").await;
     until("the topic to be gone", async || clients.topic("dlq.heir").await, Option::is_none).await;
 }
 
 #[tokio::test]
-async fn while_kafka_is_gone_a_deleted_object_waits_until_it_is_orphaned() {
-    let (kafka, world) = (spare_broker().await, World::new("dlq-orphan").await);
+async fn deletion_waits_for_kafka_unless_orphaned() {
+    let kafka = spare_broker().await;
+    let world = World::new("dlq-orphan").await;
     let _operator = world.operator("a").await;
     for name in ["orphan", "waiting"] {
-        world.apply(name, &kafka.direct(), to_delete(json!({}))).await;
+        world.apply(name, &kafka.direct(), with_delete_policy(json!({}))).await;
         world.reaches(name, "Ready").await;
     }
     kafka.kill(0);
@@ -148,38 +157,40 @@ async fn while_kafka_is_gone_a_deleted_object_waits_until_it_is_orphaned() {
     kafka.restart(0).await;
     world.until_gone("waiting").await;
     let clients = kafka.clients();
-    assert!(clients.topic("dlq.orphan").await.is_some(), "left as it was");
+    assert!(clients.topic("dlq.orphan").await.is_some(), "the orphaned topic is kept");
     until("the other topic to be gone", async || clients.topic("dlq.waiting").await, Option::is_none).await;
 }
 
 #[tokio::test]
-async fn a_namespace_that_is_deleted_does_not_hang_on_kafka() {
+async fn namespace_deletion_does_not_hang_on_kafka() {
     let kafka = Kafka::start(Options::default()).await;
-    // The operator and its lease are elsewhere: nothing new can be made in a namespace that goes.
-    let (home, world) = (World::new("dlq-namespace-home").await, World::new("dlq-namespace").await);
+    // The operator keeps its lease elsewhere, because nothing can be created in a terminating namespace.
+    let home = World::new("dlq-namespace-home").await;
+    let world = World::new("dlq-namespace").await;
     let _operator = Operator::start(&home.namespace, &["--namespaces", &world.namespace]).await;
-    world.apply("one", &kafka.direct(), to_delete(json!({}))).await;
+    world.apply("one", &kafka.direct(), with_delete_policy(json!({}))).await;
     world.reaches("one", "Ready").await;
     kafka.kill(0);
     let namespaces = Api::<Namespace>::all(world.client.clone());
-    let since = std::time::Instant::now();
-    namespaces.delete("dlq-namespace", &Default::default()).await.expect("it can be deleted");
-    // Its objects are deleted by the namespace's controller, where one runs.
+    let started = std::time::Instant::now();
+    namespaces.delete("dlq-namespace", &Default::default()).await.expect("the delete succeeds");
+    // The test cluster may have no namespace controller to delete the object.
     if let Err(error) = world.objects().delete("one", &Default::default()).await {
-        panic!("it is held, so it can be deleted twice: {error}");
+        panic!("the finalizer should allow a second delete: {error}");
     }
     world.until_blocked("one", "Kafka does not answer").await;
     world.until_gone("one").await;
-    assert!(since.elapsed().as_secs() >= 55, "Kafka is waited for first");
+    assert!(since.elapsed().as_secs() >= 55, "the operator waits for Kafka first");
 }
 
 #[tokio::test]
-async fn brokers_that_delete_no_topics_do_not_hold_an_object() {
+async fn disabled_topic_deletion_does_not_block_finalizer() {
     let options = Options { properties: "delete.topic.enable=false\n".into(), ..Options::default() };
     let kafka = Kafka::start(options).await;
-    let (world, clients) = (World::new("dlq-undeletable").await, kafka.clients());
+    let world = World::new("dlq-undeletable").await;
+    let clients = kafka.clients();
     let _operator = world.operator("a").await;
-    world.apply("undeletable", &kafka.direct(), to_delete(json!({}))).await;
+    world.apply("undeletable", &kafka.direct(), with_delete_policy(json!({}))).await;
     world.reaches("undeletable", "Ready").await;
     world.delete("undeletable").await;
     world.until_gone("undeletable").await;
@@ -191,91 +202,98 @@ async fn brokers_that_delete_no_topics_do_not_hold_an_object() {
 }
 
 #[tokio::test]
-async fn a_running_replay_is_waited_for() {
+async fn deletion_waits_for_running_replay() {
     let story = Story::with_dead_letters("dlq-busy", 12).await;
     story.apply_dlq(json!({"deletionPolicy": "Delete"})).await;
-    let held = |dlq: &redrive::api::ShareGroupDLQ| dlq.metadata.finalizers.as_ref().is_some_and(|all| !all.is_empty());
-    until("the finalizer", async || story.dlqs().get("dlq-busy").await.expect("it is there"), held).await;
+    let has_finalizer = |dlq: &redrive::api::ShareGroupDLQ| dlq.metadata.finalizers.as_ref().is_some_and(|all| !all.is_empty());
+    until("the finalizer", async || story.dlqs().get("dlq-busy").await.expect("the object exists"), has_finalizer).await;
     story.start_consumer(accept()).await;
     story.create_replay("slow", json!({"action": "Replay", "messagesPerSecond": 1})).await;
     story.until_sent("slow", 1).await;
-    story.dlqs().delete("dlq-busy", &Default::default()).await.expect("it can be deleted");
-    let told = |dlq: &redrive::api::ShareGroupDLQ| {
+    story.dlqs().delete("dlq-busy", &Default::default()).await.expect("the delete succeeds");
+    let is_blocked = |dlq: &redrive::api::ShareGroupDLQ| {
         condition(dlq, conditions::DEGRADED)
             .is_some_and(|(_, reason, message)| reason == "DeletionBlocked" && message.contains("DLQReplay slow"))
     };
-    until("the wait", async || story.dlqs().get("dlq-busy").await.expect("it is there"), told).await;
+    until("DeletionBlocked", async || story.dlqs().get("dlq-busy").await.expect("the object exists"), is_blocked).await;
     assert!(story.clients.topic("dlq.dlq-busy").await.is_some());
     let (reason, status) = story.finished("slow").await;
     assert_eq!(reason, "AllSettled", "{}", crate::support::message(&status));
-    let gone = async || story.dlqs().get_opt("dlq-busy").await.expect("the API server answers");
-    until("the end", gone, Option::is_none).await;
+    let gone = async || story.dlqs().get_opt("dlq-busy").await.expect("the API server responds");
+    until("the object to be gone", gone, Option::is_none).await;
     until("the topic to be gone", async || story.clients.topic("dlq.dlq-busy").await, Option::is_none).await;
 }
 
-/// Refusals that an object's last write may meet: another wrote in between, or a webhook had no mood for it.
-const REFUSALS: [u16; 3] = [409, 422, 500];
+/// Errors that the finalizer patch can get: a write conflict, a rejection by a webhook, or a server error.
+const PATCH_ERRORS: [u16; 3] = [409, 422, 500];
 
 #[tokio::test]
-async fn a_finalizer_whose_removal_is_refused_is_removed_all_the_same() {
-    let (name, cluster) = ("dlq-finalizers", Cluster::shared().await);
+async fn finalizer_removal_is_retried() {
+    let name = "dlq-finalizers";
+    let cluster = Cluster::shared().await;
     cluster.namespace(name).await;
-    let (gate, kafka) = (ApiGate::start(cluster), Kafka::shared().await);
+    let gate = ApiGate::start(cluster);
+    let kafka = Kafka::shared().await;
     kafka.clients().create_topic(name, 2, json!({})).await;
     let operator = Operator::start_behind(&gate, name, &[]).await;
     let story = Story::begin_with_operator(kafka, name, 2, operator).await;
     let story = story.and_dead_letters(6, json!({"deletionPolicy": "Delete"})).await;
     let world = World { client: cluster.client().await, namespace: name.into() };
-    let refused = REFUSALS.map(|code| gate.refuse_patch("\"finalizers\":[]", code));
+    let refused = PATCH_ERRORS.map(|code| gate.refuse_patch("\"finalizers\":[]", code));
     world.delete(name).await;
     world.until_gone(name).await;
-    assert!(refused.iter().all(|refused| refused.patch().is_some()), "each was met");
+    assert!(refused.iter().all(|refused| refused.patch().is_some()), "every error was injected");
     let topic = async || story.clients.topic(&story.dead_letter_topic()).await;
     until("the topic to be gone", topic, Option::is_none).await;
 
-    // One that is gone by then is as good as let go.
-    world.apply("gone", &kafka.direct(), to_delete(json!({}))).await;
+    // A 404 counts as a successful removal.
+    world.apply("gone", &kafka.direct(), with_delete_policy(json!({}))).await;
     world.reaches("gone", "Ready").await;
     let gone = gate.refuse_patch("\"finalizers\":[]", 404);
     world.delete("gone").await;
-    until("the answer that it is gone", async || gone.patch().is_some(), |met| *met).await;
-    let without = Patch::Merge(json!({"metadata": {"finalizers": null}}));
-    // In truth it is there: whoever lets it go, it is not to be told as a failure.
-    let _ = world.objects().patch("gone", &PatchParams::default(), &without).await;
+    until("the injected 404", async || gone.patch().is_some(), |injected| *injected).await;
+    let remove_finalizers = Patch::Merge(json!({"metadata": {"finalizers": null}}));
+    // The object still exists, so the test and the operator race to remove the finalizer. Either may win.
+    let _ = world.objects().patch("gone", &PatchParams::default(), &remove_finalizers).await;
     world.until_gone("gone").await;
     let failures = story.operator.log().matches("the finalizers could not be written").count();
-    let of_note = REFUSALS.iter().filter(|code| **code != 409).count();
-    assert_eq!(failures, of_note, "an object that is gone, or another by now, is no failure: {}", story.operator.log());
+    let expected = PATCH_ERRORS.iter().filter(|code| **code != 409).count();
+    assert_eq!(failures, expected, "404 and 409 are not logged as failures: {}", story.operator.log());
 }
 
 #[tokio::test]
-async fn what_is_deleted_as_soon_as_it_is_made_leaves_nothing_behind() {
-    let (kafka, world) = (Kafka::shared().await, World::new("dlq-hasty").await);
-    let (_operator, clients) = (world.operator("a").await, kafka.clients());
-    let hasty: Vec<_> = (0..15).map(|number| format!("hasty-{number}")).collect();
-    for name in &hasty {
-        world.apply(name, &kafka.direct(), to_delete(json!({}))).await;
-        world.objects().delete(name, &Default::default()).await.expect("it can be deleted");
+async fn immediate_deletion_leaves_nothing_behind() {
+    let kafka = Kafka::shared().await;
+    let world = World::new("dlq-hasty").await;
+    let _operator = world.operator("a").await;
+    let clients = kafka.clients();
+    let names: Vec<_> = (0..15).map(|number| format!("hasty-{number}")).collect();
+    for name in &names {
+        world.apply(name, &kafka.direct(), with_delete_policy(json!({}))).await;
+        world.objects().delete(name, &Default::default()).await.expect("the delete succeeds");
     }
-    world.apply("steady", &kafka.direct(), to_delete(json!({}))).await;
+    world.apply("steady", &kafka.direct(), with_delete_policy(json!({}))).await;
     world.reaches("steady", "Ready").await;
-    for name in &hasty {
+    for name in &names {
         let topic = || async { clients.topic(&format!("dlq.{name}")).await };
-        until("that it has no topic", topic, Option::is_none).await;
+        until("the topic to be gone", topic, Option::is_none).await;
         assert_eq!(clients.config("GROUP", name, TOPIC_NAME).await.unwrap_or_default(), "", "{name}");
     }
 }
 
 #[tokio::test]
-async fn a_winners_retain_outlives_it() {
-    let (kafka, world) = (Kafka::shared().await, World::new("dlq-pruned").await);
-    let (_operator, clients) = (world.operator("a").await, kafka.clients());
+async fn older_objects_retain_policy_outlives_it() {
+    let kafka = Kafka::shared().await;
+    let world = World::new("dlq-pruned").await;
+    let _operator = world.operator("a").await;
+    let clients = kafka.clients();
     for (group, takes_over) in [("pruned-at-once", false), ("pruned-in-turn", true)] {
-        let (younger, topic) = (&format!("{group}-b"), format!("dlq.{group}"));
+        let younger = &format!("{group}-b");
+        let topic = format!("dlq.{group}");
         world.apply(group, &kafka.direct(), json!({"topic": {"create": "Always"}})).await;
-        let made = world.reaches(group, "Ready").await.metadata.creation_timestamp.expect("its age");
-        until("the next second", async || jiff::Timestamp::now().as_second(), |now| *now > made.0.as_second()).await;
-        world.apply(younger, &kafka.direct(), to_delete(json!({"groupId": group}))).await;
+        let created = world.reaches(group, "Ready").await.metadata.creation_timestamp.expect("a creation timestamp");
+        until("the next second", async || jiff::Timestamp::now().as_second(), |now| *now > created.0.as_second()).await;
+        world.apply(younger, &kafka.direct(), with_delete_policy(json!({"groupId": group}))).await;
         world.reaches(younger, "ResourceConflict").await;
         if takes_over {
             world.delete(group).await;
@@ -293,10 +311,12 @@ async fn a_winners_retain_outlives_it() {
 }
 
 #[tokio::test]
-async fn the_orphan_annotation_is_taken_in_any_case_and_another_value_is_told() {
-    let (name, kafka, world) = ("orphaned", Kafka::shared().await, World::new("dlq-orphaned").await);
+async fn orphan_annotation_ignores_case_and_reports_typos() {
+    let name = "orphaned";
+    let kafka = Kafka::shared().await;
+    let world = World::new("dlq-orphaned").await;
     let _operator = world.operator("a").await;
-    world.apply(name, &kafka.direct(), to_delete(json!({"suspend": true}))).await;
+    world.apply(name, &kafka.direct(), with_delete_policy(json!({"suspend": true}))).await;
     world.reaches(name, "Suspended").await;
     world.delete(name).await;
     world.orphan(name, "please").await;

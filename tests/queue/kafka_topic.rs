@@ -1,7 +1,7 @@
-//! Topics that a Strimzi topic operator manages: written by their KafkaTopic alone, and by nobody twice.
+//! Topics managed by Strimzi's topic operator: Redrive changes them only through their KafkaTopic, so the two never fight.
 
-use super::bulk::looks;
-use super::world::{Ask, CONSENT, TOPIC_NAME, World, condition, ready};
+use super::bulk::idle_reconciles;
+use super::world::{Ask, DLQ_ENABLED, TOPIC_NAME, World, condition, ready};
 use crate::support::strimzi::{self, TopicOperator};
 use crate::support::{ApiGate, Cluster, Kafka, Operator, Options, until};
 use kube::Api;
@@ -12,8 +12,8 @@ use redrive::ledger::{Ledger, LedgerSpec};
 use serde_json::{Value, json};
 
 const RETENTION: &str = "retention.ms";
-/// Kafka's numbers of CreateTopics, DeleteTopics and CreatePartitions.
-const OF_TOPICS: [i16; 3] = [19, 20, 37];
+/// The API keys of CreateTopics, DeleteTopics and CreatePartitions.
+const TOPIC_ADMIN_APIS: [i16; 3] = [19, 20, 37];
 
 struct Strimzi {
     world: World,
@@ -25,9 +25,10 @@ impl Strimzi {
         Self::begin_on(Kafka::shared().await, namespace).await
     }
 
-    /// `kafka`: what the operator asks by way of the proxy, and the topic operator directly.
+    /// Redrive reaches `kafka` through the proxy, while the topic operator connects directly.
     async fn begin_on(kafka: &'static Kafka, namespace: &str) -> Self {
-        let (cluster, world) = (Cluster::shared().await, World::new(namespace).await);
+        let cluster = Cluster::shared().await;
+        let world = World::new(namespace).await;
         strimzi::kafka(cluster, namespace, "plain", false, &kafka.proxied()).await;
         strimzi::kafka_topics(cluster).await;
         Self { world, kafka }
@@ -41,35 +42,35 @@ impl Strimzi {
         strimzi::topics(&self.world.client, &self.world.namespace)
     }
 
-    async fn apply(&self, name: &str, topic: Value, more: Value) {
+    async fn apply(&self, name: &str, topic: Value, overrides: Value) {
         let mut spec = json!({
             "kafka": {"bootstrapServers": null, "strimziCluster": {"name": "our"}},
             "topic": {"create": "Always", "provisioner": "KafkaTopic"},
         });
-        let both = spec["topic"].as_object_mut().expect("an object");
-        both.extend(topic.as_object().cloned().unwrap_or_default());
-        spec.as_object_mut().expect("an object").extend(more.as_object().cloned().unwrap_or_default());
+        let topic_spec = spec["topic"].as_object_mut().expect("an object");
+        topic_spec.extend(topic.as_object().cloned().unwrap_or_default());
+        spec.as_object_mut().expect("an object").extend(overrides.as_object().cloned().unwrap_or_default());
         self.world.apply(name, "", spec).await;
     }
 
     async fn topic(&self, name: &str) -> Option<DynamicObject> {
-        self.topics().get_opt(name).await.expect("the API server answers")
+        self.topics().get_opt(name).await.expect("the API server responds")
     }
 
-    async fn change(&self, name: &str, patch: Value) {
+    async fn patch(&self, name: &str, patch: Value) {
         let patch = Patch::Merge(patch);
-        self.topics().patch(name, &PatchParams::default(), &patch).await.expect("the change is taken");
+        self.topics().patch(name, &PatchParams::default(), &patch).await.expect("the patch is accepted");
     }
 
-    /// As somebody else makes one.
-    async fn make(&self, name: &str, cluster: &str, config: Value) {
+    /// Creates a KafkaTopic as a user would.
+    async fn create_kafka_topic(&self, name: &str, cluster: &str, config: Value) {
         let metadata = json!({"name": name, "labels": {"strimzi.io/cluster": cluster}});
         let object = json!({
             "apiVersion": "kafka.strimzi.io/v1", "kind": "KafkaTopic", "metadata": metadata,
             "spec": {"partitions": 1, "config": config},
         });
         let object = serde_json::from_value(object).expect("an object");
-        self.topics().create(&Default::default(), &object).await.expect("it is taken");
+        self.topics().create(&Default::default(), &object).await.expect("the request is accepted");
     }
 
     async fn config(&self, topic: &str, name: &str) -> Option<String> {
@@ -85,84 +86,84 @@ fn message(object: &ShareGroupDLQ) -> String {
     ready(object).map(|(_, message)| message).unwrap_or_default()
 }
 
-async fn writes_nothing_while_idle(gate: &ApiGate, operator: &Operator) {
+async fn assert_no_idle_writes(gate: &ApiGate, operator: &Operator) {
     gate.requests();
-    let looked = looks(operator).await;
-    until("some looks", || looks(operator), |now| *now >= looked + 3).await;
+    let before = idle_reconciles(operator).await;
+    until("three reconciles", || idle_reconciles(operator), |count| *count >= before + 3).await;
     let requests = gate.requests();
     let written = requests.iter().filter(|request| !request.starts_with("GET") && !request.contains("/leases/"));
     assert_eq!(written.collect::<Vec<_>>(), Vec::<&String>::new(), "nothing is written while idle");
 }
 
 #[tokio::test]
-async fn the_topic_is_written_by_its_kafka_topic_alone_and_no_two_undo_each_other() {
+async fn topic_is_changed_only_through_kafka_topic() {
     let strimzi = Strimzi::begin_on(Kafka::own(Options::default()).await, "dlq-strimzi").await;
     let gate = ApiGate::start(Cluster::shared().await);
-    // Redrive's own topic, which it would make by itself.
+    // Create the ledger up front, because the operator would create it with the admin API.
     let ledger = LedgerSpec { topic: Operator::ledger("dlq-strimzi"), partitions: 1, replication_factor: Some(1) };
     Ledger::ensure(&Admin::connect(&strimzi.kafka.settings()), &ledger).await.expect("a ledger");
     let operator = Operator::start_behind(&gate, "dlq-strimzi", &[]).await;
     let topic_operator = strimzi.topic_operator();
-    let of =
+    let topic_spec =
         |partitions: i32| json!({"partitions": partitions, "replicationFactor": 1, "config": {RETENTION: "3600000"}});
-    strimzi.apply("made", of(2), json!({})).await;
+    strimzi.apply("made", topic_spec(2), json!({})).await;
     let object = strimzi.world.reaches("made", "Ready").await;
-    let told = condition(&object, conditions::TOPIC_READY).expect("it is told");
-    assert_eq!((told.0.as_str(), told.1.as_str()), ("True", "Created"));
+    let (status, reason, _) = condition(&object, conditions::TOPIC_READY).expect("TopicReady");
+    assert_eq!((status.as_str(), reason.as_str()), ("True", "Created"));
     assert_eq!(object.status.and_then(|status| status.topic?.origin), Some(TopicOrigin::Created));
-    let found = strimzi.topic("dlq.made").await.expect("a KafkaTopic");
+    let kafka_topic = strimzi.topic("dlq.made").await.expect("a KafkaTopic");
     let expected = json!({
-        "topicName": "dlq.made", "partitions": 2, "replicas": 1, "config": {RETENTION: "3600000", CONSENT: "true"},
+        "topicName": "dlq.made", "partitions": 2, "replicas": 1, "config": {RETENTION: "3600000", DLQ_ENABLED: "true"},
     });
-    assert_eq!(found.data["spec"], expected);
-    assert_eq!(strimzi.config("dlq.made", CONSENT).await.as_deref(), Some("true"));
+    assert_eq!(kafka_topic.data["spec"], expected);
+    assert_eq!(strimzi.config("dlq.made", DLQ_ENABLED).await.as_deref(), Some("true"));
     assert_eq!(strimzi.kafka.clients().config("GROUP", "made", TOPIC_NAME).await.as_deref(), Some("dlq.made"));
     assert_eq!(strimzi.world.hears("made", "KafkaTopicCreated").await.len(), 1);
 
-    // What somebody changes in Kafka is the topic operator's to mend, and nothing is written for it.
+    // The topic operator reverts drift in Kafka, so Redrive writes nothing.
     let version = |object: Option<DynamicObject>| object.and_then(|object| object.metadata.resource_version);
     let before = version(strimzi.topic("dlq.made").await);
     for (name, value) in [(RETENTION, "7200000"), ("segment.ms", "7200000")] {
-        let taken_back = topic_operator.taken_back();
+        let reverted = topic_operator.taken_back();
         strimzi.kafka.clients().configure("TOPIC", "dlq.made", name, Some(value)).await;
-        until("that it is taken back", async || topic_operator.taken_back(), |now| *now > taken_back).await;
+        until("the topic operator to revert it", async || topic_operator.taken_back(), |now| *now > reverted).await;
     }
     strimzi.world.reaches("made", "Ready").await;
-    let undone = topic_operator.taken_back();
-    writes_nothing_while_idle(&gate, &operator).await;
-    assert_eq!((version(strimzi.topic("dlq.made").await), topic_operator.taken_back()), (before, undone));
+    let reverted = topic_operator.taken_back();
+    assert_no_idle_writes(&gate, &operator).await;
+    assert_eq!((version(strimzi.topic("dlq.made").await), topic_operator.taken_back()), (before, reverted));
 
-    // What somebody changes in the KafkaTopic is put back.
-    strimzi.change("dlq.made", json!({"spec": {"config": {CONSENT: "false"}}})).await;
+    // Redrive reverts drift in the KafkaTopic.
+    strimzi.patch("dlq.made", json!({"spec": {"config": {DLQ_ENABLED: "false"}}})).await;
     strimzi.world.hears("made", "DriftCorrected").await;
-    let consent = async || strimzi.topic("dlq.made").await.map(|topic| topic.data["spec"]["config"][CONSENT].clone());
-    until("the consent to be back", consent, |consent| *consent == Some(json!("true"))).await;
-    // What leaves the spec goes back to its default.
+    let enabled = async || strimzi.topic("dlq.made").await.map(|topic| topic.data["spec"]["config"][DLQ_ENABLED].clone());
+    until("the topic to be DLQ-enabled again", enabled, |enabled| *enabled == Some(json!("true"))).await;
+    // A config that is removed from the spec returns to its default.
     strimzi.apply("made", json!({"partitions": 4, "replicationFactor": 1}), json!({})).await;
     strimzi.world.reaches("made", "Ready").await;
     assert_eq!(strimzi.partitions("dlq.made").await, Some(4));
     let spec = strimzi.topic("dlq.made").await.map(|topic| topic.data["spec"]["config"].clone());
-    assert_eq!(spec, Some(json!({CONSENT: "true"})));
+    assert_eq!(spec, Some(json!({DLQ_ENABLED: "true"})));
     until("the default", || strimzi.config("dlq.made", RETENTION), |now| *now != Some("3600000".into())).await;
-    strimzi.apply("made", of(3), json!({})).await;
+    strimzi.apply("made", topic_spec(3), json!({})).await;
     assert!(message(&strimzi.world.reaches("made", "PartitionDecreaseNotSupported").await).contains("to 4 or more"));
-    let asked = strimzi.kafka.proxy.requests();
-    assert!(OF_TOPICS.iter().all(|number| !asked.contains_key(number)), "{asked:?}");
+    let requests = strimzi.kafka.proxy.requests();
+    assert!(TOPIC_ADMIN_APIS.iter().all(|api_key| !requests.contains_key(api_key)), "{requests:?}");
 }
 
 #[tokio::test]
-async fn an_operator_that_is_silent_or_refuses_is_told_and_waited_for() {
+async fn silent_or_failing_topic_operator_is_reported() {
     let strimzi = Strimzi::begin("dlq-silent").await;
     let _operator = strimzi.world.operator("a").await;
     strimzi.apply("silent", json!({}), json!({})).await;
     strimzi.apply("refused", json!({"replicationFactor": 3}), json!({})).await;
-    let waited_for =
+    let is_waiting =
         |object: &ShareGroupDLQ| message(object).contains("the topic operator is to make topic dlq.silent");
-    until("that it is waited for", || strimzi.world.get("silent"), waited_for).await;
+    until("the waiting message", || strimzi.world.get("silent"), is_waiting).await;
     let object = strimzi.world.reaches("silent", "TopicOperatorSilent").await;
     assert!(message(&object).contains("runs and watches this namespace"), "{}", message(&object));
-    let is = |type_| condition(&object, type_).map(|(status, ..)| status);
-    assert_eq!((is(conditions::RECONCILING), is(conditions::TOPIC_READY)), (Some("True".into()), Some("False".into())));
+    let status = |type_| condition(&object, type_).map(|(status, ..)| status);
+    assert_eq!((status(conditions::RECONCILING), status(conditions::TOPIC_READY)), (Some("True".into()), Some("False".into())));
     assert_eq!(strimzi.kafka.clients().topic("dlq.silent").await, None);
     assert_eq!(strimzi.kafka.clients().config("GROUP", "silent", TOPIC_NAME).await.unwrap_or_default(), "");
 
@@ -175,12 +176,13 @@ async fn an_operator_that_is_silent_or_refuses_is_told_and_waited_for() {
 }
 
 #[tokio::test]
-async fn what_others_made_is_changed_only_where_adoption_is_allowed() {
+async fn existing_kafka_topic_changes_only_with_adopt() {
     let strimzi = Strimzi::begin("dlq-strimzi-adopt").await;
-    let (_operator, _topic_operator) = (strimzi.world.operator("a").await, strimzi.topic_operator());
-    strimzi.make("dlq.theirs", "our", json!({"segment.ms": "7200000"})).await;
+    let _operator = strimzi.world.operator("a").await;
+    let _topic_operator = strimzi.topic_operator();
+    strimzi.create_kafka_topic("dlq.theirs", "our", json!({"segment.ms": "7200000"})).await;
     until("their topic", || strimzi.partitions("dlq.theirs"), Option::is_some).await;
-    strimzi.make("dlq.elsewhere", "their", json!({})).await;
+    strimzi.create_kafka_topic("dlq.elsewhere", "their", json!({})).await;
     strimzi.kafka.clients().create_topic("dlq.bare", 1, json!({"segment.ms": "7200000"})).await;
     for (name, topic, reason) in [
         ("theirs", json!({}), "NotEnabledForGroups"),
@@ -192,95 +194,101 @@ async fn what_others_made_is_changed_only_where_adoption_is_allowed() {
         strimzi.world.reaches(name, reason).await;
     }
     assert!(strimzi.topic("dlq.never").await.is_none() && strimzi.topic("dlq.bare").await.is_none());
-    assert_eq!(strimzi.config("dlq.theirs", CONSENT).await.as_deref(), Some("false"));
+    assert_eq!(strimzi.config("dlq.theirs", DLQ_ENABLED).await.as_deref(), Some("false"));
 
     for name in ["theirs", "bare"] {
         strimzi.apply(name, json!({"adopt": true}), json!({"deletionPolicy": "Delete"})).await;
         let object = strimzi.world.reaches(name, "Ready").await;
         assert_eq!(object.status.and_then(|status| status.topic?.origin), Some(TopicOrigin::Adopted), "{name}");
         let topic = format!("dlq.{name}");
-        assert_eq!(strimzi.config(&topic, CONSENT).await.as_deref(), Some("true"), "{name}");
+        assert_eq!(strimzi.config(&topic, DLQ_ENABLED).await.as_deref(), Some("true"), "{name}");
         assert_eq!(
             strimzi.config(&topic, "segment.ms").await.as_deref(),
             Some("7200000"),
-            "{name}: what was set stays"
+            "{name}: existing configs are kept"
         );
     }
-    // Made by others, it stays when the object goes.
-    strimzi.world.objects().delete("theirs", &Default::default()).await.expect("it can be deleted");
+    // A KafkaTopic that Redrive did not create survives the deletion.
+    strimzi.world.objects().delete("theirs", &Default::default()).await.expect("the delete succeeds");
     strimzi.world.hears("theirs", "TopicKept").await;
     assert!(strimzi.topic("dlq.theirs").await.is_some_and(|topic| topic.metadata.deletion_timestamp.is_none()));
 }
 
 #[tokio::test]
-async fn a_topic_that_a_topic_operator_has_is_not_changed_behind_its_back() {
+async fn admin_provisioner_leaves_managed_topic_alone() {
     let strimzi = Strimzi::begin("dlq-strimzi-admin").await;
-    let (operator, topic_operator) = (strimzi.world.operator("a").await, strimzi.topic_operator());
-    strimzi.make("dlq.admin", "our", json!({CONSENT: "true"})).await;
+    let operator = strimzi.world.operator("a").await;
+    let topic_operator = strimzi.topic_operator();
+    strimzi.create_kafka_topic("dlq.admin", "our", json!({DLQ_ENABLED: "true"})).await;
     until("their topic", || strimzi.partitions("dlq.admin"), Option::is_some).await;
     let managed = |managed: &str| json!({"metadata": {"annotations": {"strimzi.io/managed": managed}}});
-    strimzi.change("dlq.admin", managed("false")).await;
-    let of = |provisioner: &str| json!({"provisioner": provisioner, "adopt": true, "config": {RETENTION: "3600000"}});
-    strimzi.apply("admin", of("Admin"), json!({})).await;
+    strimzi.patch("dlq.admin", managed("false")).await;
+    let topic_spec = |provisioner: &str| json!({"provisioner": provisioner, "adopt": true, "config": {RETENTION: "3600000"}});
+    strimzi.apply("admin", topic_spec("Admin"), json!({})).await;
     let retention = || strimzi.config("dlq.admin", RETENTION);
-    until("what is declared", retention, |now| now.as_deref() == Some("3600000")).await;
+    until("the declared retention", retention, |now| now.as_deref() == Some("3600000")).await;
     strimzi.world.reaches("admin", "Ready").await;
 
-    strimzi.change("dlq.admin", managed("true")).await;
+    strimzi.patch("dlq.admin", managed("true")).await;
     let object = strimzi.world.reaches("admin", "AdoptionNotAllowed").await;
     assert!(message(&object).contains("Set spec.topic.provisioner to KafkaTopic"), "{}", message(&object));
-    let (undone, looked) = (topic_operator.taken_back(), looks(&operator).await);
-    until("some looks", || looks(&operator), |now| *now >= looked + 3).await;
-    assert_eq!(topic_operator.taken_back(), undone, "nothing is there to be taken back");
+    let reverted = topic_operator.taken_back();
+    let before = idle_reconciles(&operator).await;
+    until("three reconciles", || idle_reconciles(&operator), |count| *count >= before + 3).await;
+    assert_eq!(topic_operator.taken_back(), reverted, "the topic operator has nothing to revert");
 
-    strimzi.apply("admin", of("KafkaTopic"), json!({})).await;
+    strimzi.apply("admin", topic_spec("KafkaTopic"), json!({})).await;
     strimzi.world.reaches("admin", "Ready").await;
     assert_eq!(retention().await.as_deref(), Some("3600000"));
 }
 
 #[tokio::test]
-async fn one_that_somebody_makes_at_the_same_time_stays_theirs() {
-    let (strimzi, gate) = (Strimzi::begin("dlq-strimzi-race").await, ApiGate::start(Cluster::shared().await));
+async fn concurrently_created_kafka_topic_is_not_adopted() {
+    let strimzi = Strimzi::begin("dlq-strimzi-race").await;
+    let gate = ApiGate::start(Cluster::shared().await);
     let _operator = Operator::start_behind(&gate, "dlq-strimzi-race", &[]).await;
-    // As if it came between the operator's look and its write.
+    // Hide the KafkaTopic, as if it were created between the operator's read and its write.
     gate.keep_back(Some(("kafkatopics/dlq.race", 404)));
-    strimzi.make("dlq.race", "our", json!({"segment.ms": "7200000"})).await;
-    let made = strimzi.topic("dlq.race").await.map(|topic| topic.data["spec"].clone());
+    strimzi.create_kafka_topic("dlq.race", "our", json!({"segment.ms": "7200000"})).await;
+    let original = strimzi.topic("dlq.race").await.map(|topic| topic.data["spec"].clone());
     strimzi.apply("race", json!({}), json!({})).await;
     let writes = |request: &String| request.starts_with("PATCH") && request.contains("kafkatopics/dlq.race");
     until("the write", async || gate.requests(), |requests| requests.iter().any(writes)).await;
     gate.keep_back(None);
     strimzi.world.reaches("race", "NotEnabledForGroups").await;
-    let left = strimzi.topic("dlq.race").await.expect("it is there");
-    assert_eq!(Some(&left.data["spec"]), made.as_ref());
-    assert!(left.metadata.annotations.unwrap_or_default().is_empty());
+    let remaining = strimzi.topic("dlq.race").await.expect("the object exists");
+    assert_eq!(Some(&remaining.data["spec"]), original.as_ref());
+    assert!(remaining.metadata.annotations.unwrap_or_default().is_empty());
 }
 
 #[tokio::test]
-async fn with_delete_the_kafka_topic_goes_and_with_retain_it_stays() {
+async fn deletion_policy_applies_to_kafka_topic() {
     let strimzi = Strimzi::begin("dlq-strimzi-end").await;
-    let (_operator, _topic_operator) = (strimzi.world.operator("a").await, strimzi.topic_operator());
-    // No object may have such a name.
+    let _operator = strimzi.world.operator("a").await;
+    let _topic_operator = strimzi.topic_operator();
+    // This topic name is not a valid Kubernetes object name.
     let name = "dlq.Goes_away";
     strimzi.apply("goes", json!({"name": name}), json!({"deletionPolicy": "Delete"})).await;
     strimzi.apply("stays", json!({}), json!({})).await;
     for object in ["goes", "stays"] {
         strimzi.world.reaches(object, "Ready").await;
-        strimzi.world.objects().delete(object, &Default::default()).await.expect("it can be deleted");
+        strimzi.world.objects().delete(object, &Default::default()).await.expect("the delete succeeds");
     }
     until("the topic to be gone", || strimzi.partitions(name), Option::is_none).await;
-    let left = async || {
+    let remaining = async || {
         let all = strimzi.topics().list(&Default::default()).await.expect("a list").items;
         all.into_iter().filter_map(|topic| topic.metadata.name).collect::<Vec<_>>()
     };
-    until("one that is left", left, |left| left == &["dlq.stays"]).await;
+    until("only the retained KafkaTopic", remaining, |names| names == &["dlq.stays"]).await;
     assert_eq!(strimzi.partitions("dlq.stays").await, Some(1));
     assert_eq!(strimzi.world.hears("goes", "KafkaTopicDeleted").await.len(), 1);
 }
 
 #[tokio::test]
-async fn without_strimzis_crds_that_is_told_and_once_they_come_it_goes_on() {
-    let (cluster, namespace, kafka) = (Cluster::with_crds().await, "dlq-no-crd", Kafka::shared().await);
+async fn missing_strimzi_crds_block_until_installed() {
+    let cluster = Cluster::with_crds().await;
+    let namespace = "dlq-no-crd";
+    let kafka = Kafka::shared().await;
     cluster.namespace(namespace).await;
     let world = World { client: cluster.client().await, namespace: namespace.into() };
     strimzi::kafka(&cluster, namespace, "plain", false, &kafka.direct()).await;

@@ -1,4 +1,4 @@
-//! ShareGroupDLQ and the operator that keeps it, as whole: the real program, a real API server, real brokers.
+//! End-to-end tests of ShareGroupDLQ: the operator binary against a real API server and real brokers.
 
 mod backlog;
 mod broken;

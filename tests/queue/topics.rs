@@ -1,7 +1,7 @@
-//! How a dead-letter topic comes to be, and what keeps it from taking dead letters: each told, each mended by itself
-//! once the cause is gone.
+//! Creating a dead-letter topic, and the problems that keep it from accepting dead letters. Each problem is reported, and
+//! clears once its cause is gone.
 
-use super::world::{Ask, CONSENT, TOPIC_NAME, World, condition, ready};
+use super::world::{Ask, DLQ_ENABLED, TOPIC_NAME, World, condition, ready};
 use crate::support::proxy::{CREATE_TOPICS, Gate, Side};
 use crate::support::{Kafka, accept, reject, until};
 use redrive::api::{ShareGroupDLQ, TopicOrigin, conditions};
@@ -12,53 +12,58 @@ fn partitions(topic: Option<Value>) -> Option<u64> {
 }
 
 #[tokio::test]
-async fn a_topic_is_created_as_declared_and_then_the_group_is_pointed_to_it() {
-    let (kafka, world) = (Kafka::shared().await, World::new("dlq-create").await);
-    let (_operator, clients) = (world.operator("a").await, kafka.clients());
-    let more = json!({
+async fn topic_is_created_and_group_configured() {
+    let kafka = Kafka::shared().await;
+    let world = World::new("dlq-create").await;
+    let _operator = world.operator("a").await;
+    let clients = kafka.clients();
+    let spec = json!({
         "topic": {"create": "Always", "partitions": 3, "config": {"retention.ms": "3600000", "min.cleanable.dirty.ratio": "0.50"}},
         "copyRecords": true, "groupConfig": {"share.delivery.count.limit": "3"},
     });
-    world.apply("create", &kafka.direct(), more).await;
+    world.apply("create", &kafka.direct(), spec).await;
     let object = world.reaches("create", "Ready").await;
 
-    let status = object.status.as_ref().and_then(|status| status.topic.clone()).expect("it is told");
+    let status = object.status.as_ref().and_then(|status| status.topic.clone()).expect("it is in the status");
     assert_eq!(partitions(clients.topic("dlq.create").await), Some(3));
     assert_eq!((status.partitions, status.origin), (Some(3), Some(TopicOrigin::Created)));
-    for (resource, of, name, value) in [
-        ("TOPIC", "dlq.create", CONSENT, "true"),
+    for (resource, resource_name, name, value) in [
+        ("TOPIC", "dlq.create", DLQ_ENABLED, "true"),
         ("TOPIC", "dlq.create", "retention.ms", "3600000"),
         ("GROUP", "create", TOPIC_NAME, "dlq.create"),
         ("GROUP", "create", "errors.deadletterqueue.copy.record.enable", "true"),
         ("GROUP", "create", "share.delivery.count.limit", "3"),
     ] {
-        assert_eq!(clients.config(resource, of, name).await.as_deref(), Some(value), "{name}");
+        assert_eq!(clients.config(resource, resource_name, name).await.as_deref(), Some(value), "{name}");
     }
     assert_eq!(world.hears("create", "TopicCreated").await.len(), 1);
-    let (status, reason, _) = condition(&object, conditions::TOPIC_READY).expect("it is told");
+    let (status, reason, _) = condition(&object, conditions::TOPIC_READY).expect("it is in the status");
     assert_eq!((status.as_str(), reason.as_str()), ("True", "Created"));
-    let told = object.status.and_then(|status| status.broker).expect("it is told");
-    assert_eq!((told.share_version, told.auto_create_topics), (Some(2), Some(false)));
-    assert_eq!(told.topic_name_prefix.as_deref(), Some("dlq."));
+    let broker = object.status.and_then(|status| status.broker).expect("it is in the status");
+    assert_eq!((broker.share_version, broker.auto_create_topics), (Some(2), Some(false)));
+    assert_eq!(broker.topic_name_prefix.as_deref(), Some("dlq."));
 }
 
 #[tokio::test]
-async fn a_topic_whose_creation_is_never_answered_counts_as_made_by_redrive() {
-    let (kafka, world) = (Kafka::shared().await, World::new("dlq-unanswered").await);
+async fn topic_is_owned_despite_lost_create_response() {
+    let kafka = Kafka::shared().await;
+    let world = World::new("dlq-unanswered").await;
     let _operator = world.operator("a").await;
     let contains = vec!["dlq.unanswered".to_owned()];
     let answer = kafka.proxy.hold(Gate { api: CREATE_TOPICS, contains, nth: 1, side: Side::Answer });
     world.apply("unanswered", &kafka.proxied(), json!({"topic": {"create": "Always"}})).await;
     answer.reached().await;
     let object = world.reaches("unanswered", "Ready").await;
-    let told = object.status.and_then(|status| status.topic).expect("it is told");
-    assert_eq!(told.origin, Some(TopicOrigin::Created));
+    let topic = object.status.and_then(|status| status.topic).expect("it is in the status");
+    assert_eq!(topic.origin, Some(TopicOrigin::Created));
 }
 
 #[tokio::test]
 async fn dead_letters_arrive_and_are_counted() {
-    let (kafka, world) = (Kafka::shared().await, World::new("dlq-count").await);
-    let (_operator, clients) = (world.operator("a").await, kafka.clients());
+    let kafka = Kafka::shared().await;
+    let world = World::new("dlq-count").await;
+    let _operator = world.operator("a").await;
+    let clients = kafka.clients();
     clients.create_topic("count", 2, json!({})).await;
     let earliest = json!({"share.auto.offset.reset": "earliest"});
     world.apply("count", &kafka.direct(), json!({"topic": {"create": "Always"}, "groupConfig": earliest})).await;
@@ -66,16 +71,19 @@ async fn dead_letters_arrive_and_are_counted() {
     clients.produce("count", 12, 2).await;
     clients.start_share_consumer("count", "count", "count", reject()).await;
     let backlog = async || world.get("count").await.status.and_then(|status| status.backlog).unwrap_or_default();
-    let told = until("the backlog", backlog, |backlog| backlog.messages == 12).await;
+    let backlog = until("the backlog", backlog, |backlog| backlog.messages == 12).await;
     clients.stop_share_consumer("count").await;
-    let (oldest, newest) = (told.oldest_time.expect("it is told"), told.newest_time.expect("it is told"));
+    let oldest = backlog.oldest_time.expect("it is in the status");
+    let newest = backlog.newest_time.expect("it is in the status");
     assert!(oldest <= newest && jiff::Timestamp::now().duration_since(newest.0).as_secs() < 120);
 }
 
 #[tokio::test]
-async fn a_missing_topic_that_may_not_be_created_is_waited_for() {
-    let (kafka, world) = (Kafka::shared().await, World::new("dlq-missing").await);
-    let (_operator, clients) = (world.operator("a").await, kafka.clients());
+async fn missing_topic_is_awaited_if_creation_is_off() {
+    let kafka = Kafka::shared().await;
+    let world = World::new("dlq-missing").await;
+    let _operator = world.operator("a").await;
+    let clients = kafka.clients();
     for (name, create, reason) in [("follow", "FollowBroker", "CreationNotAllowed"), ("never", "Never", "TopicMissing")]
     {
         world.apply(name, &kafka.direct(), json!({"topic": {"create": create}})).await;
@@ -83,75 +91,83 @@ async fn a_missing_topic_that_may_not_be_created_is_waited_for() {
         assert!(condition(&object, conditions::GROUP_CONFIGURED).is_some_and(|(status, ..)| status == "False"));
         assert_eq!(clients.config("GROUP", name, TOPIC_NAME).await.unwrap_or_default(), "");
 
-        clients.create_topic(&format!("dlq.{name}"), 1, json!({CONSENT: "true"})).await;
+        clients.create_topic(&format!("dlq.{name}"), 1, json!({DLQ_ENABLED: "true"})).await;
         let object = world.reaches(name, "Ready").await;
         assert!(condition(&object, conditions::TOPIC_READY).is_some_and(|(_, reason, _)| reason == "Exists"));
     }
 }
 
 #[tokio::test]
-async fn a_topic_without_consent_is_told_and_used_once_it_consents() {
-    let (kafka, world) = (Kafka::shared().await, World::new("dlq-consent").await);
-    let (_operator, clients) = (world.operator("a").await, kafka.clients());
+async fn topic_is_used_only_once_dlq_enabled() {
+    let kafka = Kafka::shared().await;
+    let world = World::new("dlq-consent").await;
+    let _operator = world.operator("a").await;
+    let clients = kafka.clients();
     clients.create_topic("dlq.consent", 1, json!({})).await;
     world.apply("consent", &kafka.direct(), json!({})).await;
     let object = world.reaches("consent", "NotEnabledForGroups").await;
     assert!(ready(&object).is_some_and(|(_, message)| message.contains("--add-config errors.deadletterqueue.group")));
-    assert_eq!(clients.config("TOPIC", "dlq.consent", CONSENT).await.as_deref(), Some("false"));
+    assert_eq!(clients.config("TOPIC", "dlq.consent", DLQ_ENABLED).await.as_deref(), Some("false"));
 
-    clients.configure("TOPIC", "dlq.consent", CONSENT, Some("true")).await;
+    clients.configure("TOPIC", "dlq.consent", DLQ_ENABLED, Some("true")).await;
     world.reaches("consent", "Ready").await;
 }
 
 #[tokio::test]
-async fn an_existing_topic_is_changed_only_where_adoption_is_allowed() {
-    let (kafka, world) = (Kafka::shared().await, World::new("dlq-adopt").await);
-    let (_operator, clients) = (world.operator("a").await, kafka.clients());
-    clients.create_topic("dlq.adopt", 1, json!({CONSENT: "true"})).await;
-    let with = |adopt: bool| json!({"topic": {"config": {"retention.ms": "3600000"}, "adopt": adopt}});
-    world.apply("adopt", &kafka.direct(), with(false)).await;
+async fn existing_topic_changes_only_with_adopt() {
+    let kafka = Kafka::shared().await;
+    let world = World::new("dlq-adopt").await;
+    let _operator = world.operator("a").await;
+    let clients = kafka.clients();
+    clients.create_topic("dlq.adopt", 1, json!({DLQ_ENABLED: "true"})).await;
+    let spec = |adopt: bool| json!({"topic": {"config": {"retention.ms": "3600000"}, "adopt": adopt}});
+    world.apply("adopt", &kafka.direct(), spec(false)).await;
     world.reaches("adopt", "AdoptionNotAllowed").await;
     assert_ne!(clients.config("TOPIC", "dlq.adopt", "retention.ms").await.as_deref(), Some("3600000"));
 
-    world.apply("adopt", &kafka.direct(), with(true)).await;
+    world.apply("adopt", &kafka.direct(), spec(true)).await;
     let object = world.reaches("adopt", "Ready").await;
     assert_eq!(clients.config("TOPIC", "dlq.adopt", "retention.ms").await.as_deref(), Some("3600000"));
-    let told = object.status.and_then(|status| status.topic).expect("it is told");
-    assert_eq!(told.origin, Some(TopicOrigin::Adopted));
+    let topic = object.status.and_then(|status| status.topic).expect("it is in the status");
+    assert_eq!(topic.origin, Some(TopicOrigin::Adopted));
 }
 
 #[tokio::test]
-async fn partitions_grow_and_never_become_fewer() {
-    let (kafka, world) = (Kafka::shared().await, World::new("dlq-grow").await);
-    let (_operator, clients) = (world.operator("a").await, kafka.clients());
-    let of = |partitions: i32| json!({"topic": {"create": "Always", "partitions": partitions}});
-    world.apply("grow", &kafka.direct(), of(1)).await;
+async fn partitions_increase_but_never_decrease() {
+    let kafka = Kafka::shared().await;
+    let world = World::new("dlq-grow").await;
+    let _operator = world.operator("a").await;
+    let clients = kafka.clients();
+    let spec = |partitions: i32| json!({"topic": {"create": "Always", "partitions": partitions}});
+    world.apply("grow", &kafka.direct(), spec(1)).await;
     world.reaches("grow", "Ready").await;
-    world.apply("grow", &kafka.direct(), of(4)).await;
+    world.apply("grow", &kafka.direct(), spec(4)).await;
     world.reaches("grow", "Ready").await;
     assert_eq!(partitions(clients.topic("dlq.grow").await), Some(4));
 
-    world.apply("grow", &kafka.direct(), of(2)).await;
+    world.apply("grow", &kafka.direct(), spec(2)).await;
     let object = world.reaches("grow", "PartitionDecreaseNotSupported").await;
     assert!(ready(&object).is_some_and(|(_, message)| message.contains("to 4 or more")));
     assert_eq!(partitions(clients.topic("dlq.grow").await), Some(4));
-    world.apply("grow", &kafka.direct(), of(4)).await;
+    world.apply("grow", &kafka.direct(), spec(4)).await;
     world.reaches("grow", "Ready").await;
 }
 
 #[tokio::test]
-async fn a_topic_deleted_by_hand_is_made_again_and_known_as_another() {
-    let (kafka, world) = (Kafka::shared().await, World::new("dlq-deleted").await);
-    let (_operator, clients) = (world.operator("a").await, kafka.clients());
+async fn deleted_topic_is_recreated_with_new_id() {
+    let kafka = Kafka::shared().await;
+    let world = World::new("dlq-deleted").await;
+    let _operator = world.operator("a").await;
+    let clients = kafka.clients();
     world.apply("deleted", &kafka.direct(), json!({"topic": {"create": "Always"}})).await;
     let id = |object: &ShareGroupDLQ| object.status.clone().and_then(|status| status.topic).and_then(|topic| topic.id);
     let before = id(&world.reaches("deleted", "Ready").await);
     clients.ask("deleteTopic", json!({"topic": "dlq.deleted"})).await;
-    let again = |object: &ShareGroupDLQ| id(object).is_some() && id(object) != before && is_ready(object);
-    let object = until("the new topic", || world.get("deleted"), again).await;
+    let is_recreated = |object: &ShareGroupDLQ| id(object).is_some() && id(object) != before && is_ready(object);
+    let object = until("the new topic", || world.get("deleted"), is_recreated).await;
     let topic = clients.topic("dlq.deleted").await.expect("it exists");
-    assert_eq!(id(&object).as_deref(), topic["id"].as_str(), "as Kafka's own tools print it");
-    until("both told", || world.events("deleted", "TopicCreated"), |told| told.len() == 2).await;
+    assert_eq!(id(&object).as_deref(), topic["id"].as_str(), "the ID is formatted as Kafka's tools print it");
+    until("two TopicCreated Events", || world.events("deleted", "TopicCreated"), |events| events.len() == 2).await;
 }
 
 fn is_ready(object: &ShareGroupDLQ) -> bool {
@@ -159,18 +175,20 @@ fn is_ready(object: &ShareGroupDLQ) -> bool {
 }
 
 #[tokio::test]
-async fn a_topic_that_cannot_keep_dead_letters_is_told() {
-    let (kafka, world) = (Kafka::shared().await, World::new("dlq-unfit").await);
-    let (_operator, clients) = (world.operator("a").await, kafka.clients());
-    clients.create_topic("dlq.compacted", 1, json!({CONSENT: "true", "cleanup.policy": "compact"})).await;
+async fn unusable_topic_is_reported_until_fixed() {
+    let kafka = Kafka::shared().await;
+    let world = World::new("dlq-unfit").await;
+    let _operator = world.operator("a").await;
+    let clients = kafka.clients();
+    clients.create_topic("dlq.compacted", 1, json!({DLQ_ENABLED: "true", "cleanup.policy": "compact"})).await;
     world.apply("compacted", &kafka.direct(), json!({})).await;
     world.reaches("compacted", "CompactedTopic").await;
     let replicas = |factor: i32| json!({"topic": {"create": "Always", "replicationFactor": factor}});
     world.apply("replicas", &kafka.direct(), replicas(3)).await;
     let object = world.reaches("replicas", "InvalidConfig").await;
     assert!(ready(&object).is_some_and(|(_, message)| message.contains("INVALID_REPLICATION_FACTOR")));
-    let nonsense = json!({"topic": {"create": "Always"}, "groupConfig": {"x.y": "1"}});
-    world.apply("nonsense", &kafka.direct(), nonsense).await;
+    let unknown_config = json!({"topic": {"create": "Always"}, "groupConfig": {"x.y": "1"}});
+    world.apply("nonsense", &kafka.direct(), unknown_config).await;
     world.reaches("nonsense", "InvalidConfig").await;
 
     clients.configure("TOPIC", "dlq.compacted", "cleanup.policy", Some("delete")).await;
@@ -180,15 +198,17 @@ async fn a_topic_that_cannot_keep_dead_letters_is_told() {
 }
 
 #[tokio::test]
-async fn a_group_is_not_pointed_to_a_topic_it_reads() {
-    let (kafka, world) = (Kafka::shared().await, World::new("dlq-same").await);
-    let (_operator, clients) = (world.operator("a").await, kafka.clients());
-    clients.create_topic("dlq.same", 1, json!({CONSENT: "true"})).await;
+async fn source_topic_is_rejected_as_dead_letter_topic() {
+    let kafka = Kafka::shared().await;
+    let world = World::new("dlq-same").await;
+    let _operator = world.operator("a").await;
+    let clients = kafka.clients();
+    clients.create_topic("dlq.same", 1, json!({DLQ_ENABLED: "true"})).await;
     clients.start_share_consumer("same", "same", "dlq.same", accept()).await;
     let members = async || clients.try_ask("shareGroup", json!({"group": "same"})).await;
     let reads =
         |group: &Result<Value, String>| group.as_ref().is_ok_and(|group| group.to_string().contains("dlq.same"));
-    until("the consumer", members, reads).await.expect("the group is told");
+    until("the consumer", members, reads).await.expect("the group is described");
     world.apply("same", &kafka.direct(), json!({})).await;
     world.reaches("same", "SameAsSource").await;
     assert_eq!(clients.config("GROUP", "same", TOPIC_NAME).await.unwrap_or_default(), "");
@@ -196,17 +216,19 @@ async fn a_group_is_not_pointed_to_a_topic_it_reads() {
 }
 
 #[tokio::test]
-async fn a_config_that_leaves_the_spec_leaves_the_topic() {
-    let (kafka, world) = (Kafka::shared().await, World::new("dlq-reverted").await);
-    let (_operator, clients) = (world.operator("a").await, kafka.clients());
-    let of = |config: Value| json!({"topic": {"create": "Always", "config": config}});
-    world.apply("reverted", &kafka.direct(), of(json!({"retention.ms": "3600000", "segment.ms": "60000"}))).await;
+async fn topic_config_removed_from_spec_is_reset() {
+    let kafka = Kafka::shared().await;
+    let world = World::new("dlq-reverted").await;
+    let _operator = world.operator("a").await;
+    let clients = kafka.clients();
+    let spec = |config: Value| json!({"topic": {"create": "Always", "config": config}});
+    world.apply("reverted", &kafka.direct(), spec(json!({"retention.ms": "3600000", "segment.ms": "60000"}))).await;
     world.reaches("reverted", "Ready").await;
     let before = clients.config("TOPIC", "dlq.reverted", "retention.ms").await;
     assert_eq!(before.as_deref(), Some("3600000"));
-    world.apply("reverted", &kafka.direct(), of(json!({"segment.ms": "60000"}))).await;
+    world.apply("reverted", &kafka.direct(), spec(json!({"segment.ms": "60000"}))).await;
     world.reaches("reverted", "Ready").await;
-    let of_topic = |name: &'static str| clients.config("TOPIC", "dlq.reverted", name);
-    until("the default", || of_topic("retention.ms"), |value| value.as_deref() == Some("604800000")).await;
-    assert_eq!(of_topic("segment.ms").await.as_deref(), Some("60000"));
+    let topic_config = |name: &'static str| clients.config("TOPIC", "dlq.reverted", name);
+    until("the default", || topic_config("retention.ms"), |value| value.as_deref() == Some("604800000")).await;
+    assert_eq!(topic_config("segment.ms").await.as_deref(), Some("60000"));
 }

@@ -1,4 +1,4 @@
-//! What each of these tests has: a namespace, a broker with clients, and operator processes for that namespace alone.
+//! The fixture for these tests: a namespace, a broker with clients, and operator processes that watch only that namespace.
 
 use crate::support::{Clients, Cluster, Kafka, Operator, Options, PATIENCE, until};
 use k8s_openapi::api::events::v1::Event;
@@ -9,50 +9,50 @@ use redrive::api::{ShareGroupDLQ, conditions};
 use serde_json::{Value, json};
 use tokio::sync::{Mutex, MutexGuard, OnceCell};
 
-pub const CONSENT: &str = "errors.deadletterqueue.group.enable";
+pub const DLQ_ENABLED: &str = "errors.deadletterqueue.group.enable";
 pub const TOPIC_NAME: &str = "errors.deadletterqueue.topic.name";
 
 static SPARE: OnceCell<Mutex<Kafka>> = OnceCell::const_new();
 
-/// A broker for tests that change or kill it, one at a time; they leave it as they found it.
+/// Locks a broker for one test that reconfigures or kills it. The test must restore it.
 pub async fn spare_broker() -> MutexGuard<'static, Kafka> {
     let started = SPARE.get_or_init(|| async { Mutex::new(Kafka::start(Options::default()).await) });
     let kafka = started.await.lock().await;
-    // A test that failed may have left it without its broker.
+    // A failed test may have left the broker down.
     kafka.restart_all().await;
     kafka
 }
 
-/// What the tests ask of Kafka, by clients that know nothing of Redrive.
+/// Kafka admin calls through clients that are independent of Redrive's own.
 pub trait Ask {
-    async fn config(&self, resource: &str, of: &str, name: &str) -> Option<String>;
-    async fn configure(&self, resource: &str, of: &str, name: &str, value: Option<&str>);
+    async fn config(&self, resource: &str, resource_name: &str, name: &str) -> Option<String>;
+    async fn configure(&self, resource: &str, resource_name: &str, name: &str, value: Option<&str>);
     async fn topic(&self, name: &str) -> Option<Value>;
 }
 
 impl Ask for Clients {
-    /// `resource`: TOPIC, GROUP or BROKER.
-    async fn config(&self, resource: &str, of: &str, name: &str) -> Option<String> {
-        let configs = self.ask("configs", json!({"resource": resource, "name": of})).await;
+    /// `resource` is TOPIC, GROUP or BROKER.
+    async fn config(&self, resource: &str, resource_name: &str, name: &str) -> Option<String> {
+        let configs = self.ask("configs", json!({"resource": resource, "name": resource_name})).await;
         configs[name].as_str().map(str::to_owned)
     }
 
-    /// No value: the override is taken away.
-    async fn configure(&self, resource: &str, of: &str, name: &str, value: Option<&str>) {
+    /// Sets a config, or deletes the override if `value` is `None`.
+    async fn configure(&self, resource: &str, resource_name: &str, name: &str, value: Option<&str>) {
         let change = match value {
-            Some(value) => json!({"resource": resource, "name": of, "set": {name: value}}),
-            None => json!({"resource": resource, "name": of, "delete": [name]}),
+            Some(value) => json!({"resource": resource, "name": resource_name, "set": {name: value}}),
+            None => json!({"resource": resource, "name": resource_name, "delete": [name]}),
         };
         self.ask("alterConfigs", change).await;
     }
 
-    /// What Kafka tells of the topic, if it exists.
+    /// Describes the topic, if it exists.
     async fn topic(&self, name: &str) -> Option<Value> {
         self.try_ask("describeTopic", json!({"topic": name})).await.ok()
     }
 }
 
-/// One test's own part of everything.
+/// One test's namespace and Kubernetes client.
 pub struct World {
     pub client: Client,
     pub namespace: String,
@@ -73,23 +73,23 @@ impl World {
         Api::namespaced(self.client.clone(), &self.namespace)
     }
 
-    /// Applies a ShareGroupDLQ for the group of its name.
-    pub async fn apply(&self, name: &str, bootstrap: &str, more: Value) -> ShareGroupDLQ {
+    /// Applies a ShareGroupDLQ for the group with the same name, with `overrides` merged into its spec.
+    pub async fn apply(&self, name: &str, bootstrap: &str, overrides: Value) -> ShareGroupDLQ {
         let mut spec = json!({"kafka": {"bootstrapServers": bootstrap}, "groupId": name});
-        merge(&mut spec, more);
+        merge(&mut spec, overrides);
         let metadata = json!({"name": name, "namespace": self.namespace});
         let object = json!({
             "apiVersion": "redrive.dev/v1alpha1", "kind": "ShareGroupDLQ", "metadata": metadata, "spec": spec,
         });
         let params = PatchParams::apply("test").force();
-        self.objects().patch(name, &params, &Patch::Apply(object)).await.expect("the object is taken")
+        self.objects().patch(name, &params, &Patch::Apply(object)).await.expect("the object is accepted")
     }
 
     pub async fn get(&self, name: &str) -> ShareGroupDLQ {
-        self.objects().get(name).await.expect("the object is there")
+        self.objects().get(name).await.expect("the object exists")
     }
 
-    /// Waits until Ready has that reason for the present spec; the object then.
+    /// Waits until Ready has this reason for the current generation, and returns the object.
     pub async fn reaches(&self, name: &str, reason: &str) -> ShareGroupDLQ {
         self.waits(name, reason, has_reason(reason.to_owned())).await
     }
@@ -97,52 +97,58 @@ impl World {
     pub async fn waits(&self, name: &str, what: &str, condition: impl Condition<ShareGroupDLQ>) -> ShareGroupDLQ {
         let waited = tokio::time::timeout(PATIENCE, await_condition(self.objects(), name, condition)).await;
         match waited {
-            Ok(Ok(object)) => object.expect("the object is there"),
+            Ok(Ok(object)) => object.expect("the object exists"),
             failure => panic!("{name} does not reach {what}: {failure:?}\n{:#?}", self.get(name).await.status),
         }
     }
 
-    /// The Events on that object with that reason, once there is one: they are written beside what they tell of.
+    /// Waits for at least one Event with this reason, because Events are written asynchronously.
     pub async fn hears(&self, name: &str, reason: &str) -> Vec<Event> {
         until("an Event", || self.events(name, reason), |events| !events.is_empty()).await
     }
 
-    /// The Events on that object with that reason.
+    /// Lists the object's Events with this reason.
     pub async fn events(&self, name: &str, reason: &str) -> Vec<Event> {
         let api = Api::<Event>::namespaced(self.client.clone(), &self.namespace);
         let events = api.list(&ListParams::default()).await.expect("events can be listed").items;
-        let of = |event: &Event| event.regarding.as_ref().and_then(|of| of.name.clone());
-        let wanted = |event: &Event| event.reason.as_deref() == Some(reason) && of(event).as_deref() == Some(name);
-        events.into_iter().filter(wanted).collect()
+        let matches = |event: &Event| {
+            let object = event.regarding.as_ref().and_then(|object| object.name.as_deref());
+            event.reason.as_deref() == Some(reason) && object == Some(name)
+        };
+        events.into_iter().filter(matches).collect()
     }
 }
 
-/// `null` takes a field away.
-fn merge(into: &mut Value, more: Value) {
-    match (into, more) {
-        (Value::Object(into), Value::Object(more)) => {
-            into.retain(|key, _| more.get(key) != Some(&Value::Null));
-            let more = more.into_iter().filter(|(_, value)| !value.is_null());
-            more.for_each(|(key, value)| merge(into.entry(key).or_insert(Value::Null), value));
+/// Applies a JSON merge patch, in which `null` removes a field.
+fn merge(target: &mut Value, patch: Value) {
+    match (target, patch) {
+        (Value::Object(target), Value::Object(patch)) => {
+            for (key, value) in patch {
+                if value.is_null() {
+                    target.remove(&key);
+                } else {
+                    merge(target.entry(key).or_insert(Value::Null), value);
+                }
+            }
         }
-        (into, more) => *into = more,
+        (target, patch) => *target = patch,
     }
 }
 
 fn has_reason(reason: String) -> impl Condition<ShareGroupDLQ> {
     move |object: Option<&ShareGroupDLQ>| {
         let Some(object) = object else { return false };
-        let current = object.status.as_ref().and_then(|status| status.observed_generation);
-        current == object.metadata.generation && ready(object).is_some_and(|(found, _)| found == reason)
+        let observed = object.status.as_ref().and_then(|status| status.observed_generation);
+        observed == object.metadata.generation && ready(object).is_some_and(|(actual, _)| actual == reason)
     }
 }
 
-/// Ready's reason and message.
+/// Returns the reason and message of Ready.
 pub fn ready(object: &ShareGroupDLQ) -> Option<(String, String)> {
     condition(object, conditions::READY).map(|(_, reason, message)| (reason, message))
 }
 
-/// Status, reason and message.
+/// Returns the status, reason and message of a condition.
 pub fn condition(object: &ShareGroupDLQ, type_: &str) -> Option<(String, String, String)> {
     let condition = conditions::find(&object.status.as_ref()?.conditions, type_)?;
     Some((condition.status.clone(), condition.reason.clone(), condition.message.clone()))

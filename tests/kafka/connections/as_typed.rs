@@ -1,33 +1,33 @@
-//! Addresses and flags as people type them.
+//! Validation of addresses and flags as users type them.
 
 use super::*;
 use crate::support::Cluster;
 
 #[tokio::test]
-async fn bootstrap_servers_are_taken_as_kafkas_client_takes_them_and_no_port_that_is_none() {
+async fn bootstrap_servers_accept_kafka_syntax_and_valid_ports() {
     let cluster = Cluster::shared().await;
     let dlqs: Api<ShareGroupDLQ> = Api::namespaced(cluster.client().await, "default");
-    let refusal = async |servers: &str| {
+    let rejection = async |servers: &str| {
         let spec = json!({"kafka": {"bootstrapServers": servers}, "groupId": "typed"});
         let object = json!({"apiVersion": "redrive.dev/v1alpha1", "kind": "ShareGroupDLQ", "metadata": {"name": "typed"}, "spec": spec});
-        let answer = dlqs.patch("typed", &PatchParams::apply("test").dry_run(), &Patch::Apply(object)).await;
-        answer.err().map(|error| error.to_string())
+        let response = dlqs.patch("typed", &PatchParams::apply("test").dry_run(), &Patch::Apply(object)).await;
+        response.err().map(|error| error.to_string())
     };
     for servers in
         ["a:9092, b:9092", "a:1,\nb:65535\n", "a:1 b:2", " a:9092\u{a0}", "a:1,", "PLAINTEXT://a:9092", "[::0]:1"]
     {
-        assert_eq!(refusal(servers).await, None, "{servers:?}");
+        assert_eq!(rejection(servers).await, None, "{servers:?}");
     }
     let ports = ["a:99999", "a:0", "a:65536, b:1", "a:1,b:100000"].map(|servers| (servers, "from 1 to 65535"));
     let forms = ["a:1, b", " ", "a:1;b:2", "https://a:443"].map(|servers| (servers, "is host:port"));
-    for (servers, words) in ports.into_iter().chain(forms) {
-        let told = refusal(servers).await.unwrap_or_default();
-        assert!(told.contains(words), "{servers:?}: {told}");
+    for (servers, phrase) in ports.into_iter().chain(forms) {
+        let message = rejection(servers).await.unwrap_or_default();
+        assert!(message.contains(phrase), "{servers:?}: {message}");
     }
 }
 
 #[test]
-fn a_flag_that_can_name_nothing_is_refused_at_the_start() {
+fn invalid_name_flags_fail_at_startup() {
     let table = [
         ("--namespaces=Default", "lower-case letters"),
         ("--namespaces=default;shop", "separate several by commas"),
@@ -36,32 +36,34 @@ fn a_flag_that_can_name_nothing_is_refused_at_the_start() {
         ("--lease-name=My Lease", "a Lease's name"),
         ("--ledger-topic=redrive ledger", "a topic's name"),
     ];
-    for (flag, words) in table {
+    for (flag, phrase) in table {
         let mut operator = std::process::Command::new(env!("CARGO_BIN_EXE_redrive"));
-        let ended =
+        let output =
             operator.env_clear().env("KUBECONFIG", "/dev/null").args(["run", flag]).output().expect("it starts");
-        assert!(!ended.status.success() && String::from_utf8_lossy(&ended.stderr).contains(words), "{flag}: {ended:?}");
+        assert!(!output.status.success() && String::from_utf8_lossy(&output.stderr).contains(phrase), "{flag}: {output:?}");
     }
 }
 
 #[tokio::test]
-async fn namespaces_may_have_spaces_between_them_and_a_missing_one_is_warned_of() {
-    let (cluster, first, second) = (Cluster::shared().await, "typed-first", "typed-second");
+async fn namespace_list_allows_spaces_and_warns_of_missing() {
+    let cluster = Cluster::shared().await;
+    let first = "typed-first";
+    let second = "typed-second";
     cluster.namespace(first).await;
     cluster.namespace(second).await;
-    // As the chart's role, it has no right on namespaces.
+    // Like the chart's role, this one has no permissions on namespaces.
     for command in [
         "-n typed-first create serviceaccount operator",
         "create clusterrole typed --verb=* --resource=*.redrive.dev,events.events.k8s.io,leases.coordination.k8s.io",
         "create clusterrolebinding typed --clusterrole=typed --serviceaccount=typed-first:operator",
     ] {
-        cluster.kubectl(&command.split(' ').collect::<Vec<_>>()).await.expect("it is made");
+        cluster.kubectl(&command.split(' ').collect::<Vec<_>>()).await.expect("kubectl succeeds");
     }
     let operator = Operator::start_as(cluster, first, "operator", &["--namespaces=typed-wrong , typed-second,"]).await;
     let story = Story::begin_with_operator(Kafka::shared().await, second, 1, operator).await;
     story.apply_dlq(json!({})).await;
     story.until_dlq("Ready", "True").await;
-    let warns = |log: &String| log.contains("names typed-wrong, which does not exist: create it");
-    let log = until("the warning", async || story.operator.log(), warns).await;
+    let has_warning = |log: &String| log.contains("names typed-wrong, which does not exist: create it");
+    let log = until("the warning", async || story.operator.log(), has_warning).await;
     assert_eq!(log.matches("--namespaces names").count(), 1, "{log}");
 }

@@ -1,11 +1,11 @@
-//! Certificates as openssl and company CAs make them.
+//! Certificates as OpenSSL and corporate CAs issue them.
 
 use super::*;
 use crate::support::secured::value;
 use redrive::kafka::admin::AdminError;
 use redrive::kafka::settings::Tls;
 
-const RECIPES: [&str; 13] = [
+const OPENSSL_COMMANDS: [&str; 13] = [
     "req -x509 -nodes -subj /CN=self -newkey rsa:2048 -addext subjectAltName=IP:127.0.0.1 -keyout self.key -out self.crt",
     "req -x509 -nodes -subj /CN=p521 -newkey ec -pkeyopt ec_paramgen_curve:P-521 -sha512 -keyout p521.key -out p521.crt",
     "req -x509 -nodes -subj /CN=p256 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -sha512 -keyout p256.key -out p256.crt",
@@ -24,13 +24,13 @@ const RECIPES: [&str; 13] = [
 struct Files(tempfile::TempDir);
 
 impl Files {
-    fn make() -> Self {
+    fn generate() -> Self {
         let folder = tempfile::tempdir().expect("a folder");
         std::fs::write(folder.path().join("names"), "subjectAltName=IP:127.0.0.1").expect("a file");
-        for recipe in RECIPES {
-            let made = std::process::Command::new("openssl").args(recipe.split(' ')).current_dir(&folder).output();
-            let made = made.expect("openssl starts: install it");
-            assert!(made.status.success(), "{recipe}: {made:?}");
+        for command in OPENSSL_COMMANDS {
+            let output = std::process::Command::new("openssl").args(command.split(' ')).current_dir(&folder).output();
+            let output = output.expect("openssl starts: install it");
+            assert!(output.status.success(), "{command}: {output:?}");
         }
         Self(folder)
     }
@@ -59,8 +59,8 @@ impl Files {
 }
 
 #[tokio::test]
-async fn what_openssl_and_java_take_connects_and_other_files_are_named_with_the_way_out() {
-    let files = Files::make();
+async fn openssl_files_connect_or_get_a_remedy() {
+    let files = Files::generate();
     let world = World::begin_on(files.broker().await, "connections-openssl").await;
     let table = [
         ("p521", ["p521.crt", "client.crt", "client.key"], "Ready", ""),
@@ -83,39 +83,39 @@ async fn what_openssl_and_java_take_connects_and_other_files_are_named_with_the_
         ("curve", ["p521.crt", "client.crt", "brainpool"], "SecretInvalid", "on a Brainpool curve"),
         ("mixed", ["p521.crt", "client.crt", "self.key"], "SecretInvalid", "belongs to none of the certificates"),
     ];
-    for (name, of, reason, words) in table {
-        let [ca, certificate, key] = of.map(|file| files.bytes(file));
+    for (name, file_names, reason, phrase) in table {
+        let [ca, certificate, key] = file_names.map(|file| files.bytes(file));
         world.put_files(name, &[("ca.crt", &ca), ("user.crt", &certificate), ("user.key", &key)]).await;
         world.apply(name, &world.mutual(name)).await;
-        world.until_told(name, reason, words).await;
+        world.until_ready_says(name, reason, phrase).await;
     }
     let tls = json!({"bootstrapServers": world.secured.address("TLS"), "tls": {"caSecret": {}}});
     for (name, kafka) in [("self", tls), ("p256", world.scram())] {
-        world.put(name, json!({"ca.pem": files.text(&format!("{name}.crt"))})).await;
+        world.put_strings(name, json!({"ca.pem": files.text(&format!("{name}.crt"))})).await;
         world.apply(name, &with(kafka, &[("/tls/caSecret/name", json!(name))])).await;
         world.until_ready_is(name, "Ready").await;
     }
 }
 
 #[tokio::test]
-async fn a_self_signed_certificate_counts_only_if_it_is_the_trusted_one_names_the_host_and_has_not_expired() {
-    let own_ca = |host: &str, until: i32| {
+async fn self_signed_certificate_needs_trust_host_and_validity() {
+    let self_signed = |host: &str, expiry_year: i32| {
         let mut params = rcgen::CertificateParams::new(vec![host.to_owned()]).expect("parameters");
         params.is_ca = rcgen::IsCa::Ca(rcgen::BasicConstraints::Unconstrained);
-        params.not_after = rcgen::date_time_ymd(until, 1, 1);
+        params.not_after = rcgen::date_time_ymd(expiry_year, 1, 1);
         let key = rcgen::KeyPair::generate().expect("a key");
         (params.self_signed(&key).expect("a certificate").pem(), key.serialize_pem())
     };
     let table = [
-        (own_ca("127.0.0.1", 2999), Some(own_ca("127.0.0.1", 2999).0), "not itself among those that are trusted"),
-        (own_ca("other.example", 2999), None, "subjectAltName does not have 127.0.0.1"),
-        (own_ca("127.0.0.1", 2001), None, "it expired at 2001"),
+        (self_signed("127.0.0.1", 2999), Some(self_signed("127.0.0.1", 2999).0), "not itself among those that are trusted"),
+        (self_signed("other.example", 2999), None, "subjectAltName does not have 127.0.0.1"),
+        (self_signed("127.0.0.1", 2001), None, "it expired at 2001"),
     ];
-    for (shown, other, words) in table {
-        // Any server that speaks TLS will do: it ends with the handshake.
-        let address = Tokens::start(&shown).await.url("");
-        let tls = Some(Tls { ca: other.or(Some(shown.0)), ..Tls::default() });
-        let error = Admin::connect(&Settings { tls, ..Settings::plaintext(address) }).cluster().await.expect_err(words);
-        assert!(matches!(&error, AdminError::TrustBroker { reason, .. } if reason.contains(words)), "{error}");
+    for (presented, trusted, phrase) in table {
+        // Any TLS server works here, because the connection fails during the handshake.
+        let address = Tokens::start(&presented).await.url("");
+        let tls = Some(Tls { ca: trusted.or(Some(presented.0)), ..Tls::default() });
+        let error = Admin::connect(&Settings { tls, ..Settings::plaintext(address) }).cluster().await.expect_err(phrase);
+        assert!(matches!(&error, AdminError::TrustBroker { reason, .. } if reason.contains(phrase)), "{error}");
     }
 }
