@@ -1,7 +1,7 @@
 //! Secured connections: every authentication method, its misconfigurations, and credential rotation.
 
-mod as_saved;
-mod as_typed;
+mod secret_formats;
+mod user_input;
 mod certificates;
 mod strimzi;
 

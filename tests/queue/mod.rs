@@ -1,20 +1,20 @@
 //! End-to-end tests of ShareGroupDLQ: the operator binary against a real API server and real brokers.
 
 mod backlog;
-mod broken;
+mod unparsable;
 mod brokers;
 mod bulk;
-mod declared;
+mod suspend;
 mod deletion;
 mod kafka_topic;
 pub mod obstacles;
-mod operators;
+mod leader_election;
 mod ownership;
-mod repairs;
+mod drift;
 mod states;
 mod topics;
-mod typing;
-mod unfit;
+mod spec_input;
+mod invalid_specs;
 mod warnings;
 mod world;
 
