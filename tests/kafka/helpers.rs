@@ -13,7 +13,7 @@ use redrive::kafka::settings::Settings;
 use redrive::kafka::{Isolation, Span};
 use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
 
-pub const SOON: Duration = Duration::from_secs(30);
+pub const TIMEOUT: Duration = Duration::from_secs(30);
 
 /// A uniquely named topic for one test.
 pub struct Topic {
@@ -52,8 +52,8 @@ impl Topic {
         let started = Instant::now();
         for partition in 0..partitions {
             // Metadata may name a leader before that broker knows that it leads.
-            while let Err(error) = producer.client().fetch_watermarks(&self.name, partition, SOON) {
-                assert!(started.elapsed() < SOON, "{error}");
+            while let Err(error) = producer.client().fetch_watermarks(&self.name, partition, TIMEOUT) {
+                assert!(started.elapsed() < TIMEOUT, "{error}");
                 std::thread::sleep(Duration::from_millis(20));
             }
         }
@@ -78,7 +78,7 @@ impl Topic {
     pub fn end(&self, partition: i32) -> i64 {
         let mut config = rdkafka(&self.settings);
         let consumer: BaseConsumer = config.set("isolation.level", "read_uncommitted").create().unwrap();
-        consumer.client().fetch_watermarks(&self.name, partition, SOON).unwrap().1
+        consumer.client().fetch_watermarks(&self.name, partition, TIMEOUT).unwrap().1
     }
 
     pub fn producer(&self, configs: &[(&str, &str)]) -> BaseProducer {
@@ -108,7 +108,7 @@ impl Topic {
                 record = unsent;
             }
         }
-        producer.flush(SOON).unwrap();
+        producer.flush(TIMEOUT).unwrap();
     }
 
     pub fn span(&self, partition: i32, from: i64, until: i64) -> Vec<Span> {
@@ -152,7 +152,7 @@ pub fn producer(settings: &Settings, configs: &[(&str, &str)]) -> BaseProducer {
 /// Returns a producer with an open transaction.
 pub fn in_transaction(settings: &Settings, id: &str) -> BaseProducer {
     let producer = producer(settings, &[("transactional.id", &unique(id)), ("transaction.timeout.ms", "60000")]);
-    producer.init_transactions(SOON).unwrap();
+    producer.init_transactions(TIMEOUT).unwrap();
     producer.begin_transaction().unwrap();
     producer
 }
@@ -169,6 +169,6 @@ pub fn values(records: &[Record]) -> Vec<String> {
 /// Lists all groups in the cluster, in any state.
 pub fn groups(settings: &Settings) -> Vec<String> {
     let consumer: BaseConsumer = rdkafka(settings).create().unwrap();
-    let groups = consumer.fetch_group_list(None, SOON).unwrap();
+    let groups = consumer.fetch_group_list(None, TIMEOUT).unwrap();
     groups.groups().iter().map(|group| group.name().to_owned()).collect()
 }

@@ -88,7 +88,7 @@ async fn kafka_outage_emits_one_event_and_recovers() {
 
     kafka.restart(0).await;
     world.reaches("away", "Ready").await;
-    assert_eq!(world.hears("away", "KafkaUnreachable").await.len(), 1);
+    assert_eq!(world.wait_for_events("away", "KafkaUnreachable").await.len(), 1);
 }
 
 #[tokio::test]

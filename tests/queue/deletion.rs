@@ -56,7 +56,7 @@ async fn delete_policy_resets_group_and_deletes_topic() {
         let config = async || clients.config("GROUP", "delete", name).await.unwrap_or_default();
         until(name, config, |actual| actual == value).await;
     }
-    assert_eq!(world.hears("delete", "TopicDeleted").await.len(), 1);
+    assert_eq!(world.wait_for_events("delete", "TopicDeleted").await.len(), 1);
 }
 
 #[tokio::test]
@@ -103,7 +103,7 @@ async fn topic_used_by_another_object_is_kept() {
     }
     world.delete("both-a").await;
     world.until_gone("both-a").await;
-    let kept = world.hears("both-a", "TopicKept").await;
+    let kept = world.wait_for_events("both-a", "TopicKept").await;
     assert!(
         kept[0].note.as_ref().is_some_and(|note| note.contains("ShareGroupDLQ dlq-both/both-b uses it")),
         "{kept:?}"
@@ -194,7 +194,7 @@ async fn disabled_topic_deletion_does_not_block_finalizer() {
     world.reaches("undeletable", "Ready").await;
     world.delete("undeletable").await;
     world.until_gone("undeletable").await;
-    let kept = world.hears("undeletable", "TopicKept").await;
+    let kept = world.wait_for_events("undeletable", "TopicKept").await;
     assert!(kept[0].note.as_ref().is_some_and(|note| note.contains("delete.topic.enable is false")), "{kept:?}");
     assert!(clients.topic("dlq.undeletable").await.is_some());
     let config = async || clients.config("GROUP", "undeletable", TOPIC_NAME).await.unwrap_or_default();
@@ -303,7 +303,7 @@ async fn older_objects_retain_policy_outlives_it() {
             tokio::join!(world.delete(younger), world.delete(group));
         }
         world.until_gone(younger).await;
-        let kept = world.hears(younger, "TopicKept").await;
+        let kept = world.wait_for_events(younger, "TopicKept").await;
         assert!(kept[0].note.as_ref().is_some_and(|note| note.contains("had them first")), "{kept:?}");
         assert!(clients.topic(&topic).await.is_some());
         assert_eq!(clients.config("GROUP", group, TOPIC_NAME).await, Some(topic));

@@ -32,7 +32,7 @@ async fn drift_is_corrected_and_reported_once() {
 
     // Later reconciles do not repeat the two Events.
     wait_for_reconciles(&operator, 3).await;
-    let events = world.hears("drift", "DriftCorrected").await;
+    let events = world.wait_for_events("drift", "DriftCorrected").await;
     assert_eq!(events.iter().map(|event| event.series.is_some()).collect::<Vec<_>>(), [false, false], "{events:#?}");
 }
 

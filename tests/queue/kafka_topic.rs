@@ -118,7 +118,7 @@ async fn topic_is_changed_only_through_kafka_topic() {
     assert_eq!(kafka_topic.data["spec"], expected);
     assert_eq!(strimzi.config("dlq.made", DLQ_ENABLED).await.as_deref(), Some("true"));
     assert_eq!(strimzi.kafka.clients().config("GROUP", "made", TOPIC_NAME).await.as_deref(), Some("dlq.made"));
-    assert_eq!(strimzi.world.hears("made", "KafkaTopicCreated").await.len(), 1);
+    assert_eq!(strimzi.world.wait_for_events("made", "KafkaTopicCreated").await.len(), 1);
 
     // The topic operator reverts drift in Kafka, so Redrive writes nothing.
     let version = |object: Option<DynamicObject>| object.and_then(|object| object.metadata.resource_version);
@@ -135,7 +135,7 @@ async fn topic_is_changed_only_through_kafka_topic() {
 
     // Redrive reverts drift in the KafkaTopic.
     strimzi.patch("dlq.made", json!({"spec": {"config": {DLQ_ENABLED: "false"}}})).await;
-    strimzi.world.hears("made", "DriftCorrected").await;
+    strimzi.world.wait_for_events("made", "DriftCorrected").await;
     let enabled = async || strimzi.topic("dlq.made").await.map(|topic| topic.data["spec"]["config"][DLQ_ENABLED].clone());
     until("the topic to be DLQ-enabled again", enabled, |enabled| *enabled == Some(json!("true"))).await;
     // A config that is removed from the spec returns to its default.
@@ -210,7 +210,7 @@ async fn existing_kafka_topic_changes_only_with_adopt() {
     }
     // A KafkaTopic that Redrive did not create survives the deletion.
     strimzi.world.objects().delete("theirs", &Default::default()).await.expect("the delete succeeds");
-    strimzi.world.hears("theirs", "TopicKept").await;
+    strimzi.world.wait_for_events("theirs", "TopicKept").await;
     assert!(strimzi.topic("dlq.theirs").await.is_some_and(|topic| topic.metadata.deletion_timestamp.is_none()));
 }
 
@@ -281,7 +281,7 @@ async fn deletion_policy_applies_to_kafka_topic() {
     };
     until("only the retained KafkaTopic", remaining, |names| names == &["dlq.stays"]).await;
     assert_eq!(strimzi.partitions("dlq.stays").await, Some(1));
-    assert_eq!(strimzi.world.hears("goes", "KafkaTopicDeleted").await.len(), 1);
+    assert_eq!(strimzi.world.wait_for_events("goes", "KafkaTopicDeleted").await.len(), 1);
 }
 
 #[tokio::test]

@@ -27,7 +27,7 @@ async fn impossible_internal_replication_is_reported() {
     let (world, _operator) = start_with_queue("dlq-internal").await;
     world.reaches("dlq-internal", "InternalTopicMissing").await;
     let settings = ["transaction.state.log.replication.factor=1", "share.coordinator.state.topic.replication.factor=1"];
-    world.warns("dlq-internal", "InternalTopicMissing", &settings).await;
+    world.wait_for_warning("dlq-internal", "InternalTopicMissing", &settings).await;
 }
 
 #[tokio::test]

@@ -73,7 +73,7 @@ async fn topic_configured_for_an_empty_group_is_kept() {
     world.reaches("unjoined", "Ready").await;
     clients.configure("GROUP", "unjoined-other", TOPIC_NAME, Some("dlq.unjoined")).await;
     world.delete_and_wait("unjoined").await;
-    let kept = world.hears("unjoined", "TopicKept").await;
+    let kept = world.wait_for_events("unjoined", "TopicKept").await;
     assert!(kept[0].note.as_ref().is_some_and(|note| note.contains("group unjoined-other sends")), "{kept:?}");
     assert!(clients.topic("dlq.unjoined").await.is_some());
     clients.configure("GROUP", "unjoined-other", TOPIC_NAME, None).await;

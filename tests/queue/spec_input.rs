@@ -15,7 +15,7 @@ async fn mistyped_group_gets_a_suggestion() {
     for (name, typed) in [("short", "abatement"), ("capitals", "ABATEMENTS")] {
         world.apply(name, &kafka.direct(), json!({"groupId": typed, "topic": {"create": "Always"}})).await;
         world.reaches(name, "GroupNotSeen").await;
-        world.warns(name, "GroupNotSeen", &[r#"Did you mean "abatements"?"#, "without a dead-letter topic"]).await;
+        world.wait_for_warning(name, "GroupNotSeen", &[r#"Did you mean "abatements"?"#, "without a dead-letter topic"]).await;
     }
     let groups_without_dlq =
         async || world.get("short").await.status.and_then(|status| status.broker).unwrap_or_default().groups_without_dlq;

@@ -36,7 +36,7 @@ async fn topic_is_created_and_group_configured() {
     ] {
         assert_eq!(clients.config(resource, resource_name, name).await.as_deref(), Some(value), "{name}");
     }
-    assert_eq!(world.hears("create", "TopicCreated").await.len(), 1);
+    assert_eq!(world.wait_for_events("create", "TopicCreated").await.len(), 1);
     let (status, reason, _) = condition(&object, conditions::TOPIC_READY).expect("it is in the status");
     assert_eq!((status.as_str(), reason.as_str()), ("True", "Created"));
     let broker = object.status.and_then(|status| status.broker).expect("it is in the status");

@@ -47,7 +47,7 @@ async fn unparsable_replay_is_reported_and_skipped() {
     };
     until("the newer schema", async || apply_untyped("bad", "Ask").await, Result::is_ok).await.expect("the schema is in effect");
     let _operator = Operator::start_in(&cluster, namespace).await;
-    let events = world.hears("bad", "InvalidObject").await;
+    let events = world.wait_for_events("bad", "InvalidObject").await;
     assert!(events[0].note.as_ref().is_some_and(|note| note.contains("edit dlqreplay bad")), "{events:?}");
     apply_untyped("good", "Stop").await.expect("the object is accepted");
     let get_reason = [
@@ -80,7 +80,7 @@ async fn unparsable_queue_is_reported_and_skipped() {
     let operator = Operator::start_in(&cluster, NAMESPACE).await;
     world.apply_untyped("broken-good", "Retain").await;
     world.reaches("broken-good", "Ready").await;
-    let events = world.hears("broken-first", "InvalidObject").await;
+    let events = world.wait_for_events("broken-first", "InvalidObject").await;
     let note = events[0].note.clone().unwrap_or_default();
     assert!(
         note.contains("Archive") && note.contains("kubectl -n dlq-broken edit sharegroupdlq broken-first"),
@@ -91,7 +91,7 @@ async fn unparsable_queue_is_reported_and_skipped() {
 
     // The watch survives an object that becomes invalid and then valid again.
     world.apply_untyped("broken-good", "Archive").await;
-    world.hears("broken-good", "InvalidObject").await;
+    world.wait_for_events("broken-good", "InvalidObject").await;
     world.apply_untyped("broken-good", "Retain").await;
     world.apply_untyped("broken-first", "Retain").await;
     world.reaches("broken-good", "Ready").await;

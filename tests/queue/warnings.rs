@@ -12,7 +12,7 @@ fn degraded(object: &ShareGroupDLQ) -> (String, String) {
 
 impl World {
     /// Waits until Degraded has this reason and its message contains every phrase.
-    pub async fn warns(&self, name: &str, reason: &str, phrases: &[&str]) {
+    pub async fn wait_for_warning(&self, name: &str, reason: &str, phrases: &[&str]) {
         let matches = |object: &ShareGroupDLQ| {
             let (actual, message) = degraded(object);
             actual == reason && phrases.iter().all(|phrase| message.contains(phrase))
@@ -35,18 +35,18 @@ async fn limits_below_source_topic_are_reported() {
     };
     world.apply("less", &kafka.direct(), spec("1000000", "600000000", true)).await;
     world.reaches("less", "Ready").await;
-    world.warns("less", "NoWarnings", &[]).await;
+    world.wait_for_warning("less", "NoWarnings", &[]).await;
 
     clients.produce("less", 1, 1).await;
     clients.start_share_consumer("less", "less", "less", reject()).await;
     let size = "max.message.bytes of dlq.less is 1000000, too little for copies of what less (2000000) takes";
     let retention = "retention.ms of dlq.less is 600000000, below that of less (700000000)";
-    world.warns("less", "MessageSizeBelowSource", &[size, retention]).await;
+    world.wait_for_warning("less", "MessageSizeBelowSource", &[size, retention]).await;
     clients.stop_share_consumer("less").await;
     world.apply("less", &kafka.direct(), spec("1000000", "600000000", false)).await;
-    world.warns("less", "RetentionBelowSource", &[retention]).await;
+    world.wait_for_warning("less", "RetentionBelowSource", &[retention]).await;
     world.apply("less", &kafka.direct(), spec("2002048", "-1", true)).await;
-    world.warns("less", "NoWarnings", &[]).await;
+    world.wait_for_warning("less", "NoWarnings", &[]).await;
 }
 
 #[tokio::test]
@@ -68,7 +68,7 @@ async fn largest_source_record_fits_as_embedded_payload() {
     let read = || clients.read("dlq.largest", "read_uncommitted");
     let dead_letters = until("the dead letter", read, |dead_letters| !dead_letters.is_empty()).await;
     assert_eq!(dead_letters[0].value.as_ref().map(Vec::len), Some(value.len()));
-    world.warns("largest", "NoWarnings", &[]).await;
+    world.wait_for_warning("largest", "NoWarnings", &[]).await;
     clients.stop_share_consumer("largest").await;
 }
 
@@ -86,9 +86,9 @@ async fn imminent_expiry_is_reported() {
     let dead_letter = forged("expiring", "expiring", 0, 0, json!({"timestamp": time}));
     clients.ask("produce", json!({"topic": "dlq.expiring", "records": [dead_letter]})).await;
     let phrases = ["Kafka soon deletes dead letters of dlq.expiring", "no replay has sent or dismissed"];
-    world.warns("expiring", "BacklogExpiresSoon", &phrases).await;
+    world.wait_for_warning("expiring", "BacklogExpiresSoon", &phrases).await;
     world.apply("expiring", &kafka.direct(), spec("86400000")).await;
-    world.warns("expiring", "NoWarnings", &[]).await;
+    world.wait_for_warning("expiring", "NoWarnings", &[]).await;
 }
 
 #[tokio::test]
@@ -108,8 +108,8 @@ async fn dead_letter_cycle_is_reported() {
     }
     let phrases =
         ["group round-b reads them, with dlq.round-b", "group round-c reads them, with dlq.round-c, which round-a"];
-    world.warns("round-a", "DeadLetterCycle", &phrases).await;
-    world.warns("round-c", "DeadLetterCycle", &["group round-a reads them, with dlq.round-a"]).await;
+    world.wait_for_warning("round-a", "DeadLetterCycle", &phrases).await;
+    world.wait_for_warning("round-c", "DeadLetterCycle", &["group round-a reads them, with dlq.round-a"]).await;
     for group in groups {
         clients.stop_share_consumer(group).await;
     }

@@ -91,10 +91,10 @@ impl World {
 
     /// Waits until Ready has this reason for the current generation, and returns the object.
     pub async fn reaches(&self, name: &str, reason: &str) -> ShareGroupDLQ {
-        self.waits(name, reason, has_reason(reason.to_owned())).await
+        self.wait_for(name, reason, has_reason(reason.to_owned())).await
     }
 
-    pub async fn waits(&self, name: &str, what: &str, condition: impl Condition<ShareGroupDLQ>) -> ShareGroupDLQ {
+    pub async fn wait_for(&self, name: &str, what: &str, condition: impl Condition<ShareGroupDLQ>) -> ShareGroupDLQ {
         let waited = tokio::time::timeout(PATIENCE, await_condition(self.objects(), name, condition)).await;
         match waited {
             Ok(Ok(object)) => object.expect("the object exists"),
@@ -103,7 +103,7 @@ impl World {
     }
 
     /// Waits for at least one Event with this reason, because Events are written asynchronously.
-    pub async fn hears(&self, name: &str, reason: &str) -> Vec<Event> {
+    pub async fn wait_for_events(&self, name: &str, reason: &str) -> Vec<Event> {
         until("an Event", || self.events(name, reason), |events| !events.is_empty()).await
     }
 

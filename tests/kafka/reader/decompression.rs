@@ -1,6 +1,6 @@
 //! Small compressed record batches that expand to a very large size.
 
-use crate::kafka::helpers::{SOON, producer};
+use crate::kafka::helpers::{TIMEOUT, producer};
 use crate::support::{Operator, Story, forged, message};
 use rdkafka::message::{Header, OwnedHeaders};
 use rdkafka::producer::{BaseRecord, Producer};
@@ -14,7 +14,7 @@ async fn oversized_batch_is_reported_until_limit_is_raised() {
         producer(&story.kafka.settings(), &[("compression.type", "zstd"), ("message.max.bytes", "50000000")]);
     let zeros = vec![0_u8; 33 << 20];
     assert!(producer.send(BaseRecord::<(), _>::to(&story.name).payload(&zeros)).is_ok());
-    producer.flush(SOON).expect("it is sent");
+    producer.flush(TIMEOUT).expect("it is sent");
     let dead_letter = forged(&story.name, &story.name, 0, 1, json!({}));
     story.clients.ask("produce", json!({"topic": story.dead_letter_topic(), "records": [dead_letter]})).await;
     story.create_replay("try", json!({})).await;
@@ -69,6 +69,6 @@ fn huge_dead_letter_writer(story: &Story) -> impl Fn(usize) {
             headers.insert(Header { key: &format!("__dlq.errors.{key}"), value: Some(value) })
         });
         assert!(producer.send(BaseRecord::<(), ()>::to(&topic).headers(headers)).is_ok());
-        producer.flush(SOON).expect("it is sent");
+        producer.flush(TIMEOUT).expect("it is sent");
     }
 }
