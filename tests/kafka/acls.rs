@@ -24,7 +24,8 @@ struct Acl {
 
 /// Converts `DescribeConfigs` to `DESCRIBE_CONFIGS`.
 fn screaming_snake_case(camel: &str) -> String {
-    let character = |character: char| if character.is_uppercase() { format!("_{character}") } else { character.to_string() };
+    let character =
+        |character: char| if character.is_uppercase() { format!("_{character}") } else { character.to_string() };
     camel.chars().map(character).collect::<String>().trim_start_matches('_').to_uppercase()
 }
 
@@ -48,7 +49,10 @@ fn parse_command(command: &str) -> Vec<Acl> {
     let name = if kind == "cluster" { "kafka-cluster" } else { name.trim_matches('\'') };
     let pattern = if command.contains("prefixed") { "PREFIXED" } else { "LITERAL" };
     let acl = |operation| Acl { resource: resource.clone(), name: name.into(), pattern, operation };
-    options.filter(|(option, _)| *option == "operation").map(|(_, operation)| acl(screaming_snake_case(operation))).collect()
+    options
+        .filter(|(option, _)| *option == "operation")
+        .map(|(_, operation)| acl(screaming_snake_case(operation)))
+        .collect()
 }
 
 async fn begin(name: &str) -> (Story, Secured) {
@@ -61,7 +65,9 @@ async fn begin(name: &str) -> (Story, Secured) {
         [("ca", json!({"ca.crt": secured.ca})), ("user", json!({"username": USER, "password": PASSWORD}))]
     {
         let secret = json!({"apiVersion": "v1", "kind": "Secret", "metadata": {"name": name}, "stringData": data});
-        api.patch(name, &PatchParams::apply("test").force(), &Patch::Apply(secret)).await.expect("the Secret is accepted");
+        api.patch(name, &PatchParams::apply("test").force(), &Patch::Apply(secret))
+            .await
+            .expect("the Secret is accepted");
     }
     (story, secured)
 }
@@ -161,9 +167,8 @@ fn example_kafka_user_has_exactly_the_documented_acls() {
         operations.into_iter().map(to_acl).collect::<Vec<_>>()
     };
     let acls = user["spec"]["authorization"]["acls"].as_array().expect("ACLs");
-    let (granted, documented_acls): (BTreeSet<_>, BTreeSet<_>) =
-        (acls.iter().flat_map(parse).collect(), documented_acls().into_iter().collect());
-    assert_eq!(granted, documented_acls);
+    let granted: BTreeSet<_> = acls.iter().flat_map(parse).collect();
+    assert_eq!(granted, BTreeSet::from_iter(documented_acls()));
 }
 
 #[tokio::test]
@@ -188,6 +193,8 @@ async fn documented_acls_suffice_for_a_replay() {
     assert_eq!(reason, "AllSettled", "{}", message(&status));
     story.is_told_truly("try", &status).await;
     assert!(!story.operator.log().contains("not authorized"), "{}", story.operator.log());
+    let dlq = story.dlqs().get(name).await.expect("the ShareGroupDLQ");
+    assert!(dlq.conditions().iter().all(|condition| condition.reason != "NotAuthorized"), "{:?}", dlq.conditions());
 }
 
 #[tokio::test]
@@ -296,18 +303,19 @@ async fn each_missing_replay_acl_is_reported() {
             "DLQNotReady",
             "may not describe the ledger".into(),
         ),
-        ("ledger-read", ("TOPIC", ledger, "READ"), "DLQNotReady", format!("may not read the topic {ledger}")),
-        ("letters-read", ("TOPIC", "dlq.", "READ"), "DLQNotReady", format!("may not read the topic {dead_letters}")),
+        ("ledger-read", ("TOPIC", ledger, "READ"), "DLQNotReady", format!("not authorized to read topic {ledger}")),
+        ("letters-read", ("TOPIC", "dlq.", "READ"), "DLQNotReady", format!("not authorized to read topic {dead_letters}")),
         ("describe", ("TOPIC", name, "DESCRIBE"), "DLQNotReady", "and on every topic that its members read".into()),
         ("configs", ("TOPIC", name, "DESCRIBE_CONFIGS"), "Blocked", format!("grant DescribeConfigs on topic {name}")),
         ("read", ("TOPIC", name, "READ"), "Blocked", format!("grant Read on topic {name}")),
         ("write", ("TOPIC", name, "WRITE"), "Blocked", format!("grant Write on topic {name}")),
-        ("record", ("TOPIC", ledger, "WRITE"), "Blocked", "no right to write to the ledger topic".into()),
+        ("record", ("TOPIC", ledger, "WRITE"), "Blocked", "not authorized to write to the ledger topic".into()),
         ("fence", ("TRANSACTIONAL_ID", "redrive.", "WRITE"), "Blocked", fence()),
         ("find", ("TRANSACTIONAL_ID", "redrive.", "DESCRIBE"), "Blocked", fence()),
     ];
     for (replay, (resource, resource_name, operation), expected, phrase) in table {
-        assert_replay_reports(&story, replay, &find_acl(&story, resource, resource_name, operation), expected, &phrase).await;
+        assert_replay_reports(&story, replay, &find_acl(&story, resource, resource_name, operation), expected, &phrase)
+            .await;
     }
     assert_eq!(story.clients.read(name, "read_uncommitted").await.len(), 6, "nothing is sent");
 
@@ -317,7 +325,7 @@ async fn each_missing_replay_acl_is_reported() {
     story.create_replay("on", spec).await;
     story.until_sent("on", 1).await;
     acl.apply("deny", &story).await;
-    let phrase = format!("no right to write to {ledger} any more");
+    let phrase = format!("no longer authorized to write to {ledger}");
     story.until_replay("on", "the missing ACL", |status| message(status).contains(&phrase)).await;
     acl.restore(&story).await;
     let (reason, status) = story.finished("on").await;
@@ -343,7 +351,7 @@ async fn hidden_resources_are_reported_and_block_deletion() {
     let cluster = find_acl(&story, "CLUSTER", "kafka-cluster", "DESCRIBE");
     cluster.apply("deny", &story).await;
     let warning = until_reason(&story, conditions::DEGRADED, "NotAuthorized").await;
-    assert!(warning.contains("whether the brokers themselves may write dead letters is not known"), "{warning}");
+    assert!(warning.contains("cannot check whether the brokers are allowed to write dead letters"), "{warning}");
     cluster.restore(&story).await;
     story.until_dlq("Degraded", "False").await;
 
@@ -353,7 +361,7 @@ async fn hidden_resources_are_reported_and_block_deletion() {
     find_acl(&story, "TOPIC", name, "DESCRIBE").apply("deny", &story).await;
     let _second = Operator::start(name, &[]).await;
     let message = || until_ready(&story, "Ready");
-    until("the hidden source topic to be reported", message, |message| message.contains("No topic is seen that")).await;
+    until("the hidden source topic to be reported", message, |message| message.contains("No source topics were found")).await;
 
     let unseen = json!({
         "resource": "GROUP", "name": "permissions-unseen", "operation": "DESCRIBE_CONFIGS", "principal": format!("User:{USER}"),
@@ -372,7 +380,7 @@ async fn hidden_resources_are_reported_and_block_deletion() {
     until("the finalizer", dlq, has_finalizer).await;
     story.dlqs().delete(name, &Default::default()).await.expect("the delete succeeds");
     let message = until_ready(&story, "DeletionBlocked").await;
-    assert!(message.contains("the configs of group permissions-unseen can't be read"), "{message}");
+    assert!(message.contains("cannot read the configs of group permissions-unseen"), "{message}");
     assert_eq!(story.dead_letters().await.len(), 6);
     story.clients.ask("withdraw", unseen).await;
     until("the object to be gone", dlq, Option::is_none).await;
@@ -427,7 +435,7 @@ async fn brokers_without_write_acl_are_reported() {
     let preview = story.previewed("blind").await;
     let lost = preview.problems.iter().find(|problem| problem.type_ == ProblemType::DeadLettersWouldBeLost);
     assert!(
-        lost.is_some_and(|lost| lost.blocking && lost.message.contains("the brokers may not write to")),
+        lost.is_some_and(|lost| lost.blocking && lost.message.contains("the brokers are not allowed to write to")),
         "{preview:?}"
     );
 }

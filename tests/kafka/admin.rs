@@ -80,7 +80,10 @@ async fn cluster_reports_brokers_features_and_configs() {
     let configs = admin.broker_configs(&["errors.deadletterqueue.topic.name.prefix"]).await.unwrap();
     assert!(configs.keys().eq(&cluster.brokers));
     assert!(
-        configs.values().all(|broker| broker.0.len() == 1 && broker.value("errors.deadletterqueue.topic.name.prefix") == Some("dlq."))
+        configs
+            .values()
+            .all(|broker| broker.0.len() == 1
+                && broker.value("errors.deadletterqueue.topic.name.prefix") == Some("dlq."))
     );
 }
 
@@ -180,7 +183,8 @@ async fn offsets_are_listed_by_time_and_isolation() {
     assert_eq!((timed[&zero].clone(), timed[&one].clone()), (Ok(1), Ok(-1)));
 
     producer.commit_transaction(30 * SECOND).unwrap();
-    let stable = || async { list_offsets(OffsetSpec::Latest, Isolation::ReadCommitted).await.unwrap().remove(&zero).unwrap() };
+    let stable =
+        || async { list_offsets(OffsetSpec::Latest, Isolation::ReadCommitted).await.unwrap().remove(&zero).unwrap() };
     wait_for(|| async { (stable().await == Ok(4)).then_some(()) }).await;
 }
 

@@ -41,7 +41,8 @@ async fn dead_letter_has_coordinates_but_no_original_headers() {
         }
         assert_eq!(dead_letter.headers.len(), expected.len(), "{:?}", dead_letter.headers);
     }
-    let embedded = reject_ten(kafka, "facts-copied", json!({"errors.deadletterqueue.copy.record.enable": "true"})).await;
+    let embedded =
+        reject_ten(kafka, "facts-copied", json!({"errors.deadletterqueue.copy.record.enable": "true"})).await;
     assert!(embedded.iter().all(|record| record.value.is_some() && record.header("app.id").is_none()));
 }
 

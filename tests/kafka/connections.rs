@@ -1,13 +1,14 @@
 //! Secured connections: every authentication method, its misconfigurations, and credential rotation.
 
-mod secret_formats;
-mod user_input;
 mod certificates;
+mod secret_formats;
 mod strimzi;
+mod user_input;
 
+use crate::replay::failover::three_brokers;
 use crate::support::secured::{PASSWORD, Secured, USER};
 use crate::support::tokens::{CLIENT, SECRET, Tokens};
-use crate::support::{Kafka, Operator, Options, Story, accept, message, reason, until};
+use crate::support::{Operator, Story, accept, message, reason, until};
 use k8s_openapi::api::core::v1::Secret;
 use kube::Api;
 use kube::api::{Patch, PatchParams};
@@ -57,7 +58,9 @@ impl World {
         secret["apiVersion"] = json!("v1");
         secret["kind"] = json!("Secret");
         secret["metadata"]["name"] = json!(name);
-        api.patch(name, &PatchParams::apply("test").force(), &Patch::Apply(secret)).await.expect("the Secret is accepted");
+        api.patch(name, &PatchParams::apply("test").force(), &Patch::Apply(secret))
+            .await
+            .expect("the Secret is accepted");
     }
 
     /// Applies a ShareGroupDLQ with its own group and this `spec.kafka`.
@@ -67,7 +70,11 @@ impl World {
         let object = json!({
             "apiVersion": "redrive.dev/v1alpha1", "kind": "ShareGroupDLQ", "metadata": {"name": name}, "spec": spec,
         });
-        self.story.dlqs().patch(name, &PatchParams::apply("test").force(), &Patch::Apply(object)).await.expect("the object is accepted");
+        self.story
+            .dlqs()
+            .patch(name, &PatchParams::apply("test").force(), &Patch::Apply(object))
+            .await
+            .expect("the object is accepted");
     }
 
     /// Waits until Ready has the expected reason, and returns its message.
@@ -161,7 +168,11 @@ async fn replay_works_across_oauth_token_renewals() {
     assert_eq!(reason, "AllSettled", "{}", message(&status));
     story.is_told_truly("try", &status).await;
     let requests = tokens.asked();
-    assert!((3..60).contains(&requests.len()), "tokens are reused until they expire, but {} were requested", requests.len());
+    assert!(
+        (3..60).contains(&requests.len()),
+        "tokens are reused until they expire, but {} were requested",
+        requests.len()
+    );
     assert!(requests.iter().all(|form| form == "grant_type=client_credentials&scope=kafka"), "{requests:?}");
     let log = story.operator.log();
     let objects = format!("{:?} {:?}", story.dlqs().get(name).await, status);
@@ -207,15 +218,15 @@ async fn oauth_errors_are_reported_until_fixed() {
             "http",
             with(good.clone(), &[("/sasl/oauth/tokenEndpoint", plain)]),
             "KafkaUnreachable",
-            "no token comes from http:",
+            "cannot get a token from http:",
         ),
-        ("page", with_endpoint("/page"), "KafkaUnreachable", "is no token"),
-        ("old", with_endpoint("/old"), "KafkaAuthFailed", "does not take the token"),
+        ("page", with_endpoint("/page"), "KafkaUnreachable", "no valid token"),
+        ("old", with_endpoint("/old"), "KafkaAuthFailed", "rejected the token"),
         (
             "no-mechanism",
             with(good.clone(), &[("/bootstrapServers", json!(world.secured.address("PLAIN")))]),
             "KafkaAuthFailed",
-            "but PLAIN",
+            "only PLAIN",
         ),
     ];
     for (name, kafka, ..) in &table {
@@ -244,7 +255,7 @@ async fn until_live(admin: &Admin, brokers: &[i32]) {
 
 #[tokio::test]
 async fn client_survives_loss_of_only_bootstrap_broker() {
-    let kafka = Kafka::own(Options { nodes: 3, ..Options::default() }).await;
+    let (kafka, _guard) = three_brokers().await;
     let all = kafka.direct();
     let admin = Admin::connect(&Settings::plaintext(all.split(',').next().expect("an address")));
     until_live(&admin, &[1, 2, 3]).await;
@@ -270,7 +281,8 @@ async fn every_authentication_method_connects() {
     // During a CA rollover, the Secret holds both certificates.
     world.put_strings("rollover", json!({"ca.crt": world.secured.other_ca, "next.crt": world.secured.ca})).await;
     let rollover = json!({"bootstrapServers": world.secured.address("TLS"), "tls": {"caSecret": {"name": "rollover"}}});
-    let methods = [("tls", tls), ("mutual", mutual), ("plain", plain), ("scram-256", scram_256), ("rollover", rollover)];
+    let methods =
+        [("tls", tls), ("mutual", mutual), ("plain", plain), ("scram-256", scram_256), ("rollover", rollover)];
     for (name, kafka) in &methods {
         world.apply(name, kafka).await;
     }
@@ -303,8 +315,10 @@ async fn strimzi_cluster_and_binding_supply_the_connection() {
     assert!(message.contains("there is no Kafka our"), "{message}");
     let cluster = crate::support::Cluster::shared().await;
     crate::support::strimzi::kafka(cluster, &world.story.namespace, "scram", true, &address).await;
-    let get = || async { ready(&world.story.dlqs().get("strimzi").await.expect("the ShareGroupDLQ")).unwrap_or_default().1 };
-    until("the missing CA Secret to be reported", get, |message| message.contains("no Secret our-cluster-ca-cert")).await;
+    let get =
+        || async { ready(&world.story.dlqs().get("strimzi").await.expect("the ShareGroupDLQ")).unwrap_or_default().1 };
+    until("the missing CA Secret to be reported", get, |message| message.contains("no Secret our-cluster-ca-cert"))
+        .await;
     world.put_strings("our-cluster-ca-cert", json!({"ca.crt": world.secured.ca, "ca.password": "x"})).await;
     world.put_labeled(USER, json!({"password": PASSWORD}), json!({"strimzi.io/cluster": "our"})).await;
     world.until_ready_is("strimzi", "Ready").await;
@@ -325,11 +339,14 @@ async fn strimzi_cluster_and_binding_supply_the_connection() {
     world.apply("bound-mutual", &json!({"bindingSecret": {"name": "bound-mutual"}})).await;
     world.until_ready_is("bound-mutual", "Ready").await;
     world
-        .put_strings("half", json!({"bootstrapServers": address, "securityProtocol": "SASL_SSL", "saslMechanism": "GSSAPI"}))
+        .put_strings(
+            "half",
+            json!({"bootstrapServers": address, "securityProtocol": "SASL_SSL", "saslMechanism": "GSSAPI"}),
+        )
         .await;
     world.apply("half", &json!({"bindingSecret": {"name": "half"}})).await;
     let message = world.until_ready_is("half", "SecretInvalid").await;
-    assert!(message.contains("saslMechanism of Secret half is none of PLAIN"), "{message}");
+    assert!(message.contains("saslMechanism of Secret half must be one of PLAIN"), "{message}");
 }
 
 #[tokio::test]
@@ -349,17 +366,17 @@ async fn connection_errors_are_reported_until_fixed() {
             "mechanism",
             scram(&[("/bootstrapServers", address("PLAIN")), ("/tls", Value::Null)]),
             "KafkaAuthFailed",
-            "but PLAIN",
+            "only PLAIN",
         ),
         ("ca", scram(&[("/tls/caSecret/name", json!("other-ca"))]), "SecretInvalid", "spec.kafka.tls.caSecret"),
-        ("pem", scram(&[("/tls/caSecret/name", json!("no-certificate"))]), "SecretInvalid", "no certificate in PEM"),
+        ("pem", scram(&[("/tls/caSecret/name", json!("no-certificate"))]), "SecretInvalid", "no PEM certificate"),
         ("secret", scram(&[("/sasl/secret/name", json!("absent"))]), "SecretMissing", "no Secret absent"),
         ("key", scram(&[("/sasl/secret/passwordKey", json!("pass"))]), "SecretMissing", "it has password, username"),
         (
             "certificate",
             with(tls.clone(), &[("/bootstrapServers", address("MUTUAL"))]),
             "KafkaAuthFailed",
-            "wants a client certificate: set spec.kafka.tls.clientSecret",
+            "requires a client certificate: set spec.kafka.tls.clientSecret",
         ),
         (
             "plain-at-tls",
@@ -411,7 +428,7 @@ async fn replay_survives_ca_and_password_rotation() {
     };
     story.until_replay("try", "the CA error", is_waiting("is not trusted")).await;
     world.put_strings("ca", json!({"ca.crt": world.secured.other_ca})).await;
-    story.until_replay("try", "the password error", is_waiting("does not take the credentials")).await;
+    story.until_replay("try", "the password error", is_waiting("rejected the credentials")).await;
     world.put_strings("user", json!({"username": USER, "password": "another"})).await;
     let started = std::time::Instant::now();
     let has_resumed = |status: &DLQReplayStatus| reason(status) != "KafkaUnreachable";

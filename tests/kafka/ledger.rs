@@ -96,7 +96,8 @@ fn outcome(uid: &str, step: u32) -> Entry {
 async fn ledger_is_created_once() {
     let fixture = fixture(3).await;
     assert_eq!(Ledger::find(&fixture.admin, &fixture.spec.topic).await.unwrap(), None);
-    let (created, concurrent) = tokio::join!(Ledger::ensure(&fixture.admin, &fixture.spec), Ledger::ensure(&fixture.admin, &fixture.spec));
+    let (created, concurrent) =
+        tokio::join!(Ledger::ensure(&fixture.admin, &fixture.spec), Ledger::ensure(&fixture.admin, &fixture.spec));
     let created = created.unwrap();
     assert_eq!(created, concurrent.unwrap());
     assert_eq!(Ledger::find(&fixture.admin, &fixture.spec.topic).await.unwrap(), Some(created.clone()));

@@ -46,14 +46,14 @@ async fn assert_throttled_but_complete(story: &Story, count: i64, quota: &str) {
     let was_reported = Cell::new(false);
     let is_finished = |status: &DLQReplayStatus| {
         let message = message(status);
-        if message.contains("throttled by a quota") && message.contains(quota) {
+        if message.contains("throttled by a Kafka") && message.contains(quota) {
             was_reported.set(true);
         }
         // Until the quota is detected, a busy machine can make Kafka look unreachable for a few seconds.
         assert!(!was_reported.get() || reason(status) != "KafkaUnreachable", "{message}");
         status.completion_time.is_some()
     };
-    story.until_replay_within(Duration::from_secs(300), "try", "its end", is_finished).await;
+    story.until_replay_within(Duration::from_secs(300), "try", "the replay to finish", is_finished).await;
     assert_delivered_once(story, count).await;
     assert!(was_reported.get(), "the status never named {quota}");
 }

@@ -288,7 +288,9 @@ async fn fetcher_finds_all_scattered_records() {
     let fetcher = Fetcher::new(&topic.settings);
     let fetched = fetcher.fetch(&wanted).await.unwrap();
     assert!(fetched.iter().map(|(at, _)| at).eq(wanted.iter().cloned()));
-    assert!(fetched.iter().all(|(at, record)| values(std::slice::from_ref(record)) == [format!("value-{}", at.offset)]));
+    assert!(
+        fetched.iter().all(|(at, record)| values(std::slice::from_ref(record)) == [format!("value-{}", at.offset)])
+    );
 }
 
 #[tokio::test]

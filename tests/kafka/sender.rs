@@ -55,8 +55,10 @@ fn edge_case_records(topic: &Topic) -> Vec<Outgoing> {
         for headers in [Vec::new(), headers.clone()] {
             let key = key.map(Bytes::copy_from_slice);
             let value = value.map(Bytes::copy_from_slice);
-            records
-                .push(Outgoing { headers: headers.into_iter().collect(), ..Outgoing::new(partition_of(topic, 2), key, value) });
+            records.push(Outgoing {
+                headers: headers.into_iter().collect(),
+                ..Outgoing::new(partition_of(topic, 2), key, value)
+            });
         }
     }
     records
@@ -162,7 +164,7 @@ async fn sender_is_fenced_during_transaction() {
         let first = Sender::own(&topic.settings, &id).await.unwrap();
         let (paused, is_paused) = std::sync::mpsc::channel();
         let (resume, resumed) = std::sync::mpsc::channel();
-        let records = vec![outgoing(&topic, 0, "of the first")];
+        let records = vec![outgoing(&topic, 0, "from the first sender")];
         let before = topic.end(0);
         let first = tokio::spawn(first.transact(records, pause(paused, resumed, closing)));
         tokio::task::spawn_blocking(move || is_paused.recv().unwrap()).await.unwrap();
@@ -173,7 +175,8 @@ async fn sender_is_fenced_during_transaction() {
         let error = first.await.unwrap().err().unwrap();
         assert!(matches!(&error, SendError::Fenced { .. }), "{error}");
 
-        let (_, sent, _) = second.transact(vec![outgoing(&topic, 0, "of the second")], no_closing_records).await.unwrap();
+        let (_, sent, _) =
+            second.transact(vec![outgoing(&topic, 0, "from the second sender")], no_closing_records).await.unwrap();
         assert!(topic.read_all(0, ReadUncommitted).await.iter().any(|record| record.offset == before));
         let committed = offsets(&topic.read_all(0, ReadCommitted).await);
         assert!(!committed.contains(&before) && committed.contains(&sent[0].offset), "{committed:?}");

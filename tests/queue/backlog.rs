@@ -92,7 +92,9 @@ async fn dismissal_clears_expiry_warning() {
     story.reject_until(3).await;
     let degraded = || async {
         let dlq = story.dlqs().get(name).await.expect("the ShareGroupDLQ");
-        conditions::find(dlq.conditions(), conditions::DEGRADED).map(|condition| condition.reason.clone()).unwrap_or_default()
+        conditions::find(dlq.conditions(), conditions::DEGRADED)
+            .map(|condition| condition.reason.clone())
+            .unwrap_or_default()
     };
     until("the warning", degraded, |reason| reason == "BacklogExpiresSoon").await;
     story.create_replay("junk", json!({"action": "Dismiss", "selection": {"limit": 1}})).await;
@@ -188,10 +190,12 @@ async fn ledger_index_reads_incrementally() {
     write(first_dlq, &[sent(1, 0..10), sent(2, 20..25)]).await;
     read_more(2).await;
     let gone = PartitionSets::from([(0, OffsetSet::from_iter(7..9))]);
-    write(second_dlq, &[Entry::Dismissed(Dismissed { uid: "b".into(), number: 0, letters: vec![], gone, at: 1 })]).await;
+    write(second_dlq, &[Entry::Dismissed(Dismissed { uid: "b".into(), number: 0, letters: vec![], gone, at: 1 })])
+        .await;
     write(first_dlq, &[sent(3, 25..30)]).await;
     read_more(2).await;
-    let ranges = |dlq, partition| done.of(dlq).and_then(|partitions| partitions.get(&partition)).map(OffsetSet::to_ranges);
+    let ranges =
+        |dlq, partition| done.of(dlq).and_then(|partitions| partitions.get(&partition)).map(OffsetSet::to_ranges);
     assert_eq!(ranges(first_dlq, 1).as_deref(), Some("0-9,20-29"));
     assert_eq!((ranges(second_dlq, 0).as_deref(), ranges(second_dlq, 1)), (Some("7-8"), None));
 }

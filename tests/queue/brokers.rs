@@ -58,7 +58,7 @@ async fn required_prefix_applies_without_broker_prefix() {
     world.apply("named", &kafka.direct(), json!({"topic": {"create": "Always", "name": "letters"}})).await;
     // The first reconcile may still see the broker's old setting.
     let names_flag =
-        |object: &ShareGroupDLQ| ready(object).is_some_and(|(_, message)| message.contains("--required-prefix asks"));
+        |object: &ShareGroupDLQ| ready(object).is_some_and(|(_, message)| message.contains("the operator's --required-prefix"));
     until("the operator's own prefix", || world.get("named"), names_flag).await;
     world.apply("unnamed", &kafka.direct(), json!({"topic": {"create": "Always"}})).await;
     let object = world.reaches("unnamed", "Ready").await;
@@ -114,7 +114,11 @@ async fn topic_recreated_by_broker_is_adopted_and_repaired() {
 
     let _operator = Operator::start(name, &[]).await;
     until("its partitions", partitions, |count| *count == Some(3)).await;
-    until("its retention", || story.clients.config("TOPIC", topic, "retention.ms"), |value| value.as_deref() == Some("-1"))
-        .await;
+    until(
+        "its retention",
+        || story.clients.config("TOPIC", topic, "retention.ms"),
+        |value| value.as_deref() == Some("-1"),
+    )
+    .await;
     until("the dead letters", || story.dead_letters(), |dead_letters| dead_letters.len() == 2).await;
 }

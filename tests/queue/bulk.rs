@@ -63,9 +63,13 @@ async fn requests_are_batched_and_idle_objects_write_nothing() {
     wait_for_resyncs(&operator, 3).await;
     let kafka_requests = kafka.proxy.requests();
     let total: usize = kafka_requests.values().sum();
-    assert!(total <= 5 * 40, "requests by API key, for three to five reconciles of {OBJECTS} objects: {kafka_requests:?}");
+    assert!(
+        total <= 5 * 40,
+        "requests by API key, for three to five reconciles of {OBJECTS} objects: {kafka_requests:?}"
+    );
     let requests = gate.requests();
-    let is_expected = |request: &&String| ["/leases/", "watch=true", "/secrets/"].iter().any(|part| request.contains(part));
+    let is_expected =
+        |request: &&String| ["/leases/", "watch=true", "/secrets/"].iter().any(|part| request.contains(part));
     let unexpected: Vec<_> = requests.iter().filter(|request| !is_expected(request)).collect();
     assert_eq!(unexpected, Vec::<&String>::new(), "idle objects cost the API server nothing");
     let secrets = requests.iter().filter(|request| request.contains("/secrets/")).count();
@@ -73,16 +77,11 @@ async fn requests_are_batched_and_idle_objects_write_nothing() {
     assert_cached_secret_survives_api_errors(&world, &gate, &operator, &kafka.proxied()).await;
 }
 
-async fn assert_cached_secret_survives_api_errors(
-    world: &World,
-    gate: &ApiGate,
-    operator: &Operator,
-    servers: &str,
-) {
+async fn assert_cached_secret_survives_api_errors(world: &World, gate: &ApiGate, operator: &Operator, servers: &str) {
     gate.keep_back(Some(("/secrets/", 429)));
     wait_for_resyncs(operator, 2).await;
     assert_eq!(unready(world).await, Vec::<String>::new());
-    assert!(operator.log().contains("going on with what was read before"), "{}", operator.log());
+    assert!(operator.log().contains("using the previous connection settings"), "{}", operator.log());
     let spec = binding(world, "new", servers).await;
     world.apply("bulk-new", "", spec).await;
     let object = world.reaches("bulk-new", "ApiServerUnavailable").await;

@@ -150,7 +150,7 @@ async fn deletion_waits_for_kafka_unless_orphaned() {
     world.delete("orphan").await;
     world.delete("waiting").await;
     world.until_blocked("orphan", "redrive.dev/orphan=true").await;
-    world.until_blocked("waiting", "Kafka does not answer").await;
+    world.until_blocked("waiting", "Kafka is unreachable").await;
     world.orphan("orphan", "true").await;
     world.until_gone("orphan").await;
 
@@ -178,7 +178,7 @@ async fn namespace_deletion_does_not_hang_on_kafka() {
     if let Err(error) = world.objects().delete("one", &Default::default()).await {
         panic!("the finalizer should allow a second delete: {error}");
     }
-    world.until_blocked("one", "Kafka does not answer").await;
+    world.until_blocked("one", "Kafka is unreachable").await;
     world.until_gone("one").await;
     assert!(since.elapsed().as_secs() >= 55, "the operator waits for Kafka first");
 }
@@ -205,8 +205,10 @@ async fn disabled_topic_deletion_does_not_block_finalizer() {
 async fn deletion_waits_for_running_replay() {
     let story = Story::with_dead_letters("dlq-busy", 12).await;
     story.apply_dlq(json!({"deletionPolicy": "Delete"})).await;
-    let has_finalizer = |dlq: &redrive::api::ShareGroupDLQ| dlq.metadata.finalizers.as_ref().is_some_and(|all| !all.is_empty());
-    until("the finalizer", async || story.dlqs().get("dlq-busy").await.expect("the object exists"), has_finalizer).await;
+    let has_finalizer =
+        |dlq: &redrive::api::ShareGroupDLQ| dlq.metadata.finalizers.as_ref().is_some_and(|all| !all.is_empty());
+    until("the finalizer", async || story.dlqs().get("dlq-busy").await.expect("the object exists"), has_finalizer)
+        .await;
     story.start_consumer(accept()).await;
     story.create_replay("slow", json!({"action": "Replay", "messagesPerSecond": 1})).await;
     story.until_sent("slow", 1).await;
@@ -256,7 +258,7 @@ async fn finalizer_removal_is_retried() {
     // The object still exists, so the test and the operator race to remove the finalizer. Either may win.
     let _ = world.objects().patch("gone", &PatchParams::default(), &remove_finalizers).await;
     world.until_gone("gone").await;
-    let failures = story.operator.log().matches("the finalizers could not be written").count();
+    let failures = story.operator.log().matches("cannot write the finalizers").count();
     let expected = PATCH_ERRORS.iter().filter(|code| **code != 409).count();
     assert_eq!(failures, expected, "404 and 409 are not logged as failures: {}", story.operator.log());
 }
@@ -304,7 +306,7 @@ async fn older_objects_retain_policy_outlives_it() {
         }
         world.until_gone(younger).await;
         let kept = world.wait_for_events(younger, "TopicKept").await;
-        assert!(kept[0].note.as_ref().is_some_and(|note| note.contains("had them first")), "{kept:?}");
+        assert!(kept[0].note.as_ref().is_some_and(|note| note.contains("retains them")), "{kept:?}");
         assert!(clients.topic(&topic).await.is_some());
         assert_eq!(clients.config("GROUP", group, TOPIC_NAME).await, Some(topic));
     }

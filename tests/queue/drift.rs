@@ -98,7 +98,7 @@ async fn simultaneous_topic_and_group_drift_is_corrected() {
     wait_for_reconciles(&operator, 3).await;
     clients.configure("TOPIC", "dlq.together", "retention.ms", Some("7200000")).await;
     clients.configure("GROUP", "together", TOPIC_NAME, Some("dlq.elsewhere")).await;
-    for phrase in ["dlq.together was changed by others", "together was changed by others"] {
+    for phrase in ["dlq.together was changed outside Redrive", "together was changed outside Redrive"] {
         let reported = || async {
             let events = world.events("together", "DriftCorrected").await;
             events.iter().any(|event| event.note.as_ref().is_some_and(|note| note.starts_with(phrase)))

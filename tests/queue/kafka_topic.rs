@@ -136,7 +136,8 @@ async fn topic_is_changed_only_through_kafka_topic() {
     // Redrive reverts drift in the KafkaTopic.
     strimzi.patch("dlq.made", json!({"spec": {"config": {DLQ_ENABLED: "false"}}})).await;
     strimzi.world.wait_for_events("made", "DriftCorrected").await;
-    let enabled = async || strimzi.topic("dlq.made").await.map(|topic| topic.data["spec"]["config"][DLQ_ENABLED].clone());
+    let enabled =
+        async || strimzi.topic("dlq.made").await.map(|topic| topic.data["spec"]["config"][DLQ_ENABLED].clone());
     until("the topic to be DLQ-enabled again", enabled, |enabled| *enabled == Some(json!("true"))).await;
     // A config that is removed from the spec returns to its default.
     strimzi.apply("made", json!({"partitions": 4, "replicationFactor": 1}), json!({})).await;
@@ -158,12 +159,15 @@ async fn silent_or_failing_topic_operator_is_reported() {
     strimzi.apply("silent", json!({}), json!({})).await;
     strimzi.apply("refused", json!({"replicationFactor": 3}), json!({})).await;
     let is_waiting =
-        |object: &ShareGroupDLQ| message(object).contains("the topic operator is to make topic dlq.silent");
+        |object: &ShareGroupDLQ| message(object).contains("waiting for the Topic Operator to create topic dlq.silent");
     until("the waiting message", || strimzi.world.get("silent"), is_waiting).await;
     let object = strimzi.world.reaches("silent", "TopicOperatorSilent").await;
     assert!(message(&object).contains("runs and watches this namespace"), "{}", message(&object));
     let status = |type_| condition(&object, type_).map(|(status, ..)| status);
-    assert_eq!((status(conditions::RECONCILING), status(conditions::TOPIC_READY)), (Some("True".into()), Some("False".into())));
+    assert_eq!(
+        (status(conditions::RECONCILING), status(conditions::TOPIC_READY)),
+        (Some("True".into()), Some("False".into()))
+    );
     assert_eq!(strimzi.kafka.clients().topic("dlq.silent").await, None);
     assert_eq!(strimzi.kafka.clients().config("GROUP", "silent", TOPIC_NAME).await.unwrap_or_default(), "");
 
@@ -223,7 +227,8 @@ async fn admin_provisioner_leaves_managed_topic_alone() {
     until("their topic", || strimzi.partitions("dlq.admin"), Option::is_some).await;
     let managed = |managed: &str| json!({"metadata": {"annotations": {"strimzi.io/managed": managed}}});
     strimzi.patch("dlq.admin", managed("false")).await;
-    let topic_spec = |provisioner: &str| json!({"provisioner": provisioner, "adopt": true, "config": {RETENTION: "3600000"}});
+    let topic_spec =
+        |provisioner: &str| json!({"provisioner": provisioner, "adopt": true, "config": {RETENTION: "3600000"}});
     strimzi.apply("admin", topic_spec("Admin"), json!({})).await;
     let retention = || strimzi.config("dlq.admin", RETENTION);
     until("the declared retention", retention, |now| now.as_deref() == Some("3600000")).await;

@@ -79,8 +79,9 @@ async fn leader_paused_past_its_lease_steps_down() {
     world.wait_for_leader("second").await;
     first.cont();
     until("the leader to step down", || leads(&first), |leads| !leads).await;
-    let exports_backlog =
-        async |operator: &Operator| operator.get("/metrics").await.unwrap_or_default().contains("\nredrive_backlog_messages{");
+    let exports_backlog = async |operator: &Operator| {
+        operator.get("/metrics").await.unwrap_or_default().contains("\nredrive_backlog_messages{")
+    };
     until(
         "only the new leader to export the backlog",
         async || (exports_backlog(&first).await, exports_backlog(&second).await),

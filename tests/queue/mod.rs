@@ -1,20 +1,20 @@
 //! End-to-end tests of ShareGroupDLQ: the operator binary against a real API server and real brokers.
 
 mod backlog;
-mod unparsable;
 mod brokers;
 mod bulk;
-mod suspend;
 mod deletion;
-mod kafka_topic;
-pub mod obstacles;
-mod leader_election;
-mod ownership;
 mod drift;
-mod states;
-mod topics;
-mod spec_input;
 mod invalid_specs;
+mod kafka_topic;
+mod leader_election;
+pub mod obstacles;
+mod ownership;
+mod spec_input;
+mod states;
+mod suspend;
+mod topics;
+mod unparsable;
 mod warnings;
 mod world;
 

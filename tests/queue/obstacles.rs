@@ -45,7 +45,8 @@ async fn rejected_ledger_is_reported_with_create_command() {
     let clients = strict_broker().await.clients();
     let ledger = Operator::ledger(name);
     let warnings = async || condition(&world.get(name).await, conditions::DEGRADED).unwrap_or_default().2;
-    let message = until("the policy error", warnings, |message| message.contains("max.message.bytes is above 8 MiB")).await;
+    let message =
+        until("the policy error", warnings, |message| message.contains("max.message.bytes is above 8 MiB")).await;
     let command = format!("--create --topic {ledger} --config cleanup.policy=compact");
     assert!(message.lines().any(|line| line.ends_with(&command)), "{message}");
 

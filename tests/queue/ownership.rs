@@ -113,5 +113,5 @@ async fn ownership_is_recorded_before_group_is_configured() {
     world.reaches("known", "Ready").await;
     let log = operator.log();
     let position = |what: &str| log.find(what).unwrap_or_else(|| panic!("{what} is not in the log: {log}"));
-    assert!(position("the ledger knows the topic as Redrive's") < position("set on group known"), "{log}");
+    assert!(position("recorded topic ownership in the ledger") < position("set on group known"), "{log}");
 }

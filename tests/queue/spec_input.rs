@@ -15,14 +15,18 @@ async fn mistyped_group_gets_a_suggestion() {
     for (name, typed) in [("short", "abatement"), ("capitals", "ABATEMENTS")] {
         world.apply(name, &kafka.direct(), json!({"groupId": typed, "topic": {"create": "Always"}})).await;
         world.reaches(name, "GroupNotSeen").await;
-        world.wait_for_warning(name, "GroupNotSeen", &[r#"Did you mean "abatements"?"#, "without a dead-letter topic"]).await;
+        world
+            .wait_for_warning(name, "GroupNotSeen", &[r#"Did you mean "abatements"?"#, "without a dead-letter topic"])
+            .await;
     }
-    let groups_without_dlq =
-        async || world.get("short").await.status.and_then(|status| status.broker).unwrap_or_default().groups_without_dlq;
+    let groups_without_dlq = async || {
+        world.get("short").await.status.and_then(|status| status.broker).unwrap_or_default().groups_without_dlq
+    };
     assert!(groups_without_dlq().await.contains(&"abatements".into()));
     world.apply("abatements", &kafka.direct(), json!({"topic": {"create": "Always"}})).await;
     world.reaches("abatements", "Ready").await;
-    until("the group to have a dead-letter topic", groups_without_dlq, |groups| !groups.contains(&"abatements".into())).await;
+    until("the group to have a dead-letter topic", groups_without_dlq, |groups| !groups.contains(&"abatements".into()))
+        .await;
     clients.stop_share_consumer("abatements").await;
 }
 
@@ -51,11 +55,11 @@ async fn malformed_config_is_reported_by_name() {
     let world = World::new("dlq-misspelt").await;
     let _operator = world.operator("a").await;
     for (topic_config, group_config, expected) in [
-        (json!({"Retention": "1"}), json!({}), "Retention: names of Kafka configs are lower-case letters"),
+        (json!({"Retention": "1"}), json!({}), "Retention: Kafka config names consist of lowercase letters"),
         (
             json!({"retention.ms": "٥٠٠٠"}),
             json!({}),
-            "retention.ms: values of Kafka configs are ASCII letters, digits and signs",
+            "retention.ms: Kafka config values must be ASCII",
         ),
         (json!({}), json!({"errors.deadletterqueue.topic": "a"}), "spec.groupConfig has errors.deadletterqueue.topic:"),
     ] {

@@ -50,9 +50,9 @@ async fn topic_is_owned_despite_lost_create_response() {
     let world = World::new("dlq-unanswered").await;
     let _operator = world.operator("a").await;
     let contains = vec!["dlq.unanswered".to_owned()];
-    let answer = kafka.proxy.hold(Gate { api: CREATE_TOPICS, contains, nth: 1, side: Side::Answer });
+    let response = kafka.proxy.hold(Gate { api: CREATE_TOPICS, contains, nth: 1, side: Side::Answer });
     world.apply("unanswered", &kafka.proxied(), json!({"topic": {"create": "Always"}})).await;
-    answer.reached().await;
+    response.reached().await;
     let object = world.reaches("unanswered", "Ready").await;
     let topic = object.status.and_then(|status| status.topic).expect("it is in the status");
     assert_eq!(topic.origin, Some(TopicOrigin::Created));

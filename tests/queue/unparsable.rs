@@ -25,7 +25,9 @@ impl World {
         });
         let resource = ApiResource::erase::<ShareGroupDLQ>(&());
         let api: Api<DynamicObject> = Api::namespaced_with(self.client.clone(), &self.namespace, &resource);
-        api.patch(name, &PatchParams::apply("test").force(), &Patch::Apply(object)).await.expect("the object is accepted");
+        api.patch(name, &PatchParams::apply("test").force(), &Patch::Apply(object))
+            .await
+            .expect("the object is accepted");
     }
 }
 
@@ -45,7 +47,9 @@ async fn unparsable_replay_is_reported_and_skipped() {
             json!({"apiVersion": "redrive.dev/v1alpha1", "kind": "DLQReplay", "metadata": metadata, "spec": spec});
         cluster.kubectl_with(&["apply", "-f", "-"], &replay.to_string()).await
     };
-    until("the newer schema", async || apply_untyped("bad", "Ask").await, Result::is_ok).await.expect("the schema is in effect");
+    until("the newer schema", async || apply_untyped("bad", "Ask").await, Result::is_ok)
+        .await
+        .expect("the schema is in effect");
     let _operator = Operator::start_in(&cluster, namespace).await;
     let events = world.wait_for_events("bad", "InvalidObject").await;
     assert!(events[0].note.as_ref().is_some_and(|note| note.contains("edit dlqreplay bad")), "{events:?}");
@@ -60,14 +64,19 @@ async fn unparsable_replay_is_reported_and_skipped() {
         "jsonpath={.status.conditions[?(@.type==\"Succeeded\")].reason}",
     ];
     let is_reconciled = |reason: &Result<String, _>| reason.as_deref() == Ok("WaitingForDLQ");
-    until("the valid replay's status", async || cluster.kubectl(&get_reason).await, is_reconciled).await.expect("a reason");
+    until("the valid replay's status", async || cluster.kubectl(&get_reason).await, is_reconciled)
+        .await
+        .expect("a reason");
 }
 
 #[tokio::test]
 async fn unparsable_queue_is_reported_and_skipped() {
     let cluster = Cluster::with_crds().await;
     cluster.namespace(NAMESPACE).await;
-    cluster.kubectl(&["patch", "crd", ShareGroupDLQ::crd_name(), "--type=json", "-p", ADD_NEWER_POLICY]).await.expect("patched");
+    cluster
+        .kubectl(&["patch", "crd", ShareGroupDLQ::crd_name(), "--type=json", "-p", ADD_NEWER_POLICY])
+        .await
+        .expect("patched");
     let world = World { client: cluster.client().await, namespace: NAMESPACE.into() };
     let dry_run = async || {
         let arguments = ["create", "--dry-run=server", "-n", NAMESPACE, "-f", "-"];
@@ -110,6 +119,7 @@ async fn unparsable_queue_is_reported_and_skipped() {
     until("the annotate command", || world.events("broken-first", "InvalidObject"), has_command).await;
     let annotate: Vec<_> = ["-n", NAMESPACE].into_iter().chain(command.split(' ')).collect();
     cluster.kubectl(&annotate).await.expect("the request is accepted");
-    let list = async || cluster.kubectl(&["get", "sharegroupdlqs", "-n", NAMESPACE, "-o", "name"]).await.expect("a list");
+    let list =
+        async || cluster.kubectl(&["get", "sharegroupdlqs", "-n", NAMESPACE, "-o", "name"]).await.expect("a list");
     until("the object to be gone", list, |names| !names.contains("broken-first")).await;
 }

@@ -39,7 +39,7 @@ async fn limits_below_source_topic_are_reported() {
 
     clients.produce("less", 1, 1).await;
     clients.start_share_consumer("less", "less", "less", reject()).await;
-    let size = "max.message.bytes of dlq.less is 1000000, too little for copies of what less (2000000) takes";
+    let size = "max.message.bytes of dlq.less is 1000000, too small for the largest messages of less (2000000)";
     let retention = "retention.ms of dlq.less is 600000000, below that of less (700000000)";
     world.wait_for_warning("less", "MessageSizeBelowSource", &[size, retention]).await;
     clients.stop_share_consumer("less").await;
@@ -85,7 +85,7 @@ async fn imminent_expiry_is_reported() {
     let time = jiff::Timestamp::now().as_millisecond() - 57 * 60_000;
     let dead_letter = forged("expiring", "expiring", 0, 0, json!({"timestamp": time}));
     clients.ask("produce", json!({"topic": "dlq.expiring", "records": [dead_letter]})).await;
-    let phrases = ["Kafka soon deletes dead letters of dlq.expiring", "no replay has sent or dismissed"];
+    let phrases = ["Kafka will soon delete dead letters in dlq.expiring", "no replay has sent or dismissed"];
     world.wait_for_warning("expiring", "BacklogExpiresSoon", &phrases).await;
     world.apply("expiring", &kafka.direct(), spec("86400000")).await;
     world.wait_for_warning("expiring", "NoWarnings", &[]).await;
@@ -107,9 +107,9 @@ async fn dead_letter_cycle_is_reported() {
         clients.start_share_consumer(group, group, source, reject()).await;
     }
     let phrases =
-        ["group round-b reads them, with dlq.round-b", "group round-c reads them, with dlq.round-c, which round-a"];
+        ["group round-b reads them and dead-letters to dlq.round-b", "group round-c reads them and dead-letters to dlq.round-c, which round-a"];
     world.wait_for_warning("round-a", "DeadLetterCycle", &phrases).await;
-    world.wait_for_warning("round-c", "DeadLetterCycle", &["group round-a reads them, with dlq.round-a"]).await;
+    world.wait_for_warning("round-c", "DeadLetterCycle", &["group round-a reads them and dead-letters to dlq.round-a"]).await;
     for group in groups {
         clients.stop_share_consumer(group).await;
     }

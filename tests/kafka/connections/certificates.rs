@@ -65,23 +65,23 @@ async fn openssl_files_connect_or_get_a_remedy() {
     let table = [
         ("p521", ["p521.crt", "client.crt", "client.key"], "Ready", ""),
         ("leaf", ["by-p521.crt", "client.crt", "client.key"], "Ready", ""),
-        ("other", ["by-p256.crt", "client.crt", "client.key"], "SecretInvalid", "no CA that is trusted has signed it"),
+        ("other", ["by-p256.crt", "client.crt", "client.key"], "SecretInvalid", "no trusted CA has signed it"),
         (
             "der",
             ["der", "client.crt", "client.key"],
             "SecretInvalid",
-            "ca.crt of Secret der is binary, and has to be PEM",
+            "ca.crt of Secret der is binary, but must be PEM",
         ),
         ("p12", ["p521.crt", "client.crt", "p12"], "SecretInvalid", "user.key of Secret p12 is binary"),
         (
             "p7",
             ["p521.crt", "p7", "client.key"],
             "SecretInvalid",
-            "user.crt of Secret p7 holds no certificate in PEM: it is PKCS#7",
+            "user.crt of Secret p7 contains no PEM certificate: it is PKCS#7",
         ),
-        ("locked", ["p521.crt", "client.crt", "encrypted"], "SecretInvalid", "protected by a password"),
+        ("locked", ["p521.crt", "client.crt", "encrypted"], "SecretInvalid", "password-protected"),
         ("curve", ["p521.crt", "client.crt", "brainpool"], "SecretInvalid", "on a Brainpool curve"),
-        ("mixed", ["p521.crt", "client.crt", "self.key"], "SecretInvalid", "belongs to none of the certificates"),
+        ("mixed", ["p521.crt", "client.crt", "self.key"], "SecretInvalid", "matches none of its certificates"),
     ];
     for (name, file_names, reason, phrase) in table {
         let [ca, certificate, key] = file_names.map(|file| files.bytes(file));
@@ -107,15 +107,20 @@ async fn self_signed_certificate_needs_trust_host_and_validity() {
         (params.self_signed(&key).expect("a certificate").pem(), key.serialize_pem())
     };
     let table = [
-        (self_signed("127.0.0.1", 2999), Some(self_signed("127.0.0.1", 2999).0), "not itself among those that are trusted"),
-        (self_signed("other.example", 2999), None, "subjectAltName does not have 127.0.0.1"),
+        (
+            self_signed("127.0.0.1", 2999),
+            Some(self_signed("127.0.0.1", 2999).0),
+            "not itself in the trust store",
+        ),
+        (self_signed("other.example", 2999), None, "subjectAltName does not include 127.0.0.1"),
         (self_signed("127.0.0.1", 2001), None, "it expired at 2001"),
     ];
     for (presented, trusted, phrase) in table {
         // Any TLS server works here, because the connection fails during the handshake.
         let address = Tokens::start(&presented).await.url("");
         let tls = Some(Tls { ca: trusted.or(Some(presented.0)), ..Tls::default() });
-        let error = Admin::connect(&Settings { tls, ..Settings::plaintext(address) }).cluster().await.expect_err(phrase);
+        let error =
+            Admin::connect(&Settings { tls, ..Settings::plaintext(address) }).cluster().await.expect_err(phrase);
         assert!(matches!(&error, AdminError::TrustBroker { reason, .. } if reason.contains(phrase)), "{error}");
     }
 }

@@ -55,7 +55,7 @@ async fn password_hints_do_not_reveal_the_password() {
     let world = World::begin("connections-odd").await;
     let table = [
         ("space", format!("{PASSWORD} "), "The password ends in a space"),
-        ("quotes", format!("\"{PASSWORD}\""), "The password stands in quotes"),
+        ("quotes", format!("\"{PASSWORD}\""), "The password is in quotes"),
         ("twice", base64(PASSWORD), "The password looks like base64"),
     ];
     for (name, password, phrase) in table {
@@ -64,9 +64,11 @@ async fn password_hints_do_not_reveal_the_password() {
         let message = world.until_ready_says(name, "KafkaAuthFailed", phrase).await;
         assert!(!message.contains(PASSWORD) && !message.contains(&password), "{message}");
     }
-    world.put_strings("slip", json!({"bootstrapServers": world.secured.address("PLAIN"), "securityProtocol": "TLS"})).await;
+    world
+        .put_strings("slip", json!({"bootstrapServers": world.secured.address("PLAIN"), "securityProtocol": "TLS"}))
+        .await;
     world.apply("slip", &json!({"bindingSecret": {"name": "slip"}})).await;
-    world.until_ready_says("slip", "SecretInvalid", "securityProtocol of Secret slip is none of").await;
+    world.until_ready_says("slip", "SecretInvalid", "securityProtocol of Secret slip must be one of").await;
 }
 
 #[tokio::test]

@@ -11,7 +11,8 @@ impl World {
             json!({"name": "tls", "port": 9093, "type": "internal", "tls": true, "configuration": configuration});
         let status =
             json!({"name": "tls", "bootstrapServers": self.secured.address("SCRAM"), "certificates": certificates});
-        let patch = json!({"spec": {"kafka": {"listeners": [listener]}}, "status": {"listeners": [status]}}).to_string();
+        let patch =
+            json!({"spec": {"kafka": {"listeners": [listener]}}, "status": {"listeners": [status]}}).to_string();
         let arguments = ["-n", namespace, "patch", "kafkas.kafka.strimzi.io", "our", "--type=merge", "-p", &patch];
         Cluster::shared().await.kubectl(&arguments).await.expect("the Kafka is changed");
     }
@@ -60,7 +61,10 @@ async fn cross_namespace_cluster_requires_a_grant() {
 
     kubectl(&grant).await;
     world.until_ready_is(name, "Ready").await;
-    strimzi::topics(&client, name).get(&format!("dlq.{name}-{name}")).await.expect("the KafkaTopic is in the object's namespace");
+    strimzi::topics(&client, name)
+        .get(&format!("dlq.{name}-{name}"))
+        .await
+        .expect("the KafkaTopic is in the object's namespace");
     kubectl(&format!(
         "-n {owner} create secret generic admin --from-literal=username={USER} --from-literal=password={PASSWORD}"
     ))
@@ -98,5 +102,5 @@ async fn listener_certificates_and_user_secrets_are_resolved() {
     let _operator = Operator::start_trusting(name, &world.secured.ca).await;
     world.apply("public", &with(strimzi_connection(our, "user"), &[("/tls", json!({}))])).await;
     world.until_ready_is("public", "Ready").await;
-    world.until_ready_says("copied", "SecretInvalid", "no CA that is trusted has signed it").await;
+    world.until_ready_says("copied", "SecretInvalid", "no trusted CA has signed it").await;
 }

@@ -1,7 +1,7 @@
 //! Validation of addresses and flags as users type them.
 
 use super::*;
-use crate::support::Cluster;
+use crate::support::{Cluster, Kafka};
 
 #[tokio::test]
 async fn bootstrap_servers_accept_kafka_syntax_and_valid_ports() {
@@ -19,7 +19,7 @@ async fn bootstrap_servers_accept_kafka_syntax_and_valid_ports() {
         assert_eq!(rejection(servers).await, None, "{servers:?}");
     }
     let ports = ["a:99999", "a:0", "a:65536, b:1", "a:1,b:100000"].map(|servers| (servers, "from 1 to 65535"));
-    let forms = ["a:1, b", " ", "a:1;b:2", "https://a:443"].map(|servers| (servers, "is host:port"));
+    let forms = ["a:1, b", " ", "a:1;b:2", "https://a:443"].map(|servers| (servers, "list of host:port"));
     for (servers, phrase) in ports.into_iter().chain(forms) {
         let message = rejection(servers).await.unwrap_or_default();
         assert!(message.contains(phrase), "{servers:?}: {message}");
@@ -29,18 +29,21 @@ async fn bootstrap_servers_accept_kafka_syntax_and_valid_ports() {
 #[test]
 fn invalid_name_flags_fail_at_startup() {
     let table = [
-        ("--namespaces=Default", "lower-case letters"),
-        ("--namespaces=default;shop", "separate several by commas"),
-        ("--namespaces= ,", "leave it out to work in all"),
-        ("--lease-namespace=Shop", "lower-case letters"),
-        ("--lease-name=My Lease", "a Lease's name"),
-        ("--ledger-topic=redrive ledger", "a topic's name"),
+        ("--namespaces=Default", "lowercase letters"),
+        ("--namespaces=default;shop", "separate namespaces with commas"),
+        ("--namespaces= ,", "omit it to watch all"),
+        ("--lease-namespace=Shop", "lowercase letters"),
+        ("--lease-name=My Lease", "a Lease name"),
+        ("--ledger-topic=redrive ledger", "a topic name"),
     ];
     for (flag, phrase) in table {
         let mut operator = std::process::Command::new(env!("CARGO_BIN_EXE_redrive"));
         let output =
             operator.env_clear().env("KUBECONFIG", "/dev/null").args(["run", flag]).output().expect("it starts");
-        assert!(!output.status.success() && String::from_utf8_lossy(&output.stderr).contains(phrase), "{flag}: {output:?}");
+        assert!(
+            !output.status.success() && String::from_utf8_lossy(&output.stderr).contains(phrase),
+            "{flag}: {output:?}"
+        );
     }
 }
 

@@ -18,7 +18,7 @@ async fn oversized_batch_is_reported_until_limit_is_raised() {
     let dead_letter = forged(&story.name, &story.name, 0, 1, json!({}));
     story.clients.ask("produce", json!({"topic": story.dead_letter_topic(), "records": [dead_letter]})).await;
     story.create_replay("try", json!({})).await;
-    let phrase = "unpacking-0@1: it unpacks to more than 32 MiB";
+    let phrase = "unpacking-0@1: it decompresses to more than 32 MiB";
     story.until_replay("try", phrase, |status| message(status).contains(phrase)).await;
 
     story.operator.terminate();
