@@ -396,7 +396,7 @@ async fn brokers_without_write_acl_are_reported() {
          authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer\nsuper.users=User:ANONYMOUS\n"
     );
     let listeners = &[("AMONG", "SASL_PLAINTEXT")];
-    let kafka = Kafka::localize(Options { listeners, properties, ..Options::default() }).await;
+    let kafka = Kafka::own(Options { listeners, properties, ..Options::default() }).await;
     let acl = |resource: &str, resource_name: &str, operation: &str| json!({"resource": resource, "name": resource_name, "operation": operation, "principal": "User:broker"});
     kafka.clients().ask("allow", acl("CLUSTER", "kafka-cluster", "ALL")).await;
     // The brokers need Describe to report a group's progress.

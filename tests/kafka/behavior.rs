@@ -83,10 +83,11 @@ async fn dead_lettering_works_with_three_replicas() {
     let (kafka, _guard) = three_brokers().await;
     let dead_letters = reject_ten(kafka, "facts-three", json!({})).await;
     assert_eq!(dead_letters.len(), 10);
-    let topic = kafka.clients().ask("describeTopic", json!({"topic": "dlq.facts-three"})).await;
+    let clients = kafka.clients();
+    let topic = clients.ask("describeTopic", json!({"topic": "dlq.facts-three"})).await;
     assert_eq!(topic["replicationFactor"], json!(3));
 
     // The group has settled the rejected records, so they are not delivered again.
-    let offsets = || kafka.clients().ask("shareOffsets", json!({"group": "facts-three"}));
+    let offsets = || clients.ask("shareOffsets", json!({"group": "facts-three"}));
     until("the records to be settled", offsets, |offsets| offsets[0]["lag"] == 0).await;
 }

@@ -133,9 +133,9 @@ async fn history_holds_only_its_own_queues_entries() {
     let other_dlq = TopicId::from_u128(33);
     assert!(fixture.read(&ledger, dlq).await.unwrap().is_empty());
 
-    let sender = fixture.own(dlq).await;
+    let sender = fixture.sender(dlq).await;
     let sender = write(sender, &ledger, dlq, &[claim(2), start("a")]).await;
-    let other = write(fixture.own(other_dlq).await, &ledger, other_dlq, &[claim(9), start("b")]).await;
+    let other = write(fixture.sender(other_dlq).await, &ledger, other_dlq, &[claim(9), start("b")]).await;
     let sender = write(sender, &ledger, dlq, &[outcome("a", 1), outcome("a", 2)]).await;
     drop((sender, other));
 
@@ -153,7 +153,7 @@ async fn cached_history_matches_a_fresh_read() {
     let dlq = TopicId::from_u128(1);
     let ledger = fixture.ensure().await;
     let fresh_read = async || Histories::default().read(&ledger, &fixture.admin, &fixture.settings, dlq).await.unwrap();
-    let mut sender = write(fixture.own(dlq).await, &ledger, dlq, &[claim(1), start("a")]).await;
+    let mut sender = write(fixture.sender(dlq).await, &ledger, dlq, &[claim(1), start("a")]).await;
     for step in 1..=3 {
         sender = write(sender, &ledger, dlq, &[outcome("a", step)]).await;
         let (one, other) = tokio::try_join!(fixture.read(&ledger, dlq), fixture.read(&ledger, dlq)).unwrap();
@@ -180,7 +180,7 @@ async fn entry_of_several_mebibytes_round_trips() {
     let entry = Entry::Start(entry);
     let size = entry.outgoing(&ledger, dlq).value.unwrap().len();
     assert!(size > 5 << 20, "{size} bytes");
-    write(fixture.own(dlq).await, &ledger, dlq, std::batch::from_ref(&entry)).await;
+    write(fixture.sender(dlq).await, &ledger, dlq, std::slice::from_ref(&entry)).await;
     let history = fixture.read(&ledger, dlq).await.unwrap();
     assert_eq!(history.replays["large"].start.clone().map(Entry::Start), Some(entry));
 }
@@ -191,7 +191,7 @@ async fn ten_thousand_entries_are_read() {
     let ledger = fixture.ensure().await;
     let dlq = TopicId::from_u128(2);
     let entries: Vec<Entry> = (0..10_000).map(|step| outcome("a", step)).collect();
-    let mut sender = fixture.own(dlq).await;
+    let mut sender = fixture.sender(dlq).await;
     sender = write(sender, &ledger, dlq, &[start("a")]).await;
     for batch in entries.chunks(100) {
         sender = write(sender, &ledger, dlq, batch).await;
@@ -205,7 +205,7 @@ async fn successor_reads_only_committed_entries() {
     let fixture = fixture(1).await;
     let ledger = fixture.ensure().await;
     let dlq = TopicId::from_u128(3);
-    let first = write(fixture.own(dlq).await, &ledger, dlq, &[claim(1), start("a")]).await;
+    let first = write(fixture.sender(dlq).await, &ledger, dlq, &[claim(1), start("a")]).await;
     // Pause the first sender in a transaction, which the second sender's initialization then aborts.
     let (paused, is_paused) = tokio::sync::oneshot::channel();
     let (resume, resumed) = std::sync::mpsc::channel::<()>();
@@ -216,7 +216,7 @@ async fn successor_reads_only_committed_entries() {
         Vec::new()
     }));
     is_paused.await.unwrap();
-    let second = fixture.own(dlq).await;
+    let second = fixture.sender(dlq).await;
     let history = fixture.read(&ledger, dlq).await.unwrap();
     assert_eq!(history.claim.as_ref().map(|claim| claim.term), Some(1));
     assert!(history.replays["a"].outcomes.is_empty());
@@ -238,7 +238,7 @@ async fn read_waits_for_other_open_transactions() {
     let value = entry.value.unwrap();
     other.send(BaseRecord::to(&ledger.topic).partition(0).key(&key[..]).payload(&value[..])).unwrap();
     other.flush(Duration::from_secs(10)).unwrap();
-    write(fixture.own(dlq).await, &ledger, dlq, &[claim(7)]).await;
+    write(fixture.sender(dlq).await, &ledger, dlq, &[claim(7)]).await;
 
     let commit = async {
         tokio::time::sleep(Duration::from_secs(1)).await;
@@ -269,7 +269,7 @@ async fn undecodable_entry_error_has_its_offset() {
     let dlq = TopicId::from_u128(6);
     let mut unknown_version = claim(1).outgoing(&ledger, dlq);
     unknown_version.value = Some(r#"{"v":2,"kind":"claim","entry":{}}"#.into());
-    let (sender, sent, _) = fixture.own(dlq).await.transact(vec![unknown_version], |_| Vec::new()).await.unwrap();
+    let (sender, sent, _) = fixture.sender(dlq).await.transact(vec![unknown_version], |_| Vec::new()).await.unwrap();
     drop(sender);
     let error = fixture.read(&ledger, dlq).await.unwrap_err();
     assert!(matches!(&error, LedgerError::DecodeEntry { at, .. } if at.offset == sent[0].offset), "{error}");

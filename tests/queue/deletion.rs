@@ -180,7 +180,7 @@ async fn namespace_deletion_does_not_hang_on_kafka() {
     }
     world.until_blocked("one", "Kafka is unreachable").await;
     world.until_gone("one").await;
-    assert!(since.elapsed().as_secs() >= 55, "the operator waits for Kafka first");
+    assert!(started.elapsed().as_secs() >= 55, "the operator waits for Kafka first");
 }
 
 #[tokio::test]

@@ -78,7 +78,7 @@ async fn leader_paused_past_its_lease_steps_down() {
     let second = world.operator("second").await;
     world.wait_for_leader("second").await;
     first.cont();
-    until("the leader to step down", || leads(&first), |leads| !leads).await;
+    until("the leader to step down", || is_leader(&first), |is_leader| !is_leader).await;
     let exports_backlog = async |operator: &Operator| {
         operator.get("/metrics").await.unwrap_or_default().contains("\nredrive_backlog_messages{")
     };
@@ -106,7 +106,7 @@ async fn isolated_leader_steps_down_before_takeover() {
     let second = operator("second").await;
     first.api.freeze();
     // The old leader must step down while it still holds the lease.
-    until("the leader to step down", || leads(&first), |leads| !leads).await;
+    until("the leader to step down", || is_leader(&first), |is_leader| !is_leader).await;
     assert_eq!(world.lease().await.holder_identity.as_deref(), Some("first"));
     world.wait_for_leader("second").await;
     first.api.thaw();
@@ -129,7 +129,7 @@ async fn leader_campaigns_again_after_losing_lease() {
         world.leases().replace("redrive", &Default::default(), &lease).await.ok()
     };
     until("the lease to be taken", take, Option::is_some).await;
-    until("the leader to step down", || leads(&operator), |leads| !leads).await;
+    until("the leader to step down", || is_leader(&operator), |is_leader| !is_leader).await;
     // The other holder never renews, so its lease expires.
     assert_eq!(world.wait_for_leader("own").await.lease_transitions, Some(term + 2));
 }
