@@ -304,7 +304,12 @@ async fn each_missing_replay_acl_is_reported() {
             "may not describe the ledger".into(),
         ),
         ("ledger-read", ("TOPIC", ledger, "READ"), "DLQNotReady", format!("not authorized to read topic {ledger}")),
-        ("letters-read", ("TOPIC", "dlq.", "READ"), "DLQNotReady", format!("not authorized to read topic {dead_letters}")),
+        (
+            "letters-read",
+            ("TOPIC", "dlq.", "READ"),
+            "DLQNotReady",
+            format!("not authorized to read topic {dead_letters}"),
+        ),
         ("describe", ("TOPIC", name, "DESCRIBE"), "DLQNotReady", "and on every topic that its members read".into()),
         ("configs", ("TOPIC", name, "DESCRIBE_CONFIGS"), "Blocked", format!("grant DescribeConfigs on topic {name}")),
         ("read", ("TOPIC", name, "READ"), "Blocked", format!("grant Read on topic {name}")),
@@ -361,7 +366,8 @@ async fn hidden_resources_are_reported_and_block_deletion() {
     find_acl(&story, "TOPIC", name, "DESCRIBE").apply("deny", &story).await;
     let _second = Operator::start(name, &[]).await;
     let message = || until_ready(&story, "Ready");
-    until("the hidden source topic to be reported", message, |message| message.contains("No source topics were found")).await;
+    until("the hidden source topic to be reported", message, |message| message.contains("No source topics were found"))
+        .await;
 
     let unseen = json!({
         "resource": "GROUP", "name": "permissions-unseen", "operation": "DESCRIBE_CONFIGS", "principal": format!("User:{USER}"),

@@ -57,8 +57,9 @@ async fn required_prefix_applies_without_broker_prefix() {
     kafka.clients().configure("BROKER", "", PREFIX, Some("")).await;
     world.apply("named", &kafka.direct(), json!({"topic": {"create": "Always", "name": "letters"}})).await;
     // The first reconcile may still see the broker's old setting.
-    let names_flag =
-        |object: &ShareGroupDLQ| ready(object).is_some_and(|(_, message)| message.contains("the operator's --required-prefix"));
+    let names_flag = |object: &ShareGroupDLQ| {
+        ready(object).is_some_and(|(_, message)| message.contains("the operator's --required-prefix"))
+    };
     until("the operator's own prefix", || world.get("named"), names_flag).await;
     world.apply("unnamed", &kafka.direct(), json!({"topic": {"create": "Always"}})).await;
     let object = world.reaches("unnamed", "Ready").await;

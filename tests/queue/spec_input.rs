@@ -56,11 +56,7 @@ async fn malformed_config_is_reported_by_name() {
     let _operator = world.operator("a").await;
     for (topic_config, group_config, expected) in [
         (json!({"Retention": "1"}), json!({}), "Retention: Kafka config names consist of lowercase letters"),
-        (
-            json!({"retention.ms": "٥٠٠٠"}),
-            json!({}),
-            "retention.ms: Kafka config values must be ASCII",
-        ),
+        (json!({"retention.ms": "٥٠٠٠"}), json!({}), "retention.ms: Kafka config values must be ASCII"),
         (json!({}), json!({"errors.deadletterqueue.topic": "a"}), "spec.groupConfig has errors.deadletterqueue.topic:"),
     ] {
         let spec = json!({"topic": {"create": "Always", "config": topic_config}, "groupConfig": group_config});

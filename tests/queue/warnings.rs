@@ -106,10 +106,14 @@ async fn dead_letter_cycle_is_reported() {
     for (group, source) in groups.into_iter().zip(["dlq.round-c", "dlq.round-a", "dlq.round-b"]) {
         clients.start_share_consumer(group, group, source, reject()).await;
     }
-    let phrases =
-        ["group round-b reads them and dead-letters to dlq.round-b", "group round-c reads them and dead-letters to dlq.round-c, which round-a"];
+    let phrases = [
+        "group round-b reads them and dead-letters to dlq.round-b",
+        "group round-c reads them and dead-letters to dlq.round-c, which round-a",
+    ];
     world.wait_for_warning("round-a", "DeadLetterCycle", &phrases).await;
-    world.wait_for_warning("round-c", "DeadLetterCycle", &["group round-a reads them and dead-letters to dlq.round-a"]).await;
+    world
+        .wait_for_warning("round-c", "DeadLetterCycle", &["group round-a reads them and dead-letters to dlq.round-a"])
+        .await;
     for group in groups {
         clients.stop_share_consumer(group).await;
     }

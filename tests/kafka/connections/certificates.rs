@@ -107,11 +107,7 @@ async fn self_signed_certificate_needs_trust_host_and_validity() {
         (params.self_signed(&key).expect("a certificate").pem(), key.serialize_pem())
     };
     let table = [
-        (
-            self_signed("127.0.0.1", 2999),
-            Some(self_signed("127.0.0.1", 2999).0),
-            "not itself in the trust store",
-        ),
+        (self_signed("127.0.0.1", 2999), Some(self_signed("127.0.0.1", 2999).0), "not itself in the trust store"),
         (self_signed("other.example", 2999), None, "subjectAltName does not include 127.0.0.1"),
         (self_signed("127.0.0.1", 2001), None, "it expired at 2001"),
     ];
