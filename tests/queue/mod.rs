@@ -1,20 +1,20 @@
-//! ShareGroupDLQ and the operator that keeps it, as whole: the real program, a real API server, real brokers.
+//! End-to-end tests of ShareGroupDLQ: the operator binary against a real API server and real brokers.
 
 mod backlog;
-mod broken;
 mod brokers;
 mod bulk;
-mod declared;
 mod deletion;
+mod drift;
+mod invalid_specs;
 mod kafka_topic;
+mod leader_election;
 pub mod obstacles;
-mod operators;
 mod ownership;
-mod repairs;
+mod spec_input;
 mod states;
+mod suspend;
 mod topics;
-mod typing;
-mod unfit;
+mod unparsable;
 mod warnings;
 mod world;
 
