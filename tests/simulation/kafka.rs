@@ -1,20 +1,20 @@
 //! The model of a Kafka cluster: plain state, changed by one request at a time and by the passing of time.
 
 pub mod configs;
-mod describing;
+mod describe;
 pub mod log;
-mod reading;
+mod fetch;
 pub mod share_group;
 mod topics;
 pub mod transactions;
 pub mod wire;
-mod writing;
+mod produce;
 
 use self::configs::Configs;
 use self::log::{Log, record};
 use self::share_group::ShareGroup;
 use self::transactions::Coordinator;
-use super::dice::Dice;
+use super::rng::Dice;
 use super::system::Millis;
 use kafka_protocol::ResponseError;
 use std::collections::BTreeMap;

@@ -3,7 +3,7 @@
 
 mod api_server;
 mod conformance;
-mod dice;
+mod rng;
 mod faults;
 mod kafka;
 mod ledger_model;
@@ -16,7 +16,7 @@ mod schemas;
 mod system;
 mod world;
 
-use self::dice::Dice;
+use self::rng::Dice;
 use self::queues::Queues;
 use self::replays::Replays;
 use self::world::{Plot, World};

@@ -1,6 +1,6 @@
 //! The connections between operators and brokers. Each keeps its order, as TCP does; among them there is none.
 
-use super::dice::Dice;
+use super::rng::Dice;
 use super::kafka::Kafka;
 use super::kafka::wire::api_of;
 use super::system::{Millis, now};

@@ -1,14 +1,14 @@
 //! A history of ShareGroupDLQs, in rounds: some deeds and faults, then rest, in which all has to be as declared.
 
 mod invariants;
-mod others;
+mod other_clients;
 mod permissions;
 mod round;
 mod user;
 
 use self::permissions::Ownership;
 use self::round::Round;
-use super::dice::Dice;
+use super::rng::Dice;
 use super::faults::{Fault, Faults};
 use super::kafka::configs::Resource;
 use super::kafka::{DEAD_LETTERS, GROUP, Kafka, SOURCE};

@@ -1,7 +1,7 @@
 //! Fixed histories, which few seeds reach: objects are made while watch events are lost, and then come in pages.
 
 use super::api_server::way_to_kafka;
-use super::dice::Dice;
+use super::rng::Dice;
 use super::kafka::GROUP;
 use super::queues::Queues;
 use super::replays::Replays;

@@ -2,13 +2,13 @@
 
 mod faults;
 mod invariants;
-mod truth;
+mod oracle;
 mod user;
 
 use self::invariants::Invariants;
 use self::user::User;
 use super::api_server::{NAMESPACE, time, way_to_kafka};
-use super::dice::Dice;
+use super::rng::Dice;
 use super::faults::{Fault, Faults};
 use super::kafka::share_group::Temper::{Accepts, Dawdles, Fickle, Hangs, Rejects, Releases};
 use super::kafka::{ARCHIVE, CLUSTER, DEAD_LETTERS, GROUP, Kafka, LEDGER, SOURCE};

@@ -1,7 +1,7 @@
 //! The client's calls, held against the schemas in Kafka's own jar: a message is made from the schema alone, with another
 //! value in each field, and has to be read into fields of the same names and written back to the same bytes.
 
-use super::dice::Dice;
+use super::rng::Dice;
 use super::kafka::Kafka;
 use super::kafka::wire::{Call, api_of, put_length, put_text, sized};
 use crate::support::cache;

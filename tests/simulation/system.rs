@@ -3,7 +3,7 @@
 //! Timers, timestamps, the order of hash maps and the choices of `select!` all come from these two functions, so that the
 //! product needs no seam for any of them. Until [`simulate`] is called they hand on to the real ones.
 
-use super::dice::Dice;
+use super::rng::Dice;
 use libc::{c_int, c_uint, c_void, clockid_t, timespec};
 use std::sync::atomic::{AtomicI64, Ordering::Relaxed};
 use std::sync::{LazyLock, Mutex, OnceLock};

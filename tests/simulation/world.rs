@@ -1,7 +1,7 @@
 //! What all histories have: Kafka, the API server, operators, the network between them, and time that passes.
 
 use super::api_server::ApiServer;
-use super::dice::Dice;
+use super::rng::Dice;
 use super::faults::{Fault, Faults};
 use super::kafka::Kafka;
 use super::network::Network;

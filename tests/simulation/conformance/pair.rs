@@ -1,6 +1,6 @@
 //! A real broker and the model side by side: each call goes to both, and their answers have to agree.
 
-use crate::simulation::dice::Dice;
+use crate::simulation::rng::Dice;
 use crate::simulation::kafka::log::{encode, record};
 use crate::simulation::kafka::transactions::Producer;
 use crate::simulation::kafka::wire::{sized, text};

@@ -4,7 +4,7 @@ use super::configs::{DELIVERIES, ISOLATION, LOCK_DURATION, Resource};
 use super::log::{Log, record};
 use super::wire::text;
 use super::{DEAD_LETTERS, GROUP, Kafka, SOURCE};
-use crate::simulation::dice::Dice;
+use crate::simulation::rng::Dice;
 use crate::simulation::system::Millis;
 use bytes::Bytes;
 use redrive::kafka::config::{CONSENT, COPY, OFFSET_RESET, TOPIC_NAME};

@@ -2,7 +2,7 @@
 
 use super::{GROUPS, Queues, TOPICS, is_deleted};
 use crate::simulation::api_server::way_to_kafka;
-use crate::simulation::dice::Dice;
+use crate::simulation::rng::Dice;
 use crate::simulation::kafka::configs::{Configs, DELIVERIES};
 use crate::simulation::system::{now, tell};
 use crate::simulation::world::World;

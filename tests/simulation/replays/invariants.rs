@@ -1,6 +1,6 @@
 //! What is always true: each status that a user could read, and the ledger, are held against what really happened.
 
-use super::truth::{Letters, Written};
+use super::oracle::{Letters, Written};
 use crate::simulation::kafka::{DEAD_LETTERS, Kafka, LEDGER};
 use crate::simulation::system::{Millis, now, tell};
 use kube::ResourceExt;

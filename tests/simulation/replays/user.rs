@@ -2,7 +2,7 @@
 
 use super::Replays;
 use super::invariants::reason;
-use crate::simulation::dice::Dice;
+use crate::simulation::rng::Dice;
 use crate::simulation::kafka::{ARCHIVE, GROUP};
 use crate::simulation::system::{Millis, tell};
 use crate::simulation::world::World;

@@ -1,7 +1,7 @@
 //! What others do to Kafka behind the operator's back.
 
 use super::{GROUPS, Queues, TOPICS};
-use crate::simulation::dice::Dice;
+use crate::simulation::rng::Dice;
 use crate::simulation::kafka::configs::{Configs, DELIVERIES, SEGMENT};
 use crate::simulation::system::{now, tell};
 use crate::simulation::world::World;
