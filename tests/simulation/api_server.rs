@@ -1,4 +1,4 @@
-//! As much of an API server as the controllers ask for.
+//! A model of the Kubernetes API server that supports only what the controllers use.
 
 mod store;
 
@@ -16,68 +16,74 @@ use std::sync::{Arc, Mutex};
 
 pub const NAMESPACE: &str = "shop";
 
-type Call = (Request<Bytes>, oneshot::Sender<Response<Body>>);
+type PendingRequest = (Request<Bytes>, oneshot::Sender<Response<Body>>);
 
 #[derive(Default)]
 pub struct ApiServer {
     pub replays: Store<DLQReplay>,
     pub queues: Store<ShareGroupDLQ>,
-    /// A ShareGroupDLQ that no list or watch brings: told of it, the controller of DLQReplays would look at them in an order
-    /// that depends on memory addresses.
-    pub given_queue: Option<Bytes>,
-    /// Until then no write is taken.
-    pub refuses_until: Millis,
-    /// The next write is taken, and its writer is told that it was not.
-    pub loses_answer: bool,
+    /// A ShareGroupDLQ that only GET returns. If a list or watch returned it, the DLQReplay controller would reconcile
+    /// its replays in an order that depends on memory addresses.
+    pub unlisted_queue: Option<Bytes>,
+    /// Writes fail until this time.
+    pub rejects_writes_until: Millis,
+    /// Makes the next write succeed but return an error.
+    pub loses_next_response: bool,
     down_until: Millis,
-    calls: Arc<Mutex<Vec<Call>>>,
+    pending: Arc<Mutex<Vec<PendingRequest>>>,
 }
 
 impl ApiServer {
     pub fn client(&self) -> Client {
-        let calls = self.calls.clone();
+        let pending = self.pending.clone();
         let service = tower::service_fn(move |request: Request<kube::client::Body>| {
-            let (calls, (head, body), (back, answer)) = (calls.clone(), request.into_parts(), oneshot::channel());
+            let calls = calls.clone();
+            let (head, body) = request.into_parts();
+            let (reply, response) = oneshot::channel();
             async move {
                 let request = Request::from_parts(head, body.collect_bytes().await.expect("a body in memory"));
-                calls.lock().expect("no panic while locked").push((request, back));
-                answer.await
+                pending.lock().expect("no panic while locked").push((request, reply));
+                response.await
             }
         });
         Client::new(service, NAMESPACE)
     }
 
     pub fn is_busy(&self) -> bool {
-        !self.calls.lock().expect("no panic while locked").is_empty()
+        !self.pending.lock().expect("no panic while locked").is_empty()
     }
 
     pub fn is_up(&self) -> bool {
         now() >= self.down_until
     }
 
-    /// Answers the calls that were made, or cuts them off.
+    /// Responds to the pending requests, or drops them if the server is down.
     pub fn advance(&mut self) {
-        let mut calls = std::mem::take(&mut *self.calls.lock().expect("no panic while locked"));
-        calls.retain(|_| self.is_up());
-        for (request, back) in calls {
-            // The caller may have crashed since.
-            drop(back.send(self.answer(&request).map_or_else(refusal, Response::new)));
+        let mut pending = std::mem::take(&mut *self.pending.lock().expect("no panic while locked"));
+        if !self.is_up() {
+            calls.clear();
+        }
+        for (request, reply) in pending {
+            // The caller may have crashed since it sent the request.
+            drop(reply.send(self.handle(&request).map_or_else(error_response, Response::new)));
         }
     }
 
-    fn answer(&mut self, request: &Request<Bytes>) -> Result<Body, u16> {
-        let (method, query) = (request.method().as_str(), request.uri().query().unwrap_or_default());
+    fn handle(&mut self, request: &Request<Bytes>) -> Result<Body, u16> {
+        let method = request.method().as_str();
+        let query = request.uri().query().unwrap_or_default();
         let path = request.uri().path().replace(&format!("/namespaces/{NAMESPACE}/"), "/");
-        let (path, is_write) = (path.split('/').skip(1).collect::<Vec<_>>(), method != "GET");
-        let answer = match (path.as_slice(), &self.given_queue) {
+        let path: Vec<_> = path.split('/').skip(1).collect();
+        let is_write = method != "GET";
+        let response = match (path.as_slice(), &self.unlisted_queue) {
             ([_, "events.k8s.io", ..] | [.., "namespaces", NAMESPACE], _) => return Ok(r#"{"metadata": {}}"#.into()),
-            _ if is_write && now() < self.refuses_until => return Err(500),
-            ([.., "sharegroupdlqs", _], Some(given)) => given.clone().into(),
-            ([_, _, _, "sharegroupdlqs", rest @ ..], _) => self.queues.answer(method, rest, query, request.body())?,
-            ([_, _, _, "dlqreplays", rest @ ..], _) => self.replays.answer(method, rest, query, request.body())?,
-            _ => panic!("the model API server does not offer {method} {}", request.uri()),
+            _ if is_write && now() < self.rejects_writes_until => return Err(500),
+            ([.., "sharegroupdlqs", _], Some(queue)) => queue.clone().into(),
+            ([_, _, _, "sharegroupdlqs", rest @ ..], _) => self.queues.handle(method, rest, query, request.body())?,
+            ([_, _, _, "dlqreplays", rest @ ..], _) => self.replays.handle(method, rest, query, request.body())?,
+            _ => panic!("the model API server does not support {method} {}", request.uri()),
         };
-        if is_write && std::mem::take(&mut self.loses_answer) { Err(500) } else { Ok(answer) }
+        if is_write && std::mem::take(&mut self.loses_next_response) { Err(500) } else { Ok(response) }
     }
 
     pub fn stall_watches(&mut self) {
@@ -85,32 +91,32 @@ impl ApiServer {
         self.queues.stall_watches();
     }
 
-    pub fn end_watches(&mut self) {
-        self.replays.end_watches();
-        self.queues.end_watches();
+    pub fn close_watches(&mut self) {
+        self.replays.close_watches();
+        self.queues.close_watches();
     }
 
-    pub fn stop_for(&mut self, time: Millis) {
-        self.down_until = self.down_until.max(now() + time);
-        self.end_watches();
+    pub fn stop_for(&mut self, duration: Millis) {
+        self.down_until = self.down_until.max(now() + duration);
+        self.close_watches();
     }
 }
 
-/// `spec.kafka`.
-pub fn way_to_kafka() -> Value {
+/// Returns a `spec.kafka` that points at the model cluster.
+pub fn kafka_spec() -> Value {
     json!({"bootstrapServers": format!("{}:{}", ADDRESS.0, ADDRESS.1)})
 }
 
-/// In whole seconds, as Kubernetes keeps times.
+/// Converts simulated time to a Kubernetes timestamp, which has whole seconds.
 pub fn time(at: Millis) -> Time {
     Time(jiff::Timestamp::from_second((EPOCH + at) / 1000).expect("a time"))
 }
 
-fn refusal(code: u16) -> Response<Body> {
-    Response::builder().status(code).body(failure(code).into()).expect("a response")
+fn error_response(code: u16) -> Response<Body> {
+    Response::builder().status(code).body(failure_status(code).into()).expect("a response")
 }
 
-fn failure(code: u16) -> String {
+fn failure_status(code: u16) -> String {
     let reason = match code {
         404 => "NotFound",
         409 => "Conflict",

@@ -1,4 +1,4 @@
-//! The model's rules, held against a real broker. [`Pair`] fails wherever the two differ.
+//! Conformance tests that compare the Kafka model with a real broker. [`Pair`] fails a test wherever the two differ.
 
 mod admin;
 mod logs;
@@ -6,13 +6,13 @@ mod pair;
 mod quotas;
 mod share_group;
 
-use self::pair::{Answer, Pair};
+use self::pair::{BrokerResult, Pair};
 use super::kafka::SOURCE;
 use kafka_protocol::ResponseError::*;
 use serde_json::json;
 
-/// A new producer with one record in an open transaction. Its epoch.
-async fn begin(pair: &mut Pair) -> Answer<i16> {
+/// Starts a new producer, writes one record in an open transaction, and returns the producer's epoch.
+async fn begin(pair: &mut Pair) -> BrokerResult<i16> {
     let epoch = pair.init(None).await?;
     pair.add(epoch).await?;
     pair.write(epoch, 0).await?;
@@ -20,11 +20,11 @@ async fn begin(pair: &mut Pair) -> Answer<i16> {
 }
 
 #[tokio::test]
-async fn a_new_producer_aborts_what_is_open_and_fences_the_old_one() -> Answer<()> {
+async fn new_producer_aborts_open_transaction_and_fences() -> BrokerResult<()> {
     let mut pair = Pair::new("model-fence").await;
     let old = begin(&mut pair).await?;
     assert_eq!(pair.fetch(0, true).await?.records, []);
-    assert_eq!(pair.fetch(0, false).await?.extent, [0, 0, 1]);
+    assert_eq!(pair.fetch(0, false).await?.offsets, [0, 0, 1]);
     let new = pair.init(None).await?;
     assert_eq!(pair.fetch(0, true).await?.aborted_from, [0]);
     assert_eq!(pair.write(old, 1).await, Err(InvalidProducerEpoch));
@@ -36,14 +36,14 @@ async fn a_new_producer_aborts_what_is_open_and_fences_the_old_one() -> Answer<(
 }
 
 #[tokio::test]
-async fn a_batch_is_taken_once_in_order_and_only_within_a_transaction() -> Answer<()> {
+async fn writes_are_idempotent_ordered_and_transactional() -> BrokerResult<()> {
     let mut pair = Pair::new("model-sequence").await;
     let epoch = begin(&mut pair).await?;
     assert_eq!(pair.write(epoch, 1).await, Ok(1));
     assert_eq!(pair.write(epoch, 0).await, Ok(0));
     assert_eq!(pair.write(epoch, 3).await, Err(OutOfOrderSequenceNumber));
     pair.commit(epoch).await?;
-    assert_eq!(pair.fetch(0, true).await?.extent, [0, 3, 3]);
+    assert_eq!(pair.fetch(0, true).await?.offsets, [0, 3, 3]);
     assert_eq!(pair.write(epoch, 2).await, Err(TransactionAbortable));
     pair.add(epoch).await?;
     assert_eq!(pair.write(epoch, 1).await, Ok(1));
@@ -51,7 +51,7 @@ async fn a_batch_is_taken_once_in_order_and_only_within_a_transaction() -> Answe
 }
 
 #[tokio::test]
-async fn a_commit_counts_again_until_the_epoch_is_bumped() -> Answer<()> {
+async fn commit_is_idempotent_until_epoch_bump() -> BrokerResult<()> {
     let mut pair = Pair::new("model-bump").await;
     let old = begin(&mut pair).await?;
     pair.commit(old).await?;
@@ -66,7 +66,7 @@ async fn a_commit_counts_again_until_the_epoch_is_bumped() -> Answer<()> {
 }
 
 #[tokio::test]
-async fn a_fenced_producers_bump_aborts_the_transaction_of_its_successor() -> Answer<()> {
+async fn fenced_epoch_bump_aborts_successor_transaction() -> BrokerResult<()> {
     let mut pair = Pair::new("model-late-bump").await;
     let old = pair.init(None).await?;
     let new = begin(&mut pair).await?;
@@ -76,32 +76,32 @@ async fn a_fenced_producers_bump_aborts_the_transaction_of_its_successor() -> An
 }
 
 #[tokio::test]
-async fn a_transaction_that_times_out_fences_its_producer() -> Answer<()> {
+async fn transaction_timeout_fences_producer() -> BrokerResult<()> {
     let mut pair = Pair::new("model-timeout").await;
     pair.timeout = 100;
     let epoch = pair.init(None).await?;
     pair.add(epoch).await?;
-    assert_eq!(pair.fetch(0, true).await?.extent, [0, 1, 1]);
+    assert_eq!(pair.fetch(0, true).await?.offsets, [0, 1, 1]);
     assert_eq!(pair.write(epoch, 0).await, Err(InvalidProducerEpoch));
     assert_eq!(pair.commit(epoch).await, Err(ProducerFenced));
     Ok(())
 }
 
 #[tokio::test]
-async fn deleted_records_are_out_of_range_also_in_an_open_transaction() -> Answer<()> {
+async fn retention_deletes_records_of_open_transaction() -> BrokerResult<()> {
     let mut pair = Pair::new("model-retention").await;
     let epoch = begin(&mut pair).await?;
     pair.write(epoch, 1).await?;
     pair.model.logs(SOURCE)[0].start = 1;
     pair.real.clients().ask("deleteRecords", json!({"topic": "model-retention", "partition": 0, "before": 1})).await;
     assert_eq!(pair.fetch(0, false).await, Err(OffsetOutOfRange));
-    assert_eq!(pair.fetch(1, false).await?.extent, [1, 1, 2]);
+    assert_eq!(pair.fetch(1, false).await?.offsets, [1, 1, 2]);
     assert_eq!(pair.fetch(3, false).await, Err(OffsetOutOfRange));
     pair.commit(epoch).await
 }
 
 #[tokio::test]
-async fn a_topic_made_anew_within_a_transaction_commits_and_loses_its_records() -> Answer<()> {
+async fn commit_succeeds_after_topic_is_recreated() -> BrokerResult<()> {
     let mut pair = Pair::new("model-anew").await;
     let epoch = begin(&mut pair).await?;
     pair.real.clients().ask("deleteTopic", json!({"topic": "model-anew"})).await;
@@ -110,6 +110,6 @@ async fn a_topic_made_anew_within_a_transaction_commits_and_loses_its_records() 
     pair.look_up_topic().await;
     assert_eq!(pair.write(epoch, 1).await, Ok(0));
     pair.commit(epoch).await?;
-    assert_eq!(pair.fetch(0, true).await?.extent, [0, 2, 2]);
+    assert_eq!(pair.fetch(0, true).await?.offsets, [0, 2, 2]);
     Ok(())
 }

@@ -1,4 +1,4 @@
-//! The model of a Kafka cluster: plain state, changed by one request at a time and by the passing of time.
+//! The model of a Kafka cluster: plain state that changes with each request and as time advances.
 
 pub mod configs;
 mod describe;
@@ -14,7 +14,7 @@ use self::configs::Configs;
 use self::log::{Log, record};
 use self::share_group::ShareGroup;
 use self::transactions::Coordinator;
-use super::rng::Dice;
+use super::rng::Rng;
 use super::system::Millis;
 use kafka_protocol::ResponseError;
 use std::collections::BTreeMap;
@@ -25,7 +25,7 @@ pub const CLUSTER: &str = "model";
 pub const GROUP: &str = "billing";
 pub const SOURCE: &str = "orders";
 pub const DEAD_LETTERS: &str = "dlq.billing";
-/// A target that no group reads.
+/// A replay target that no group consumes.
 pub const ARCHIVE: &str = "archive";
 pub const LEDGER: &str = "redrive.ledger";
 
@@ -37,7 +37,7 @@ pub struct Topic {
     pub configs: Configs,
 }
 
-/// What a request has done to a topic, or to the configs of a group.
+/// A change that a request made to a topic or to the configs of a group.
 pub enum Change {
     Created(Uuid),
     Altered(Uuid),
@@ -47,14 +47,14 @@ pub enum Change {
 
 pub struct Kafka {
     pub now: Millis,
-    /// Of broker 0; the ports of the others follow.
+    /// The address of broker 0. The other brokers use the following ports.
     pub address: (&'static str, u16),
-    /// Whether each is up.
+    /// Whether each broker is up.
     pub brokers: Vec<bool>,
     /// The broker that coordinates the transactions and the group.
     pub coordinator: i32,
     pub topics: BTreeMap<String, Topic>,
-    /// Kept for the invariants: what was sent there was sent.
+    /// Deleted topics, which the invariants need because the records written to them still count as sent.
     pub deleted: Vec<Topic>,
     pub transactions: Coordinator,
     pub group: ShareGroup,
@@ -62,14 +62,14 @@ pub struct Kafka {
     pub broker_configs: Configs,
     pub changes: Vec<Change>,
     pub quota: Option<wire::Quota>,
-    /// What has happened, for the story.
-    pub news: Vec<String>,
+    /// Events that have not been written to the trace yet.
+    pub events: Vec<String>,
     produced: u32,
-    dice: Dice,
+    rng: Rng,
 }
 
 impl Kafka {
-    pub fn new(brokers: usize, dice: Dice) -> Self {
+    pub fn new(brokers: usize, rng: Rng) -> Self {
         Self {
             now: 0,
             address: ADDRESS,
@@ -83,23 +83,23 @@ impl Kafka {
             broker_configs: Configs::new(),
             changes: Vec::new(),
             quota: None,
-            news: Vec::new(),
+            events: Vec::new(),
             produced: 0,
-            dice,
+            rng,
         }
     }
 
     pub fn advance(&mut self, now: Millis) {
         self.now = now;
         if self.is_up(self.coordinator) {
-            self.tend_transactions();
+            self.advance_transactions();
             self.consume();
         }
     }
 
-    /// In place of the one that has the name.
+    /// Creates a topic, replacing any existing topic of that name.
     pub fn create_topic(&mut self, name: &str, partitions: usize) -> &mut Topic {
-        let id = Uuid::from_u64_pair(self.dice.bits(), self.dice.bits());
+        let id = Uuid::from_u64_pair(self.rng.next_u64(), self.rng.next_u64());
         let partitions = (0..partitions).map(|_| Log::led_by(self.elect())).collect();
         let topic = Topic { name: name.into(), id, created: self.now, partitions, configs: Configs::new() };
         self.delete_topic(name);
@@ -110,20 +110,20 @@ impl Kafka {
         self.deleted.extend(self.topics.remove(name));
     }
 
-    /// Also one that is deleted.
+    /// Finds a topic, even if it was deleted.
     pub fn topic_by_id(&self, id: Uuid) -> &Topic {
-        self.topics.values().chain(&self.deleted).find(|topic| topic.id == id).expect("a topic that there was")
+        self.topics.values().chain(&self.deleted).find(|topic| topic.id == id).expect("the topic existed")
     }
 
-    pub fn was_made_anew(&self, name: &str) -> bool {
+    pub fn was_recreated(&self, name: &str) -> bool {
         self.deleted.iter().any(|topic| topic.name == name)
     }
 
-    /// Writes a record to the source topic as an application does. No two have the same value.
+    /// Writes a record with a unique value to the source topic, as an application would.
     pub fn produce(&mut self) {
         self.produced += 1;
         let record = record(Some(format!("m{}", self.produced).into()), self.now);
-        let partition = self.dice.index(self.topics[SOURCE].partitions.len());
+        let partition = self.rng.index(self.topics[SOURCE].partitions.len());
         self.logs(SOURCE)[partition].append_plain(record);
     }
 
@@ -135,16 +135,17 @@ impl Kafka {
         self.brokers[broker as usize]
     }
 
-    /// Elects all leaders and the coordinator anew. Elections are clean: no record is lost.
+    /// Re-elects all partition leaders and the coordinator. Elections are clean, so no record is lost.
     pub fn move_leaders(&mut self) {
         let mut topics = std::mem::take(&mut self.topics);
         topics.values_mut().flat_map(|topic| &mut topic.partitions).for_each(|log| log.leader = self.elect());
-        (self.topics, self.coordinator) = (topics, self.elect());
+        self.topics = topics;
+        self.coordinator = self.elect();
     }
 
     fn elect(&mut self) -> i32 {
         let live = self.live_brokers();
-        if live.is_empty() { 0 } else { self.dice.pick(&live) }
+        if live.is_empty() { 0 } else { self.rng.pick(&live) }
     }
 
     fn live_brokers(&self) -> Vec<i32> {
@@ -157,7 +158,7 @@ impl Kafka {
         if log.leader == broker { Ok(log) } else { Err(ResponseError::NotLeaderOrFollower) }
     }
 
-    fn coordinates(&self, broker: i32) -> Result<(), ResponseError> {
+    fn check_coordinator(&self, broker: i32) -> Result<(), ResponseError> {
         if self.coordinator == broker { Ok(()) } else { Err(ResponseError::NotCoordinator) }
     }
 }

@@ -1,5 +1,5 @@
-//! The real controllers, engine and Kafka client against a model broker, in simulated time, from a seed.
-//! See docs/design/simulation.md.
+//! Deterministic simulation: runs the real controllers, engine and Kafka client against a model of Kafka, in simulated
+//! time. A seed determines the whole run. See docs/design/simulation.md.
 
 mod api_server;
 mod conformance;
@@ -16,126 +16,140 @@ mod schemas;
 mod system;
 mod world;
 
-use self::rng::Dice;
+use self::rng::Rng;
 use self::queues::Queues;
 use self::replays::Replays;
-use self::world::{Plot, World};
+use self::world::{Workload, World};
 use std::collections::BTreeMap;
 use std::ops::Range;
 use std::process::{Command, exit};
 use std::sync::mpsc::{Receiver, sync_channel};
 use std::{env, panic, thread};
 
-/// Has the seed, in the process that lives through its history.
-const CHILD: &str = "REDRIVE_SIMULATED_SEED";
+/// The environment variable that passes the seed to the child process that simulates it.
+const CHILD_SEED: &str = "REDRIVE_SIMULATED_SEED";
+/// The trace marker for a violated invariant or any other panic.
+const VIOLATION: &str = "VIOLATION";
+/// The start of the last trace line of a successful run.
+const PASSED: &str = "all invariants held";
 
 #[test]
-fn every_history_keeps_the_invariants() {
+fn replay_invariants_hold() {
     run_seeds::<Replays>();
 }
 
 #[test]
-fn every_history_of_queues_ends_as_declared() {
+fn queue_invariants_hold() {
     run_seeds::<Queues>();
 }
 
-fn run_seeds<P: Plot>() {
-    live_if_child(P::live);
-    let seeds = env::var("REDRIVE_SEEDS").map_or(P::SEEDS, |seeds| parse_seeds(&seeds));
-    let (mut tally, mut failed, mut count) = (BTreeMap::<String, u64>::new(), Vec::new(), 0);
-    for (seed, History { story, held }) in histories(P::TEST, &seeds) {
-        count += 1;
-        if seeds == (seed..seed + 1) || (!held && failed.is_empty()) {
-            println!("{story}");
+fn run_seeds<W: Workload>() {
+    run_if_child(W::run);
+    let seeds = env::var("REDRIVE_SEEDS").map_or(W::DEFAULT_SEEDS, |seeds| parse_seeds(&seeds));
+    let mut coverage = BTreeMap::<String, u64>::new();
+    let mut failed = Vec::new();
+    let mut run_count = 0;
+    for (seed, Run { trace, passed }) in run_in_parallel(W::TEST_NAME, &seeds) {
+        run_count += 1;
+        if seeds == (seed..seed + 1) || (!passed && failed.is_empty()) {
+            println!("{trace}");
         }
-        if !held {
-            println!("seed {seed}: {}", story.lines().find(|line| line.contains("BROKEN")).unwrap_or("it was killed"));
+        if !passed {
+            let cause = trace.lines().find(|line| line.contains(VIOLATION)).unwrap_or("the process was killed");
+            println!("seed {seed}: {cause}");
             failed.push(seed);
         }
-        story.lines().filter_map(headline).for_each(|what| *tally.entry(what.into()).or_default() += 1);
+        for name in trace.lines().filter_map(fault_or_outcome) {
+            *coverage.entry(name.into()).or_default() += 1;
+        }
     }
-    assert_eq!(count, seeds.end - seeds.start, "every seed was run");
-    println!("seeds {seeds:?}: {tally:#?}");
+    assert_eq!(run_count, seeds.end - seeds.start, "every seed must run");
+    println!("seeds {seeds:?}: {coverage:#?}");
     assert!(
         failed.is_empty(),
-        "seeds {failed:?} failed. Read one: REDRIVE_SEEDS={} cargo test --workspace --test redrive {}",
+        "seeds {failed:?} failed. To see a trace, run: REDRIVE_SEEDS={} cargo test --workspace --test redrive {}",
         failed[0],
-        P::TEST
+        W::TEST_NAME
     );
-    let missed: Vec<_> =
-        World::<P>::fault_names().chain(P::ENDS.iter().copied()).filter(|what| !tally.contains_key(*what)).collect();
-    assert!(seeds != P::SEEDS || missed.is_empty(), "no history had {missed:?}");
+    let expected = World::<W>::fault_names().chain(W::EXPECTED_OUTCOMES.iter().copied());
+    let missed: Vec<_> = expected.filter(|name| !coverage.contains_key(*name)).collect();
+    assert!(seeds != W::DEFAULT_SEEDS || missed.is_empty(), "no seed covered {missed:?}");
 }
 
-/// The story ends with a checksum of all that went over the wire.
+/// A trace ends with a checksum of all Kafka traffic, so this test compares the traffic too.
 #[test]
-fn a_seed_replays_exactly() {
-    for (test, seed) in (0..10).flat_map(|seed| [(Replays::TEST, seed), (Queues::TEST, seed)]) {
-        let story = History::of(test, seed).story;
-        assert!(story.contains("checksum"), "{test}, seed {seed}: {story}");
-        assert_eq!(story, History::of(test, seed).story, "{test}, seed {seed}");
+fn same_seed_gives_same_trace() {
+    for (test, seed) in (0..10).flat_map(|seed| [(Replays::TEST_NAME, seed), (Queues::TEST_NAME, seed)]) {
+        let trace = Run::in_child(test, seed).trace;
+        assert!(trace.contains("checksum"), "{test}, seed {seed}: {trace}");
+        assert_eq!(trace, Run::in_child(test, seed).trace, "{test}, seed {seed}");
     }
 }
 
-struct History {
-    story: String,
-    held: bool,
+/// The result of simulating one seed.
+struct Run {
+    trace: String,
+    passed: bool,
 }
 
-impl History {
-    /// In a process of its own: clocks are the whole process's, and so is a counter by which tokio seeds `select!`.
-    fn of(test: &str, seed: u64) -> Self {
-        let mut command = Command::new(env::current_exe().expect("this program"));
-        command.args([test, "--exact", "--nocapture", "--quiet"]).env(CHILD, seed.to_string());
-        let output = command.output().expect("this program starts");
-        let story = String::from_utf8_lossy(&[output.stdout, output.stderr].concat()).into_owned();
-        Self { held: output.status.success() && story.contains("all held"), story }
+impl Run {
+    /// Re-executes `test` in a child process. The clocks are process-wide, as is the counter that seeds tokio's
+    /// `select!`, so runs cannot share a process.
+    fn in_child(test: &str, seed: u64) -> Self {
+        let mut command = Command::new(env::current_exe().expect("the path of the test binary"));
+        command.args([test, "--exact", "--nocapture", "--quiet"]).env(CHILD_SEED, seed.to_string());
+        let output = command.output().expect("the test binary starts");
+        let trace = String::from_utf8_lossy(&[output.stdout, output.stderr].concat()).into_owned();
+        Self { passed: output.status.success() && trace.contains(PASSED), trace }
     }
 }
 
-/// On all processors that this process may use.
-fn histories(test: &'static str, seeds: &Range<u64>) -> Receiver<(u64, History)> {
+/// Runs the seeds on all available cores.
+fn run_in_parallel(test: &'static str, seeds: &Range<u64>) -> Receiver<(u64, Run)> {
     let workers = thread::available_parallelism().map_or(1, usize::from);
-    let (done, histories) = sync_channel(workers);
+    let (sender, runs) = sync_channel(workers);
     for worker in 0..workers {
-        let (mut seeds, done) = (seeds.clone().skip(worker).step_by(workers), done.clone());
-        thread::spawn(move || seeds.try_for_each(|seed| done.send((seed, History::of(test, seed)))));
+        let mut seeds = seeds.clone().skip(worker).step_by(workers);
+        let sender = sender.clone();
+        thread::spawn(move || seeds.try_for_each(|seed| sender.send((seed, Run::in_child(test, seed)))));
     }
-    histories
+    runs
 }
 
-/// In the process of a history it does not return.
-fn live_if_child<P: Plot>(live: fn(Dice) -> World<P>) {
-    let Ok(seed) = env::var(CHILD) else { return };
-    let seed = seed.parse().expect("a seed");
-    system::limit_processor(60);
+/// In a child process, runs the workload and exits. In the parent, does nothing.
+fn run_if_child<W: Workload>(run: fn(Rng) -> World<W>) {
+    let Ok(seed) = env::var(CHILD_SEED) else { return };
+    let seed = seed.parse().expect("a numeric seed");
+    system::limit_cpu_time(60);
     system::simulate(seed);
-    // A panic in a task of the operator counts too, though tokio would catch it.
+    // The hook also fails the run on a panic in an operator task, which tokio would otherwise catch.
     panic::set_hook(Box::new(|panic| {
-        system::tell(format!("BROKEN {}", panic.to_string().replace('\n', " ")));
+        system::trace(format!("{VIOLATION} {}", panic.to_string().replace('\n', " ")));
         exit(1);
     }));
-    // A new thread draws the keys of its hash maps anew.
-    let history = thread::Builder::new().stack_size(16 << 20).spawn(move || {
-        let network = live(Dice::new(seed)).network;
-        system::tell(format!("all held; {} requests with checksum {:08x}", network.requests, network.checksum));
+    // A new thread draws new hash map keys, which now come from the seed.
+    let simulation = thread::Builder::new().stack_size(16 << 20).spawn(move || {
+        let network = run(Rng::new(seed)).network;
+        system::trace(format!("{PASSED}; {} requests with checksum {:08x}", network.requests, network.checksum));
     });
-    history.expect("a thread").join().expect("a panic ends the process");
+    simulation.expect("the thread starts").join().expect("the panic hook exits the process");
     exit(0)
 }
 
 fn parse_seeds(text: &str) -> Range<u64> {
     let number =
-        |text: &str| text.trim().parse::<u64>().expect("REDRIVE_SEEDS is a seed or a range, such as 7 or 0..5000");
-    let seeds =
-        text.split_once("..").map_or_else(|| number(text)..number(text) + 1, |(from, to)| number(from)..number(to));
-    assert!(!seeds.is_empty(), "REDRIVE_SEEDS={text} has no seed: the end of a range is not in it");
+        |text: &str| text.trim().parse::<u64>().expect("REDRIVE_SEEDS must be a seed or a range, such as 7 or 0..5000");
+    let seeds = match text.split_once("..") {
+        Some((start, end)) => number(start)..number(end),
+        None => number(text)..number(text) + 1,
+    };
+    assert!(!seeds.is_empty(), "REDRIVE_SEEDS={text} is empty: a range excludes its end");
     seeds
 }
 
-/// The fault or the end that a line of a story tells of.
-fn headline(line: &str) -> Option<&str> {
+/// Extracts the name from a `FAULT` or `END` line of a trace.
+fn fault_or_outcome(line: &str) -> Option<&str> {
     let (_, event) = line.trim_start().split_once(' ')?;
-    let what = event.strip_prefix(" FAULT ").or_else(|| event.strip_prefix(" END "))?;
-    what.split(" (").next()
+    let detail = event.strip_prefix(" FAULT ").or_else(|| event.strip_prefix(" END "))?;
+    detail.split(" (").next()
 }

@@ -1,8 +1,8 @@
-//! The connections between operators and brokers. Each keeps its order, as TCP does; among them there is none.
+//! The simulated network between operators and brokers. As with TCP, order is preserved only within a connection.
 
-use super::rng::Dice;
+use super::rng::Rng;
 use super::kafka::Kafka;
-use super::kafka::wire::api_of;
+use super::kafka::wire::api_key;
 use super::system::{Millis, now};
 use bytes::Bytes;
 use kafka_protocol::messages::ApiKey::{EndTxn, Produce};
@@ -16,22 +16,22 @@ use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 use tokio::sync::mpsc::{UnboundedReceiver, UnboundedSender, unbounded_channel};
 
 thread_local! {
-    /// Port and way back of every connection, by its number. No way back: it is cut.
+    /// The broker port and response channel of each connection, indexed by connection ID. A closed one has no channel.
     static PEERS: RefCell<Vec<(u16, Option<UnboundedSender<Bytes>>)>> = const { RefCell::new(Vec::new()) };
     static WRITTEN: RefCell<Vec<(usize, Bytes)>> = const { RefCell::new(Vec::new()) };
 }
 
-/// What happens to one request or to its answer.
+/// A fault that affects one request or its response.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Mishap {
+pub enum NetworkFault {
     LostRequest,
-    LateRequest,
-    /// The client sees its connection cut. The request arrives all the same, and late.
-    StrayRequest,
-    LostAnswer,
-    LateAnswer,
-    DoubledAnswer,
-    /// Requests still arrive. No answer does, and nobody is told.
+    DelayedRequest,
+    /// The client sees its connection close, but the request still arrives after a delay.
+    OrphanedRequest,
+    LostResponse,
+    DelayedResponse,
+    DuplicateResponse,
+    /// Requests still arrive but responses do not, and the client sees no error.
     HalfOpen,
 }
 
@@ -39,147 +39,157 @@ pub struct Request {
     connection: usize,
     term: u64,
     pub frame: Bytes,
-    /// With its delay, where it is one.
-    pub mishap: Option<(Mishap, Millis)>,
+    /// The injected fault, and the delay for faults that have one.
+    pub fault: Option<(NetworkFault, Millis)>,
 }
 
-/// A commit that outlives its connection does harm only within a later transaction. By chance alone it hardly ever arrives then.
+/// Holds back a commit from a closed connection. It is harmful only if it arrives during a subsequent transaction,
+/// which random delays almost never achieve.
 #[derive(Clone, Copy, PartialEq, Eq)]
-enum StrayCommit {
+enum OrphanedCommit {
     None,
     Next,
-    /// On this connection, until a later batch is written.
+    /// The commit is held on this connection until another record batch is written.
     Held(usize),
 }
 
 #[derive(Default)]
 struct Connection {
     requests: VecDeque<(Millis, Request)>,
-    answers: VecDeque<(Millis, Bytes)>,
+    responses: VecDeque<(Millis, Bytes)>,
     muted_until: Millis,
     is_half_open: bool,
 }
 
 pub struct Network {
     connections: Vec<Connection>,
-    /// Those with something on its way.
+    /// The connections with a request or response in flight.
     busy: Vec<usize>,
     pub latency: Millis,
     pub requests: u64,
-    /// When a fault last made a request late.
-    pub last_held_up: Millis,
-    /// Of every byte in either direction, and when it went.
+    /// When a fault last delayed a request.
+    pub last_delayed_at: Millis,
+    /// A checksum of every request and response, and of when each request was served.
     pub checksum: u32,
-    stray_commit: StrayCommit,
-    dice: Dice,
+    orphaned_commit: OrphanedCommit,
+    rng: Rng,
 }
 
 impl Network {
-    pub fn new(latency: Millis, dice: Dice) -> Self {
-        NETWORK.set(connect).expect("one network in a process");
-        let (connections, busy, stray_commit) = (Vec::new(), Vec::new(), StrayCommit::None);
-        Self { connections, busy, latency, requests: 0, last_held_up: -1, checksum: 0, stray_commit, dice }
+    pub fn new(latency: Millis, rng: Rng) -> Self {
+        NETWORK.set(connect).expect("a process has only one network");
+        Self {
+            connections: Vec::new(),
+            busy: Vec::new(),
+            latency,
+            requests: 0,
+            last_delayed_at: -1,
+            checksum: 0,
+            orphaned_commit: OrphanedCommit::None,
+            rng,
+        }
     }
 
     pub fn hold_next_commit(&mut self) {
-        self.stray_commit = StrayCommit::Next;
+        self.orphaned_commit = OrphanedCommit::Next;
     }
 
     fn hold_commit(&mut self, request: &mut Request) {
-        const AT_MOST: Millis = 5000;
-        if self.stray_commit == StrayCommit::Next && api_of(&request.frame) == EndTxn {
-            request.mishap = Some((Mishap::StrayRequest, AT_MOST));
-            self.stray_commit = StrayCommit::Held(request.connection);
+        const MAX_DELAY: Millis = 5000;
+        if self.orphaned_commit == OrphanedCommit::Next && api_key(&request.frame) == EndTxn {
+            request.fault = Some((NetworkFault::OrphanedRequest, MAX_DELAY));
+            self.orphaned_commit = OrphanedCommit::Held(request.connection);
         }
     }
 
     fn release_commit(&mut self) {
-        if let StrayCommit::Held(number) = self.stray_commit
-            && self.dice.one_in(2)
+        if let OrphanedCommit::Held(id) = self.orphaned_commit
+            && self.rng.one_in(2)
         {
-            self.connections[number].requests.iter_mut().for_each(|(due, _)| *due = now());
-            self.stray_commit = StrayCommit::None;
+            self.connections[id].requests.iter_mut().for_each(|(due, _)| *due = now());
+            self.orphaned_commit = OrphanedCommit::None;
         }
     }
 
-    /// What the operator that ran last has written.
+    /// Takes the requests that the most recently run operator wrote to its sockets.
     pub fn take_written(term: u64) -> Vec<Request> {
         WRITTEN
             .take()
             .into_iter()
-            .map(|(connection, frame)| Request { connection, term, frame, mishap: None })
+            .map(|(connection, frame)| Request { connection, term, frame, fault: None })
             .collect()
     }
 
     pub fn send(&mut self, mut request: Request) {
-        let number = request.connection;
-        if PEERS.with_borrow(|peers| peers[number].1.is_none()) {
+        let id = request.connection;
+        if PEERS.with_borrow(|peers| peers[id].1.is_none()) {
             return;
         }
         self.hold_commit(&mut request);
-        if matches!(request.mishap, Some((Mishap::LostRequest | Mishap::StrayRequest, _))) {
-            cut(number);
+        if matches!(request.fault, Some((NetworkFault::LostRequest | NetworkFault::OrphanedRequest, _))) {
+            disconnect(id);
         }
-        let delay = match request.mishap {
-            Some((Mishap::LostRequest, _)) => return,
-            Some((Mishap::LateRequest | Mishap::StrayRequest, delay)) => {
-                self.last_held_up = now();
+        let delay = match request.fault {
+            Some((NetworkFault::LostRequest, _)) => return,
+            Some((NetworkFault::DelayedRequest | NetworkFault::OrphanedRequest, delay)) => {
+                self.last_delayed_at = now();
                 delay
             }
-            _ => self.latency * if self.dice.one_in(12) { self.dice.within(2..6) } else { 1 },
+            _ => self.latency * if self.rng.one_in(12) { self.rng.within(2..6) } else { 1 },
         };
-        self.connections.resize_with(self.connections.len().max(number + 1), Connection::default);
-        self.connections[number].requests.push_back((now() + delay, request));
-        if !self.busy.contains(&number) {
-            self.busy.insert(self.dice.index(self.busy.len() + 1), number);
+        self.connections.resize_with(self.connections.len().max(id + 1), Connection::default);
+        self.connections[id].requests.push_back((now() + delay, request));
+        if !self.busy.contains(&id) {
+            self.busy.insert(self.rng.index(self.busy.len() + 1), id);
         }
     }
 
-    /// Delivers what is due.
+    /// Delivers the requests and responses that are due.
     pub fn advance(&mut self, kafka: &mut Kafka) {
-        for number in self.busy.clone() {
-            while let Some(request) = self.connections[number].next_request() {
+        for id in self.busy.clone() {
+            while let Some(request) = self.connections[id].next_request() {
                 self.serve(request, kafka);
             }
-            while let Some(answer) = take_due(&mut self.connections[number].answers) {
-                let is_heard =
-                    PEERS.with_borrow(|peers| peers[number].1.as_ref().is_some_and(|to| to.send(answer).is_ok()));
-                if !is_heard {
-                    cut(number);
+            while let Some(response) = take_due(&mut self.connections[id].responses) {
+                let is_delivered =
+                    PEERS.with_borrow(|peers| peers[id].1.as_ref().is_some_and(|sender| sender.send(response).is_ok()));
+                if !is_delivered {
+                    disconnect(id);
                 }
             }
         }
-        self.busy.retain(|number| self.connections[*number].due().is_some());
+        self.busy.retain(|id| self.connections[*id].due().is_some());
     }
 
-    fn serve(&mut self, Request { connection: number, term, frame, mishap }: Request, kafka: &mut Kafka) {
-        let broker = i32::from(PEERS.with_borrow(|peers| peers[number].0) - kafka.address.1);
+    fn serve(&mut self, Request { connection: id, term, frame, fault }: Request, kafka: &mut Kafka) {
+        let broker = i32::from(PEERS.with_borrow(|peers| peers[id].0) - kafka.address.1);
         if !kafka.is_up(broker) {
-            return cut(number);
+            return disconnect(id);
         }
-        let (answer, connection) = (kafka.answer(broker, term, &frame), &mut self.connections[number]);
+        let response = kafka.handle(broker, term, &frame);
+        let connection = &mut self.connections[id];
         self.requests += 1;
-        self.checksum = crc32c::crc32c_append(self.checksum, &[&now().to_be_bytes()[..], &frame, &answer].concat());
-        connection.muted_until = now() + Millis::from(kafka.throttle(api_of(&frame)));
-        match mishap {
+        self.checksum = crc32c::crc32c_append(self.checksum, &[&now().to_be_bytes()[..], &frame, &response].concat());
+        connection.muted_until = now() + Millis::from(kafka.throttle(api_key(&frame)));
+        match fault {
             _ if connection.is_half_open => {}
-            Some((Mishap::HalfOpen, _)) => connection.is_half_open = true,
-            Some((Mishap::LostAnswer, _)) => cut(number),
-            Some((Mishap::LateAnswer, delay)) => connection.answers.push_back((now() + delay, answer)),
-            Some((Mishap::DoubledAnswer, _)) => connection.answers.extend([(now(), answer.clone()), (now(), answer)]),
-            _ => connection.answers.push_back((now(), answer)),
+            Some((NetworkFault::HalfOpen, _)) => connection.is_half_open = true,
+            Some((NetworkFault::LostResponse, _)) => disconnect(id),
+            Some((NetworkFault::DelayedResponse, delay)) => connection.responses.push_back((now() + delay, response)),
+            Some((NetworkFault::DuplicateResponse, _)) => connection.responses.extend([(now(), response.clone()), (now(), response)]),
+            _ => connection.responses.push_back((now(), response)),
         }
-        if api_of(&frame) == Produce {
+        if api_key(&frame) == Produce {
             self.release_commit();
         }
     }
 
-    /// When each connection has something to deliver next.
+    /// Returns the time of the next delivery on each busy connection.
     pub fn due(&self) -> impl Iterator<Item = Millis> {
-        self.busy.iter().filter_map(|number| self.connections[*number].due())
+        self.busy.iter().filter_map(|id| self.connections[*id].due())
     }
 
-    pub fn cut_all(port: u16) {
+    pub fn disconnect_all(port: u16) {
         PEERS.with_borrow_mut(|peers| peers.iter_mut().filter(|peer| peer.0 == port).for_each(|peer| peer.1 = None));
     }
 }
@@ -191,39 +201,39 @@ impl Connection {
 
     fn due(&self) -> Option<Millis> {
         let request = self.requests.front().map(|(due, _)| self.muted_until.max(*due));
-        request.into_iter().chain(self.answers.front().map(|(due, _)| *due)).min()
+        request.into_iter().chain(self.responses.front().map(|(due, _)| *due)).min()
     }
 }
 
 fn take_due<T>(queue: &mut VecDeque<(Millis, T)>) -> Option<T> {
-    queue.front().filter(|(due, _)| *due <= now())?;
-    queue.pop_front().map(|(_, item)| item)
+    queue.pop_front_if(|(due, _)| *due <= now()).map(|(_, item)| item)
 }
 
-fn cut(connection: usize) {
+fn disconnect(connection: usize) {
     PEERS.with_borrow_mut(|peers| peers[connection].1 = None);
 }
 
 fn connect(port: u16) -> Box<dyn Transport> {
-    let ((back, answers), connection) = (unbounded_channel(), PEERS.with_borrow(Vec::len));
-    PEERS.with_borrow_mut(|peers| peers.push((port, Some(back))));
-    Box::new(Socket { connection, answers, unread: Bytes::new() })
+    let (sender, responses) = unbounded_channel();
+    let connection = PEERS.with_borrow(Vec::len);
+    PEERS.with_borrow_mut(|peers| peers.push((port, Some(sender))));
+    Box::new(Socket { connection, responses, unread: Bytes::new() })
 }
 
-/// The client's end.
+/// The client's end of a connection.
 struct Socket {
     connection: usize,
-    answers: UnboundedReceiver<Bytes>,
+    responses: UnboundedReceiver<Bytes>,
     unread: Bytes,
 }
 
 impl AsyncRead for Socket {
-    fn poll_read(mut self: Pin<&mut Self>, context: &mut Context<'_>, into: &mut ReadBuf<'_>) -> Poll<io::Result<()>> {
+    fn poll_read(mut self: Pin<&mut Self>, context: &mut Context<'_>, buffer: &mut ReadBuf<'_>) -> Poll<io::Result<()>> {
         if self.unread.is_empty() {
-            self.unread = ready!(self.answers.poll_recv(context)).ok_or(io::ErrorKind::ConnectionReset)?;
+            self.unread = ready!(self.responses.poll_recv(context)).ok_or(io::ErrorKind::ConnectionReset)?;
         }
-        let length = self.unread.len().min(into.remaining());
-        into.put_slice(&self.unread.split_to(length));
+        let length = self.unread.len().min(buffer.remaining());
+        buffer.put_slice(&self.unread.split_to(length));
         Poll::Ready(Ok(()))
     }
 }

@@ -1,8 +1,8 @@
-//! Operator processes and their lease. Each process is a tokio runtime that runs a real controller: it
-//! stands still while it is not run, and crashes by being dropped.
+//! Operator processes and their lease. Each process is a tokio runtime that runs a real controller. It is frozen
+//! whenever the simulation does not drive it, and dropping it simulates a crash.
 
 use super::api_server::ApiServer;
-use super::system::{self, Millis, now, tell};
+use super::system::{self, Millis, now, trace};
 use clap::{Args, Command, FromArgMatches};
 use futures::future::BoxFuture;
 use redrive::connect::Connections;
@@ -14,11 +14,12 @@ use tokio::runtime::{Builder, Runtime};
 use tokio::sync::Notify;
 use tokio::task::JoinHandle;
 
-/// How long after a renewal others take the lease. Its holder gives it up sooner.
+/// How long after its last renewal another operator can take the lease.
 const LEASE: Millis = 3000;
+/// How long after its last renewal the leader stops leading.
 const HELD: Millis = 2000;
 const RENEWAL: Millis = 500;
-/// From SIGTERM to the end.
+/// The time from SIGTERM until the process is killed.
 const GRACE: Millis = 6000;
 
 type Controller = fn(Arc<Context>, Shutdown) -> BoxFuture<'static, ()>;
@@ -31,7 +32,7 @@ pub struct Operator {
     controller: Option<JoinHandle<()>>,
     ends_at: Option<Millis>,
     pub frozen_until: Millis,
-    /// Of its time of day.
+    /// The skew of this process's wall clock.
     pub skew: Millis,
 }
 
@@ -39,61 +40,62 @@ pub struct Operators {
     pub all: Vec<Operator>,
     term: u64,
     /// When the lease can be taken.
-    pub free_at: Millis,
+    pub lease_expires_at: Millis,
     config: Config,
-    /// How often the controller renews what is known of a connection.
-    renewal: Duration,
+    /// How often the controller refreshes the cached state of a connection.
+    refresh_interval: Duration,
     controller: Controller,
 }
 
 impl Operators {
-    pub fn new(renewal: Duration, controller: Controller) -> Self {
+    pub fn new(refresh_interval: Duration, controller: Controller) -> Self {
         let flags = Config::augment_args(Command::new("run")).get_matches_from(["run"]);
-        let config = Config::from_arg_matches(&flags).expect("the defaults");
-        Self { all: Vec::new(), term: 0, free_at: 0, config, renewal, controller }
+        let config = Config::from_arg_matches(&flags).expect("the default flags are valid");
+        Self { all: Vec::new(), term: 0, lease_expires_at: 0, config, refresh_interval, controller }
     }
 
     pub fn leader(&mut self) -> Option<&mut Operator> {
         self.all.iter_mut().find(|operator| operator.term() == self.term)
     }
 
-    /// How many run their controller.
-    pub fn at_work(&self) -> usize {
-        self.all.iter().filter(|operator| !operator.is_waiting()).count()
+    /// Counts the operators whose controller is running.
+    pub fn active_count(&self) -> usize {
+        self.all.iter().filter(|operator| !operator.is_standby()).count()
     }
 
     pub fn crash_leader(&mut self) {
         self.all.retain(|operator| operator.term() != self.term);
     }
 
-    /// Another one leads, and the old leader believes for so long that it still does, as with a clock that stood still.
-    pub fn depose_unaware(&mut self, time: Millis) {
-        self.free_at = now();
+    /// Frees the lease while the old leader believes for `duration` that it still leads, as if its clock had stopped.
+    pub fn depose_silently(&mut self, duration: Millis) {
+        self.lease_expires_at = now();
         if let Some(leader) = self.leader() {
-            leader.context.leadership.extend(from_now(time));
+            leader.context.leadership.extend(from_now(duration));
         }
     }
 
-    /// Renews the lease, or hands it on.
+    /// Renews the lease, or elects a new leader once it has expired.
     pub fn advance(&mut self, api: &ApiServer) {
         if self.leader().is_some_and(|leader| leader.has_ended()) {
-            self.free_at = now();
+            self.lease_expires_at = now();
         }
         self.all.retain(|operator| !operator.has_ended());
         if !api.is_up() {
             return;
         }
-        if now() >= self.free_at {
+        if now() >= self.lease_expires_at {
             self.elect(api);
-        } else if now() >= self.free_at - LEASE + RENEWAL && self.leader().is_some_and(|leader| leader.renew()) {
-            self.free_at = now() + LEASE;
+        } else if now() >= self.lease_expires_at - LEASE_DURATION + RENEW_INTERVAL && self.leader().is_some_and(|leader| leader.renew()) {
+            self.lease_expires_at = now() + LEASE_DURATION;
         }
     }
 
     fn elect(&mut self, api: &ApiServer) {
-        (self.term, self.free_at) = (self.term + 1, now() + LEASE);
-        let waiting = self.all.iter().position(|operator| operator.is_awake() && operator.is_waiting());
-        let mut operator = match waiting {
+        self.term += 1;
+        self.lease_expires_at = now() + LEASE;
+        let standby = self.all.iter().position(|operator| operator.is_running() && operator.is_standby());
+        let mut operator = match standby {
             Some(index) => self.all.remove(index),
             None => Operator::start(&format!("operator-{}", self.term), self, api),
         };
@@ -103,13 +105,13 @@ impl Operators {
 }
 
 impl Operator {
-    fn start(identity: &str, of: &Operators, api: &ApiServer) -> Self {
+    fn start(identity: &str, operators: &Operators, api: &ApiServer) -> Self {
         let idle = Arc::new(Notify::new());
         let parked = idle.clone();
         let runtime =
             Builder::new_current_thread().enable_time().on_thread_park(move || parked.notify_waiters()).build();
         let runtime = runtime.expect("a runtime");
-        let context = runtime.block_on(async { context(identity, of, api) });
+        let context = runtime.block_on(async { context(identity, operators, api) });
         Self {
             runtime,
             idle,
@@ -123,10 +125,11 @@ impl Operator {
     }
 
     fn lead(&mut self, term: u64, controller: Controller) {
-        let before = &self.context.leadership;
-        tell(format!("{} leads, in term {term}", before.identity()));
-        self.context.leadership = Leadership::new(before.identity(), before.installation(), term, from_now(HELD));
-        let (context, shutdown) = (Arc::new(self.context.clone()), self.shutdown.1.clone());
+        let previous = &self.context.leadership;
+        trace(format!("{} becomes the leader in term {term}", previous.identity()));
+        self.context.leadership = Leadership::new(previous.identity(), previous.installation(), term, from_now(HELD));
+        let context = Arc::new(self.context.clone());
+        let shutdown = self.shutdown.1.clone();
         self.controller = Some(self.runtime.spawn(async move {
             tokio::select! {
                 () = controller(context.clone(), shutdown) => {}
@@ -135,11 +138,11 @@ impl Operator {
         }));
     }
 
-    /// Until every task waits.
+    /// Runs the process until all its tasks are idle.
     pub fn run(&self) {
         system::set_skew(self.skew);
         self.runtime.block_on(async {
-            // The timers that are due fire here.
+            // Yielding lets expired timers fire.
             tokio::task::yield_now().await;
             self.idle.notified().await;
         });
@@ -149,13 +152,13 @@ impl Operator {
         self.context.leadership.term()
     }
 
-    pub fn is_awake(&self) -> bool {
+    pub fn is_running(&self) -> bool {
         now() >= self.frozen_until
     }
 
     pub fn terminate(&mut self) {
         self.shutdown.0.request();
-        self.ends_at.get_or_insert(now() + GRACE);
+        self.ends_at.get_or_insert(now() + GRACE_PERIOD);
     }
 
     pub fn lose_lease(&self) {
@@ -163,36 +166,37 @@ impl Operator {
     }
 
     fn renew(&self) -> bool {
-        let renews = self.is_awake() && self.context.leadership.is_held();
-        if renews {
-            self.context.leadership.extend(from_now(HELD));
+        let can_renew = self.is_running() && self.context.leadership.is_held();
+        if can_renew {
+            self.context.leadership.extend(from_now(RENEW_DEADLINE));
         }
-        renews
+        can_renew
     }
 
-    fn is_waiting(&self) -> bool {
+    fn is_standby(&self) -> bool {
         self.controller.as_ref().is_none_or(JoinHandle::is_finished)
     }
 
     fn has_ended(&self) -> bool {
-        self.ends_at.is_some_and(|end| now() >= end || self.is_waiting())
+        self.ends_at.is_some_and(|end| now() >= end || self.is_standby())
     }
 }
 
-fn from_now(time: Millis) -> Duration {
-    Duration::from_millis((now() + time).unsigned_abs())
+fn from_now(duration: Millis) -> Duration {
+    Duration::from_millis((now() + duration).unsigned_abs())
 }
 
-fn context(identity: &str, of: &Operators, api: &ApiServer) -> Context {
-    let (client, metrics) = (api.client(), Metrics::default());
+fn context(identity: &str, operators: &Operators, api: &ApiServer) -> Context {
+    let client = api.client();
+    let metrics = Metrics::default();
     Context {
         leadership: Leadership::new(identity, "simulation", 0, Duration::ZERO),
         events: Events::new(client.clone(), identity, metrics.clone()),
         watching: client.clone(),
         client,
         metrics,
-        config: of.config.clone(),
-        connections: Connections::new(of.renewal),
+        config: operators.config.clone(),
+        connections: Connections::new(operators.refresh_interval),
         clusters: Default::default(),
         corrections: Default::default(),
         histories: Default::default(),

@@ -1,4 +1,5 @@
-//! A history of ShareGroupDLQs, in rounds: some deeds and faults, then rest, in which all has to be as declared.
+//! The ShareGroupDLQ workload. Each round applies some actions and faults, waits for steady state, and then checks that
+//! Kafka matches the specs.
 
 mod invariants;
 mod other_clients;
@@ -8,13 +9,13 @@ mod user;
 
 use self::permissions::Ownership;
 use self::round::Round;
-use super::rng::Dice;
-use super::faults::{Fault, Faults};
+use super::rng::Rng;
+use super::faults::{Fault, FaultPlan};
 use super::kafka::configs::Resource;
 use super::kafka::{DEAD_LETTERS, GROUP, Kafka, SOURCE};
 use super::operators::Operators;
-use super::system::{Millis, now, tell};
-use super::world::{Plot, World};
+use super::system::{Millis, now, trace};
+use super::world::{Workload, World};
 use kafka_protocol::messages::ApiKey::{self, *};
 use kube::ResourceExt;
 use redrive::api::{Condition, CreatePolicy, ShareGroupDLQ, conditions};
@@ -22,44 +23,45 @@ use redrive::kafka::config::AUTO_CREATE;
 use std::ops::Range;
 use std::time::Duration;
 
-/// Only the first has a consumer.
+/// Only the first group has a consumer.
 const GROUPS: [&str; 2] = [GROUP, "shipping"];
 const TOPICS: [&str; 2] = [DEAD_LETTERS, "dlq.shipping"];
-/// The operator's default.
+/// The operator's default resync interval.
 const RESYNC: Millis = 60_000;
-/// What a look at Kafka may take, with a call that times out.
-const LOOK: Millis = 15_000;
-/// After the last deed or fault. What is mended for one object, another sees a resync later.
-const RESTS_WITHIN: Millis = 4 * RESYNC;
+/// How long a reconcile can take, including one request that times out.
+const MAX_RECONCILE_TIME: Millis = 15_000;
+/// How long after the last action or fault the operator may still change Kafka. It spans several resyncs because an
+/// object sees a repair made for another object only at its next resync.
+const QUIESCENCE_TIMEOUT: Millis = 4 * RESYNC;
 
 #[derive(Default)]
 pub struct Queues {
     round: Round,
     ownership: Ownership,
-    /// When the user or others last did something.
-    disturbed_at: Millis,
+    /// When the user or another Kafka client last acted.
+    last_action_at: Millis,
     /// When the operator last changed Kafka.
-    changed_at: Millis,
+    last_change_at: Millis,
 }
 
 impl Queues {
-    /// With no object yet.
-    pub fn world(mut dice: Dice) -> World<Self> {
-        let mut kafka = Kafka::new(dice.pick(&[1, 1, 2, 3]), dice.fork());
+    /// Builds a world that has no ShareGroupDLQ yet.
+    pub fn world(mut rng: Rng) -> World<Self> {
+        let mut kafka = Kafka::new(rng.pick(&[1, 1, 2, 3]), rng.fork());
         kafka.create_topic(SOURCE, 1);
-        kafka.broker_configs.insert(AUTO_CREATE.into(), dice.one_in(2).to_string());
-        tell(format!("brokers: {}, with {:?}", kafka.brokers.len(), kafka.broker_configs));
+        kafka.broker_configs.insert(AUTO_CREATE.into(), rng.one_in(2).to_string());
+        trace(format!("brokers: {}, with {:?}", kafka.brokers.len(), kafka.broker_configs));
         let operators = Operators::new(Duration::from_millis(RESYNC.unsigned_abs()), |context, shutdown| {
             Box::pin(redrive::controllers::share_group_dlq::controller::run(context, shutdown))
         });
-        World::new(Self::default(), kafka, operators, dice)
+        World::new(Self::default(), kafka, operators, rng)
     }
 }
 
-impl Plot for Queues {
-    const TEST: &str = "simulation::every_history_of_queues_ends_as_declared";
-    const SEEDS: Range<u64> = 0..160;
-    const ENDS: &[&str] = &[
+impl Workload for Queues {
+    const TEST_NAME: &str = "simulation::queue_invariants_hold";
+    const DEFAULT_SEEDS: Range<u64> = 0..160;
+    const EXPECTED_OUTCOMES: &[&str] = &[
         "Ready",
         "Removed",
         "ResourceConflict",
@@ -70,59 +72,62 @@ impl Plot for Queues {
         "PartitionDecreaseNotSupported",
     ];
     const FAULTS: &[Fault<Self>] = &[
-        ("the user acts in that moment", |world, _| world.user_acts()),
-        ("others act in that moment", |world, _| world.others_act()),
+        ("the user acts concurrently", |world, _| world.run_user_action()),
+        ("another client acts concurrently", |world, _| world.run_client_action()),
     ];
-    const WRITES: &[ApiKey] = &[CreateTopics, CreatePartitions, DeleteTopics, IncrementalAlterConfigs, Produce];
+    const WRITE_APIS: &[ApiKey] = &[CreateTopics, CreatePartitions, DeleteTopics, IncrementalAlterConfigs, Produce];
     const IDLE_TICK: Millis = 1000;
 
-    fn live(dice: Dice) -> World<Self> {
-        let mut world = Self::world(dice);
-        if world.dice.one_in(3) {
-            world.make_topic(DEAD_LETTERS);
+    fn run(rng: Rng) -> World<Self> {
+        let mut world = Self::world(rng);
+        if world.rng.one_in(3) {
+            world.create_external_topic(DEAD_LETTERS);
         }
         world.step();
-        (0..world.dice.within(2..6)).for_each(|_| world.live_round());
+        for _ in 0..world.rng.within(2..6) {
+            world.run_round();
+        }
         world
     }
 
     fn check_step(world: &mut World<Self>) {
         for object in std::mem::take(&mut world.api.queues.written) {
             let ready = ready(&object);
-            tell(format!("{} says {}: {}", object.name_any(), ready.reason, ready.message));
-            world.plot.round.versions.push(object);
+            trace(format!("{} reports {}: {}", object.name_any(), ready.reason, ready.message));
+            world.workload.round.versions.push(object);
         }
         for change in std::mem::take(&mut world.kafka.changes) {
-            world.plot.changed_at = now();
+            world.workload.last_change_at = now();
             world.check_change(&change);
         }
     }
 }
 
 impl World<Queues> {
-    fn live_round(&mut self) {
-        self.plot.round = Round::begin(&self.api, &self.kafka);
-        self.faults = Faults::new(self.dice.pick(&[0, 1, 2, 4]), self.dice.pick(&[2, 4]), 0);
-        // Deeds come close together, at any time between two resyncs.
-        let (first, spread) = (self.dice.within(0..RESYNC), self.dice.pick(&[500, 3000, 15_000]));
-        for _ in 0..self.dice.within(1..7) {
-            let after = first + self.dice.within(0..spread);
-            let deed = if self.dice.one_in(4) { Self::others_act } else { Self::user_acts };
-            self.later(after, deed);
+    fn run_round(&mut self) {
+        self.workload.round = Round::begin(&self.api, &self.kafka);
+        self.faults = FaultPlan::new(self.rng.pick(&[0, 1, 2, 4]), self.rng.pick(&[2, 4]), 0);
+        // The actions of a round are close together, and start at any point in the resync interval.
+        let start = self.rng.within(0..RESYNC);
+        let spread = self.rng.pick(&[500, 3000, 15_000]);
+        for _ in 0..self.rng.within(1..7) {
+            let delay = start + self.rng.within(0..spread);
+            let action = if self.rng.one_in(4) { Self::run_client_action } else { Self::run_user_action };
+            self.schedule(delay, action);
         }
-        while self.has_plans() || now() < self.calm_since().max(self.plot.changed_at) + RESYNC + LOOK {
+        while self.has_scheduled_tasks() || now() < self.last_action_or_fault().max(self.workload.last_change_at) + RESYNC + MAX_RECONCILE_TIME {
             self.step();
             assert!(
-                self.plot.changed_at < self.calm_since() + RESTS_WITHIN,
-                "Kafka comes to rest: it is still changed"
+                self.workload.last_change_at < self.last_action_or_fault() + QUIESCENCE_TIMEOUT,
+                "quiescence: the operator is still changing Kafka"
             );
         }
-        self.settle_ownership();
-        self.check_rest();
+        self.save_ownership();
+        self.check_steady_state();
     }
 
-    fn calm_since(&self) -> Millis {
-        self.plot.disturbed_at.max(self.faults.over_at)
+    fn last_action_or_fault(&self) -> Millis {
+        self.workload.last_action_at.max(self.faults.all_ended_at)
     }
 
     fn may_create(&self, object: &ShareGroupDLQ) -> bool {
@@ -145,8 +150,8 @@ fn is_deleted(object: &ShareGroupDLQ) -> bool {
     object.metadata.deletion_timestamp.is_some()
 }
 
-/// Whether `rival` has the better claim to the group of `object`.
-fn beats(rival: &ShareGroupDLQ, object: &ShareGroupDLQ) -> bool {
-    let age = |of: &ShareGroupDLQ| (of.creation_timestamp(), of.uid());
-    rival.spec.group_id == object.spec.group_id && !is_deleted(rival) && age(rival) < age(object)
+/// Returns whether `other` wins a conflict with `object` over their group.
+fn wins_conflict(other: &ShareGroupDLQ, object: &ShareGroupDLQ) -> bool {
+    let age = |queue: &ShareGroupDLQ| (queue.creation_timestamp(), queue.uid());
+    other.spec.group_id == object.spec.group_id && !is_deleted(other) && age(other) < age(object)
 }

@@ -1,62 +1,64 @@
-//! Fixed histories, which few seeds reach: objects are made while watch events are lost, and then come in pages.
+//! Fixed scenarios that few seeds reach: objects are created while watch events are lost, and the relist is paginated.
 
-use super::api_server::way_to_kafka;
-use super::rng::Dice;
+use super::api_server::kafka_spec;
+use super::rng::Rng;
 use super::kafka::GROUP;
 use super::queues::Queues;
 use super::replays::Replays;
 use super::system::{Millis, now};
-use super::world::{Plot, World};
-use super::{History, live_if_child};
+use super::world::{Workload, World};
+use super::{Run, run_if_child};
 use redrive::api::{DLQReplay, ShareGroupDLQ};
 use serde_json::json;
 
 #[test]
-fn queues_on_any_page_are_looked_at() {
-    live_if_child(with_queues);
-    let History { story, held } = History::of("simulation::relist::queues_on_any_page_are_looked_at", 0);
-    assert!(held, "{story}");
+fn relist_reconciles_queues_on_every_page() {
+    run_if_child(with_queues);
+    let Run { trace, passed } = Run::in_child("simulation::relist::relist_reconciles_queues_on_every_page", 0);
+    assert!(passed, "{trace}");
 }
 
 #[test]
-fn replays_on_any_page_are_looked_at() {
-    live_if_child(with_replays);
-    let History { story, held } = History::of("simulation::relist::replays_on_any_page_are_looked_at", 0);
-    assert!(held, "{story}");
+fn relist_reconciles_replays_on_every_page() {
+    run_if_child(with_replays);
+    let Run { trace, passed } = Run::in_child("simulation::relist::relist_reconciles_replays_on_every_page", 0);
+    assert!(passed, "{trace}");
 }
 
-fn with_queues(dice: Dice) -> World<Queues> {
-    let mut world = Queues::world(dice);
-    (world.api.queues.page_size, world.network.latency) = (1, 30);
-    step_until(&mut world, "a watch", |world| world.api.queues.listeners() == 1);
+fn with_queues(rng: Rng) -> World<Queues> {
+    let mut world = Queues::world(rng);
+    world.api.queues.page_size = 1;
+    world.network.latency = 30;
+    step_until(&mut world, "a watch", |world| world.api.queues.active_watches() == 1);
     world.api.stall_watches();
     for name in ["first", "second", "third"] {
-        let spec = json!({"kafka": way_to_kafka(), "groupId": name, "suspend": true});
+        let spec = json!({"kafka": kafka_spec(), "groupId": name, "suspend": true});
         world.api.queues.create(ShareGroupDLQ::new(name, serde_json::from_value(spec).expect("a spec")), name);
     }
-    world.api.end_watches();
-    step_until(&mut world, "all statuses", |world| world.api.queues.objects.values().all(|of| of.status.is_some()));
+    world.api.close_watches();
+    step_until(&mut world, "all statuses", |world| world.api.queues.objects.values().all(|object| object.status.is_some()));
     world
 }
 
-fn with_replays(dice: Dice) -> World<Replays> {
-    let mut world = Replays::world(dice);
-    (world.api.replays.page_size, world.network.latency) = (1, 30);
-    step_until(&mut world, "a watch", |world| world.api.replays.listeners() == 1);
+fn with_replays(rng: Rng) -> World<Replays> {
+    let mut world = Replays::world(rng);
+    world.api.replays.page_size = 1;
+    world.network.latency = 30;
+    step_until(&mut world, "a watch", |world| world.api.replays.active_watches() == 1);
     world.api.stall_watches();
     for name in ["first", "second", "third"] {
         let spec = json!({"dlqRef": {"name": GROUP}, "action": "Preview"});
         world.api.replays.create(DLQReplay::new(name, serde_json::from_value(spec).expect("a spec")), name);
     }
-    world.api.end_watches();
-    step_until(&mut world, "all statuses", |world| world.api.replays.objects.values().all(|of| of.status.is_some()));
+    world.api.close_watches();
+    step_until(&mut world, "all statuses", |world| world.api.replays.objects.values().all(|object| object.status.is_some()));
     world
 }
 
-fn step_until<P: Plot>(world: &mut World<P>, what: &str, holds: impl Fn(&World<P>) -> bool) {
-    const PATIENCE: Millis = 30_000;
-    while !holds(world) {
-        assert!(now() < PATIENCE, "{what} did not come about");
+fn step_until<W: Workload>(world: &mut World<W>, description: &str, condition: impl Fn(&World<W>) -> bool) {
+    const DEADLINE: Millis = 30_000;
+    while !condition(world) {
+        assert!(now() < DEADLINE, "timed out waiting for {description}");
         world.step();
     }
 }

@@ -1,4 +1,4 @@
-//! A history of replays: a cluster with dead letters, a user who replays them, and what goes wrong meanwhile.
+//! The replay workload: a user replays the dead letters of a small cluster while faults are injected.
 
 mod faults;
 mod invariants;
@@ -7,14 +7,14 @@ mod user;
 
 use self::invariants::Invariants;
 use self::user::User;
-use super::api_server::{NAMESPACE, time, way_to_kafka};
-use super::rng::Dice;
-use super::faults::{Fault, Faults};
-use super::kafka::share_group::Temper::{Accepts, Dawdles, Fickle, Hangs, Rejects, Releases};
+use super::api_server::{NAMESPACE, time, kafka_spec};
+use super::rng::Rng;
+use super::faults::{Fault, FaultPlan};
+use super::kafka::share_group::ConsumerBehavior::{Accepts, AcceptsLate, Random, Hangs, Rejects, Releases};
 use super::kafka::{ARCHIVE, CLUSTER, DEAD_LETTERS, GROUP, Kafka, LEDGER, SOURCE};
 use super::operators::Operators;
-use super::system::{self, Millis, now, tell};
-use super::world::{Plot, TICK, World};
+use super::system::{self, Millis, now, trace};
+use super::world::{Workload, TICK, World};
 use kafka_protocol::messages::ApiKey::{self, AddPartitionsToTxn, EndTxn, InitProducerId, Produce};
 use redrive::controllers::context::Context;
 use redrive::kafka::config::CLEANUP;
@@ -25,10 +25,10 @@ use std::ops::Range;
 use std::sync::Arc;
 use std::time::Duration;
 
-/// A history goes on for so long after all has ended: nothing may be sent then.
-const AFTERMATH: Millis = 2000;
-/// After the last fault.
-const ENDS_WITHIN: Millis = 180_000;
+/// A run continues for this long after all replays have finished, to check that nothing more is sent.
+const COOLDOWN: Millis = 2000;
+/// Every replay must finish within this time after the last fault.
+const COMPLETION_TIMEOUT: Millis = 180_000;
 
 pub struct Replays {
     user: User,
@@ -36,22 +36,22 @@ pub struct Replays {
 }
 
 impl Replays {
-    /// With no replay yet.
-    pub fn world(mut dice: Dice) -> World<Self> {
-        let plot = Self { user: User::new(&mut dice), invariants: Invariants::default() };
-        // No controller of ShareGroupDLQs keeps the connections fresh.
+    /// Builds a world that has dead letters but no replay yet.
+    pub fn world(mut rng: Rng) -> World<Self> {
+        let workload = Self { user: User::new(&mut rng), invariants: Invariants::default() };
+        // The refresh interval is a day, because no ShareGroupDLQ controller runs to refresh the connections.
         let operators =
-            Operators::new(Duration::from_secs(86_400), |context, shutdown| Box::pin(control(context, shutdown)));
-        let mut world = World::new(plot, cluster(&mut dice), operators, dice);
-        world.describe_queue();
+            Operators::new(Duration::from_secs(86_400), |context, shutdown| Box::pin(run_controller(context, shutdown)));
+        let mut world = World::new(workload, build_cluster(&mut rng), operators, rng);
+        world.publish_queue();
         world
     }
 }
 
-impl Plot for Replays {
-    const TEST: &str = "simulation::every_history_keeps_the_invariants";
-    const SEEDS: Range<u64> = 0..1000;
-    const ENDS: &[&str] = &[
+impl Workload for Replays {
+    const TEST_NAME: &str = "simulation::replay_invariants_hold";
+    const DEFAULT_SEEDS: Range<u64> = 0..1000;
+    const EXPECTED_OUTCOMES: &[&str] = &[
         "AllSettled",
         "SentWithoutCheck",
         "Dismissed",
@@ -63,54 +63,55 @@ impl Plot for Replays {
         "LedgerLost",
     ];
     const FAULTS: &[Fault<Self>] = faults::ALL;
-    const WRITES: &[ApiKey] = &[InitProducerId, AddPartitionsToTxn, Produce, EndTxn];
+    const WRITE_APIS: &[ApiKey] = &[InitProducerId, AddPartitionsToTxn, Produce, EndTxn];
     const IDLE_TICK: Millis = TICK;
 
-    fn live(mut dice: Dice) -> World<Self> {
-        let faults = Faults::new(dice.within(2..8), dice.pick(&[4, 8, 16]), dice.pick(&[0, 6, 12, 12]));
-        let mut world = Self::world(dice);
+    fn run(mut rng: Rng) -> World<Self> {
+        let faults = FaultPlan::new(rng.within(2..8), rng.pick(&[4, 8, 16]), rng.pick(&[0, 6, 12, 12]));
+        let mut world = Self::world(rng);
         world.faults = faults;
         world.begin_replays();
-        world.await_ends();
-        world.plot.invariants.check_end(&world.kafka, world.api.replays.objects.values());
+        world.run_until_finished();
+        world.workload.invariants.check_end(&world.kafka, world.api.replays.objects.values());
         world
     }
 
     fn check_step(world: &mut World<Self>) {
-        if world.has_deaf_operator() {
-            world.plot.invariants.put_off_silences();
+        if world.has_operator_without_watch() {
+            world.workload.invariants.postpone_stops();
         }
         for replay in std::mem::take(&mut world.api.replays.written) {
             world.read_status(&replay);
-            world.plot.invariants.check_status(&world.kafka, &replay);
+            world.workload.invariants.check_status(&world.kafka, &replay);
         }
     }
 }
 
 impl World<Replays> {
-    fn has_deaf_operator(&self) -> bool {
-        self.api.replays.listeners() < self.operators.at_work()
+    fn has_operator_without_watch(&self) -> bool {
+        self.api.replays.active_watches() < self.operators.active_count()
     }
 
-    fn await_ends(&mut self) {
-        let mut last_work = now();
-        while now() < last_work + AFTERMATH {
+    fn run_until_finished(&mut self) {
+        let mut last_activity = now();
+        while now() < last_activity + COOLDOWN {
             self.step();
-            let (open, is_delayed) =
-                (&self.plot.user.waits_for, self.network.due().any(|due| due > now() + AFTERMATH / 2));
-            if is_delayed || self.has_deaf_operator() || self.has_plans() || !open.is_empty() {
+            let unfinished = &self.workload.user.unfinished;
+            let is_delayed = self.network.due().any(|due| due > now() + COOLDOWN / 2);
+            if is_delayed || self.has_operator_without_watch() || self.has_scheduled_tasks() || !unfinished.is_empty() {
                 last_work = now();
             }
-            assert!(now() < self.faults.over_at + ENDS_WITHIN, "every replay ends: {open:?} does not");
+            assert!(now() < self.faults.all_ended_at + COMPLETION_TIMEOUT, "termination: {unfinished:?} did not finish");
         }
     }
 
-    /// Writes the ShareGroupDLQ as its controller would after a look at Kafka.
-    fn describe_queue(&mut self) {
+    /// Writes the ShareGroupDLQ as its controller would after a reconcile.
+    fn publish_queue(&mut self) {
         let kafka = &self.kafka;
         let first_ledger = kafka.deleted.iter().find(|topic| topic.name == LEDGER).unwrap_or(&kafka.topics[LEDGER]);
-        let (source, since) = (topic_id_text(kafka.topics[SOURCE].id), time(kafka.topics[SOURCE].created));
-        let other_until = kafka.was_made_anew(SOURCE).then_some(&since);
+        let source = topic_id_text(kafka.topics[SOURCE].id);
+        let since = time(kafka.topics[SOURCE].created);
+        let other_until = kafka.was_recreated(SOURCE).then_some(&since);
         let ready =
             json!({"type": "Ready", "status": "True", "reason": "Ready", "message": "", "lastTransitionTime": time(0)});
         let status = json!({
@@ -119,43 +120,46 @@ impl World<Replays> {
             "topic": {"name": DEAD_LETTERS},
             "sources": [{"topic": SOURCE, "id": source, "since": since, "otherUntil": other_until}],
         });
-        let spec = json!({"groupId": GROUP, "kafka": way_to_kafka()});
+        let spec = json!({"groupId": GROUP, "kafka": kafka_spec()});
         let dlq = json!({"metadata": {"name": GROUP, "namespace": NAMESPACE}, "spec": spec, "status": status});
-        self.api.given_queue = Some(dlq.to_string().into());
+        self.api.unlisted_queue = Some(dlq.to_string().into());
     }
 }
 
-async fn control(context: Arc<Context>, shutdown: Shutdown) {
-    let way = serde_json::from_value(way_to_kafka()).expect("spec.kafka");
-    context.connections.resolve(&context.client, NAMESPACE, &way).await.expect("no Secret is needed");
+async fn run_controller(context: Arc<Context>, shutdown: Shutdown) {
+    let spec = serde_json::from_value(kafka_spec()).expect("spec.kafka");
+    context.connections.resolve(&context.client, NAMESPACE, &spec).await.expect("no Secret is needed");
     redrive::controllers::replay::controller::run(context, shutdown).await;
 }
 
-/// With a few dead letters, and a consumer that may have been mended since.
-fn cluster(dice: &mut Dice) -> Kafka {
-    let mut kafka = Kafka::new(dice.pick(&[1, 1, 2, 2, 3]), dice.fork());
+/// Builds a cluster with a few dead letters, and a consumer that may have been fixed since it rejected them.
+fn build_cluster(rng: &mut Rng) -> Kafka {
+    let mut kafka = Kafka::new(rng.pick(&[1, 1, 2, 2, 3]), rng.fork());
     for topic in [SOURCE, DEAD_LETTERS, ARCHIVE, LEDGER] {
-        kafka.create_topic(topic, dice.pick(&[1, 1, 2]));
+        kafka.create_topic(topic, rng.pick(&[1, 1, 2]));
     }
-    let (reads_committed, copies) = (dice.one_in(2), dice.one_in(2));
+    let read_committed = rng.one_in(2);
+    let copy_records = rng.one_in(2);
     kafka.configure_topic(LEDGER, CLEANUP, "compact");
-    kafka.keep_dead_letters(reads_committed, copies);
-    kafka.group.doubles_letters = dice.one_in(5);
-    (0..dice.within(1..7)).for_each(|_| kafka.produce());
+    kafka.enable_dead_letters(read_committed, copy_records);
+    kafka.group.duplicates_dead_letters = rng.one_in(5);
+    for _ in 0..rng.within(1..7) {
+        kafka.produce();
+    }
     for _ in 0..3 {
         system::advance(3000);
         kafka.advance(now());
-        kafka.news.drain(..).for_each(tell);
+        kafka.events.drain(..).for_each(trace);
     }
     let group = &mut kafka.group;
-    group.temper =
-        if dice.one_in(2) { Accepts } else { dice.pick(&[Dawdles, Fickle, Fickle, Rejects, Releases, Hangs]) };
-    tell(format!(
-        "brokers: {}; the consumer from now on: {:?}; read_committed: {}; dead letters hold copies: {}",
+    group.behavior =
+        if rng.one_in(2) { Accepts } else { rng.pick(&[AcceptsLate, Random, Random, Rejects, Releases, Hangs]) };
+    trace(format!(
+        "brokers: {}; consumer behavior: {:?}; read_committed: {}; embedded payloads: {}",
         kafka.brokers.len(),
-        group.temper,
-        reads_committed,
-        copies
+        group.behavior,
+        read_committed,
+        copy_records
     ));
     kafka
 }

@@ -1,11 +1,11 @@
-//! The choices that are made from a seed.
+//! The seeded random number generator behind every choice in a run.
 
 use crate::support::Chance;
 use std::ops::Range;
 
-pub struct Dice(Chance);
+pub struct Rng(Chance);
 
-impl Dice {
+impl Rng {
     pub fn new(seed: u64) -> Self {
         Self(Chance::of(seed))
     }
@@ -14,12 +14,12 @@ impl Dice {
         Self(self.0.fork())
     }
 
-    pub fn bits(&mut self) -> u64 {
+    pub fn next_u64(&mut self) -> u64 {
         self.0.next()
     }
 
-    pub fn one_in(&mut self, times: u64) -> bool {
-        self.0.below(times) == 0
+    pub fn one_in(&mut self, odds: u64) -> bool {
+        self.0.below(odds) == 0
     }
 
     pub fn within(&mut self, range: Range<i64>) -> i64 {
@@ -30,7 +30,7 @@ impl Dice {
         self.0.below(length as u64) as usize
     }
 
-    pub fn pick<T: Copy>(&mut self, of: &[T]) -> T {
-        of[self.index(of.len())]
+    pub fn pick<T: Copy>(&mut self, choices: &[T]) -> T {
+        choices[self.index(choices.len())]
     }
 }

@@ -1,9 +1,10 @@
-//! The client's calls, held against the schemas in Kafka's own jar: a message is made from the schema alone, with another
-//! value in each field, and has to be read into fields of the same names and written back to the same bytes.
+//! Checks the client's requests and responses against the schemas in Kafka's jar. Each test builds a message from the
+//! schema alone, with a different value in each field. The message must decode into fields of the same names and
+//! re-encode to the same bytes.
 
-use super::rng::Dice;
+use super::rng::Rng;
 use super::kafka::Kafka;
-use super::kafka::wire::{Call, api_of, put_length, put_text, sized};
+use super::kafka::wire::{RawRequest, api_key, put_length, put_text, with_size_prefix};
 use crate::support::cache;
 use bytes::{Bytes, BytesMut};
 use kafka_protocol::messages::*;
@@ -21,7 +22,7 @@ use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::{TcpListener, TcpStream};
 
 #[test]
-fn every_call_of_the_client_fits_kafkas_schema() {
+fn client_messages_match_kafka_schemas() {
     let jar = Jar::unpack();
     let checked = BTreeSet::from([
         jar.check::<AddPartitionsToTxnRequest>(),
@@ -47,20 +48,20 @@ fn every_call_of_the_client_fits_kafkas_schema() {
         jar.check::<SaslAuthenticateRequest>(),
         jar.check::<ShareGroupDescribeRequest>(),
     ]);
-    let (table, call) =
-        (include_str!("../../crates/kafka/src/connection/call.rs"), Regex::new("([A-Za-z]+)Request => "));
-    let made: BTreeSet<_> = call.expect("a pattern").captures_iter(table).map(|call| call[1].to_owned()).collect();
-    assert_eq!(checked, made, "the list above has the client's calls");
+    let source = include_str!("../../crates/kafka/src/connection/call.rs");
+    let pattern = Regex::new("([A-Za-z]+)Request => ").expect("a valid pattern");
+    let used: BTreeSet<_> = pattern.captures_iter(source).map(|captures| captures[1].to_owned()).collect();
+    assert_eq!(checked, used, "the list above must match the requests that the client sends");
 }
 
 #[tokio::test]
-async fn the_call_that_is_decoded_by_hand_fits_kafkas_schema() {
-    let given = json!({
+async fn share_group_offsets_decoder_matches_kafka_schema() {
+    let overrides = json!({
         "ThrottleTimeMs": 0, "ErrorCode": 0, "GroupId": "g", "TopicName": "t", "Partitions": 3, "PartitionIndex": 3,
         "StartOffset": 500, "Lag": 700,
     });
     let jar = Jar::unpack();
-    let sample = |side| Sample::of(&jar.schema(&format!("DescribeShareGroupOffsets{side}")), 1, &given).bytes;
+    let sample = |side| Sample::new(&jar.schema(&format!("DescribeShareGroupOffsets{side}")), 1, &overrides).bytes;
     let exchange = ["Request", "Response"].map(sample);
     let listener = TcpListener::bind("127.0.0.1:0").await.expect("a port");
     let admin = Admin::connect(&Settings::plaintext(listener.local_addr().expect("its address").to_string()));
@@ -70,26 +71,26 @@ async fn the_call_that_is_decoded_by_hand_fits_kafkas_schema() {
         }
     });
     let partition = TopicPartition::new("t", 3);
-    let offsets = admin.share_group_offsets("g", Some(&[partition.clone()].into())).await.expect("an answer");
+    let offsets = admin.share_group_offsets("g", Some(&[partition.clone()].into())).await.expect("a response");
     assert_eq!(offsets, [(partition, ShareOffset { start: Some(500), lag: Some(700) })].into());
 }
 
-/// The model broker, but for that call.
-async fn serve(mut stream: TcpStream, [request, answer]: [Vec<u8>; 2]) {
-    let mut kafka = Kafka::new(1, Dice::new(0));
+/// Serves the model broker, except that DescribeShareGroupOffsets must equal `request` and gets `response`.
+async fn serve(mut stream: TcpStream, [request, response]: [Vec<u8>; 2]) {
+    let mut kafka = Kafka::new(1, Rng::new(0));
     kafka.address = ("127.0.0.1", stream.local_addr().expect("its address").port());
     while let Ok(size) = stream.read_u32().await {
         let mut frame = vec![0; size as usize];
         stream.read_exact(&mut frame).await.expect("a whole request");
-        let frame = sized(&frame);
-        let answer = if api_of(&frame) == ApiKey::DescribeShareGroupOffsets {
-            let call = Call::of(&frame);
+        let frame = with_size_prefix(&frame);
+        let response = if api_key(&frame) == ApiKey::DescribeShareGroupOffsets {
+            let call = RawRequest::parse(&frame);
             assert_eq!((call.header.request_api_version, &call.body[..]), (1, &request[..]));
-            call.frame(&answer)
+            call.frame(&response)
         } else {
-            kafka.answer(0, 0, &frame)
+            kafka.handle(0, 0, &frame)
         };
-        stream.write_all(&answer).await.expect("the client listens");
+        stream.write_all(&response).await.expect("the client listens");
     }
 }
 
@@ -99,9 +100,10 @@ impl Jar {
     fn unpack() -> Self {
         let libraries = cache("kafka").join("libs").read_dir().expect("Kafka's libraries");
         let jar = libraries.flatten().find(|file| file.file_name().to_string_lossy().starts_with("kafka-clients-"));
-        let (jar, folder) = (jar.expect("kafka-clients").path(), tempfile::tempdir().expect("a folder"));
+        let jar = jar.expect("kafka-clients").path();
+        let folder = tempfile::tempdir().expect("a temporary directory");
         let status = Command::new("jar").arg("xf").arg(jar).arg("common/message").current_dir(&folder).status();
-        assert!(status.expect("jar starts: install a JDK").success());
+        assert!(status.expect("cannot run jar; install a JDK").success());
         Self(folder)
     }
 
@@ -112,15 +114,15 @@ impl Jar {
         serde_json::from_str(&json).expect(message)
     }
 
-    /// In every flexible version that both sides have: the client speaks no other. Gives the call's name.
+    /// Checks every flexible version that both sides support, since the client uses no others. Returns the API name.
     fn check<R: Request<Response: Debug> + Debug>(&self) -> String {
-        let name = format!("{:?}", ApiKey::try_from(R::KEY).expect("a call"));
+        let name = format!("{:?}", ApiKey::try_from(R::KEY).expect("a known API key"));
         let [request, response] = ["Request", "Response"].map(|side| self.schema(&format!("{name}{side}")));
         assert_eq!(request["apiKey"], R::KEY, "{name}");
-        let is_spoken =
-            |version: &i16| has(&request["validVersions"], *version) && has(&request["flexibleVersions"], *version);
+        let is_supported =
+            |version: &i16| includes(&request["validVersions"], *version) && includes(&request["flexibleVersions"], *version);
         let versions: Vec<_> =
-            (R::VERSIONS.min..=R::VERSIONS.max.min(R::Response::VERSIONS.max)).filter(is_spoken).collect();
+            (R::VERSIONS.min..=R::VERSIONS.max.min(R::Response::VERSIONS.max)).filter(is_supported).collect();
         assert!(!versions.is_empty(), "{name} has no version in common with Kafka");
         for version in versions {
             check_message::<R>(&request, version);
@@ -131,60 +133,68 @@ impl Jar {
 }
 
 fn check_message<M: Decodable + Encodable + Debug>(schema: &Value, version: i16) {
-    let (sample, what) = (Sample::of(schema, version, &Value::Null), format!("{} {version}", schema["name"]));
-    let message = M::decode(&mut Bytes::from(sample.bytes.clone()), version).expect(&what);
+    let sample = Sample::new(schema, version, &Value::Null);
+    let label = format!("{} {version}", schema["name"]);
+    let message = M::decode(&mut Bytes::from(sample.bytes.clone()), version).expect(&label);
     let mut written = BytesMut::new();
-    message.encode(&mut written, version).expect(&what);
-    assert_eq!(written, sample.bytes, "{what}");
-    let read = format!("{message:?}").replace("Some(", "").replace("b\"", "").replace(['_', '[', '"'], "");
+    message.encode(&mut written, version).expect(&label);
+    assert_eq!(written, sample.bytes, "{label}");
+    let decoded = format!("{message:?}").replace("Some(", "").replace("b\"", "").replace(['_', '[', '"'], "");
     for field in sample.fields {
-        assert!(read.contains(&field), "{what}: no {field} in {message:?}");
+        assert!(decoded.contains(&field), "{label}: no {field} in {message:?}");
     }
 }
 
-/// A message with one element in each array, and without tagged fields.
+/// A sample message with one element in each array and no tagged fields.
 #[derive(Default)]
 struct Sample {
     bytes: Vec<u8>,
-    /// `name: value`, in small letters.
+    /// Each field as `name: value`, with the name in lowercase.
     fields: Vec<String>,
 }
 
 impl Sample {
-    /// `given`: values by the names of fields.
-    fn of(schema: &Value, version: i16, given: &Value) -> Self {
+    /// Builds a sample. `overrides` maps field names to values that replace the generated ones.
+    fn new(schema: &Value, version: i16, overrides: &Value) -> Self {
         let mut sample = Self::default();
-        sample.put_struct(schema, &schema["commonStructs"], version, given);
+        sample.put_struct(schema, &schema["commonStructs"], version, overrides);
         sample
     }
 
-    fn put_struct(&mut self, of: &Value, common: &Value, version: i16, given: &Value) {
-        let fields = of["fields"].as_array().expect("fields").iter();
-        for field in fields.filter(|field| has(&field["versions"], version) && field.get("tag").is_none()) {
+    fn put_struct(&mut self, schema: &Value, common: &Value, version: i16, overrides: &Value) {
+        let fields = schema["fields"].as_array().expect("fields").iter();
+        for field in fields.filter(|field| includes(&field["versions"], version) && field.get("tag").is_none()) {
             let [name, kind] = ["name", "type"].map(|key| field[key].as_str().expect(key));
-            let kind = kind.strip_prefix("[]").inspect(|_| put_length(&mut self.bytes, 1)).unwrap_or(kind);
+            let kind = match kind.strip_prefix("[]") {
+                Some(element) => {
+                    put_length(&mut self.bytes, 1);
+                    element
+                }
+                None => kind,
+            };
             let shared = common.as_array().into_iter().flatten().find(|shared| shared["name"] == kind);
             match shared.or(field.get("fields").and(Some(field))) {
-                Some(inner) => self.put_struct(inner, common, version, given),
-                None => self.put_value(name, kind, &given[name]),
+                Some(inner) => self.put_struct(inner, common, version, overrides),
+                None => self.put_value(name, kind, &overrides[name]),
             }
         }
         self.bytes.push(0);
     }
 
-    fn put_value(&mut self, name: &str, kind: &str, given: &Value) {
-        let number = given.as_u64().unwrap_or(self.fields.len() as u64 + 10);
+    fn put_value(&mut self, name: &str, kind: &str, overrides: &Value) {
+        let number = overrides.as_u64().unwrap_or(self.fields.len() as u64 + 10);
         let (bytes, shown) = match kind {
             "bool" => (vec![(number % 2) as u8], (number % 2 == 1).to_string()),
             "uuid" => (u128::from(number).to_be_bytes().into(), uuid::Uuid::from_u128(number.into()).to_string()),
             "string" | "bytes" | "records" => {
-                let (mut bytes, text) = (Vec::new(), given.as_str().map_or(format!("t{number}"), str::to_owned));
+                let text = overrides.as_str().map_or(format!("t{number}"), str::to_owned);
+                let mut bytes = Vec::new();
                 put_text(&mut bytes, &text);
                 (bytes, text)
             }
             _ => {
-                let bits: usize = kind.trim_start_matches("int").parse().expect(kind);
-                (number.to_be_bytes()[8 - bits / 8..].into(), number.to_string())
+                let width: usize = kind.trim_start_matches("int").parse().expect(kind);
+                (number.to_be_bytes()[8 - width / 8..].into(), number.to_string())
             }
         };
         self.bytes.extend(bytes);
@@ -192,8 +202,8 @@ impl Sample {
     }
 }
 
-/// Whether `3`, `3-5` or `3+` has the version.
-fn has(versions: &Value, version: i16) -> bool {
+/// Returns whether a version range such as `3`, `3-5` or `3+` includes the version.
+fn includes(versions: &Value, version: i16) -> bool {
     let versions = versions.as_str().expect("versions").replace('+', "-32767");
     let (first, last) = versions.split_once('-').unwrap_or((&versions, &versions));
     (first.parse().expect(first)..=last.parse().expect(last)).contains(&version)

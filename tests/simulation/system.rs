@@ -1,30 +1,30 @@
-//! Simulated clocks and entropy, in place of those of the C library.
+//! Overrides the C library's clock and entropy functions with simulated ones.
 //!
-//! Timers, timestamps, the order of hash maps and the choices of `select!` all come from these two functions, so that the
-//! product needs no seam for any of them. Until [`simulate`] is called they hand on to the real ones.
+//! Timers, timestamps, hash map order and the choices of `select!` all come from these two functions, so the production
+//! code needs no test hook for them. Until [`simulate`] is called, the overrides delegate to the real functions.
 
-use super::rng::Dice;
+use super::rng::Rng;
 use libc::{c_int, c_uint, c_void, clockid_t, timespec};
 use std::sync::atomic::{AtomicI64, Ordering::Relaxed};
 use std::sync::{LazyLock, Mutex, OnceLock};
 
-/// Simulated, since the history began.
+/// Simulated milliseconds: a duration, or the time since the run began.
 pub type Millis = i64;
 
-/// The time of day at which every history begins, in milliseconds since 1970.
+/// The wall-clock time at which every run begins, in milliseconds since the Unix epoch.
 pub const EPOCH: i64 = 1_767_225_600_000;
 
-static ENTROPY: OnceLock<Mutex<Dice>> = OnceLock::new();
+static ENTROPY: OnceLock<Mutex<Rng>> = OnceLock::new();
 static NOW: AtomicI64 = AtomicI64::new(0);
 static SKEW: AtomicI64 = AtomicI64::new(0);
 
-/// For the whole process, and for good.
+/// Switches the whole process to simulated time and entropy, permanently.
 pub fn simulate(seed: u64) {
-    assert!(ENTROPY.set(Mutex::new(Dice::new(!seed))).is_ok(), "one history in a process");
+    assert!(ENTROPY.set(Mutex::new(Rng::new(!seed))).is_ok(), "a process can simulate only one run");
 }
 
-/// Ends the process after so much processor time: code that spins holds simulated time still.
-pub fn limit_processor(seconds: u64) {
+/// Kills the process after this much CPU time. A simulated timeout cannot catch a busy loop, which stops the clock.
+pub fn limit_cpu_time(seconds: u64) {
     use rustix::process::{Resource, Rlimit, setrlimit};
     setrlimit(Resource::Cpu, Rlimit { current: Some(seconds), maximum: Some(seconds) }).expect("a lower limit");
 }
@@ -37,14 +37,14 @@ pub fn advance(by: Millis) {
     NOW.fetch_add(by, Relaxed);
 }
 
-/// By how much the time of day is wrong for whoever runs next.
+/// Sets the wall-clock skew for the operator that runs next.
 pub fn set_skew(skew: Millis) {
     SKEW.store(skew, Relaxed);
 }
 
-/// One line of the story.
-pub fn tell(what: impl std::fmt::Display) {
-    println!("{:4}.{:03}  {what}", now() / 1000, now() % 1000);
+/// Prints one line of the trace.
+pub fn trace(event: impl std::fmt::Display) {
+    println!("{:4}.{:03}  {event}", now() / 1000, now() % 1000);
 }
 
 #[unsafe(no_mangle)]
@@ -55,23 +55,23 @@ unsafe extern "C" fn clock_gettime(clock: clockid_t, time: *mut timespec) -> c_i
         std::mem::transmute::<*mut c_void, Clock>(libc::dlsym(libc::RTLD_NEXT, c"clock_gettime".as_ptr()))
     });
     if ENTROPY.get().is_none() {
-        // SAFETY: the caller's own arguments.
+        // SAFETY: the caller's arguments are passed on unchanged.
         return unsafe { REAL(clock, time) };
     }
     let millis = now() + if clock == libc::CLOCK_REALTIME { EPOCH + SKEW.load(Relaxed) } else { 0 };
-    // SAFETY: the caller gives room for one.
+    // SAFETY: the caller guarantees that `time` points to a writable `timespec`.
     unsafe { time.write(timespec { tv_sec: millis / 1000, tv_nsec: millis % 1000 * 1_000_000 }) };
     0
 }
 
 #[unsafe(no_mangle)]
 unsafe extern "C" fn getrandom(buffer: *mut u8, length: usize, flags: c_uint) -> isize {
-    let Some(dice) = ENTROPY.get() else {
-        // SAFETY: the caller's own arguments.
+    let Some(rng) = ENTROPY.get() else {
+        // SAFETY: the caller's arguments are passed on unchanged.
         return unsafe { libc::syscall(libc::SYS_getrandom, buffer, length, flags) } as isize;
     };
-    let mut dice = dice.lock().expect("no panic while locked");
-    // SAFETY: the caller gives room for `length` bytes.
-    (0..length).for_each(|index| unsafe { buffer.add(index).write(dice.bits() as u8) });
+    let mut rng = rng.lock().expect("no panic while locked");
+    // SAFETY: the caller guarantees that `buffer` has `length` writable bytes.
+    (0..length).for_each(|index| unsafe { buffer.add(index).write(rng.next_u64() as u8) });
     length as isize
 }

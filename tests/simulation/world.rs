@@ -1,104 +1,108 @@
-//! What all histories have: Kafka, the API server, operators, the network between them, and time that passes.
+//! The simulated world that all workloads share: Kafka, the API server, the operators, the network and the event loop.
 
 use super::api_server::ApiServer;
-use super::rng::Dice;
-use super::faults::{Fault, Faults};
+use super::rng::Rng;
+use super::faults::{Fault, FaultPlan};
 use super::kafka::Kafka;
 use super::network::Network;
 use super::operators::Operators;
-use super::system::{self, Millis, now, tell};
+use super::system::{self, Millis, now, trace};
 use kafka_protocol::messages::ApiKey;
 use std::ops::Range;
 
-/// The longest step of time while something goes on, and so the most by which a timer is late then.
+/// The longest time step while the network or API server is busy, and so the most that a timer fires late.
 pub const TICK: Millis = 100;
 
-/// A kind of history, and what one of them has to remember.
-pub trait Plot: Sized + 'static {
-    /// The test that runs them.
-    const TEST: &str;
-    /// Those that run unless others are named.
-    const SEEDS: Range<u64>;
-    /// The ends that these seeds have to reach, or they show too little.
-    const ENDS: &[&str];
-    /// Beside those of all histories.
+/// A workload: the user actions, faults and invariants of one kind of run, with their state.
+pub trait Workload: Sized + 'static {
+    /// The full name of the test that runs this workload. Child processes re-execute the test by this name.
+    const TEST_NAME: &str;
+    /// The seeds that run when `REDRIVE_SEEDS` is not set.
+    const DEFAULT_SEEDS: Range<u64>;
+    /// The outcomes that the default seeds must reach, to prove that they cover enough.
+    const EXPECTED_OUTCOMES: &[&str];
+    /// The faults that this workload adds to the common ones.
     const FAULTS: &[Fault<Self>];
-    /// The requests that meet most of the faults.
-    const WRITES: &[ApiKey];
-    /// The step of time once nothing was on its way for so long.
+    /// The requests that trigger most faults.
+    const WRITE_APIS: &[ApiKey];
+    /// The time step once nothing has been in flight for this long.
     const IDLE_TICK: Millis;
 
-    /// One history. The world as it is in the end.
-    fn live(dice: Dice) -> World<Self>;
+    /// Runs the workload and returns the final state of the world.
+    fn run(rng: Rng) -> World<Self>;
 
-    /// Looks at what Kafka and the API server have just taken.
+    /// Checks the writes that Kafka and the API server accepted in this step.
     fn check_step(world: &mut World<Self>);
 }
 
-type Deed<P> = Box<dyn FnOnce(&mut World<P>)>;
+type Task<W> = Box<dyn FnOnce(&mut World<W>)>;
 
-pub struct World<P> {
-    pub plot: P,
+pub struct World<W> {
+    pub workload: W,
     pub kafka: Kafka,
     pub network: Network,
     pub api: ApiServer,
     pub operators: Operators,
-    pub faults: Faults,
-    pub dice: Dice,
-    agenda: Vec<(Millis, Deed<P>)>,
+    pub faults: FaultPlan,
+    pub rng: Rng,
+    scheduled: Vec<(Millis, Task<W>)>,
     last_busy: Millis,
 }
 
-impl<P: Plot> World<P> {
-    pub fn new(plot: P, kafka: Kafka, operators: Operators, mut dice: Dice) -> Self {
-        let (network, mut api) = (Network::new(dice.pick(&[2, 10, 30, 60]), dice.fork()), ApiServer::default());
-        if dice.one_in(2) {
-            tell("lists come in pages of one object");
-            (api.replays.page_size, api.queues.page_size) = (1, 1);
+impl<W: Workload> World<W> {
+    pub fn new(workload: W, kafka: Kafka, operators: Operators, mut rng: Rng) -> Self {
+        let network = Network::new(rng.pick(&[2, 10, 30, 60]), rng.fork());
+        let mut api = ApiServer::default();
+        if rng.one_in(2) {
+            trace("lists return one object per page");
+            api.replays.page_size = 1;
+            api.queues.page_size = 1;
         }
-        Self { plot, kafka, network, api, operators, faults: Faults::default(), dice, agenda: Vec::new(), last_busy: 0 }
+        Self { workload, kafka, network, api, operators, faults: FaultPlan::default(), rng, scheduled: Vec::new(), last_busy: 0 }
     }
 
-    pub fn has_plans(&self) -> bool {
-        !self.agenda.is_empty()
+    pub fn has_scheduled_tasks(&self) -> bool {
+        !self.scheduled.is_empty()
     }
 
-    pub fn later(&mut self, after: Millis, deed: impl FnOnce(&mut Self) + 'static) {
-        self.agenda.push((now() + after, Box::new(deed)));
+    pub fn schedule(&mut self, delay: Millis, task: impl FnOnce(&mut Self) + 'static) {
+        self.scheduled.push((now() + delay, Box::new(task)));
     }
 
-    fn pass_time(&mut self) {
-        let next = self.network.due().chain(self.api.is_busy().then(|| now() + self.network.latency)).min();
-        if next.is_some() {
+    fn advance_clock(&mut self) {
+        let next_api_response = self.api.is_busy().then(|| now() + self.network.latency);
+        let next_delivery = self.network.due().chain(next_api_response).min();
+        if next_delivery.is_some() {
             self.last_busy = now();
         }
-        let tick = if now() < self.last_busy + P::IDLE_TICK { TICK } else { P::IDLE_TICK };
-        let next = self.agenda.iter().map(|(at, _)| *at).chain(next).min();
+        let tick = if now() < self.last_busy + W::IDLE_TICK { TICK } else { W::IDLE_TICK };
+        let next = self.scheduled.iter().map(|(at, _)| *at).chain(next_delivery).min();
         system::advance(next.map_or(tick, |next| (next - now()).clamp(1, tick)));
     }
 
     pub fn step(&mut self) {
-        self.pass_time();
+        self.advance_clock();
         self.kafka.advance(now());
-        while let Some(due) = self.agenda.iter().position(|(at, _)| *at <= now()) {
-            self.agenda.remove(due).1(self);
+        while let Some(index) = self.scheduled.iter().position(|(at, _)| *at <= now()) {
+            let (_, task) = self.scheduled.remove(index);
+            task(self);
         }
         self.network.advance(&mut self.kafka);
-        self.kafka.news.drain(..).for_each(tell);
+        self.kafka.events.drain(..).for_each(trace);
         self.api.advance();
-        P::check_step(self);
+        W::check_step(self);
         self.operators.advance(&self.api);
         self.run_operators();
     }
 
     fn run_operators(&mut self) {
         let mut requests = Vec::new();
-        for operator in self.operators.all.iter().filter(|operator| operator.is_awake()) {
+        for operator in self.operators.all.iter().filter(|operator| operator.is_running()) {
             operator.run();
             requests.extend(Network::take_written(operator.term()));
         }
         for mut request in requests {
-            self.tempt_fate(&mut request);
+            self.maybe_inject_faults(&mut request);
             self.network.send(request);
         }
     }

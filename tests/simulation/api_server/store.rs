@@ -1,6 +1,6 @@
-//! The objects of one kind: their versions, finalizers, lists and watches.
+//! Stores the objects of one kind, with resource versions, finalizers, lists and watches.
 
-use super::{NAMESPACE, failure, time};
+use super::{NAMESPACE, failure_status, time};
 use crate::simulation::system::now;
 use axum::body::Body;
 use bytes::Bytes;
@@ -16,20 +16,20 @@ use std::convert::Infallible;
 
 pub struct Store<K> {
     pub objects: BTreeMap<String, K>,
-    /// Those whose status was written, until they are taken from here.
+    /// The objects whose status was written, until the workload takes them to check.
     pub written: Vec<K>,
-    /// Before each of so many writes to come, somebody else changes the object.
+    /// The number of upcoming writes before which another client modifies the object.
     pub conflicts: u32,
-    /// Of a list. A small one stands for many objects.
+    /// The page size of lists. A small page size models a cluster with many objects.
     pub page_size: usize,
-    /// As a watch tells them. A resourceVersion is their number.
-    changes: Vec<Bytes>,
-    /// No watch begins before this version.
-    oldest: usize,
+    /// All watch events so far. A resourceVersion is the number of events up to that change.
+    watch_events: Vec<Bytes>,
+    /// A watch that starts before this version gets 410 Gone.
+    oldest_version: usize,
     watches: Vec<Watch>,
     stalled: Vec<Watch>,
-    /// Version and remaining objects of lists. A continue token is their number.
-    rests: Vec<(usize, Vec<K>)>,
+    /// The version and remaining objects of each paginated list. A continue token is an index into this.
+    continuations: Vec<(usize, Vec<K>)>,
 }
 
 type Watch = mpsc::UnboundedSender<Result<Bytes, Infallible>>;
@@ -42,20 +42,29 @@ struct Patch<S> {
 
 impl<K> Default for Store<K> {
     fn default() -> Self {
-        let (objects, written, changes, watches, stalled, rests) = Default::default();
-        Self { objects, written, conflicts: 0, page_size: usize::MAX, changes, oldest: 0, watches, stalled, rests }
+        Self {
+            objects: BTreeMap::new(),
+            written: Vec::new(),
+            conflicts: 0,
+            page_size: usize::MAX,
+            watch_events: Vec::new(),
+            oldest_version: 0,
+            watches: Vec::new(),
+            stalled: Vec::new(),
+            continuations: Vec::new(),
+        }
     }
 }
 
 impl<K: Resource + HasSpec + HasStatus<Status: DeserializeOwned> + Clone + Serialize> Store<K> {
-    /// `path`: what follows the name of the kind.
-    pub(super) fn answer(&mut self, method: &str, path: &[&str], query: &str, body: &[u8]) -> Result<Body, u16> {
-        let number = |key: &str| query.split('&').find_map(|pair| pair.strip_prefix(key)?.parse::<usize>().ok());
+    /// Handles a request. `path` is the part of the URL path after the resource name, such as `dlqreplays`.
+    pub(super) fn handle(&mut self, method: &str, path: &[&str], query: &str, body: &[u8]) -> Result<Body, u16> {
+        let numeric_param = |key: &str| query.split('&').find_map(|pair| pair.strip_prefix(key)?.parse::<usize>().ok());
         match (method, path) {
             ("GET", []) if query.contains("watch=true") => {
-                Ok(self.watch(number("resourceVersion=").expect("where to go on")))
+                Ok(self.watch(numeric_param("resourceVersion=").expect("a watch has a resourceVersion")))
             }
-            ("GET", []) => Ok(self.list(number("limit="), number("continue="))),
+            ("GET", []) => Ok(self.list(numeric_param("limit="), numeric_param("continue="))),
             ("GET", [name]) => Ok(json!(self.objects.get(*name).ok_or(404_u16)?).to_string().into()),
             ("PATCH", [name]) => {
                 let (mut object, patch) = self.admit(name, body)?;
@@ -68,7 +77,7 @@ impl<K: Resource + HasSpec + HasStatus<Status: DeserializeOwned> + Clone + Seria
                 self.written.push(object.clone());
                 Ok(self.store(object).into())
             }
-            _ => panic!("the model API server does not offer {method} {path:?}"),
+            _ => panic!("the model API server does not support {method} {path:?}"),
         }
     }
 
@@ -78,54 +87,61 @@ impl<K: Resource + HasSpec + HasStatus<Status: DeserializeOwned> + Clone + Seria
             self.change(name, |object| object.labels_mut().extend([("touched".into(), now().to_string())]));
         }
         let patch: Patch<_> = serde_json::from_slice(patch).expect("a patch");
-        let (object, asked) = (self.objects.get(name).ok_or(404_u16)?, &patch.metadata);
-        let fits = |asked: &Option<String>, stored| asked.is_none() || *asked == stored;
-        let is_current = fits(&asked.uid, object.uid()) && fits(&asked.resource_version, object.resource_version());
+        let object = self.objects.get(name).ok_or(404_u16)?;
+        let matches = |precondition: &Option<String>, stored| precondition.is_none() || *precondition == stored;
+        let is_current = matches(&patch.metadata.uid, object.uid())
+            && matches(&patch.metadata.resource_version, object.resource_version());
         if is_current { Ok((object.clone(), patch)) } else { Err(409) }
     }
 
     fn list(&mut self, limit: Option<usize>, token: Option<usize>) -> Body {
-        let all = || (self.changes.len(), self.objects.values().cloned().collect());
-        let (version, mut items) = token.map_or_else(all, |token| self.rests[token].clone());
+        let (version, mut items) = match token {
+            Some(token) => self.continuations[token].clone(),
+            None => (self.watch_events.len(), self.objects.values().cloned().collect()),
+        };
         let mut metadata = json!({"resourceVersion": version.to_string()});
         if limit.is_some() && items.len() > self.page_size {
-            metadata["continue"] = self.rests.len().to_string().into();
-            self.rests.push((version, items.split_off(self.page_size)));
+            metadata["continue"] = self.continuations.len().to_string().into();
+            self.continuations.push((version, items.split_off(self.page_size)));
         }
         json!({"metadata": metadata, "items": items}).to_string().into()
     }
 
     fn watch(&mut self, version: usize) -> Body {
-        if version < self.oldest {
-            return event("ERROR", &failure(410)).into();
+        if version < self.oldest_version {
+            return event("ERROR", &failure_status(410)).into();
         }
-        let (watch, changes) = mpsc::unbounded();
-        for change in &self.changes[version..] {
-            watch.unbounded_send(Ok(change.clone())).expect("the other end is here");
+        let (watch, receiver) = mpsc::unbounded();
+        for event in &self.watch_events[version..] {
+            watch.unbounded_send(Ok(event.clone())).expect("the receiver is still in scope");
         }
         self.watches.push(watch);
-        Body::from_stream(changes)
+        Body::from_stream(receiver)
     }
 
-    /// How many hear of a change at once.
-    pub fn listeners(&self) -> usize {
+    /// Counts the watches that are open and not stalled.
+    pub fn active_watches(&self) -> usize {
         self.watches.iter().filter(|watch| !watch.is_closed()).count()
     }
 
-    /// They stay open, and bring nothing more.
+    /// Keeps the current watches open but stops delivering events to them.
     pub(super) fn stall_watches(&mut self) {
         self.stalled.append(&mut self.watches);
     }
 
-    /// Whoever has missed a change has to list anew.
-    pub(super) fn end_watches(&mut self) {
-        (self.watches, self.stalled, self.oldest) = (Vec::new(), Vec::new(), self.changes.len());
+    /// Closes all watches. A client that missed an event has to relist.
+    pub(super) fn close_watches(&mut self) {
+        self.watches.clear();
+        self.stalled.clear();
+        self.oldest_version = self.watch_events.len();
     }
 
     pub fn create(&mut self, mut object: K, uid: &str) {
         let metadata = object.meta_mut();
-        (metadata.namespace, metadata.uid) = (Some(NAMESPACE.into()), Some(uid.into()));
-        (metadata.generation, metadata.creation_timestamp) = (Some(1), Some(time(now())));
+        metadata.namespace = Some(NAMESPACE.into());
+        metadata.uid = Some(uid.into());
+        metadata.generation = Some(1);
+        metadata.creation_timestamp = Some(time(now()));
         self.store(object);
     }
 
@@ -136,14 +152,14 @@ impl<K: Resource + HasSpec + HasStatus<Status: DeserializeOwned> + Clone + Seria
         });
     }
 
-    /// Within its generation, if it is still there.
+    /// Modifies the object, if it still exists, without changing its generation.
     pub fn change(&mut self, name: &str, change: impl FnOnce(&mut K)) {
         let Some(mut object) = self.objects.get(name).cloned() else { return };
         change(&mut object);
         self.store(object);
     }
 
-    /// The object as it is deleted. It stays for as long as it has finalizers.
+    /// Marks the object as deleted and returns it. The object remains while it has finalizers.
     pub fn delete(&mut self, name: &str) -> K {
         let mut object = self.objects[name].clone();
         if object.meta().deletion_timestamp.is_none() {
@@ -155,17 +171,17 @@ impl<K: Resource + HasSpec + HasStatus<Status: DeserializeOwned> + Clone + Seria
     }
 
     fn store(&mut self, mut object: K) -> String {
-        object.meta_mut().resource_version = Some((self.changes.len() + 1).to_string());
+        object.meta_mut().resource_version = Some((self.watch_events.len() + 1).to_string());
         let json = serde_json::to_string(&object).expect("an object");
-        let change = if object.meta().deletion_timestamp.is_some() && object.finalizers().is_empty() {
+        let event_type = if object.meta().deletion_timestamp.is_some() && object.finalizers().is_empty() {
             self.objects.remove(&object.name_any());
             "DELETED"
         } else {
             self.objects.insert(object.name_any(), object).map_or("ADDED", |_| "MODIFIED")
         };
-        let line = event(change, &json);
+        let line = event(event_type, &json);
         self.watches.retain(|watch| watch.unbounded_send(Ok(line.clone())).is_ok());
-        self.changes.push(line);
+        self.watch_events.push(line);
         json
     }
 }

@@ -1,7 +1,7 @@
-//! What a partition keeps when it is compacted, and when it gets another leader.
+//! Compares what a partition retains after compaction and after a leader change.
 
 use super::begin;
-use super::pair::{Answer, Pair, Side, fetched};
+use super::pair::{BrokerResult, Pair, Side, fetched};
 use crate::simulation::kafka::SOURCE;
 use crate::support::{Kafka, Options};
 use kafka_protocol::ResponseError::*;
@@ -10,7 +10,7 @@ use serde_json::json;
 const SEGMENT_MILLIS: i64 = 1_200_000;
 
 #[tokio::test]
-async fn compaction_leaves_the_last_committed_record_and_the_markers() -> Answer<()> {
+async fn compaction_keeps_last_committed_record_and_markers() -> BrokerResult<()> {
     let configs = json!({"cleanup.policy": "compact", "segment.ms": SEGMENT_MILLIS.to_string()});
     let mut pair = Pair::on(Kafka::shared().await, "model-compaction", configs).await;
     for _ in 0..2 {
@@ -18,20 +18,20 @@ async fn compaction_leaves_the_last_committed_record_and_the_markers() -> Answer
         pair.commit(epoch).await?;
     }
     begin(&mut pair).await?;
-    // Only closed segments are compacted, and they close by the times of their records: this one alone begins another.
+    // Only closed segments are compacted, and segments roll by record timestamp, so only this record starts a new one.
     pair.clock_ahead = 2 * SEGMENT_MILLIS;
     let open = begin(&mut pair).await?;
     pair.model.logs(SOURCE)[0].compact();
     let offsets =
-        |_: &Side, answer| fetched(answer).map(|of| of.records.iter().map(|record| record.0).collect::<Vec<_>>());
+        |_: &Side, response| fetched(response).map(|log| log.records.iter().map(|record| record.0).collect::<Vec<_>>());
     assert_eq!(pair.converge(13, |side| side.fetch(0, true), offsets).await?, [1, 2, 3, 5]);
     assert_eq!(pair.fetch(6, false).await?.records.len(), 1);
     pair.commit(open).await
 }
 
 #[tokio::test]
-async fn a_new_leader_knows_the_batches_and_the_open_transaction_of_the_old_one() -> Answer<()> {
-    // With one replica each and long time-outs nothing moves unasked, however busy the machine is.
+async fn new_leader_keeps_producer_state() -> BrokerResult<()> {
+    // Single replicas and long timeouts prevent unplanned leader changes, however busy the machine is.
     let properties = "default.replication.factor=1\ntransaction.state.log.replication.factor=1\n\
         broker.session.timeout.ms=60000\ncontroller.quorum.fetch.timeout.ms=60000\n";
     let real = Kafka::own(Options { nodes: 2, properties: properties.into(), ..Options::default() }).await;
@@ -43,16 +43,16 @@ async fn a_new_leader_knows_the_batches_and_the_open_transaction_of_the_old_one(
     assert_eq!(pair.write(epoch, 2).await, Err(OutOfOrderSequenceNumber));
     assert_eq!(pair.write(epoch, 1).await, Ok(1));
     pair.commit(epoch).await?;
-    assert_eq!(pair.fetch(0, true).await?.extent, [0, 3, 3]);
+    assert_eq!(pair.fetch(0, true).await?.offsets, [0, 3, 3]);
     Ok(())
 }
 
-/// The extent of the log there, once the other broker refuses.
-async fn move_leader(pair: &mut Pair, to: usize) -> Answer<[i64; 3]> {
+/// Moves the leader, waits until the other broker rejects fetches, and returns the new leader's offsets.
+async fn move_leader(pair: &mut Pair, to: usize) -> BrokerResult<[i64; 3]> {
     pair.model.logs(SOURCE)[0].leader = to as i32;
     pair.real.clients().ask("reassign", json!({"topic": pair.name(), "partition": 0, "replicas": [to + 1]})).await;
     pair.broker = 1 - to;
     assert_eq!(pair.fetch(0, false).await, Err(NotLeaderOrFollower));
     pair.broker = to;
-    Ok(pair.fetch(0, false).await?.extent)
+    Ok(pair.fetch(0, false).await?.offsets)
 }

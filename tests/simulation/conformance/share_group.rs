@@ -1,9 +1,9 @@
-//! Dead letters, locks, the start offset and the lag of a share group.
+//! Compares the dead letters, locks, start offset and lag of a share group.
 
 use super::begin;
-use super::pair::{Answer, Pair};
+use super::pair::{BrokerResult, Pair};
 use crate::simulation::kafka::configs::LOCK_DURATION;
-use crate::simulation::kafka::share_group::{DELIVERY_LIMIT, Temper};
+use crate::simulation::kafka::share_group::{DELIVERY_LIMIT, ConsumerBehavior};
 use crate::simulation::kafka::{DEAD_LETTERS, GROUP, SOURCE};
 use crate::support::until;
 use kafka_protocol::records::Record;
@@ -12,34 +12,34 @@ use redrive::kafka::config::{CONSENT, TOPIC_NAME};
 use serde_json::json;
 
 #[tokio::test]
-async fn aborted_records_fail_too_unless_the_group_reads_committed_ones() -> Answer<()> {
-    assert_eq!(dead_letters("model-rejects", Temper::Rejects, false, true).await?, 2);
-    assert_eq!(dead_letters("model-releases", Temper::Releases, true, true).await?, 1);
+async fn aborted_records_fail_unless_read_committed() -> BrokerResult<()> {
+    assert_eq!(dead_letters("model-rejects", ConsumerBehavior::Rejects, false, true).await?, 2);
+    assert_eq!(dead_letters("model-releases", ConsumerBehavior::Releases, true, true).await?, 1);
     Ok(())
 }
 
 #[tokio::test]
-async fn a_record_whose_dead_letter_is_dropped_leaves_the_lag_all_the_same() -> Answer<()> {
-    assert_eq!(dead_letters("model-drops", Temper::Rejects, false, false).await?, 0);
+async fn dropped_dead_letter_still_clears_lag() -> BrokerResult<()> {
+    assert_eq!(dead_letters("model-drops", ConsumerBehavior::Rejects, false, false).await?, 0);
     Ok(())
 }
 
 #[tokio::test]
-async fn a_record_whose_locks_all_run_out_becomes_a_dead_letter() -> Answer<()> {
+async fn expired_locks_produce_dead_letter() -> BrokerResult<()> {
     let mut pair = Pair::new("model-locks").await;
     pair.write_plain().await?;
-    pair.set_up_group(Temper::Hangs, false, true).await;
+    pair.set_up_group(ConsumerBehavior::Hangs, false, true).await;
     assert_eq!(pair.dead_letters().await, 1);
     Ok(())
 }
 
 #[tokio::test]
-async fn the_start_offset_begins_at_the_log_start_and_is_one_state_write_behind() -> Answer<()> {
+async fn start_offset_lags_by_one_state_write() -> BrokerResult<()> {
     let mut pair = Pair::new("model-start").await;
     pair.write_plain().await?;
     pair.model.logs(SOURCE)[0].start = 1;
     pair.real.clients().ask("deleteRecords", json!({"topic": pair.name(), "partition": 0, "before": 1})).await;
-    pair.set_up_group(Temper::Accepts, false, true).await;
+    pair.set_up_group(ConsumerBehavior::Accepts, false, true).await;
     for _ in 0..3 {
         let offset = pair.write_plain().await?;
         assert_eq!(pair.model_offsets(), (offset, 0));
@@ -48,79 +48,82 @@ async fn the_start_offset_begins_at_the_log_start_and_is_one_state_write_behind(
     Ok(())
 }
 
-/// A group fails on an aborted and a committed record. How many dead letters there are.
-async fn dead_letters(name: &'static str, temper: Temper, reads_committed: bool, consents: bool) -> Answer<usize> {
+/// Makes a group fail on one aborted and one committed record, and returns the number of dead letters.
+async fn dead_letters(name: &'static str, behavior: ConsumerBehavior, read_committed: bool, dlq_enabled: bool) -> BrokerResult<usize> {
     let mut pair = Pair::new(name).await;
     begin(&mut pair).await?;
     let epoch = begin(&mut pair).await?;
     pair.commit(epoch).await?;
     pair.fetch(0, true).await?;
-    pair.set_up_group(temper, reads_committed, consents).await;
+    pair.set_up_group(behavior, read_committed, dlq_enabled).await;
     Ok(pair.dead_letters().await)
 }
 
 impl Pair {
-    async fn set_up_group(&mut self, temper: Temper, reads_committed: bool, consents: bool) {
+    async fn set_up_group(&mut self, behavior: ConsumerBehavior, read_committed: bool, dlq_enabled: bool) {
         self.model.create_topic(DEAD_LETTERS, 1);
-        self.model.keep_dead_letters(reads_committed, true);
-        self.model.configure_topic(DEAD_LETTERS, CONSENT, consents);
-        self.model.group.temper = temper;
+        self.model.enable_dead_letters(read_committed, true);
+        self.model.configure_topic(DEAD_LETTERS, CONSENT, dlq_enabled);
+        self.model.group.behavior = behavior;
         self.model.group.set_empty(false);
         self.configure_real_group().await;
-        let (verdict, consumers) = match temper {
-            Temper::Accepts => ("ACCEPT", 1),
-            Temper::Rejects => ("REJECT", 1),
-            Temper::Releases => ("RELEASE", 1),
-            // One that hangs polls no more, so each delivery takes another.
-            Temper::Hangs => ("HOLD", DELIVERY_LIMIT),
-            Temper::Dawdles | Temper::Fickle => panic!("no real consumer is like that"),
+        let (acknowledgement, consumers) = match behavior {
+            ConsumerBehavior::Accepts => ("ACCEPT", 1),
+            ConsumerBehavior::Rejects => ("REJECT", 1),
+            ConsumerBehavior::Releases => ("RELEASE", 1),
+            // A hung consumer stops polling, so each delivery needs another consumer.
+            ConsumerBehavior::Hangs => ("HOLD", DELIVERY_LIMIT),
+            ConsumerBehavior::AcceptsLate | ConsumerBehavior::Random => panic!("the real consumer does not support {behavior:?}"),
         };
-        let (clients, name) = (self.real.clients(), self.name());
+        let clients = self.real.clients();
+        let name = self.name();
         for consumer in 0..consumers {
-            clients.start_share_consumer(&format!("{name}-{consumer}"), name, name, json!({"default": verdict})).await;
+            clients.start_share_consumer(&format!("{name}-{consumer}"), name, name, json!({"default": acknowledgement})).await;
         }
     }
 
     async fn configure_real_group(&self) {
-        let (clients, name) = (self.real.clients(), self.name());
+        let clients = self.real.clients();
+        let name = self.name();
         let mut configs = self.model.group_configs[GROUP].clone();
         configs.insert(TOPIC_NAME.into(), format!("dlq.{name}"));
-        // On a busy machine the model's short lock would run out for any consumer.
-        configs.retain(|config, _| config != LOCK_DURATION || self.model.group.temper == Temper::Hangs);
+        // On a busy machine, the model's short lock would expire even for a consumer that does not hang.
+        configs.retain(|config, _| config != LOCK_DURATION || self.model.group.behavior == ConsumerBehavior::Hangs);
         clients.create_topic(&configs[TOPIC_NAME], 1, json!(self.model.topics[DEAD_LETTERS].configs)).await;
         clients.ask("alterConfigs", json!({"resource": "GROUP", "name": name, "set": configs})).await;
-        let (admin, groups) = (Admin::connect(&self.real.settings()), [name.to_owned()].into());
+        let admin = Admin::connect(&self.real.settings());
+        let groups = [name.to_owned()].into();
         let are_set = async || {
-            admin.group_configs(&groups).await.map(|all| all.values().flatten().any(|of| of.is_set(TOPIC_NAME)))
+            admin.group_configs(&groups).await.map(|by_group| by_group.values().flatten().any(|configs| configs.is_set(TOPIC_NAME)))
         };
-        until("the group's configs", are_set, |seen| matches!(seen, Ok(true))).await.expect("they were read");
+        until("the group's configs", are_set, |result| matches!(result, Ok(true))).await.expect("the group's configs");
     }
 
-    /// Start offset and lag, once the consumer has had its time.
+    /// Returns the model's start offset and lag after its consumer has caught up.
     fn model_offsets(&mut self) -> (i64, i64) {
-        self.let_time_pass();
+        self.advance_model();
         let source = &self.model.topics[SOURCE];
         self.model.group.offsets(source.id, 0, &source.partitions[0])
     }
 
-    async fn until_real_offsets(&self, fit: impl Fn(i64, i64) -> bool) {
+    async fn until_real_offsets(&self, matches: impl Fn(i64, i64) -> bool) {
         let admin = Admin::connect(&self.real.settings());
-        let look = || admin.share_group_offsets(self.name(), None);
-        let seen = until("the model's offsets", look, |offsets| {
-            offsets.iter().flatten().filter_map(|(_, of)| of.start.zip(of.lag)).any(|(start, lag)| fit(start, lag))
+        let poll = || admin.share_group_offsets(self.name(), None);
+        let result = until("the model's offsets", poll, |offsets| {
+            offsets.iter().flatten().filter_map(|(_, offset)| offset.start.zip(offset.lag)).any(|(start, lag)| matches(start, lag))
         });
-        seen.await.expect("offsets");
+        result.await.expect("offsets");
     }
 
-    /// How many there are, the same on both sides, at lag 0.
+    /// Waits for zero lag, checks that both sides have the same dead letters, and returns their number.
     async fn dead_letters(&mut self) -> usize {
         assert_eq!(self.model_offsets().1, 0, "the model's lag");
         self.until_real_offsets(|_, lag| lag == 0).await;
         let name = self.name();
         let real = self.real.clients().read(&format!("dlq.{name}"), "read_uncommitted").await;
-        let mut real: Vec<_> = real.into_iter().map(|letter| (letter.headers, letter.value)).collect();
+        let mut real: Vec<_> = real.into_iter().map(|dead_letter| (dead_letter.headers, dead_letter.value)).collect();
         let mut model: Vec<_> =
-            self.model.logs(DEAD_LETTERS)[0].records().map(|letter| renamed(letter, name)).collect();
+            self.model.logs(DEAD_LETTERS)[0].records().map(|dead_letter| renamed(dead_letter, name)).collect();
         real.sort();
         model.sort();
         assert_eq!(model, real);
@@ -130,10 +133,10 @@ impl Pair {
 
 type Payload = Option<Vec<u8>>;
 
-/// Headers and value, with the name that topic and group have on the real broker.
-fn renamed(letter: &Record, name: &str) -> (Vec<(Vec<u8>, Payload)>, Payload) {
+/// Returns the headers and value, with the topic and group renamed to match the real broker.
+fn renamed(dead_letter: &Record, name: &str) -> (Vec<(Vec<u8>, Payload)>, Payload) {
     let rename =
         |value: &[u8]| if [SOURCE, GROUP].map(str::as_bytes).contains(&value) { name.into() } else { value.to_vec() };
-    let headers = letter.headers.iter().map(|(key, value)| (key.as_bytes().to_vec(), value.as_deref().map(rename)));
-    (headers.collect(), letter.value.as_deref().map(Vec::from))
+    let headers = dead_letter.headers.iter().map(|(key, value)| (key.as_bytes().to_vec(), value.as_deref().map(rename)));
+    (headers.collect(), dead_letter.value.as_deref().map(Vec::from))
 }

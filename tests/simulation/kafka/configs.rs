@@ -1,4 +1,4 @@
-//! The configs of topics, groups and brokers, and the calls that read and change them (KIP-339, KIP-1142).
+//! Topic, group and broker configs, and the requests that describe and alter them (KIP-339, KIP-1142).
 
 use super::wire::{code, text};
 use super::{Change, GROUP, Kafka};
@@ -11,19 +11,19 @@ use kafka_protocol::messages::*;
 use redrive::kafka::config::*;
 use std::collections::BTreeMap;
 
-pub const DELIVERIES: &str = "share.delivery.count.limit";
+pub const DELIVERY_COUNT_LIMIT: &str = "share.delivery.count.limit";
 pub const ISOLATION: &str = "share.isolation.level";
 pub const LOCK_DURATION: &str = "share.record.lock.duration.ms";
-pub const SEGMENT: &str = "segment.bytes";
+pub const SEGMENT_BYTES: &str = "segment.bytes";
 
-/// The source of a value that is not set.
-const DEFAULT: i8 = 5;
-static NONE: Configs = Configs::new();
+/// Kafka's config source code for a default value.
+const DEFAULT_SOURCE: i8 = 5;
+static NO_CONFIGS: Configs = Configs::new();
 
-/// Those that are set.
+/// The configs that are explicitly set on a resource.
 pub type Configs = BTreeMap<String, String>;
 
-/// What has configs, with Kafka's number for it.
+/// A config resource type, with Kafka's code for it.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub enum Resource {
     Topic = 2,
@@ -32,11 +32,11 @@ pub enum Resource {
 }
 
 impl Resource {
-    fn of(number: i8) -> Self {
-        [Self::Topic, Self::Broker, Self::Group].into_iter().find(|kind| *kind as i8 == number).expect("a known kind")
+    fn from_code(code: i8) -> Self {
+        [Self::Topic, Self::Broker, Self::Group].into_iter().find(|kind| *kind as i8 == code).expect("a known type")
     }
 
-    /// All configs that the model knows.
+    /// Returns every config that the model supports, with its default.
     pub fn defaults(self) -> &'static [(&'static str, &'static str)] {
         match self {
             Self::Topic => &[
@@ -44,7 +44,7 @@ impl Resource {
                 (CONSENT, "false"),
                 (MAX_MESSAGE, "1048588"),
                 (RETENTION, "604800000"),
-                (SEGMENT, "1073741824"),
+                (SEGMENT_BYTES, "1073741824"),
                 (UNCLEAN_ELECTION, "false"),
             ],
             Self::Broker => {
@@ -52,7 +52,7 @@ impl Resource {
             }
             Self::Group => &[
                 (COPY, "false"),
-                (DELIVERIES, "5"),
+                (DELIVERY_COUNT_LIMIT, "5"),
                 (ISOLATION, "read_uncommitted"),
                 (LOCK_DURATION, "30000"),
                 (OFFSET_RESET, "latest"),
@@ -61,7 +61,7 @@ impl Resource {
         }
     }
 
-    /// Of a value that is set.
+    /// Returns Kafka's config source code for an explicitly set value.
     fn source(self) -> i8 {
         match self {
             Self::Topic => 1,
@@ -73,7 +73,7 @@ impl Resource {
     pub(super) fn validate(self, configs: &Configs) -> Result<(), ResponseError> {
         let is_number = |text: &str| text.parse::<i64>().is_ok();
         let is_valid = |(name, value): (&String, &String)| {
-            self.defaults().iter().any(|(known, default)| known == name && is_number(default) == is_number(value))
+            self.defaults().iter().any(|(supported, default)| supported == name && is_number(default) == is_number(value))
         };
         if configs.iter().all(is_valid) { Ok(()) } else { Err(InvalidConfig) }
     }
@@ -84,23 +84,23 @@ impl Kafka {
         self.topics.get_mut(topic).expect("the topic").configs.insert(name.into(), value.to_string());
     }
 
-    /// The one that has a consumer.
+    /// Sets a config on [`GROUP`], the only group that has a consumer.
     pub fn configure_group(&mut self, name: &str, value: impl ToString) {
         self.group_configs.entry(GROUP.into()).or_default().insert(name.into(), value.to_string());
     }
 
-    /// What is set, or else the default. None where there is no such topic.
-    pub fn config(&self, kind: Resource, of: &str, name: &str) -> Option<&str> {
-        let default = || kind.defaults().iter().find(|(known, _)| *known == name).map(|(_, value)| *value);
-        self.configs(kind, of).ok()?.get(name).map(String::as_str).or_else(default)
+    /// Returns the effective value of a config, or `None` if the topic does not exist.
+    pub fn config(&self, kind: Resource, resource: &str, name: &str) -> Option<&str> {
+        let default = || kind.defaults().iter().find(|(supported, _)| *supported == name).map(|(_, value)| *value);
+        self.configs(kind, resource).ok()?.get(name).map(String::as_str).or_else(default)
     }
 
-    /// A group need not exist to have some.
-    pub fn configs(&self, kind: Resource, of: &str) -> Result<&Configs, ResponseError> {
+    /// Returns the explicitly set configs. A group can have configs without existing.
+    pub fn configs(&self, kind: Resource, resource: &str) -> Result<&Configs, ResponseError> {
         match kind {
-            Resource::Topic => self.topics.get(of).map(|topic| &topic.configs).ok_or(UnknownTopicOrPartition),
+            Resource::Topic => self.topics.get(resource).map(|topic| &topic.configs).ok_or(UnknownTopicOrPartition),
             Resource::Broker => Ok(&self.broker_configs),
-            Resource::Group => Ok(self.group_configs.get(of).unwrap_or(&NONE)),
+            Resource::Group => Ok(self.group_configs.get(resource).unwrap_or(&NO_CONFIGS)),
         }
     }
 
@@ -118,13 +118,14 @@ impl Kafka {
 
     fn describe_resource(
         &self,
-        asked: &DescribeConfigsResource,
+        requested: &DescribeConfigsResource,
     ) -> Result<Vec<DescribeConfigsResourceResult>, ResponseError> {
-        let (kind, keys) = (Resource::of(asked.resource_type), asked.configuration_keys.as_ref());
-        let set = self.configs(kind, &asked.resource_name)?;
-        let is_asked = |name: &str| keys.is_none_or(|keys| keys.iter().any(|key| key.as_str() == name));
-        let configs = kind.defaults().iter().filter(|(name, _)| is_asked(name)).map(|&(name, default)| {
-            let (value, source) = set.get(name).map_or((default, DEFAULT), |value| (value.as_str(), kind.source()));
+        let kind = Resource::from_code(requested.resource_type);
+        let keys = requested.configuration_keys.as_ref();
+        let set = self.configs(kind, &requested.resource_name)?;
+        let is_requested = |name: &str| keys.is_none_or(|keys| keys.iter().any(|key| key.as_str() == name));
+        let configs = kind.defaults().iter().filter(|(name, _)| is_requested(name)).map(|&(name, default)| {
+            let (value, source) = set.get(name).map_or((default, DEFAULT_SOURCE), |value| (value.as_str(), kind.source()));
             let config = DescribeConfigsResourceResult::default().with_name(text(name));
             config.with_value(Some(text(value))).with_config_source(source)
         });
@@ -144,26 +145,27 @@ impl Kafka {
         IncrementalAlterConfigsResponse::default().with_responses(responses.collect())
     }
 
-    /// All or nothing.
-    fn alter_resource(&mut self, asked: &AlterConfigsResource, only_tries: bool) -> Result<(), ResponseError> {
-        let (kind, name) = (Resource::of(asked.resource_type), asked.resource_name.to_string());
+    /// Applies all changes to the resource, or none if any is invalid.
+    fn alter_resource(&mut self, requested: &AlterConfigsResource, validate_only: bool) -> Result<(), ResponseError> {
+        let kind = Resource::from_code(requested.resource_type);
+        let name = requested.resource_name.to_string();
         let mut configs = self.configs(kind, &name)?.clone();
-        for config in &asked.configs {
+        for config in &requested.configs {
             match &config.value {
                 Some(value) => configs.insert(config.name.to_string(), value.to_string()),
                 None => configs.remove(config.name.as_str()),
             };
         }
         kind.validate(&configs)?;
-        if only_tries {
+        if validate_only {
             return Ok(());
         }
-        self.news.push(format!("the operator configures {name}, which then has {configs:?}"));
+        self.events.push(format!("the operator sets the configs of {name} to {configs:?}"));
         if kind == Resource::Group {
             self.group_configs.insert(name.clone(), configs);
             self.changes.push(Change::Group(name));
         } else {
-            let topic = self.topics.get_mut(&name).expect("no broker is configured");
+            let topic = self.topics.get_mut(&name).expect("the operator never alters broker configs");
             topic.configs = configs;
             self.changes.push(Change::Altered(topic.id));
         }

@@ -1,4 +1,4 @@
-//! The calls that describe brokers, topics and the group.
+//! Handles the requests that describe brokers, topics and the share group.
 
 use super::log::Log;
 use super::wire::{code, put_length, put_text, text};
@@ -11,8 +11,8 @@ use kafka_protocol::messages::metadata_response::{
 use kafka_protocol::messages::share_group_describe_response::{Assignment, DescribedGroup, Member, TopicPartitions};
 use kafka_protocol::messages::*;
 
-/// No error message, and no tagged fields.
-const NO_MORE: [u8; 2] = [0, 0];
+/// The encoding of a null error message followed by no tagged fields.
+const EMPTY_TRAILER: [u8; 2] = [0, 0];
 
 impl Kafka {
     pub(super) fn metadata(&self, request: &MetadataRequest) -> MetadataResponse {
@@ -50,11 +50,11 @@ impl Kafka {
 
     pub(super) fn find_coordinator(&self, request: &FindCoordinatorRequest) -> FindCoordinatorResponse {
         let error = if self.is_up(self.coordinator) { 0 } else { ResponseError::CoordinatorNotAvailable.code() };
-        let found = find_coordinator_response::Coordinator::default()
+        let coordinator = find_coordinator_response::Coordinator::default()
             .with_node_id(self.coordinator.into())
             .with_error_code(error);
-        let all = request.coordinator_keys.iter().map(|key| found.clone().with_key(key.clone()));
-        FindCoordinatorResponse::default().with_coordinators(all.collect())
+        let coordinators = request.coordinator_keys.iter().map(|key| coordinator.clone().with_key(key.clone()));
+        FindCoordinatorResponse::default().with_coordinators(coordinators.collect())
     }
 
     pub(super) fn list_groups(&self, broker: i32) -> ListGroupsResponse {
@@ -75,7 +75,7 @@ impl Kafka {
         let member = Member::default().with_assignment(Assignment::default().with_topic_partitions(vec![assigned]));
         let group = DescribedGroup::default()
             .with_group_id(text(GROUP).into())
-            .with_error_code(code(&self.coordinates(broker)))
+            .with_error_code(code(&self.check_coordinator(broker)))
             .with_group_epoch(self.group.epoch)
             .with_members(if self.group.is_empty { vec![] } else { vec![member] });
         ShareGroupDescribeResponse::default().with_groups(vec![group])
@@ -85,26 +85,30 @@ impl Kafka {
         (0..self.topics[SOURCE].partitions.len() as i32).collect()
     }
 
-    /// The answer in version 1, which has the lag.
+    /// Encodes a DescribeShareGroupOffsets response in version 1, which includes the lag.
     pub(super) fn share_offsets(&self, broker: i32, request: &DescribeShareGroupOffsetsRequest) -> Vec<u8> {
         let topics = match &request.groups[0].topics {
             Some(topics) => topics.iter().map(|topic| (topic.topic_name.as_str(), topic.partitions.clone())).collect(),
             None => vec![(SOURCE, self.source_partitions())],
         };
-        let (mut out, throttle, groups) = (Vec::new(), 0, 1);
+        let mut out = Vec::new();
+        let throttle = 0;
+        let groups = 1;
         out.put_i32(throttle);
         put_length(&mut out, groups);
         put_text(&mut out, GROUP);
         put_length(&mut out, topics.len());
         topics.iter().for_each(|(name, partitions)| self.put_share_offsets(&mut out, name, partitions));
-        out.put_i16(code(&self.coordinates(broker)));
-        out.put_slice(&NO_MORE);
+        out.put_i16(code(&self.check_coordinator(broker)));
+        out.put_slice(&EMPTY_TRAILER);
         out.put_u8(0);
         out
     }
 
     fn put_share_offsets(&self, out: &mut Vec<u8>, name: &str, partitions: &[i32]) {
-        let (topic, leader_epoch, error) = (&self.topics[name], 0, 0);
+        let topic = &self.topics[name];
+        let leader_epoch = 0;
+        let error = 0;
         put_text(out, name);
         out.put_slice(topic.id.as_bytes());
         put_length(out, partitions.len());
@@ -115,7 +119,7 @@ impl Kafka {
             out.put_i32(leader_epoch);
             out.put_i64(lag);
             out.put_i16(error);
-            out.put_slice(&NO_MORE);
+            out.put_slice(&EMPTY_TRAILER);
         }
         out.put_u8(0);
     }

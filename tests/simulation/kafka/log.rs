@@ -1,4 +1,4 @@
-//! One partition: its batches, and what its leader knows of producers (KIP-98).
+//! The log of one partition: its record batches and its leader's producer state (KIP-98).
 
 use super::transactions::Producer;
 use crate::simulation::system::{EPOCH, Millis};
@@ -8,17 +8,17 @@ use kafka_protocol::records::{Compression, Record, RecordBatchEncoder, RecordEnc
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 
-/// So many of a producer's last batches are known when they come again.
-const REMEMBERED: usize = 5;
+/// How many of a producer's most recent record batches the leader recognizes as duplicates.
+const DEDUPLICATION_WINDOW: usize = 5;
 
 #[derive(Default)]
 pub struct Log {
     pub leader: i32,
-    /// Batches below it stay here, for the invariants.
+    /// The log start offset. Record batches below it are kept for the oracle.
     pub start: i64,
     pub end: i64,
     pub batches: Vec<Batch>,
-    /// Producer id and offsets of each aborted transaction.
+    /// The producer ID and offset range of each aborted transaction.
     pub aborted: Vec<(i64, Range<i64>)>,
     producers: BTreeMap<i64, ProducerState>,
 }
@@ -26,26 +26,26 @@ pub struct Log {
 pub struct Batch {
     pub offsets: Range<i64>,
     pub records: Vec<Record>,
-    /// Empty once it is compacted away.
+    /// The encoded record batch, which compaction clears.
     pub bytes: Bytes,
     pub origin: Option<Origin>,
 }
 
-/// How a transactional batch came into the log.
+/// Which transaction wrote a record batch, and when.
 #[derive(Clone, Copy)]
 pub struct Origin {
     pub transaction: usize,
     pub at: Millis,
-    /// Of the lease, as its sender held it.
+    /// The lease term of the operator that sent the record batch.
     pub term: u64,
 }
 
 #[derive(Default)]
 struct ProducerState {
     epoch: i16,
-    /// Sequence numbers and first offset of the epoch's batches.
+    /// The sequence numbers and base offset of each record batch in this epoch.
     batches: Vec<(Range<i32>, i64)>,
-    /// First offset and number of its open transaction.
+    /// The first offset and the number of the producer's open transaction.
     open: Option<(i64, usize)>,
 }
 
@@ -54,9 +54,12 @@ impl Log {
         Self { leader, ..Self::default() }
     }
 
-    /// The last stable offset or the high watermark.
-    pub fn end_for(&self, reads_committed: bool) -> i64 {
-        let open = self.producers.values().filter_map(|state| state.open).filter(|_| reads_committed);
+    /// Returns the last stable offset for `read_committed`, and otherwise the high watermark.
+    pub fn end_for(&self, read_committed: bool) -> i64 {
+        if !read_committed {
+            return self.end;
+        }
+        let open = self.producers.values().filter_map(|state| state.open);
         open.map(|(first, _)| first.max(self.start)).min().unwrap_or(self.end)
     }
 
@@ -77,17 +80,17 @@ impl Log {
         self.append(vec![record], None)
     }
 
-    /// The offset of the first record, also where the batch is there already.
+    /// Returns the base offset. For a duplicate, it is the offset of the original record batch.
     pub fn append_transactional(&mut self, records: Vec<Record>, origin: Origin) -> Result<i64, ResponseError> {
         let first = &records[0];
         let sequences = first.sequence..first.sequence + records.len() as i32;
-        let is_known = self.producers.contains_key(&first.producer_id);
+        let is_known_producer = self.producers.contains_key(&first.producer_id);
         let state = self.producers.entry(first.producer_id).or_default();
-        state.enter(first.producer_epoch)?;
-        if let Some((_, offset)) = state.batches.iter().rev().take(REMEMBERED).find(|(of, _)| *of == sequences) {
+        state.check_epoch(first.producer_epoch)?;
+        if let Some((_, offset)) = state.batches.iter().rev().take(DEDUPLICATION_WINDOW).find(|(range, _)| *range == sequences) {
             return Ok(*offset);
         }
-        if is_known && sequences.start != state.batches.last().map_or(0, |(last, _)| last.end) {
+        if is_known_producer && sequences.start != state.batches.last().map_or(0, |(last, _)| last.end) {
             return Err(ResponseError::OutOfOrderSequenceNumber);
         }
         state.batches.push((sequences, self.end));
@@ -95,15 +98,17 @@ impl Log {
         Ok(self.append(records, Some(origin)))
     }
 
-    pub fn append_marker(&mut self, producer: Producer, commits: bool, now: Millis) {
+    pub fn append_marker(&mut self, producer: Producer, is_commit: bool, now: Millis) {
         let state = self.producers.entry(producer.id).or_default();
-        state.enter(producer.epoch).expect("the coordinator has the newest epoch");
-        if let Some((first, _)) = state.open.take().filter(|_| !commits) {
+        state.check_epoch(producer.epoch).expect("the coordinator has the newest epoch");
+        if let Some((first, _)) = state.open.take()
+            && !is_commit
+        {
             self.aborted.push((producer.id, first..self.end));
         }
         self.append_plain(Record {
             control: true,
-            key: Some(vec![0, 0, 0, u8::from(commits)].into()),
+            key: Some(vec![0, 0, 0, u8::from(is_commit)].into()),
             ..producer.stamp(record(Some(vec![0; 6].into()), now), -1)
         });
     }
@@ -116,16 +121,20 @@ impl Log {
         first
     }
 
-    /// Removes the stable batches that were aborted, or whose keys all have a later committed record.
+    /// Removes each stable record batch that was aborted, or whose keys all have a newer committed record.
     pub fn compact(&mut self) {
-        let (stable, mut later) = (self.end_for(true), BTreeSet::new());
+        let stable = self.end_for(true);
+        let mut newer_keys = BTreeSet::new();
         for index in (0..self.batches.len()).rev() {
             let Batch { offsets, records, .. } = &self.batches[index];
             if offsets.end > stable || records[0].control {
                 continue;
             }
-            if records.iter().filter(|record| !self.is_aborted(record) && later.insert(record.key.clone())).count() == 0
-            {
+            let mut has_live_record = false;
+            for record in records.iter().filter(|record| !self.is_aborted(record)) {
+                has_live_record |= newer_keys.insert(record.key.clone());
+            }
+            if !has_live_record {
                 self.batches[index].bytes.clear();
             }
         }
@@ -133,15 +142,16 @@ impl Log {
 }
 
 impl ProducerState {
-    fn enter(&mut self, epoch: i16) -> Result<(), ResponseError> {
+    fn check_epoch(&mut self, epoch: i16) -> Result<(), ResponseError> {
         if epoch > self.epoch {
-            (self.epoch, self.batches) = (epoch, Vec::new());
+            self.epoch = epoch;
+            self.batches.clear();
         }
         if epoch == self.epoch { Ok(()) } else { Err(ResponseError::InvalidProducerEpoch) }
     }
 }
 
-/// Its key is its value.
+/// Builds a record whose key equals its value.
 pub fn record(value: Option<Bytes>, now: Millis) -> Record {
     Record {
         transactional: false,
@@ -161,7 +171,8 @@ pub fn record(value: Option<Bytes>, now: Millis) -> Record {
 }
 
 pub fn encode(records: &[Record]) -> Bytes {
-    let (mut bytes, options) = (BytesMut::new(), RecordEncodeOptions { version: 2, compression: Compression::None });
-    RecordBatchEncoder::encode(&mut bytes, records, &options).expect("records of format 2");
+    let mut bytes = BytesMut::new();
+    let options = RecordEncodeOptions { version: 2, compression: Compression::None };
+    RecordBatchEncoder::encode(&mut bytes, records, &options).expect("the records encode");
     bytes.freeze()
 }

@@ -1,4 +1,4 @@
-//! The calls of a producer.
+//! Handles Produce and the transaction requests.
 
 use super::log::Origin;
 use super::transactions::Producer;
@@ -16,13 +16,13 @@ use redrive::kafka::TopicPartition;
 impl Kafka {
     pub(super) fn init_producer(&mut self, broker: i32, request: &InitProducerIdRequest) -> InitProducerIdResponse {
         let id = request.transactional_id.as_ref().expect("a transactional producer");
-        let from = Producer { id: request.producer_id.0, epoch: request.producer_epoch };
+        let current = Producer { id: request.producer_id.0, epoch: request.producer_epoch };
         let timeout = request.transaction_timeout_ms.into();
-        let outcome = self.coordinates(broker).and_then(|()| self.transactions.init(id, from, timeout));
-        self.note("a producer asks for an epoch", outcome.map(|producer| format!("it gets {}", producer.epoch)));
-        let Producer { id, epoch } = outcome.unwrap_or(Producer::NONE);
+        let result = self.check_coordinator(broker).and_then(|()| self.transactions.init(id, current, timeout));
+        self.trace_result("a producer requests an epoch", result.map(|producer| format!("epoch {}", producer.epoch)));
+        let Producer { id, epoch } = result.unwrap_or(Producer::NONE);
         InitProducerIdResponse::default()
-            .with_error_code(code(&outcome))
+            .with_error_code(code(&result))
             .with_producer_id(id.into())
             .with_producer_epoch(epoch)
     }
@@ -33,11 +33,11 @@ impl Kafka {
         request: &AddPartitionsToTxnRequest,
     ) -> AddPartitionsToTxnResponse {
         let id = &request.v3_and_below_transactional_id;
-        let by = Producer { id: request.v3_and_below_producer_id.0, epoch: request.v3_and_below_producer_epoch };
+        let producer = Producer { id: request.v3_and_below_producer_id.0, epoch: request.v3_and_below_producer_epoch };
         let topics = request.v3_and_below_topics.iter().map(|topic| {
             let partitions = topic.partitions.iter().map(|&index| {
-                let at = TopicPartition::new(topic.name.as_str(), index);
-                let added = self.coordinates(broker).and_then(|()| self.transactions.add(id, by, at, self.now));
+                let partition = TopicPartition::new(topic.name.as_str(), index);
+                let added = self.check_coordinator(broker).and_then(|()| self.transactions.add(id, producer, partition, self.now));
                 AddPartitionsToTxnPartitionResult::default()
                     .with_partition_index(index)
                     .with_partition_error_code(code(&added))
@@ -50,39 +50,39 @@ impl Kafka {
     }
 
     pub(super) fn end_transaction(&mut self, broker: i32, request: &EndTxnRequest) -> EndTxnResponse {
-        assert!(request.committed, "a sender never aborts");
-        let by = Producer { id: request.producer_id.0, epoch: request.producer_epoch };
-        let outcome = self.coordinates(broker).and_then(|()| self.transactions.commit(&request.transactional_id, by));
-        self.note(&format!("epoch {} commits", by.epoch), outcome.map(|()| "done".into()));
-        EndTxnResponse::default().with_error_code(code(&outcome))
+        assert!(request.committed, "Redrive's producer never sends an abort");
+        let producer = Producer { id: request.producer_id.0, epoch: request.producer_epoch };
+        let result = self.check_coordinator(broker).and_then(|()| self.transactions.commit(&request.transactional_id, producer));
+        self.trace_result(&format!("epoch {} commits", producer.epoch), result.map(|()| "done".into()));
+        EndTxnResponse::default().with_error_code(code(&result))
     }
 
     pub(super) fn write(&mut self, broker: i32, term: u64, request: &ProduceRequest) -> ProduceResponse {
         let id = request.transactional_id.as_ref();
         let topics = request.topic_data.iter().map(|topic| {
             let partitions = topic.partition_data.iter().map(|data| {
-                let at = TopicPartition::new(topic.name.as_str(), data.index);
+                let partition = TopicPartition::new(topic.name.as_str(), data.index);
                 let batch = RecordBatchDecoder::decode(&mut data.records.clone().unwrap_or_default());
-                let records = batch.expect("a batch with its checksum").records;
-                let who = id.map_or("the operator".into(), |_| format!("epoch {}", records[0].producer_epoch));
-                let what = format!("{who} writes {} to {at}", names(&at, &records));
+                let records = batch.expect("a valid record batch").records;
+                let writer = id.map_or("the operator".into(), |_| format!("epoch {}", records[0].producer_epoch));
+                let action = format!("{writer} writes {} to {partition}", format_keys(&partition, &records));
                 let offset = match id {
-                    Some(id) => self.append(broker, term, id, &at, records),
-                    None => self.append_plain(broker, &at, records),
+                    Some(id) => self.append(broker, term, id, &partition, records),
+                    None => self.append_plain(broker, &partition, records),
                 };
-                self.note(&what, offset.map(|offset| format!("at offset {offset}")));
-                let answer = PartitionProduceResponse::default().with_index(data.index);
-                answer.with_error_code(code(&offset)).with_base_offset(offset.unwrap_or(-1))
+                self.trace_result(&action, offset.map(|offset| format!("at offset {offset}")));
+                let response = PartitionProduceResponse::default().with_index(data.index);
+                response.with_error_code(code(&offset)).with_base_offset(offset.unwrap_or(-1))
             });
             TopicProduceResponse::default().with_name(topic.name.clone()).with_partition_responses(partitions.collect())
         });
         ProduceResponse::default().with_responses(topics.collect())
     }
 
-    fn append_plain(&mut self, broker: i32, at: &TopicPartition, records: Vec<Record>) -> Result<i64, ResponseError> {
-        let first = self.log_at(broker, &at.topic, at.partition)?.end;
+    fn append_plain(&mut self, broker: i32, partition: &TopicPartition, records: Vec<Record>) -> Result<i64, ResponseError> {
+        let first = self.log_at(broker, &partition.topic, partition.partition)?.end;
         for record in records {
-            self.logs(&at.topic)[at.partition as usize].append_plain(record);
+            self.logs(&partition.topic)[partition.partition as usize].append_plain(record);
         }
         Ok(first)
     }
@@ -92,29 +92,29 @@ impl Kafka {
         broker: i32,
         term: u64,
         id: &str,
-        at: &TopicPartition,
+        partition: &TopicPartition,
         records: Vec<Record>,
     ) -> Result<i64, ResponseError> {
-        let by = Producer { id: records[0].producer_id, epoch: records[0].producer_epoch };
-        // Within a transaction a leader hears of a fencing only by the marker.
-        let transaction = match self.log_at(broker, &at.topic, at.partition)?.open_transaction(by) {
+        let producer = Producer { id: records[0].producer_id, epoch: records[0].producer_epoch };
+        // During a transaction, a leader learns that the producer was fenced only from the marker.
+        let transaction = match self.log_at(broker, &partition.topic, partition.partition)?.open_transaction(producer) {
             Some(open) => open,
-            None if self.is_up(self.coordinator) => self.transactions.verify(id, by, at)?,
+            None if self.is_up(self.coordinator) => self.transactions.verify(id, producer, partition)?,
             None => return Err(ResponseError::NotEnoughReplicas),
         };
         let origin = Origin { transaction, at: self.now, term };
-        self.logs(&at.topic)[at.partition as usize].append_transactional(records, origin)
+        self.logs(&partition.topic)[partition.partition as usize].append_transactional(records, origin)
     }
 
-    fn note(&mut self, what: &str, outcome: Result<String, ResponseError>) {
-        self.news.push(format!("{what}: {}", outcome.unwrap_or_else(|error| format!("refused, {error:?}"))));
+    fn trace_result(&mut self, action: &str, result: Result<String, ResponseError>) {
+        self.events.push(format!("{action}: {}", result.unwrap_or_else(|error| format!("failed with {error:?}"))));
     }
 }
 
-/// The keys; those of the ledger without their topic id.
-fn names(at: &TopicPartition, records: &[Record]) -> String {
-    let skipped = if at.topic == LEDGER { uuid::fmt::Hyphenated::LENGTH + 1 } else { 0 };
+/// Formats the record keys for the trace, omitting the topic ID prefix of ledger keys.
+fn format_keys(partition: &TopicPartition, records: &[Record]) -> String {
+    let prefix_length = if partition.topic == LEDGER { uuid::fmt::Hyphenated::LENGTH + 1 } else { 0 };
     let keys =
-        records.iter().map(|record| String::from_utf8_lossy(&record.key.as_deref().unwrap_or_default()[skipped..]));
+        records.iter().map(|record| String::from_utf8_lossy(&record.key.as_deref().unwrap_or_default()[prefix_length..]));
     keys.collect::<Vec<_>>().join(", ")
 }

@@ -1,10 +1,10 @@
-//! The share group that reads the source topic, its consumer, and its dead letters (KIP-932, KIP-1191).
+//! The share group that consumes the source topic, with its consumer and dead letters (KIP-932, KIP-1191).
 
-use super::configs::{DELIVERIES, ISOLATION, LOCK_DURATION, Resource};
+use super::configs::{DELIVERY_COUNT_LIMIT, ISOLATION, LOCK_DURATION, Resource};
 use super::log::{Log, record};
 use super::wire::text;
 use super::{DEAD_LETTERS, GROUP, Kafka, SOURCE};
-use crate::simulation::rng::Dice;
+use crate::simulation::rng::Rng;
 use crate::simulation::system::Millis;
 use bytes::Bytes;
 use redrive::kafka::config::{CONSENT, COPY, OFFSET_RESET, TOPIC_NAME};
@@ -12,45 +12,46 @@ use std::collections::{BTreeMap, BTreeSet};
 use uuid::Uuid;
 
 pub const DELIVERY_LIMIT: i64 = 2;
-pub const LOCK: Millis = 1000;
+pub const LOCK_MILLIS: Millis = 1000;
 
-/// Topic id, partition and offset.
-pub type Place = (Uuid, usize, i64);
+/// A topic ID, partition and offset.
+pub type RecordPosition = (Uuid, usize, i64);
 
+/// How the consumer handles the records that it receives.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub enum Temper {
+pub enum ConsumerBehavior {
     Accepts,
-    /// Accepts late, and out of order.
-    Dawdles,
+    /// Accepts records late and out of order.
+    AcceptsLate,
     #[default]
     Rejects,
-    /// Until the delivery limit.
+    /// Releases each record until it reaches the delivery limit.
     Releases,
-    /// Lets every lock run out.
+    /// Lets every acquisition lock expire.
     Hangs,
-    /// Any of these, record by record.
-    Fickle,
+    /// Picks one of the other behaviors for each record.
+    Random,
 }
 
 #[derive(Default)]
 pub struct ShareGroup {
-    pub temper: Temper,
+    pub behavior: ConsumerBehavior,
     pub is_empty: bool,
     pub epoch: i32,
-    /// Some dead letters are written twice, as after a broker's crash.
-    pub doubles_letters: bool,
-    /// What really became of records, which Kafka tells nobody.
-    pub accepted: BTreeSet<Place>,
-    pub failed: BTreeSet<Place>,
-    pub letters: Vec<Letter>,
+    /// Whether some dead letters are written twice, as can happen after a broker crash.
+    pub duplicates_dead_letters: bool,
+    /// The records that the consumer accepted. This is for the oracle; Kafka does not expose it.
+    pub accepted: BTreeSet<RecordPosition>,
+    pub failed: BTreeSet<RecordPosition>,
+    pub dead_letters: Vec<DeadLetter>,
     partitions: BTreeMap<(Uuid, usize), SharePartition>,
 }
 
-pub struct Letter {
-    /// Partition and offset in the dead-letter topic.
-    pub at: (i32, i64),
-    pub written: Millis,
-    pub source: Place,
+pub struct DeadLetter {
+    /// The partition and offset in the dead-letter topic.
+    pub location: (i32, i64),
+    pub written_at: Millis,
+    pub source: RecordPosition,
     pub value: Option<Bytes>,
 }
 
@@ -58,30 +59,30 @@ pub struct Letter {
 struct SharePartition {
     next: i64,
     acquired: BTreeMap<i64, Delivery>,
-    /// The start offset as it is told: one state write behind.
-    told_start: i64,
+    /// The start offset that the broker reports, which is one state write behind.
+    reported_start: i64,
 }
 
 struct Delivery {
-    temper: Temper,
+    behavior: ConsumerBehavior,
     due: Millis,
     value: Option<Bytes>,
 }
 
-impl Temper {
-    fn deliver(self, value: Option<Bytes>, now: Millis, dice: &mut Dice) -> Delivery {
-        use Temper::{Accepts, Dawdles, Fickle, Hangs, Rejects, Releases};
-        let takes = match self {
-            Accepts | Rejects => dice.within(0..60),
-            Dawdles | Releases => dice.within(60..LOCK),
-            Hangs => DELIVERY_LIMIT * LOCK,
-            Fickle => {
-                return dice
-                    .pick(&[Accepts, Accepts, Accepts, Dawdles, Rejects, Releases, Hangs])
-                    .deliver(value, now, dice);
+impl ConsumerBehavior {
+    fn deliver(self, value: Option<Bytes>, now: Millis, rng: &mut Rng) -> Delivery {
+        use ConsumerBehavior::{Accepts, AcceptsLate, Random, Hangs, Rejects, Releases};
+        let duration = match self {
+            Accepts | Rejects => rng.within(0..60),
+            AcceptsLate | Releases => rng.within(60..LOCK_MILLIS),
+            Hangs => DELIVERY_LIMIT * LOCK_MILLIS,
+            Random => {
+                return rng
+                    .pick(&[Accepts, Accepts, Accepts, AcceptsLate, Rejects, Releases, Hangs])
+                    .deliver(value, now, rng);
             }
         };
-        Delivery { temper: self, due: now + takes, value }
+        Delivery { behavior: self, due: now + duration, value }
     }
 }
 
@@ -92,27 +93,28 @@ impl SharePartition {
 }
 
 impl ShareGroup {
-    /// Start offset and lag, or -1 where the group has not begun.
+    /// Returns the start offset and lag, or -1 for both if the group has not started consuming the partition.
     pub fn offsets(&self, topic: Uuid, partition: usize, log: &Log) -> (i64, i64) {
-        let told = |of: &SharePartition| (of.told_start, log.end - of.next + of.acquired.len() as i64);
-        self.partitions.get(&(topic, partition)).map_or((-1, -1), told)
+        let start_and_lag = |share: &SharePartition| (share.reported_start, log.end - share.next + share.acquired.len() as i64);
+        self.partitions.get(&(topic, partition)).map_or((-1, -1), start_and_lag)
     }
 
     pub fn set_empty(&mut self, is_empty: bool) {
-        (self.is_empty, self.epoch) = (is_empty, self.epoch + 1);
+        self.is_empty = is_empty;
+        self.epoch += 1;
     }
 }
 
 impl Kafka {
-    /// Sets topic and group up as a ShareGroupDLQ would.
-    pub fn keep_dead_letters(&mut self, reads_committed: bool, copies: bool) {
+    /// Configures the dead-letter topic and the group as a ShareGroupDLQ would.
+    pub fn enable_dead_letters(&mut self, read_committed: bool, copy_records: bool) {
         self.configure_topic(DEAD_LETTERS, CONSENT, true);
         self.configure_group(TOPIC_NAME, DEAD_LETTERS);
-        self.configure_group(COPY, copies);
+        self.configure_group(COPY, copy_records);
         self.configure_group(OFFSET_RESET, "earliest");
-        self.configure_group(DELIVERIES, DELIVERY_LIMIT);
-        self.configure_group(LOCK_DURATION, LOCK);
-        self.configure_group(ISOLATION, if reads_committed { "read_committed" } else { "read_uncommitted" });
+        self.configure_group(DELIVERY_COUNT_LIMIT, DELIVERY_LIMIT);
+        self.configure_group(LOCK_DURATION, LOCK_MILLIS);
+        self.configure_group(ISOLATION, if read_committed { "read_committed" } else { "read_uncommitted" });
     }
 
     fn dead_letter_topic(&self) -> Option<String> {
@@ -121,7 +123,10 @@ impl Kafka {
     }
 
     pub(super) fn consume(&mut self) {
-        let Some(source) = self.topics.get(SOURCE).filter(|_| !self.group.is_empty) else { return };
+        if self.group.is_empty {
+            return;
+        }
+        let Some(source) = self.topics.get(SOURCE) else { return };
         let id = source.id;
         for partition in 0..source.partitions.len() {
             let mut share = self.group.partitions.remove(&(id, partition)).unwrap_or_default();
@@ -130,7 +135,7 @@ impl Kafka {
             share.acquired.retain(|offset, delivery| {
                 let is_done = delivery.due <= self.now && self.acknowledge((id, partition, *offset), delivery);
                 if is_done {
-                    share.told_start = start;
+                    share.reported_start = start;
                 }
                 !is_done
             });
@@ -139,37 +144,40 @@ impl Kafka {
     }
 
     fn acquire(&mut self, partition: usize, share: &mut SharePartition) {
-        let (log, group) = (&self.topics[SOURCE].partitions[partition], &self.group);
+        let log = &self.topics[SOURCE].partitions[partition];
+        let group = &self.group;
         if share.start() < log.start {
             share.acquired = share.acquired.split_off(&log.start);
-            (share.next, share.told_start) = (share.next.max(log.start), log.start);
+            share.next = share.next.max(log.start);
+            share.reported_start = log.start;
         }
         if share.next == log.end || !self.is_up(log.leader) {
             return;
         }
-        let reads_committed = self.config(Resource::Group, GROUP, ISOLATION) == Some("read_committed");
-        let new = share.next..log.end_for(reads_committed);
+        let read_committed = self.config(Resource::Group, GROUP, ISOLATION) == Some("read_committed");
+        let new = share.next..log.end_for(read_committed);
         for record in log.records().filter(|record| new.contains(&record.offset)) {
-            // A lock that runs out over a marker makes a dead letter of it too.
-            let is_gap = record.control && group.temper != Temper::Hangs;
-            let is_hidden = reads_committed && log.is_aborted(record);
+            // When a lock expires across a transaction marker, the marker becomes a dead letter too.
+            let is_gap = record.control && group.behavior != ConsumerBehavior::Hangs;
+            let is_hidden = read_committed && log.is_aborted(record);
             if !is_gap && !is_hidden {
-                let value = record.value.clone().filter(|_| !record.control);
-                share.acquired.insert(record.offset, group.temper.deliver(value, self.now, &mut self.dice));
+                let value = if record.control { None } else { record.value.clone() };
+                share.acquired.insert(record.offset, group.behavior.deliver(value, self.now, &mut self.rng));
             }
             share.next = record.offset + 1;
         }
     }
 
-    /// Whether the record leaves the lag. One that has failed does so once its dead letter is written or dropped.
-    fn acknowledge(&mut self, source: Place, delivery: &Delivery) -> bool {
+    /// Returns whether the record is removed from the lag. A failed record is removed once its dead letter has been
+    /// written or dropped.
+    fn acknowledge(&mut self, source: RecordPosition, delivery: &Delivery) -> bool {
         let name = format!("{SOURCE}-{}@{}", source.1, source.2);
-        if matches!(delivery.temper, Temper::Accepts | Temper::Dawdles) {
-            self.news.push(format!("the consumer accepts {name}"));
+        if matches!(delivery.behavior, ConsumerBehavior::Accepts | ConsumerBehavior::AcceptsLate) {
+            self.events.push(format!("the consumer accepts {name}"));
             return self.group.accepted.insert(source);
         }
         let Some(topic) = self.dead_letter_topic() else {
-            self.news.push(format!("{name} fails, and its dead letter is dropped"));
+            self.events.push(format!("{name} fails, and its dead letter is dropped"));
             return self.group.failed.insert(source);
         };
         let logs = &self.topics[&topic].partitions;
@@ -177,16 +185,17 @@ impl Kafka {
         if !self.is_up(logs[partition].leader) {
             return false;
         }
-        for _ in 0..=u8::from(self.group.doubles_letters && self.dice.one_in(3)) {
-            let offset = self.write_letter(&topic, partition, source, delivery);
-            self.news.push(format!("{name} fails and becomes dead letter {partition}@{offset}"));
+        let is_duplicated = self.group.duplicates_dead_letters && self.rng.one_in(3);
+        for _ in 0..=u8::from(is_duplicated) {
+            let offset = self.write_dead_letter(&topic, partition, source, delivery);
+            self.events.push(format!("{name} fails and becomes dead letter {partition}@{offset}"));
         }
         self.group.failed.insert(source)
     }
 
-    fn write_letter(&mut self, topic: &str, partition: usize, source: Place, delivery: &Delivery) -> i64 {
-        let (deliveries, message) = match delivery.temper {
-            Temper::Rejects => (1, "Offset rejected by client."),
+    fn write_dead_letter(&mut self, topic: &str, partition: usize, source: RecordPosition, delivery: &Delivery) -> i64 {
+        let (deliveries, message) = match delivery.behavior {
+            ConsumerBehavior::Rejects => (1, "Offset rejected by client."),
             _ => (DELIVERY_LIMIT, "Offset delivery count exceeded the threshold."),
         };
         let headers = [
@@ -197,12 +206,13 @@ impl Kafka {
             ("delivery.count", deliveries.to_string()),
             ("message", message.to_owned()),
         ];
-        let copies = self.config(Resource::Group, GROUP, COPY) == Some("true");
-        let mut letter = record(delivery.value.clone().filter(|_| copies), self.now);
-        letter.headers.extend(headers.map(|(key, value)| (text(&format!("__dlq.errors.{key}")), Some(value.into()))));
-        let offset = self.logs(topic)[partition].append_plain(letter);
-        let (at, value) = ((partition as i32, offset), delivery.value.clone());
-        self.group.letters.push(Letter { at, written: self.now, source, value });
+        let copy_records = self.config(Resource::Group, GROUP, COPY) == Some("true");
+        let payload = if copy_records { delivery.value.clone() } else { None };
+        let mut dead_letter = record(payload, self.now);
+        dead_letter.headers.extend(headers.map(|(key, value)| (text(&format!("__dlq.errors.{key}")), Some(value.into()))));
+        let offset = self.logs(topic)[partition].append_plain(dead_letter);
+        let location = (partition as i32, offset);
+        self.group.dead_letters.push(DeadLetter { location, written_at: self.now, source, value: delivery.value.clone() });
         offset
     }
 }

@@ -24,21 +24,21 @@ impl Producer {
 #[derive(Default)]
 pub struct Coordinator {
     sessions: BTreeMap<String, Session>,
-    begun: usize,
-    /// Transactions by number, from the moment of the decision: their markers follow.
+    transaction_count: usize,
+    /// The numbers of committed transactions. A transaction counts from the commit decision, before its markers.
     pub committed: BTreeSet<usize>,
-    /// No marker is written before.
+    /// No marker is written until this time.
     pub stalled_until: Millis,
 }
 
-/// What is known of one transactional id.
+/// The state of one transactional ID.
 struct Session {
     producer: Producer,
-    /// Whoever has bumped its own epoch may ask for that again.
+    /// The producer that last bumped its own epoch, which may retry that request.
     bumped_from: Option<Producer>,
     timeout: Millis,
     state: State,
-    /// Those of the transaction that have no marker yet.
+    /// The partitions of the current transaction that have no marker yet.
     partitions: BTreeSet<TopicPartition>,
 }
 
@@ -46,21 +46,22 @@ struct Session {
 enum State {
     Empty,
     Ongoing { number: usize, since: Millis },
-    Prepare { commits: bool },
-    Complete { commits: bool },
+    Prepare { is_commit: bool },
+    Complete { is_commit: bool },
 }
 
 impl Session {
     fn fence(&mut self) {
         self.producer.epoch += 1;
-        (self.state, self.bumped_from) = (State::Prepare { commits: false }, None);
+        self.state = State::Prepare { is_commit: false };
+        self.bumped_from = None;
     }
 
-    fn bump(&mut self, from: Producer) -> Result<Producer, ResponseError> {
-        if from == Producer::NONE || from == self.producer {
+    fn bump(&mut self, current: Producer) -> Result<Producer, ResponseError> {
+        if current == Producer::NONE || current == self.producer {
             self.producer.epoch += 1;
-            self.bumped_from = Some(from);
-        } else if Some(from) != self.bumped_from {
+            self.bumped_from = Some(current);
+        } else if Some(current) != self.bumped_from {
             return Err(ProducerFenced);
         }
         self.state = State::Empty;
@@ -69,48 +70,49 @@ impl Session {
 }
 
 impl Coordinator {
-    pub fn init(&mut self, id: &str, from: Producer, timeout: Millis) -> Result<Producer, ResponseError> {
+    pub fn init(&mut self, id: &str, current: Producer, timeout: Millis) -> Result<Producer, ResponseError> {
         let producer = Producer { id: self.sessions.len() as i64, epoch: -1 };
         let new = Session { producer, bumped_from: None, timeout, state: State::Empty, partitions: BTreeSet::new() };
         let session = self.sessions.entry(id.into()).or_insert(new);
         session.timeout = timeout;
         match session.state {
-            State::Empty | State::Complete { .. } => return session.bump(from),
-            // Whoever asks: even a producer that is fenced itself.
+            State::Empty | State::Complete { .. } => return session.bump(current),
+            // Any InitProducerId aborts the open transaction, even one from a producer that is already fenced.
             State::Ongoing { .. } => session.fence(),
             State::Prepare { .. } => {}
         }
         Err(ConcurrentTransactions)
     }
 
-    pub fn add(&mut self, id: &str, by: Producer, at: TopicPartition, now: Millis) -> Result<(), ResponseError> {
-        let number = self.begun + 1;
-        let session = self.session(id, by)?;
-        session.partitions.insert(at);
+    pub fn add(&mut self, id: &str, producer: Producer, partition: TopicPartition, now: Millis) -> Result<(), ResponseError> {
+        let number = self.transaction_count + 1;
+        let session = self.session(id, producer)?;
+        session.partitions.insert(partition);
         if !matches!(session.state, State::Ongoing { .. }) {
             session.state = State::Ongoing { number, since: now };
-            self.begun = number;
+            self.transaction_count = number;
         }
         Ok(())
     }
 
-    pub fn commit(&mut self, id: &str, by: Producer) -> Result<(), ResponseError> {
-        let session = self.session(id, by)?;
+    pub fn commit(&mut self, id: &str, producer: Producer) -> Result<(), ResponseError> {
+        let session = self.session(id, producer)?;
         match session.state {
             State::Ongoing { number, .. } => {
-                session.state = State::Prepare { commits: true };
+                session.state = State::Prepare { is_commit: true };
                 self.committed.insert(number);
                 Ok(())
             }
-            State::Complete { commits: true } => Ok(()),
+            State::Complete { is_commit: true } => Ok(()),
             _ => Err(InvalidTxnState),
         }
     }
 
-    /// The transaction that a leader's first batch is of, or the error as the leader hands it on.
-    pub fn verify(&mut self, id: &str, by: Producer, at: &TopicPartition) -> Result<usize, ResponseError> {
-        match self.session(id, by) {
-            Ok(Session { state: State::Ongoing { number, .. }, partitions, .. }) if partitions.contains(at) => {
+    /// Verifies a producer's first record batch for a partition (KIP-890). Returns the transaction number, or the error
+    /// that the partition leader would return.
+    pub fn verify(&mut self, id: &str, producer: Producer, partition: &TopicPartition) -> Result<usize, ResponseError> {
+        match self.session(id, producer) {
+            Ok(Session { state: State::Ongoing { number, .. }, partitions, .. }) if partitions.contains(partition) => {
                 Ok(*number)
             }
             Ok(_) => Err(ResponseError::TransactionAbortable),
@@ -120,10 +122,10 @@ impl Coordinator {
         }
     }
 
-    fn session(&mut self, id: &str, by: Producer) -> Result<&mut Session, ResponseError> {
+    fn session(&mut self, id: &str, producer: Producer) -> Result<&mut Session, ResponseError> {
         let session = self.sessions.get_mut(id).ok_or(ResponseError::InvalidProducerIdMapping)?;
         match session.state {
-            _ if session.producer != by => Err(ProducerFenced),
+            _ if session.producer != producer => Err(ProducerFenced),
             State::Prepare { .. } => Err(ConcurrentTransactions),
             _ => Ok(session),
         }
@@ -131,26 +133,26 @@ impl Coordinator {
 }
 
 impl Kafka {
-    /// Aborts what has timed out, and writes markers: each partition gets its own in its own time.
-    pub(super) fn tend_transactions(&mut self) {
+    /// Aborts timed-out transactions and writes markers, which reach each partition at a random time.
+    pub(super) fn advance_transactions(&mut self) {
         for session in self.transactions.sessions.values_mut() {
             match session.state {
                 State::Ongoing { number, since } if self.now > since + session.timeout => {
-                    self.news.push(format!("transaction {number} times out"));
+                    self.events.push(format!("transaction {number} times out"));
                     session.fence();
                 }
-                State::Prepare { commits } if self.now >= self.transactions.stalled_until => {
-                    session.partitions.retain(|at| {
-                        let topic = self.topics.get_mut(&at.topic).expect("topics are only ever replaced");
-                        let log = &mut topic.partitions[at.partition as usize];
-                        let waits = !self.brokers[log.leader as usize] || self.dice.one_in(4);
-                        if !waits {
-                            log.append_marker(session.producer, commits, self.now);
+                State::Prepare { is_commit } if self.now >= self.transactions.stalled_until => {
+                    session.partitions.retain(|partition| {
+                        let topic = self.topics.get_mut(&at.topic).expect("a target is recreated but never missing");
+                        let log = &mut topic.partitions[partition.partition as usize];
+                        let is_pending = !self.brokers[log.leader as usize] || self.rng.one_in(4);
+                        if !is_pending {
+                            log.append_marker(session.producer, is_commit, self.now);
                         }
-                        waits
+                        is_pending
                     });
                     if session.partitions.is_empty() {
-                        session.state = State::Complete { commits };
+                        session.state = State::Complete { is_commit };
                     }
                 }
                 _ => {}

@@ -1,4 +1,4 @@
-//! From the bytes of a request to those of its answer.
+//! The wire protocol: decodes a request, dispatches it and encodes the response.
 
 use super::Kafka;
 use bytes::{Buf, BufMut, Bytes, BytesMut};
@@ -8,8 +8,8 @@ use kafka_protocol::messages::api_versions_response::{ApiVersion, FinalizedFeatu
 use kafka_protocol::messages::{ApiVersionsResponse, DescribeAclsResponse, RequestHeader};
 use kafka_protocol::protocol::{Decodable, Encodable, StrBytes};
 
-/// With the last version of each.
-const SERVED: [(ApiKey, i16); 19] = [
+/// The supported APIs, each with its maximum version.
+const SUPPORTED_APIS: [(ApiKey, i16); 19] = [
     (ApiVersions, 4),
     (Metadata, 13),
     (FindCoordinator, 6),
@@ -31,7 +31,7 @@ const SERVED: [(ApiKey, i16); 19] = [
     (EndTxn, 4),
 ];
 
-/// Every call of that kind is throttled for so long (KIP-219).
+/// Throttles every request of one API for a fixed time (KIP-219).
 #[derive(Clone, Copy)]
 pub struct Quota {
     pub api: ApiKey,
@@ -39,10 +39,11 @@ pub struct Quota {
 }
 
 impl Kafka {
-    /// Both frames have their size in front. `term`: see [`Origin`](super::log::Origin).
-    pub fn answer(&mut self, broker: i32, term: u64, frame: &Bytes) -> Bytes {
-        let (mut call, throttle) = (Call::of(frame), self.throttle(api_of(frame)));
-        match api_of(frame) {
+    /// Handles one request. Both frames include the size prefix. For `term`, see [`Origin`](super::log::Origin).
+    pub fn handle(&mut self, broker: i32, term: u64, frame: &Bytes) -> Bytes {
+        let mut call = RawRequest::parse(frame);
+        let throttle = self.throttle(api_key(frame));
+        match api_key(frame) {
             ApiVersions => call.reply(versions()),
             Metadata => call.serve(|request| self.metadata(&request).with_throttle_time_ms(throttle)),
             FindCoordinator => call.serve(|request| self.find_coordinator(&request)),
@@ -58,7 +59,7 @@ impl Kafka {
             ListGroups => call.reply(self.list_groups(broker)),
             ShareGroupDescribe => call.serve(|request| self.describe_group(broker, &request)),
             DescribeShareGroupOffsets => {
-                // The request is the same in version 1, which kafka-protocol does not have.
+                // kafka-protocol lacks version 1, but its request is identical to version 0.
                 let request = call.read(0);
                 call.frame(&self.share_offsets(broker, &request))
             }
@@ -68,7 +69,7 @@ impl Kafka {
             AddPartitionsToTxn => call.serve(|request| self.add_partitions(broker, &request)),
             Produce => call.serve(|request| self.write(broker, term, &request).with_throttle_time_ms(throttle)),
             EndTxn => call.serve(|request| self.end_transaction(broker, &request)),
-            other => panic!("the model broker does not offer {other:?}"),
+            other => panic!("the model broker does not support {other:?}"),
         }
     }
 
@@ -77,20 +78,20 @@ impl Kafka {
     }
 }
 
-pub struct Call {
+pub struct RawRequest {
     pub header: RequestHeader,
     pub body: Bytes,
 }
 
-impl Call {
-    pub fn of(frame: &Bytes) -> Self {
+impl RawRequest {
+    pub fn parse(frame: &Bytes) -> Self {
         let mut body = frame.clone();
-        assert_eq!(body.get_u32() as usize, body.len(), "one whole request");
+        assert_eq!(body.get_u32() as usize, body.len(), "a frame must hold exactly one request");
         Self { header: RequestHeader::decode(&mut body, 2).expect("a flexible header"), body }
     }
 
     fn read<R: Decodable>(&mut self, version: i16) -> R {
-        let request = R::decode(&mut self.body, version).expect("a request of its version");
+        let request = R::decode(&mut self.body, version).expect("the request decodes");
         assert!(self.body.is_empty(), "bytes are left over in {:?}", self.header);
         request
     }
@@ -100,20 +101,20 @@ impl Call {
         self.reply(handle(request))
     }
 
-    fn reply(&self, answer: impl Encodable) -> Bytes {
+    fn reply(&self, response: impl Encodable) -> Bytes {
         let mut body = BytesMut::with_capacity(512);
-        answer.encode(&mut body, self.header.request_api_version).expect("an answer of that version");
+        response.encode(&mut body, self.header.request_api_version).expect("the response encodes");
         self.frame(&body)
     }
 
     pub fn frame(&self, body: &[u8]) -> Bytes {
         let tags: &[u8] = if self.header.request_api_key == ApiVersions as i16 { &[] } else { &[0] };
-        sized(&[&self.header.correlation_id.to_be_bytes(), tags, body].concat())
+        with_size_prefix(&[&self.header.correlation_id.to_be_bytes(), tags, body].concat())
     }
 }
 
 fn versions() -> ApiVersionsResponse {
-    let apis = SERVED.map(|(api, last)| ApiVersion::default().with_api_key(api as i16).with_max_version(last));
+    let apis = SUPPORTED_APIS.map(|(api, max_version)| ApiVersion::default().with_api_key(api as i16).with_max_version(max_version));
     let share = FinalizedFeatureKey::default().with_name(text("share.version")).with_max_version_level(2);
     ApiVersionsResponse::default()
         .with_api_keys(apis.into())
@@ -121,23 +122,23 @@ fn versions() -> ApiVersionsResponse {
         .with_finalized_features(vec![share])
 }
 
-pub fn sized(bytes: &[u8]) -> Bytes {
+pub fn with_size_prefix(bytes: &[u8]) -> Bytes {
     [&(bytes.len() as u32).to_be_bytes(), bytes].concat().into()
 }
 
-pub fn api_of(frame: &[u8]) -> ApiKey {
-    ApiKey::try_from(i16::from_be_bytes([frame[4], frame[5]])).expect("a call of Kafka")
+pub fn api_key(frame: &[u8]) -> ApiKey {
+    ApiKey::try_from(i16::from_be_bytes([frame[4], frame[5]])).expect("a known API key")
 }
 
 pub fn text(text: &str) -> StrBytes {
     StrBytes::from_string(text.into())
 }
 
-pub fn code<T>(outcome: &Result<T, ResponseError>) -> i16 {
-    outcome.as_ref().err().map_or(0, ResponseError::code)
+pub fn code<T>(result: &Result<T, ResponseError>) -> i16 {
+    result.as_ref().err().map_or(0, ResponseError::code)
 }
 
-/// The compact length of something short (KIP-482).
+/// Writes a compact length that fits in one byte (KIP-482).
 pub fn put_length(out: &mut Vec<u8>, length: usize) {
     out.put_i8(i8::try_from(length + 1).expect("a length of one byte"));
 }

@@ -1,118 +1,134 @@
-//! What is true at rest: Kafka is as the last specs say, or a status gives a true reason why it is not.
+//! The steady-state invariants: Kafka matches the latest specs, or the status gives an accurate reason why it does not.
+//! Each assertion message starts with the name that docs/design/simulation.md gives the invariant.
 
-use super::round::removes;
-use super::user::MISTAKE;
-use super::{Queues, beats, is_deleted, ready, topic_of};
+use super::round::deletes_topic;
+use super::user::INVALID_LIMIT;
+use super::{Queues, wins_conflict, is_deleted, ready, topic_of};
 use crate::simulation::kafka::configs::Resource;
-use crate::simulation::system::tell;
+use crate::simulation::system::trace;
 use crate::simulation::world::World;
 use kube::ResourceExt;
 use redrive::api::{DeletionPolicy, ShareGroupDLQ, TopicOrigin};
 use redrive::kafka::config::{CONSENT, COPY, TOPIC_NAME};
 use redrive::kafka::topic_id_text;
 
-/// Of what, its name, and the config's name.
-type Key = (Resource, String, String);
+/// A resource type, a resource name and a config name.
+type ConfigKey = (Resource, String, String);
 
 impl World<Queues> {
-    pub(super) fn check_rest(&self) {
+    pub(super) fn check_steady_state(&self) {
         for object in self.api.queues.objects.values() {
-            let (name, seen) =
-                (object.name_any(), object.status.as_ref().and_then(|status| status.observed_generation));
-            assert_eq!(seen, object.metadata.generation, "the last spec counts: that of {name} was not looked at");
-            let is_held = !object.finalizers().is_empty();
+            let name = object.name_any();
+            let observed = object.status.as_ref().and_then(|status| status.observed_generation);
+            assert_eq!(observed, object.metadata.generation, "convergence: the spec of {name} was not reconciled");
+            let has_finalizer = !object.finalizers().is_empty();
             assert_eq!(
-                is_held,
+                has_finalizer,
                 object.spec.deletion_policy == DeletionPolicy::Delete,
-                "the last spec counts: the finalizer of {name}"
+                "convergence: the finalizer of {name} does not match its deletion policy"
             );
             if is_deleted(object) {
-                assert!(object.spec.suspend && removes(object), "a deletion ends: {name} is still there");
+                assert!(object.spec.suspend && deletes_topic(object), "complete deletion: {name} still exists");
             } else {
-                self.status_is_true(object);
-                self.is_as_declared(object);
-                self.takes_back_configs(object);
+                self.check_status_is_accurate(object);
+                self.check_converged(object);
+                self.check_removed_configs_are_unset(object);
             }
-            tell(format!("END {} ({name})", ready(object).reason));
+            trace(format!("END {} ({name})", ready(object).reason));
         }
-        let is_gone = |object: &&ShareGroupDLQ| self.api.queues.objects.values().all(|of| of.uid() != object.uid());
-        self.plot.round.first.iter().filter(is_gone).for_each(|object| self.leaves_nothing(object));
+        for object in &self.workload.round.initial {
+            if self.api.queues.objects.values().all(|current| current.uid() != object.uid()) {
+                self.check_cleaned_up(object);
+            }
+        }
     }
 
-    fn status_is_true(&self, object: &ShareGroupDLQ) {
-        let (name, status) = (object.name_any(), object.status.as_ref().expect("it was looked at"));
+    fn check_status_is_accurate(&self, object: &ShareGroupDLQ) {
+        let name = object.name_any();
+        let status = object.status.as_ref().expect("a reconciled object has a status");
         let topic = self.kafka.topics.get(&topic_of(object));
-        let told = status.topic.as_ref().map(|told| (told.id.clone(), told.partitions));
-        let real = topic.map(|topic| (Some(topic_id_text(topic.id)), Some(topic.partitions.len() as i32)));
-        assert_eq!(told, real, "the status is true: id and partitions of the topic of {name}");
-        let letters = topic.map(|topic| topic.partitions.iter().map(|log| log.end - log.start).sum::<i64>());
-        let told = status.backlog.as_ref().map(|backlog| (backlog.messages, backlog.not_replayed));
-        assert_eq!(told, letters.map(|all| (all, Some(all))), "the status is true: the backlog of {name}");
-        let has_lost = self.api.queues.objects.values().any(|rival| beats(rival, object));
+        let reported = status.topic.as_ref().map(|topic| (topic.id.clone(), topic.partitions));
+        let actual = topic.map(|topic| (Some(topic_id_text(topic.id)), Some(topic.partitions.len() as i32)));
+        assert_eq!(reported, actual, "accurate status: {name} has the wrong topic ID or partition count");
+        let backlog = topic.map(|topic| topic.partitions.iter().map(|log| log.end - log.start).sum::<i64>());
+        let reported = status.backlog.as_ref().map(|backlog| (backlog.messages, backlog.not_replayed));
+        assert_eq!(reported, backlog.map(|count| (count, Some(count))), "accurate status: {name} has the wrong backlog");
+        let lost_conflict = self.api.queues.objects.values().any(|other| wins_conflict(other, object));
         assert_eq!(
             ready(object).reason == "ResourceConflict",
-            has_lost,
-            "the status is true: whether {name} has an older rival"
+            lost_conflict,
+            "accurate status: {name} must report ResourceConflict exactly if an older object conflicts with it"
         );
-        let is_true = match status.topic.as_ref().and_then(|told| told.origin).zip(topic) {
+        let is_accurate = match status.topic.as_ref().and_then(|topic| topic.origin).zip(topic) {
             Some((TopicOrigin::Created, topic)) => self.may_claim(topic),
             Some((TopicOrigin::Adopted, topic)) => self.may_have_adopted(topic),
             _ => true,
         };
-        assert!(is_true, "the status is true: the origin of the topic of {name}");
+        assert!(is_accurate, "accurate status: {name} has the wrong topic origin");
     }
 
-    fn is_as_declared(&self, object: &ShareGroupDLQ) {
-        let (name, reason, lacks) = (object.name_any(), &ready(object).reason, self.lacks(object));
-        let holds = match reason.as_str() {
-            _ if is_ready(object) => lacks.is_empty(),
-            "ResourceConflict" => true,
-            _ => (!lacks.is_empty() || self.has_leftovers(object)) && self.excuses(reason, object),
+    fn check_converged(&self, object: &ShareGroupDLQ) {
+        let name = object.name_any();
+        let reason = &ready(object).reason;
+        let missing = self.missing_settings(object);
+        let has_converged = if is_ready(object) {
+            missing.is_empty()
+        } else if reason == "ResourceConflict" {
+            true
+        } else {
+            (!missing.is_empty() || self.has_stale_configs(object)) && self.is_valid_reason(reason, object)
         };
-        assert!(holds, "the last spec counts: {name} says {reason}, and Kafka lacks {lacks:?}");
+        assert!(has_converged, "convergence: {name} reports {reason}, and Kafka lacks {missing:?}");
     }
 
-    fn lacks(&self, object: &ShareGroupDLQ) -> Vec<String> {
-        let differs = |((kind, of, name), value): &(Key, String)| self.kafka.config(*kind, of, name) != Some(value);
-        let configs = declared(object)
-            .into_iter()
-            .filter(differs)
-            .map(|((_, of, name), value)| format!("{name}={value} on {of}"));
-        let partitions = object.spec.topic.partitions.filter(|wanted| *wanted != self.partitions(object));
-        configs.chain(partitions.map(|wanted| format!("{wanted} partitions"))).collect()
+    fn missing_settings(&self, object: &ShareGroupDLQ) -> Vec<String> {
+        let mut missing = Vec::new();
+        for ((kind, resource, name), value) in desired_configs(object) {
+            if self.kafka.config(kind, &resource, &name) != Some(value.as_str()) {
+                missing.push(format!("{name}={value} on {resource}"));
+            }
+        }
+        if let Some(desired) = object.spec.topic.partitions
+            && desired != self.partitions(object)
+        {
+            missing.push(format!("{desired} partitions"));
+        }
+        missing
     }
 
-    /// Whether a config that its status has as set has left the spec, and not yet Kafka.
-    fn has_leftovers(&self, object: &ShareGroupDLQ) -> bool {
-        let (spec, status) = (&object.spec, object.status.as_ref().expect("it was looked at"));
-        let mut of_group = status.group_configs.iter().filter(|name| !spec.group_config.contains_key(*name));
-        let mut of_topic =
+    /// Returns whether a config that the status lists as set was removed from the spec but is still set in Kafka.
+    fn has_stale_configs(&self, object: &ShareGroupDLQ) -> bool {
+        let spec = &object.spec;
+        let status = object.status.as_ref().expect("a reconciled object has a status");
+        let mut removed_from_group = status.group_configs.iter().filter(|name| !spec.group_config.contains_key(*name));
+        let mut removed_from_topic =
             status.topic.iter().flat_map(|topic| &topic.configs).filter(|name| !spec.topic.config.contains_key(*name));
-        of_group.any(|name| self.is_set(Resource::Group, &spec.group_id, name))
-            || of_topic.any(|name| self.is_set(Resource::Topic, &topic_of(object), name))
+        removed_from_group.any(|name| self.is_set(Resource::Group, &spec.group_id, name))
+            || removed_from_topic.any(|name| self.is_set(Resource::Topic, &topic_of(object), name))
     }
 
-    fn is_set(&self, kind: Resource, of: &str, name: &str) -> bool {
-        self.kafka.configs(kind, of).is_ok_and(|configs| configs.contains_key(name))
+    fn is_set(&self, kind: Resource, resource: &str, name: &str) -> bool {
+        self.kafka.configs(kind, resource).is_ok_and(|configs| configs.contains_key(name))
     }
 
     fn partitions(&self, object: &ShareGroupDLQ) -> i32 {
         self.kafka.topics.get(&topic_of(object)).map_or(0, |topic| topic.partitions.len() as i32)
     }
 
-    fn excuses(&self, reason: &str, object: &ShareGroupDLQ) -> bool {
-        let (spec, topic) = (&object.spec, self.kafka.topics.get(&topic_of(object)));
-        let shares =
+    fn is_valid_reason(&self, reason: &str, object: &ShareGroupDLQ) -> bool {
+        let spec = &object.spec;
+        let topic = self.kafka.topics.get(&topic_of(object));
+        let shares_topic =
             |other: &ShareGroupDLQ| other.spec.group_id != spec.group_id && topic_of(other) == topic_of(object);
         match reason {
             "Suspended" => spec.suspend,
-            "InvalidConfig" => spec.group_config.values().any(|value| value == MISTAKE),
+            "InvalidConfig" => spec.group_config.values().any(|value| value == INVALID_LIMIT),
             "TopicMissing" | "CreationNotAllowed" => topic.is_none() && !self.may_create(object),
             "PartitionDecreaseNotSupported" => {
-                spec.topic.partitions.is_some_and(|wanted| wanted < self.partitions(object))
+                spec.topic.partitions.is_some_and(|desired| desired < self.partitions(object))
             }
             "AdoptionNotAllowed" | "NotEnabledForGroups" => {
-                !self.may_alter(object) || self.api.queues.objects.values().any(shares)
+                !self.may_alter(object) || self.api.queues.objects.values().any(shares_topic)
             }
             _ => false,
         }
@@ -122,50 +138,58 @@ impl World<Queues> {
         object.spec.topic.adopt || self.kafka.topics.get(&topic_of(object)).is_none_or(|topic| self.must_claim(topic))
     }
 
-    /// Those that a status has told as set. A request that is held up may set one again when it is forgotten.
-    fn takes_back_configs(&self, object: &ShareGroupDLQ) {
-        let round = &self.plot.round;
-        if !is_ready(object) || !round.was_alone(object) || self.network.last_held_up >= round.began {
+    /// Checks that configs removed from the spec are unset, if a status had listed them. Rounds with a delayed request
+    /// are exempt, because that request can set a config again after the operator has stopped tracking it.
+    fn check_removed_configs_are_unset(&self, object: &ShareGroupDLQ) {
+        let round = &self.workload.round;
+        if !is_ready(object) || !round.had_no_overlap(object) || self.network.last_delayed_at >= round.started_at {
             return;
         }
-        let wanted = declared(object);
-        let before = round.versions_of(object).filter(|version| is_ready(version));
-        let before = before.flat_map(|version| {
-            let has_topic = self.may_alter(version) && self.may_alter(object);
-            declared(version).into_iter().map(|(key, _)| key).filter(move |key| key.0 == Resource::Group || has_topic)
-        });
-        for (kind, of, name) in before.filter(|key| wanted.iter().all(|(wanted, _)| wanted != key)) {
-            let is_set = self.is_set(kind, &of, &name);
-            assert!(!is_set, "the last spec counts: {name} has left it, and is still set on {of}");
+        let desired = desired_configs(object);
+        for version in round.versions_of(object).filter(|version| is_ready(version)) {
+            let manages_topic = self.may_alter(version) && self.may_alter(object);
+            for (key, _) in desired_configs(version) {
+                let is_removed = desired.iter().all(|(desired_key, _)| *desired_key != key);
+                let (kind, resource, name) = key;
+                if is_removed && (kind == Resource::Group || manages_topic) {
+                    let is_set = self.is_set(kind, &resource, &name);
+                    assert!(!is_set, "convergence: {name} was removed from the spec but is still set on {resource}");
+                }
+            }
         }
     }
 
-    /// `object`: as it was at the rest before it went.
-    fn leaves_nothing(&self, object: &ShareGroupDLQ) {
-        let (round, name, group) = (&self.plot.round, topic_of(object), &object.spec.group_id);
-        let is_to_remove = is_ready(object) && object.retained_by().is_none() && round.versions_of(object).all(removes);
-        if !is_to_remove || !round.was_alone(object) || self.network.last_held_up >= round.began {
+    /// Checks the cleanup of a deleted object. `object` is its version at the start of the round.
+    fn check_cleaned_up(&self, object: &ShareGroupDLQ) {
+        let round = &self.workload.round;
+        let name = topic_of(object);
+        let group = &object.spec.group_id;
+        let must_clean_up = is_ready(object) && object.retained_by().is_none() && round.versions_of(object).all(deletes_topic);
+        if !must_clean_up || !round.had_no_overlap(object) || self.network.last_delayed_at >= round.started_at {
             return;
         }
         let target = self.kafka.config(Resource::Group, group, TOPIC_NAME);
-        assert_ne!(target, Some(name.as_str()), "a deletion ends: {group} still sends its dead letters there");
-        let is_left = self.kafka.topics.get(&name).is_some_and(|topic| self.must_claim(topic));
-        assert!(!is_left || round.senders_to(&name).any(|sender| sender != group), "a deletion ends: {name} is left");
-        tell(format!("END Removed ({})", object.name_any()));
+        assert_ne!(target, Some(name.as_str()), "complete deletion: {group} still sends its dead letters to {name}");
+        let topic_remains = self.kafka.topics.get(&name).is_some_and(|topic| self.must_claim(topic));
+        let is_shared = round.groups_using(&name).any(|other| other != group);
+        assert!(!topic_remains || is_shared, "complete deletion: topic {name} still exists");
+        trace(format!("END Removed ({})", object.name_any()));
     }
 }
 
-/// For the spec that it has.
+/// Returns whether the object is ready at its current generation.
 fn is_ready(object: &ShareGroupDLQ) -> bool {
-    let is_current = object.status.as_ref().is_some_and(|of| of.observed_generation == object.metadata.generation);
+    let is_current = object.status.as_ref().is_some_and(|status| status.observed_generation == object.metadata.generation);
     is_current && ready(object).status == "True"
 }
 
-fn declared(object: &ShareGroupDLQ) -> Vec<(Key, String)> {
-    let (spec, topic) = (&object.spec, topic_of(object));
-    let of_topic = spec.topic.config.clone().into_iter().chain([(CONSENT.into(), "true".into())]);
-    let pointing = [(TOPIC_NAME.into(), topic.clone()), (COPY.into(), spec.copy_records.to_string())];
-    let of_group = spec.group_config.clone().into_iter().chain(pointing);
-    let of_topic = of_topic.map(|(name, value)| ((Resource::Topic, topic.clone(), name), value));
-    of_topic.chain(of_group.map(|(name, value)| ((Resource::Group, spec.group_id.clone(), name), value))).collect()
+fn desired_configs(object: &ShareGroupDLQ) -> Vec<(ConfigKey, String)> {
+    let spec = &object.spec;
+    let topic = topic_of(object);
+    let topic_configs = spec.topic.config.clone().into_iter().chain([(CONSENT.into(), "true".into())]);
+    let dlq_configs = [(TOPIC_NAME.into(), topic.clone()), (COPY.into(), spec.copy_records.to_string())];
+    let group_configs = spec.group_config.clone().into_iter().chain(dlq_configs);
+    let topic_configs = topic_configs.map(|(name, value)| ((Resource::Topic, topic.clone(), name), value));
+    let group_configs = group_configs.map(|(name, value)| ((Resource::Group, spec.group_id.clone(), name), value));
+    topic_configs.chain(group_configs).collect()
 }

@@ -1,53 +1,58 @@
-//! What others do to Kafka behind the operator's back.
+//! Other Kafka clients, which change topics and configs without the operator's knowledge.
 
 use super::{GROUPS, Queues, TOPICS};
-use crate::simulation::rng::Dice;
-use crate::simulation::kafka::configs::{Configs, DELIVERIES, SEGMENT};
-use crate::simulation::system::{now, tell};
+use crate::simulation::rng::Rng;
+use crate::simulation::kafka::configs::{Configs, DELIVERY_COUNT_LIMIT, SEGMENT_BYTES};
+use crate::simulation::system::{now, trace};
 use crate::simulation::world::World;
 use redrive::kafka::config::{CONSENT, COPY, RETENTION, TOPIC_NAME};
 
-const OF_TOPICS: [(&str, &str); 2] = [(CONSENT, "false"), (RETENTION, "2419200000")];
-const OF_GROUPS: [(&str, &str); 3] = [(TOPIC_NAME, "dlq.elsewhere"), (COPY, "false"), (DELIVERIES, "9")];
+const TOPIC_DRIFT: [(&str, &str); 2] = [(CONSENT, "false"), (RETENTION, "2419200000")];
+const GROUP_DRIFT: [(&str, &str); 3] = [(TOPIC_NAME, "dlq.elsewhere"), (COPY, "false"), (DELIVERY_COUNT_LIMIT, "9")];
 
 impl World<Queues> {
-    pub(super) fn others_act(&mut self) {
-        let (name, group) = (self.dice.pick(&TOPICS), self.dice.pick(&GROUPS));
-        self.plot.disturbed_at = now();
-        match (self.dice.within(0..9), self.kafka.topics.get_mut(name)) {
+    pub(super) fn run_client_action(&mut self) {
+        let name = self.rng.pick(&TOPICS);
+        let group = self.rng.pick(&GROUPS);
+        self.workload.last_action_at = now();
+        match (self.rng.within(0..9), self.kafka.topics.get_mut(name)) {
             (0..2, _) => self.kafka.produce(),
             (2..4, _) => {
-                meddle(group, self.kafka.group_configs.entry(group.into()).or_default(), &OF_GROUPS, &mut self.dice)
+                drift_config(group, self.kafka.group_configs.entry(group.into()).or_default(), &GROUP_DRIFT, &mut self.rng)
             }
-            (4..6, Some(topic)) => meddle(name, &mut topic.configs, &OF_TOPICS, &mut self.dice),
+            (4..6, Some(topic)) => drift_config(name, &mut topic.configs, &TOPIC_DRIFT, &mut self.rng),
             (6, Some(topic)) => {
                 let partitions = topic.partitions.len() + 1;
-                tell(format!("others grow {name} to {partitions} partitions"));
-                self.kafka.grow(name, partitions).expect("these are more");
+                trace(format!("another client expands {name} to {partitions} partitions"));
+                self.kafka.expand(name, partitions).expect("the partition count increases");
             }
             (7, Some(_)) => {
-                tell(format!("others delete {name}"));
+                trace(format!("another client deletes {name}"));
                 self.kafka.delete_topic(name);
             }
-            _ => self.make_topic(name),
+            _ => self.create_external_topic(name),
         }
     }
 
-    /// With a config that no spec names, and that tells it from a topic that a broker has made.
-    pub(super) fn make_topic(&mut self, name: &str) {
-        let (partitions, consents) = (self.dice.pick(&[1, 2]), self.dice.one_in(2));
-        tell(format!("others make a new {name} with {partitions} partitions; it takes dead letters: {consents}"));
+    /// Creates a topic with a config that no spec sets, which distinguishes it from a topic that a broker auto-created.
+    pub(super) fn create_external_topic(&mut self, name: &str) {
+        let partitions = self.rng.pick(&[1, 2]);
+        let dlq_enabled = self.rng.one_in(2);
+        trace(format!("another client creates {name} with {partitions} partitions; DLQ-enabled: {dlq_enabled}"));
         self.kafka.create_topic(name, partitions);
-        self.kafka.configure_topic(name, CONSENT, consents);
-        self.kafka.configure_topic(name, SEGMENT, 1 << 24);
+        self.kafka.configure_topic(name, CONSENT, dlq_enabled);
+        self.kafka.configure_topic(name, SEGMENT_BYTES, 1 << 24);
     }
 }
 
-/// Only with what is set: else it could not be told from a config that the operator has failed to take back.
-fn meddle(of: &str, configs: &mut Configs, changes: &[(&str, &str)], dice: &mut Dice) {
-    let (name, value) = dice.pick(changes);
+/// Changes or removes a config, but only one that is already set. A newly set config would look like one that the
+/// operator failed to unset.
+fn drift_config(resource: &str, configs: &mut Configs, changes: &[(&str, &str)], rng: &mut Rng) {
+    let (name, value) = rng.pick(changes);
     if configs.remove(name).is_some() {
-        configs.extend(dice.one_in(2).then(|| (name.into(), value.into())));
-        tell(format!("others configure {of}, which then has {configs:?}"));
+        if rng.one_in(2) {
+            configs.insert(name.into(), value.into());
+        }
+        trace(format!("another client sets the configs of {resource} to {configs:?}"));
     }
 }

@@ -1,8 +1,8 @@
-//! Each change that the operator makes in Kafka, held against what the objects allow.
+//! Checks that a spec permits each change that the operator makes in Kafka.
 
-use super::round::removes;
-use super::{Queues, beats, is_deleted, topic_of};
-use crate::simulation::kafka::configs::{Resource, SEGMENT};
+use super::round::deletes_topic;
+use super::{Queues, wins_conflict, is_deleted, topic_of};
+use crate::simulation::kafka::configs::{Resource, SEGMENT_BYTES};
 use crate::simulation::kafka::{Change, LEDGER, Topic};
 use crate::simulation::world::World;
 use kube::ResourceExt;
@@ -11,14 +11,14 @@ use redrive::kafka::config::TOPIC_NAME;
 use std::collections::BTreeSet;
 use uuid::Uuid;
 
-/// Topics by what the operator has had to do with them.
+/// The topics that the operator created or adopted.
 #[derive(Default)]
 pub struct Ownership {
     created: BTreeSet<Uuid>,
     adopted: BTreeSet<Uuid>,
-    /// Created in a round without faults: nothing kept the operator from writing that down.
+    /// Topics created in a round without faults, so nothing can have kept the operator from recording its ownership.
     certain: BTreeSet<Uuid>,
-    /// Those that it may take for its own, as of the last rest.
+    /// Topics that the operator may treat as its own, as of the last steady state.
     claimable: BTreeSet<Uuid>,
 }
 
@@ -27,97 +27,103 @@ impl World<Queues> {
         match change {
             Change::Created(id) => {
                 let name = &self.kafka.topic_by_id(*id).name;
-                let may = name == LEDGER || self.acting_on(name).any(|object| self.may_create(object));
-                assert!(may, "nothing is changed unasked: {name} is created");
-                self.plot.ownership.created.insert(*id);
+                let is_allowed = name == LEDGER || self.active_versions_for(name).any(|object| self.may_create(object));
+                assert!(is_allowed, "authorized changes: no spec permits creating {name}");
+                self.workload.ownership.created.insert(*id);
             }
             Change::Altered(id) => self.check_alteration(*id),
             Change::Deleted(id) => self.check_deletion(self.kafka.topic_by_id(*id)),
             Change::Group(group) => {
-                let may = self.acting().any(|object| object.spec.group_id == *group);
-                assert!(may, "nothing is changed unasked: group {group} is configured");
+                let is_allowed = self.active_versions().any(|object| object.spec.group_id == *group);
+                assert!(is_allowed, "authorized changes: no spec permits configuring group {group}");
             }
         }
     }
 
     fn check_alteration(&mut self, id: Uuid) {
         let topic @ Topic { name, .. } = self.kafka.topic_by_id(id);
-        let adopts = self.acting_on(name).any(|object| object.spec.topic.adopt);
-        // Kafka alters by name: what was meant for one topic may hit its successor.
-        let is_successor = self.is_new(topic) && self.kafka.was_made_anew(name);
-        let may = adopts || (self.acting_on(name).next().is_some() && (self.may_claim(topic) || is_successor));
-        assert!(may, "nothing is changed unasked: {name} is altered");
-        let is_whole = self.plot.ownership.created.contains(&id) || topic.configs.contains_key(SEGMENT);
-        assert!(is_whole, "what others set stays: {name} has lost {SEGMENT}");
-        self.plot.ownership.adopted.extend(adopts.then_some(id));
+        let adopts = self.active_versions_for(name).any(|object| object.spec.topic.adopt);
+        // Kafka alters topics by name, so a change meant for one topic can apply to its recreated successor.
+        let is_successor = self.is_new(topic) && self.kafka.was_recreated(name);
+        let is_allowed = adopts || (self.active_versions_for(name).next().is_some() && (self.may_claim(topic) || is_successor));
+        assert!(is_allowed, "authorized changes: no spec permits altering {name}");
+        let is_preserved = self.workload.ownership.created.contains(&id) || topic.configs.contains_key(SEGMENT_BYTES);
+        assert!(is_preserved, "external settings preserved: {name} has lost {SEGMENT_BYTES}");
+        if adopts {
+            self.workload.ownership.adopted.insert(id);
+        }
     }
 
     fn check_deletion(&self, topic: &Topic) {
-        let (name, round) = (topic.name.as_str(), &self.plot.round);
-        let is_asked = self.acting_on(name).any(|object| is_deleted(object) && removes(object));
-        assert!(is_asked, "nothing is changed unasked: {name} is deleted");
-        let is_ours = self.may_claim(topic) || self.may_have_adopted(topic);
-        assert!(is_ours, "only an own, unused topic is deleted: {name} was neither made nor adopted");
-        // An object that leaves the name to the brokers' prefix uses the topic once its status has it.
-        let knows_name = |of: &ShareGroupDLQ| {
-            of.spec.topic.name.is_some() || of.status.as_ref().is_some_and(|status| status.topic.is_some())
+        let name = topic.name.as_str();
+        let round = &self.workload.round;
+        let is_allowed = self.active_versions_for(name).any(|object| is_deleted(object) && deletes_topic(object));
+        assert!(is_allowed, "authorized changes: no spec permits deleting {name}");
+        let is_owned = self.may_claim(topic) || self.may_have_adopted(topic);
+        assert!(is_owned, "safe topic deletion: Redrive neither created nor adopted {name}");
+        // Without `topic.name`, the name depends on the brokers' prefix, so the object counts as using the topic only
+        // once its status names it.
+        let names_topic = |object: &ShareGroupDLQ| {
+            object.spec.topic.name.is_some() || object.status.as_ref().is_some_and(|status| status.topic.is_some())
         };
-        let mut users = round.lasting().filter(|object| round.versions_of(object).all(knows_name));
+        let mut users = round.persistent_objects().filter(|object| round.versions_of(object).all(names_topic));
         let user = users.find(|object| topic_of(object) == name).map(ResourceExt::name_any);
-        assert_eq!(user, None, "only an own, unused topic is deleted: an object has {name}");
-        // A group that an object acts for may have been pointed away and back.
-        let is_left_alone = |group: &&String| self.acting().all(|of| of.spec.group_id != **group);
-        let sends = |group: &&String| self.kafka.config(Resource::Group, group, TOPIC_NAME) == Some(name);
-        let sender = round.senders_to(name).filter(is_left_alone).find(sends);
-        assert_eq!(sender, None, "only an own, unused topic is deleted: a group sends to {name}");
+        assert_eq!(user, None, "safe topic deletion: another object uses {name}");
+        // A managed group is exempt, because it may have been pointed at another topic and back during the round.
+        let is_unmanaged = |group: &&String| self.active_versions().all(|object| object.spec.group_id != **group);
+        let uses_topic = |group: &&String| self.kafka.config(Resource::Group, group, TOPIC_NAME) == Some(name);
+        let group = round.groups_using(name).filter(is_unmanaged).find(uses_topic);
+        assert_eq!(group, None, "safe topic deletion: a group sends its dead letters to {name}");
     }
 
-    /// The versions for which Kafka may be changed.
-    fn acting(&self) -> impl Iterator<Item = &ShareGroupDLQ> {
-        let round = &self.plot.round;
+    /// Returns the object versions on whose behalf the operator may change Kafka.
+    fn active_versions(&self) -> impl Iterator<Item = &ShareGroupDLQ> {
+        let round = &self.workload.round;
         round
             .versions
             .iter()
-            .filter(|object| !object.spec.suspend && !round.lasting().any(|rival| beats(rival, object)))
+            .filter(|object| !object.spec.suspend && !round.persistent_objects().any(|other| wins_conflict(other, object)))
     }
 
-    fn acting_on(&self, topic: &str) -> impl Iterator<Item = &ShareGroupDLQ> {
-        self.acting().filter(move |object| topic_of(object) == topic)
+    fn active_versions_for(&self, topic: &str) -> impl Iterator<Item = &ShareGroupDLQ> {
+        self.active_versions().filter(move |object| topic_of(object) == topic)
     }
 
     fn is_new(&self, topic: &Topic) -> bool {
-        topic.created >= self.plot.round.began
+        topic.created >= self.workload.round.started_at
     }
 
-    /// A topic that others make while a creation is without its answer can't be told from the operator's.
+    /// Returns whether the operator may treat the topic as its own. That includes a topic that another client created
+    /// while the operator's create request had no response, because the two cases are indistinguishable.
     pub(super) fn may_claim(&self, topic: &Topic) -> bool {
-        let Ownership { created, claimable, .. } = &self.plot.ownership;
-        let is_wanted = self.acting_on(&topic.name).any(|object| self.may_create(object));
-        let is_in_doubt = self.is_new(topic) && self.faults.have_struck() && is_wanted;
+        let Ownership { created, claimable, .. } = &self.workload.ownership;
+        let may_be_created = self.active_versions_for(&topic.name).any(|object| self.may_create(object));
+        let is_in_doubt = self.is_new(topic) && self.faults.any_injected() && may_be_created;
         created.contains(&topic.id) || claimable.contains(&topic.id) || is_in_doubt
     }
 
     pub(super) fn may_have_adopted(&self, topic: &Topic) -> bool {
-        self.plot.ownership.adopted.contains(&topic.id)
+        self.workload.ownership.adopted.contains(&topic.id)
     }
 
-    /// An operator that dies between a creation and its ledger entry leaves a topic that nobody knows as Redrive's.
+    /// Returns whether the operator must treat the topic as its own. A crash between creating the topic and writing the
+    /// ledger entry leaves no record of ownership.
     pub(super) fn must_claim(&self, topic: &Topic) -> bool {
-        let Ownership { created, certain, adopted, .. } = &self.plot.ownership;
-        let (logs, key) =
-            (self.kafka.topics.get(LEDGER).map(|ledger| &ledger.partitions), format!("{}/owned", topic.id));
+        let Ownership { created, recorded, adopted, .. } = &self.workload.ownership;
+        let logs = self.kafka.topics.get(LEDGER).map(|ledger| &ledger.partitions);
+        let key = format!("{}/owned", topic.id);
         let mut entries = logs.into_iter().flatten().flat_map(|log| log.records());
-        let is_written = entries.any(|entry| entry.key.as_deref() == Some(key.as_bytes()));
-        certain.contains(&topic.id) || (is_written && created.contains(&topic.id) && !adopted.contains(&topic.id))
+        let is_recorded = entries.any(|entry| entry.key.as_deref() == Some(key.as_bytes()));
+        recorded.contains(&topic.id) || (is_recorded && created.contains(&topic.id) && !adopted.contains(&topic.id))
     }
 
-    /// Keeps what only this round knows.
-    pub(super) fn settle_ownership(&mut self) {
+    /// Saves the ownership facts that depend on this round's state, before the next round resets it.
+    pub(super) fn save_ownership(&mut self) {
         let new = self.kafka.topics.values().filter(|topic| self.is_new(topic) && self.may_claim(topic));
         let new: Vec<_> = new.map(|topic| topic.id).collect();
-        if !self.faults.have_struck() {
-            self.plot.ownership.certain.extend(&new);
+        if !self.faults.any_injected() {
+            self.workload.ownership.recorded.extend(&new);
         }
-        self.plot.ownership.claimable.extend(new);
+        self.workload.ownership.claimable.extend(new);
     }
 }

@@ -1,4 +1,5 @@
-//! What was declared since the last rest. Watches and requests may be late, so the operator may act on any of it.
+//! Records every spec since the last steady state. Watches and requests can be delayed, so the operator may act on any
+//! of them.
 
 use super::{is_deleted, topic_of};
 use crate::simulation::api_server::ApiServer;
@@ -12,44 +13,44 @@ use std::collections::BTreeMap;
 
 #[derive(Default)]
 pub struct Round {
-    pub began: Millis,
-    /// The objects at its beginning.
-    pub first: Vec<ShareGroupDLQ>,
-    /// These, and each version of any object since.
+    pub started_at: Millis,
+    /// The objects at the start of the round.
+    pub initial: Vec<ShareGroupDLQ>,
+    /// The initial objects and every version of any object since.
     pub versions: Vec<ShareGroupDLQ>,
-    /// At its beginning.
+    /// The group configs at the start of the round.
     group_configs: BTreeMap<String, Configs>,
 }
 
 impl Round {
     pub fn begin(api: &ApiServer, kafka: &Kafka) -> Self {
-        let first: Vec<_> = api.queues.objects.values().cloned().collect();
-        Self { began: now(), versions: first.clone(), first, group_configs: kafka.group_configs.clone() }
+        let initial: Vec<_> = api.queues.objects.values().cloned().collect();
+        Self { started_at: now(), versions: initial.clone(), initial, group_configs: kafka.group_configs.clone() }
     }
 
     pub fn versions_of(&self, object: &ShareGroupDLQ) -> impl Iterator<Item = &ShareGroupDLQ> {
         self.versions.iter().filter(|version| version.metadata.uid == object.metadata.uid)
     }
 
-    /// The objects that were there all along: no operator can have missed them.
-    pub fn lasting(&self) -> impl Iterator<Item = &ShareGroupDLQ> {
-        self.first.iter().filter(|object| !self.versions_of(object).any(is_deleted))
+    /// Returns the objects that existed for the whole round, which no operator can have missed.
+    pub fn persistent_objects(&self) -> impl Iterator<Item = &ShareGroupDLQ> {
+        self.initial.iter().filter(|object| !self.versions_of(object).any(is_deleted))
     }
 
-    /// Whether no other object had its group or its topic.
-    pub fn was_alone(&self, object: &ShareGroupDLQ) -> bool {
+    /// Returns whether no other object used the same group or topic during the round.
+    pub fn had_no_overlap(&self, object: &ShareGroupDLQ) -> bool {
         let mut others = self.versions.iter().filter(|other| other.metadata.uid != object.metadata.uid);
         others.all(|other| other.spec.group_id != object.spec.group_id && topic_of(other) != topic_of(object))
     }
 
-    /// The groups that sent their dead letters there at its beginning.
-    pub fn senders_to(&self, topic: &str) -> impl Iterator<Item = &String> {
-        let sends = move |configs: &Configs| configs.get(TOPIC_NAME).is_some_and(|to| to == topic);
-        self.group_configs.iter().filter(move |(_, configs)| sends(configs)).map(|(group, _)| group)
+    /// Returns the groups whose dead-letter topic was `topic` at the start of the round.
+    pub fn groups_using(&self, topic: &str) -> impl Iterator<Item = &String> {
+        let uses_topic = move |configs: &Configs| configs.get(TOPIC_NAME).is_some_and(|target| target == topic);
+        self.group_configs.iter().filter(move |(_, configs)| uses_topic(configs)).map(|(group, _)| group)
     }
 }
 
-/// Whether its topic is to go with it.
-pub fn removes(object: &ShareGroupDLQ) -> bool {
+/// Returns whether deleting the object also deletes its topic.
+pub fn deletes_topic(object: &ShareGroupDLQ) -> bool {
     object.spec.deletion_policy == DeletionPolicy::Delete && !object.annotations().contains_key(ORPHAN)
 }

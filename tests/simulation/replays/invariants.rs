@@ -1,8 +1,9 @@
-//! What is always true: each status that a user could read, and the ledger, are held against what really happened.
+//! The replay invariants, which compare every status and the ledger with the oracle. Each assertion message starts with
+//! the name that docs/design/simulation.md gives the invariant.
 
-use super::oracle::{Letters, Written};
+use super::oracle::{DeadLetters, WrittenRecord};
 use crate::simulation::kafka::{DEAD_LETTERS, Kafka, LEDGER};
-use crate::simulation::system::{Millis, now, tell};
+use crate::simulation::system::{Millis, now, trace};
 use kube::ResourceExt;
 use redrive::api::outcome::{self, Reason};
 use redrive::api::{DLQReplay, DLQReplayStatus, PartitionRanges, Preview, Progress};
@@ -10,170 +11,208 @@ use redrive::kafka::offset_set::OffsetSet;
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 
-/// How long an operator may take to hear of a pause, a cancel or a deletion.
-const HEARD_WITHIN: Millis = 500;
+/// How long an operator may take to notice a pause, cancel or deletion.
+const STOP_GRACE_PERIOD: Millis = 500;
 
 #[derive(Default)]
 pub struct Invariants {
-    /// By token, as it was shown first.
+    /// The first preview that was shown with each token.
     previews: BTreeMap<String, Preview>,
-    /// By replay: what its end has listed as sent, uncertain or in doubt.
-    ends: BTreeMap<String, Letters>,
-    silences: Vec<(String, Range<Millis>)>,
+    /// For each replay, the dead letters that its first final status listed as sent, uncertain or in doubt.
+    listed_at_completion: BTreeMap<String, DeadLetters>,
+    /// The periods during which a replay must not send.
+    stops: Vec<(String, Range<Millis>)>,
 }
 
 impl Invariants {
-    pub fn expect_silence(&mut self, replay: &str, time: Millis) {
-        self.silences.push((replay.into(), now() + HEARD_WITHIN..now().saturating_add(time)));
+    pub fn expect_stop(&mut self, replay: &str, duration: Millis) {
+        self.stops.push((replay.into(), now() + STOP_GRACE_PERIOD..now().saturating_add(duration)));
     }
 
-    /// An operator without a watch can't have heard of them yet.
-    pub fn put_off_silences(&mut self) {
-        let coming = self.silences.iter_mut().filter(|(_, time)| time.start > now());
-        coming.for_each(|(_, time)| time.start = now() + HEARD_WITHIN);
+    /// Restarts the grace period of pending stops, because an operator without a watch cannot have noticed them.
+    pub fn postpone_stops(&mut self) {
+        for (_, period) in &mut self.stops {
+            if period.start > now() {
+                period.start = now() + STOP_GRACE_PERIOD;
+            }
+        }
     }
 
     pub fn check_status(&mut self, kafka: &Kafka, replay: &DLQReplay) {
-        let (name, status) = (replay.name_any(), replay.status.as_ref().expect("it was just written"));
-        let (messages, progress) = (kafka.messages_of(&name), status.progress.clone().unwrap_or_default());
-        let (listed, sent) = (letters(&status.sent), committed(&messages));
-        assert!(listed.is_subset(&sent), "sent is what is listed: {name} lists {listed:?}, and has sent {sent:?}");
-        counts_add_up(status, &progress);
-        failed_is_not_settled(kafka, &messages, &progress, reason(status));
-        self.token_means_one_set(replay, status, &messages);
-        if reason(status).is_final() && knows_what_was_sent(status) {
+        let name = replay.name_any();
+        let status = replay.status.as_ref().expect("the status was just written");
+        let messages = kafka.messages_of(&name);
+        let progress = status.progress.clone().unwrap_or_default();
+        let listed = parse_ranges(&status.sent);
+        let sent = committed(&messages);
+        assert!(listed.is_subset(&sent), "accurate sent list: {name} lists {listed:?} but sent {sent:?}");
+        check_consistent_counts(status, &progress);
+        check_settled_and_returned(kafka, &messages, &progress, reason(status));
+        self.check_preview_token(replay, status, &messages);
+        if reason(status).is_final() && has_complete_lists(status) {
             let lists = [&status.sent, &status.uncertain, &status.in_doubt];
-            self.ends.entry(name).or_insert_with(|| lists.into_iter().flat_map(|list| letters(list)).collect());
+            self.listed_at_completion
+                .entry(name)
+                .or_insert_with(|| lists.into_iter().flat_map(|list| parse_ranges(list)).collect());
         }
     }
 
     pub fn check_end<'r>(&self, kafka: &Kafka, replays: impl Iterator<Item = &'r DLQReplay>) {
-        nothing_is_sent_twice(kafka);
-        ledger_lists_what_was_sent(kafka);
-        nothing_follows_a_fence(kafka);
-        self.nothing_follows_an_end(kafka);
-        self.nothing_follows_a_stop(kafka);
+        check_no_duplicates(kafka);
+        check_ledger_lists_sent(kafka);
+        check_no_writes_after_fencing(kafka);
+        self.check_no_writes_after_completion(kafka);
+        self.check_no_writes_after_stop(kafka);
         for replay in replays {
-            let (name, status) = (replay.name_any(), replay.status.as_ref().expect("it has ended"));
+            let name = replay.name_any();
+            let status = replay.status.as_ref().expect("a finished replay has a status");
             if reason(status) != Reason::LedgerLost {
-                status_lists_what_was_sent(&name, status, &kafka.messages_of(&name));
+                check_status_lists_sent(&name, status, &kafka.messages_of(&name));
             }
-            tell(format!("END {} ({name})", reason(status)));
+            trace(format!("END {} ({name})", reason(status)));
         }
     }
 
-    fn token_means_one_set(&mut self, replay: &DLQReplay, status: &DLQReplayStatus, messages: &[Written<'_>]) {
-        let Some(own) = &status.preview else { return };
-        let shown = |of: &Preview| -> Letters { of.sample.iter().map(|one| (one.partition, one.offset)).collect() };
-        let first = self.previews.entry(own.token.clone()).or_insert_with(|| own.clone());
-        assert_eq!((first.messages, shown(first)), (own.messages, shown(own)), "a token means one set");
-        // Until it begins it shows its own preview, which may be newer than the token.
-        let token = replay.spec.preview_token.as_ref().filter(|_| status.owner.is_some());
-        let meant = &self.previews[token.unwrap_or(&own.token)];
+    fn check_preview_token(&mut self, replay: &DLQReplay, status: &DLQReplayStatus, messages: &[WrittenRecord<'_>]) {
+        let Some(preview) = &status.preview else { return };
+        let first = self.previews.entry(preview.token.clone()).or_insert_with(|| preview.clone());
+        assert_eq!(
+            (first.messages, sample(first)),
+            (preview.messages, sample(preview)),
+            "stable preview token: two previews with the same token differ"
+        );
+        // Until a replay starts, it shows its own preview, which may be newer than the token in its spec.
+        let token = match &replay.spec.preview_token {
+            Some(token) if status.owner.is_some() => token,
+            _ => &preview.token,
+        };
+        let approved = &self.previews[token];
         let selected = status.progress.as_ref().map(|progress| progress.selected);
-        assert_eq!(selected, Some(meant.messages), "a token means one set: another number is selected");
-        let (shown, is_whole) = (shown(meant), meant.sample.len() as i64 == meant.messages);
-        for letter in messages.iter().map(Written::letter) {
-            assert!(!is_whole || shown.contains(&letter), "a token means one set: {letter:?} is not in {shown:?}");
+        assert_eq!(selected, Some(approved.messages), "stable preview token: the selected count differs");
+        let shown = sample(approved);
+        let is_complete = approved.sample.len() as i64 == approved.messages;
+        for dead_letter in messages.iter().map(WrittenRecord::dead_letter) {
+            assert!(!is_complete || shown.contains(&dead_letter), "stable preview token: {dead_letter:?} is not in {shown:?}");
         }
     }
 
-    fn nothing_follows_an_end(&self, kafka: &Kafka) {
-        for (name, listed) in &self.ends {
-            let written: Letters = kafka.messages_of(name).iter().map(Written::letter).collect();
+    fn check_no_writes_after_completion(&self, kafka: &Kafka) {
+        for (name, listed) in &self.listed_at_completion {
+            let written: DeadLetters = kafka.messages_of(name).iter().map(WrittenRecord::dead_letter).collect();
             assert!(
                 written.is_subset(listed),
-                "nothing follows an end: {name} ended with {listed:?}, and wrote {written:?}"
+                "no writes after completion: {name} finished with {listed:?} but wrote {written:?}"
             );
         }
     }
 
-    /// But for the slice in hand, which the network may hold up for any time.
-    fn nothing_follows_a_stop(&self, kafka: &Kafka) {
-        for (name, time) in &self.silences {
+    /// Allows one batch, because the network can delay the in-flight batch indefinitely.
+    fn check_no_writes_after_stop(&self, kafka: &Kafka) {
+        for (name, period) in &self.stops {
             let origins = kafka.messages_of(name).into_iter().map(|message| message.origin);
-            let slices: BTreeSet<_> = origins.filter(|of| time.contains(&of.at)).map(|of| of.transaction).collect();
+            let batches: BTreeSet<_> =
+                origins.filter(|origin| period.contains(&origin.at)).map(|origin| origin.transaction).collect();
             assert!(
-                slices.len() <= 1,
-                "nothing follows a stop: {name} sent {} slices after {} ms",
-                slices.len(),
-                time.start
+                batches.len() <= 1,
+                "no writes after a stop: {name} sent {} batches after {} ms",
+                batches.len(),
+                period.start
             );
         }
     }
 }
 
-fn nothing_is_sent_twice(kafka: &Kafka) {
-    let (mut originals, mut letters) = (BTreeSet::new(), BTreeSet::new());
+fn check_no_duplicates(kafka: &Kafka) {
+    let mut committed = BTreeSet::new();
+    let mut written = BTreeSet::new();
     for message in kafka.messages() {
-        let (letter, value) = (message.letter(), &message.record.value);
+        let dead_letter = message.dead_letter();
+        let value = &message.record.value;
         let original = kafka.original(&message);
-        assert!(original.is_some(), "what is sent is what had failed: {value:?} is not the message of {letter:?}");
-        assert!(
-            !message.is_committed || originals.insert(original),
-            "nothing is sent twice: {value:?} is committed twice"
-        );
-        assert!(letters.insert((letter, original)), "nothing is sent twice: {value:?} is repeated after an abort");
+        assert!(original.is_some(), "payload integrity: {value:?} is not the message of {dead_letter:?}");
+        assert!(!message.is_committed || committed.insert(original), "no duplicates: {value:?} was committed twice");
+        assert!(written.insert((dead_letter, original)), "no duplicates: {value:?} was resent after an abort");
     }
 }
 
-fn ledger_lists_what_was_sent(kafka: &Kafka) {
+fn check_ledger_lists_sent(kafka: &Kafka) {
     let mut listed = BTreeSet::new();
     for outcome in kafka.outcomes() {
-        for one in &outcome.moves {
-            let letters = one.letters.iter().map(|letter| (one.letter_partition, letter));
-            let places = one.target_offsets.iter().map(|offset| (one.target.partition as usize, offset));
-            listed.extend(letters.zip(places).map(|(letter, place)| (outcome.uid.clone(), letter, place)));
+        for moved in &outcome.moves {
+            let sources = moved.letters.iter().map(|offset| (moved.letter_partition, offset));
+            let targets = moved.target_offsets.iter().map(|offset| (moved.target.partition as usize, offset));
+            listed.extend(sources.zip(targets).map(|(source, target)| (outcome.uid.clone(), source, target)));
         }
     }
-    let sent = kafka.messages().into_iter().filter(|message| message.is_committed);
-    let sent: BTreeSet<_> =
-        sent.map(|one| (one.replay().to_owned(), one.letter(), (one.place.1, one.place.2))).collect();
-    assert_eq!(listed, sent, "sent is what is listed: the ledger differs");
+    let mut sent = BTreeSet::new();
+    for message in kafka.messages().into_iter().filter(|message| message.is_committed) {
+        let (_, partition, offset) = message.position;
+        sent.insert((message.replay().to_owned(), message.dead_letter(), (partition, offset)));
+    }
+    assert_eq!(listed, sent, "accurate sent list: the ledger differs from the committed records");
 }
 
-fn status_lists_what_was_sent(name: &str, status: &DLQReplayStatus, messages: &[Written<'_>]) {
-    assert_eq!(letters(&status.sent), committed(messages), "sent is what is listed: status.sent of {name} differs");
-    let aborted: Letters = messages.iter().filter(|message| !message.is_committed).map(Written::letter).collect();
-    assert!(aborted.is_subset(&letters(&status.uncertain)), "sent is what is listed: {name} hides aborted {aborted:?}");
+fn check_status_lists_sent(name: &str, status: &DLQReplayStatus, messages: &[WrittenRecord<'_>]) {
+    assert_eq!(parse_ranges(&status.sent), committed(messages), "accurate sent list: status.sent of {name} differs");
+    let aborted: DeadLetters = messages.iter().filter(|message| !message.is_committed).map(WrittenRecord::dead_letter).collect();
+    assert!(
+        aborted.is_subset(&parse_ranges(&status.uncertain)),
+        "accurate sent list: status.uncertain of {name} omits some of the aborted {aborted:?}"
+    );
 }
 
-fn nothing_follows_a_fence(kafka: &Kafka) {
-    // A claim is for one dead-letter topic, and is lost with its ledger.
-    if kafka.was_made_anew(DEAD_LETTERS) || kafka.was_made_anew(LEDGER) {
+fn check_no_writes_after_fencing(kafka: &Kafka) {
+    // A claim applies to one dead-letter topic and is stored in the ledger, so recreating either topic voids it.
+    if kafka.was_recreated(DEAD_LETTERS) || kafka.was_recreated(LEDGER) {
         return;
     }
     let ledger = kafka.ledger();
-    for Written { origin, .. } in kafka.messages().iter().chain(&ledger) {
+    for WrittenRecord { origin, .. } in kafka.messages().iter().chain(&ledger) {
         let is_fenced = ledger.iter().any(|entry| entry.origin.term > origin.term && entry.origin.at < origin.at);
-        assert!(!is_fenced, "nothing follows a fence: term {} wrote at {} ms", origin.term, origin.at);
+        assert!(!is_fenced, "no writes after fencing: term {} wrote at {} ms", origin.term, origin.at);
     }
 }
 
-fn counts_add_up(status: &DLQReplayStatus, of: &Progress) {
-    let parts = of.sent + of.uncertain + of.in_doubt + of.skipped + of.dismissed.unwrap_or(0) + of.remaining;
-    assert_eq!(of.selected, parts, "counts add up: {of:?}");
-    let listed = [&status.sent, &status.uncertain, &status.in_doubt].map(|list| letters(list).len() as i64);
-    assert_eq!(listed, [of.sent, of.uncertain, of.in_doubt], "counts add up: the lists differ");
-    let stayed = of.settled + of.expired + of.unsettled.unwrap_or(0);
-    assert!(stayed <= of.sent && stayed + of.returned <= of.sent + of.uncertain, "counts add up: too many in {of:?}");
-    assert!(of.unsettled.is_none() || stayed + of.returned >= of.sent, "counts add up: too few in {of:?}");
+fn check_consistent_counts(status: &DLQReplayStatus, progress: &Progress) {
+    let written = progress.sent + progress.uncertain;
+    let total = written + progress.in_doubt + progress.skipped + progress.dismissed.unwrap_or(0) + progress.remaining;
+    assert_eq!(progress.selected, total, "consistent counts: the parts do not add up to selected in {progress:?}");
+    let listed = [&status.sent, &status.uncertain, &status.in_doubt].map(|list| parse_ranges(list).len() as i64);
+    assert_eq!(
+        listed,
+        [progress.sent, progress.uncertain, progress.in_doubt],
+        "consistent counts: the lists differ from the counts"
+    );
+    let not_returned = progress.settled + progress.expired + progress.unsettled.unwrap_or(0);
+    assert!(
+        not_returned <= progress.sent && not_returned + progress.returned <= written,
+        "consistent counts: too many results in {progress:?}"
+    );
+    assert!(
+        progress.unsettled.is_none() || not_returned + progress.returned >= progress.sent,
+        "consistent counts: too few results in {progress:?}"
+    );
 }
 
-fn failed_is_not_settled(kafka: &Kafka, messages: &[Written<'_>], progress: &Progress, reason: Reason) {
+fn check_settled_and_returned(kafka: &Kafka, messages: &[WrittenRecord<'_>], progress: &Progress, reason: Reason) {
+    let group = &kafka.group;
     let accepted =
-        messages.iter().filter(|one| one.is_committed && kafka.group.accepted.contains(&one.place)).count() as i64;
-    let failed = messages.iter().filter(|one| kafka.group.failed.contains(&one.place)).count() as i64;
-    assert!(progress.settled <= accepted, "settled was accepted: {accepted} were, and it says {progress:?}");
-    assert!(progress.returned <= failed, "returned has failed: {failed} have, and it says {progress:?}");
+        messages.iter().filter(|message| message.is_committed && group.accepted.contains(&message.position)).count() as i64;
+    let failed = messages.iter().filter(|message| group.failed.contains(&message.position)).count() as i64;
+    assert!(progress.settled <= accepted, "accurate settled count: {accepted} accepted, but the status has {progress:?}");
+    assert!(progress.returned <= failed, "accurate returned count: {failed} failed, but the status has {progress:?}");
     if matches!(reason, Reason::AllSettled | Reason::SettledLate) {
-        assert_eq!(committed(messages).len() as i64, accepted, "settled was accepted: not all, and it says {reason}");
+        assert_eq!(
+            committed(messages).len() as i64,
+            accepted,
+            "accurate settled count: the reason is {reason}, but not every message was accepted"
+        );
     }
-    assert!(reason != Reason::AllSettled || progress.remaining == 0, "counts add up: AllSettled with {progress:?}");
+    assert!(reason != Reason::AllSettled || progress.remaining == 0, "consistent counts: AllSettled with {progress:?}");
 }
 
-/// A status says so where it does not.
-fn knows_what_was_sent(status: &DLQReplayStatus) -> bool {
+/// The lists may be incomplete with `LedgerLost`, and for a started replay until `sentTruncated` is set.
+fn has_complete_lists(status: &DLQReplayStatus) -> bool {
     reason(status) != Reason::LedgerLost && (status.owner.is_none() || status.sent_truncated.is_some())
 }
 
@@ -181,13 +220,19 @@ pub fn reason(status: &DLQReplayStatus) -> Reason {
     outcome::reason_of(&status.conditions).expect("every status has a reason")
 }
 
-fn committed(messages: &[Written<'_>]) -> Letters {
-    messages.iter().filter(|message| message.is_committed).map(Written::letter).collect()
+fn committed(messages: &[WrittenRecord<'_>]) -> DeadLetters {
+    messages.iter().filter(|message| message.is_committed).map(WrittenRecord::dead_letter).collect()
 }
 
-fn letters(list: &[PartitionRanges]) -> Letters {
-    let of = |one: &PartitionRanges| -> Letters {
-        OffsetSet::parse(&one.ranges).expect("ranges").iter().map(|offset| (one.partition, offset)).collect()
-    };
-    list.iter().flat_map(of).collect()
+fn sample(preview: &Preview) -> DeadLetters {
+    preview.sample.iter().map(|message| (message.partition, message.offset)).collect()
+}
+
+fn parse_ranges(list: &[PartitionRanges]) -> DeadLetters {
+    let mut parsed = DeadLetters::new();
+    for entry in list {
+        let offsets = OffsetSet::parse(&entry.ranges).expect("valid offset ranges");
+        parsed.extend(offsets.iter().map(|offset| (entry.partition, offset)));
+    }
+    parsed
 }
