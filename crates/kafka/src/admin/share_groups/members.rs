@@ -1,0 +1,174 @@
+//! Counts a group's members and finds the topics they read, for each group type that brokers can describe.
+
+use bytes::Bytes;
+use kafka_protocol::messages::consumer_group_describe_response::DescribedGroup as Consumer;
+use kafka_protocol::messages::describe_groups_response::{DescribedGroup as Classic, DescribedGroupMember};
+use kafka_protocol::messages::share_group_describe_response::DescribedGroup as Share;
+use kafka_protocol::messages::{
+    ConsumerGroupDescribeRequest, ConsumerGroupDescribeResponse, DescribeGroupsRequest, DescribeGroupsResponse,
+};
+use std::collections::{BTreeMap, BTreeSet};
+
+use super::{GroupKind, by_group, unless_unknown};
+use crate::admin::{Admin, AdminError, Refusal};
+use crate::connection::{CheckedBuf, Deadline, FieldError, FieldReader, group_id};
+
+/// The protocol type of classic consumer groups. Other types, such as Kafka Connect's, do not assign partitions.
+const CONSUMER_PROTOCOL: &str = "consumer";
+
+/// A summary of a group's members.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub(super) struct Members {
+    pub count: usize,
+    /// The topics that members subscribe to or are assigned.
+    pub topics: BTreeSet<String>,
+}
+
+/// Omits groups that no longer exist. Kafka also denies a group if the principal may not describe a topic that a member
+/// reads.
+type ByGroup = BTreeMap<String, Result<Members, AdminError>>;
+
+impl Admin {
+    /// Counts a group's members, which is 0 if it does not exist. Returns `None` for unsupported types, such as streams
+    /// groups.
+    pub async fn group_size(&self, group: &str, kind: GroupKind) -> Result<Option<usize>, AdminError> {
+        let (groups, deadline) = (BTreeSet::from([group.to_owned()]), self.deadline());
+        let mut members = match kind {
+            GroupKind::Share => self.share_members(&groups, deadline).await?,
+            GroupKind::Consumer => self.consumer_members(&groups, deadline).await?,
+            GroupKind::Classic => self.classic_members(&groups, deadline).await?,
+            GroupKind::Streams | GroupKind::Other => return Ok(None),
+        };
+        match members.remove(group) {
+            Some(members) => Ok(Some(members?.count)),
+            None => Ok(Some(0)),
+        }
+    }
+
+    pub(super) async fn share_members(
+        &self,
+        groups: &BTreeSet<String>,
+        deadline: Deadline,
+    ) -> Result<ByGroup, AdminError> {
+        Ok(existing_groups(self.describe_share_groups(groups, deadline).await?, read_share))
+    }
+
+    pub(super) async fn consumer_members(
+        &self,
+        groups: &BTreeSet<String>,
+        deadline: Deadline,
+    ) -> Result<ByGroup, AdminError> {
+        let request = |ids: &[String]| {
+            ConsumerGroupDescribeRequest::default().with_group_ids(ids.iter().map(|id| group_id(id)).collect())
+        };
+        let split = |response: ConsumerGroupDescribeResponse| {
+            by_group(response.groups, |group| (&group.group_id, group.error_code, group.error_message.as_deref()))
+        };
+        let read = |group: Consumer| {
+            let subscribed = group.members.iter().flat_map(|member| member.subscribed_topic_names.iter());
+            let assigned = group.members.iter().flat_map(|member| &member.assignment.topic_partitions);
+            let topics = subscribed.chain(assigned.map(|topic| &topic.topic_name));
+            Members { count: group.members.len(), topics: topics.map(|name| name.to_string()).collect() }
+        };
+        Ok(existing_groups(self.request_groups(groups, deadline, request, split).await?, read))
+    }
+
+    pub(super) async fn classic_members(
+        &self,
+        groups: &BTreeSet<String>,
+        deadline: Deadline,
+    ) -> Result<ByGroup, AdminError> {
+        let request =
+            |ids: &[String]| DescribeGroupsRequest::default().with_groups(ids.iter().map(|id| group_id(id)).collect());
+        let split = |response: DescribeGroupsResponse| {
+            by_group(response.groups, |group| (&group.group_id, group.error_code, group.error_message.as_deref()))
+        };
+        Ok(existing_groups(self.request_groups(groups, deadline, request, split).await?, read_classic))
+    }
+}
+
+fn existing_groups<G>(described: BTreeMap<String, Result<G, Refusal>>, read: impl Fn(G) -> Members) -> ByGroup {
+    let members = |(id, group): (String, _)| {
+        let group = unless_unknown(&id, group).transpose()?;
+        Some((id, group.map(&read)))
+    };
+    described.into_iter().filter_map(members).collect()
+}
+
+pub(super) fn read_share(group: Share) -> Members {
+    let subscribed = group.members.iter().flat_map(|member| member.subscribed_topic_names.iter());
+    let assigned = group.members.iter().flat_map(|member| &member.assignment.topic_partitions);
+    let topics = subscribed.chain(assigned.map(|topic| &topic.topic_name));
+    Members { count: group.members.len(), topics: topics.map(|name| name.to_string()).collect() }
+}
+
+fn read_classic(group: Classic) -> Members {
+    let mut members = Members { count: group.members.len(), topics: BTreeSet::new() };
+    if group.protocol_type.as_str() == CONSUMER_PROTOCOL {
+        members.topics.extend(group.members.iter().flat_map(topics_of_member));
+    }
+    members
+}
+
+/// Clients encode a classic member's metadata themselves, so malformed metadata is ignored.
+fn topics_of_member(member: &DescribedGroupMember) -> Vec<String> {
+    let read = |what, bytes: &Bytes, read: fn(&mut FieldReader) -> Result<Vec<String>, FieldError>| {
+        if bytes.is_empty() {
+            return Vec::new();
+        }
+        read(&mut FieldReader(&mut CheckedBuf::new(bytes.clone()))).unwrap_or_else(|error| {
+            tracing::debug!(member = %member.member_id, %error, "cannot read the {what} of a group member");
+            Vec::new()
+        })
+    };
+    let mut topics = read("subscription", &member.member_metadata, read_subscription);
+    topics.extend(read("assignment", &member.member_assignment, read_assignment));
+    topics
+}
+
+/// Decodes the start of a ConsumerProtocolSubscription: its version and topics.
+fn read_subscription(fields: &mut FieldReader) -> Result<Vec<String>, FieldError> {
+    let _version = fields.i16()?;
+    fields.legacy_array(FieldReader::legacy_string)
+}
+
+/// Decodes the start of a ConsumerProtocolAssignment: its version and partitions by topic.
+fn read_assignment(fields: &mut FieldReader) -> Result<Vec<String>, FieldError> {
+    let _version = fields.i16()?;
+    fields.legacy_array(|fields| {
+        let topic = fields.legacy_string()?;
+        let _partitions = fields.legacy_array(FieldReader::i32)?;
+        Ok(topic)
+    })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use kafka_protocol::protocol::StrBytes;
+
+    const SUBSCRIPTION: &[u8] = b"\0\x01\0\0\0\x02\0\x01a\0\x01b\xff\xff\xff\xff\0\0\0\0";
+    const ASSIGNMENT: &[u8] = b"\0\x01\0\0\0\x01\0\x01c\0\0\0\x02\0\0\0\0\0\0\0\x01\xff\xff\xff\xff";
+
+    fn classic(protocol: &'static str, metadata: &'static [u8], assignment: &'static [u8]) -> Members {
+        let member = DescribedGroupMember::default()
+            .with_member_metadata(Bytes::from_static(metadata))
+            .with_member_assignment(Bytes::from_static(assignment));
+        let group =
+            Classic::default().with_protocol_type(StrBytes::from_static_str(protocol)).with_members(vec![member]);
+        read_classic(group)
+    }
+
+    #[test]
+    fn classic_topics_include_subscription_and_assignment() {
+        let members = classic("consumer", SUBSCRIPTION, ASSIGNMENT);
+        assert_eq!(members, Members { count: 1, topics: ["a", "b", "c"].map(String::from).into() });
+    }
+
+    #[test]
+    fn other_protocols_and_garbage_are_ignored() {
+        assert!(classic("connect", SUBSCRIPTION, ASSIGNMENT).topics.is_empty());
+        assert!(classic("consumer", b"", b"\0\x01\x7f\xff\xff\xff").topics.is_empty());
+        assert_eq!(classic("consumer", b"\xff", ASSIGNMENT).topics.len(), 1);
+    }
+}
