@@ -37,7 +37,7 @@ impl ApiServer {
     pub fn client(&self) -> Client {
         let pending = self.pending.clone();
         let service = tower::service_fn(move |request: Request<kube::client::Body>| {
-            let calls = calls.clone();
+            let pending = pending.clone();
             let (head, body) = request.into_parts();
             let (reply, response) = oneshot::channel();
             async move {
@@ -61,7 +61,7 @@ impl ApiServer {
     pub fn advance(&mut self) {
         let mut pending = std::mem::take(&mut *self.pending.lock().expect("no panic while locked"));
         if !self.is_up() {
-            calls.clear();
+            pending.clear();
         }
         for (request, reply) in pending {
             // The caller may have crashed since it sent the request.

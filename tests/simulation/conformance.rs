@@ -102,9 +102,9 @@ async fn retention_deletes_records_of_open_transaction() -> BrokerResult<()> {
 
 #[tokio::test]
 async fn commit_succeeds_after_topic_is_recreated() -> BrokerResult<()> {
-    let mut pair = Pair::new("model-anew").await;
+    let mut pair = Pair::new("model-recreated").await;
     let epoch = begin(&mut pair).await?;
-    pair.real.clients().ask("deleteTopic", json!({"topic": "model-anew"})).await;
+    pair.real.clients().ask("deleteTopic", json!({"topic": "model-recreated"})).await;
     pair.create_topic(json!({})).await;
     assert_eq!(pair.fetch(0, false).await, Err(UnknownTopicId));
     pair.look_up_topic().await;

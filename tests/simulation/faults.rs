@@ -2,7 +2,7 @@
 
 use super::kafka::wire::{Quota, api_key};
 use super::network::NetworkFault::{
-    self, DuplicateResponse, HalfOpen, DelayedResponse, DelayedRequest, LostResponse, LostRequest, OrphanedRequest,
+    self, DelayedRequest, DelayedResponse, DuplicateResponse, HalfOpen, LostRequest, LostResponse, OrphanedRequest,
 };
 use super::network::{Network, Request};
 use super::operators::Operator;
@@ -55,7 +55,9 @@ impl<W: Workload> World<W> {
         ("a broker crashes", World::crash_broker),
         ("partition leaders and the coordinator move", |world, _| world.kafka.move_leaders()),
         ("a quota is exceeded", World::throttle),
-        ("the API server rejects writes", |world, duration| world.api.rejects_writes_until = now() + duration.min(4000)),
+        ("the API server rejects writes", |world, duration| {
+            world.api.rejects_writes_until = now() + duration.min(4000)
+        }),
         ("the API server loses a response and closes its watches", |world, _| {
             world.api.loses_next_response = true;
             world.api.close_watches();

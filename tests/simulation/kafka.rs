@@ -2,13 +2,13 @@
 
 pub mod configs;
 mod describe;
-pub mod log;
 mod fetch;
+pub mod log;
+mod produce;
 pub mod share_group;
 mod topics;
 pub mod transactions;
 pub mod wire;
-mod produce;
 
 use self::configs::Configs;
 use self::log::{Log, record};

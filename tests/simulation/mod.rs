@@ -3,7 +3,6 @@
 
 mod api_server;
 mod conformance;
-mod rng;
 mod faults;
 mod kafka;
 mod ledger_model;
@@ -12,13 +11,14 @@ mod operators;
 mod queues;
 mod relist;
 mod replays;
+mod rng;
 mod schemas;
 mod system;
 mod world;
 
-use self::rng::Rng;
 use self::queues::Queues;
 use self::replays::Replays;
+use self::rng::Rng;
 use self::world::{Workload, World};
 use std::collections::BTreeMap;
 use std::ops::Range;

@@ -1,8 +1,8 @@
 //! The simulated network between operators and brokers. As with TCP, order is preserved only within a connection.
 
-use super::rng::Rng;
 use super::kafka::Kafka;
 use super::kafka::wire::api_key;
+use super::rng::Rng;
 use super::system::{Millis, now};
 use bytes::Bytes;
 use kafka_protocol::messages::ApiKey::{EndTxn, Produce};
@@ -113,11 +113,7 @@ impl Network {
 
     /// Takes the requests that the most recently run operator wrote to its sockets.
     pub fn take_written(term: u64) -> Vec<Request> {
-        WRITTEN
-            .take()
-            .into_iter()
-            .map(|(connection, frame)| Request { connection, term, frame, fault: None })
-            .collect()
+        WRITTEN.take().into_iter().map(|(connection, frame)| Request { connection, term, frame, fault: None }).collect()
     }
 
     pub fn send(&mut self, mut request: Request) {
@@ -176,7 +172,9 @@ impl Network {
             Some((NetworkFault::HalfOpen, _)) => connection.is_half_open = true,
             Some((NetworkFault::LostResponse, _)) => disconnect(id),
             Some((NetworkFault::DelayedResponse, delay)) => connection.responses.push_back((now() + delay, response)),
-            Some((NetworkFault::DuplicateResponse, _)) => connection.responses.extend([(now(), response.clone()), (now(), response)]),
+            Some((NetworkFault::DuplicateResponse, _)) => {
+                connection.responses.extend([(now(), response.clone()), (now(), response)])
+            }
             _ => connection.responses.push_back((now(), response)),
         }
         if api_key(&frame) == Produce {
@@ -206,7 +204,11 @@ impl Connection {
 }
 
 fn take_due<T>(queue: &mut VecDeque<(Millis, T)>) -> Option<T> {
-    queue.pop_front_if(|(due, _)| *due <= now()).map(|(_, item)| item)
+    let (due, _) = queue.front()?;
+    if *due > now() {
+        return None;
+    }
+    queue.pop_front().map(|(_, item)| item)
 }
 
 fn disconnect(connection: usize) {
@@ -228,7 +230,11 @@ struct Socket {
 }
 
 impl AsyncRead for Socket {
-    fn poll_read(mut self: Pin<&mut Self>, context: &mut Context<'_>, buffer: &mut ReadBuf<'_>) -> Poll<io::Result<()>> {
+    fn poll_read(
+        mut self: Pin<&mut Self>,
+        context: &mut Context<'_>,
+        buffer: &mut ReadBuf<'_>,
+    ) -> Poll<io::Result<()>> {
         if self.unread.is_empty() {
             self.unread = ready!(self.responses.poll_recv(context)).ok_or(io::ErrorKind::ConnectionReset)?;
         }

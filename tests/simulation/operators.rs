@@ -15,12 +15,12 @@ use tokio::sync::Notify;
 use tokio::task::JoinHandle;
 
 /// How long after its last renewal another operator can take the lease.
-const LEASE: Millis = 3000;
+const LEASE_DURATION: Millis = 3000;
 /// How long after its last renewal the leader stops leading.
-const HELD: Millis = 2000;
-const RENEWAL: Millis = 500;
+const RENEW_DEADLINE: Millis = 2000;
+const RENEW_INTERVAL: Millis = 500;
 /// The time from SIGTERM until the process is killed.
-const GRACE: Millis = 6000;
+const GRACE_PERIOD: Millis = 6000;
 
 type Controller = fn(Arc<Context>, Shutdown) -> BoxFuture<'static, ()>;
 
@@ -86,14 +86,16 @@ impl Operators {
         }
         if now() >= self.lease_expires_at {
             self.elect(api);
-        } else if now() >= self.lease_expires_at - LEASE_DURATION + RENEW_INTERVAL && self.leader().is_some_and(|leader| leader.renew()) {
+        } else if now() >= self.lease_expires_at - LEASE_DURATION + RENEW_INTERVAL
+            && self.leader().is_some_and(|leader| leader.renew())
+        {
             self.lease_expires_at = now() + LEASE_DURATION;
         }
     }
 
     fn elect(&mut self, api: &ApiServer) {
         self.term += 1;
-        self.lease_expires_at = now() + LEASE;
+        self.lease_expires_at = now() + LEASE_DURATION;
         let standby = self.all.iter().position(|operator| operator.is_running() && operator.is_standby());
         let mut operator = match standby {
             Some(index) => self.all.remove(index),
@@ -127,7 +129,8 @@ impl Operator {
     fn lead(&mut self, term: u64, controller: Controller) {
         let previous = &self.context.leadership;
         trace(format!("{} becomes the leader in term {term}", previous.identity()));
-        self.context.leadership = Leadership::new(previous.identity(), previous.installation(), term, from_now(HELD));
+        self.context.leadership =
+            Leadership::new(previous.identity(), previous.installation(), term, from_now(RENEW_DEADLINE));
         let context = Arc::new(self.context.clone());
         let shutdown = self.shutdown.1.clone();
         self.controller = Some(self.runtime.spawn(async move {

@@ -9,11 +9,11 @@ mod user;
 
 use self::permissions::Ownership;
 use self::round::Round;
-use super::rng::Rng;
 use super::faults::{Fault, FaultPlan};
 use super::kafka::configs::Resource;
 use super::kafka::{DEAD_LETTERS, GROUP, Kafka, SOURCE};
 use super::operators::Operators;
+use super::rng::Rng;
 use super::system::{Millis, now, trace};
 use super::world::{Workload, World};
 use kafka_protocol::messages::ApiKey::{self, *};
@@ -115,7 +115,9 @@ impl World<Queues> {
             let action = if self.rng.one_in(4) { Self::run_client_action } else { Self::run_user_action };
             self.schedule(delay, action);
         }
-        while self.has_scheduled_tasks() || now() < self.last_action_or_fault().max(self.workload.last_change_at) + RESYNC + MAX_RECONCILE_TIME {
+        while self.has_scheduled_tasks()
+            || now() < self.last_action_or_fault().max(self.workload.last_change_at) + RESYNC + MAX_RECONCILE_TIME
+        {
             self.step();
             assert!(
                 self.workload.last_change_at < self.last_action_or_fault() + QUIESCENCE_TIMEOUT,

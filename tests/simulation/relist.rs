@@ -1,10 +1,10 @@
 //! Fixed scenarios that few seeds reach: objects are created while watch events are lost, and the relist is paginated.
 
 use super::api_server::kafka_spec;
-use super::rng::Rng;
 use super::kafka::GROUP;
 use super::queues::Queues;
 use super::replays::Replays;
+use super::rng::Rng;
 use super::system::{Millis, now};
 use super::world::{Workload, World};
 use super::{Run, run_if_child};
@@ -36,7 +36,9 @@ fn with_queues(rng: Rng) -> World<Queues> {
         world.api.queues.create(ShareGroupDLQ::new(name, serde_json::from_value(spec).expect("a spec")), name);
     }
     world.api.close_watches();
-    step_until(&mut world, "all statuses", |world| world.api.queues.objects.values().all(|object| object.status.is_some()));
+    step_until(&mut world, "all statuses", |world| {
+        world.api.queues.objects.values().all(|object| object.status.is_some())
+    });
     world
 }
 
@@ -51,7 +53,9 @@ fn with_replays(rng: Rng) -> World<Replays> {
         world.api.replays.create(DLQReplay::new(name, serde_json::from_value(spec).expect("a spec")), name);
     }
     world.api.close_watches();
-    step_until(&mut world, "all statuses", |world| world.api.replays.objects.values().all(|object| object.status.is_some()));
+    step_until(&mut world, "all statuses", |world| {
+        world.api.replays.objects.values().all(|object| object.status.is_some())
+    });
     world
 }
 

@@ -7,14 +7,14 @@ mod user;
 
 use self::invariants::Invariants;
 use self::user::User;
-use super::api_server::{NAMESPACE, time, kafka_spec};
-use super::rng::Rng;
+use super::api_server::{NAMESPACE, kafka_spec, time};
 use super::faults::{Fault, FaultPlan};
-use super::kafka::share_group::ConsumerBehavior::{Accepts, AcceptsLate, Random, Hangs, Rejects, Releases};
+use super::kafka::share_group::ConsumerBehavior::{Accepts, AcceptsLate, Hangs, Random, Rejects, Releases};
 use super::kafka::{ARCHIVE, CLUSTER, DEAD_LETTERS, GROUP, Kafka, LEDGER, SOURCE};
 use super::operators::Operators;
+use super::rng::Rng;
 use super::system::{self, Millis, now, trace};
-use super::world::{Workload, TICK, World};
+use super::world::{TICK, Workload, World};
 use kafka_protocol::messages::ApiKey::{self, AddPartitionsToTxn, EndTxn, InitProducerId, Produce};
 use redrive::controllers::context::Context;
 use redrive::kafka::config::CLEANUP;
@@ -40,8 +40,9 @@ impl Replays {
     pub fn world(mut rng: Rng) -> World<Self> {
         let workload = Self { user: User::new(&mut rng), invariants: Invariants::default() };
         // The refresh interval is a day, because no ShareGroupDLQ controller runs to refresh the connections.
-        let operators =
-            Operators::new(Duration::from_secs(86_400), |context, shutdown| Box::pin(run_controller(context, shutdown)));
+        let operators = Operators::new(Duration::from_secs(86_400), |context, shutdown| {
+            Box::pin(run_controller(context, shutdown))
+        });
         let mut world = World::new(workload, build_cluster(&mut rng), operators, rng);
         world.publish_queue();
         world
@@ -99,9 +100,12 @@ impl World<Replays> {
             let unfinished = &self.workload.user.unfinished;
             let is_delayed = self.network.due().any(|due| due > now() + COOLDOWN / 2);
             if is_delayed || self.has_operator_without_watch() || self.has_scheduled_tasks() || !unfinished.is_empty() {
-                last_work = now();
+                last_activity = now();
             }
-            assert!(now() < self.faults.all_ended_at + COMPLETION_TIMEOUT, "termination: {unfinished:?} did not finish");
+            assert!(
+                now() < self.faults.all_ended_at + COMPLETION_TIMEOUT,
+                "termination: {unfinished:?} did not finish"
+            );
         }
     }
 

@@ -2,9 +2,9 @@
 //! schema alone, with a different value in each field. The message must decode into fields of the same names and
 //! re-encode to the same bytes.
 
-use super::rng::Rng;
 use super::kafka::Kafka;
 use super::kafka::wire::{RawRequest, api_key, put_length, put_text, with_size_prefix};
+use super::rng::Rng;
 use crate::support::cache;
 use bytes::{Bytes, BytesMut};
 use kafka_protocol::messages::*;
@@ -119,8 +119,9 @@ impl Jar {
         let name = format!("{:?}", ApiKey::try_from(R::KEY).expect("a known API key"));
         let [request, response] = ["Request", "Response"].map(|side| self.schema(&format!("{name}{side}")));
         assert_eq!(request["apiKey"], R::KEY, "{name}");
-        let is_supported =
-            |version: &i16| includes(&request["validVersions"], *version) && includes(&request["flexibleVersions"], *version);
+        let is_supported = |version: &i16| {
+            includes(&request["validVersions"], *version) && includes(&request["flexibleVersions"], *version)
+        };
         let versions: Vec<_> =
             (R::VERSIONS.min..=R::VERSIONS.max.min(R::Response::VERSIONS.max)).filter(is_supported).collect();
         assert!(!versions.is_empty(), "{name} has no version in common with Kafka");

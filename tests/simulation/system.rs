@@ -33,8 +33,8 @@ pub fn now() -> Millis {
     NOW.load(Relaxed)
 }
 
-pub fn advance(by: Millis) {
-    NOW.fetch_add(by, Relaxed);
+pub fn advance(duration: Millis) {
+    NOW.fetch_add(duration, Relaxed);
 }
 
 /// Sets the wall-clock skew for the operator that runs next.

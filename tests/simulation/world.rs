@@ -1,11 +1,11 @@
 //! The simulated world that all workloads share: Kafka, the API server, the operators, the network and the event loop.
 
 use super::api_server::ApiServer;
-use super::rng::Rng;
 use super::faults::{Fault, FaultPlan};
 use super::kafka::Kafka;
 use super::network::Network;
 use super::operators::Operators;
+use super::rng::Rng;
 use super::system::{self, Millis, now, trace};
 use kafka_protocol::messages::ApiKey;
 use std::ops::Range;
@@ -58,7 +58,17 @@ impl<W: Workload> World<W> {
             api.replays.page_size = 1;
             api.queues.page_size = 1;
         }
-        Self { workload, kafka, network, api, operators, faults: FaultPlan::default(), rng, scheduled: Vec::new(), last_busy: 0 }
+        Self {
+            workload,
+            kafka,
+            network,
+            api,
+            operators,
+            faults: FaultPlan::default(),
+            rng,
+            scheduled: Vec::new(),
+            last_busy: 0,
+        }
     }
 
     pub fn has_scheduled_tasks(&self) -> bool {

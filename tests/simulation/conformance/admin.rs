@@ -31,9 +31,13 @@ async fn topics_are_created_expanded_and_deleted_by_id() -> BrokerResult<()> {
 #[tokio::test]
 async fn configs_change_atomically_and_reset_to_defaults() -> BrokerResult<()> {
     let mut pair = Pair::new("model-configs").await;
-    for (kind, switch, number) in [(Resource::Topic, CONSENT, RETENTION), (Resource::Group, COPY, DELIVERY_COUNT_LIMIT)] {
+    for (kind, switch, number) in [(Resource::Topic, CONSENT, RETENTION), (Resource::Group, COPY, DELIVERY_COUNT_LIMIT)]
+    {
         let defaults = pair.configs(kind).await?;
-        assert_eq!(pair.alter(kind, &[(switch, Some("true")), (number, Some("many"))], APPLY).await, Err(InvalidConfig));
+        assert_eq!(
+            pair.alter(kind, &[(switch, Some("true")), (number, Some("many"))], APPLY).await,
+            Err(InvalidConfig)
+        );
         assert_eq!(pair.alter(kind, &[("no.such", Some("1"))], DRY_RUN).await, Err(InvalidConfig));
         pair.alter(kind, &[(switch, Some("true"))], DRY_RUN).await?;
         pair.alter(kind, &[(number, Some("3"))], APPLY).await?;
@@ -88,7 +92,12 @@ impl Pair {
         self.agree(6, request, |response| to_result(response.responses[0].error_code, ())).await
     }
 
-    async fn alter(&mut self, kind: Resource, changes: &[(&str, Option<&str>)], validate_only: bool) -> BrokerResult<()> {
+    async fn alter(
+        &mut self,
+        kind: Resource,
+        changes: &[(&str, Option<&str>)],
+        validate_only: bool,
+    ) -> BrokerResult<()> {
         let change = |(name, value): &(&str, Option<&str>)| {
             let config = incremental_alter_configs_request::AlterableConfig::default().with_name(text(name));
             config.with_config_operation(value.is_none().into()).with_value(value.map(text))
@@ -114,8 +123,9 @@ impl Pair {
         };
         let read = |_: &Side, response: DescribeConfigsResponse| {
             let configs = response.results[0].configs.iter();
-            let configs = configs
-                .map(|config| (config.name.to_string(), (config.value.as_deref().expect("a value").to_owned(), config.config_source)));
+            let configs = configs.map(|config| {
+                (config.name.to_string(), (config.value.as_deref().expect("a value").to_owned(), config.config_source))
+            });
             to_result(response.results[0].error_code, configs.collect())
         };
         self.converge(4, request, read).await

@@ -1,10 +1,10 @@
 //! Pairs the model with a real broker: each request goes to both, and their responses must agree.
 
-use crate::simulation::rng::Rng;
 use crate::simulation::kafka::log::{encode, record};
 use crate::simulation::kafka::transactions::Producer;
-use crate::simulation::kafka::wire::{with_size_prefix, text};
+use crate::simulation::kafka::wire::{text, with_size_prefix};
 use crate::simulation::kafka::{Kafka as Model, SOURCE};
+use crate::simulation::rng::Rng;
 use crate::simulation::system::{EPOCH, Millis};
 use crate::support::{Kafka, until};
 use bytes::{Bytes, BytesMut};
@@ -121,7 +121,9 @@ impl Pair {
             let topic = metadata_request::MetadataRequestTopic::default().with_name(Some(text(side.name).into()));
             MetadataRequest::default().with_topics(Some(vec![topic]))
         };
-        let ids = self.send_to_both(12, request, |response| to_result(response.topics[0].error_code, response.topics[0].topic_id)).await;
+        let ids = self
+            .send_to_both(12, request, |response| to_result(response.topics[0].error_code, response.topics[0].topic_id))
+            .await;
         self.sides.iter_mut().zip(ids).for_each(|(side, id)| side.topic_id = id.expect("the topic"));
     }
 
@@ -134,9 +136,16 @@ impl Pair {
             let id = epoch.map_or(-1, |_| side.producer_id);
             request.clone().with_transactional_id(Some(text(side.name).into())).with_producer_id(id.into())
         };
-        let [model, real] =
-            self.send_to_both(4, request, |response| to_result(response.error_code, (response.producer_id.0, response.producer_epoch))).await;
-        assert_eq!(model.map(|(_, epoch)| epoch), real.map(|(_, epoch)| epoch), "model (left) and broker (right) differ");
+        let [model, real] = self
+            .send_to_both(4, request, |response| {
+                to_result(response.error_code, (response.producer_id.0, response.producer_epoch))
+            })
+            .await;
+        assert_eq!(
+            model.map(|(_, epoch)| epoch),
+            real.map(|(_, epoch)| epoch),
+            "model (left) and broker (right) differ"
+        );
         self.sides[0].producer_id = model?.0;
         self.sides[1].producer_id = real?.0;
         Ok(real?.1)

@@ -13,8 +13,9 @@ async fn throttled_write_succeeds_and_throttled_fetch_is_empty() -> BrokerResult
     let mut pair = Pair::new("model-quota").await;
     let epoch = begin(&mut pair).await?;
     pair.set_quota(ApiKey::Produce, "producer_byte_rate", 1.0).await?;
-    let read =
-        |_: &Side, response: ProduceResponse| (response.throttle_time_ms > 0, response.responses[0].partition_responses[0].base_offset);
+    let read = |_: &Side, response: ProduceResponse| {
+        (response.throttle_time_ms > 0, response.responses[0].partition_responses[0].base_offset)
+    };
     // The first record batch is retried until the quota takes effect, so the second is throttled on its first attempt.
     for sequence in 0..2 {
         let write = |side: &Side| side.produce(Some((epoch, sequence)), 0);
@@ -24,7 +25,9 @@ async fn throttled_write_succeeds_and_throttled_fetch_is_empty() -> BrokerResult
     assert_eq!(pair.fetch(0, true).await?.offsets, [0, 3, 3]);
 
     pair.set_quota(ApiKey::Fetch, "consumer_byte_rate", 1.0).await?;
-    let read = |_: &Side, response: FetchResponse| (response.throttle_time_ms > 0, response.error_code, response.responses.len());
+    let read = |_: &Side, response: FetchResponse| {
+        (response.throttle_time_ms > 0, response.error_code, response.responses.len())
+    };
     assert_eq!(pair.converge(13, |side| side.fetch(0, true), read).await, (true, 0, 0));
     Ok(())
 }

@@ -3,7 +3,7 @@
 use super::begin;
 use super::pair::{BrokerResult, Pair};
 use crate::simulation::kafka::configs::LOCK_DURATION;
-use crate::simulation::kafka::share_group::{DELIVERY_LIMIT, ConsumerBehavior};
+use crate::simulation::kafka::share_group::{ConsumerBehavior, DELIVERY_LIMIT};
 use crate::simulation::kafka::{DEAD_LETTERS, GROUP, SOURCE};
 use crate::support::until;
 use kafka_protocol::records::Record;
@@ -49,7 +49,12 @@ async fn start_offset_lags_by_one_state_write() -> BrokerResult<()> {
 }
 
 /// Makes a group fail on one aborted and one committed record, and returns the number of dead letters.
-async fn dead_letters(name: &'static str, behavior: ConsumerBehavior, read_committed: bool, dlq_enabled: bool) -> BrokerResult<usize> {
+async fn dead_letters(
+    name: &'static str,
+    behavior: ConsumerBehavior,
+    read_committed: bool,
+    dlq_enabled: bool,
+) -> BrokerResult<usize> {
     let mut pair = Pair::new(name).await;
     begin(&mut pair).await?;
     let epoch = begin(&mut pair).await?;
@@ -73,12 +78,16 @@ impl Pair {
             ConsumerBehavior::Releases => ("RELEASE", 1),
             // A hung consumer stops polling, so each delivery needs another consumer.
             ConsumerBehavior::Hangs => ("HOLD", DELIVERY_LIMIT),
-            ConsumerBehavior::AcceptsLate | ConsumerBehavior::Random => panic!("the real consumer does not support {behavior:?}"),
+            ConsumerBehavior::AcceptsLate | ConsumerBehavior::Random => {
+                panic!("the real consumer does not support {behavior:?}")
+            }
         };
         let clients = self.real.clients();
         let name = self.name();
         for consumer in 0..consumers {
-            clients.start_share_consumer(&format!("{name}-{consumer}"), name, name, json!({"default": acknowledgement})).await;
+            clients
+                .start_share_consumer(&format!("{name}-{consumer}"), name, name, json!({"default": acknowledgement}))
+                .await;
         }
     }
 
@@ -94,7 +103,10 @@ impl Pair {
         let admin = Admin::connect(&self.real.settings());
         let groups = [name.to_owned()].into();
         let are_set = async || {
-            admin.group_configs(&groups).await.map(|by_group| by_group.values().flatten().any(|configs| configs.is_set(TOPIC_NAME)))
+            admin
+                .group_configs(&groups)
+                .await
+                .map(|by_group| by_group.values().flatten().any(|configs| configs.is_set(TOPIC_NAME)))
         };
         until("the group's configs", are_set, |result| matches!(result, Ok(true))).await.expect("the group's configs");
     }
@@ -110,7 +122,11 @@ impl Pair {
         let admin = Admin::connect(&self.real.settings());
         let poll = || admin.share_group_offsets(self.name(), None);
         let result = until("the model's offsets", poll, |offsets| {
-            offsets.iter().flatten().filter_map(|(_, offset)| offset.start.zip(offset.lag)).any(|(start, lag)| matches(start, lag))
+            offsets
+                .iter()
+                .flatten()
+                .filter_map(|(_, offset)| offset.start.zip(offset.lag))
+                .any(|(start, lag)| matches(start, lag))
         });
         result.await.expect("offsets");
     }
@@ -137,6 +153,7 @@ type Payload = Option<Vec<u8>>;
 fn renamed(dead_letter: &Record, name: &str) -> (Vec<(Vec<u8>, Payload)>, Payload) {
     let rename =
         |value: &[u8]| if [SOURCE, GROUP].map(str::as_bytes).contains(&value) { name.into() } else { value.to_vec() };
-    let headers = dead_letter.headers.iter().map(|(key, value)| (key.as_bytes().to_vec(), value.as_deref().map(rename)));
+    let headers =
+        dead_letter.headers.iter().map(|(key, value)| (key.as_bytes().to_vec(), value.as_deref().map(rename)));
     (headers.collect(), dead_letter.value.as_deref().map(Vec::from))
 }

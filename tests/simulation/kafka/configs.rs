@@ -73,7 +73,9 @@ impl Resource {
     pub(super) fn validate(self, configs: &Configs) -> Result<(), ResponseError> {
         let is_number = |text: &str| text.parse::<i64>().is_ok();
         let is_valid = |(name, value): (&String, &String)| {
-            self.defaults().iter().any(|(supported, default)| supported == name && is_number(default) == is_number(value))
+            self.defaults()
+                .iter()
+                .any(|(supported, default)| supported == name && is_number(default) == is_number(value))
         };
         if configs.iter().all(is_valid) { Ok(()) } else { Err(InvalidConfig) }
     }
@@ -125,7 +127,8 @@ impl Kafka {
         let set = self.configs(kind, &requested.resource_name)?;
         let is_requested = |name: &str| keys.is_none_or(|keys| keys.iter().any(|key| key.as_str() == name));
         let configs = kind.defaults().iter().filter(|(name, _)| is_requested(name)).map(|&(name, default)| {
-            let (value, source) = set.get(name).map_or((default, DEFAULT_SOURCE), |value| (value.as_str(), kind.source()));
+            let (value, source) =
+                set.get(name).map_or((default, DEFAULT_SOURCE), |value| (value.as_str(), kind.source()));
             let config = DescribeConfigsResourceResult::default().with_name(text(name));
             config.with_value(Some(text(value))).with_config_source(source)
         });

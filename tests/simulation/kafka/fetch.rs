@@ -66,8 +66,9 @@ fn read(log: &Log, from: i64, read_committed: bool) -> Result<PartitionData, Res
     let batches = log.batches.iter().filter(|batch| batch.offsets.end > from && batch.offsets.end <= end);
     let bytes: Vec<Bytes> = batches.map(|batch| batch.bytes.clone()).collect();
     let aborted = log.aborted.iter().filter(|(_, offsets)| offsets.end >= from && offsets.start < end);
-    let aborted = aborted
-        .map(|(id, offsets)| AbortedTransaction::default().with_producer_id((*id).into()).with_first_offset(offsets.start));
+    let aborted = aborted.map(|(id, offsets)| {
+        AbortedTransaction::default().with_producer_id((*id).into()).with_first_offset(offsets.start)
+    });
     Ok(PartitionData::default()
         .with_log_start_offset(log.start)
         .with_high_watermark(log.end)

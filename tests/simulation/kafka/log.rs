@@ -87,7 +87,9 @@ impl Log {
         let is_known_producer = self.producers.contains_key(&first.producer_id);
         let state = self.producers.entry(first.producer_id).or_default();
         state.check_epoch(first.producer_epoch)?;
-        if let Some((_, offset)) = state.batches.iter().rev().take(DEDUPLICATION_WINDOW).find(|(range, _)| *range == sequences) {
+        if let Some((_, offset)) =
+            state.batches.iter().rev().take(DEDUPLICATION_WINDOW).find(|(range, _)| *range == sequences)
+        {
             return Ok(*offset);
         }
         if is_known_producer && sequences.start != state.batches.last().map_or(0, |(last, _)| last.end) {

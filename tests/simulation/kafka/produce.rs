@@ -37,7 +37,9 @@ impl Kafka {
         let topics = request.v3_and_below_topics.iter().map(|topic| {
             let partitions = topic.partitions.iter().map(|&index| {
                 let partition = TopicPartition::new(topic.name.as_str(), index);
-                let added = self.check_coordinator(broker).and_then(|()| self.transactions.add(id, producer, partition, self.now));
+                let added = self
+                    .check_coordinator(broker)
+                    .and_then(|()| self.transactions.add(id, producer, partition, self.now));
                 AddPartitionsToTxnPartitionResult::default()
                     .with_partition_index(index)
                     .with_partition_error_code(code(&added))
@@ -52,7 +54,8 @@ impl Kafka {
     pub(super) fn end_transaction(&mut self, broker: i32, request: &EndTxnRequest) -> EndTxnResponse {
         assert!(request.committed, "Redrive's producer never sends an abort");
         let producer = Producer { id: request.producer_id.0, epoch: request.producer_epoch };
-        let result = self.check_coordinator(broker).and_then(|()| self.transactions.commit(&request.transactional_id, producer));
+        let result =
+            self.check_coordinator(broker).and_then(|()| self.transactions.commit(&request.transactional_id, producer));
         self.trace_result(&format!("epoch {} commits", producer.epoch), result.map(|()| "done".into()));
         EndTxnResponse::default().with_error_code(code(&result))
     }
@@ -79,7 +82,12 @@ impl Kafka {
         ProduceResponse::default().with_responses(topics.collect())
     }
 
-    fn append_plain(&mut self, broker: i32, partition: &TopicPartition, records: Vec<Record>) -> Result<i64, ResponseError> {
+    fn append_plain(
+        &mut self,
+        broker: i32,
+        partition: &TopicPartition,
+        records: Vec<Record>,
+    ) -> Result<i64, ResponseError> {
         let first = self.log_at(broker, &partition.topic, partition.partition)?.end;
         for record in records {
             self.logs(&partition.topic)[partition.partition as usize].append_plain(record);
@@ -114,7 +122,8 @@ impl Kafka {
 /// Formats the record keys for the trace, omitting the topic ID prefix of ledger keys.
 fn format_keys(partition: &TopicPartition, records: &[Record]) -> String {
     let prefix_length = if partition.topic == LEDGER { uuid::fmt::Hyphenated::LENGTH + 1 } else { 0 };
-    let keys =
-        records.iter().map(|record| String::from_utf8_lossy(&record.key.as_deref().unwrap_or_default()[prefix_length..]));
+    let keys = records
+        .iter()
+        .map(|record| String::from_utf8_lossy(&record.key.as_deref().unwrap_or_default()[prefix_length..]));
     keys.collect::<Vec<_>>().join(", ")
 }

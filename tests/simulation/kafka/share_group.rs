@@ -71,7 +71,7 @@ struct Delivery {
 
 impl ConsumerBehavior {
     fn deliver(self, value: Option<Bytes>, now: Millis, rng: &mut Rng) -> Delivery {
-        use ConsumerBehavior::{Accepts, AcceptsLate, Random, Hangs, Rejects, Releases};
+        use ConsumerBehavior::{Accepts, AcceptsLate, Hangs, Random, Rejects, Releases};
         let duration = match self {
             Accepts | Rejects => rng.within(0..60),
             AcceptsLate | Releases => rng.within(60..LOCK_MILLIS),
@@ -95,7 +95,8 @@ impl SharePartition {
 impl ShareGroup {
     /// Returns the start offset and lag, or -1 for both if the group has not started consuming the partition.
     pub fn offsets(&self, topic: Uuid, partition: usize, log: &Log) -> (i64, i64) {
-        let start_and_lag = |share: &SharePartition| (share.reported_start, log.end - share.next + share.acquired.len() as i64);
+        let start_and_lag =
+            |share: &SharePartition| (share.reported_start, log.end - share.next + share.acquired.len() as i64);
         self.partitions.get(&(topic, partition)).map_or((-1, -1), start_and_lag)
     }
 
@@ -209,10 +210,17 @@ impl Kafka {
         let copy_records = self.config(Resource::Group, GROUP, COPY) == Some("true");
         let payload = if copy_records { delivery.value.clone() } else { None };
         let mut dead_letter = record(payload, self.now);
-        dead_letter.headers.extend(headers.map(|(key, value)| (text(&format!("__dlq.errors.{key}")), Some(value.into()))));
+        dead_letter
+            .headers
+            .extend(headers.map(|(key, value)| (text(&format!("__dlq.errors.{key}")), Some(value.into()))));
         let offset = self.logs(topic)[partition].append_plain(dead_letter);
         let location = (partition as i32, offset);
-        self.group.dead_letters.push(DeadLetter { location, written_at: self.now, source, value: delivery.value.clone() });
+        self.group.dead_letters.push(DeadLetter {
+            location,
+            written_at: self.now,
+            source,
+            value: delivery.value.clone(),
+        });
         offset
     }
 }

@@ -25,7 +25,8 @@ impl Kafka {
         if self.topics.contains_key(name) {
             return Err(TopicAlreadyExists);
         }
-        let to_entry = |config: &CreatableTopicConfig| (config.name.to_string(), config.value.as_deref().expect("a value").into());
+        let to_entry =
+            |config: &CreatableTopicConfig| (config.name.to_string(), config.value.as_deref().expect("a value").into());
         let configs: Configs = new.configs.iter().map(to_entry).collect();
         Resource::Topic.validate(&configs)?;
         if validate_only {
@@ -41,7 +42,11 @@ impl Kafka {
         let results = request.topics.iter().map(|requested| {
             let result = self.expand(&requested.name, requested.count as usize);
             if let Ok(id) = result {
-                self.events.push(format!("the operator expands {} to {} partitions", requested.name.as_str(), requested.count));
+                self.events.push(format!(
+                    "the operator expands {} to {} partitions",
+                    requested.name.as_str(),
+                    requested.count
+                ));
                 self.changes.push(Change::Altered(id));
             }
             let response = create_partitions_response::CreatePartitionsTopicResult::default();

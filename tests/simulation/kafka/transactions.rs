@@ -84,7 +84,13 @@ impl Coordinator {
         Err(ConcurrentTransactions)
     }
 
-    pub fn add(&mut self, id: &str, producer: Producer, partition: TopicPartition, now: Millis) -> Result<(), ResponseError> {
+    pub fn add(
+        &mut self,
+        id: &str,
+        producer: Producer,
+        partition: TopicPartition,
+        now: Millis,
+    ) -> Result<(), ResponseError> {
         let number = self.transaction_count + 1;
         let session = self.session(id, producer)?;
         session.partitions.insert(partition);
@@ -143,7 +149,8 @@ impl Kafka {
                 }
                 State::Prepare { is_commit } if self.now >= self.transactions.stalled_until => {
                     session.partitions.retain(|partition| {
-                        let topic = self.topics.get_mut(&at.topic).expect("a target is recreated but never missing");
+                        let topic =
+                            self.topics.get_mut(&partition.topic).expect("a target is recreated but never missing");
                         let log = &mut topic.partitions[partition.partition as usize];
                         let is_pending = !self.brokers[log.leader as usize] || self.rng.one_in(4);
                         if !is_pending {

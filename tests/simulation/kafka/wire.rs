@@ -114,7 +114,8 @@ impl RawRequest {
 }
 
 fn versions() -> ApiVersionsResponse {
-    let apis = SUPPORTED_APIS.map(|(api, max_version)| ApiVersion::default().with_api_key(api as i16).with_max_version(max_version));
+    let apis = SUPPORTED_APIS
+        .map(|(api, max_version)| ApiVersion::default().with_api_key(api as i16).with_max_version(max_version));
     let share = FinalizedFeatureKey::default().with_name(text("share.version")).with_max_version_level(2);
     ApiVersionsResponse::default()
         .with_api_keys(apis.into())

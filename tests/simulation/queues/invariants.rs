@@ -3,7 +3,7 @@
 
 use super::round::deletes_topic;
 use super::user::INVALID_LIMIT;
-use super::{Queues, wins_conflict, is_deleted, ready, topic_of};
+use super::{Queues, is_deleted, ready, topic_of, wins_conflict};
 use crate::simulation::kafka::configs::Resource;
 use crate::simulation::system::trace;
 use crate::simulation::world::World;
@@ -52,7 +52,11 @@ impl World<Queues> {
         assert_eq!(reported, actual, "accurate status: {name} has the wrong topic ID or partition count");
         let backlog = topic.map(|topic| topic.partitions.iter().map(|log| log.end - log.start).sum::<i64>());
         let reported = status.backlog.as_ref().map(|backlog| (backlog.messages, backlog.not_replayed));
-        assert_eq!(reported, backlog.map(|count| (count, Some(count))), "accurate status: {name} has the wrong backlog");
+        assert_eq!(
+            reported,
+            backlog.map(|count| (count, Some(count))),
+            "accurate status: {name} has the wrong backlog"
+        );
         let lost_conflict = self.api.queues.objects.values().any(|other| wins_conflict(other, object));
         assert_eq!(
             ready(object).reason == "ResourceConflict",
@@ -164,7 +168,8 @@ impl World<Queues> {
         let round = &self.workload.round;
         let name = topic_of(object);
         let group = &object.spec.group_id;
-        let must_clean_up = is_ready(object) && object.retained_by().is_none() && round.versions_of(object).all(deletes_topic);
+        let must_clean_up =
+            is_ready(object) && object.retained_by().is_none() && round.versions_of(object).all(deletes_topic);
         if !must_clean_up || !round.had_no_overlap(object) || self.network.last_delayed_at >= round.started_at {
             return;
         }
@@ -179,7 +184,8 @@ impl World<Queues> {
 
 /// Returns whether the object is ready at its current generation.
 fn is_ready(object: &ShareGroupDLQ) -> bool {
-    let is_current = object.status.as_ref().is_some_and(|status| status.observed_generation == object.metadata.generation);
+    let is_current =
+        object.status.as_ref().is_some_and(|status| status.observed_generation == object.metadata.generation);
     is_current && ready(object).status == "True"
 }
 

@@ -1,8 +1,8 @@
 //! Other Kafka clients, which change topics and configs without the operator's knowledge.
 
 use super::{GROUPS, Queues, TOPICS};
-use crate::simulation::rng::Rng;
 use crate::simulation::kafka::configs::{Configs, DELIVERY_COUNT_LIMIT, SEGMENT_BYTES};
+use crate::simulation::rng::Rng;
 use crate::simulation::system::{now, trace};
 use crate::simulation::world::World;
 use redrive::kafka::config::{CONSENT, COPY, RETENTION, TOPIC_NAME};
@@ -17,9 +17,12 @@ impl World<Queues> {
         self.workload.last_action_at = now();
         match (self.rng.within(0..9), self.kafka.topics.get_mut(name)) {
             (0..2, _) => self.kafka.produce(),
-            (2..4, _) => {
-                drift_config(group, self.kafka.group_configs.entry(group.into()).or_default(), &GROUP_DRIFT, &mut self.rng)
-            }
+            (2..4, _) => drift_config(
+                group,
+                self.kafka.group_configs.entry(group.into()).or_default(),
+                &GROUP_DRIFT,
+                &mut self.rng,
+            ),
             (4..6, Some(topic)) => drift_config(name, &mut topic.configs, &TOPIC_DRIFT, &mut self.rng),
             (6, Some(topic)) => {
                 let partitions = topic.partitions.len() + 1;

@@ -1,7 +1,7 @@
 //! Checks that a spec permits each change that the operator makes in Kafka.
 
 use super::round::deletes_topic;
-use super::{Queues, wins_conflict, is_deleted, topic_of};
+use super::{Queues, is_deleted, topic_of, wins_conflict};
 use crate::simulation::kafka::configs::{Resource, SEGMENT_BYTES};
 use crate::simulation::kafka::{Change, LEDGER, Topic};
 use crate::simulation::world::World;
@@ -17,7 +17,7 @@ pub struct Ownership {
     created: BTreeSet<Uuid>,
     adopted: BTreeSet<Uuid>,
     /// Topics created in a round without faults, so nothing can have kept the operator from recording its ownership.
-    certain: BTreeSet<Uuid>,
+    recorded: BTreeSet<Uuid>,
     /// Topics that the operator may treat as its own, as of the last steady state.
     claimable: BTreeSet<Uuid>,
 }
@@ -45,7 +45,8 @@ impl World<Queues> {
         let adopts = self.active_versions_for(name).any(|object| object.spec.topic.adopt);
         // Kafka alters topics by name, so a change meant for one topic can apply to its recreated successor.
         let is_successor = self.is_new(topic) && self.kafka.was_recreated(name);
-        let is_allowed = adopts || (self.active_versions_for(name).next().is_some() && (self.may_claim(topic) || is_successor));
+        let is_allowed =
+            adopts || (self.active_versions_for(name).next().is_some() && (self.may_claim(topic) || is_successor));
         assert!(is_allowed, "authorized changes: no spec permits altering {name}");
         let is_preserved = self.workload.ownership.created.contains(&id) || topic.configs.contains_key(SEGMENT_BYTES);
         assert!(is_preserved, "external settings preserved: {name} has lost {SEGMENT_BYTES}");
@@ -79,10 +80,9 @@ impl World<Queues> {
     /// Returns the object versions on whose behalf the operator may change Kafka.
     fn active_versions(&self) -> impl Iterator<Item = &ShareGroupDLQ> {
         let round = &self.workload.round;
-        round
-            .versions
-            .iter()
-            .filter(|object| !object.spec.suspend && !round.persistent_objects().any(|other| wins_conflict(other, object)))
+        round.versions.iter().filter(|object| {
+            !object.spec.suspend && !round.persistent_objects().any(|other| wins_conflict(other, object))
+        })
     }
 
     fn active_versions_for(&self, topic: &str) -> impl Iterator<Item = &ShareGroupDLQ> {

@@ -2,8 +2,8 @@
 
 use super::{GROUPS, Queues, TOPICS, is_deleted};
 use crate::simulation::api_server::kafka_spec;
-use crate::simulation::rng::Rng;
 use crate::simulation::kafka::configs::{Configs, DELIVERY_COUNT_LIMIT};
+use crate::simulation::rng::Rng;
 use crate::simulation::system::{now, trace};
 use crate::simulation::world::World;
 use kube::ResourceExt;
@@ -26,7 +26,9 @@ const EDITS: [fn(&mut ShareGroupDLQSpec, &mut Rng); 9] = [
     |spec, rng| spec.topic.partitions = rng.pick(&[None, None, Some(2), Some(3)]),
     |spec, rng| toggle(&mut spec.topic.config, RETENTION, &["1209600000", "-1"], rng),
     |spec, rng| toggle(&mut spec.group_config, OFFSET_RESET, &["earliest"], rng),
-    |spec, rng| toggle(&mut spec.group_config, DELIVERY_COUNT_LIMIT, &["2", "3", "4", "5", "6", "7", INVALID_LIMIT], rng),
+    |spec, rng| {
+        toggle(&mut spec.group_config, DELIVERY_COUNT_LIMIT, &["2", "3", "4", "5", "6", "7", INVALID_LIMIT], rng)
+    },
 ];
 
 impl World<Queues> {
@@ -74,7 +76,8 @@ impl World<Queues> {
     }
 
     fn add_finalizer(&mut self, name: &'static str) {
-        let has_finalizer = |object: &ShareGroupDLQ| object.finalizers().iter().any(|finalizer| finalizer == BACKUP_FINALIZER);
+        let has_finalizer =
+            |object: &ShareGroupDLQ| object.finalizers().iter().any(|finalizer| finalizer == BACKUP_FINALIZER);
         let object = &self.api.queues.objects[name];
         if is_deleted(object) || has_finalizer(object) {
             return;
@@ -87,7 +90,10 @@ impl World<Queues> {
                 world.api.queues.objects.get(name).is_some_and(has_finalizer),
                 "external settings preserved: another controller's finalizer was removed"
             );
-            world.api.queues.change(name, |object| object.finalizers_mut().retain(|finalizer| finalizer != BACKUP_FINALIZER));
+            world
+                .api
+                .queues
+                .change(name, |object| object.finalizers_mut().retain(|finalizer| finalizer != BACKUP_FINALIZER));
             world.workload.last_action_at = now();
         });
     }

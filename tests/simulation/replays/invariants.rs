@@ -92,7 +92,10 @@ impl Invariants {
         let shown = sample(approved);
         let is_complete = approved.sample.len() as i64 == approved.messages;
         for dead_letter in messages.iter().map(WrittenRecord::dead_letter) {
-            assert!(!is_complete || shown.contains(&dead_letter), "stable preview token: {dead_letter:?} is not in {shown:?}");
+            assert!(
+                !is_complete || shown.contains(&dead_letter),
+                "stable preview token: {dead_letter:?} is not in {shown:?}"
+            );
         }
     }
 
@@ -154,7 +157,8 @@ fn check_ledger_lists_sent(kafka: &Kafka) {
 
 fn check_status_lists_sent(name: &str, status: &DLQReplayStatus, messages: &[WrittenRecord<'_>]) {
     assert_eq!(parse_ranges(&status.sent), committed(messages), "accurate sent list: status.sent of {name} differs");
-    let aborted: DeadLetters = messages.iter().filter(|message| !message.is_committed).map(WrittenRecord::dead_letter).collect();
+    let aborted: DeadLetters =
+        messages.iter().filter(|message| !message.is_committed).map(WrittenRecord::dead_letter).collect();
     assert!(
         aborted.is_subset(&parse_ranges(&status.uncertain)),
         "accurate sent list: status.uncertain of {name} omits some of the aborted {aborted:?}"
@@ -197,9 +201,13 @@ fn check_consistent_counts(status: &DLQReplayStatus, progress: &Progress) {
 fn check_settled_and_returned(kafka: &Kafka, messages: &[WrittenRecord<'_>], progress: &Progress, reason: Reason) {
     let group = &kafka.group;
     let accepted =
-        messages.iter().filter(|message| message.is_committed && group.accepted.contains(&message.position)).count() as i64;
+        messages.iter().filter(|message| message.is_committed && group.accepted.contains(&message.position)).count()
+            as i64;
     let failed = messages.iter().filter(|message| group.failed.contains(&message.position)).count() as i64;
-    assert!(progress.settled <= accepted, "accurate settled count: {accepted} accepted, but the status has {progress:?}");
+    assert!(
+        progress.settled <= accepted,
+        "accurate settled count: {accepted} accepted, but the status has {progress:?}"
+    );
     assert!(progress.returned <= failed, "accurate returned count: {failed} failed, but the status has {progress:?}");
     if matches!(reason, Reason::AllSettled | Reason::SettledLate) {
         assert_eq!(

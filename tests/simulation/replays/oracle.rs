@@ -77,9 +77,11 @@ impl Kafka {
 
     /// Finds the original record that failed. Returns `None` if no dead letter at that offset referred to this value.
     pub fn original(&self, message: &WrittenRecord<'_>) -> Option<RecordPosition> {
-        let mut earlier = self.group.dead_letters.iter().filter(|dead_letter| dead_letter.written_at <= message.origin.at);
-        let dead_letter =
-            earlier.rfind(|dead_letter| dead_letter.location == message.dead_letter() && dead_letter.value == message.record.value)?;
+        let mut earlier =
+            self.group.dead_letters.iter().filter(|dead_letter| dead_letter.written_at <= message.origin.at);
+        let dead_letter = earlier.rfind(|dead_letter| {
+            dead_letter.location == message.dead_letter() && dead_letter.value == message.record.value
+        })?;
         Some(dead_letter.source)
     }
 

@@ -2,8 +2,8 @@
 
 use super::Replays;
 use super::invariants::reason;
-use crate::simulation::rng::Rng;
 use crate::simulation::kafka::{ARCHIVE, GROUP};
+use crate::simulation::rng::Rng;
 use crate::simulation::system::{Millis, trace};
 use crate::simulation::world::World;
 use kube::ResourceExt;
@@ -67,14 +67,17 @@ impl World<Replays> {
         let status = replay.status.as_ref().expect("the status was just written");
         let summary = conditions::find(&status.conditions, conditions::SUCCEEDED).expect("every status has Succeeded");
         trace(format!("{name} reports {}: {}", summary.reason, summary.message));
-        let has_complete_lists = status.in_doubt.is_empty() && (status.owner.is_none() || status.sent_truncated.is_some());
+        let has_complete_lists =
+            status.in_doubt.is_empty() && (status.owner.is_none() || status.sent_truncated.is_some());
         match reason(status) {
             Reason::AwaitingReplay if self.workload.user.started.insert(name.clone()) => {
                 let token = status.preview.as_ref().map(|preview| preview.token.clone());
                 let delay = self.rng.within(0..2000);
                 self.schedule(delay, move |world| world.start(&name, token));
             }
-            reason if reason.is_final() && (has_complete_lists || reason != Reason::Cancelled) => self.mark_finished(&name),
+            reason if reason.is_final() && (has_complete_lists || reason != Reason::Cancelled) => {
+                self.mark_finished(&name)
+            }
             _ => {
                 self.workload.user.unfinished.insert(name);
             }
