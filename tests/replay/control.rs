@@ -1,23 +1,27 @@
-//! Pause, resume, cancel, a new pace: heard at once, also where Kafka does not answer.
+//! Suspending, resuming, cancelling and deleting a replay, and changing its rate.
 
-use crate::support::{ApiGate, Cluster, Found, Kafka, Operator, Options, Story, accept, message, reason, until};
-use redrive::api::Backlog;
+use super::failover::{create_topic_with_retry, leader, three_brokers};
+use super::helpers::{assert_no_duplicates, count_end_entries, sent_count, until_reason};
+use crate::support::proxy::{Gate, PRODUCE, Side};
+use crate::support::{ApiGate, Cluster, Kafka, Operator, Options, Story, accept, message, reason, until};
+use k8s_openapi::api::core::v1::Namespace;
+use redrive::api::{Backlog, DLQReplayStatus};
 use serde_json::json;
 use std::time::Instant;
 
 #[tokio::test]
-async fn a_pause_sends_nothing_more_and_a_resume_goes_on() {
+async fn suspend_stops_sending_until_resumed() {
     let story = Story::with_dead_letters("control-pause", 60).await;
     story.start_consumer(accept()).await;
     story.create_replay("slow", json!({"action": "Replay", "messagesPerSecond": 2})).await;
-    story.until_replay("slow", "something sent", |status| status.progress.as_ref().is_some_and(|p| p.sent >= 2)).await;
+    story.until_sent("slow", 2).await;
     story.patch_replay("slow", json!({"suspend": true})).await;
-    let paused = story.until_replay("slow", "a pause", |status| reason(status) == "Suspended").await;
+    let paused = until_reason(&story, "slow", "Suspended").await;
     let sent = story.replayed("control-pause", "slow", "read_uncommitted").await.len();
     assert!(sent < 60);
     let settled =
-        |status: &redrive::api::DLQReplayStatus| status.progress.as_ref().is_some_and(|p| p.settled == p.sent);
-    story.until_replay("slow", "that what was sent settles all the same", settled).await;
+        |status: &DLQReplayStatus| status.progress.as_ref().is_some_and(|progress| progress.settled == progress.sent);
+    story.until_replay("slow", "the sent messages to settle while suspended", settled).await;
     assert_eq!(story.replayed("control-pause", "slow", "read_uncommitted").await.len(), sent, "{paused:?}");
     story.patch_replay("slow", json!({"suspend": false, "messagesPerSecond": 1000})).await;
     assert_eq!(story.finished("slow").await.0, "AllSettled");
@@ -25,16 +29,16 @@ async fn a_pause_sends_nothing_more_and_a_resume_goes_on() {
 }
 
 #[tokio::test]
-async fn a_cancel_finishes_at_once_and_the_rest_is_untouched() {
+async fn cancel_stops_sending() {
     let story = Story::with_dead_letters("control-cancel", 60).await;
     story.start_consumer(accept()).await;
     story.create_replay("slow", json!({"action": "Replay", "messagesPerSecond": 2})).await;
-    story.until_replay("slow", "something sent", |status| status.progress.as_ref().is_some_and(|p| p.sent >= 2)).await;
+    story.until_sent("slow", 2).await;
     story.patch_replay("slow", json!({"cancel": true})).await;
     let (reason, status) = story.finished("slow").await;
     assert_eq!(reason, "Cancelled", "{}", message(&status));
     let sent = story.replayed("control-cancel", "slow", "read_uncommitted").await.len();
-    assert!(sent < 60, "it went on to the end");
+    assert!(sent < 60, "the replay must stop early");
     assert_eq!(status.progress.map(|progress| progress.sent), Some(sent as i64));
     story.create_replay("rest", json!({"action": "Replay", "messagesPerSecond": 1000})).await;
     assert_eq!(story.finished("rest").await.0, "AllSettled");
@@ -42,8 +46,10 @@ async fn a_cancel_finishes_at_once_and_the_rest_is_untouched() {
 }
 
 #[tokio::test]
-async fn a_pause_and_a_cancel_are_heard_while_the_share_group_dlq_cannot_be_asked_for() {
-    let (name, cluster, kafka) = ("control-heard", Cluster::shared().await, Kafka::shared().await);
+async fn suspend_and_cancel_work_while_queue_is_unreadable() {
+    let name = "control-heard";
+    let cluster = Cluster::shared().await;
+    let kafka = Kafka::shared().await;
     cluster.namespace(name).await;
     kafka.clients().create_topic(name, 2, json!({})).await;
     let gate = ApiGate::start(cluster);
@@ -52,47 +58,50 @@ async fn a_pause_and_a_cancel_are_heard_while_the_share_group_dlq_cannot_be_aske
     story.start_consumer(accept()).await;
     story.create_replay("slow", json!({"action": "Replay", "messagesPerSecond": 1})).await;
     story.until_sent("slow", 1).await;
-    let question = format!("/sharegroupdlqs/{name}");
-    gate.keep_back(Some((question.as_str(), 500)));
+    let dlq_path = format!("/sharegroupdlqs/{name}");
+    gate.keep_back(Some((dlq_path.as_str(), 500)));
     story.patch_replay("slow", json!({"suspend": true})).await;
-    story.until_replay("slow", "a pause", |status| reason(status) == "Suspended").await;
+    until_reason(&story, "slow", "Suspended").await;
     story.patch_replay("slow", json!({"cancel": true})).await;
     let (reason, status) = story.finished("slow").await;
     assert_eq!(reason, "Cancelled", "{}", message(&status));
-    assert!(story.replayed(name, "slow", "read_uncommitted").await.len() < 60, "it went on to the end");
+    assert!(story.replayed(name, "slow", "read_uncommitted").await.len() < 60, "the replay must stop early");
 }
 
 #[tokio::test]
-async fn a_preview_is_renewed_although_kafka_fails_and_stays_told_for_every_later_spec() {
-    let (name, kafka) = ("control-renew", Kafka::own(Options::default()).await);
+async fn previewed_condition_follows_spec_across_an_outage() {
+    let name = "control-renew";
+    let kafka = Kafka::own(Options::default()).await;
     let story = Story::with_dead_letters_on(kafka, name, 5).await;
-    story.create_replay("look", json!({})).await;
-    story.previewed("look").await;
+    story.create_replay("preview", json!({})).await;
+    story.previewed("preview").await;
     kafka.proxy.freeze();
-    story.patch_replay("look", json!({"onUnsendable": "Skip"})).await;
-    story.until_replay("look", "that Kafka is missed", |status| reason(status) == "KafkaUnreachable").await;
+    story.patch_replay("preview", json!({"onUnsendable": "Skip"})).await;
+    until_reason(&story, "preview", "KafkaUnreachable").await;
     kafka.proxy.thaw();
-    // It waits until the condition speaks about the spec as it is now.
-    let wait = ["wait", "dlqreplay/look", "-n", name, "--for=condition=Previewed", "--timeout=100s"];
+    // `kubectl wait` ignores conditions with a stale `observedGeneration`.
+    let wait = ["wait", "dlqreplay/preview", "-n", name, "--for=condition=Previewed", "--timeout=100s"];
     Cluster::shared().await.kubectl(&wait).await.expect("the new preview");
-    story.patch_replay("look", json!({"action": "Replay", "suspend": true})).await;
+    story.patch_replay("preview", json!({"action": "Replay", "suspend": true})).await;
     Cluster::shared().await.kubectl(&wait).await.expect("the same preview");
 }
 
 #[tokio::test]
-async fn an_end_that_could_not_be_told_is_told_once_the_right_to_is_back() {
-    let (name, cluster, kafka) = ("control-rights", Cluster::shared().await, Kafka::shared().await);
+async fn final_status_is_written_once_rbac_is_restored() {
+    let name = "control-rights";
+    let cluster = Cluster::shared().await;
+    let kafka = Kafka::shared().await;
     cluster.namespace(name).await;
-    let of = format!("--serviceaccount={name}:operator");
+    let subject = format!("--serviceaccount={name}:operator");
     let lease = ["--verb=get,create,update", "--resource=leases.coordination.k8s.io"];
-    let work = ["create", "rolebinding", "work", "--clusterrole=cluster-admin", &of, "-n", name];
+    let grant_admin = ["create", "rolebinding", "work", "--clusterrole=cluster-admin", &subject, "-n", name];
     for command in [
         &["create", "serviceaccount", "operator", "-n", name][..],
         &["create", "role", "lead", lease[0], lease[1], "-n", name],
-        &["create", "rolebinding", "lead", "--role=lead", &of, "-n", name],
-        &work,
+        &["create", "rolebinding", "lead", "--role=lead", &subject, "-n", name],
+        &grant_admin,
     ] {
-        cluster.kubectl(command).await.expect("the right is given");
+        cluster.kubectl(command).await.expect("the RBAC object is created");
     }
     kafka.clients().create_topic(name, 2, json!({})).await;
     let operator = Operator::start_as(cluster, name, "operator", &[]).await;
@@ -100,126 +109,118 @@ async fn an_end_that_could_not_be_told_is_told_once_the_right_to_is_back() {
     story.start_consumer(json!({"default": "HOLD"})).await;
     let canary = json!({"stepTimeoutSeconds": 600});
     story.create_replay("try", json!({"action": "Replay", "messagesPerSecond": 1000, "canary": canary})).await;
-    story.until_replay("try", "a step to settle", |status| reason(status) == "Settling").await;
-    // After that nothing new is told of the ShareGroupDLQ, which would have the replay looked at.
-    let backlog = || async { story.dlqs().get(name).await.expect("it is there").status.and_then(|told| told.backlog) };
-    let is_replayed = |backlog: &Option<Backlog>| backlog.as_ref().is_some_and(|told| told.not_replayed == Some(0));
-    until("the backlog without them", backlog, is_replayed).await;
+    until_reason(&story, "try", "Settling").await;
+    // Wait for the ShareGroupDLQ's last status update, which would otherwise trigger a reconcile of the replay later.
+    let backlog = async || story.dlqs().get(name).await.expect("the ShareGroupDLQ").status?.backlog;
+    let is_empty = |backlog: &Option<Backlog>| backlog.as_ref().is_some_and(|backlog| backlog.not_replayed == Some(0));
+    until("an empty backlog", backlog, is_empty).await;
 
-    cluster.kubectl(&["delete", "rolebinding", "work", "-n", name]).await.expect("the right is taken away");
+    cluster.kubectl(&["delete", "rolebinding", "work", "-n", name]).await.expect("the permission is revoked");
     let account = format!("system:serviceaccount:{name}:operator");
-    let question =
+    let can_patch =
         ["auth", "can-i", "patch", "dlqreplays.redrive.dev", "--subresource=status", "-n", name, "--as", &account];
-    until("that it may not", || cluster.kubectl(&question), |answer| answer.is_err()).await.expect_err("no");
+    until("the revocation to apply", || cluster.kubectl(&can_patch), Result::is_err).await.expect_err("a denial");
     story.clients.change_rules(name, accept()).await;
-    let given_up = || async { story.operator.log().contains("no right to tell of the replay") };
-    until("that the end can't be told", given_up, |given_up| *given_up).await;
-    cluster.kubectl(&work).await.expect("the right is given back");
+    let denied = || async { story.operator.log().contains("no right to tell of the replay") };
+    until("the status write to be denied", denied, |denied| *denied).await;
+    cluster.kubectl(&grant_admin).await.expect("the permission is restored");
     let (reason, status) = story.finished("try").await;
     assert_eq!(reason, "AllSettled", "{}", message(&status));
     story.is_told_truly("try", &status).await;
 }
 
 #[tokio::test]
-async fn two_replays_of_a_group_follow_each_other() {
+async fn replays_of_one_group_run_in_sequence() {
     let story = Story::with_dead_letters("control-queue", 40).await;
     story.create_replay("first", json!({"action": "Replay", "messagesPerSecond": 1, "selection": {"limit": 20}})).await;
-    story.until_replay("first", "something sent", |status| status.progress.as_ref().is_some_and(|p| p.sent >= 1)).await;
+    story.until_sent("first", 1).await;
     story.create_replay("second", json!({"action": "Replay"})).await;
-    let waiting = story.until_replay("second", "waiting", |status| reason(status) == "WaitingForReplay").await;
-    assert!(message(&waiting.status.expect("a status")).contains("control-queue/first"));
+    let waiting = until_reason(&story, "second", "WaitingForReplay").await;
+    assert!(message(&waiting).contains("control-queue/first"));
     story.start_consumer(accept()).await;
     story.patch_replay("first", json!({"messagesPerSecond": 1000})).await;
     assert_eq!(story.finished("first").await.0, "AllSettled");
     let (reason, status) = story.finished("second").await;
     assert!(["SelectionChanged", "AllSettled"].contains(&reason.as_str()), "{reason} {}", message(&status));
+    assert_no_duplicates(&story).await;
 }
 
 #[tokio::test]
-async fn deleting_a_running_replay_is_a_cancel() {
+async fn deleting_a_running_replay_cancels_it() {
     let story = Story::with_dead_letters("control-delete", 40).await;
     story.start_consumer(accept()).await;
     story.create_replay("slow", json!({"action": "Replay", "messagesPerSecond": 2})).await;
-    story.until_replay("slow", "something sent", |status| status.progress.as_ref().is_some_and(|p| p.sent >= 1)).await;
-    story.replays().delete("slow", &Default::default()).await.expect("taken");
-    assert!(story.replays().get_opt("slow").await.expect("an answer").is_none(), "nothing holds it");
-    let ledger = async || story.clients.read(&story.ledger(), "read_committed").await;
-    let is_end = |entry: &Found| entry.key.as_ref().is_some_and(|key| String::from_utf8_lossy(key).contains("/end/"));
-    until("that the ledger knows the end", ledger, |entries| entries.iter().any(is_end)).await;
+    story.until_sent("slow", 1).await;
+    story.replays().delete("slow", &Default::default()).await.expect("the delete is accepted");
+    assert!(story.replays().get_opt("slow").await.expect("a response").is_none(), "no finalizer delays the deletion");
+    until("the end entry in the ledger", || count_end_entries(&story), |count| *count > 0).await;
     let sent = story.replayed("control-delete", "slow", "read_uncommitted").await.len();
-    assert!(sent < 40, "it went on to the end");
+    assert!(sent < 40, "the replay must stop early");
 }
 
 #[tokio::test]
-async fn a_deleted_replay_that_was_paused_is_in_nobodys_way() {
+async fn deleted_suspended_replay_does_not_block_the_next() {
     let story = Story::with_dead_letters("control-paused", 20).await;
     story.start_consumer(accept()).await;
     story.create_replay("first", json!({"action": "Replay", "messagesPerSecond": 2})).await;
     story.until_sent("first", 1).await;
     story.patch_replay("first", json!({"suspend": true})).await;
-    story.until_replay("first", "a pause", |status| reason(status) == "Suspended").await;
-    story.replays().delete("first", &Default::default()).await.expect("taken");
+    until_reason(&story, "first", "Suspended").await;
+    story.replays().delete("first", &Default::default()).await.expect("the delete is accepted");
     story.create_replay("second", json!({"action": "Replay", "messagesPerSecond": 1000})).await;
     let (reason, status) = story.finished("second").await;
     assert!(["AllSettled", "SelectionChanged"].contains(&reason.as_str()), "{reason} {}", message(&status));
+    assert_no_duplicates(&story).await;
 }
 
 #[tokio::test]
-async fn a_cancel_is_answered_while_kafka_is_silent_and_nothing_is_sent_after_it() {
+async fn cancel_works_while_kafka_is_unresponsive() {
     let kafka = Kafka::own(Options::default()).await;
     let story = Story::with_dead_letters_on(kafka, "control-silent", 60).await;
     story.start_consumer(accept()).await;
     story.create_replay("slow", json!({"action": "Replay", "messagesPerSecond": 2})).await;
-    story.until_replay("slow", "something sent", |status| status.progress.as_ref().is_some_and(|p| p.sent >= 2)).await;
+    story.until_sent("slow", 2).await;
     kafka.proxy.freeze();
     story.patch_replay("slow", json!({"cancel": true})).await;
     let (reason, status) = story.finished("slow").await;
     assert_eq!(reason, "Cancelled", "{}", message(&status));
+    let before = story.replayed("control-silent", "slow", "read_uncommitted").await.len();
     kafka.proxy.thaw();
-    // What was in doubt is resolved once Kafka answers, and then the figures are those of an independent reader.
-    let resolved = |status: &redrive::api::DLQReplayStatus| status.in_doubt.is_empty();
-    let replay = story.until_replay("slow", "that nothing is in doubt", resolved).await;
-    let ends = || async {
-        let ledger = story.clients.read(&story.ledger(), "read_committed").await;
-        let is_end = |key: &Vec<u8>| String::from_utf8_lossy(key).contains("/end/");
-        ledger.iter().any(|entry| entry.key.as_ref().is_some_and(is_end))
-    };
-    until("the end in the ledger", ends, |ended| *ended).await;
+    // Once Kafka responds, the in-doubt messages are resolved and the counts match what an independent consumer reads.
+    story.until_replay("slow", "no messages in doubt", |status| status.in_doubt.is_empty()).await;
+    until("the end entry in the ledger", || count_end_entries(&story), |count| *count > 0).await;
     let sent = story.replayed("control-silent", "slow", "read_committed").await.len();
-    let told =
-        |replay: &redrive::api::DLQReplay| replay.status.as_ref().and_then(|s| s.progress.as_ref().map(|p| p.sent));
-    let last = until("the last figures", || story.replay("slow"), |replay| told(replay) == Some(sent as i64)).await;
-    assert_eq!(told(&last), Some(sent as i64), "{replay:?}");
-    assert_eq!(crate::support::reason(&last.status.expect("a status")), "Cancelled");
+    assert!(sent <= before + 3, "only the batch in flight may land after the cancel: {before}, then {sent}");
+    let matches_kafka = |status: &DLQReplayStatus| status.progress.is_some() && sent_count(status) == sent as i64;
+    let replay = story.until_replay("slow", "the final counts", matches_kafka).await;
+    assert_eq!(crate::support::reason(&replay.status.expect("a status")), "Cancelled");
 }
 
 #[tokio::test]
-async fn a_broker_that_dies_and_comes_back_is_waited_for() {
+async fn replay_waits_for_a_broker_restart() {
     let kafka = Kafka::own(Options::default()).await;
     let story = Story::with_dead_letters_on(kafka, "control-broker", 40).await;
     story.start_consumer(accept()).await;
     story.create_replay("patient", json!({"action": "Replay", "messagesPerSecond": 2})).await;
-    story
-        .until_replay("patient", "something sent", |status| status.progress.as_ref().is_some_and(|p| p.sent >= 2))
-        .await;
+    story.until_sent("patient", 2).await;
     kafka.kill(0);
-    story.until_replay("patient", "that Kafka is missed", |status| reason(status) == "KafkaUnreachable").await;
+    until_reason(&story, "patient", "KafkaUnreachable").await;
     kafka.restart(0).await;
     story.patch_replay("patient", json!({"messagesPerSecond": 1000})).await;
     let (reason, status) = story.finished("patient").await;
-    let told = status.progress.clone().unwrap_or_default();
+    let progress = status.progress.clone().unwrap_or_default();
     let committed = story.replayed("control-broker", "patient", "read_committed").await;
-    assert_eq!(told.sent as usize, committed.len(), "{reason}: {}", message(&status));
-    assert_eq!((told.sent + told.uncertain, told.remaining), (40, 0), "{reason}: {}", message(&status));
+    assert_eq!(progress.sent as usize, committed.len(), "{reason}: {}", message(&status));
+    assert_eq!((progress.sent + progress.uncertain, progress.remaining), (40, 0), "{reason}: {}", message(&status));
 }
 
 #[tokio::test]
-async fn without_its_share_group_dlq_a_replay_stops() {
+async fn deleting_the_queue_stops_the_replay() {
     let story = Story::with_dead_letters("control-gone", 40).await;
     story.start_consumer(accept()).await;
     story.create_replay("slow", json!({"action": "Replay", "messagesPerSecond": 2})).await;
-    story.until_replay("slow", "something sent", |status| status.progress.as_ref().is_some_and(|p| p.sent >= 1)).await;
-    story.dlqs().delete("control-gone", &Default::default()).await.expect("taken");
+    story.until_sent("slow", 1).await;
+    story.dlqs().delete("control-gone", &Default::default()).await.expect("the delete is accepted");
     let (reason, status) = story.finished("slow").await;
     assert_eq!(reason, "DLQGone", "{}", message(&status));
     let sent = story.replayed("control-gone", "slow", "read_uncommitted").await.len();
@@ -227,55 +228,55 @@ async fn without_its_share_group_dlq_a_replay_stops() {
 }
 
 #[tokio::test]
-async fn silence_is_told_and_a_pause_although_kafka_is_silent() {
+async fn suspend_works_while_kafka_is_unresponsive() {
     let kafka = Kafka::own(Options::default()).await;
     let story = Story::with_dead_letters_on(kafka, "control-silence", 60).await;
     story.start_consumer(accept()).await;
     story.create_replay("slow", json!({"action": "Replay", "messagesPerSecond": 2, "onInterruption": "Resume"})).await;
-    story.until_replay("slow", "something sent", |status| status.progress.as_ref().is_some_and(|p| p.sent >= 2)).await;
+    story.until_sent("slow", 2).await;
     kafka.proxy.freeze();
-    let silent = |status: &redrive::api::DLQReplayStatus| {
+    let unresponsive = |status: &DLQReplayStatus| {
         reason(status) == "KafkaUnreachable" && message(status).contains("has not answered since")
     };
-    story.until_replay("slow", "the silence", silent).await;
+    story.until_replay("slow", "the outage to be reported", unresponsive).await;
     story.patch_replay("slow", json!({"suspend": true})).await;
-    let paused = story.until_replay("slow", "a pause", |status| reason(status) == "Suspended").await;
-    assert!(message(&paused.status.expect("a status")).contains("Kafka"), "the trouble is told with it");
+    let suspended = until_reason(&story, "slow", "Suspended").await;
+    assert!(message(&suspended).contains("Kafka"), "the message still reports the outage");
     let before = story.replayed("control-silence", "slow", "read_uncommitted").await.len();
     kafka.proxy.thaw();
-    let calm = |status: &redrive::api::DLQReplayStatus| {
+    let recovered = |status: &DLQReplayStatus| {
         reason(status) == "Suspended" && !message(status).contains("Kafka") && status.in_doubt.is_empty()
     };
-    story.until_replay("slow", "a pause without trouble", calm).await;
-    // The one slice that was on its way may have landed.
+    story.until_replay("slow", "Suspended without the outage", recovered).await;
+    // The batch that was in flight may have landed.
     assert!(story.replayed("control-silence", "slow", "read_uncommitted").await.len() <= before + 3);
     story.patch_replay("slow", json!({"suspend": false, "messagesPerSecond": 1000})).await;
     let (_, status) = story.finished("slow").await;
-    let told = status.progress.clone().unwrap_or_default();
-    assert_eq!((told.sent + told.uncertain, told.remaining), (60, 0), "{}", message(&status));
+    let progress = status.progress.clone().unwrap_or_default();
+    assert_eq!((progress.sent + progress.uncertain, progress.remaining), (60, 0), "{}", message(&status));
 }
 
 #[tokio::test]
-async fn a_running_replay_takes_another_way_to_kafka_with_its_share_group_dlq() {
-    let (name, kafka) = ("control-way", Kafka::own(Options::default()).await);
+async fn replay_follows_changed_bootstrap_servers() {
+    let name = "control-way";
+    let kafka = Kafka::own(Options::default()).await;
     let story = Story::with_dead_letters_on(kafka, name, 40).await;
     story.start_consumer(accept()).await;
     story.create_replay("slow", json!({"action": "Replay", "messagesPerSecond": 2})).await;
     story.until_sent("slow", 2).await;
-    // For good, as a listener that was taken away.
+    // The proxy is never thawed, which simulates a removed listener.
     kafka.proxy.freeze();
-    story.until_replay("slow", "that Kafka is missed", |status| reason(status) == "KafkaUnreachable").await;
+    until_reason(&story, "slow", "KafkaUnreachable").await;
     story.apply_dlq(json!({"kafka": {"bootstrapServers": kafka.direct()}})).await;
     story.patch_replay("slow", json!({"messagesPerSecond": 1000})).await;
     let (reason, status) = story.finished("slow").await;
-    let told = status.progress.clone().unwrap_or_default();
-    assert_eq!((told.sent + told.uncertain, told.remaining), (40, 0), "{reason}: {}", message(&status));
-    assert_eq!(story.replayed(name, "slow", "read_committed").await.len() as i64, told.sent);
+    let progress = status.progress.clone().unwrap_or_default();
+    assert_eq!((progress.sent + progress.uncertain, progress.remaining), (40, 0), "{reason}: {}", message(&status));
+    assert_eq!(story.replayed(name, "slow", "read_committed").await.len() as i64, progress.sent);
 }
 
 #[tokio::test]
-async fn a_pause_is_heard_while_a_slice_is_on_its_way() {
-    use crate::support::proxy::{Gate, PRODUCE, Side};
+async fn suspend_works_while_a_batch_is_in_flight() {
     let story = Story::with_one_partition("control-stuck", 20).await;
     story.start_consumer(accept()).await;
     let contains = vec![story.ledger(), "redrive.dead_letter".into()];
@@ -283,69 +284,62 @@ async fn a_pause_is_heard_while_a_slice_is_on_its_way() {
     story.create_replay("slow", json!({"action": "Replay"})).await;
     held.reached().await;
     story.patch_replay("slow", json!({"suspend": true})).await;
-    story.until_replay("slow", "a pause", |status| reason(status) == "Suspended").await;
+    until_reason(&story, "slow", "Suspended").await;
     held.release();
-    let sent = |status: &redrive::api::DLQReplayStatus| status.progress.as_ref().is_some_and(|p| p.sent == 10);
-    story.until_replay("slow", "that the slice on its way is told", sent).await;
+    story.until_replay("slow", "the batch in flight to be counted", |status| sent_count(status) == 10).await;
     story.patch_replay("slow", json!({"suspend": false})).await;
     assert_eq!(story.finished("slow").await.0, "AllSettled");
 }
 
 #[tokio::test]
-async fn a_target_partition_without_a_leader_is_told_and_named() {
-    let kafka = Kafka::own(Options { nodes: 3, ..Options::default() }).await;
+async fn leaderless_target_partition_is_named_in_status() {
+    let (kafka, _guard) = three_brokers().await;
     let story = Story::with_dead_letters_on(kafka, "control-leader", 60).await;
-    story
-        .clients
-        .ask("createTopic", json!({"topic": "control-leader-to", "partitions": 6, "replicationFactor": 1}))
-        .await;
-    // A broker may not have heard of it yet.
-    let look = || story.clients.try_ask("describeTopic", json!({"topic": "control-leader-to"}));
-    let topic = until("the topic", look, |found| found.is_ok()).await.expect("it is there");
-    // The source has two partitions, so two of the target's are used: lose the leader of the first.
-    let leader = topic["leaders"]["0"].as_i64().expect("a leader");
+    let target = json!({"topic": "control-leader-to", "replicas": [[1], [2]], "configs": {"min.insync.replicas": "1"}});
+    create_topic_with_retry(kafka, target).await;
+    let broker = leader(&story, "control-leader-to", "0").await;
     let spec = json!({
         "action": "Replay", "strategy": "AllAtOnce", "target": {"topic": "control-leader-to"}, "messagesPerSecond": 2,
     });
     story.create_replay("slow", spec).await;
-    story.until_replay("slow", "something sent", |status| status.progress.as_ref().is_some_and(|p| p.sent >= 2)).await;
-    kafka.kill(usize::try_from(leader).expect("a node") - 1);
-    story.until_replay("slow", "the trouble", |status| reason(status) == "KafkaUnreachable").await;
-    // The controller takes some seconds itself to see that the broker is gone.
-    let named = |status: &redrive::api::DLQReplayStatus| {
+    story.until_sent("slow", 2).await;
+    kafka.kill(broker);
+    until_reason(&story, "slow", "KafkaUnreachable").await;
+    // Kafka's controller takes a few seconds to notice that the broker is gone.
+    let named = |status: &DLQReplayStatus| {
         reason(status) == "KafkaUnreachable" && message(status).contains("control-leader-to-0")
     };
     story.until_replay("slow", "the partition without a leader", named).await;
-    kafka.restart(usize::try_from(leader).expect("a node") - 1).await;
+    kafka.restart(broker).await;
     story.patch_replay("slow", json!({"messagesPerSecond": 1000})).await;
     let (reason, status) = story.finished("slow").await;
-    let told = status.progress.clone().unwrap_or_default();
-    assert_eq!((told.sent + told.uncertain, told.remaining), (60, 0), "{reason}: {}", message(&status));
-    let seen = story.replayed("control-leader-to", "slow", "read_committed").await;
-    assert_eq!(seen.len() as i64, told.sent);
+    let progress = status.progress.clone().unwrap_or_default();
+    assert_eq!((progress.sent + progress.uncertain, progress.remaining), (60, 0), "{reason}: {}", message(&status));
+    let committed = story.replayed("control-leader-to", "slow", "read_committed").await;
+    assert_eq!(committed.len() as i64, progress.sent);
 }
 
 #[tokio::test]
-async fn a_status_that_the_api_server_refuses_is_told_and_does_not_hold_up_the_replay() {
+async fn rejected_status_is_reported_and_replay_continues() {
     let story = Story::with_dead_letters("control-refused", 30).await;
     story.start_consumer(accept()).await;
     story.create_replay("try", json!({"messagesPerSecond": 1000})).await;
     story.previewed("try").await;
     story.refuse_statuses("try", "object.status.?progress.?sent.orValue(0) > 0").await;
     story.patch_replay("try", json!({"action": "Replay"})).await;
-    let summary = |status: &redrive::api::DLQReplayStatus| message(status).contains("the figures are not up to date");
-    let told = story.until_replay("try", "the summary alone", summary).await;
-    assert_eq!(told.status.expect("a status").progress.map(|progress| progress.sent), Some(0));
+    let is_fallback = |status: &DLQReplayStatus| message(status).contains("the figures are not up to date");
+    let replay = story.until_replay("try", "the fallback status", is_fallback).await;
+    assert_eq!(replay.status.expect("a status").progress.map(|progress| progress.sent), Some(0));
     until("an event", || story.events("StatusRefused"), |events| !events.is_empty()).await;
-    let page = story.operator.get("/metrics").await.expect("the figures");
-    assert!(page.contains("kind=\"StatusRefused\""), "{page}");
-    assert!(page.contains("{controller=\"dlqreplay\",outcome=\"Unchanged\"}"), "{page}");
+    let metrics = story.operator.get("/metrics").await.expect("the metrics");
+    assert!(metrics.contains("kind=\"StatusRefused\""), "{metrics}");
+    assert!(metrics.contains("{controller=\"dlqreplay\",outcome=\"Unchanged\"}"), "{metrics}");
     assert_eq!(story.finished("try").await.0, "AllSettled");
     assert_eq!(story.replayed("control-refused", "try", "read_committed").await.len(), 30);
 }
 
 #[tokio::test]
-async fn a_preview_that_the_api_server_refuses_is_told_by_an_event() {
+async fn rejected_preview_is_reported_in_an_event() {
     let story = Story::with_dead_letters("control-unseen", 3).await;
     story.create_replay("seen", json!({})).await;
     story.previewed("seen").await;
@@ -356,21 +350,21 @@ async fn a_preview_that_the_api_server_refuses_is_told_by_an_event() {
 }
 
 #[tokio::test]
-async fn while_its_share_group_dlq_is_not_ready_a_replay_waits_and_its_deadline_with_it() {
+async fn step_timeout_pauses_while_queue_is_not_ready() {
     let name = "control-unready";
     let story = Story::with_dead_letters(name, 30).await;
     story.start_consumer(json!({"default": "HOLD"})).await;
     let canary = json!({"stepTimeoutSeconds": 20});
     story.create_replay("try", json!({"action": "Replay", "messagesPerSecond": 1000, "canary": canary})).await;
-    story.until_replay("try", "a step to settle", |status| reason(status) == "Settling").await;
-    let began = Instant::now();
-    // A group config that no broker takes loses no dead letters, but the object is not Ready.
+    until_reason(&story, "try", "Settling").await;
+    let started = Instant::now();
+    // An invalid group config makes the ShareGroupDLQ not Ready without losing any dead letters.
     story.apply_dlq(json!({"groupConfig": {"share.isolation.level": "no-such-level"}})).await;
-    story.until_replay("try", "DLQNotReady", |status| reason(status) == "DLQNotReady").await;
-    let longer = || std::future::ready(began.elapsed().as_secs());
-    until("longer than the step has", longer, |seconds| *seconds > 22).await;
-    let held = story.replay("try").await.status.expect("a status");
-    assert_eq!((reason(&held).as_str(), held.progress.map(|p| p.sent)), ("DLQNotReady", Some(10)));
+    until_reason(&story, "try", "DLQNotReady").await;
+    let elapsed = || std::future::ready(started.elapsed().as_secs());
+    until("the step timeout to pass", elapsed, |seconds| *seconds > 22).await;
+    let waiting = story.replay("try").await.status.expect("a status");
+    assert_eq!((reason(&waiting).as_str(), sent_count(&waiting)), ("DLQNotReady", 10));
     story.apply_dlq(json!({})).await;
     story.clients.change_rules(name, accept()).await;
     let (reason, status) = story.finished("try").await;
@@ -378,44 +372,43 @@ async fn while_its_share_group_dlq_is_not_ready_a_replay_waits_and_its_deadline_
 }
 
 #[tokio::test]
-async fn a_step_in_which_dead_letters_were_dropped_is_undecided() {
+async fn dropped_dead_letters_invalidate_step() {
     drop_dead_letters("control-dropped", false).await;
 }
 
 #[tokio::test]
-async fn it_is_so_for_the_next_owner_too() {
+async fn step_stays_invalidated_after_takeover() {
     drop_dead_letters("control-dropped-again", true).await;
 }
 
-/// For a time the dead-letter topic takes none. `changes`: another operator takes over after that.
-async fn drop_dead_letters(name: &str, changes: bool) {
+/// Disables the dead-letter topic for part of a step. With `take_over`, another operator finishes the replay.
+async fn drop_dead_letters(name: &str, take_over: bool) {
     let kafka = Kafka::shared().await;
-    crate::support::Cluster::shared().await.namespace(name).await;
+    Cluster::shared().await.namespace(name).await;
     kafka.clients().create_topic(name, 2, json!({})).await;
-    // The settings are not put back before the replay has seen them.
-    let operator = crate::support::Operator::start(name, &["--resync-seconds", "600"]).await;
+    // A long resync interval keeps the operator from repairing the topic config before the replay has seen it.
+    let operator = Operator::start(name, &["--resync-seconds", "600"]).await;
     let story = Story::begin_with_operator(kafka, name, 2, operator).await.and_dead_letters(30, json!({})).await;
     story.start_consumer(json!({"default": "HOLD"})).await;
     let canary = json!({"stepTimeoutSeconds": 20});
     let spec = json!({"action": "Replay", "messagesPerSecond": 1000, "canary": canary, "onInterruption": "Resume"});
     story.create_replay("try", spec).await;
-    story.until_replay("try", "a step to settle", |status| reason(status) == "Settling").await;
-    let consent = async |consent: &str| {
-        let set = json!({"errors.deadletterqueue.group.enable": consent});
+    until_reason(&story, "try", "Settling").await;
+    let set_dlq_enabled = async |enabled: &str| {
+        let set = json!({"errors.deadletterqueue.group.enable": enabled});
         let change = json!({"resource": "TOPIC", "name": story.dead_letter_topic(), "set": set});
         story.clients.ask("alterConfigs", change).await;
     };
-    consent("false").await;
-    let held = |status: &redrive::api::DLQReplayStatus| message(status).contains("does not take dead letters");
-    story.until_replay("try", "that no step follows", held).await;
-    consent("true").await;
-    let _next = match changes {
-        true => {
-            story.operator.kill();
-            story.operator.ended().await;
-            Some(crate::support::Operator::start(name, &["--resync-seconds", "600"]).await)
-        }
-        false => None,
+    set_dlq_enabled("false").await;
+    let is_reported = |status: &DLQReplayStatus| message(status).contains("does not take dead letters");
+    story.until_replay("try", "the disabled topic to be reported", is_reported).await;
+    set_dlq_enabled("true").await;
+    let _next = if take_over {
+        story.operator.kill();
+        story.operator.ended().await;
+        Some(Operator::start(name, &["--resync-seconds", "600"]).await)
+    } else {
+        None
     };
     story.clients.change_rules(name, accept()).await;
     let (reason, status) = story.finished("try").await;
@@ -425,24 +418,25 @@ async fn drop_dead_letters(name: &str, changes: bool) {
 }
 
 #[tokio::test]
-async fn a_namespace_that_is_deleted_does_not_hang_on_its_running_replay() {
-    use k8s_openapi::api::core::v1::Namespace;
-    let (home, name) = ("control-home", "control-namespace");
-    let (cluster, kafka) = (crate::support::Cluster::shared().await, Kafka::shared().await);
+async fn running_replay_does_not_block_namespace_deletion() {
+    let home = "control-home";
+    let name = "control-namespace";
+    let cluster = Cluster::shared().await;
+    let kafka = Kafka::shared().await;
     cluster.namespace(home).await;
     cluster.namespace(name).await;
     kafka.clients().create_topic(name, 2, json!({})).await;
-    // The operator and its lease are elsewhere: nothing new can be made in a namespace that goes.
-    let operator = crate::support::Operator::start(home, &["--namespaces", name]).await;
+    // The operator keeps its lease in another namespace, because nothing can be created in a terminating one.
+    let operator = Operator::start(home, &["--namespaces", name]).await;
     let story = Story::begin_with_operator(kafka, name, 2, operator).await.and_dead_letters(40, json!({})).await;
     story.start_consumer(accept()).await;
     story.create_replay("slow", json!({"action": "Replay", "messagesPerSecond": 2})).await;
     story.until_sent("slow", 2).await;
     let namespaces = kube::Api::<Namespace>::all(cluster.client().await);
-    namespaces.delete(name, &Default::default()).await.expect("it can be deleted");
-    // Its objects are deleted by the namespace's controller, where one runs, in any order.
-    story.dlqs().delete(name, &Default::default()).await.expect("taken");
-    story.replays().delete("slow", &Default::default()).await.expect("taken");
-    let gone = || async { namespaces.get_opt(name).await.expect("an answer").is_none() };
-    until("that the namespace is gone", gone, |gone| *gone).await;
+    namespaces.delete(name, &Default::default()).await.expect("the delete is accepted");
+    // Stand in for the namespace controller, which deletes a namespace's objects in any order.
+    story.dlqs().delete(name, &Default::default()).await.expect("the delete is accepted");
+    story.replays().delete("slow", &Default::default()).await.expect("the delete is accepted");
+    let gone = || async { namespaces.get_opt(name).await.expect("a response").is_none() };
+    until("the namespace to be deleted", gone, |gone| *gone).await;
 }

@@ -1,23 +1,24 @@
-//! Marking messages as handled: the ledger knows, nothing is sent, and they are not selected again.
+//! Dismissing marks messages as handled in the ledger. They are not sent, and later replays do not select them.
 
-use crate::support::{Operator, Story, accept, message, reason, reject};
+use super::helpers::{gate, until_reason};
+use crate::support::proxy::{END_TXN, Side};
+use crate::support::{Operator, Story, accept, message, reject, until};
 use serde_json::json;
 
 #[tokio::test]
-async fn dismissed_messages_are_not_sent_and_not_selected_again() {
+async fn dismissed_messages_are_not_sent_or_selected_again() {
     let story = Story::with_dead_letters("dismiss-some", 12).await;
-    // No consumer runs, and a reader that would block a replay does not matter.
-    story
-        .create_replay("some", json!({"action": "Dismiss", "selection": {"limit": 5}, "reason": "known to be junk"}))
-        .await;
+    // A dismissal does not need a running consumer.
+    let spec = json!({"action": "Dismiss", "selection": {"limit": 5}, "reason": "known to be junk"});
+    story.create_replay("some", spec).await;
     let (reason, status) = story.finished("some").await;
     assert_eq!(reason, "Dismissed", "{}", message(&status));
     let progress = status.progress.unwrap_or_default();
     assert_eq!((progress.selected, progress.sent, progress.dismissed, progress.remaining), (5, 0, Some(5), 0));
     assert!(story.replayed("dismiss-some", "some", "read_uncommitted").await.is_empty());
 
-    story.create_replay("look", json!({})).await;
-    let preview = story.previewed("look").await;
+    story.create_replay("preview", json!({})).await;
+    let preview = story.previewed("preview").await;
     assert_eq!(preview.messages, 7);
     assert!(preview.summary.contains("5 dead letters that were dismissed, left out"), "{}", preview.summary);
     story.create_replay("all", json!({"selection": {"includeReplayed": true}})).await;
@@ -27,7 +28,7 @@ async fn dismissed_messages_are_not_sent_and_not_selected_again() {
     story.create_replay("rest", json!({"action": "Replay"})).await;
     assert_eq!(story.finished("rest").await.0, "AllSettled");
     assert_eq!(story.replayed("dismiss-some", "rest", "read_committed").await.len(), 7);
-    // A message that is dismissed, sent all the same, and comes back, is a new one.
+    // A dismissed message that is replayed anyway and returns is open again.
     story.clients.change_rules("dismiss-some", reject()).await;
     story.create_replay("again", json!({"action": "Replay", "selection": {"includeReplayed": true, "limit": 1}})).await;
     assert_eq!(story.finished("again").await.0, "MessagesReturned");
@@ -36,9 +37,9 @@ async fn dismissed_messages_are_not_sent_and_not_selected_again() {
 }
 
 #[tokio::test]
-async fn what_a_replay_would_skip_is_dismissed_with_the_others() {
+async fn unsendable_messages_are_dismissed_too() {
     let story = Story::with_dead_letters("dismiss-gone", 6).await;
-    // Partition 0 holds three of the messages, and loses the first.
+    // Partition 0 holds three of the messages. Delete the first.
     story.clients.ask("deleteRecords", json!({"topic": "dismiss-gone", "partition": 0, "before": 1})).await;
     story.create_replay("all", json!({"action": "Dismiss", "onUnsendable": "Skip"})).await;
     let (reason, status) = story.finished("all").await;
@@ -51,23 +52,21 @@ async fn what_a_replay_would_skip_is_dismissed_with_the_others() {
 }
 
 #[tokio::test]
-async fn a_preview_can_be_dismissed_by_its_token_whatever_blocks_its_replay() {
+async fn blocked_preview_can_be_dismissed_by_token() {
     let story = Story::with_dead_letters("dismiss-token", 6).await;
     let other = json!({"share.auto.offset.reset": "earliest"});
     story.clients.ask("alterConfigs", json!({"resource": "GROUP", "name": "dismiss-other", "set": other})).await;
     story.clients.start_share_consumer("dismiss-other", "dismiss-other", "dismiss-token", accept()).await;
     let read = || story.clients.ask("shareOffsets", json!({"group": "dismiss-other"}));
-    crate::support::until("another reader", read, |offsets| offsets.as_array().is_some_and(|all| !all.is_empty()))
-        .await;
-    story.create_replay("look", json!({})).await;
-    let preview = story.previewed("look").await;
+    until("another reader", read, |offsets| offsets.as_array().is_some_and(|offsets| !offsets.is_empty())).await;
+    story.create_replay("preview", json!({})).await;
+    let preview = story.previewed("preview").await;
     assert!(preview.problems.iter().any(|problem| problem.blocking), "{:?}", preview.problems);
-    story
-        .create_replay("unknown", json!({"action": "Dismiss", "previewToken": "pv1-00000000000000000000000000000000"}))
-        .await;
+    let unknown_token = json!({"action": "Dismiss", "previewToken": "pv1-00000000000000000000000000000000"});
+    story.create_replay("unknown", unknown_token).await;
     assert_eq!(story.finished("unknown").await.0, "TokenUnknown");
-    story.patch_replay("look", json!({"action": "Dismiss", "previewToken": preview.token})).await;
-    let (reason, status) = story.finished("look").await;
+    story.patch_replay("preview", json!({"action": "Dismiss", "previewToken": preview.token})).await;
+    let (reason, status) = story.finished("preview").await;
     assert_eq!(reason, "Dismissed", "{}", message(&status));
     story.create_replay("quoting", json!({"action": "Dismiss", "previewToken": preview.token})).await;
     let reason = story.finished("quoting").await.0;
@@ -77,23 +76,17 @@ async fn a_preview_can_be_dismissed_by_its_token_whatever_blocks_its_replay() {
 }
 
 #[tokio::test]
-async fn a_dismissal_survives_the_death_of_its_owner() {
+async fn dismissal_survives_an_operator_crash() {
     let story = Story::with_dead_letters("dismiss-killed", 10).await;
-    let gate = crate::support::proxy::Gate {
-        api: crate::support::proxy::END_TXN,
-        contains: vec![story.ledger()],
-        // Claim and start are transactions of their own; the third is the dismissal.
-        nth: 3,
-        side: crate::support::proxy::Side::Answer,
-    };
-    let held = story.kafka.proxy.hold(gate);
-    story.create_replay("cut", json!({"action": "Dismiss"})).await;
+    // The claim and the start take one transaction each, so the third is the dismissal.
+    let held = story.kafka.proxy.hold(gate(END_TXN, 3, Side::Answer, &[&story.ledger()]));
+    story.create_replay("killed", json!({"action": "Dismiss"})).await;
     held.reached().await;
     story.operator.kill();
     story.operator.ended().await;
     held.release();
     let _second = Operator::start("dismiss-killed", &[]).await;
-    let (reason, status) = story.finished("cut").await;
+    let (reason, status) = story.finished("killed").await;
     assert_eq!(reason, "Dismissed", "{}", message(&status));
     assert_eq!(status.progress.and_then(|progress| progress.dismissed), Some(10));
     story.create_replay("nothing", json!({})).await;
@@ -101,16 +94,16 @@ async fn a_dismissal_survives_the_death_of_its_owner() {
 }
 
 #[tokio::test]
-async fn a_dismissal_takes_its_turn() {
+async fn dismissal_waits_for_a_running_replay() {
     let story = Story::with_dead_letters("dismiss-turn", 20).await;
     story.start_consumer(accept()).await;
     let first = json!({"action": "Replay", "messagesPerSecond": 1, "selection": {"limit": 10}});
     story.create_replay("first", first).await;
-    story.until_replay("first", "something sent", |status| status.progress.as_ref().is_some_and(|p| p.sent >= 1)).await;
+    story.until_sent("first", 1).await;
     story.patch_replay("first", json!({"suspend": true})).await;
     let offsets = json!([{"partition": 0, "ranges": "10-19"}]);
     story.create_replay("second", json!({"action": "Dismiss", "selection": {"offsets": offsets}})).await;
-    story.until_replay("second", "waiting", |status| reason(status) == "WaitingForReplay").await;
+    until_reason(&story, "second", "WaitingForReplay").await;
     story.patch_replay("first", json!({"suspend": false, "messagesPerSecond": 1000})).await;
     assert_eq!(story.finished("first").await.0, "AllSettled");
     let (reason, status) = story.finished("second").await;

@@ -9,6 +9,7 @@ pub mod control;
 pub mod dismiss;
 pub mod failover;
 pub mod fencing;
+pub mod helpers;
 pub mod losses;
 pub mod order;
 pub mod ordinary;
