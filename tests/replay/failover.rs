@@ -3,7 +3,7 @@
 use super::helpers::{assert_no_duplicates, count_end_entries, gate, sent_count, until_reason};
 use crate::queue::Ask;
 use crate::support::proxy::{END_TXN, Gate, PRODUCE, Side};
-use crate::support::{Kafka, Operator, Options, Story, accept, letters, message, until};
+use crate::support::{Kafka, Operator, Options, Story, accept, letters, message, reason, until};
 use redrive::api::DLQReplayStatus;
 use serde_json::json;
 use tokio::sync::{Mutex, MutexGuard, OnceCell};
@@ -36,7 +36,7 @@ async fn start_and_warm_up() -> &'static Kafka {
 }
 
 /// Returns the index of the broker that leads a partition.
-pub async fn leader(story: &Story, topic: &str, partition: &str) -> usize {
+async fn leader(story: &Story, topic: &str, partition: &str) -> usize {
     // The broker that responds may not know a new topic yet.
     let leader_id = async || {
         let description = story.clients.try_ask("describeTopic", json!({"topic": topic})).await.ok()?;
@@ -98,7 +98,7 @@ async fn broker_crash_causes_no_duplicate_or_unlisted_sends() {
 }
 
 /// Retries because a broker may have only just restarted.
-pub async fn create_topic_with_retry(kafka: &Kafka, topic: serde_json::Value) {
+async fn create_topic_with_retry(kafka: &Kafka, topic: serde_json::Value) {
     let clients = kafka.clients();
     let create = || clients.try_ask("createTopic", topic.clone());
     until("the topic", create, Result::is_ok).await.expect("the topic is created");
@@ -210,4 +210,32 @@ async fn unrelated_leaderless_topic_does_not_block_replay() {
     kafka.restart(2).await;
     assert_completed(&outcome);
     assert_accounted_for(&story, "try", &outcome.1).await;
+}
+
+#[tokio::test]
+async fn leaderless_target_partition_is_named_in_status() {
+    let (kafka, _guard) = three_brokers().await;
+    let story = Story::with_dead_letters_on(kafka, "control-leader", 60).await;
+    let target = json!({"topic": "control-leader-to", "replicas": [[1], [2]], "configs": {"min.insync.replicas": "1"}});
+    create_topic_with_retry(kafka, target).await;
+    let broker = leader(&story, "control-leader-to", "0").await;
+    let spec = json!({
+        "action": "Replay", "strategy": "AllAtOnce", "target": {"topic": "control-leader-to"}, "messagesPerSecond": 2,
+    });
+    story.create_replay("slow", spec).await;
+    story.until_sent("slow", 2).await;
+    kafka.kill(broker);
+    until_reason(&story, "slow", "KafkaUnreachable").await;
+    // Kafka's controller takes a few seconds to notice that the broker is gone.
+    let named = |status: &DLQReplayStatus| {
+        reason(status) == "KafkaUnreachable" && message(status).contains("control-leader-to-0")
+    };
+    story.until_replay("slow", "the partition without a leader", named).await;
+    kafka.restart(broker).await;
+    story.patch_replay("slow", json!({"messagesPerSecond": 1000})).await;
+    let (reason, status) = story.finished("slow").await;
+    let progress = status.progress.clone().unwrap_or_default();
+    assert_eq!((progress.sent + progress.uncertain, progress.remaining), (60, 0), "{reason}: {}", message(&status));
+    let committed = story.replayed("control-leader-to", "slow", "read_committed").await;
+    assert_eq!(committed.len() as i64, progress.sent);
 }

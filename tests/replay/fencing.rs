@@ -1,8 +1,9 @@
 //! Fencing under zombie operators and late requests, and what happens when the ledger behind it is lost.
 
-use super::helpers::{assert_no_duplicates, gate, replay_spec};
+use super::helpers::{assert_no_duplicates, gate, replay_spec, until_reason};
 use crate::support::proxy::{END_TXN, INIT_PRODUCER_ID, PRODUCE, Side};
 use crate::support::{Chance, Cluster, Kafka, Operator, Options, Story, accept, letters, message, until};
+use kube::api::Patch;
 use redrive::api::{DLQReplayStatus, conditions};
 use serde_json::{Value, json};
 use std::collections::BTreeSet;
@@ -184,42 +185,6 @@ async fn ledger_lost_mid_run_stops_replay() {
 }
 
 #[tokio::test]
-async fn target_recreated_before_commit_counts_batch_as_sent() {
-    let name = "fencing-anew";
-    let story = Story::with_dead_letters(name, 30).await;
-    // The claim, the start and the intent take one transaction each, so the fourth is the first batch.
-    let held = story.kafka.proxy.hold(gate(END_TXN, 4, Side::Request, &[&story.ledger()]));
-    story.create_replay("try", replay_spec(json!({}))).await;
-    held.reached().await;
-    story.clients.ask("deleteTopic", json!({"topic": name})).await;
-    story.clients.create_topic(name, 2, json!({})).await;
-    held.release();
-    let (reason, status) = story.finished("try").await;
-    let progress = status.progress.clone().unwrap_or_default();
-    assert_eq!(reason, "TargetChanged", "{}", message(&status));
-    assert_eq!((progress.sent, progress.uncertain, progress.remaining), (10, 0, 20), "{}", message(&status));
-    assert_eq!(letters(&story.dead_letter_topic(), &[&status.sent]).len(), 10);
-    assert!(story.clients.read(name, "read_uncommitted").await.is_empty(), "nothing is on the new topic");
-}
-
-#[tokio::test]
-async fn unacknowledged_batch_is_not_retried_on_new_target() {
-    let name = "fencing-repeat";
-    let story = Story::with_one_partition_on(Kafka::shared().await, name, 30).await;
-    let held = story.kafka.proxy.hold(gate(PRODUCE, 1, Side::Answer, &[&story.ledger(), "redrive.dead_letter"]));
-    story.create_replay("try", replay_spec(json!({}))).await;
-    held.reached().await;
-    story.clients.ask("deleteTopic", json!({"topic": name})).await;
-    story.clients.create_topic(name, 1, json!({})).await;
-    let (reason, status) = story.finished("try").await;
-    assert!(story.clients.read(name, "read_uncommitted").await.is_empty(), "nothing is on the new topic");
-    let progress = status.progress.clone().unwrap_or_default();
-    assert_eq!(reason, "TargetChanged", "{}", message(&status));
-    assert_eq!((progress.sent, progress.uncertain, progress.remaining), (0, 10, 20), "{}", message(&status));
-    assert!(message(&status).contains("was deleted or made anew"), "{}", message(&status));
-}
-
-#[tokio::test]
 async fn ledger_recreated_before_commit_is_detected() {
     let name = "fencing-ledger-anew";
     let story = Story::with_dead_letters(name, 30).await;
@@ -342,4 +307,46 @@ async fn deleting_ledger_is_unsafe_and_truncated_one_is_lost() {
     story.create_replay("accepted", replay_spec(json!({}))).await;
     let (reason, status) = story.finished("accepted").await;
     assert_eq!(reason, "AllSettled", "{}", message(&status));
+}
+
+#[tokio::test]
+async fn cancelled_replay_reports_a_lost_ledger() {
+    let story = Story::with_dead_letters("losses-ledger", 2).await;
+    story.create_replay("try", json!({})).await;
+    let now = story.previewed("try").await.taken_at;
+    let ledger_id = async || story.until_dlq("Ready", "True").await.status?.broker?.ledger_topic_id;
+    until("the ledger's topic ID in the status", ledger_id, Option::is_some).await;
+    story.operator.terminate();
+    story.operator.ended().await;
+    story.patch_replay("try", json!({"action": "Replay", "cancel": true})).await;
+    // An operator leaves this status when it has to acknowledge a cancel before it can read the ledger.
+    let cancelled = json!({"type": "Succeeded", "status": "False", "reason": "Cancelled", "message": "", "lastTransitionTime": now});
+    let status = json!({"conditions": [cancelled], "owner": {"identity": "gone", "since": now}, "sentTruncated": null});
+    let patch = Patch::Merge(json!({"status": status}));
+    story.replays().patch_status("try", &Default::default(), &patch).await.expect("the status is patched");
+    story.clients.ask("deleteTopic", json!({"topic": story.ledger()})).await;
+    let describe = || story.clients.try_ask("describeTopic", json!({"topic": story.ledger()}));
+    until("the ledger to be deleted", describe, Result::is_err).await.expect_err("the ledger is deleted");
+    let _next = Operator::start(&story.namespace, &[]).await;
+    until_reason(&story, "try", "LedgerLost").await;
+}
+
+#[tokio::test]
+async fn operator_with_a_stale_term_does_nothing() {
+    let name = "losses-term";
+    let cluster = Cluster::shared().await;
+    let mut story = Story::with_dead_letters(name, 2).await;
+    for (term, replay, expected) in [(50, "first", "1 message is marked"), (5, "second", "has taken over with term 5")]
+    {
+        story.operator.terminate();
+        story.operator.ended().await;
+        let patch = json!({"spec": {"leaseTransitions": term}}).to_string();
+        let command = ["-n", name, "patch", "lease", "redrive", "--type=merge", "-p", &patch];
+        cluster.kubectl(&command).await.expect("the lease is patched");
+        story.operator = Operator::start(name, &[]).await;
+        story.create_replay(replay, json!({"action": "Dismiss", "selection": {"limit": 1}})).await;
+        story.until_replay(replay, expected, |status| message(status).contains(expected)).await;
+    }
+    story.create_replay("preview", json!({})).await;
+    assert_eq!(story.previewed("preview").await.messages, 1);
 }

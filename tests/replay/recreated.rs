@@ -1,0 +1,96 @@
+//! Target and dead-letter topics that are deleted or recreated during a replay.
+
+use super::helpers::{gate, replay_spec, sent_count};
+use crate::support::proxy::{END_TXN, Gate, PRODUCE, Side};
+use crate::support::{Kafka, PATIENCE, Story, letters, message};
+use kafka_protocol::messages::ApiKey;
+use redrive::engine::settle::returns::{SentIndex, Tails};
+use redrive::engine::settle::sampler::WatchError;
+use redrive::kafka::admin::Admin;
+use redrive::kafka::settings::Settings;
+use serde_json::json;
+
+#[tokio::test]
+async fn recreated_target_stops_replay() {
+    let name = "replay-anew";
+    let story = Story::with_dead_letters(name, 30).await;
+    story.create_replay("try", replay_spec(json!({}))).await;
+    story.until_sent("try", 10).await;
+    story.clients.ask("deleteTopic", json!({"topic": name})).await;
+    story.clients.create_topic(name, 2, json!({})).await;
+    let (reason, status) = story.finished("try").await;
+    assert_eq!((reason.as_str(), sent_count(&status)), ("TargetChanged", 10), "{}", message(&status));
+    assert!(story.clients.read(name, "read_uncommitted").await.is_empty(), "nothing goes to the new topic");
+}
+
+#[tokio::test]
+async fn deleted_dead_letter_topic_stops_replay() {
+    let name = "replay-dlq-anew";
+    let story = Story::with_dead_letters(name, 30).await;
+    story.create_replay("try", replay_spec(json!({}))).await;
+    story.until_sent("try", 10).await;
+    story.clients.ask("deleteTopic", json!({"topic": story.dead_letter_topic()})).await;
+    let (reason, status) = story.finished("try").await;
+    assert_eq!((reason.as_str(), sent_count(&status)), ("TargetChanged", 10), "{}", message(&status));
+    assert_eq!(story.replayed(name, "try", "read_uncommitted").await.len(), 10);
+}
+
+#[tokio::test]
+async fn target_recreated_before_commit_counts_batch_as_sent() {
+    let name = "fencing-anew";
+    let story = Story::with_dead_letters(name, 30).await;
+    // The claim, the start and the intent take one transaction each, so the fourth is the first batch.
+    let held = story.kafka.proxy.hold(gate(END_TXN, 4, Side::Request, &[&story.ledger()]));
+    story.create_replay("try", replay_spec(json!({}))).await;
+    held.reached().await;
+    story.clients.ask("deleteTopic", json!({"topic": name})).await;
+    story.clients.create_topic(name, 2, json!({})).await;
+    held.release();
+    let (reason, status) = story.finished("try").await;
+    let progress = status.progress.clone().unwrap_or_default();
+    assert_eq!(reason, "TargetChanged", "{}", message(&status));
+    assert_eq!((progress.sent, progress.uncertain, progress.remaining), (10, 0, 20), "{}", message(&status));
+    assert_eq!(letters(&story.dead_letter_topic(), &[&status.sent]).len(), 10);
+    assert!(story.clients.read(name, "read_uncommitted").await.is_empty(), "nothing is on the new topic");
+}
+
+#[tokio::test]
+async fn unacknowledged_batch_is_not_retried_on_new_target() {
+    let name = "fencing-repeat";
+    let story = Story::with_one_partition_on(Kafka::shared().await, name, 30).await;
+    let held = story.kafka.proxy.hold(gate(PRODUCE, 1, Side::Answer, &[&story.ledger(), "redrive.dead_letter"]));
+    story.create_replay("try", replay_spec(json!({}))).await;
+    held.reached().await;
+    story.clients.ask("deleteTopic", json!({"topic": name})).await;
+    story.clients.create_topic(name, 1, json!({})).await;
+    let (reason, status) = story.finished("try").await;
+    assert!(story.clients.read(name, "read_uncommitted").await.is_empty(), "nothing is on the new topic");
+    let progress = status.progress.clone().unwrap_or_default();
+    assert_eq!(reason, "TargetChanged", "{}", message(&status));
+    assert_eq!((progress.sent, progress.uncertain, progress.remaining), (0, 10, 20), "{}", message(&status));
+    assert!(message(&status).contains("was deleted or made anew"), "{}", message(&status));
+}
+
+#[tokio::test]
+async fn return_watcher_detects_topic_recreated_mid_poll() {
+    let topic = "losses-returns";
+    let kafka = Kafka::shared().await;
+    let clients = kafka.clients();
+    let settings = Settings::plaintext(kafka.proxied());
+    clients.create_topic(topic, 1, json!({})).await;
+    clients.produce(topic, 1, 1).await;
+    let admin = Admin::connect(&settings).with_timeout(PATIENCE);
+    let sent = SentIndex::default();
+    let mut watcher = Tails::start(&admin, "group", &[topic.into()].into()).await.expect("the watcher starts");
+    let gate = Gate { api: ApiKey::ListOffsets as i16, nth: 1, side: Side::Request, contains: vec![topic.into()] };
+    let held = kafka.proxy.hold(gate);
+    let recreate = async {
+        held.reached().await;
+        clients.ask("deleteTopic", json!({"topic": topic})).await;
+        clients.create_topic(topic, 1, json!({})).await;
+        clients.produce(topic, 1, 1).await;
+        held.release();
+    };
+    let (result, ()) = tokio::join!(watcher.read(&admin, &settings, &sent, ("group", Default::default())), recreate);
+    assert!(matches!(result, Err(WatchError::LoseTopic { .. })), "{result:?}");
+}
