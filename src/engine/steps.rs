@@ -1,24 +1,22 @@
-//! The steps of a running replay: what is kept of them, and the look at how their messages stand.
+//! The state of a replay that is sending: its canary steps, the messages it watches, and the next batch.
 
 mod resume;
-mod turn;
+mod tick;
 
-pub(super) use self::resume::{find_dropped, next_slice, tails_of};
-
-use super::accounting::{Account, targets};
+use super::accounting::{Account, next_slice, target_offsets};
 use super::canary::consumer_wait::ConsumerWait;
-use super::canary::{Canary, Observation, Phase, Step};
+use super::canary::{Canary, Observation, Step};
 use super::clock::Clock;
 use super::counts::{Figures, Outstanding};
 use super::send::batch::SliceBuilder;
 use super::send::dead_letters::Letters;
-use super::send::rate::Pacer;
+use super::send::rate::RateLimiter;
 use super::send::unsendable::Unsendable;
-use super::settle::loss_detection::DropCheck;
-use super::settle::offsets::{Cause, Sample, Standing, Watched};
+use super::settle::loss_detection::LossDetector;
+use super::settle::offsets::{Cause, Sample, Standing, WatchedMessages};
 use super::settle::returns::{SentIndex, Tails};
-use super::settle::sampler::{self, WatchError};
-use super::{DlqState, Job, Requests, RunError};
+use super::settle::targets::sample;
+use super::{Job, RunError};
 use crate::api::StepVerdict;
 use crate::kafka::TopicPartition;
 use crate::kafka::offset_set::PartitionSets;
@@ -28,308 +26,221 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 use tokio::time::Instant;
 
-/// How often what was sent is looked at.
-pub(super) const LOOK: Duration = Duration::from_millis(250);
-/// As long for each partition that is looked at, if that is more: each costs the group's coordinator one read of its state, of
-/// which it does some thousand in a second.
-const LOOK_AT_PARTITION: Duration = Duration::from_millis(10);
-/// A look that took longer than this says nothing of the time before: it does not count against the step's deadline.
-const SLOW: Duration = Duration::from_secs(5);
-/// Steps told in the status.
-const STEPS: usize = 20;
+/// How often the progress of sent messages is polled.
+pub(super) const POLL_INTERVAL: Duration = Duration::from_millis(250);
+/// The poll interval grows by this much per watched partition. Each partition costs the group coordinator one state read,
+/// and it handles only a few thousand per second.
+const POLL_INTERVAL_PER_PARTITION: Duration = Duration::from_millis(10);
+/// The maximum number of finished steps listed in the status.
+const MAX_LISTED_STEPS: usize = 20;
 
-/// What the ledger has of how the messages stand.
+/// How much of the settlement state has been written to the ledger.
 #[derive(Debug, Default)]
-pub(super) struct Recorded {
-    /// Of the slices below this number, that they are settled.
-    settled: u32,
-    disturbed: bool,
+pub(super) struct RecordedState {
+    /// The ledger lists the batches below this number as settled.
+    pub settled_batches: u32,
+    /// The ledger says that the group's offsets were invalidated.
+    pub invalidated: bool,
 }
 
-/// A replay whose selection is frozen.
+/// A replay whose selection is frozen and whose messages are being sent.
 pub(super) struct ActiveSteps {
     pub canary: Canary,
-    /// The canary's, and the pace's.
+    /// Times the canary's deadlines and the rate limit.
     pub clock: Clock,
-    /// Messages of the open step.
-    pub watched: Watched,
-    /// Messages of earlier steps that are not settled yet.
-    earlier: Watched,
-    standing: Standing,
-    earlier_standing: Standing,
-    /// The last look.
-    pub before: Sample,
-    pub tails: Tails,
+    /// The unsettled messages of the current step.
+    pub watched: WatchedMessages,
+    /// The unsettled messages of earlier steps.
+    pub earlier: WatchedMessages,
+    pub settlement: Standing,
+    pub earlier_settlement: Standing,
+    /// The offsets from the previous poll.
+    pub last_sample: Sample,
+    pub returns: Tails,
     pub builder: SliceBuilder,
-    /// Below these offsets of the targets there is nothing that is still to be sent.
-    pub ends: BTreeMap<TopicPartition, i64>,
-    /// Messages whose intent is recorded and which are not dealt with yet.
+    /// For each target partition, a lower bound on the offset of any message that is still to be sent.
+    pub target_ends: BTreeMap<TopicPartition, i64>,
+    /// How many messages are covered by the recorded intent and not yet sent or skipped.
     pub intended: u64,
-    pub slices: u32,
-    /// What the next owner need not look at again.
+    /// The ledger number of the next batch.
+    pub next_batch: u32,
+    /// The settled batches, which the next owner does not have to check again.
     pub settled: Option<Settled>,
-    /// What of that the ledger has.
-    pub told: Recorded,
-    /// So many messages are to be sent one by one: a broker has refused one of them.
-    pub careful: u64,
-    /// One of these was refused, and nothing more is to be sent: what the targets take now may tell which.
+    pub recorded: RecordedState,
+    /// How many messages to send one per batch, to find the one that a broker rejected.
+    pub send_singly: u64,
+    /// A broker rejected one of these messages, so sending must stop. The targets' current limits may identify which one.
     pub suspects: Vec<Unsendable>,
-    pub pacer: Pacer,
-    steps: Vec<Step>,
-    dropping: DropCheck,
-    consumer_wait: ConsumerWait,
-    /// Kafka could not be looked at for some time, which does not count against the step's deadline.
-    blind: bool,
-    /// The last look took long.
-    was_slow: bool,
-    /// The last look, and when it was.
-    seen: Option<(Observation, Instant)>,
+    pub rate_limiter: RateLimiter,
+    finished_steps: Vec<Step>,
+    pub loss_detector: LossDetector,
+    pub consumer_wait: ConsumerWait,
+    /// Kafka could not be polled for a while, and that time does not count against the step's deadline.
+    pub missed_polls: bool,
+    /// The previous poll was slow.
+    pub was_slow: bool,
+    /// The result and time of the previous poll.
+    pub last_observation: Option<(Observation, Instant)>,
 }
 
 impl ActiveSteps {
     pub async fn begin(job: &Job) -> Result<Self, RunError> {
-        let base = sample(job, &BTreeSet::new()).await?;
-        let tails = match &job.settler {
+        let baseline = sample(job, &BTreeSet::new()).await?;
+        let returns = match &job.settler {
             Some(settler) => {
-                let own = (settler.group == job.group).then(|| job.dead_letter_topic.clone());
-                let named = Some(base.group.dead_letter_topic.clone()).filter(|topic| !topic.is_empty());
-                let topics = own.into_iter().chain(named).collect();
+                let mut topics = BTreeSet::new();
+                if settler.group == job.group {
+                    topics.insert(job.dead_letter_topic.clone());
+                }
+                if !baseline.group.dead_letter_topic.is_empty() {
+                    topics.insert(baseline.group.dead_letter_topic.clone());
+                }
                 Tails::start(&job.place.admin, &settler.group, &topics).await?
             }
-            None => Tails::from(&job.group, Vec::new()),
+            None => Tails::from_starts(&job.group, Vec::new()),
         };
-        let wanted = Account::new(job.start.selected.clone(), job.start.skipped.clone()).remaining();
-        let canary = Canary::new(job.policy, count(&wanted), job.settler.is_some());
-        Self::with(job, canary, base, tails, wanted)
+        let remaining = Account::new(job.start.selected.clone(), job.start.skipped.clone()).remaining();
+        let canary = Canary::new(job.policy, count(&remaining), job.settler.is_some());
+        Self::new(job, canary, baseline, returns, remaining)
     }
 
-    fn with(job: &Job, canary: Canary, before: Sample, tails: Tails, wanted: PartitionSets) -> Result<Self, RunError> {
-        let builder = SliceBuilder::new(&job.place.settings, Letters::of(job, wanted));
+    fn new(
+        job: &Job,
+        canary: Canary,
+        last_sample: Sample,
+        returns: Tails,
+        remaining: PartitionSets,
+    ) -> Result<Self, RunError> {
+        let builder = SliceBuilder::new(&job.place.settings, Letters::of(job, remaining));
         Ok(Self {
             canary,
             clock: Clock::start(),
-            watched: Watched::default(),
-            earlier: Watched::default(),
-            standing: Standing::default(),
-            earlier_standing: Standing::default(),
-            before,
-            tails,
+            watched: WatchedMessages::default(),
+            earlier: WatchedMessages::default(),
+            settlement: Standing::default(),
+            earlier_settlement: Standing::default(),
+            last_sample,
+            returns,
             builder,
-            ends: BTreeMap::new(),
+            target_ends: BTreeMap::new(),
             intended: 0,
-            slices: 0,
+            next_batch: 0,
             settled: None,
-            told: Recorded::default(),
-            careful: 0,
+            recorded: RecordedState::default(),
+            send_singly: 0,
             suspects: Vec::new(),
-            pacer: Pacer::default(),
-            steps: Vec::new(),
-            dropping: DropCheck::begin(),
+            rate_limiter: RateLimiter::default(),
+            finished_steps: Vec::new(),
+            loss_detector: LossDetector::new(),
             consumer_wait: job.consumer_wait,
-            blind: false,
+            missed_polls: false,
             was_slow: false,
-            seen: None,
+            last_observation: None,
         })
     }
 
-    /// Takes up the thread after the producer failed, where nobody else was the owner meanwhile: `sent` is what turned out
-    /// to be committed all the same, and `left_out` how many messages became uncertain or were skipped.
+    /// Continues after a producer failure during which no other process owned the topic. `sent` holds the moves that committed
+    /// despite the failure, and `left_out` counts the messages that became uncertain or were skipped.
     pub fn rejoin(&mut self, job: &Job, account: &Account, history: &ReplayHistory, sent: &[&Move], left_out: u64) {
-        targets(sent.iter().copied()).for_each(|(partition, offsets)| self.watched.add(partition, offsets));
-        let count = sent.iter().map(|one| one.letters.len()).sum();
+        for (partition, offsets) in target_offsets(sent.iter().copied()) {
+            self.watched.add(partition, offsets);
+        }
+        let count = sent.iter().map(|moved| moved.letters.len()).sum();
         self.canary.record_slice(count, left_out, self.clock.now());
-        (self.intended, self.told) = (0, Recorded::default());
-        self.pacer.send_fewer();
-        self.slices = next_slice(history).max(self.slices + 1);
+        self.intended = 0;
+        self.recorded = RecordedState::default();
+        self.rate_limiter.back_off();
+        self.next_batch = next_slice(history).max(self.next_batch + 1);
         self.builder.restart(&job.place.settings, Letters::of(job, account.remaining()));
-        self.seen = None;
+        self.last_observation = None;
     }
 
-    /// How long to wait for the next look.
-    pub fn pause(&self) -> Duration {
+    pub fn poll_interval(&self) -> Duration {
         let partitions = self.watched.partitions().chain(self.earlier.partitions()).count();
-        LOOK.max(LOOK_AT_PARTITION * u32::try_from(partitions).unwrap_or(u32::MAX))
+        POLL_INTERVAL.max(POLL_INTERVAL_PER_PARTITION * u32::try_from(partitions).unwrap_or(u32::MAX))
     }
 
-    pub fn look_anew(&mut self) {
-        self.seen = None;
+    pub fn force_poll(&mut self) {
+        self.last_observation = None;
     }
 
-    pub fn look_away(&mut self) {
-        self.blind = true;
+    pub fn note_missed_poll(&mut self) {
+        self.missed_polls = true;
     }
 
-    /// The replay ends here without an answer for its open step, if there is one.
-    pub fn end_open_step(&mut self, end: StepVerdict) {
-        self.canary.cut_off(self.standing.settled, end);
-        self.file_ended_step();
+    /// Closes the current step, if any, because the replay ends before the canary has a verdict for it.
+    pub fn abort_step(&mut self, end: StepVerdict) {
+        self.canary.abort_step(self.settlement.settled, end);
+        self.archive_ended_step();
     }
 
     pub fn settled(&self) -> u64 {
-        self.standing.settled + self.earlier_standing.settled
+        self.settlement.settled + self.earlier_settlement.settled
     }
 
-    pub fn figures(&self) -> Figures {
-        let (now, earlier) = (&self.standing, &self.earlier_standing);
-        let (settled, expired) = (self.settled(), now.expired + earlier.expired);
-        Figures { settled, expired, step: self.canary.step().cloned(), steps: self.steps.clone() }
+    pub fn counts(&self) -> Figures {
+        let settled = self.settled();
+        let expired = self.settlement.expired + self.earlier_settlement.expired;
+        Figures { settled, expired, step: self.canary.step().cloned(), steps: self.finished_steps.clone() }
     }
 
-    /// None where the ledger has told of messages that these steps have not seen.
+    /// Returns `None` if the ledger lists sent messages that these steps never watched.
     pub fn outstanding(&self, account: &Account, index: &SentIndex) -> Option<Outstanding> {
         let mut all = self.earlier.clone();
-        all.absorb(self.watched.clone());
-        let causes = [&self.standing.cause, &self.earlier_standing.cause];
-        let doubt = all.disturbance().or(causes.into_iter().find(|cause| cause.is_doubt()));
-        (self.canary.sent() == count(&account.sent)).then(|| Outstanding {
-            unsettled: index.letters_at(all.open()),
+        all.merge(self.watched.clone());
+        let causes = [&self.settlement.cause, &self.earlier_settlement.cause];
+        let doubt = all.invalidation().or(causes.into_iter().find(|cause| cause.invalidates_offsets()));
+        if self.canary.sent() != count(&account.sent) {
+            return None;
+        }
+        Some(Outstanding {
+            unsettled: index.letters_at(all.unsettled()),
             expired: index.letters_at(all.expired()),
             doubt: doubt.map(Cause::to_string),
-            group_was_empty: all.standing().group_was_empty,
+            group_was_empty: all.settlement().group_was_empty,
         })
     }
 
-    /// The last look while it is fresh enough for sending on, else a new one.
-    async fn see(&mut self, look: StepContext<'_>) -> Result<Observation, RunError> {
-        let sending = matches!(self.canary.phase(), Phase::Sending);
-        let fresh = self.seen.as_ref().filter(|(_, at)| sending && at.elapsed() < self.pause());
-        let observation = match fresh {
-            Some((observation, _)) => {
-                Observation { dlq_ready: self.is_dlq_ready(look.requests), blind: false, ..observation.clone() }
-            }
-            None => self.look(look).await?,
-        };
-        Ok(observation)
-    }
-
-    /// Where nothing is open: what retention has taken of the dead letters since the last look is not missed.
-    pub async fn skip_what_is_gone(&mut self, job: &Job) -> Result<(), RunError> {
-        if self.watched.is_empty() && self.earlier.is_empty() {
-            self.tails.go_on_at_what_is_left(&job.place.admin).await?;
-        }
-        Ok(())
-    }
-
-    /// Everything that is so now. First the offsets, then the dead-letter topics: a record leaves the lag only once its
-    /// dead letter is written.
-    pub async fn look(&mut self, look: StepContext<'_>) -> Result<Observation, RunError> {
-        let StepContext { job, account, index, requests } = look;
-        let began = Instant::now();
-        let partitions: BTreeSet<_> = self.watched.partitions().chain(self.earlier.partitions()).cloned().collect();
-        if let Some(cause) = self.dropping.look(job, requests.dlq, &self.before).await? {
-            self.watched.disturb(cause.clone());
-            self.earlier.disturb(cause);
-        }
-        sampler::check_topics(&job.place.admin, &job.topics()).await?;
-        if job.settler.is_some() && !partitions.is_empty() {
-            let sample = sample(job, &partitions).await?;
-            check_sample(job, &sample)?;
-            self.tails.follow(&job.place.admin, &sample.group.dead_letter_topic).await?;
-            let returned = self.tails.read(&job.place.admin, &job.place.settings, index, job.queue()).await?;
-            // The group is done with these as well, but they are not what is meant by settled.
-            for source in returned.iter().map(|one| &one.now.source) {
-                self.watched.forget(source);
-                self.earlier.forget(source);
-            }
-            account.add_returned(returned);
-            self.standing = self.watched.judge(&self.before, &sample);
-            self.earlier_standing = self.earlier.judge(&self.before, &sample);
-            self.before = sample;
-            self.note_settled(account);
-        }
-        self.consumer_wait.note(self.lacks_consumer(), self.clock.now());
-        let is_slow = began.elapsed() > SLOW;
-        // Two in a row: they take no less here, and the deadline has to come some time.
-        let was_away = !std::mem::replace(&mut self.was_slow, is_slow) && is_slow;
-        let observation = Observation {
-            returned: account.returned(),
-            standing: self.standing.clone(),
-            earlier: self.earlier_standing.clone(),
-            dlq_ready: self.is_dlq_ready(requests),
-            blind: std::mem::take(&mut self.blind) || was_away || self.consumer_wait.is_waiting(),
-        };
-        self.seen = Some((observation.clone(), Instant::now()));
-        Ok(observation)
-    }
-
-    /// Whether all of the step is sent, and only a consumer is missing for it to settle.
-    fn lacks_consumer(&self) -> bool {
-        let is_sent = matches!(self.canary.phase(), Phase::Settling { .. });
-        is_sent && self.before.group.empty && !self.standing.cause.is_doubt()
-    }
-
-    fn is_dlq_ready(&self, requests: Requests) -> bool {
-        requests.dlq == DlqState::Ready && self.dropping.loss().is_none()
-    }
-
-    fn disturbance(&self) -> Option<Disturbed> {
+    /// Why the group's offsets no longer prove anything, and the latest step that this affects.
+    fn invalidation(&self) -> Option<Disturbed> {
         let step = self.canary.step()?;
-        let before = if step.end.is_some() { step.number } else { step.number.saturating_sub(1) };
-        let of = |watched: &Watched, step| Some(Disturbed { step, cause: watched.disturbance()?.to_string() });
-        of(&self.watched, step.number).or_else(|| of(&self.earlier, before))
+        if let Some(cause) = self.watched.invalidation() {
+            return Some(Disturbed { step: step.number, cause: cause.to_string() });
+        }
+        let cause = self.earlier.invalidation()?;
+        let last_finished = if step.end.is_some() { step.number } else { step.number.saturating_sub(1) };
+        Some(Disturbed { step: last_finished, cause: cause.to_string() })
     }
 
-    /// What is settled, and that, to be recorded now.
-    pub fn for_next_owner(&mut self) -> (Option<Settled>, Option<Disturbed>) {
-        let (settled, disturbed) = (self.settled.clone(), self.disturbance());
-        let slices = settled.as_ref().map_or(0, |settled| settled.slices);
-        self.told = Recorded { settled: slices, disturbed: disturbed.is_some() };
+    /// Returns the settlement state for the next intent and marks it as recorded.
+    pub fn checkpoint(&mut self) -> (Option<Settled>, Option<Disturbed>) {
+        let settled = self.settled.clone();
+        let disturbed = self.invalidation();
+        let batches = settled.as_ref().map_or(0, |settled| settled.slices);
+        self.recorded = RecordedState { settled_batches: batches, invalidated: disturbed.is_some() };
         (settled, disturbed)
     }
 
-    /// Nothing that was sent is open, and nothing has come back.
-    fn note_settled(&mut self, account: &Account) {
-        let is_settled = self.watched.is_empty() && self.earlier.is_empty();
-        if is_settled && self.slices > 0 && account.returned() == 0 && !self.has_expired() {
-            self.settled = Some(Settled { slices: self.slices, tails: self.tails.read_until() });
-        }
-    }
-
-    fn has_expired(&self) -> bool {
-        self.standing.expired + self.earlier_standing.expired > 0
-    }
-
-    /// Moves a step that has just ended to the list, and its messages to those of earlier steps.
-    pub fn file_ended_step(&mut self) {
+    /// If the step has just ended, adds it to the finished steps and its messages to those of earlier steps.
+    pub fn archive_ended_step(&mut self) {
         let Some(step) = self.canary.step().filter(|step| step.end.is_some()) else { return };
-        if self.steps.last().is_some_and(|last| last.number >= step.number) {
+        if self.finished_steps.last().is_some_and(|last| last.number >= step.number) {
             return;
         }
-        self.steps.push(step.clone());
+        self.finished_steps.push(step.clone());
         self.consumer_wait.end_step();
-        self.seen = None;
-        let surplus = self.steps.len().saturating_sub(STEPS);
-        self.steps.drain(..surplus);
-        self.earlier.absorb(std::mem::take(&mut self.watched));
-        let (ended, earlier) = (std::mem::take(&mut self.standing), &mut self.earlier_standing);
+        self.last_observation = None;
+        let surplus = self.finished_steps.len().saturating_sub(MAX_LISTED_STEPS);
+        self.finished_steps.drain(..surplus);
+        self.earlier.merge(std::mem::take(&mut self.watched));
+        let ended = std::mem::take(&mut self.settlement);
+        let earlier = &mut self.earlier_settlement;
         earlier.settled += ended.settled;
         earlier.expired += ended.expired;
         earlier.pending += ended.pending;
         earlier.group_was_empty |= ended.group_was_empty;
-        if ended.pending > 0 && !earlier.cause.is_doubt() {
+        if ended.pending > 0 && !earlier.cause.invalidates_offsets() {
             earlier.cause = ended.cause;
         }
-    }
-}
-
-/// What a look needs of the run.
-pub(super) struct StepContext<'a> {
-    pub job: &'a Job,
-    pub account: &'a mut Account,
-    pub index: &'a SentIndex,
-    pub requests: Requests,
-}
-
-pub(super) async fn sample(job: &Job, partitions: &BTreeSet<TopicPartition>) -> Result<Sample, WatchError> {
-    sampler::sample(&job.place.admin, job.settler.as_ref(), partitions).await
-}
-
-/// A topic made anew inside a transaction commits without an error and loses the data.
-pub(super) fn check_sample(job: &Job, sample: &Sample) -> Result<(), WatchError> {
-    let other =
-        sample.partitions.iter().find(|(partition, seen)| job.route.ids.get(&partition.topic) != Some(&seen.topic_id));
-    match other {
-        Some((partition, _)) => Err(WatchError::LoseTopic { topic: partition.topic.clone() }),
-        None => Ok(()),
     }
 }

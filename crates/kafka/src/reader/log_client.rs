@@ -1,0 +1,207 @@
+//! Sends Fetch requests to partition leaders. Topics are pinned by ID, so a recreated topic is never read in place of
+//! the original.
+
+use super::ReadError;
+use crate::admin::{Admin, OffsetSpec, Refusal, Topic, TopicLookup};
+use crate::connection::{Deadline, Route};
+use crate::settings::Settings;
+use crate::{Coordinates, Isolation, TopicId};
+use bytes::Bytes;
+use kafka_protocol::messages::fetch_request::{FetchPartition, FetchTopic};
+use kafka_protocol::messages::fetch_response::PartitionData;
+use kafka_protocol::messages::{BrokerId, FetchRequest, FetchResponse};
+use parking_lot::{Mutex, MutexGuard};
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+use std::time::Duration;
+
+const FETCH_TIMEOUT: Duration = Duration::from_secs(10);
+
+const OFFSET_OUT_OF_RANGE: i16 = 1;
+/// The topic was recreated.
+const INCONSISTENT_TOPIC_ID: i16 = 103;
+/// The fetch session epoch that neither continues nor creates a session.
+const SESSIONLESS: i32 = -1;
+
+/// Fetches from a cluster's logs. Each topic name stays bound to the ID it had when this client first looked it up.
+pub(super) struct LogClient {
+    admin: Admin,
+    isolation: Isolation,
+    cache: Mutex<TopicCache>,
+}
+
+#[derive(Default)]
+struct TopicCache {
+    /// The ID that each topic had at its first lookup.
+    ids: BTreeMap<String, TopicId>,
+    /// The latest metadata of each topic, which is invalidated after a failed fetch.
+    topics: BTreeMap<String, Arc<Topic>>,
+}
+
+/// The limits of one Fetch request.
+#[derive(Clone, Copy)]
+pub(super) struct FetchLimits {
+    /// A soft limit: a larger record batch is still returned.
+    pub max_bytes: usize,
+    /// How long the broker may wait for records to arrive.
+    pub wait: Duration,
+}
+
+/// One partition's part of a Fetch response.
+pub(super) struct LogData {
+    /// Record batches, the last of which may be truncated.
+    pub log: Bytes,
+    /// The first offset and producer ID of each aborted transaction in `log`.
+    pub aborted: Vec<(i64, i64)>,
+    /// The end of the readable log at the requested isolation level.
+    pub end: i64,
+}
+
+/// Why a fetch returned nothing.
+#[derive(Debug)]
+pub(super) enum FetchError {
+    /// A retry may succeed.
+    Transient(String),
+    /// A quota throttled the fetch. The connection delays the next request by the throttle time.
+    Throttled,
+    /// The topic or partition does not exist, or the broker's metadata is stale.
+    Missing,
+    /// The offset is below the log start or beyond the end.
+    OutOfRange,
+    Terminal(ReadError),
+}
+
+impl LogClient {
+    pub(super) fn new(settings: &Settings, isolation: Isolation) -> Self {
+        Self { admin: Admin::connect(settings), isolation, cache: Mutex::default() }
+    }
+
+    /// Returns a client with new connection settings and the same pinned topic IDs.
+    pub(super) fn with_settings(&self, settings: &Settings) -> Self {
+        let ids = self.cache().ids.clone();
+        let cache = Mutex::new(TopicCache { ids, topics: BTreeMap::new() });
+        Self { admin: Admin::connect(settings), isolation: self.isolation, cache }
+    }
+
+    pub(super) async fn fetch(&self, at: &Coordinates, limits: FetchLimits) -> Result<LogData, FetchError> {
+        let outcome = self.attempt(at, limits).await;
+        if !matches!(outcome, Ok(_) | Err(FetchError::Throttled)) {
+            self.cache().topics.remove(&at.topic);
+        }
+        outcome
+    }
+
+    async fn attempt(&self, at: &Coordinates, limits: FetchLimits) -> Result<LogData, FetchError> {
+        let topic = self.topic(at).await?;
+        let partition = topic.partitions.iter().find(|partition| partition.id == at.partition);
+        let leader = partition.ok_or(FetchError::Missing)?.leader;
+        let leader = leader.ok_or_else(|| FetchError::Transient("the partition has no leader".into()))?;
+        let request = self.request(topic.id, at, limits);
+        let deadline = Deadline::within(FETCH_TIMEOUT);
+        let response = self.admin.connection.attempt(Route::Broker(leader), &request, deadline).await;
+        let partition = partition_of(response.map_err(|error| FetchError::Transient(error.to_string()))?, at)?;
+        Ok(self.to_log_data(partition))
+    }
+
+    async fn topic(&self, at: &Coordinates) -> Result<Arc<Topic>, FetchError> {
+        if let Some(topic) = self.cache().topics.get(&at.topic) {
+            return Ok(Arc::clone(topic));
+        }
+        let lookups = self.admin.topics(&BTreeSet::from([at.topic.clone()])).await;
+        let topic = match lookups.map_err(|error| FetchError::Transient(error.to_string()))?.remove(&at.topic) {
+            Some(TopicLookup::Found(topic)) => Arc::new(topic),
+            Some(TopicLookup::NotAuthorized) => {
+                return Err(FetchError::Terminal(ReadError::Authorize { at: at.clone() }));
+            }
+            _ => return Err(FetchError::Missing),
+        };
+        let mut cache = self.cache();
+        if *cache.ids.entry(at.topic.clone()).or_insert(topic.id) != topic.id {
+            return Err(FetchError::Terminal(ReadError::FindTopic { at: at.clone() }));
+        }
+        cache.topics.insert(at.topic.clone(), Arc::clone(&topic));
+        Ok(topic)
+    }
+
+    fn request(&self, id: TopicId, at: &Coordinates, limits: FetchLimits) -> FetchRequest {
+        let max_bytes = i32::try_from(limits.max_bytes).unwrap_or(i32::MAX);
+        let partition = FetchPartition::default()
+            .with_partition(at.partition)
+            .with_fetch_offset(at.offset)
+            .with_partition_max_bytes(max_bytes);
+        FetchRequest::default()
+            .with_replica_id(BrokerId(-1))
+            .with_max_wait_ms(i32::try_from(limits.wait.as_millis()).unwrap_or(i32::MAX))
+            .with_min_bytes(1)
+            .with_max_bytes(max_bytes)
+            .with_isolation_level(i8::from(self.isolation == Isolation::ReadCommitted))
+            .with_session_epoch(SESSIONLESS)
+            .with_topics(vec![FetchTopic::default().with_topic_id(id).with_partitions(vec![partition])])
+    }
+
+    fn to_log_data(&self, partition: PartitionData) -> LogData {
+        let aborted = partition.aborted_transactions.unwrap_or_default();
+        LogData {
+            log: partition.records.unwrap_or_default(),
+            aborted: aborted.iter().map(|transaction| (transaction.first_offset, transaction.producer_id.0)).collect(),
+            end: match self.isolation {
+                Isolation::ReadCommitted => partition.last_stable_offset,
+                Isolation::ReadUncommitted => partition.high_watermark,
+            },
+        }
+    }
+
+    /// Returns a partition's start and end offsets, including uncommitted records. Waits until a new leader knows its
+    /// end offset.
+    pub(super) async fn log_bounds(&self, at: &Coordinates) -> Result<(i64, i64), ReadError> {
+        let partition = BTreeSet::from([at.topic_partition()]);
+        // Callers use this to confirm that offsets are missing, which a deposed leader could confirm wrongly.
+        self.admin.connection.invalidate_leader(&at.topic_partition());
+        let list_offsets = |spec| self.admin.offsets(&partition, spec, Isolation::ReadUncommitted);
+        let (start, end) = tokio::try_join!(list_offsets(OffsetSpec::Earliest), list_offsets(OffsetSpec::Latest))
+            .map_err(|source| ReadError::AskOffsets { at: at.clone(), source })?;
+        let offset = |offsets: BTreeMap<_, Result<i64, Refusal>>| match offsets.into_values().next() {
+            Some(Ok(offset)) => Ok(offset),
+            Some(Err(broker_error)) => Err(read_error(broker_error, at)),
+            None => Err(ReadError::FindTopic { at: at.clone() }),
+        };
+        Ok((offset(start)?, offset(end)?))
+    }
+
+    fn cache(&self) -> MutexGuard<'_, TopicCache> {
+        self.cache.lock()
+    }
+}
+
+fn partition_of(response: FetchResponse, at: &Coordinates) -> Result<PartitionData, FetchError> {
+    if let Some(broker_error) = Refusal::from_code(response.error_code, None) {
+        return Err(fetch_error(broker_error, at));
+    }
+    let partition = response.responses.into_iter().flat_map(|topic| topic.partitions).next();
+    let partition = partition.ok_or_else(|| match response.throttle_time_ms {
+        1.. => FetchError::Throttled,
+        _ => FetchError::Transient("the broker returned no data for the partition".into()),
+    })?;
+    Refusal::from_code(partition.error_code, None)
+        .map_or(Ok(partition), |broker_error| Err(fetch_error(broker_error, at)))
+}
+
+fn fetch_error(broker_error: Refusal, at: &Coordinates) -> FetchError {
+    match broker_error.code {
+        OFFSET_OUT_OF_RANGE => FetchError::OutOfRange,
+        INCONSISTENT_TOPIC_ID => FetchError::Missing,
+        _ if broker_error.is_unknown() => FetchError::Missing,
+        _ if broker_error.is_passing() => FetchError::Transient(broker_error.to_string()),
+        _ => FetchError::Terminal(read_error(broker_error, at)),
+    }
+}
+
+fn read_error(broker_error: Refusal, at: &Coordinates) -> ReadError {
+    if broker_error.is_not_authorized() {
+        ReadError::Authorize { at: at.clone() }
+    } else if broker_error.is_unknown() {
+        ReadError::FindTopic { at: at.clone() }
+    } else {
+        ReadError::ReadPartition { at: at.clone(), refusal: broker_error }
+    }
+}

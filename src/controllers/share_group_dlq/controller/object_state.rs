@@ -1,0 +1,249 @@
+//! Keeps in-memory state for each object between reconciles, for one leadership term. Losing it costs an extra reconcile. At
+//! worst, Redrive forgets that it owns a topic whose creation Kafka never confirmed.
+
+use crate::api::{ShareGroupDLQ, ShareGroupDLQStatus};
+use crate::controllers::share_group_dlq::apply::Applied;
+use crate::controllers::share_group_dlq::apply::error::CreationOutcome;
+use crate::controllers::share_group_dlq::observe::snapshot::{InSync, RecentActivity};
+use crate::controllers::share_group_dlq::plan::{Action, Plan, Requeue};
+use crate::runtime::backoff;
+use kube::ResourceExt;
+use parking_lot::{Mutex, MutexGuard};
+use std::collections::HashMap;
+use std::collections::hash_map::DefaultHasher;
+use std::hash::{Hash, Hasher};
+use std::time::{Duration, Instant};
+
+/// How long brokers may keep describing the old state after a change.
+const PROPAGATION_DELAY: Duration = Duration::from_secs(3);
+/// How long a topic may take to appear after an unconfirmed create request. If it appears later, another client may have
+/// created it.
+const CREATION_TIMEOUT: Duration = Duration::from_secs(60);
+
+type NamespacedName = (String, String);
+
+/// The time of a change and the generation of the spec that caused it.
+type ChangeTime = (Instant, Option<i64>);
+
+#[derive(Default)]
+struct ObjectState {
+    uid: Option<String>,
+    failures: u32,
+    topic_changed: Option<ChangeTime>,
+    group_changed: Option<ChangeTime>,
+    /// The name of the topic whose creation Kafka did not confirm, and the time of the request.
+    creation: Option<(String, Instant)>,
+    /// When Kafka was last observed, in milliseconds since the epoch.
+    last_observed_at: Option<i64>,
+    /// What matched the spec at that time, and the spec's generation. The conditions lose this while Kafka is unreachable.
+    in_sync: (InSync, Option<i64>),
+    /// The latest resourceVersion that the watch delivered.
+    watched_version: u64,
+    /// The last status written, kept until the watch delivers it.
+    written: Option<Box<Written>>,
+}
+
+struct Written {
+    /// The resourceVersion that the write produced.
+    version: u64,
+    status: ShareGroupDLQStatus,
+}
+
+#[derive(Default)]
+pub struct ObjectStates {
+    objects: Mutex<HashMap<NamespacedName, ObjectState>>,
+}
+
+impl ObjectStates {
+    /// Returns the object with the last written status, if `object` predates that write.
+    pub fn latest(&self, object: &ShareGroupDLQ) -> Option<Box<ShareGroupDLQ>> {
+        self.with_state(object, |state| {
+            let written = state.written.as_ref().filter(|written| written.version > version_of(object))?;
+            Some(Box::new(object.with_status(written.status.clone())))
+        })
+    }
+
+    pub fn record_watch_event(&self, object: &ShareGroupDLQ) {
+        self.with_state(object, |state| {
+            state.watched_version = version_of(object);
+            state.written.take_if(|written| written.version <= state.watched_version);
+        });
+    }
+
+    pub fn record_status_write(&self, written: &ShareGroupDLQ) {
+        let version = version_of(written);
+        self.with_state(written, |state| {
+            let status = || written.status.clone().unwrap_or_default();
+            state.written = (version > state.watched_version).then(|| Box::new(Written { version, status: status() }));
+        });
+    }
+
+    pub fn record_applied(&self, object: &ShareGroupDLQ, plan: &Plan, applied: &Applied) {
+        let now = Some((Instant::now(), object.metadata.generation));
+        let done = &plan.actions[..applied.done];
+        let in_sync = InSync { topic: plan.checks.topic.is_true(), group: plan.checks.group.is_true() };
+        self.with_state(object, |state| {
+            // A plan that backs off did not observe Kafka.
+            if plan.requeue != Requeue::BackOff {
+                state.in_sync = (in_sync, object.metadata.generation);
+            }
+            if done.iter().any(Action::concerns_topic) {
+                state.topic_changed = now;
+            }
+            if done.iter().any(Action::concerns_group) {
+                state.group_changed = now;
+            }
+            if let Some((Action::CreateTopic(new), error)) = &applied.failure {
+                state.creation = match error.creation_outcome() {
+                    CreationOutcome::Unconfirmed => Some((new.name.clone(), Instant::now())),
+                    CreationOutcome::Inconclusive => state.creation.take(),
+                    CreationOutcome::Rejected => None,
+                };
+            }
+        });
+    }
+
+    /// Records a successful observation of Kafka that began `at` milliseconds since the epoch.
+    pub fn record_observation(&self, object: &ShareGroupDLQ, at: i64) {
+        self.with_state(object, |state| state.last_observed_at = Some(at));
+    }
+
+    /// Returns the recent activity for the object. Changes for an older generation are ignored, so a new spec applies at once.
+    pub fn recent(&self, object: &ShareGroupDLQ) -> RecentActivity {
+        let generation = object.metadata.generation;
+        let is_recent = |changed: Option<ChangeTime>| {
+            changed.is_some_and(|(at, changed_for)| at.elapsed() < PROPAGATION_DELAY && changed_for == generation)
+        };
+        self.with_state(object, |state| {
+            let creation = state.creation.as_ref().filter(|(_, since)| since.elapsed() < CREATION_TIMEOUT);
+            let (in_sync, in_sync_for) = state.in_sync;
+            RecentActivity {
+                topic_changed: is_recent(state.topic_changed),
+                group_changed: is_recent(state.group_changed),
+                unconfirmed_creation: creation.map(|(topic, _)| topic.clone()),
+                last_observed_at: state.last_observed_at,
+                in_sync: if in_sync_for == generation { in_sync } else { InSync::default() },
+            }
+        })
+    }
+
+    pub fn succeeded(&self, object: &ShareGroupDLQ) {
+        self.with_state(object, |state| state.failures = 0);
+    }
+
+    /// Counts a consecutive failure and returns the backoff delay.
+    pub fn failed(&self, object: &ShareGroupDLQ) -> Duration {
+        let failures = self.with_state(object, |state| {
+            state.failures = state.failures.saturating_add(1);
+            state.failures
+        });
+        with_jitter(backoff(failures), object, failures)
+    }
+
+    pub fn forget(&self, namespace: &str, name: &str) {
+        self.objects().remove(&(namespace.to_owned(), name.to_owned()));
+    }
+
+    /// Runs `act` on the object's state. The state is reset if the object was recreated.
+    fn with_state<T>(&self, object: &ShareGroupDLQ, act: impl FnOnce(&mut ObjectState) -> T) -> T {
+        let name = (object.namespace().unwrap_or_default(), object.name_any());
+        let mut objects = self.objects();
+        let state = objects.entry(name).or_default();
+        if state.uid != object.uid() {
+            *state = ObjectState { uid: object.uid(), ..Default::default() };
+        }
+        act(state)
+    }
+
+    fn objects(&self) -> MutexGuard<'_, HashMap<NamespacedName, ObjectState>> {
+        self.objects.lock()
+    }
+}
+
+/// The resourceVersions of one resource are ordered numbers (Kubernetes API concepts, since 1.35).
+fn version_of(object: &ShareGroupDLQ) -> u64 {
+    object.resource_version().and_then(|version| version.parse().ok()).unwrap_or(0)
+}
+
+/// Shortens the delay by up to 10%, differently for each object, so that retries do not all happen at once.
+fn with_jitter(wait: Duration, object: &ShareGroupDLQ, round: u32) -> Duration {
+    let mut hasher = DefaultHasher::new();
+    (object.uid(), round).hash(&mut hasher);
+    let permille = u32::try_from(hasher.finish() % 100).unwrap_or(0);
+    wait - wait * permille / 1000
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::controllers::share_group_dlq::plan::{fixtures, plan};
+    use crate::kafka::admin::{AdminError, Refusal};
+
+    #[test]
+    fn written_status_is_used_until_watch_catches_up() {
+        let states = ObjectStates::default();
+        let mut object = fixtures::object();
+        object.metadata.resource_version = Some("7".into());
+        let mut written = object.clone();
+        written.metadata.resource_version = Some("10".into());
+        written.status.get_or_insert_default().observed_generation = Some(5);
+        states.record_status_write(&written);
+        assert_eq!(states.latest(&object).and_then(|latest| latest.status), written.status);
+        object.metadata.resource_version = Some("11".into());
+        assert!(states.latest(&object).is_none());
+        states.record_watch_event(&object);
+        object.metadata.resource_version = Some("7".into());
+        states.record_status_write(&written);
+        assert!(states.latest(&object).is_none(), "the watch has delivered a newer version");
+    }
+
+    #[test]
+    fn unconfirmed_creation_is_kept_until_rejected() {
+        let states = ObjectStates::default();
+        let object = fixtures::object();
+        let topic = "dlq.orders".to_owned();
+        let plan = plan(&object, &fixtures::without_topic());
+        let create = plan.actions[0].clone();
+        let unconfirmed = AdminError::AwaitCreation { topic: topic.clone() };
+        let exists = AdminError::TopicExists { topic: topic.clone() };
+        let refusal = Refusal { code: 29, message: String::new() };
+        let refused = AdminError::Refused { action: "create it".into(), refusal };
+        for (error, is_kept) in [(exists.clone(), false), (unconfirmed, true), (exists, true), (refused, false)] {
+            let failure = Some((create.clone(), error.into()));
+            states.record_applied(&object, &plan, &Applied { failure, ..Applied::default() });
+            assert_eq!(states.recent(&object).unconfirmed_creation, is_kept.then(|| topic.clone()));
+        }
+    }
+
+    #[test]
+    fn in_sync_state_survives_kafka_outage() {
+        let states = ObjectStates::default();
+        let mut object = fixtures::object();
+        let healthy = plan(&object, &fixtures::in_sync());
+        states.record_applied(&object, &healthy, &Applied::default());
+        let all = InSync { topic: true, group: true };
+        assert_eq!(states.recent(&object).in_sync, all);
+        let outage = plan(&object, &fixtures::unreachable());
+        states.record_applied(&object, &outage, &Applied::default());
+        assert_eq!(states.recent(&object).in_sync, all);
+        object.metadata.generation = Some(2);
+        assert_eq!(states.recent(&object).in_sync, InSync::default(), "nothing is known about a new spec");
+    }
+
+    #[test]
+    fn recreated_object_starts_with_empty_state() {
+        let states = ObjectStates::default();
+        let mut object = fixtures::object();
+        states.failed(&object);
+        let grown = Action::GrowPartitions { topic: "dlq.orders".into(), count: 3 };
+        let plan = Plan { actions: vec![grown], ..plan(&object, &fixtures::in_sync()) };
+        states.record_applied(&object, &plan, &Applied { done: 1, ..Applied::default() });
+        let recent = states.recent(&object);
+        assert_eq!((recent.topic_changed, recent.group_changed), (true, false));
+        object.metadata.generation = Some(2);
+        assert_eq!(states.recent(&object), RecentActivity::default(), "a new spec is applied at once");
+        object.metadata.uid = Some("another".into());
+        assert_eq!(states.recent(&object), RecentActivity::default());
+        assert!(states.failed(&object) <= backoff(1));
+    }
+}
