@@ -21,7 +21,10 @@ async fn rejecting_consumer_stops_replay_after_first_step() {
         assert_eq!(returned.message, "Offset rejected by client.");
         assert!(sent.contains(&format!("dlq.canary-rejects-{}@{}", returned.partition, returned.offset)));
     }
-    assert!(message(&status).contains("returned") && message(&status).contains("Offset rejected by client."));
+    assert!(
+        message(&status).contains("10 sent messages returned")
+            && message(&status).contains("Offset rejected by client.")
+    );
     let letters = until("the returned messages", || story.dead_letters(), |letters| letters.len() >= 70).await;
     assert_eq!(letters.len(), 70, "only the first step returns to the dead-letter topic");
 }

@@ -20,7 +20,7 @@ async fn dismissed_messages_are_not_sent_or_selected_again() {
     story.create_replay("preview", json!({})).await;
     let preview = story.previewed("preview").await;
     assert_eq!(preview.messages, 7);
-    assert!(preview.summary.contains("5 dead letters that were dismissed, left out"), "{}", preview.summary);
+    assert!(preview.summary.contains("skipped 5 dead letters that were dismissed"), "{}", preview.summary);
     story.create_replay("all", json!({"selection": {"includeReplayed": true}})).await;
     assert_eq!(story.previewed("all").await.messages, 12);
 

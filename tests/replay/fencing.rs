@@ -97,7 +97,11 @@ async fn next_replay_resolves_batch_of_a_deleted_replay() {
     story.create_replay("preview", json!({})).await;
     let (reason, preview) = story.finished("preview").await;
     assert_eq!(reason, "NothingSelected", "{}", message(&preview));
-    assert!(message(&preview).contains("20 dead letters left out, as an operator that ended"), "{}", message(&preview));
+    assert!(
+        message(&preview).contains("20 dead letters that an operator process was sending"),
+        "{}",
+        message(&preview)
+    );
     story.create_replay("second", replay_spec(json!({}))).await;
     let (reason, status) = story.finished("second").await;
     assert_eq!((reason.as_str(), counts(&status)), ("AllSettled", (20, 0, 0)), "{}", message(&status));
@@ -336,8 +340,7 @@ async fn operator_with_a_stale_term_does_nothing() {
     let name = "losses-term";
     let cluster = Cluster::shared().await;
     let mut story = Story::with_dead_letters(name, 2).await;
-    for (term, replay, expected) in [(50, "first", "1 message is marked"), (5, "second", "has taken over with term 5")]
-    {
+    for (term, replay, expected) in [(50, "first", "1 message is marked"), (5, "second", "took over with lease term 5")] {
         story.operator.terminate();
         story.operator.ended().await;
         let patch = json!({"spec": {"leaseTransitions": term}}).to_string();

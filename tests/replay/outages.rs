@@ -38,7 +38,7 @@ async fn suspend_works_while_kafka_is_unresponsive() {
     story.until_sent("slow", 2).await;
     kafka.proxy.freeze();
     let unresponsive = |status: &DLQReplayStatus| {
-        reason(status) == "KafkaUnreachable" && message(status).contains("has not answered since")
+        reason(status) == "KafkaUnreachable" && message(status).contains("has not responded since")
     };
     story.until_replay("slow", "the outage to be reported", unresponsive).await;
     story.patch_replay("slow", json!({"suspend": true})).await;
@@ -136,7 +136,7 @@ async fn drop_dead_letters(name: &str, take_over: bool) {
         story.clients.ask("alterConfigs", change).await;
     };
     set_dlq_enabled("false").await;
-    let is_reported = |status: &DLQReplayStatus| message(status).contains("does not take dead letters");
+    let is_reported = |status: &DLQReplayStatus| message(status).contains("does not accept dead letters");
     story.until_replay("try", "the disabled topic to be reported", is_reported).await;
     set_dlq_enabled("true").await;
     let _next = if take_over {

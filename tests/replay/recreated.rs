@@ -68,7 +68,7 @@ async fn unacknowledged_batch_is_not_retried_on_new_target() {
     let progress = status.progress.clone().unwrap_or_default();
     assert_eq!(reason, "TargetChanged", "{}", message(&status));
     assert_eq!((progress.sent, progress.uncertain, progress.remaining), (0, 10, 20), "{}", message(&status));
-    assert!(message(&status).contains("was deleted or made anew"), "{}", message(&status));
+    assert!(message(&status).contains("was deleted or recreated"), "{}", message(&status));
 }
 
 #[tokio::test]

@@ -136,7 +136,7 @@ async fn final_status_is_written_once_rbac_is_restored() {
         ["auth", "can-i", "patch", "dlqreplays.redrive.dev", "--subresource=status", "-n", name, "--as", &account];
     until("the revocation to apply", || cluster.kubectl(&can_patch), Result::is_err).await.expect_err("a denial");
     story.clients.change_rules(name, accept()).await;
-    let denied = || async { story.operator.log().contains("no right to tell of the replay") };
+    let denied = || async { story.operator.log().contains("no permission to write its status") };
     until("the status write to be denied", denied, |denied| *denied).await;
     cluster.kubectl(&grant_admin).await.expect("the permission is restored");
     let (reason, status) = story.finished("try").await;
@@ -152,7 +152,7 @@ async fn rejected_status_is_reported_and_replay_continues() {
     story.previewed("try").await;
     story.refuse_statuses("try", "object.status.?progress.?sent.orValue(0) > 0").await;
     story.patch_replay("try", json!({"action": "Replay"})).await;
-    let is_fallback = |status: &DLQReplayStatus| message(status).contains("the figures are not up to date");
+    let is_fallback = |status: &DLQReplayStatus| message(status).contains("rejects the full status");
     let replay = story.until_replay("try", "the fallback status", is_fallback).await;
     assert_eq!(replay.status.expect("a status").progress.map(|progress| progress.sent), Some(0));
     until("an event", || story.events("StatusRefused"), |events| !events.is_empty()).await;
@@ -171,5 +171,5 @@ async fn rejected_preview_is_reported_in_an_event() {
     story.refuse_statuses("seen", "object.metadata.name == 'unseen'").await;
     story.create_replay("unseen", json!({})).await;
     let events = until("an event", || story.events("StatusRefused"), |events| !events.is_empty()).await;
-    assert!(events[0].contains("not with these figures"), "{events:?}");
+    assert!(events[0].contains("denied request"), "{events:?}");
 }

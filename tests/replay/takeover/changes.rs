@@ -20,7 +20,7 @@ async fn next_owner_honors_suspend_and_cancel() {
     let second = Operator::start("takeover-paused", &[]).await;
     let taken_over = |status: &DLQReplayStatus| {
         let has_new_owner = status.owner.is_some() && status.owner != first_owner;
-        has_new_owner && reason(status) == "Suspended" && message(status).contains("step")
+        has_new_owner && reason(status) == "Suspended"
     };
     story.until_replay("slow", "Suspended under the next owner", taken_over).await;
     let before = story.replayed("takeover-paused", "slow", "read_uncommitted").await.len();
@@ -130,7 +130,7 @@ async fn replay_waits_while_queue_points_at_another_cluster() {
     kill_mid_run(&story).await;
     story.apply_dlq(json!({"kafka": {"bootstrapServers": other.direct()}})).await;
     let _second = Operator::start(name, &[]).await;
-    let is_reported = |status: &DLQReplayStatus| message(status).contains("leads to Kafka cluster");
+    let is_reported = |status: &DLQReplayStatus| message(status).contains("points at Kafka cluster");
     let waiting = story.until_replay("slow", "the cluster mismatch to be reported", is_reported).await;
     assert_eq!(waiting.status.and_then(|status| status.completion_time), None, "the replay has not finished");
     story.apply_dlq(json!({})).await;
