@@ -188,7 +188,7 @@ async fn messages_released_once_and_then_accepted_settle() {
 #[tokio::test]
 async fn replay_waits_for_consumer_that_renews_locks() {
     let story = set_up("consumers-renew", 10, SHORT_LOCK_MS).await;
-    story.start_consumer(deliveries("RENEW")).await;
+    story.start_consumer(always("RENEW")).await;
     story.create_replay("try", with_step_timeout(NO_STEP_TIMEOUT)).await;
     until_step_sent(&story, "try").await;
     let renewals = |seen: &Value| seen["deliveries"].as_array().map_or(0, Vec::len);

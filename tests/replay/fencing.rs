@@ -340,7 +340,8 @@ async fn operator_with_a_stale_term_does_nothing() {
     let name = "losses-term";
     let cluster = Cluster::shared().await;
     let mut story = Story::with_dead_letters(name, 2).await;
-    for (term, replay, expected) in [(50, "first", "1 message is marked"), (5, "second", "took over with lease term 5")] {
+    for (term, replay, expected) in [(50, "first", "1 message is marked"), (5, "second", "took over with lease term 5")]
+    {
         story.operator.terminate();
         story.operator.ended().await;
         let patch = json!({"spec": {"leaseTransitions": term}}).to_string();
