@@ -124,7 +124,7 @@ async fn with_a_large_message(name: &str) -> Story {
 
 #[tokio::test]
 async fn rejected_record_does_not_count_as_sent() {
-    let name = "replay-refused";
+    let name = "replay-too-large";
     Kafka::shared().await.clients().create_topic(name, 1, json!({})).await;
     let story = with_a_large_message(name).await;
     let limit = |bytes: &str| json!({"resource": "TOPIC", "name": name, "set": {"max.message.bytes": bytes}});

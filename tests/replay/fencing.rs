@@ -146,15 +146,15 @@ async fn lost_ledger_blocks_replays_until_accepted() {
     let degraded = conditions::find(&status.conditions, "Degraded").expect("Degraded");
     assert_eq!(degraded.reason, "LedgerLost");
 
-    story.create_replay("refused", replay_spec(json!({}))).await;
-    let (reason, blocked) = story.finished("refused").await;
+    story.create_replay("blocked", replay_spec(json!({}))).await;
+    let (reason, blocked) = story.finished("blocked").await;
     assert_eq!((reason.as_str(), counts(&blocked).0), ("LedgerLost", 0), "{}", message(&blocked));
     // Recreating the topic by hand does not bring back the ledger's history.
     let configs = json!({"cleanup.policy": "compact", "unclean.leader.election.enable": "false"});
     let topic = json!({"topic": story.ledger(), "partitions": 1, "configs": configs});
     let id = story.clients.ask("createTopic", topic).await;
-    story.create_replay("refused-too", replay_spec(json!({}))).await;
-    let (reason, blocked) = story.finished("refused-too").await;
+    story.create_replay("blocked-too", replay_spec(json!({}))).await;
+    let (reason, blocked) = story.finished("blocked-too").await;
     assert_eq!((reason.as_str(), counts(&blocked).0), ("LedgerLost", 0), "{}", message(&blocked));
     assert_eq!(assert_no_duplicates(&story).await, 10);
 
@@ -190,7 +190,7 @@ async fn ledger_lost_mid_run_stops_replay() {
 
 #[tokio::test]
 async fn ledger_recreated_before_commit_is_detected() {
-    let name = "fencing-ledger-anew";
+    let name = "fencing-ledger-new";
     let story = Story::with_dead_letters(name, 30).await;
     let held = story.kafka.proxy.hold(gate(END_TXN, 4, Side::Request, &[&story.ledger()]));
     story.create_replay("try", replay_spec(json!({}))).await;
@@ -302,8 +302,8 @@ async fn deleting_ledger_is_unsafe_and_truncated_one_is_lost() {
     set_policy("compact").await;
     let (reason, status) = story.finished("waits").await;
     assert!(["LedgerLost", "SelectionChanged"].contains(&reason.as_str()), "{reason}: {}", message(&status));
-    story.create_replay("refused", replay_spec(json!({}))).await;
-    let (reason, blocked) = story.finished("refused").await;
+    story.create_replay("blocked", replay_spec(json!({}))).await;
+    let (reason, blocked) = story.finished("blocked").await;
     assert_eq!((reason.as_str(), counts(&blocked).0), ("LedgerLost", 0), "{}", message(&blocked));
     let remedy = message(&blocked);
     let command: Vec<_> = remedy.rsplit("kubectl ").next().unwrap_or_default().split(' ').collect();

@@ -12,7 +12,7 @@ use serde_json::json;
 
 #[tokio::test]
 async fn recreated_target_stops_replay() {
-    let name = "replay-anew";
+    let name = "recreated-target-step";
     let story = Story::with_dead_letters(name, 30).await;
     story.create_replay("try", replay_spec(json!({}))).await;
     story.until_sent("try", 10).await;
@@ -25,7 +25,7 @@ async fn recreated_target_stops_replay() {
 
 #[tokio::test]
 async fn deleted_dead_letter_topic_stops_replay() {
-    let name = "replay-dlq-anew";
+    let name = "recreated-dlq-step";
     let story = Story::with_dead_letters(name, 30).await;
     story.create_replay("try", replay_spec(json!({}))).await;
     story.until_sent("try", 10).await;
@@ -37,7 +37,7 @@ async fn deleted_dead_letter_topic_stops_replay() {
 
 #[tokio::test]
 async fn target_recreated_before_commit_counts_batch_as_sent() {
-    let name = "fencing-anew";
+    let name = "recreated-target-commit";
     let story = Story::with_dead_letters(name, 30).await;
     // The claim, the start and the intent take one transaction each, so the fourth is the first batch.
     let held = story.kafka.proxy.hold(gate(END_TXN, 4, Side::Request, &[&story.ledger()]));

@@ -146,7 +146,7 @@ async fn final_status_is_written_once_rbac_is_restored() {
 
 #[tokio::test]
 async fn rejected_status_is_reported_and_replay_continues() {
-    let story = Story::with_dead_letters("control-refused", 30).await;
+    let story = Story::with_dead_letters("status-rejected", 30).await;
     story.start_consumer(accept()).await;
     story.create_replay("try", json!({"messagesPerSecond": 1000})).await;
     story.previewed("try").await;
@@ -160,7 +160,7 @@ async fn rejected_status_is_reported_and_replay_continues() {
     assert!(metrics.contains("kind=\"StatusRefused\""), "{metrics}");
     assert!(metrics.contains("{controller=\"dlqreplay\",outcome=\"Unchanged\"}"), "{metrics}");
     assert_eq!(story.finished("try").await.0, "AllSettled");
-    assert_eq!(story.replayed("control-refused", "try", "read_committed").await.len(), 30);
+    assert_eq!(story.replayed("status-rejected", "try", "read_committed").await.len(), 30);
 }
 
 #[tokio::test]
