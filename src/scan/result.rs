@@ -7,7 +7,7 @@ use super::identity::{MessageSet, SourceOffsets};
 use super::resolve::{Fingerprint, KeyDigest, PayloadSource, Resolution};
 use super::select::misses::Misses;
 use super::selected::Letter;
-use crate::kafka::offset_set::{OffsetSet, PartitionSets, by_partition};
+use crate::kafka::offset_set::{PartitionSets, by_partition};
 use crate::kafka::{Coordinates, TopicPartition};
 use crate::ledger::dead_letter::{Cause, DeadLetter};
 use std::collections::{BTreeMap, HashMap};
@@ -532,7 +532,8 @@ mod tests {
         let replaced = Resolution { payload: PayloadSource::Unavailable, replaced: true };
         scan.add(dead_letter(5, 2), Findings { resolution: replaced, ..entry(PayloadSource::Unavailable, None) });
         scan.add(dead_letter(6, 3), Findings { too_large: true, ..entry(PayloadSource::Original, None) });
-        let only = |offset: i64| BTreeMap::from([(0, [offset].into_iter().collect::<OffsetSet>())]);
+        let only =
+            |offset: i64| BTreeMap::from([(0, [offset].into_iter().collect::<crate::kafka::offset_set::OffsetSet>())]);
         assert_eq!((scan.unavailable, scan.replaced, scan.too_large), (only(4), only(5), only(6)));
     }
 

@@ -194,7 +194,7 @@ async fn oauth_errors_are_reported_until_fixed() {
             "client",
             with(good.clone(), &[("/sasl/secret/name", json!("other-client"))]),
             "KafkaAuthFailed",
-            "invalid_client (who are you?)",
+            "invalid_client (unknown client)",
         ),
         (
             "token-ca",

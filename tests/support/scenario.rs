@@ -222,7 +222,7 @@ impl Story {
             "spec": {
                 "matchConstraints": {"resourceRules": [rule]},
                 // The policy also rejects every dry run, which shows when it has taken effect.
-                "validations": [{"expression": format!("!({expression}) && !request.?dryRun.orValue(false)"), "message": "not with these figures"}],
+                "validations": [{"expression": format!("!({expression}) && !request.?dryRun.orValue(false)"), "message": "rejected by the test policy"}],
             },
         });
         let labels = json!({"matchLabels": {"kubernetes.io/metadata.name": self.namespace}});

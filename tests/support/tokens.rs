@@ -66,7 +66,7 @@ async fn issue_token(State(tokens): State<Tokens>, request: Request) -> Response
         return "<html>Welcome</html>".into_response();
     }
     if !is_authenticated {
-        let body = json!({"error": "invalid_client", "error_description": "who are you?"});
+        let body = json!({"error": "invalid_client", "error_description": "unknown client"});
         return (StatusCode::UNAUTHORIZED, body.to_string()).into_response();
     }
     tokens.requests.lock().expect("no panic while locked").push(form);
