@@ -6,5 +6,5 @@ pub mod resolver;
 pub mod strimzi;
 
 pub use error::ConnectError;
-pub use pool::Clusters;
-pub use resolver::Connections;
+pub use pool::AdminPool;
+pub use resolver::ConnectionResolver;

@@ -26,14 +26,14 @@ mod steps;
 
 use self::accounting::Account;
 use self::canary::Verdict;
-pub use self::counts::{Figures, Outstanding};
+pub use self::counts::{Outstanding, StepCounts};
 use self::error::{ErrorAction, RunError};
 pub use self::job::Job;
-use self::ownership::claim::{OwnError, Owner};
+use self::ownership::claim::{Owner, OwnershipError};
 use self::progress::StatusReporter;
 pub use self::requests::{DlqState, Requests};
-use self::send::route::Limits;
-pub use self::send::route::{BATCH_BYTES, Route, TargetPartitions};
+use self::send::route::LimitsByTopic;
+pub use self::send::route::{DEFAULT_MAX_MESSAGE_BYTES, Route, TargetPartitions};
 use self::settle::returns::SentIndex;
 use self::state::{Ending, Phase};
 use self::steps::ActiveSteps;
@@ -51,9 +51,9 @@ use tokio::sync::watch::{Receiver, Sender};
 /// How long to wait before retrying after a Kafka error.
 const RETRY_INTERVAL: Duration = Duration::from_secs(2);
 
-pub const BEGINNING: &str = "preparing to send";
-pub const DISMISSING: &str = "about to mark the messages as handled; nothing is sent";
-pub const RECOVERING: &str = "determining what an earlier owner sent";
+pub const STARTING_MESSAGE: &str = "preparing to send";
+pub const DISMISSING_MESSAGE: &str = "about to mark the messages as handled; nothing is sent";
+pub const RECOVERING_MESSAGE: &str = "determining what an earlier owner sent";
 
 /// The current or final status of a replay.
 #[derive(Clone, Debug)]
@@ -62,7 +62,7 @@ pub struct Snapshot {
     pub message: String,
     pub account: Account,
     /// `None` if this run has no steps, for example because another owner ran them.
-    pub figures: Option<Figures>,
+    pub step_counts: Option<StepCounts>,
     /// Whether a group's offsets are checked for settlement.
     pub is_checked: bool,
     /// Set once the replay has finished, if this run watched everything that was sent.
@@ -85,7 +85,7 @@ pub enum StopReason {
 /// Runs a replay until it finishes, is handed over, or the lease is lost.
 pub async fn run(job: Job, requests: Receiver<Requests>, snapshots: Sender<Option<Snapshot>>) -> StopReason {
     let progress = StatusReporter::new(snapshots, job.is_cancelled);
-    let place = job.place.clone();
+    let place = job.location.clone();
     let targets = job.targets();
     let mut run = Run::new(job, requests.clone(), progress.clone());
     tokio::select! {
@@ -103,7 +103,7 @@ struct Run {
     /// The target offset of every sent message.
     index: SentIndex,
     /// The targets' size limits, as of the last time ownership was acquired.
-    limits: Limits,
+    limits: LimitsByTopic,
     /// `None` until ownership is acquired, and again after any producer error.
     owner: Option<Owner>,
     phase: Phase,
@@ -115,14 +115,14 @@ struct Run {
 
 impl Run {
     fn new(mut job: Job, requests: Receiver<Requests>, progress: Arc<StatusReporter>) -> Self {
-        let (account, index) = std::mem::take(&mut job.known);
+        let (account, index) = std::mem::take(&mut job.prior_progress);
         Self {
             job,
             requests,
             progress,
             account,
             index,
-            limits: Limits::default(),
+            limits: LimitsByTopic::default(),
             owner: None,
             phase: Phase::Starting,
             has_stale_term: false,
@@ -132,19 +132,19 @@ impl Run {
 
     /// Calls `advance` until the task can stop, and handles its errors.
     async fn drive(&mut self) -> StopReason {
-        if self.job.begun {
-            self.publish(Reason::Recovering, RECOVERING.into());
+        if self.job.is_started {
+            self.publish(Reason::Recovering, RECOVERING_MESSAGE.into());
         } else if self.job.start.dismisses {
-            self.publish(Reason::Dismissing, DISMISSING.into());
+            self.publish(Reason::Dismissing, DISMISSING_MESSAGE.into());
         } else {
-            self.publish(Reason::Sending, BEGINNING.into());
+            self.publish(Reason::Sending, STARTING_MESSAGE.into());
         }
         loop {
             let error = match self.advance().await {
                 Ok(stop) => return stop,
                 Err(error) => error,
             };
-            let has_started = self.job.begun || self.phase.has_started();
+            let has_started = self.job.is_started || self.phase.has_started();
             if !has_started && let Some(message) = error.not_fenceable_message() {
                 self.phase.end(Ending { reason: Reason::Blocked, message, needs_ledger_entry: false });
                 continue;
@@ -204,7 +204,7 @@ impl Run {
     /// Commits ledger entries. After an error the producer is gone, so ownership has to be acquired again.
     async fn record(&mut self, entries: Vec<Entry>) -> Result<(), RunError> {
         let _operation = self.progress.begin_operation("writing to the ledger");
-        let Some(owner) = self.owner.take() else { return Err(OwnError::LeaseLost.into()) };
+        let Some(owner) = self.owner.take() else { return Err(OwnershipError::LeaseLost.into()) };
         self.owner = Some(owner.record(entries).await?);
         Ok(())
     }
@@ -296,7 +296,7 @@ impl Run {
         if let Some(steps) = self.phase.steps_mut() {
             steps.note_missed_poll();
         }
-        let unwritable = progress::find_unwritable(&self.job.place.admin, self.written_topics()).await;
+        let unwritable = progress::find_unwritable(&self.job.location.admin, self.written_topics()).await;
         let (reason, cause) = if let Some(topics) = unwritable {
             (Reason::DLQNotReady, format!("no longer authorized to write to {topics}: grant Write again"))
         } else if error.kind() == ErrorKind::Denied || error.action() == ErrorAction::LostLease {
@@ -320,7 +320,7 @@ impl Run {
         self.progress.note_error_reported();
         self.sleep(RETRY_INTERVAL).await;
         // If the credentials changed, the producer has to be recreated along with the other connections.
-        if self.job.place.renew() {
+        if self.job.location.refresh_connection() {
             self.owner = None;
         }
     }
@@ -328,7 +328,7 @@ impl Run {
     /// The ledger topic and the target topics.
     fn written_topics(&self) -> BTreeSet<String> {
         let targets = if self.job.start.dismisses { BTreeSet::new() } else { self.job.targets() };
-        targets.into_iter().chain([self.job.place.ledger.topic.clone()]).collect()
+        targets.into_iter().chain([self.job.location.ledger.topic.clone()]).collect()
     }
 
     /// Sleeps for `duration`, or until the requests change.
@@ -342,8 +342,8 @@ impl Run {
             reason,
             message,
             account: self.account.clone(),
-            figures: self.phase.steps().map(ActiveSteps::counts),
-            is_checked: self.job.settler.is_some(),
+            step_counts: self.phase.steps().map(ActiveSteps::counts),
+            is_checked: self.job.settling_group.is_some(),
             outstanding: if reason.is_final() { self.outstanding() } else { None },
             is_unconfirmed: false,
         });

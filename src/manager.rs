@@ -2,7 +2,7 @@
 //! gracefully on SIGTERM.
 
 use crate::api::{DLQReplay, ShareGroupDLQ};
-use crate::connect::{Clusters, Connections};
+use crate::connect::{AdminPool, ConnectionResolver};
 use crate::controllers::context::Context;
 use crate::controllers::share_group_dlq;
 use crate::controllers::{query, replay};
@@ -70,12 +70,12 @@ pub async fn run(config: Config) -> Result<(), RunError> {
     let server = health::serve(listener, health.clone(), metrics.clone());
     let manager = Manager {
         client,
-        watching,
+        watch_client: watching,
         identity,
         metrics,
         health,
-        clusters: Clusters::default(),
-        connections: Connections::new(config.resync()),
+        clusters: AdminPool::default(),
+        connections: ConnectionResolver::new(config.resync()),
         corrections: Corrections::default(),
         ownerships: Ownerships::default(),
         config,
@@ -131,15 +131,15 @@ fn unique_identity() -> String {
 
 struct Manager {
     client: Client,
-    watching: Client,
+    watch_client: Client,
     config: Config,
     identity: String,
     metrics: Metrics,
     health: Health,
-    clusters: Clusters,
+    clusters: AdminPool,
     corrections: Corrections,
     ownerships: Ownerships,
-    connections: Connections,
+    connections: ConnectionResolver,
 }
 
 impl Manager {
@@ -207,7 +207,7 @@ impl Manager {
     async fn lead(&self, mut term: Term<'_>, shutdown: &Shutdown) -> Result<(), RunError> {
         let context = Arc::new(self.context(&term));
         tracing::info!(term = context.leadership.term(), "leading");
-        self.metrics.leads(true);
+        self.metrics.set_leader(true);
         let mut controllers = start(&context, shutdown);
         let lost = tokio::select! {
             () = term.renew_until_lost() => true,
@@ -216,7 +216,7 @@ impl Manager {
         };
         // Abort whatever still runs: at once after losing the lease, and after the grace period on SIGTERM.
         controllers.shutdown().await;
-        self.metrics.leads(false);
+        self.metrics.set_leader(false);
         if lost {
             tracing::warn!("no longer the leader");
             return Ok(());
@@ -228,7 +228,7 @@ impl Manager {
     fn context(&self, term: &Term<'_>) -> Context {
         Context {
             client: self.client.clone(),
-            watching: self.watching.clone(),
+            watch_client: self.watch_client.clone(),
             config: self.config.clone(),
             leadership: term.leadership(),
             events: Events::new(self.client.clone(), &self.identity, self.metrics.clone()),

@@ -5,7 +5,7 @@ pub mod internal_topics;
 pub mod location;
 pub mod loss;
 
-use self::location::{Connector, Place, Services, Way};
+use self::location::{Connector, QueueHandle, Services, SharedKafkaSpec};
 use crate::api::{ACCEPT_LEDGER, ShareGroupDLQ, SourceStatus};
 use crate::kafka::TopicId;
 use crate::kafka::admin::Admin;
@@ -24,7 +24,7 @@ pub struct Queue {
     pub dead_letter_topic: String,
     pub group: String,
     /// The Kafka cluster ID, or empty if it is not known yet.
-    pub cluster: String,
+    pub cluster_id: String,
     /// The recorded IDs of the topics that the group reads.
     pub sources: Vec<SourceStatus>,
     /// The ledger's topic ID when it was last seen.
@@ -50,13 +50,13 @@ impl Queue {
             admin: services.clusters.admin(&settings),
             settings,
             connector: Connector {
-                context: Arc::new(services),
+                services: Arc::new(services),
                 namespace: dlq.namespace().unwrap_or_default(),
-                way: Way::new(dlq.spec.kafka.clone()),
+                spec: SharedKafkaSpec::new(dlq.spec.kafka.clone()),
             },
             dead_letter_topic,
             group: dlq.spec.group_id.clone(),
-            cluster: broker.and_then(|broker| broker.cluster_id.clone()).unwrap_or_default(),
+            cluster_id: broker.and_then(|broker| broker.cluster_id.clone()).unwrap_or_default(),
             sources: status.sources.clone(),
             recorded_ledger_id: broker.and_then(|broker| broker.ledger_topic_id.clone()),
             accepted_ledger_id: dlq.annotations().get(ACCEPT_LEDGER).cloned(),
@@ -65,11 +65,11 @@ impl Queue {
     }
 
     /// Binds the queue to a ledger and to one incarnation of its dead-letter topic.
-    pub fn bind(&self, ledger: Ledger, dead_letter_topic: TopicId) -> Place {
-        Place {
+    pub fn bind(&self, ledger: Ledger, dead_letter_topic: TopicId) -> QueueHandle {
+        QueueHandle {
             admin: self.admin.clone(),
             settings: self.settings.clone(),
-            source: self.connector.clone(),
+            connector: self.connector.clone(),
             ledger,
             dead_letter_topic,
         }

@@ -18,12 +18,12 @@ pub mod telemetry;
 pub use backoff::backoff;
 pub use config::{Config, LogFormat};
 pub use events::Events;
-pub use idle_cache::InUse;
+pub use idle_cache::IdleCache;
 pub use leadership::{Leadership, boot_time};
 pub use metrics::{Metrics, Outcome};
 pub use object::{apply_status, set_finalizers};
 pub use shutdown::{Shutdown, Trigger};
-pub use task::{in_own_task, throttled};
+pub use task::{spawn_reconcile, throttled};
 
 use kube::runtime::watcher;
 

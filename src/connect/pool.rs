@@ -2,15 +2,15 @@
 
 use crate::kafka::admin::Admin;
 use crate::kafka::settings::Settings;
-use crate::runtime::InUse;
+use crate::runtime::IdleCache;
 
 /// Clones share the pool. Idle connections are closed.
 #[derive(Clone, Default)]
-pub struct Clusters(InUse<Settings, Admin>);
+pub struct AdminPool(IdleCache<Settings, Admin>);
 
-impl Clusters {
+impl AdminPool {
     /// Returns the shared connection for these settings. It connects lazily, so this never waits or fails.
     pub fn admin(&self, settings: &Settings) -> Admin {
-        self.0.get_or_put(settings.clone(), || Admin::connect(settings))
+        self.0.get_or_insert_with(settings.clone(), || Admin::connect(settings))
     }
 }

@@ -11,11 +11,11 @@ use super::error::ConnectError;
 use super::strimzi::{self, Listener};
 use crate::api::{self, SaslMechanism};
 use crate::kafka::connection::check_system_roots;
-use crate::kafka::oauth::{self, Issuer};
-use crate::kafka::settings::{Credentials, Hidden, Identity, Mechanism, Sasl, Settings, Tls};
-use crate::runtime::InUse;
+use crate::kafka::oauth::{self, TokenProvider};
+use crate::kafka::settings::{Credentials, Identity, Mechanism, Redacted, Sasl, Settings, Tls};
+use crate::runtime::IdleCache;
 use crate::runtime::cache::Cache;
-use crate::runtime::object::{self, Denial};
+use crate::runtime::object::{self, GetError};
 use k8s_openapi::api::core::v1::Secret;
 use kube::{Api, Client};
 use std::time::Duration;
@@ -24,21 +24,21 @@ use std::time::Duration;
 type Key = (String, String);
 
 /// `None` means that the Secret doesn't exist.
-type SecretResult = Result<Option<Contents>, Denial>;
+type SecretResult = Result<Option<Contents>, GetError>;
 
 /// Resolves connection settings. Clones share the caches.
 #[derive(Clone, Default)]
-pub struct Connections {
+pub struct ConnectionResolver {
     /// The most recently resolved settings.
-    known: InUse<Key, Settings>,
+    last_resolved: IdleCache<Key, Settings>,
     resolved: Cache<Key, Result<Settings, ConnectError>>,
     secrets: Cache<Key, SecretResult>,
 }
 
-impl Connections {
+impl ConnectionResolver {
     /// `resync` is the interval between reconciles of an object.
     pub fn new(resync: Duration) -> Self {
-        Self { known: InUse::with_pauses_of(resync), ..Self::default() }
+        Self { last_resolved: IdleCache::for_interval(resync), ..Self::default() }
     }
 
     /// Returns the current settings, or the previous ones while the API server fails or a Strimzi cluster reports no address.
@@ -71,7 +71,7 @@ impl Connections {
             (None, Some(servers)) => {
                 Settings { tls: secrets.tls(kafka.tls.as_ref()).await?, ..Settings::plaintext(servers.trim()) }
             }
-            (None, None) => return Err(ConnectError::FindConnection),
+            (None, None) => return Err(ConnectError::NoConnection),
         };
         if let Some(sasl) = &kafka.sasl {
             settings.sasl = Some(secrets.sasl(sasl).await?);
@@ -80,15 +80,18 @@ impl Connections {
     }
 
     fn remember(&self, key: &Key, result: Result<Settings, ConnectError>) -> Result<Settings, ConnectError> {
-        match (result, self.known.get(key)) {
-            (Err(error @ (ConnectError::AskApiServer { .. } | ConnectError::AwaitAddress { .. })), Some(previous)) => {
+        match (result, self.last_resolved.get(key)) {
+            (
+                Err(error @ (ConnectError::ApiServerUnavailable { .. } | ConnectError::ListenerNotReady { .. })),
+                Some(previous),
+            ) => {
                 tracing::warn!(namespace = key.0, %error, "using the previous connection settings");
                 Ok(previous)
             }
             // Prefer the previous settings if they are equal, because they hold the current OAuth token.
             (Ok(settings), Some(previous)) if previous == settings => Ok(previous),
             (Ok(settings), _) => {
-                self.known.put(key.clone(), settings.clone());
+                self.last_resolved.insert(key.clone(), settings.clone());
                 Ok(settings)
             }
             (Err(error), _) => Err(error),
@@ -96,8 +99,8 @@ impl Connections {
     }
 
     /// Returns the most recently resolved settings, without any request.
-    pub fn known(&self, namespace: &str, kafka: &api::Kafka) -> Option<Settings> {
-        self.known.get(&key(namespace, kafka))
+    pub fn last_resolved(&self, namespace: &str, kafka: &api::Kafka) -> Option<Settings> {
+        self.last_resolved.get(&key(namespace, kafka))
     }
 }
 
@@ -137,7 +140,7 @@ impl Secrets<'_> {
             trusted.extend(self.cluster_ca(cluster, needs_cluster_ca).await?);
         }
         if needs_cluster_ca && trusted.is_empty() {
-            return Err(ConnectError::AwaitAddress {
+            return Err(ConnectError::ListenerNotReady {
                 cluster: cluster.name.clone(),
                 what: "the certificates",
                 listener: listener.name.clone(),
@@ -153,7 +156,7 @@ impl Secrets<'_> {
             return Ok(None);
         }
         match self.get(strimzi::FIELD, &format!("{}-cluster-ca-cert", cluster.name)).await {
-            Err(ConnectError::FindSecret { .. } | ConnectError::GetLeave { .. }) if !is_needed => Ok(None),
+            Err(ConnectError::SecretNotFound { .. } | ConnectError::Forbidden { .. }) if !is_needed => Ok(None),
             values => values?.all_cas().map(Some),
         }
     }
@@ -189,25 +192,25 @@ impl Secrets<'_> {
             SaslMechanism::ScramSha512 => Mechanism::ScramSha512,
             SaslMechanism::OauthBearer => return self.issuer(sasl, &values).await.map(Sasl::Token),
         };
-        let password = Hidden::new(values.line(&sasl.secret.password_key)?);
+        let password = Redacted::new(values.line(&sasl.secret.password_key)?);
         let username = values.username(&sasl.secret.username_key)?;
         Ok(Sasl::Password(Credentials { mechanism, username, password }))
     }
 
-    async fn issuer(&self, sasl: &api::Sasl, client: &Values) -> Result<Issuer, ConnectError> {
-        let oauth = sasl.oauth.as_ref().ok_or(ConnectError::FindOauth)?;
+    async fn issuer(&self, sasl: &api::Sasl, client: &Values) -> Result<TokenProvider, ConnectError> {
+        let oauth = sasl.oauth.as_ref().ok_or(ConnectError::OauthMissing)?;
         let url = &oauth.token_endpoint;
         let endpoint =
-            oauth::Endpoint::parse(url).ok_or_else(|| ConnectError::ParseEndpoint { endpoint: url.clone() })?;
+            oauth::Endpoint::parse(url).ok_or_else(|| ConnectError::InvalidEndpoint { endpoint: url.clone() })?;
         let mut tls = Tls::default();
         if endpoint.is_secure() {
             tls.ca = self.ca("spec.kafka.sasl.oauth.caSecret", oauth.ca_secret.as_ref()).await?;
         }
-        Ok(Issuer::new(oauth::Request {
+        Ok(TokenProvider::new(oauth::Request {
             endpoint,
             tls,
             client_id: client.line(&sasl.secret.username_key)?,
-            client_secret: Hidden::new(client.line(&sasl.secret.password_key)?),
+            client_secret: Redacted::new(client.line(&sasl.secret.password_key)?),
             scope: oauth.scope.clone(),
             audience: oauth.audience.clone(),
         }))
@@ -217,15 +220,15 @@ impl Secrets<'_> {
         let read = async { Ok(object::get(&self.api, secret).await?.map(Contents::from)) };
         match self.cache.get_or_fetch((self.namespace.into(), secret.into()), read).await {
             Ok(Some(contents)) => Ok(Values { field, secret: secret.into(), contents }),
-            Ok(None) => Err(ConnectError::FindSecret { field, secret: secret.into() }),
-            Err(denial) => Err(ConnectError::denied(field, format!("Secret {secret}"), denial)),
+            Ok(None) => Err(ConnectError::SecretNotFound { field, secret: secret.into() }),
+            Err(denial) => Err(ConnectError::from_get_error(field, format!("Secret {secret}"), denial)),
         }
     }
 }
 
 /// Checks that the system roots are usable, for a `field` that names no CA.
 fn system_roots(field: &str) -> Result<(), ConnectError> {
-    check_system_roots().map_err(|source| ConnectError::UseTls { what: field.into(), source })
+    check_system_roots().map_err(|source| ConnectError::InvalidTls { what: field.into(), source })
 }
 
 #[cfg(test)]
@@ -234,11 +237,11 @@ mod tests {
 
     #[test]
     fn transient_error_keeps_the_previous_settings() {
-        let connections = Connections::default();
+        let connections = ConnectionResolver::default();
         let key = ("shop".to_owned(), "{}".to_owned());
-        let denied = |denial| Err(ConnectError::denied("spec.kafka.sasl.secret", "Secret user".into(), denial));
-        let transient = denied(Denial::Trouble("429".into()));
-        let forbidden = denied(Denial::Forbidden("no".into()));
+        let denied = |denial| Err(ConnectError::from_get_error("spec.kafka.sasl.secret", "Secret user".into(), denial));
+        let transient = denied(GetError::Transient("429".into()));
+        let forbidden = denied(GetError::Forbidden("no".into()));
         assert_eq!(connections.remember(&key, transient.clone()), transient, "there are no previous settings");
         let settings = Settings::plaintext("kafka:9092");
         assert_eq!(connections.remember(&key, Ok(settings.clone())), Ok(settings.clone()));

@@ -35,13 +35,13 @@ pub(crate) async fn listener(client: &Client, from: &str, cluster: &StrimziClust
     let namespace = cluster.namespace.as_deref().unwrap_or(from);
     match find(client, namespace, &cluster.name).await? {
         Some(kafka) if namespace == from || allows(&kafka, from) => read(&kafka.data, namespace, cluster),
-        None if namespace == from => Err(ConnectError::FindCluster { cluster: cluster.name.clone() }),
+        None if namespace == from => Err(ConnectError::ClusterNotFound { cluster: cluster.name.clone() }),
         _ => Err(not_allowed(&cluster.name, namespace, from)),
     }
 }
 
 async fn find(client: &Client, namespace: &str, name: &str) -> Result<Option<DynamicObject>, ConnectError> {
-    let denied = |denial| ConnectError::denied(FIELD, format!("Kafka {name}"), denial);
+    let denied = |denial| ConnectError::from_get_error(FIELD, format!("Kafka {name}"), denial);
     for version in VERSIONS {
         // If this API version is not served, the next one may be.
         if let Some(kafka) = object::get(&api(client, namespace, version, "Kafka"), name).await.map_err(denied)? {
@@ -64,11 +64,11 @@ fn not_allowed(name: &str, namespace: &str, from: &str) -> ConnectError {
         "namespace {namespace} has no Kafka {name} that allows namespace {from} to use it. Ask its owner to add {from} to the list in \
          its annotation, or to create the list: kubectl -n {namespace} annotate kafka {name} {ALLOWED_NAMESPACES}={from}"
     );
-    ConnectError::GetLeave { field: FIELD, reason }
+    ConnectError::Forbidden { field: FIELD, reason }
 }
 
 fn read(kafka: &Value, namespace: &str, cluster: &StrimziCluster) -> Result<Listener, ConnectError> {
-    let unusable = |reason: String| ConnectError::FindListener { cluster: cluster.name.clone(), reason };
+    let unusable = |reason: String| ConnectError::ListenerNotFound { cluster: cluster.name.clone(), reason };
     let listeners = list(&kafka["spec"]["kafka"]["listeners"]);
     let name = |listener: &Value| listener["name"].as_str().unwrap_or_default().to_owned();
     let names = || listeners.iter().map(name).collect::<Vec<_>>().join(", ");
@@ -87,7 +87,7 @@ fn read(kafka: &Value, namespace: &str, cluster: &StrimziCluster) -> Result<List
     let status = list(&kafka["status"]["listeners"]).iter().find(|status| name(status) == name(chosen));
     let address = status.and_then(|status| status["bootstrapServers"].as_str()).map(str::to_owned);
     let address = address.or_else(|| service(chosen, namespace, cluster)).ok_or_else(|| {
-        ConnectError::AwaitAddress { cluster: cluster.name.clone(), what: "an address", listener: name(chosen) }
+        ConnectError::ListenerNotReady { cluster: cluster.name.clone(), what: "an address", listener: name(chosen) }
     })?;
     let certificates = status.map(|status| list(&status["certificates"])).unwrap_or_default();
     Ok(Listener {

@@ -2,9 +2,9 @@
 //!
 //! It is separate from the manager, so that controllers know nothing about leader election, probes or signals.
 
-use crate::connect::{Clusters, Connections};
+use crate::connect::{AdminPool, ConnectionResolver};
 use crate::engine::ownership::registry::Ownerships;
-use crate::ledger::Histories;
+use crate::ledger::HistoryCache;
 use crate::queue::corrections::Corrections;
 use crate::queue::location::Services;
 use crate::runtime::{Config, Events, Leadership, Metrics};
@@ -18,15 +18,15 @@ pub struct Context {
     /// For requests, which time out.
     pub client: Client,
     /// For watches, which don't.
-    pub watching: Client,
+    pub watch_client: Client,
     pub config: Config,
     pub leadership: Leadership,
     pub events: Events,
     pub metrics: Metrics,
-    pub clusters: Clusters,
-    pub connections: Connections,
+    pub clusters: AdminPool,
+    pub connections: ConnectionResolver,
     pub corrections: Corrections,
-    pub histories: Histories,
+    pub histories: HistoryCache,
     pub ownerships: Ownerships,
 }
 
@@ -55,13 +55,18 @@ impl Context {
         K::DynamicType: Default,
     {
         if self.config.namespaces.is_empty() {
-            return vec![Api::all(self.watching.clone())];
+            return vec![Api::all(self.watch_client.clone())];
         }
-        self.config.namespaces.iter().map(|namespace| Api::namespaced(self.watching.clone(), namespace)).collect()
+        self.config.namespaces.iter().map(|namespace| Api::namespaced(self.watch_client.clone(), namespace)).collect()
     }
 
     /// Reports an object that can't be deserialized. `controller` is also the kind's name in kubectl.
-    pub fn tell_broken<K: Resource<DynamicType = ()>>(&self, controller: &str, broken: &K, error: &InvalidObject) {
+    pub fn report_invalid_object<K: Resource<DynamicType = ()>>(
+        &self,
+        controller: &str,
+        broken: &K,
+        error: &InvalidObject,
+    ) {
         let name = broken.name_any();
         let namespace = broken.namespace().unwrap_or_default();
         let note = format!(

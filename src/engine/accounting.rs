@@ -26,10 +26,10 @@ pub struct Account {
     /// Marked as handled.
     pub dismissed: PartitionSets,
     /// The final counts, if the ledger already has the end of the replay.
-    pub at_end: BTreeMap<String, u64>,
+    pub final_counts: BTreeMap<String, u64>,
     returned: BTreeSet<(i32, i64)>,
     /// The first returned messages, for the status.
-    pub told: Vec<Returned>,
+    pub listed_returns: Vec<Returned>,
 }
 
 impl Account {
@@ -38,10 +38,10 @@ impl Account {
     }
 
     /// Updates the account from the ledger and returns the committed moves that it did not have yet.
-    pub fn learn<'h>(&mut self, history: &'h ReplayHistory, index: &mut SentIndex) -> Vec<&'h Move> {
+    pub fn update_from_ledger<'h>(&mut self, history: &'h ReplayHistory, index: &mut SentIndex) -> Vec<&'h Move> {
         self.in_doubt.clear();
         let contains = |sets: &PartitionSets, moved: &Move| {
-            moved.letters.iter().all(|letter| by_partition::contains(sets, moved.letter_partition, letter))
+            moved.dlq_offsets.iter().all(|letter| by_partition::contains(sets, moved.dlq_partition, letter))
         };
         let moves = history.outcomes.iter().flat_map(|outcome| &outcome.moves);
         let new_moves: Vec<_> = moves.filter(|moved| !contains(&self.sent, moved)).collect();
@@ -50,7 +50,7 @@ impl Account {
             index.add(moved);
         }
         // An uncertain message never settles, but it can return.
-        let previously_uncertain = std::mem::replace(&mut self.uncertain, history.uncertain_letters());
+        let previously_uncertain = std::mem::replace(&mut self.uncertain, history.uncertain_offsets());
         let uncertain = history.uncertain.iter().flat_map(|uncertain| &uncertain.moves);
         uncertain.filter(|moved| !contains(&previously_uncertain, moved)).for_each(|moved| index.add(moved));
         by_partition::add(&mut self.skipped, &history.skipped());
@@ -59,7 +59,7 @@ impl Account {
     }
 
     pub fn add_sent(&mut self, moved: &Move) {
-        self.sent.entry(moved.letter_partition).or_default().union_with(&moved.letters);
+        self.sent.entry(moved.dlq_partition).or_default().union_with(&moved.dlq_offsets);
     }
 
     pub fn add_skipped(&mut self, skipped: &PartitionSets) {
@@ -69,8 +69,8 @@ impl Account {
     /// Counts each message once, even if it returns more than once.
     pub fn add_returned(&mut self, returned: Vec<Returned>) {
         for message in returned {
-            if self.returned.insert(message.letter) && self.told.len() < MAX_LISTED_RETURNS {
-                self.told.push(message);
+            if self.returned.insert(message.replayed) && self.listed_returns.len() < MAX_LISTED_RETURNS {
+                self.listed_returns.push(message);
             }
         }
     }
@@ -82,7 +82,7 @@ impl Account {
     /// The sent messages that have not returned.
     pub fn not_returned(&self) -> PartitionSets {
         let mut letters = self.sent.clone();
-        by_partition::subtract(&mut letters, &by_partition::of(self.returned.iter().copied()));
+        by_partition::subtract(&mut letters, &by_partition::from_pairs(self.returned.iter().copied()));
         letters
     }
 
@@ -95,10 +95,10 @@ impl Account {
     }
 
     /// The progress of earlier owners. `skipped_at_start` counts the messages already known to be unsendable at the start.
-    pub fn already(&self, history: &ReplayHistory, skipped_at_start: u64) -> PriorProgress {
+    pub fn prior_progress(&self, history: &ReplayHistory, skipped_at_start: u64) -> PriorProgress {
         let in_step = history.intent.as_ref().map_or(0, |intent| {
             let outcomes = history.outcomes.iter().filter(|outcome| outcome.step == intent.step);
-            outcomes.flat_map(|outcome| &outcome.moves).map(|moved| moved.letters.len()).sum()
+            outcomes.flat_map(|outcome| &outcome.moves).map(|moved| moved.dlq_offsets.len()).sum()
         });
         PriorProgress {
             sent: count(&self.sent),
@@ -119,6 +119,6 @@ pub fn target_offsets<'m>(
 
 /// The first unused batch number. An outcome that reused a number would replace the earlier one in the ledger, and that
 /// batch's messages would be sent again.
-pub fn next_slice(history: &ReplayHistory) -> u32 {
-    history.outcomes.iter().map(|outcome| outcome.slice + 1).max().unwrap_or(0)
+pub fn next_batch_number(history: &ReplayHistory) -> u32 {
+    history.outcomes.iter().map(|outcome| outcome.batch + 1).max().unwrap_or(0)
 }

@@ -12,7 +12,7 @@ pub mod step_size;
 mod tests;
 
 use self::step_size::PreviousStep;
-use super::settle::offsets::{Cause, Standing};
+use super::settle::offsets::{Cause, Settlement};
 use crate::api::StepVerdict;
 use crate::runtime::Millis;
 
@@ -29,7 +29,7 @@ pub struct Policy {
     /// Whether to send everything in one step instead of in growing steps.
     pub all_at_once: bool,
     /// The maximum number of records per partition in one transaction. `None` if no share group reads the target.
-    pub most_in_partition: Option<usize>,
+    pub max_per_partition: Option<usize>,
 }
 
 /// The user's current controls.
@@ -45,14 +45,14 @@ pub struct Observation {
     /// How many messages have returned as dead letters, across all steps.
     pub returned: u64,
     /// The settlement state of the current step.
-    pub standing: Standing,
+    pub current: Settlement,
     /// The settlement state of all earlier steps. The rest of a partly settled step may settle later, or never.
-    pub earlier: Standing,
+    pub earlier: Settlement,
     /// Whether the dead-letter topic and the group are configured correctly. While they are not, a failed message could be
     /// lost, so nothing is sent or judged.
     pub dlq_ready: bool,
     /// Whether the time since the last poll is added to the step's deadline, because Kafka or a consumer was unavailable.
-    pub blind: bool,
+    pub extends_deadline: bool,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -190,7 +190,7 @@ impl Canary {
             let left_out = prior.left_out;
             canary.step = Some(Step { sent: prior.sent, left_out, ..Step::begin(number, selected, now) });
             canary.phase = Phase::Sending;
-            canary.record_slice(0, 0, now);
+            canary.record_batch(0, 0, now);
         } else if sent > 0 {
             let deadline = now + policy.step_timeout;
             canary.step = Some(Step { sent, deadline: Some(deadline), ..Step::begin(number, sent, now) });
@@ -234,7 +234,7 @@ impl Canary {
         if request.cancel {
             return self.finish(Verdict::Cancelled, Some(StepVerdict::Cancelled));
         }
-        if observation.standing.expired + observation.earlier.expired > 0 {
+        if observation.current.expired + observation.earlier.expired > 0 {
             return self.finish(Verdict::Expired, Some(StepVerdict::Expired));
         }
         match self.phase.clone() {
@@ -248,14 +248,14 @@ impl Canary {
     }
 
     /// Starts the step that `Action::BeginStep` asked for.
-    pub fn record_begun(&mut self, number: u32, size: u64, now: Millis) {
+    pub fn record_step_started(&mut self, number: u32, size: u64, now: Millis) {
         self.step = Some(Step::begin(number, size, now));
         self.phase = Phase::Sending;
         self.unsent_step = None;
     }
 
     /// Counts a committed batch. `left_out` counts its messages that were unsendable or became uncertain.
-    pub fn record_slice(&mut self, sent: u64, left_out: u64, now: Millis) {
+    pub fn record_batch(&mut self, sent: u64, left_out: u64, now: Millis) {
         self.sent += sent;
         self.left_out += left_out;
         let Some(step) = self.step.as_mut().filter(|step| step.end.is_none()) else { return };
@@ -280,9 +280,9 @@ impl Canary {
     fn update_step(&mut self, observation: &Observation) {
         let returned = observation.returned.saturating_sub(self.returned_before);
         if let Some(step) = self.step.as_mut().filter(|step| step.end.is_none()) {
-            step.settled = observation.standing.settled.min(step.sent);
+            step.settled = observation.current.settled.min(step.sent);
             step.returned = returned;
-            step.group_was_empty |= observation.standing.group_was_empty;
+            step.group_was_empty |= observation.current.group_was_empty;
         }
     }
 
@@ -336,10 +336,10 @@ impl Canary {
             return self.finish(Verdict::SentWithoutCheck, Some(StepVerdict::Unchecked));
         }
         let watch = if request.suspend { Action::Pause } else { Action::Watch };
-        if observation.dlq_ready && observation.standing.pending == 0 {
+        if observation.dlq_ready && observation.current.pending == 0 {
             return self.close_step(StepVerdict::Settled, observation, request);
         }
-        if !observation.dlq_ready || observation.blind {
+        if !observation.dlq_ready || observation.extends_deadline {
             // Time in which a failure could have been lost, or nothing was observed, does not count against the deadline.
             let action = if observation.dlq_ready { watch } else { Action::Hold };
             return self.keep_waiting(deadline + (now - last_observation).max(0), now, action);
@@ -352,7 +352,7 @@ impl Canary {
     }
 
     fn timed_out(&mut self, observation: &Observation, request: Request, deadline: Millis, now: Millis) -> Action {
-        let standing = &observation.standing;
+        let standing = &observation.current;
         if standing.settled == 0 {
             let verdict =
                 if standing.none_processed { Verdict::NoneSettled } else { Verdict::Unsettled(standing.cause.clone()) };

@@ -5,7 +5,7 @@ use crate::kafka::offset_set::PartitionSets;
 
 /// The settlement counts and steps shown in the status.
 #[derive(Clone, Debug, Default)]
-pub struct Figures {
+pub struct StepCounts {
     pub settled: u64,
     pub expired: u64,
     pub step: Option<Step>,

@@ -1,8 +1,8 @@
 //! Dismisses the frozen selection: the messages are marked as handled in the ledger, and nothing is sent. Each ledger entry
 //! is self-contained, so after a crash the next owner continues with the remaining messages.
 
-use super::send::dead_letters::{Letters, PendingLetter};
-use super::send::moves::Ids;
+use super::send::dead_letters::{DeadLetterReader, PendingDeadLetter};
+use super::send::moves::TopicIds;
 use super::steps::POLL_INTERVAL;
 use super::{Run, RunError};
 use crate::api::outcome::Reason;
@@ -10,7 +10,7 @@ use crate::kafka::offset_set::by_partition::{self, count};
 use crate::kafka::offset_set::{OffsetSet, PartitionSets};
 use crate::ledger::{Dismissal, Dismissed, Entry};
 use crate::runtime::now;
-use crate::runtime::plural::agreeing;
+use crate::runtime::plural::pluralize;
 use std::collections::BTreeMap;
 
 /// The maximum number of dead letters in one ledger entry.
@@ -18,7 +18,7 @@ const MAX_PER_ENTRY: usize = 20_000;
 
 /// A running dismissal.
 pub(super) struct ActiveDismissal {
-    pub letters: Letters,
+    pub letters: DeadLetterReader,
     /// The number of the next ledger entry.
     pub next_entry: u32,
 }
@@ -45,7 +45,7 @@ impl Run {
         self.publish(Reason::Dismissing, format!("{done} of {selected} marked as handled; nothing is sent"));
         let Some(dismissing) = self.phase.dismissal_mut() else { return Ok(()) };
         let operation = self.progress.begin_operation("reading the dead letters");
-        while dismissing.letters.read_towards(MAX_PER_ENTRY).await? {
+        while dismissing.letters.read_step(MAX_PER_ENTRY).await? {
             self.progress.note_response();
         }
         let pending = dismissing.letters.peek(0, MAX_PER_ENTRY).await?;
@@ -57,12 +57,12 @@ impl Run {
             let message = format!(
                 "{done} <message is|messages are> marked as handled: nothing is sent, and later previews skip <it|them> unless selection.includeReplayed is set"
             );
-            self.end_with(Reason::Dismissed, agreeing(done, &message));
+            self.end_with(Reason::Dismissed, pluralize(done, &message));
             return Ok(());
         }
         let number = dismissing.next_entry;
         let entry = dismissal_entry(&self.job.start.uid, number, &pending, self.job.route.topic_ids());
-        let marked = entry.all_letters();
+        let marked = entry.dlq_offsets();
         let letters = pending.len();
         self.record(vec![Entry::Dismissed(entry)]).await?;
         by_partition::add(&mut self.account.dismissed, &marked);
@@ -74,42 +74,42 @@ impl Run {
     }
 }
 
-fn dismissal_entry(uid: &str, number: u32, pending: &[PendingLetter], ids: Ids<'_>) -> Dismissed {
+fn dismissal_entry(uid: &str, number: u32, pending: &[PendingDeadLetter], ids: TopicIds<'_>) -> Dismissed {
     let mut by_source = BTreeMap::new();
     let mut gone = PartitionSets::new();
-    for PendingLetter { partition, offset, found } in pending {
+    for PendingDeadLetter { partition, offset, parsed: found } in pending {
         let Ok(found) = found else {
             gone.entry(*partition).or_default().insert(*offset);
             continue;
         };
-        let source = found.letter.source.topic_partition();
+        let source = found.dead_letter.source.topic_partition();
         let source_id = ids.source_id(&source.topic, *partition, *offset);
         let dismissal = by_source.entry((*partition, source.clone(), source_id)).or_insert_with(|| Dismissal {
-            letter_partition: *partition,
-            letters: OffsetSet::default(),
+            dlq_partition: *partition,
+            dlq_offsets: OffsetSet::default(),
             source,
             source_id,
             source_offsets: OffsetSet::default(),
         });
-        dismissal.letters.insert(*offset);
-        dismissal.source_offsets.insert(found.letter.source.offset);
+        dismissal.dlq_offsets.insert(*offset);
+        dismissal.source_offsets.insert(found.dead_letter.source.offset);
     }
-    Dismissed { uid: uid.into(), number, letters: by_source.into_values().collect(), gone, at: now() }
+    Dismissed { uid: uid.into(), number, dismissals: by_source.into_values().collect(), gone, at: now() }
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::engine::send::dead_letters::Found;
-    use crate::engine::send::unsendable::Why;
+    use crate::engine::send::dead_letters::ParsedDeadLetter;
+    use crate::engine::send::unsendable::UnsendableReason;
     use crate::kafka::{Coordinates, TopicId, TopicPartition};
     use crate::ledger::dead_letter::Cause;
-    use crate::scan::selected::Letter;
+    use crate::scan::selected::SelectedDeadLetter;
     use std::sync::Arc;
 
-    fn pending(offset: i64, source: Option<(i32, i64)>) -> PendingLetter {
+    fn pending(offset: i64, source: Option<(i32, i64)>) -> PendingDeadLetter {
         let found = source.map(|(partition, at)| {
-            let letter = Letter {
+            let letter = SelectedDeadLetter {
                 partition: 0,
                 offset,
                 timestamp: 0,
@@ -117,23 +117,24 @@ mod tests {
                 cause: Cause::Rejected,
                 deliveries: None,
                 attempt: 1,
-                has_copy: false,
+                has_embedded_payload: false,
                 error_headers: Default::default(),
             };
-            Found { letter: Arc::new(letter), copy: None }
+            ParsedDeadLetter { dead_letter: Arc::new(letter), embedded: None }
         });
-        PendingLetter { partition: 0, offset, found: found.ok_or(Why::LoseLetter) }
+        PendingDeadLetter { partition: 0, offset, parsed: found.ok_or(UnsendableReason::DeadLetterDeleted) }
     }
 
     #[test]
     fn entry_groups_dead_letters_by_source() {
         let topics = BTreeMap::from([("orders".to_string(), TopicId::from_u128(4))]);
         let all = [pending(0, Some((1, 30))), pending(1, Some((2, 7))), pending(2, Some((1, 9))), pending(3, None)];
-        let entry = dismissal_entry("u", 5, &all, Ids { topics: &topics, replaced: &PartitionSets::new() });
-        assert_eq!((entry.number, entry.letters.len()), (5, 2));
-        let first = &entry.letters[0];
+        let entry =
+            dismissal_entry("u", 5, &all, TopicIds { topics: &topics, source_recreated: &PartitionSets::new() });
+        assert_eq!((entry.number, entry.dismissals.len()), (5, 2));
+        let first = &entry.dismissals[0];
         assert_eq!((&first.source, first.source_id), (&TopicPartition::new("orders", 1), TopicId::from_u128(4)));
-        assert_eq!((first.letters.to_ranges(), first.source_offsets.to_ranges()), ("0,2".into(), "9,30".into()));
-        assert_eq!(entry.all_letters()[&0].to_ranges(), "0-3", "a deleted dead letter counts as dismissed");
+        assert_eq!((first.dlq_offsets.to_ranges(), first.source_offsets.to_ranges()), ("0,2".into(), "9,30".into()));
+        assert_eq!(entry.dlq_offsets()[&0].to_ranges(), "0-3", "a deleted dead letter counts as dismissed");
     }
 }

@@ -1,30 +1,30 @@
 //! The errors of a run, their classification, and how the run reacts to each.
 
-use super::ownership::claim::OwnError;
+use super::ownership::claim::OwnershipError;
 use super::ownership::recovery::RecoveryError;
-use super::send::batch::SliceError;
-use super::send::dead_letters::LettersError;
-use super::send::route::FindTargetError;
+use super::send::batch::BuildBatchError;
+use super::send::dead_letters::ReadDeadLettersError;
+use super::send::route::UnknownTargetError;
 use super::send::unsendable::{self, Unsendable};
 use super::settle::sampler::WatchError;
 use crate::api::outcome::Reason;
 use crate::kafka::ErrorKind;
-use crate::kafka::admin::Refusal;
-use crate::kafka::sender::Refused;
+use crate::kafka::admin::BrokerError;
+use crate::kafka::sender::Rejection;
 use crate::ledger::LedgerError;
 
 #[derive(Debug, thiserror::Error)]
 pub enum RunError {
     #[error(transparent)]
-    Ownership(#[from] OwnError),
+    Ownership(#[from] OwnershipError),
     #[error(transparent)]
     Watch(#[from] WatchError),
     #[error(transparent)]
-    DeadLetters(#[from] LettersError),
+    DeadLetters(#[from] ReadDeadLettersError),
     #[error(transparent)]
-    Batch(#[from] SliceError),
+    Batch(#[from] BuildBatchError),
     #[error(transparent)]
-    Routing(#[from] FindTargetError),
+    Routing(#[from] UnknownTargetError),
     #[error("{}", unsendable::explain(messages))]
     Unsendable { messages: Vec<Unsendable> },
     /// A broker rejected one record of a batch. The run continues at once, to identify the record and skip it or fail.
@@ -49,8 +49,8 @@ pub enum ErrorAction {
 impl RunError {
     /// The cause and remedy to report if a missing ACL on the transactional ID prevents fencing.
     pub fn not_fenceable_message(&self) -> Option<String> {
-        let Self::Ownership(OwnError::Send(error)) = self else { return None };
-        let transactional_id = error.lacks_id()?;
+        let Self::Ownership(OwnershipError::Send(error)) = self else { return None };
+        let transactional_id = error.denied_transactional_id()?;
         Some(format!(
             "NotFenceable: not authorized to use the transactional id {transactional_id}, so nothing is sent; grant Write and Describe on transactional ids with the prefix redrive. to the ShareGroupDLQ's Kafka user, then create a new DLQReplay"
         ))
@@ -59,9 +59,9 @@ impl RunError {
     /// The topic whose deletion or recreation caused the error, if any.
     pub fn lost_topic(&self) -> Option<&str> {
         match self {
-            Self::Watch(WatchError::LoseTopic { topic })
-            | Self::DeadLetters(LettersError::LoseTopic { topic })
-            | Self::Batch(SliceError::ReadLetters(LettersError::LoseTopic { topic }))
+            Self::Watch(WatchError::TopicLost { topic })
+            | Self::DeadLetters(ReadDeadLettersError::TopicGone { topic })
+            | Self::Batch(BuildBatchError::ReadDeadLetters(ReadDeadLettersError::TopicGone { topic }))
             | Self::RecordsLost { topic } => Some(topic),
             _ => None,
         }
@@ -87,7 +87,7 @@ impl RunError {
         match self {
             _ if self.lost_topic().is_some() => End(Reason::TargetChanged),
             Self::Ownership(error) => ownership_action(error),
-            Self::Watch(WatchError::MissDeadLetters { .. }) => End(Reason::Unsettled),
+            Self::Watch(WatchError::DeadLettersMissed { .. }) => End(Reason::Unsettled),
             Self::RecordsLost { .. } => End(Reason::TargetChanged),
             Self::LedgerLost { .. } => End(Reason::LedgerLost),
             Self::Routing(_) | Self::Unsendable { .. } => End(Reason::Failed),
@@ -97,24 +97,26 @@ impl RunError {
     }
 }
 
-fn ownership_action(error: &OwnError) -> ErrorAction {
+fn ownership_action(error: &OwnershipError) -> ErrorAction {
     match error {
-        OwnError::LeaseLost | OwnError::StaleTerm { .. } => ErrorAction::LostLease,
-        OwnError::OtherInstallation { .. } => ErrorAction::End(Reason::Failed),
-        OwnError::TargetLost { .. } => ErrorAction::End(Reason::TargetChanged),
-        OwnError::Send(error) => match error.refusal() {
+        OwnershipError::LeaseLost | OwnershipError::StaleTerm { .. } => ErrorAction::LostLease,
+        OwnershipError::OtherInstallation { .. } => ErrorAction::End(Reason::Failed),
+        OwnershipError::TargetLost { .. } => ErrorAction::End(Reason::TargetChanged),
+        OwnershipError::Send(error) => match error.rejection() {
             // The broker would reject the same records again.
-            Some(Refused::Topic) => ErrorAction::End(Reason::TargetChanged),
-            Some(Refused::Record | Refused::Other) => ErrorAction::End(Reason::Failed),
+            Some(Rejection::Topic) => ErrorAction::End(Reason::TargetChanged),
+            Some(Rejection::Record | Rejection::Other) => ErrorAction::End(Reason::Failed),
             // A missing ACL can be granted again.
-            Some(Refused::Permission) | None => ErrorAction::RetryLater,
+            Some(Rejection::Permission) | None => ErrorAction::RetryLater,
         },
-        OwnError::Ledger(LedgerError::KeepTopic { .. }) => ErrorAction::End(Reason::LedgerLost),
-        OwnError::ClaimNotVisible | OwnError::Ledger(_) | OwnError::Recovery(_) => ErrorAction::RetryLater,
+        OwnershipError::Ledger(LedgerError::Recreated { .. }) => ErrorAction::End(Reason::LedgerLost),
+        OwnershipError::ClaimNotVisible | OwnershipError::Ledger(_) | OwnershipError::Recovery(_) => {
+            ErrorAction::RetryLater
+        }
     }
 }
 
-impl OwnError {
+impl OwnershipError {
     pub fn kind(&self) -> ErrorKind {
         match self {
             Self::Send(error) => error.kind(),
@@ -144,45 +146,45 @@ impl WatchError {
         match self {
             Self::Admin(error) => error.kind(),
             Self::DeadLettersUnreadable(error) => error.kind(),
-            Self::OffsetsUnavailable { refusal, .. } => offset_error_kind(refusal),
+            Self::OffsetsUnavailable { broker_error, .. } => offset_error_kind(broker_error),
             Self::DescribeDenied { .. } => ErrorKind::Denied,
-            Self::LoseTopic { .. } | Self::MissDeadLetters { .. } => ErrorKind::Terminal,
+            Self::TopicLost { .. } | Self::DeadLettersMissed { .. } => ErrorKind::Terminal,
         }
     }
 }
 
-impl LettersError {
+impl ReadDeadLettersError {
     pub fn kind(&self) -> ErrorKind {
         match self {
-            Self::AskKafka(error) => error.kind(),
+            Self::Admin(error) => error.kind(),
             Self::ReadTopic(error) => error.kind(),
-            Self::ReadStart { refusal, .. } => offset_error_kind(refusal),
-            Self::SeeTopic { .. } => ErrorKind::Denied,
-            Self::LoseTopic { .. } => ErrorKind::Terminal,
+            Self::ReadStart { broker_error, .. } => offset_error_kind(broker_error),
+            Self::DescribeDenied { .. } => ErrorKind::Denied,
+            Self::TopicGone { .. } => ErrorKind::Terminal,
         }
     }
 }
 
-impl SliceError {
+impl BuildBatchError {
     pub fn kind(&self) -> ErrorKind {
         match self {
             Self::FetchOriginals(error) => error.kind(),
-            Self::ReadLetters(error) => error.kind(),
+            Self::ReadDeadLetters(error) => error.kind(),
         }
     }
 }
 
 fn ledger_error_kind(error: &LedgerError) -> ErrorKind {
     match error {
-        LedgerError::ReadTopic(error) => error.kind(),
-        LedgerError::AskOffsets { refusal, .. } => offset_error_kind(refusal),
-        LedgerError::AuthorizeTopic { .. } => ErrorKind::Denied,
-        LedgerError::KeepTopic { .. } => ErrorKind::Terminal,
+        LedgerError::ReadFailed(error) => error.kind(),
+        LedgerError::OffsetsRejected { broker_error, .. } => offset_error_kind(broker_error),
+        LedgerError::NotAuthorized { .. } => ErrorKind::Denied,
+        LedgerError::Recreated { .. } => ErrorKind::Terminal,
         _ => ErrorKind::Transient,
     }
 }
 
 /// Classifies a broker's error for one partition of a ListOffsets request.
-fn offset_error_kind(error: &Refusal) -> ErrorKind {
+fn offset_error_kind(error: &BrokerError) -> ErrorKind {
     if error.is_not_authorized() { ErrorKind::Denied } else { ErrorKind::Transient }
 }

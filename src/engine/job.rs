@@ -6,66 +6,66 @@ use super::canary::consumer_wait::ConsumerWait;
 use super::ownership::registry::Ownerships;
 use super::send::route::Route;
 use super::settle::returns::SentIndex;
-use super::settle::sampler::Settler;
+use super::settle::sampler::SettlingGroup;
 use crate::kafka::TopicId;
-use crate::ledger::{Replayed, Start};
+use crate::ledger::{ReplayIndex, Start};
 use crate::queue::corrections::Corrections;
-use crate::queue::location::Place;
+use crate::queue::location::QueueHandle;
 use crate::runtime::Leadership;
 use crate::runtime::Millis;
 use std::collections::{BTreeMap, BTreeSet};
 
 pub struct Job {
-    pub place: Place,
+    pub location: QueueHandle,
     pub leadership: Leadership,
     pub corrections: Corrections,
     pub ownerships: Ownerships,
     /// The Kafka cluster ID.
-    pub cluster: String,
+    pub cluster_id: String,
     /// The dead-letter topic's name.
     pub dead_letter_topic: String,
     /// The share group that produced the dead letters.
     pub group: String,
     /// The group whose progress settles a message. With `None`, messages are sent without a check.
-    pub settler: Option<Settler>,
+    pub settling_group: Option<SettlingGroup>,
     pub route: Route,
     pub policy: Policy,
     pub consumer_wait: ConsumerWait,
     pub start: Start,
     /// What earlier owners sent, according to the ledger.
-    pub known: (Account, SentIndex),
+    pub prior_progress: (Account, SentIndex),
     /// Whether an earlier owner already recorded the start of this replay in the ledger.
-    pub begun: bool,
+    pub is_started: bool,
     /// Whether an earlier owner reported the replay as cancelled and stopped before it learned the outcome of its last batch.
     pub is_cancelled: bool,
     /// Whether a new owner may resume the replay after an interruption.
-    pub resume: bool,
+    pub resume_on_interruption: bool,
     /// Whether the spec has a preview token, which pins the exact set of messages.
-    pub quotes_token: bool,
+    pub has_preview_token: bool,
     /// Whether unsendable messages are skipped instead of failing the replay.
-    pub skip: bool,
+    pub skip_unsendable: bool,
     pub include_replayed: bool,
     /// The messages that earlier replays had sent when the selection was scanned.
-    pub index: Replayed,
+    pub replayed: ReplayIndex,
 }
 
 impl Job {
     /// The group and the dead-letter topic that the messages come from.
     pub(super) fn queue(&self) -> (&str, TopicId) {
-        (&self.group, self.place.dead_letter_topic)
+        (&self.group, self.location.dead_letter_topic)
     }
 
     /// The expected ID of every topic that must not be recreated during the replay.
     pub(super) fn topic_ids(&self) -> BTreeMap<String, TopicId> {
         let mut topics = self.route.ids.clone();
-        topics.insert(self.dead_letter_topic.clone(), self.place.dead_letter_topic);
+        topics.insert(self.dead_letter_topic.clone(), self.location.dead_letter_topic);
         topics
     }
 
     /// Whether the replay relies on failed messages returning as dead letters. `AllAtOnce` does not require that of a share
     /// group other than the one that produced the dead letters.
     pub(super) fn relies_on_dead_letters(&self) -> bool {
-        let Some(settler) = &self.settler else { return false };
+        let Some(settler) = &self.settling_group else { return false };
         settler.is_share() && (settler.group == self.group || !self.policy.all_at_once)
     }
 
@@ -73,12 +73,12 @@ impl Job {
     /// dropped dead letters unnoticed.
     pub(super) fn correction_since(&self, since: Millis) -> Option<String> {
         if self.relies_on_dead_letters()
-            && let Some(settler) = &self.settler
-            && let Some(correction) = self.corrections.since(&self.cluster, &settler.group, since)
+            && let Some(settler) = &self.settling_group
+            && let Some(correction) = self.corrections.since(&self.cluster_id, &settler.group, since)
         {
             return Some(correction);
         }
-        self.corrections.since(&self.cluster, &self.dead_letter_topic, since)
+        self.corrections.since(&self.cluster_id, &self.dead_letter_topic, since)
     }
 
     /// The topics that messages are sent to.

@@ -2,13 +2,13 @@
 
 use super::accounting::Account;
 use super::canary::Verdict;
-use super::counts::{Figures, Outstanding};
+use super::counts::{Outstanding, StepCounts};
 use super::error::RunError;
-use super::send::unsendable::name_offsets;
+use super::send::unsendable::format_offsets;
 use crate::api::outcome::Reason;
 use crate::kafka::offset_set::by_partition::count;
 use crate::ledger::{Claim, Start};
-use crate::runtime::plural::{agreeing, counted};
+use crate::runtime::plural::{counted, pluralize};
 
 /// The counts that every final message includes.
 struct Tally<'a> {
@@ -38,18 +38,18 @@ impl<'a> Tally<'a> {
         parts
             .into_iter()
             .filter(|(count, _)| *count > 0)
-            .map(|(count, part)| format!("; {}", agreeing(count, &part)))
+            .map(|(count, part)| format!("; {}", pluralize(count, &part)))
             .collect()
     }
 
     fn skipped(&self) -> String {
         let skipped = &self.account.skipped;
-        format!("{} <was|were> skipped: dead letters {}", count(skipped), name_offsets(skipped))
+        format!("{} <was|were> skipped: dead letters {}", count(skipped), format_offsets(skipped))
     }
 }
 
 /// `group` is the group that has to settle the messages.
-pub fn explain(verdict: &Verdict, group: &str, account: &Account, counts: &Figures) -> (Reason, String) {
+pub fn explain(verdict: &Verdict, group: &str, account: &Account, counts: &StepCounts) -> (Reason, String) {
     let tally = Tally::new(account);
     let Tally { sent, selected, .. } = tally;
     let rest = tally.unsent_clauses();
@@ -66,7 +66,10 @@ pub fn explain(verdict: &Verdict, group: &str, account: &Account, counts: &Figur
         }
         Verdict::Expired => {
             let phrase = "sent <message was|messages were> deleted from the target before <it was|they were> confirmed as settled";
-            (Reason::Expired, format!("{} {}, possibly unread{rest}", counts.expired, agreeing(counts.expired, phrase)))
+            (
+                Reason::Expired,
+                format!("{} {}, possibly unread{rest}", counts.expired, pluralize(counts.expired, phrase)),
+            )
         }
         Verdict::Cancelled => (Reason::Cancelled, format!("cancelled: {sent} of {selected} sent{rest}")),
     }
@@ -79,7 +82,7 @@ pub fn revise(reason: Reason, group: &str, account: &Account, outstanding: &Outs
     if !matches!(reason, NoneSettled | Unsettled | SettledLate | MessagesReturned | Expired) {
         return None;
     }
-    let counts = Figures { expired: count(&outstanding.expired), ..Figures::default() };
+    let counts = StepCounts { expired: count(&outstanding.expired), ..StepCounts::default() };
     let verdict = if account.returned() > 0 {
         Verdict::Returned
     } else if counts.expired > 0 {
@@ -95,14 +98,14 @@ pub fn revise(reason: Reason, group: &str, account: &Account, outstanding: &Outs
 }
 
 fn settled_late(tally: &Tally<'_>) -> String {
-    let all_have = agreeing(tally.sent, &format!("<the|all> {} sent <message has|messages have>", tally.sent));
+    let all_have = pluralize(tally.sent, &format!("<the|all> {} sent <message has|messages have>", tally.sent));
     format!("the replay stopped at a timeout, and {all_have} settled since{}", tally.unsent_clauses())
 }
 
 /// Returns `reason`, unless a message is uncertain or every message was skipped.
 fn success_unless_incomplete(reason: Reason, tally: &Tally<'_>, message: String) -> (Reason, String) {
     let all_skipped = tally.sent == 0 && count(&tally.account.skipped) > 0;
-    let message = if tally.sent == 0 { "nothing was sent".to_owned() } else { agreeing(tally.sent, &message) };
+    let message = if tally.sent == 0 { "nothing was sent".to_owned() } else { pluralize(tally.sent, &message) };
     match count(&tally.account.uncertain) {
         0 if all_skipped => (
             Reason::Failed,
@@ -134,10 +137,11 @@ fn sent_without_check(tally: &Tally<'_>) -> (Reason, String) {
 
 fn returned(tally: &Tally<'_>) -> String {
     let account = tally.account;
-    let first = account.told.first().map(|first| format!(" ({})", first.now.message)).unwrap_or_default();
+    let first =
+        account.listed_returns.first().map(|first| format!(" ({})", first.dead_letter.message)).unwrap_or_default();
     let returned = account.returned();
     let sent = counted(tally.sent, "sent message");
-    let dead_letters = agreeing(returned, "<a dead letter|dead letters>");
+    let dead_letters = pluralize(returned, "<a dead letter|dead letters>");
     format!(
         "{returned} of {sent} returned as {dead_letters}{first}: the problem is not fixed{}",
         tally.unsent_clauses()
@@ -216,7 +220,7 @@ mod tests {
 
     #[test]
     fn final_messages_account_for_unsent_messages() {
-        let counts = Figures::default();
+        let counts = StepCounts::default();
         let verdicts = [
             Verdict::Returned,
             Verdict::NoneSettled,
@@ -229,7 +233,7 @@ mod tests {
             assert!(message.contains("the other 4 are untouched"), "{message}");
             assert!(message.contains("2 were skipped: dead letters 8-9 of partition 0"), "{message}");
         }
-        let error = RunError::Watch(WatchError::LoseTopic { topic: "orders".into() });
+        let error = RunError::Watch(WatchError::TopicLost { topic: "orders".into() });
         let message = error_message(Reason::TargetChanged, &error, &account(), "dlq.orders");
         assert!(message.starts_with("topic orders was deleted or recreated"), "{message}");
         assert!(message.contains("(4 of 10 sent; the other 4 are untouched"), "{message}");
@@ -264,7 +268,7 @@ mod tests {
     fn uncertain_message_prevents_success() {
         let mut account = account();
         account.sent = PartitionSets::from([(0, (0..8).collect())]);
-        let counts = Figures::default();
+        let counts = StepCounts::default();
         let (reason, message) = explain(&Verdict::AllSettled, "orders", &account, &counts);
         assert_eq!(reason, Reason::AllSettled);
         assert!(message.contains("skipped: dead letters 8-9"), "{message}");
@@ -279,7 +283,7 @@ mod tests {
         let all = PartitionSets::from([(0, (0..10).collect())]);
         let account = Account::new(all.clone(), all);
         for verdict in [Verdict::AllSettled, Verdict::SentWithoutCheck] {
-            let (reason, message) = explain(&verdict, "orders", &account, &Figures::default());
+            let (reason, message) = explain(&verdict, "orders", &account, &StepCounts::default());
             assert_eq!(reason, Reason::Failed);
             assert!(message.starts_with("nothing was sent; 10 were skipped"), "{message}");
         }

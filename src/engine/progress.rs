@@ -6,7 +6,7 @@ use super::{Requests, Snapshot};
 use crate::api::outcome::Reason;
 use crate::kafka::admin::{Admin, TopicLookup};
 use crate::kafka::offset_set::by_partition::count;
-use crate::queue::location::Place;
+use crate::queue::location::QueueHandle;
 use jiff::Timestamp;
 use parking_lot::{Mutex, MutexGuard};
 use std::collections::BTreeSet;
@@ -184,7 +184,7 @@ pub async fn acknowledge_cancel(mut requests: Receiver<Requests>, progress: &Sta
 pub async fn report_stalls(
     requests: Receiver<Requests>,
     progress: &StatusReporter,
-    mut place: Place,
+    mut place: QueueHandle,
     topics: &BTreeSet<String>,
 ) -> Infallible {
     let mut ticks = tokio::time::interval(STALL_CHECK_INTERVAL);
@@ -192,7 +192,7 @@ pub async fn report_stalls(
         ticks.tick().await;
         let suspend = requests.borrow().suspend;
         if let Some(operation) = progress.unreported_stall() {
-            place.renew();
+            place.refresh_connection();
             let cause = if place.throttle_reason().is_some() { None } else { diagnose(&place.admin, topics).await };
             // Kafka may have responded during the diagnosis.
             if progress.unreported_stall().is_some() {
@@ -247,15 +247,15 @@ fn unreachable_status(operation: &Operation, suspend: bool, cause: Option<String
 
 pub const SUSPENDED_MESSAGE: &str = "suspended: nothing is sent; messages already sent are still watched";
 
-impl Place {
+impl QueueHandle {
     /// Names the Kafka quota that is throttling the replay, if any. Only the request quota throttles every kind of request.
     pub fn throttle_reason(&self) -> Option<&'static str> {
-        let throttles = &self.settings.heard.throttles;
-        if throttles.asking.is_recent() || self.admin.is_throttled() {
+        let throttles = &self.settings.cluster_state.throttles;
+        if throttles.admin.is_recent() || self.admin.is_throttled() {
             Some("throttled by a Kafka request quota (request_percentage)")
-        } else if throttles.writing.is_recent() {
+        } else if throttles.produce.is_recent() {
             Some("throttled by a Kafka produce quota (producer_byte_rate)")
-        } else if throttles.reading.is_recent() {
+        } else if throttles.fetch.is_recent() {
             Some("throttled by a Kafka fetch quota (consumer_byte_rate)")
         } else {
             None

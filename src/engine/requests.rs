@@ -10,7 +10,7 @@ pub enum DlqState {
     /// The ShareGroupDLQ is not ready, but nothing suggests that dead letters are being lost.
     Unknown,
     /// A message that fails now would not become a dead letter.
-    Losing,
+    LosingDeadLetters,
     Deleted,
 }
 
@@ -25,7 +25,7 @@ pub struct Requests {
     pub release: bool,
 }
 
-pub fn of(spec: &DLQReplaySpec, dlq: DlqState) -> Requests {
+pub fn from_spec(spec: &DLQReplaySpec, dlq: DlqState) -> Requests {
     Requests {
         suspend: spec.suspend,
         cancel: spec.cancel,
@@ -36,7 +36,7 @@ pub fn of(spec: &DLQReplaySpec, dlq: DlqState) -> Requests {
 }
 
 /// The Kafka cluster ID and the `spec.kafka` that was verified to reach it. `None` until the current spec has been verified.
-pub fn way(dlq: &ShareGroupDLQ) -> Option<(&str, &Kafka)> {
+pub fn verified_connection(dlq: &ShareGroupDLQ) -> Option<(&str, &Kafka)> {
     let supported = conditions::find(dlq.conditions(), conditions::SUPPORTED)?;
     let is_verified = supported.status == "True" && supported.observed_generation == dlq.metadata.generation;
     let cluster = dlq.status.as_ref()?.broker.as_ref()?.cluster_id.as_deref()?;
@@ -44,17 +44,17 @@ pub fn way(dlq: &ShareGroupDLQ) -> Option<(&str, &Kafka)> {
 }
 
 /// Classifies the ShareGroupDLQ. `None` means that it was deleted.
-pub fn state(dlq: Option<&ShareGroupDLQ>) -> DlqState {
+pub fn dlq_state(dlq: Option<&ShareGroupDLQ>) -> DlqState {
     let Some(dlq) = dlq else { return DlqState::Deleted };
     let conditions = dlq.conditions();
     let is_losing = |type_: &&str| {
         let failed = conditions::find(conditions, type_).filter(|condition| condition.status == "False");
-        failed.is_some_and(|condition| DlqReason::LOSING.iter().any(|reason| reason.to_string() == condition.reason))
+        failed.is_some_and(|condition| DlqReason::DATA_LOSS.iter().any(|reason| reason.to_string() == condition.reason))
     };
     if conditions::is_true(conditions, conditions::READY) {
         DlqState::Ready
     } else if [conditions::SUPPORTED, conditions::TOPIC_READY].iter().any(is_losing) {
-        DlqState::Losing
+        DlqState::LosingDeadLetters
     } else {
         DlqState::Unknown
     }
@@ -88,14 +88,14 @@ mod tests {
     fn only_dropped_dead_letters_count_as_losing() {
         let rows = [
             ("True", "Exists", DlqState::Ready),
-            ("False", "TopicMissing", DlqState::Losing),
-            ("False", "NotEnabledForGroups", DlqState::Losing),
+            ("False", "TopicMissing", DlqState::LosingDeadLetters),
+            ("False", "NotEnabledForGroups", DlqState::LosingDeadLetters),
             ("False", "Changing", DlqState::Unknown),
             ("Unknown", "KafkaUnreachable", DlqState::Unknown),
         ];
         for (ready, reason, expected) in rows {
-            assert_eq!(state(Some(&dlq(ready, reason))), expected, "{reason}");
+            assert_eq!(dlq_state(Some(&dlq(ready, reason))), expected, "{reason}");
         }
-        assert_eq!(state(None), DlqState::Deleted);
+        assert_eq!(dlq_state(None), DlqState::Deleted);
     }
 }

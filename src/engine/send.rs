@@ -12,8 +12,8 @@ pub mod route;
 mod transaction;
 pub mod unsendable;
 
-use self::batch::{Routing, Slice};
-use self::route::Limits;
+use self::batch::{Batch, Routing};
+use self::route::LimitsByTopic;
 use self::unsendable::Unsendable;
 use super::accounting::Account;
 use super::settle::sampler;
@@ -33,7 +33,7 @@ impl Run {
     /// Does one of three things: waits for a quota or the rate limit, records the next intent, or sends one batch.
     pub(super) async fn send(&mut self, at_most: u64, requests: Requests) -> Result<(), RunError> {
         let Some(steps) = self.phase.steps_mut() else { return Ok(()) };
-        let throttled = self.job.place.settings.heard.throttles.writing.remaining();
+        let throttled = self.job.location.settings.cluster_state.throttles.produce.remaining();
         if !throttled.is_zero() && steps.intended > 0 {
             self.sleep(throttled.min(POLL_INTERVAL)).await;
             return Ok(());
@@ -60,7 +60,7 @@ impl Run {
         let routing = routing(&self.job, &self.limits);
         let batch = steps.builder.next(routing, size).await?;
         // Unchanged topic IDs prove that the records just read came from the previewed topics.
-        sampler::check_topics(&self.job.place.admin, &self.job.topic_ids()).await?;
+        sampler::check_topics(&self.job.location.admin, &self.job.topic_ids()).await?;
         drop(operation);
         let remaining = at_most.saturating_sub(batch.len() as u64);
         let intent = self.build_pipelined_intent(batch.len(), remaining, requests).await?;
@@ -71,7 +71,7 @@ impl Run {
             steps.recorded = RecordedState::default();
             return Ok(());
         }
-        if !self.job.skip
+        if !self.job.skip_unsendable
             && let Some(messages) = steps.find_unsendable(&batch, &self.account)
         {
             return Err(RunError::Unsendable { messages });
@@ -82,7 +82,7 @@ impl Run {
 
 impl ActiveSteps {
     /// The unsendable messages of `batch` or, if it has none, the unsent messages that a broker rejected earlier.
-    fn find_unsendable(&mut self, batch: &Slice, account: &Account) -> Option<Vec<Unsendable>> {
+    fn find_unsendable(&mut self, batch: &Batch, account: &Account) -> Option<Vec<Unsendable>> {
         let mut unsendable = batch.unsendable.clone();
         if unsendable.is_empty() {
             let remaining = account.remaining();
@@ -93,6 +93,6 @@ impl ActiveSteps {
     }
 }
 
-fn routing<'r>(job: &'r Job, limits: &'r Limits) -> Routing<'r> {
-    Routing { route: &job.route, limits, most_in_partition: job.policy.most_in_partition }
+fn routing<'r>(job: &'r Job, limits: &'r LimitsByTopic) -> Routing<'r> {
+    Routing { route: &job.route, limits, max_per_partition: job.policy.max_per_partition }
 }

@@ -3,25 +3,25 @@
 mod resume;
 mod tick;
 
-use super::accounting::{Account, next_slice, target_offsets};
+use super::accounting::{Account, next_batch_number, target_offsets};
 use super::canary::consumer_wait::ConsumerWait;
 use super::canary::{Canary, Observation, Step};
 use super::clock::Clock;
-use super::counts::{Figures, Outstanding};
-use super::send::batch::SliceBuilder;
-use super::send::dead_letters::Letters;
+use super::counts::{Outstanding, StepCounts};
+use super::send::batch::BatchBuilder;
+use super::send::dead_letters::DeadLetterReader;
 use super::send::rate::RateLimiter;
 use super::send::unsendable::Unsendable;
 use super::settle::loss_detection::LossDetector;
-use super::settle::offsets::{Cause, Sample, Standing, WatchedMessages};
-use super::settle::returns::{SentIndex, Tails};
+use super::settle::offsets::{Cause, Sample, Settlement, WatchedMessages};
+use super::settle::returns::{ReturnWatcher, SentIndex};
 use super::settle::targets::sample;
 use super::{Job, RunError};
 use crate::api::StepVerdict;
 use crate::kafka::TopicPartition;
 use crate::kafka::offset_set::PartitionSets;
 use crate::kafka::offset_set::by_partition::count;
-use crate::ledger::{Disturbed, Move, ReplayHistory, Settled};
+use crate::ledger::{Invalidation, Move, ReplayHistory, Settled};
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 use tokio::time::Instant;
@@ -52,12 +52,12 @@ pub(super) struct ActiveSteps {
     pub watched: WatchedMessages,
     /// The unsettled messages of earlier steps.
     pub earlier: WatchedMessages,
-    pub settlement: Standing,
-    pub earlier_settlement: Standing,
+    pub settlement: Settlement,
+    pub earlier_settlement: Settlement,
     /// The offsets from the previous poll.
     pub last_sample: Sample,
-    pub returns: Tails,
-    pub builder: SliceBuilder,
+    pub returns: ReturnWatcher,
+    pub builder: BatchBuilder,
     /// For each target partition, a lower bound on the offset of any message that is still to be sent.
     pub target_ends: BTreeMap<TopicPartition, i64>,
     /// How many messages are covered by the recorded intent and not yet sent or skipped.
@@ -86,7 +86,7 @@ pub(super) struct ActiveSteps {
 impl ActiveSteps {
     pub async fn begin(job: &Job) -> Result<Self, RunError> {
         let baseline = sample(job, &BTreeSet::new()).await?;
-        let returns = match &job.settler {
+        let returns = match &job.settling_group {
             Some(settler) => {
                 let mut topics = BTreeSet::new();
                 if settler.group == job.group {
@@ -95,12 +95,12 @@ impl ActiveSteps {
                 if !baseline.group.dead_letter_topic.is_empty() {
                     topics.insert(baseline.group.dead_letter_topic.clone());
                 }
-                Tails::start(&job.place.admin, &settler.group, &topics).await?
+                ReturnWatcher::start(&job.location.admin, &settler.group, &topics).await?
             }
-            None => Tails::from_starts(&job.group, Vec::new()),
+            None => ReturnWatcher::from_starts(&job.group, Vec::new()),
         };
         let remaining = Account::new(job.start.selected.clone(), job.start.skipped.clone()).remaining();
-        let canary = Canary::new(job.policy, count(&remaining), job.settler.is_some());
+        let canary = Canary::new(job.policy, count(&remaining), job.settling_group.is_some());
         Self::new(job, canary, baseline, returns, remaining)
     }
 
@@ -108,17 +108,17 @@ impl ActiveSteps {
         job: &Job,
         canary: Canary,
         last_sample: Sample,
-        returns: Tails,
+        returns: ReturnWatcher,
         remaining: PartitionSets,
     ) -> Result<Self, RunError> {
-        let builder = SliceBuilder::new(&job.place.settings, Letters::of(job, remaining));
+        let builder = BatchBuilder::new(&job.location.settings, DeadLetterReader::new(job, remaining));
         Ok(Self {
             canary,
             clock: Clock::start(),
             watched: WatchedMessages::default(),
             earlier: WatchedMessages::default(),
-            settlement: Standing::default(),
-            earlier_settlement: Standing::default(),
+            settlement: Settlement::default(),
+            earlier_settlement: Settlement::default(),
             last_sample,
             returns,
             builder,
@@ -145,13 +145,13 @@ impl ActiveSteps {
         for (partition, offsets) in target_offsets(sent.iter().copied()) {
             self.watched.add(partition, offsets);
         }
-        let count = sent.iter().map(|moved| moved.letters.len()).sum();
-        self.canary.record_slice(count, left_out, self.clock.now());
+        let count = sent.iter().map(|moved| moved.dlq_offsets.len()).sum();
+        self.canary.record_batch(count, left_out, self.clock.now());
         self.intended = 0;
         self.recorded = RecordedState::default();
         self.rate_limiter.back_off();
-        self.next_batch = next_slice(history).max(self.next_batch + 1);
-        self.builder.restart(&job.place.settings, Letters::of(job, account.remaining()));
+        self.next_batch = next_batch_number(history).max(self.next_batch + 1);
+        self.builder.restart(&job.location.settings, DeadLetterReader::new(job, account.remaining()));
         self.last_observation = None;
     }
 
@@ -178,10 +178,10 @@ impl ActiveSteps {
         self.settlement.settled + self.earlier_settlement.settled
     }
 
-    pub fn counts(&self) -> Figures {
+    pub fn counts(&self) -> StepCounts {
         let settled = self.settled();
         let expired = self.settlement.expired + self.earlier_settlement.expired;
-        Figures { settled, expired, step: self.canary.step().cloned(), steps: self.finished_steps.clone() }
+        StepCounts { settled, expired, step: self.canary.step().cloned(), steps: self.finished_steps.clone() }
     }
 
     /// Returns `None` if the ledger lists sent messages that these steps never watched.
@@ -202,21 +202,21 @@ impl ActiveSteps {
     }
 
     /// Why the group's offsets no longer prove anything, and the latest step that this affects.
-    fn invalidation(&self) -> Option<Disturbed> {
+    fn invalidation(&self) -> Option<Invalidation> {
         let step = self.canary.step()?;
         if let Some(cause) = self.watched.invalidation() {
-            return Some(Disturbed { step: step.number, cause: cause.to_string() });
+            return Some(Invalidation { step: step.number, cause: cause.to_string() });
         }
         let cause = self.earlier.invalidation()?;
         let last_finished = if step.end.is_some() { step.number } else { step.number.saturating_sub(1) };
-        Some(Disturbed { step: last_finished, cause: cause.to_string() })
+        Some(Invalidation { step: last_finished, cause: cause.to_string() })
     }
 
     /// Returns the settlement state for the next intent and marks it as recorded.
-    pub fn checkpoint(&mut self) -> (Option<Settled>, Option<Disturbed>) {
+    pub fn checkpoint(&mut self) -> (Option<Settled>, Option<Invalidation>) {
         let settled = self.settled.clone();
         let disturbed = self.invalidation();
-        let batches = settled.as_ref().map_or(0, |settled| settled.slices);
+        let batches = settled.as_ref().map_or(0, |settled| settled.batches);
         self.recorded = RecordedState { settled_batches: batches, invalidated: disturbed.is_some() };
         (settled, disturbed)
     }

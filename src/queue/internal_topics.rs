@@ -15,7 +15,7 @@ pub enum RequiredTopic {
 
 /// A required topic that cannot be created.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Obstacle {
+pub struct UncreatableTopic {
     pub kind: RequiredTopic,
     /// False if ACLs hide the topic, which may have been created when there were more brokers.
     pub is_certain: bool,
@@ -57,23 +57,23 @@ static INTERNAL_TOPICS: [InternalTopic; 3] = [
 ];
 
 /// Returns the cluster problems that would block every replay. It changes nothing in Kafka.
-pub async fn replay_obstacles(admin: &Admin, ledger: &LedgerSpec) -> Result<Vec<Obstacle>, AdminError> {
+pub async fn uncreatable_topics(admin: &Admin, ledger: &LedgerSpec) -> Result<Vec<UncreatableTopic>, AdminError> {
     let settings = INTERNAL_TOPICS.each_ref().map(|internal| internal.replication_config);
     let names = INTERNAL_TOPICS.iter().map(|internal| internal.topic.to_owned()).collect();
     let (brokers, topics, ledger_problem) = tokio::try_join!(
         admin.broker_configs(&settings),
         admin.topics(&names),
-        Box::pin(Ledger::obstacle(admin, ledger))
+        Box::pin(Ledger::preflight(admin, ledger))
     )?;
     let internal =
         INTERNAL_TOPICS.iter().filter_map(|internal| internal.obstacle(&brokers, topics.get(internal.topic)?));
     let ledger_problem =
-        ledger_problem.map(|message| Obstacle { kind: RequiredTopic::Ledger, is_certain: true, message });
+        ledger_problem.map(|message| UncreatableTopic { kind: RequiredTopic::Ledger, is_certain: true, message });
     Ok(internal.chain(ledger_problem).collect())
 }
 
 impl InternalTopic {
-    fn obstacle(&self, brokers: &BTreeMap<i32, Configs>, lookup: &TopicLookup) -> Option<Obstacle> {
+    fn obstacle(&self, brokers: &BTreeMap<i32, Configs>, lookup: &TopicLookup) -> Option<UncreatableTopic> {
         let Self { kind, topic, replication_config, min_isr_config, impact } = self;
         let required = brokers.values().filter_map(|configs| configs.number(replication_config)).min()?;
         let live = brokers.len();
@@ -96,6 +96,6 @@ impl InternalTopic {
              {impact}{unless}. Start the missing brokers. If there are no more, set {replication_config}={live}{min_isr} on the brokers and \
              restart them"
         );
-        Some(Obstacle { kind: *kind, is_certain, message })
+        Some(UncreatableTopic { kind: *kind, is_certain, message })
     }
 }

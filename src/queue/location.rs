@@ -1,40 +1,40 @@
 //! A queue bound to its ledger and topic ID, with a Kafka connection that follows changes to the spec and credentials.
 
 use crate::api::Kafka;
-use crate::connect::{Clusters, Connections};
+use crate::connect::{AdminPool, ConnectionResolver};
 use crate::kafka::TopicId;
 use crate::kafka::admin::Admin;
 use crate::kafka::settings::Settings;
-use crate::ledger::{Histories, History, Ledger, LedgerError};
+use crate::ledger::{History, HistoryCache, Ledger, LedgerError};
 use parking_lot::Mutex;
 use std::sync::Arc;
 
 /// The operator-wide pools and caches through which a queue is reached.
 pub struct Services {
-    pub connections: Connections,
-    pub clusters: Clusters,
-    pub histories: Histories,
+    pub connections: ConnectionResolver,
+    pub clusters: AdminPool,
+    pub histories: HistoryCache,
 }
 
 /// A connection to one dead-letter topic, identified by its ID, and to its ledger.
 #[derive(Clone)]
-pub struct Place {
+pub struct QueueHandle {
     pub admin: Admin,
     pub settings: Settings,
-    pub source: Connector,
+    pub connector: Connector,
     pub ledger: Ledger,
     pub dead_letter_topic: TopicId,
 }
 
-impl Place {
+impl QueueHandle {
     /// Reads the topic's current history from the ledger.
     pub async fn history(&self) -> Result<Arc<History>, LedgerError> {
-        self.source.context.histories.read(&self.ledger, &self.admin, &self.settings, self.dead_letter_topic).await
+        self.connector.services.histories.read(&self.ledger, &self.admin, &self.settings, self.dead_letter_topic).await
     }
 
     /// Switches to the latest connection settings. Returns whether they changed.
-    pub fn renew(&mut self) -> bool {
-        let Some((settings, admin)) = self.source.current() else { return false };
+    pub fn refresh_connection(&mut self) -> bool {
+        let Some((settings, admin)) = self.connector.current() else { return false };
         if settings == self.settings {
             return false;
         }
@@ -47,31 +47,31 @@ impl Place {
 /// Provides the current connection of a queue, whose credentials may change while a replay runs.
 #[derive(Clone)]
 pub struct Connector {
-    pub context: Arc<Services>,
+    pub services: Arc<Services>,
     pub namespace: String,
-    pub way: Way,
+    pub spec: SharedKafkaSpec,
 }
 
 impl Connector {
     /// The connection as of the queue's last reconcile, or `None` before the first one.
     fn current(&self) -> Option<(Settings, Admin)> {
-        let settings = self.context.connections.known(&self.namespace, &self.way.get())?;
-        let admin = self.context.clusters.admin(&settings);
+        let settings = self.services.connections.last_resolved(&self.namespace, &self.spec.get())?;
+        let admin = self.services.clusters.admin(&settings);
         Some((settings, admin))
     }
 }
 
 /// The queue's `spec.kafka`, which may also change while a replay runs. Clones share it.
 #[derive(Clone, Default)]
-pub struct Way(Arc<Mutex<Kafka>>);
+pub struct SharedKafkaSpec(Arc<Mutex<Kafka>>);
 
-impl Way {
+impl SharedKafkaSpec {
     pub fn new(kafka: Kafka) -> Self {
         Self(Arc::new(Mutex::new(kafka)))
     }
 
     /// Replaces the spec. The new one must point at the same cluster.
-    pub fn turn(&self, kafka: &Kafka) {
+    pub fn set(&self, kafka: &Kafka) {
         let mut current = self.0.lock();
         if *current != *kafka {
             *current = kafka.clone();

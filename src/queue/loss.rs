@@ -9,12 +9,12 @@ mod settings;
 mod tests;
 
 pub use acls::BrokerAcls;
-pub use observe::{Brokers, broker_facts, dead_letter_losses, losses_under};
+pub use observe::{BrokerState, dead_letter_losses, losses_with_broker_state, read_broker_state};
 pub use settings::{BrokerPrincipal, BrokerSettings, broker_settings, format_brokers};
 
-use crate::kafka::admin::shell_word;
+use crate::kafka::admin::shell_quote;
 use crate::kafka::admin::{AclOperation, Configs, TopicLookup};
-use crate::kafka::config::{self, AUTO_CREATE, CLEANUP, CONSENT, IN_SYNC, MAX_MESSAGE, PREFIX};
+use crate::kafka::config::{self, AUTO_CREATE, CLEANUP, DLQ_ENABLED, MAX_MESSAGE, MIN_IN_SYNC, PREFIX};
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 
@@ -40,7 +40,7 @@ pub struct LossInputs<'a> {
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Cause {
+pub enum LossCause {
     ShareVersionTooLow,
     /// The group names no dead-letter topic.
     NoTopic,
@@ -60,23 +60,23 @@ pub enum Cause {
 /// One reason that dead letters are dropped.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Loss {
-    pub cause: Cause,
+    pub cause: LossCause,
     /// The cause, as a clause in the present tense.
-    pub why: String,
+    pub description: String,
     /// The remedy, as a sentence that may end in a command.
-    pub way_out: String,
+    pub remedy: String,
 }
 
 impl Loss {
     /// Returns whether brokers retry, for about 30 seconds, before they drop the dead letter.
     pub fn is_retried(&self) -> bool {
-        self.cause == Cause::NoLeader
+        self.cause == LossCause::NoLeader
     }
 }
 
 impl fmt::Display for Loss {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{}: dead letters are lost. {}", self.why, self.way_out)
+        write!(f, "{}: dead letters are lost. {}", self.description, self.remedy)
     }
 }
 
@@ -103,9 +103,9 @@ pub fn losses(inputs: &LossInputs<'_>) -> Vec<Loss> {
 impl LossInputs<'_> {
     fn share_version(&self) -> Option<Loss> {
         (self.share_version < MIN_SHARE_VERSION).then(|| Loss {
-            cause: Cause::ShareVersionTooLow,
-            why: format!("share.version is {}, below {MIN_SHARE_VERSION}", self.share_version),
-            way_out: format!(
+            cause: LossCause::ShareVersionTooLow,
+            description: format!("share.version is {}, below {MIN_SHARE_VERSION}", self.share_version),
+            remedy: format!(
                 "Raise it: kafka-features.sh --bootstrap-server ... upgrade --feature share.version={MIN_SHARE_VERSION}"
             ),
         })
@@ -113,14 +113,14 @@ impl LossInputs<'_> {
 
     fn no_topic(&self) -> Loss {
         let why = format!("group {} has no dead-letter topic", self.group);
-        Loss { cause: Cause::NoTopic, why, way_out: "Create a ShareGroupDLQ for the group".into() }
+        Loss { cause: LossCause::NoTopic, description: why, remedy: "Create a ShareGroupDLQ for the group".into() }
     }
 
     fn invalid_name(&self) -> Option<Loss> {
         (*self.topic == TopicLookup::Invalid).then(|| Loss {
-            cause: Cause::InvalidName,
-            why: format!("{:?} is not a valid topic name", self.topic_name),
-            way_out: "Use a name of at most 249 letters, digits, '.', '_' and '-'".into(),
+            cause: LossCause::InvalidName,
+            description: format!("{:?} is not a valid topic name", self.topic_name),
+            remedy: "Use a name of at most 249 letters, digits, '.', '_' and '-'".into(),
         })
     }
 
@@ -130,9 +130,9 @@ impl LossInputs<'_> {
         let prefix = prefixes.filter(|prefix| !name.starts_with(*prefix)).max_by_key(|prefix| prefix.len())?;
         let brokers = format_brokers(self.brokers, |broker| broker.prefix == *prefix)?;
         Some(Loss {
-            cause: Cause::PrefixMismatch,
-            why: format!("topic name {name} does not begin with {prefix:?}, the {PREFIX} of {brokers}"),
-            way_out: format!("Give the group a dead-letter topic such as {prefix}{name}"),
+            cause: LossCause::PrefixMismatch,
+            description: format!("topic name {name} does not begin with {prefix:?}, the {PREFIX} of {brokers}"),
+            remedy: format!("Give the group a dead-letter topic such as {prefix}{name}"),
         })
     }
 
@@ -142,9 +142,9 @@ impl LossInputs<'_> {
         }
         let name = self.topic_name;
         Some(Loss {
-            cause: Cause::TopicMissing,
-            why: format!("the dead-letter topic {name} is missing, and {}", self.why_not_created()?),
-            way_out: format!("Create it: {}", create_command(name)),
+            cause: LossCause::TopicMissing,
+            description: format!("the dead-letter topic {name} is missing, and {}", self.why_not_created()?),
+            remedy: format!("Create it: {}", create_command(name)),
         })
     }
 
@@ -163,18 +163,18 @@ impl LossInputs<'_> {
     }
 
     fn not_dlq_enabled(&self) -> Option<Loss> {
-        (!self.configs?.is_true(CONSENT)).then(|| Loss {
-            cause: Cause::NotDlqEnabled,
-            why: format!("topic {} does not accept dead letters ({CONSENT} is not true)", self.topic_name),
-            way_out: format!("Set it: {}", self.alter_command(CONSENT, "true")),
+        (!self.configs?.is_true(DLQ_ENABLED)).then(|| Loss {
+            cause: LossCause::NotDlqEnabled,
+            description: format!("topic {} does not accept dead letters ({DLQ_ENABLED} is not true)", self.topic_name),
+            remedy: format!("Set it: {}", self.alter_command(DLQ_ENABLED, "true")),
         })
     }
 
     fn compacted(&self) -> Option<Loss> {
         config::compacts(self.configs?.value(CLEANUP)?).then(|| Loss {
-            cause: Cause::Compacted,
-            why: format!("topic {} is compacted and rejects dead letters without a key", self.topic_name),
-            way_out: format!(
+            cause: LossCause::Compacted,
+            description: format!("topic {} is compacted and rejects dead letters without a key", self.topic_name),
+            remedy: format!(
                 "If records older than its retention.ms may be deleted, turn off compaction: {}",
                 self.alter_command(CLEANUP, "delete")
             ),
@@ -185,12 +185,12 @@ impl LossInputs<'_> {
         let limit = self.configs?.number(MAX_MESSAGE)?;
         let needed = MIN_DEAD_LETTER_BYTES + self.group.len() + self.sources.iter().map(String::len).max().unwrap_or(0);
         (usize::try_from(limit).unwrap_or(0) < needed).then(|| Loss {
-            cause: Cause::SizeLimitTooSmall,
-            why: format!(
+            cause: LossCause::SizeLimitTooSmall,
+            description: format!(
                 "topic {} has {MAX_MESSAGE}: {limit}, too small even without an embedded payload",
                 self.topic_name
             ),
-            way_out: format!("Raise it: {}", self.alter_command(MAX_MESSAGE, "1048588")),
+            remedy: format!("Raise it: {}", self.alter_command(MAX_MESSAGE, "1048588")),
         })
     }
 
@@ -198,30 +198,30 @@ impl LossInputs<'_> {
         let name = self.topic_name;
         let users = self.users.denied_principals(AclOperation::Write, name, self.brokers)?;
         Some(Loss {
-            cause: Cause::WriteDenied,
-            why: format!(
+            cause: LossCause::WriteDenied,
+            description: format!(
                 "the brokers are not allowed to write to {name} if they authenticate as {} (as the cluster's ACLs suggest) and are not super users",
                 users.join(" or ")
             ),
-            way_out: format!("Grant Write, and check that no ACL denies it: {}", grant_command(&users, name)),
+            remedy: format!("Grant Write, and check that no ACL denies it: {}", grant_command(&users, name)),
         })
     }
 
     fn below_min_in_sync(&self) -> Option<Loss> {
-        let needed = usize::try_from(self.configs?.number(IN_SYNC)?).ok()?;
-        let partitions = self.topic.found()?.list(|partition| partition.is_below(needed))?;
-        let problem = format!("fewer in-sync replicas than {IN_SYNC} ({needed})");
-        Some(self.broker_outage(Cause::BelowMinInSync, &partitions, &problem))
+        let needed = usize::try_from(self.configs?.number(MIN_IN_SYNC)?).ok()?;
+        let partitions = self.topic.found()?.format_partitions(|partition| partition.is_under_min_isr(needed))?;
+        let problem = format!("fewer in-sync replicas than {MIN_IN_SYNC} ({needed})");
+        Some(self.broker_outage(LossCause::BelowMinInSync, &partitions, &problem))
     }
 
     fn no_leader(&self) -> Option<Loss> {
-        let partitions = self.topic.found()?.list(|partition| partition.leader.is_none())?;
-        Some(self.broker_outage(Cause::NoLeader, &partitions, "no leader"))
+        let partitions = self.topic.found()?.format_partitions(|partition| partition.leader.is_none())?;
+        Some(self.broker_outage(LossCause::NoLeader, &partitions, "no leader"))
     }
 
-    fn broker_outage(&self, cause: Cause, partitions: &str, problem: &str) -> Loss {
+    fn broker_outage(&self, cause: LossCause, partitions: &str, problem: &str) -> Loss {
         let why = format!("partitions {partitions} of {} have {problem}", self.topic_name);
-        Loss { cause, why, way_out: "Restore the missing brokers".into() }
+        Loss { cause, description: why, remedy: "Restore the missing brokers".into() }
     }
 
     fn alter_command(&self, name: &str, value: &str) -> String {
@@ -235,16 +235,16 @@ impl LossInputs<'_> {
 /// Returns the command that creates a DLQ-enabled topic.
 pub fn create_command(topic: &str) -> String {
     format!(
-        "kafka-topics.sh --bootstrap-server ... --create --topic {topic} --config {CONSENT}=true --config {CLEANUP}=delete"
+        "kafka-topics.sh --bootstrap-server ... --create --topic {topic} --config {DLQ_ENABLED}=true --config {CLEANUP}=delete"
     )
 }
 
 /// Returns the command that allows these principals to write to the topic.
 pub fn grant_command(users: &[&str], topic: &str) -> String {
-    let users: Vec<_> = users.iter().map(|user| format!("--allow-principal {}", shell_word(user))).collect();
+    let users: Vec<_> = users.iter().map(|user| format!("--allow-principal {}", shell_quote(user))).collect();
     format!(
         "kafka-acls.sh --bootstrap-server ... --add {} --operation Write --topic {}",
         users.join(" "),
-        shell_word(topic)
+        shell_quote(topic)
     )
 }

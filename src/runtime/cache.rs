@@ -1,6 +1,6 @@
 //! A short-lived cache that merges concurrent requests. Objects are reconciled together, and many of them name the same Secret.
 
-use super::InUse;
+use super::IdleCache;
 use std::hash::Hash;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
@@ -12,7 +12,7 @@ type Slot<V> = Arc<tokio::sync::Mutex<Option<(Instant, V)>>>;
 
 /// Clones share the entries. Errors are cached like any other value.
 pub struct Cache<K, V> {
-    slots: InUse<K, Slot<V>>,
+    slots: IdleCache<K, Slot<V>>,
 }
 
 impl<K, V> Clone for Cache<K, V> {
@@ -23,14 +23,14 @@ impl<K, V> Clone for Cache<K, V> {
 
 impl<K, V> Default for Cache<K, V> {
     fn default() -> Self {
-        Self { slots: InUse::default() }
+        Self { slots: IdleCache::default() }
     }
 }
 
 impl<K: Eq + Hash, V: Clone> Cache<K, V> {
     /// Returns the cached value if it is fresh, or else the result of `fetch`. Concurrent callers wait for that result.
     pub async fn get_or_fetch(&self, key: K, fetch: impl Future<Output = V>) -> V {
-        let slot = self.slots.get_or_put(key, Slot::default);
+        let slot = self.slots.get_or_insert_with(key, Slot::default);
         let mut slot = slot.lock().await;
         if let Some((fetched_at, value)) = &*slot
             && fetched_at.elapsed() < TTL

@@ -70,7 +70,7 @@ impl Events {
     }
 
     /// Delays Events until the returned guard is dropped.
-    pub fn after_status(&self) -> StatusWriteGuard {
+    pub fn delay_for_status_write(&self) -> StatusWriteGuard {
         self.pending_statuses.send_modify(|pending_statuses| *pending_statuses += 1);
         StatusWriteGuard(self.pending_statuses.clone())
     }
@@ -101,7 +101,7 @@ impl Events {
     }
 
     /// Publishes a recurring warning whose note varies. All of them count toward one series, which keeps the first note.
-    pub fn trouble(&self, object: &ObjectReference, reason: &str, action: &str, note: impl Into<String>) {
+    pub fn recurring_warning(&self, object: &ObjectReference, reason: &str, action: &str, note: impl Into<String>) {
         self.publish((EventType::Warning, reason), object, reason, action, note.into());
     }
 

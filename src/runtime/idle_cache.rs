@@ -10,26 +10,26 @@ use std::time::{Duration, Instant};
 const IDLE_TIMEOUT: Duration = Duration::from_secs(15 * 60);
 
 /// Clones share the entries.
-pub struct InUse<K, V> {
+pub struct IdleCache<K, V> {
     entries: Arc<Mutex<HashMap<K, (V, Instant)>>>,
     idle_timeout: Duration,
 }
 
-impl<K, V> Clone for InUse<K, V> {
+impl<K, V> Clone for IdleCache<K, V> {
     fn clone(&self) -> Self {
         Self { entries: self.entries.clone(), idle_timeout: self.idle_timeout }
     }
 }
 
-impl<K, V> Default for InUse<K, V> {
+impl<K, V> Default for IdleCache<K, V> {
     fn default() -> Self {
         Self { entries: Arc::default(), idle_timeout: IDLE_TIMEOUT }
     }
 }
 
-impl<K: Eq + Hash, V: Clone> InUse<K, V> {
+impl<K: Eq + Hash, V: Clone> IdleCache<K, V> {
     /// Creates a cache for entries that are used only once per `interval`.
-    pub fn with_pauses_of(interval: Duration) -> Self {
+    pub fn for_interval(interval: Duration) -> Self {
         Self { idle_timeout: IDLE_TIMEOUT.max(2 * interval), ..Self::default() }
     }
 
@@ -40,11 +40,11 @@ impl<K: Eq + Hash, V: Clone> InUse<K, V> {
         Some(value.clone())
     }
 
-    pub fn put(&self, key: K, value: V) {
+    pub fn insert(&self, key: K, value: V) {
         self.lock_and_evict().insert(key, (value, Instant::now()));
     }
 
-    pub fn get_or_put(&self, key: K, new: impl FnOnce() -> V) -> V {
+    pub fn get_or_insert_with(&self, key: K, new: impl FnOnce() -> V) -> V {
         if let Some(value) = self.get(&key) {
             return value;
         }
@@ -65,12 +65,12 @@ mod tests {
 
     #[test]
     fn insert_evicts_idle_entries() {
-        let cache = InUse::default();
-        assert_eq!((cache.get_or_put("a", || 1), cache.get_or_put("a", || 2)), (1, 1));
-        cache.put("b", 3);
+        let cache = IdleCache::default();
+        assert_eq!((cache.get_or_insert_with("a", || 1), cache.get_or_insert_with("a", || 2)), (1, 1));
+        cache.insert("b", 3);
         assert_eq!((cache.get(&"a"), cache.get(&"b")), (Some(1), Some(3)));
-        let cache = InUse { idle_timeout: Duration::ZERO, ..cache };
-        cache.put("c", 4);
+        let cache = IdleCache { idle_timeout: Duration::ZERO, ..cache };
+        cache.insert("c", 4);
         assert_eq!((cache.get(&"a"), cache.get(&"c")), (None, Some(4)));
     }
 }

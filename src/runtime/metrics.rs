@@ -51,7 +51,7 @@ pub struct Metrics {
     settled: Counter,
     returned: Counter,
     queries: Family<QueryLabels, Counter>,
-    answer_bytes: Counter,
+    result_bytes: Counter,
     objects: Objects,
     leader: Gauge,
 }
@@ -78,7 +78,18 @@ impl Default for Metrics {
         registry.register_collector(Box::new(objects.clone()));
         registry.register("leader", "1 while this replica is the leader", leader.clone());
         let registry = Arc::new(registry);
-        Self { registry, reconciles, errors, sent, settled, returned, queries, answer_bytes, objects, leader }
+        Self {
+            registry,
+            reconciles,
+            errors,
+            sent,
+            settled,
+            returned,
+            queries,
+            result_bytes: answer_bytes,
+            objects,
+            leader,
+        }
     }
 }
 
@@ -104,9 +115,9 @@ impl Metrics {
         self.returned.inc_by(messages);
     }
 
-    pub fn answered(&self, question: &str, reason: &str, bytes: usize) {
+    pub fn query_finished(&self, question: &str, reason: &str, bytes: usize) {
         self.queries.get_or_create(&QueryLabels { question: question.into(), reason: reason.into() }).inc();
-        self.answer_bytes.inc_by(bytes as u64);
+        self.result_bytes.inc_by(bytes as u64);
     }
 
     /// Exports metrics for these queues while this replica is the leader.
@@ -120,7 +131,7 @@ impl Metrics {
     }
 
     /// A follower drops its per-object metrics. The new leader exports them, and sums would otherwise count them twice.
-    pub fn leads(&self, leading: bool) {
+    pub fn set_leader(&self, leading: bool) {
         self.leader.set(leading.into());
         if !leading {
             *self.objects.watched() = Watched::default();
@@ -162,7 +173,7 @@ mod tests {
         let (store, mut watch) = reflector::store();
         metrics.watch_queues(vec![store]);
         watch.apply_watcher_event(&Event::Apply(queue("True")));
-        metrics.leads(true);
+        metrics.set_leader(true);
         let encoded = metrics.encode()?;
         for line in [
             r#"redrive_reconciles_total{controller="sharegroupdlq",outcome="Changed"} 1"#,
@@ -176,7 +187,7 @@ mod tests {
         watch.apply_watcher_event(&Event::Apply(queue("False")));
         assert!(!metrics.encode()?.contains("orders"));
         watch.apply_watcher_event(&Event::Apply(queue("True")));
-        metrics.leads(false);
+        metrics.set_leader(false);
         assert!(!metrics.encode()?.contains("orders"), "a follower exports no backlog");
         Ok(())
     }

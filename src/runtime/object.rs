@@ -15,24 +15,24 @@ const REQUEST_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// Why an object could not be read.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Denial {
+pub enum GetError {
     /// The operator has no permission to read it.
     Forbidden(String),
     /// The API server failed or timed out, which says nothing about the object.
-    Trouble(String),
+    Transient(String),
 }
 
 /// Returns `None` if the object or its kind doesn't exist.
-pub async fn get<K: Clone + Debug + DeserializeOwned>(api: &Api<K>, name: &str) -> Result<Option<K>, Denial> {
+pub async fn get<K: Clone + Debug + DeserializeOwned>(api: &Api<K>, name: &str) -> Result<Option<K>, GetError> {
     match timeout(REQUEST_TIMEOUT, api.get(name)).await {
         Ok(Ok(object)) => Ok(Some(object)),
         Ok(Err(kube::Error::Api(status))) => match status.code {
             404 => Ok(None),
-            403 => Err(Denial::Forbidden(status.message)),
-            code => Err(Denial::Trouble(format!("{} ({code})", status.message))),
+            403 => Err(GetError::Forbidden(status.message)),
+            code => Err(GetError::Transient(format!("{} ({code})", status.message))),
         },
-        Ok(Err(error)) => Err(Denial::Trouble(error.to_string())),
-        Err(_) => Err(Denial::Trouble(format!("no response within {} s", REQUEST_TIMEOUT.as_secs()))),
+        Ok(Err(error)) => Err(GetError::Transient(error.to_string())),
+        Err(_) => Err(GetError::Transient(format!("no response within {} s", REQUEST_TIMEOUT.as_secs()))),
     }
 }
 

@@ -6,7 +6,7 @@ pub fn counted(count: u64, noun: &str) -> String {
 }
 
 /// Replaces each `<singular|plural>` with the form that fits `count`. Topic and object names cannot contain these characters.
-pub fn agreeing(count: u64, text: &str) -> String {
+pub fn pluralize(count: u64, text: &str) -> String {
     let choose = |piece: &str| {
         let (before, forms) = piece.strip_suffix('>')?.rsplit_once('<')?;
         let (singular, plural) = forms.split_once('|')?;
@@ -21,7 +21,7 @@ mod tests {
 
     #[test]
     fn picks_form_and_keeps_other_brackets() {
-        let texts = [0, 1, 2].map(|count| agreeing(count, "message<|s> <is|are> in <topic>."));
+        let texts = [0, 1, 2].map(|count| pluralize(count, "message<|s> <is|are> in <topic>."));
         assert_eq!(texts, ["messages are in <topic>.", "message is in <topic>.", "messages are in <topic>."]);
     }
 }

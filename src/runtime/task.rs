@@ -8,7 +8,7 @@ use tokio::task::{AbortHandle, unconstrained};
 use tracing::Instrument;
 
 /// Returns the output of `work`, or `None` if it panicked. Dropping the returned future aborts the task.
-pub fn in_own_task<T: Send + 'static>(
+pub fn spawn_reconcile<T: Send + 'static>(
     work: impl Future<Output = T> + Send + 'static,
 ) -> impl Future<Output = Option<T>> {
     // The runner's span adds the object's name to log lines.
@@ -60,10 +60,10 @@ mod tests {
 
     #[tokio::test]
     async fn panic_yields_none_and_drop_aborts() {
-        assert_eq!(in_own_task(async { 7 }).await, Some(7));
-        assert_eq!(in_own_task::<()>(async { panic!("expected by the test") }).await, None);
+        assert_eq!(spawn_reconcile(async { 7 }).await, Some(7));
+        assert_eq!(spawn_reconcile::<()>(async { panic!("expected by the test") }).await, None);
         let (held, ended) = oneshot::channel::<()>();
-        drop(in_own_task(async move {
+        drop(spawn_reconcile(async move {
             std::future::pending::<()>().await;
             drop(held);
         }));

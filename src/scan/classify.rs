@@ -7,12 +7,12 @@ use crate::api::SourceStatus;
 use crate::kafka::offset_set::{PartitionSets, by_partition};
 use crate::kafka::{TopicId, parse_topic_id};
 use crate::ledger::dead_letter::DeadLetter;
-use crate::ledger::{History, Replayed, Sighting, Taken};
+use crate::ledger::{Candidate, History, ReplayIndex, ReplayRef};
 use std::collections::BTreeMap;
 
 pub struct PastReplays {
     /// Excludes what was sent to or from topics that have since been recreated.
-    index: Replayed,
+    index: ReplayIndex,
     recreations: Recreations,
 }
 
@@ -28,7 +28,7 @@ struct Recreations {
 impl Recreations {
     /// Combines the topic IDs that replays recorded with those in the queue's status.
     fn new(history: &History, sources: &[SourceStatus], current_ids: &BTreeMap<String, TopicId>) -> Self {
-        let mut old_id_until = history.made_anew(current_ids);
+        let mut old_id_until = history.recreated_topics(current_ids);
         let mut current_id_since = BTreeMap::new();
         for source in sources {
             let Some(id) = current_ids.get(&source.topic) else { continue };
@@ -61,10 +61,10 @@ impl PastReplays {
     /// The replay that sent this dead letter to the target or dismissed it, even if its source topic was recreated since.
     pub fn handled_by(&self, dead_letter: &DeadLetter) -> Option<EarlierReplay> {
         let (partition, offset) = (dead_letter.partition, dead_letter.offset);
-        let dismissal = || self.index.was_handled(partition, offset).map(dismissed);
-        let Some(sent) = self.index.was_taken(partition, offset).map(earlier) else { return dismissal() };
+        let dismissal = || self.index.dead_letter_dismissed_by(partition, offset).map(dismissed);
+        let Some(sent) = self.index.dead_letter_sent_by(partition, offset).map(earlier) else { return dismissal() };
         if by_partition::contains(self.interrupted(), partition, offset)
-            && self.index.was_sent(&dead_letter.source).is_none()
+            && self.index.sent_by(&dead_letter.source).is_none()
         {
             return Some(uncertain(dismissal().unwrap_or(sent)));
         }
@@ -73,18 +73,18 @@ impl PastReplays {
 
     /// The dead letters of interrupted transactions, which only `read_uncommitted` consumers can have received.
     pub fn interrupted(&self) -> &PartitionSets {
-        self.index.cut_off()
+        self.index.interrupted()
     }
 
     /// The replay that sent or dismissed the message through any of its dead letters. Only valid for a message of the
     /// current source topic.
     pub fn message_handled_by(&self, dead_letter: &DeadLetter) -> Option<EarlierReplay> {
         let source = &dead_letter.source;
-        let dismissal = || self.index.was_dismissed(source).map(dismissed);
-        if let Some(sent) = self.index.was_sent(source) {
+        let dismissal = || self.index.dismissed_by(source).map(dismissed);
+        if let Some(sent) = self.index.sent_by(source) {
             return Some(earlier(sent));
         }
-        match self.index.was_uncertain(source) {
+        match self.index.left_uncertain_by(source) {
             Some(interrupted) => Some(uncertain(dismissal().unwrap_or(earlier(interrupted)))),
             None => dismissal(),
         }
@@ -97,9 +97,9 @@ impl PastReplays {
     pub fn replaced_message_handled_by(
         &self,
         dead_letter: &DeadLetter,
-        has_message: impl Fn(&Taken<'_>) -> Option<bool>,
+        has_message: impl Fn(&Candidate<'_>) -> Option<bool>,
     ) -> Option<EarlierReplay> {
-        let counts = |taken: &Taken<'_>| has_message(taken).unwrap_or(taken.by.at >= dead_letter.timestamp);
+        let counts = |taken: &Candidate<'_>| has_message(taken).unwrap_or(taken.by.at >= dead_letter.timestamp);
         let last = self
             .handled_before_recreation(dead_letter)
             .filter(counts)
@@ -108,8 +108,8 @@ impl PastReplays {
     }
 
     /// The replays that handled a message at the same coordinates in an earlier topic of that name.
-    pub fn handled_before_recreation(&self, dead_letter: &DeadLetter) -> impl Iterator<Item = Taken<'_>> {
-        self.index.taken_of_remade(dead_letter)
+    pub fn handled_before_recreation(&self, dead_letter: &DeadLetter) -> impl Iterator<Item = Candidate<'_>> {
+        self.index.recreated_source_candidates(dead_letter)
     }
 
     /// If the message returned from a replay to a topic other than the target, the partition and offset of the dead letter
@@ -120,7 +120,7 @@ impl PastReplays {
 
     /// The replay that sent the given origin to the target.
     pub fn origin_sent_by(&self, (partition, offset): (i32, i64)) -> Option<EarlierReplay> {
-        self.index.was_taken(partition, offset).map(earlier)
+        self.index.dead_letter_sent_by(partition, offset).map(earlier)
     }
 
     /// Whether any message may have an origin, and so two dead letters.
@@ -130,8 +130,8 @@ impl PastReplays {
 
     /// The replay after which the message returned as this dead letter.
     pub fn returned_from(&self, dead_letter: &DeadLetter) -> Option<EarlierReplay> {
-        let replay = self.index.came_back_from(&dead_letter.source)?;
-        if self.index.is_before_copy(dead_letter) {
+        let replay = self.index.written_by(&dead_letter.source)?;
+        if self.index.predates_replayed_record(dead_letter) {
             return None;
         }
         Some(EarlierReplay { returned: true, ..earlier(replay) })
@@ -140,7 +140,7 @@ impl PastReplays {
     /// Whether the dead letter names an offset that the replay wrote, even in a topic that has since been recreated.
     pub fn may_have_returned_from(&self, dead_letter: &DeadLetter, uid: &str) -> bool {
         self.returned_from(dead_letter).is_some_and(|from| from.uid == uid)
-            || self.index.lost_copies_at(dead_letter).any(|by| *by.uid == *uid)
+            || self.index.writers_before_recreation(dead_letter).any(|by| *by.uid == *uid)
     }
 
     /// How many times the message was replayed and returned.
@@ -159,7 +159,7 @@ impl PastReplays {
             .old_id_until
             .get(&dead_letter.source.topic)
             .is_some_and(|until| dead_letter.timestamp <= *until)
-            || self.index.is_before_copy(dead_letter)
+            || self.index.predates_replayed_record(dead_letter)
     }
 
     /// Whether the source topic is known not to have been recreated since the dead letter was written.
@@ -171,7 +171,7 @@ impl PastReplays {
     }
 }
 
-fn earlier(replay: Sighting) -> EarlierReplay {
+fn earlier(replay: ReplayRef) -> EarlierReplay {
     EarlierReplay {
         at: replay.at,
         replay: replay.replay.to_string(),
@@ -182,7 +182,7 @@ fn earlier(replay: Sighting) -> EarlierReplay {
     }
 }
 
-fn dismissed(replay: Sighting) -> EarlierReplay {
+fn dismissed(replay: ReplayRef) -> EarlierReplay {
     EarlierReplay { dismissed: true, ..earlier(replay) }
 }
 

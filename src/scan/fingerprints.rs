@@ -11,7 +11,7 @@ use crate::kafka::Coordinates;
 use crate::kafka::offset_set::PartitionSets;
 use crate::kafka::reader::Fetcher;
 use crate::kafka::record::Record;
-use crate::ledger::Taken;
+use crate::ledger::Candidate;
 use bytes::BytesMut;
 use std::collections::HashMap;
 use std::sync::Arc;
@@ -32,15 +32,15 @@ struct ReplayFingerprints {
 
 impl HandledFingerprints {
     /// Reads the dead letters that a replay sent or dismissed, unless they were read before.
-    pub async fn read(&mut self, scope: &Scope<'_>, taken: Taken<'_>) -> Result<(), ScanError> {
+    pub async fn read(&mut self, scope: &Scope<'_>, taken: Candidate<'_>) -> Result<(), ScanError> {
         if !self.0.contains_key(&taken.by.uid) {
-            self.0.insert(taken.by.uid.clone(), read_fingerprints(scope, taken.letters).await?);
+            self.0.insert(taken.by.uid.clone(), read_fingerprints(scope, taken.dlq_offsets).await?);
         }
         Ok(())
     }
 
     /// Whether the replay handled this message, or `None` if that cannot be determined.
-    pub fn contains(&self, taken: &Taken<'_>, source: &Coordinates, fingerprint: &Fingerprint) -> Option<bool> {
+    pub fn contains(&self, taken: &Candidate<'_>, source: &Coordinates, fingerprint: &Fingerprint) -> Option<bool> {
         let ReplayFingerprints { messages, is_incomplete } = self.0.get(&taken.by.uid)?;
         let is_present = messages.contains(source, PayloadSource::Embedded, Some(fingerprint));
         let may_be_hidden = *is_incomplete || messages.contains(source, PayloadSource::Unavailable, None);
@@ -75,6 +75,6 @@ impl ReplayFingerprints {
 
 /// The source coordinates of a dead letter, and the fingerprint of its embedded payload if it has one.
 fn identify(record: Record, _: &mut BytesMut) -> Option<(Coordinates, Option<Fingerprint>)> {
-    let dead_letter = format::read(&record).ok()?;
-    Some((dead_letter.source, dead_letter.has_copy.then(|| fingerprint(&record))))
+    let dead_letter = format::parse(&record).ok()?;
+    Some((dead_letter.source, dead_letter.has_payload.then(|| fingerprint(&record))))
 }

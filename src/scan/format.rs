@@ -21,7 +21,7 @@ const REJECTED: &str = "Offset rejected by client.";
 const DELIVERY_LIMIT: &str = "Offset delivery count exceeded the threshold.";
 
 /// Limits the bytes of context headers held per dead letter. A broker writes about 200, plus the topic and group names.
-pub const MOST_CONTEXT: usize = 4 << 10;
+pub const MAX_CONTEXT_BYTES: usize = 4 << 10;
 /// Limits the bytes of a header value that an error message quotes.
 const MAX_QUOTED_BYTES: usize = 40;
 
@@ -44,7 +44,7 @@ pub enum ParseDeadLetterError {
 pub(super) const MAX_TOPIC_NAME_BYTES: usize = 249;
 
 /// Parses a record of a dead-letter topic. Any producer may write to that topic, so the headers are untrusted.
-pub fn read(record: &Record) -> Result<DeadLetter, ParseDeadLetterError> {
+pub fn parse(record: &Record) -> Result<DeadLetter, ParseDeadLetterError> {
     let headers = &ContextHeaders::new(record);
     let source = Coordinates {
         topic: topic(headers)?,
@@ -61,7 +61,7 @@ pub fn read(record: &Record) -> Result<DeadLetter, ParseDeadLetterError> {
         cause,
         message,
         deliveries: number(headers, DELIVERY_COUNT)?,
-        has_copy: record.key.is_some() || record.value.is_some(),
+        has_payload: record.key.is_some() || record.value.is_some(),
     })
 }
 
@@ -94,7 +94,7 @@ fn cause(headers: &ContextHeaders<'_>) -> Result<(Cause, Cow<'static, str>), Par
     Ok(match message(headers)? {
         REJECTED => (Cause::Rejected, REJECTED.into()),
         DELIVERY_LIMIT => (Cause::DeliveryLimit, DELIVERY_LIMIT.into()),
-        other => (Cause::Other, truncate(other, MOST_CONTEXT).into()),
+        other => (Cause::Other, truncate(other, MAX_CONTEXT_BYTES).into()),
     })
 }
 
@@ -193,7 +193,7 @@ mod tests {
 
     #[test]
     fn parses_all_headers() {
-        let read = read(&dead_letter()).unwrap();
+        let read = parse(&dead_letter()).unwrap();
         let expected = DeadLetter {
             partition: 1,
             offset: 7,
@@ -203,14 +203,14 @@ mod tests {
             cause: Cause::DeliveryLimit,
             message: DELIVERY_LIMIT.into(),
             deliveries: Some(5),
-            has_copy: false,
+            has_payload: false,
         };
         assert_eq!(read, expected);
     }
 
     #[test]
     fn error_text_determines_cause() {
-        let cause = |text: &str| read(&with(MESSAGE, Some(text.as_bytes()))).unwrap().cause;
+        let cause = |text: &str| parse(&with(MESSAGE, Some(text.as_bytes()))).unwrap().cause;
         assert_eq!(cause("Offset rejected by client."), Cause::Rejected);
         assert_eq!(cause("Offset delivery count exceeded the threshold."), Cause::DeliveryLimit);
         assert_eq!(cause("offset rejected by client"), Cause::Other);
@@ -219,11 +219,11 @@ mod tests {
     #[test]
     fn falls_back_to_exception_headers() {
         let record = without(MESSAGE);
-        assert_eq!(read(&record).unwrap().message, "");
+        assert_eq!(parse(&record).unwrap().message, "");
         let record = add(record, EXCEPTION_CLASS, Some(b"a.B"));
-        assert_eq!(read(&record).unwrap().message, "a.B");
+        assert_eq!(parse(&record).unwrap().message, "a.B");
         let record = add(record, EXCEPTION_MESSAGE, Some(b"broken"));
-        let read = read(&record).unwrap();
+        let read = parse(&record).unwrap();
         assert_eq!((&*read.message, read.cause), ("broken", Cause::Other));
     }
 
@@ -231,26 +231,26 @@ mod tests {
     fn empty_value_counts_as_embedded_payload() {
         let mut record = dead_letter();
         record.value = Some(Bytes::new());
-        assert!(read(&record).unwrap().has_copy);
+        assert!(parse(&record).unwrap().has_payload);
     }
 
     #[test]
     fn error_names_malformed_header() {
         for header in [TOPIC, PARTITION, OFFSET, GROUP] {
             let record = without(header);
-            assert_eq!(read(&record), Err(ParseDeadLetterError::MissingHeader(header)));
-            assert_eq!(read(&with(header, None)), Err(ParseDeadLetterError::MissingHeader(header)));
+            assert_eq!(parse(&record), Err(ParseDeadLetterError::MissingHeader(header)));
+            assert_eq!(parse(&with(header, None)), Err(ParseDeadLetterError::MissingHeader(header)));
         }
         for header in [TOPIC, PARTITION, OFFSET, GROUP, DELIVERY_COUNT, MESSAGE] {
-            assert_eq!(read(&with(header, Some(b"\xff"))), Err(ParseDeadLetterError::InvalidUtf8(header)));
+            assert_eq!(parse(&with(header, Some(b"\xff"))), Err(ParseDeadLetterError::InvalidUtf8(header)));
         }
         for header in [TOPIC, GROUP] {
-            assert_eq!(read(&with(header, Some(b""))), Err(ParseDeadLetterError::EmptyHeader(header)));
+            assert_eq!(parse(&with(header, Some(b""))), Err(ParseDeadLetterError::EmptyHeader(header)));
         }
         for header in [PARTITION, OFFSET, DELIVERY_COUNT] {
             for value in ["", "-1", "x", "99999999999999999999"] {
                 let expected = ParseDeadLetterError::InvalidNumber { header, value: value.into() };
-                assert_eq!(read(&with(header, Some(value.as_bytes()))), Err(expected));
+                assert_eq!(parse(&with(header, Some(value.as_bytes()))), Err(expected));
             }
         }
     }
@@ -258,21 +258,21 @@ mod tests {
     #[test]
     fn huge_header_is_truncated() {
         let huge = "€".repeat(100_000);
-        assert_eq!(read(&with(MESSAGE, Some(huge.as_bytes()))).unwrap().message, "€".repeat(1366) + "…");
+        assert_eq!(parse(&with(MESSAGE, Some(huge.as_bytes()))).unwrap().message, "€".repeat(1366) + "…");
         let expected = ParseDeadLetterError::InvalidNumber { header: OFFSET, value: "€".repeat(14) + "…" };
-        assert_eq!(read(&with(OFFSET, Some(huge.as_bytes()))), Err(expected));
+        assert_eq!(parse(&with(OFFSET, Some(huge.as_bytes()))), Err(expected));
     }
 
     #[test]
     fn delivery_count_is_optional() {
-        assert_eq!(read(&with(DELIVERY_COUNT, None)).unwrap().deliveries, None);
+        assert_eq!(parse(&with(DELIVERY_COUNT, None)).unwrap().deliveries, None);
     }
 
     proptest! {
         #[test]
         fn arbitrary_header_bytes_do_not_panic(header in 0..6usize, value in proptest::option::of(proptest::collection::vec(any::<u8>(), 0..30))) {
             let headers = [TOPIC, PARTITION, OFFSET, GROUP, DELIVERY_COUNT, MESSAGE];
-            let _ = read(&with(headers[header], value.as_deref()));
+            let _ = parse(&with(headers[header], value.as_deref()));
         }
     }
 
@@ -280,7 +280,7 @@ mod tests {
     fn rejects_invalid_topic_name() {
         for name in ["x".repeat(250).as_str(), "or ders", "orders/1", "b\u{e4}r"] {
             let record = with(TOPIC, Some(name.as_bytes()));
-            assert_eq!(read(&record), Err(ParseDeadLetterError::InvalidTopicName), "{name}");
+            assert_eq!(parse(&record), Err(ParseDeadLetterError::InvalidTopicName), "{name}");
         }
     }
 }

@@ -6,9 +6,9 @@ use crate::kafka::reader::{Order, Reader};
 use crate::kafka::settings::Settings;
 use crate::kafka::{Isolation, Span, TopicPartition};
 use crate::scan::resolve::KeyDigest;
-use crate::scan::result::Survey;
+use crate::scan::result::ScanResult;
 use crate::scan::scope::ScanError;
-use crate::scan::topics::TopicFacts;
+use crate::scan::topics::TopicInfo;
 use std::collections::{BTreeMap, BTreeSet};
 
 /// Limits the records that are read, so that a preview finishes in seconds.
@@ -18,8 +18,8 @@ const MAX_RECORDS: i64 = 200_000;
 /// too many records or keys to tell. Only messages that go back to their source topic count; `targets` lists all target topics.
 pub async fn count(
     settings: &Settings,
-    topics: &BTreeMap<String, TopicFacts>,
-    scan: &Survey,
+    topics: &BTreeMap<String, TopicInfo>,
+    scan: &ScanResult,
     targets: &BTreeSet<String>,
 ) -> Result<Option<u64>, ScanError> {
     if scan.keys.overflowed {
@@ -68,14 +68,14 @@ fn within_budget(spans: BTreeMap<String, Vec<Span>>) -> (BTreeMap<String, Vec<Sp
 /// The spans to search: in each partition, from the oldest tracked offset to the log end. Unreadable topics are skipped;
 /// their keys can still be known from embedded payloads.
 pub fn spans(
-    topics: &BTreeMap<String, TopicFacts>,
-    scan: &Survey,
+    topics: &BTreeMap<String, TopicInfo>,
+    scan: &ScanResult,
     targets: &BTreeSet<String>,
 ) -> BTreeMap<String, Vec<Span>> {
     let mut spans: BTreeMap<String, Vec<Span>> = BTreeMap::new();
     for partition in scan.keys.partitions().filter(|partition| targets.contains(&partition.topic)) {
         let info = topics.get(&partition.topic).filter(|info| info.is_readable() && info.is_compacted());
-        let range = info.and_then(|info| info.extents.get(&partition.partition));
+        let range = info.and_then(|info| info.log_ranges.get(&partition.partition));
         let oldest = scan.keys.in_partition(partition).and_then(|keys| keys.values().min());
         if let (Some(range), Some(oldest)) = (range, oldest) {
             let from = (oldest + 1).max(range.start);

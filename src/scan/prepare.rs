@@ -6,7 +6,7 @@
 mod limits;
 
 pub use self::limits::{LimitViolation, TargetLimits};
-use super::selected::Letter;
+use super::selected::SelectedDeadLetter;
 use crate::kafka::TopicPartition;
 use crate::kafka::record::{BATCH_OVERHEAD, Header, HeadersWriter, Record};
 use crate::kafka::sender::Outgoing;
@@ -47,7 +47,12 @@ impl<'p> RecordBuilder<'p> {
     }
 
     /// Builds the record from the original in the source topic.
-    pub fn build_from_original(&mut self, dead_letter: &Letter, original: Record, to: Arc<TopicPartition>) -> Outgoing {
+    pub fn build_from_original(
+        &mut self,
+        dead_letter: &SelectedDeadLetter,
+        original: Record,
+        to: Arc<TopicPartition>,
+    ) -> Outgoing {
         let timestamp = original.timestamp;
         let is_overridden = |key: &[u8]| {
             key.starts_with(CONTEXT_PREFIX) && dead_letter.error_headers.iter().any(|header| header.key == key)
@@ -59,7 +64,12 @@ impl<'p> RecordBuilder<'p> {
 
     /// Builds the record from the dead letter itself. The broker embeds the key and value but no headers, so every context
     /// header in `embedded` is the broker's.
-    pub fn build_from_embedded(&mut self, dead_letter: &Letter, embedded: Record, to: Arc<TopicPartition>) -> Outgoing {
+    pub fn build_from_embedded(
+        &mut self,
+        dead_letter: &SelectedDeadLetter,
+        embedded: Record,
+        to: Arc<TopicPartition>,
+    ) -> Outgoing {
         self.build(dead_letter, embedded, None, to, |key| {
             !key.starts_with(REDRIVE_PREFIX) && !key.starts_with(CONTEXT_PREFIX)
         })
@@ -67,7 +77,7 @@ impl<'p> RecordBuilder<'p> {
 
     fn build(
         &mut self,
-        dead_letter: &Letter,
+        dead_letter: &SelectedDeadLetter,
         record: Record,
         timestamp: Option<i64>,
         to: Arc<TopicPartition>,
@@ -116,8 +126,8 @@ mod tests {
     use crate::ledger::dead_letter::Cause;
     use bytes::Bytes;
 
-    fn dead_letter() -> Letter {
-        Letter {
+    fn dead_letter() -> SelectedDeadLetter {
+        SelectedDeadLetter {
             partition: 1,
             offset: 9,
             timestamp: 1_000,
@@ -125,7 +135,7 @@ mod tests {
             cause: Cause::Rejected,
             deliveries: Some(1),
             attempt: 2,
-            has_copy: true,
+            has_embedded_payload: true,
             error_headers: Default::default(),
         }
     }

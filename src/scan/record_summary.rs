@@ -31,7 +31,7 @@ impl RecordSummary {
     pub fn new(record: &Record, miss: Option<Filter>, options: SummaryOptions) -> Self {
         let facts = RecordInfo::new(record, options.fingerprint);
         let hashes = match &record.key {
-            Some(key) if options.hashes => Some(KeyHash::ALL.map(|hash| hash.of(key))),
+            Some(key) if options.hashes => Some(KeyHash::ALL.map(|hash| hash.hash_key(key))),
             _ => None,
         };
         let may_not_fit = facts.size > options.max_bytes && miss.is_none();
@@ -50,7 +50,7 @@ impl RecordSummary {
 }
 
 fn compressed_size(record: &Record, max_bytes: usize) -> Option<usize> {
-    Compressed::of(record.key.as_deref(), record.value.as_deref(), &record.headers, record.codec, max_bytes)
+    Compressed::compress(record.key.as_deref(), record.value.as_deref(), &record.headers, record.codec, max_bytes)
         .inspect_err(|error| tracing::warn!(%error, "cannot compress a record; using its uncompressed size"))
         .ok()
         .map(|compressed| compressed.bytes.len())

@@ -6,7 +6,7 @@
 use super::identity::{MessageSet, SourceOffsets};
 use super::resolve::{Fingerprint, KeyDigest, PayloadSource, Resolution};
 use super::select::misses::Misses;
-use super::selected::Letter;
+use super::selected::SelectedDeadLetter;
 use crate::kafka::offset_set::{PartitionSets, by_partition};
 use crate::kafka::{Coordinates, TopicPartition};
 use crate::ledger::dead_letter::{Cause, DeadLetter};
@@ -39,13 +39,13 @@ pub struct EarlierReplay {
 
 #[derive(Clone, Debug)]
 pub struct Sample {
-    pub letter: Letter,
+    pub dead_letter: SelectedDeadLetter,
     pub message: String,
     pub earlier: Option<EarlierReplay>,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Hash, PartialOrd, Ord)]
-pub struct Group {
+pub struct BreakdownGroup {
     pub source_topic: String,
     pub cause: Cause,
     /// Start of the hour, in milliseconds since the epoch.
@@ -109,15 +109,15 @@ impl Findings<'_> {
 
 /// Dead letters of one source topic that are older than the records they name.
 #[derive(Clone, Debug)]
-pub struct Suspects {
-    pub letters: PartitionSets,
+pub struct SuspectedReplacements {
+    pub dead_letters: PartitionSets,
     /// The timestamps of the first such pair, in milliseconds since the epoch.
-    pub letter_time: i64,
+    pub dead_letter_time: i64,
     pub record_time: i64,
 }
 
 #[derive(Clone, Debug, Default)]
-pub struct Survey {
+pub struct ScanResult {
     pub misses: Misses,
     /// Matching dead letters, including duplicates of a message.
     pub entries: u64,
@@ -133,7 +133,7 @@ pub struct Survey {
     /// The excluded dead letters and their origins.
     excluded_offsets: PartitionSets,
     /// The selected dead letters by source partition.
-    pub letters: BTreeMap<TopicPartition, PartitionSets>,
+    pub selected_by_source: BTreeMap<TopicPartition, PartitionSets>,
     /// Dead letters skipped because a replay sent their message and it has not returned.
     pub replayed_before: u64,
     /// Dead letters skipped because their message was dismissed.
@@ -143,7 +143,7 @@ pub struct Survey {
     /// The latest replay of any message seen.
     pub last_replay: Option<EarlierReplay>,
     /// Selected messages that returned from an earlier replay.
-    pub came_back: u64,
+    pub returned: u64,
     /// The source offsets of returned messages that can be sent, even if they were dismissed since.
     pub returns: SourceOffsets,
     /// Selected messages that were replayed and did not return. Sending them again duplicates them.
@@ -151,7 +151,7 @@ pub struct Survey {
     /// Selected messages whose earlier replay was interrupted.
     pub uncertain: PartitionSets,
     /// Selected messages that were dismissed before.
-    pub taken_up: u64,
+    pub previously_dismissed: u64,
     /// Selected messages that were replayed or dismissed before, by the UID of the last replay that handled them.
     pub replayed_by: BTreeMap<String, PartitionSets>,
     /// Dead letters for offsets that hold no record (transaction markers, compacted records).
@@ -163,18 +163,18 @@ pub struct Survey {
     pub unreadable: u64,
     pub first_unreadable: Option<String>,
     /// Dead letters of other groups that share the topic.
-    pub of_other_groups: u64,
+    pub from_other_groups: u64,
     /// Dead letters skipped because a replay began to send them and the outcome is, or was at the preview, unknown.
     pub in_doubt: u64,
     pub in_doubt_offsets: PartitionSets,
     /// Whether the ledger still has some of them in doubt.
     pub needs_recovery: bool,
     /// Dead letters that content filters cannot be applied to, because the original record is gone.
-    pub unmatched: u64,
+    pub unsearchable: u64,
     /// Dead letters that content filters cannot be applied to, because Read is denied, by source topic.
-    pub closed: BTreeMap<String, u64>,
+    pub read_denied: BTreeMap<String, u64>,
     pub original: u64,
-    pub copy_only: u64,
+    pub embedded_only: u64,
     /// Messages with neither an original record nor an embedded payload.
     pub unavailable: PartitionSets,
     /// The part of `unavailable` that may be phantoms, which look the same once retention has passed their offset.
@@ -182,13 +182,13 @@ pub struct Survey {
     /// Messages without an embedded payload whose source offset now holds a different record.
     pub replaced: PartitionSets,
     /// Messages whose source offset now holds a different record, and whose embedded payload is sent.
-    pub replaced_with_copy: PartitionSets,
+    pub replaced_with_embedded: PartitionSets,
     /// The part of `replaced` that is inferred from timestamps alone, by source topic.
-    pub suspects: BTreeMap<String, Suspects>,
+    pub suspects: BTreeMap<String, SuspectedReplacements>,
     /// The part of `unavailable` that compaction has removed.
-    pub superseded: PartitionSets,
+    pub compacted_away: PartitionSets,
     /// For each key hash, the number of keys that it does not map to their source partition.
-    pub off_hash: [u64; 3],
+    pub hash_mismatches: [u64; 3],
     /// The timestamp of the oldest original record, in milliseconds since the epoch.
     pub oldest: Option<i64>,
     /// Messages that reached the group's delivery limit.
@@ -201,14 +201,14 @@ pub struct Survey {
     pub expires_soon: u64,
     /// The newest selected offset of each tracked key, for the search for newer records.
     pub keys: NewestOffsets,
-    groups: HashMap<Group, u64>,
+    groups: HashMap<BreakdownGroup, u64>,
     pub samples: Vec<Sample>,
 }
 
-impl Survey {
+impl ScanResult {
     /// Counts a dead letter that matches the selection. Returns whether it is selected, which it is unless its message
     /// is excluded or already selected.
-    pub fn add(&mut self, dead_letter: Letter, entry: Findings<'_>) -> bool {
+    pub fn add(&mut self, dead_letter: SelectedDeadLetter, entry: Findings<'_>) -> bool {
         if self.is_excluded(&dead_letter, &entry) {
             return false;
         }
@@ -235,9 +235,9 @@ impl Survey {
                 insert(&mut self.uncertain, &dead_letter);
             }
             if prior.dismissed && !prior.uncertain {
-                self.taken_up += 1;
+                self.previously_dismissed += 1;
             } else if prior.returned {
-                self.came_back += 1;
+                self.returned += 1;
             } else {
                 self.repeated += 1;
             }
@@ -245,11 +245,15 @@ impl Survey {
         }
         self.count_details(&dead_letter, &entry);
         insert(&mut self.selected, &dead_letter);
-        insert(self.letters.entry(source).or_default(), &dead_letter);
+        insert(self.selected_by_source.entry(source).or_default(), &dead_letter);
         self.keys.insert(&dead_letter.source, entry.key);
         self.count_group(&dead_letter);
         if self.samples.len() < MAX_SAMPLES {
-            self.samples.push(Sample { letter: dead_letter, message: entry.message.into(), earlier: entry.earlier });
+            self.samples.push(Sample {
+                dead_letter: dead_letter,
+                message: entry.message.into(),
+                earlier: entry.earlier,
+            });
         }
         true
     }
@@ -271,7 +275,7 @@ impl Survey {
         }
     }
 
-    fn is_excluded(&self, dead_letter: &Letter, entry: &Findings<'_>) -> bool {
+    fn is_excluded(&self, dead_letter: &SelectedDeadLetter, entry: &Findings<'_>) -> bool {
         let mut offsets = entry.origin.into_iter().chain([(dead_letter.partition, dead_letter.offset)]);
         offsets.any(|(partition, offset)| by_partition::contains(&self.excluded_offsets, partition, offset))
             || self.excluded.contains(&dead_letter.source, entry.resolution.payload, entry.embedded.as_ref())
@@ -286,7 +290,7 @@ impl Survey {
 
     /// Selected messages that an earlier replay sent or dismissed.
     pub fn selected_again(&self) -> u64 {
-        self.came_back + self.repeated + self.taken_up
+        self.returned + self.repeated + self.previously_dismissed
     }
 
     /// Counts a matching dead letter whose message was already replayed or dismissed.
@@ -301,7 +305,7 @@ impl Survey {
         self.track_last_replay(Some(prior));
     }
 
-    pub fn left_out_before(&self) -> u64 {
+    pub fn already_handled(&self) -> u64 {
         self.replayed_before + self.dismissed_before + self.uncertain_before
     }
 
@@ -317,7 +321,8 @@ impl Survey {
 
     /// Counts a dead letter that content filters cannot be applied to. `is_denied` means that ACLs are the reason.
     pub fn skip_unsearchable(&mut self, source: &Coordinates, is_denied: bool) {
-        let count = if is_denied { self.closed.entry(source.topic.clone()).or_default() } else { &mut self.unmatched };
+        let count =
+            if is_denied { self.read_denied.entry(source.topic.clone()).or_default() } else { &mut self.unsearchable };
         *count += 1;
     }
 
@@ -331,14 +336,14 @@ impl Survey {
     }
 
     /// Returns the most frequent groups first.
-    pub fn breakdown(&self, max_rows: usize) -> Vec<(Group, u64)> {
+    pub fn breakdown(&self, max_rows: usize) -> Vec<(BreakdownGroup, u64)> {
         let mut groups: Vec<_> = self.groups.iter().map(|(group, count)| (group.clone(), *count)).collect();
         groups.sort_by(|(a, m), (b, n)| n.cmp(m).then_with(|| a.cmp(b)));
         groups.truncate(max_rows);
         groups
     }
 
-    fn count_details(&mut self, dead_letter: &Letter, entry: &Findings<'_>) {
+    fn count_details(&mut self, dead_letter: &SelectedDeadLetter, entry: &Findings<'_>) {
         if dead_letter.attempt > 1 && entry.resolution.payload != PayloadSource::Unavailable {
             self.returns.entry(dead_letter.source.topic_partition()).or_default().insert(dead_letter.source.offset);
         }
@@ -347,29 +352,36 @@ impl Survey {
         self.expires_soon += u64::from(entry.expires_soon);
         self.over_limit += u64::from(dead_letter.cause == Cause::DeliveryLimit);
         self.oldest = entry.original_timestamp.filter(|time| *time >= 0).into_iter().chain(self.oldest).min();
-        for (mismatches, matches) in self.off_hash.iter_mut().zip(entry.hash_matches.into_iter().flatten()) {
+        for (mismatches, matches) in self.hash_mismatches.iter_mut().zip(entry.hash_matches.into_iter().flatten()) {
             *mismatches += u64::from(!matches);
         }
         if let Some(record_time) = entry.newer_timestamp {
-            let first = Suspects { letters: PartitionSets::new(), letter_time: dead_letter.timestamp, record_time };
-            insert(&mut self.suspects.entry(dead_letter.source.topic.clone()).or_insert(first).letters, dead_letter);
+            let first = SuspectedReplacements {
+                dead_letters: PartitionSets::new(),
+                dead_letter_time: dead_letter.timestamp,
+                record_time,
+            };
+            insert(
+                &mut self.suspects.entry(dead_letter.source.topic.clone()).or_insert(first).dead_letters,
+                dead_letter,
+            );
         }
     }
 
-    fn count_payload(&mut self, dead_letter: &Letter, entry: &Findings<'_>) {
+    fn count_payload(&mut self, dead_letter: &SelectedDeadLetter, entry: &Findings<'_>) {
         match (entry.resolution.payload, entry.resolution.replaced) {
             (PayloadSource::Original, _) => self.original += 1,
             (PayloadSource::Embedded, replaced) => {
-                self.copy_only += 1;
+                self.embedded_only += 1;
                 if replaced {
-                    insert(&mut self.replaced_with_copy, dead_letter);
+                    insert(&mut self.replaced_with_embedded, dead_letter);
                 }
             }
             (PayloadSource::Unavailable, true) => insert(&mut self.replaced, dead_letter),
             (PayloadSource::Unavailable, false) => {
                 insert(&mut self.unavailable, dead_letter);
                 if entry.compacted_away {
-                    insert(&mut self.superseded, dead_letter);
+                    insert(&mut self.compacted_away, dead_letter);
                 }
                 if dead_letter.cause == Cause::DeliveryLimit {
                     insert(&mut self.possible_phantoms, dead_letter);
@@ -394,16 +406,16 @@ impl Survey {
         }
     }
 
-    fn count_group(&mut self, dead_letter: &Letter) {
+    fn count_group(&mut self, dead_letter: &SelectedDeadLetter) {
         let hour = dead_letter.timestamp - dead_letter.timestamp.rem_euclid(HOUR);
-        let group = Group { source_topic: dead_letter.source.topic.clone(), cause: dead_letter.cause, hour };
+        let group = BreakdownGroup { source_topic: dead_letter.source.topic.clone(), cause: dead_letter.cause, hour };
         if self.groups.len() < MAX_GROUPS || self.groups.contains_key(&group) {
             *self.groups.entry(group).or_default() += 1;
         }
     }
 }
 
-fn insert(sets: &mut PartitionSets, dead_letter: &Letter) {
+fn insert(sets: &mut PartitionSets, dead_letter: &SelectedDeadLetter) {
     sets.entry(dead_letter.partition).or_default().insert(dead_letter.offset);
 }
 
@@ -445,8 +457,8 @@ mod tests {
     use super::*;
     use crate::kafka::Coordinates;
 
-    fn dead_letter(offset: i64, source: i64) -> Letter {
-        Letter {
+    fn dead_letter(offset: i64, source: i64) -> SelectedDeadLetter {
+        SelectedDeadLetter {
             partition: 0,
             offset,
             timestamp: 2 * HOUR + offset,
@@ -454,7 +466,7 @@ mod tests {
             cause: Cause::Rejected,
             deliveries: None,
             attempt: 1,
-            has_copy: false,
+            has_embedded_payload: false,
             error_headers: Default::default(),
         }
     }
@@ -465,19 +477,19 @@ mod tests {
 
     #[test]
     fn duplicate_dead_letters_count_as_one_message() {
-        let mut scan = Survey::default();
+        let mut scan = ScanResult::default();
         for (offset, source) in [(0, 7), (1, 8), (2, 7)] {
             scan.add(dead_letter(offset, source), entry(PayloadSource::Original, None));
         }
         assert_eq!((scan.entries, scan.messages), (3, 2));
         assert_eq!(scan.selected, BTreeMap::from([(0, [0, 1].into_iter().collect())]));
-        assert_eq!(scan.letters.values().collect::<Vec<_>>(), [&scan.selected]);
+        assert_eq!(scan.selected_by_source.values().collect::<Vec<_>>(), [&scan.selected]);
         assert_eq!(scan.breakdown(20)[0].1, 2);
     }
 
     #[test]
     fn returned_message_is_selected_once() {
-        let mut scan = Survey::default();
+        let mut scan = ScanResult::default();
         let returned_from = |origin| Findings { origin: Some((0, origin)), ..entry(PayloadSource::Original, None) };
         scan.add(dead_letter(0, 7), entry(PayloadSource::Original, None));
         scan.add(dead_letter(1, 8), entry(PayloadSource::Unavailable, None));
@@ -492,7 +504,7 @@ mod tests {
 
     #[test]
     fn same_offset_in_recreated_topic_is_another_message() {
-        let mut scan = Survey::default();
+        let mut scan = ScanResult::default();
         let embedded = |content: u8| Findings { embedded: Some([content; 32]), ..entry(PayloadSource::Embedded, None) };
         scan.add(dead_letter(0, 7), embedded(1));
         scan.add(dead_letter(1, 7), entry(PayloadSource::Original, None));
@@ -506,7 +518,7 @@ mod tests {
 
     #[test]
     fn tracks_last_replay_and_counts_skips_by_reason() {
-        let mut scan = Survey::default();
+        let mut scan = ScanResult::default();
         let earlier = |at, replay: &str| EarlierReplay {
             at,
             replay: replay.into(),
@@ -519,7 +531,7 @@ mod tests {
         scan.skip_replayed(&earlier(9, "shop/b"));
         scan.add(dead_letter(0, 1), entry(PayloadSource::Embedded, Some(earlier(7, "shop/c"))));
         assert_eq!(scan.last_replay, Some(earlier(9, "shop/b")));
-        assert_eq!((scan.replayed_before, scan.repeated, scan.copy_only), (2, 1, 1));
+        assert_eq!((scan.replayed_before, scan.repeated, scan.embedded_only), (2, 1, 1));
         scan.skip_replayed(&EarlierReplay { dismissed: true, uncertain: true, ..earlier(3, "shop/d") });
         scan.skip_replayed(&EarlierReplay { uncertain: true, ..earlier(3, "shop/e") });
         assert_eq!((scan.replayed_before, scan.dismissed_before, scan.uncertain_before), (2, 1, 1));
@@ -527,7 +539,7 @@ mod tests {
 
     #[test]
     fn unsendable_offsets_are_grouped_by_cause() {
-        let mut scan = Survey::default();
+        let mut scan = ScanResult::default();
         scan.add(dead_letter(4, 1), entry(PayloadSource::Unavailable, None));
         let replaced = Resolution { payload: PayloadSource::Unavailable, replaced: true };
         scan.add(dead_letter(5, 2), Findings { resolution: replaced, ..entry(PayloadSource::Unavailable, None) });
@@ -539,7 +551,7 @@ mod tests {
 
     #[test]
     fn counts_unreadable_records_and_keeps_first_error() {
-        let mut scan = Survey::default();
+        let mut scan = ScanResult::default();
         scan.skip_unreadable("first");
         scan.skip_unreadable("second");
         assert_eq!((scan.unreadable, scan.first_unreadable.as_deref()), (2, Some("first")));
@@ -556,7 +568,7 @@ mod tests {
             headers: Default::default(),
             codec: None,
         };
-        let mut scan = Survey::default();
+        let mut scan = ScanResult::default();
         for (offset, key) in [(1, "a"), (5, "a"), (3, "b")] {
             let key = KeyDigest::of(&record(key));
             scan.add(dead_letter(offset, offset), Findings { key, ..entry(PayloadSource::Original, None) });

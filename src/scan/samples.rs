@@ -1,6 +1,6 @@
 //! Sample topics and ledger histories for tests.
 
-use super::topics::{LogRange, TopicFacts};
+use super::topics::{LogRange, TopicInfo};
 use crate::kafka::admin::{ConfigEntry, ConfigSource, Configs, Operations, Partition, Topic, TopicLookup};
 use crate::kafka::offset_set::OffsetSet;
 use crate::kafka::{TopicId, TopicPartition};
@@ -23,17 +23,17 @@ pub fn topic(name: &str) -> Topic {
 }
 
 /// A topic of one partition whose log has these offsets.
-pub fn facts(name: &str, log: Range<i64>, settings: &[(&str, &str)]) -> TopicFacts {
+pub fn topic_info(name: &str, log: Range<i64>, settings: &[(&str, &str)]) -> TopicInfo {
     let extent = LogRange { start: log.start, end: log.end, stable: log.end };
-    TopicFacts {
+    TopicInfo {
         lookup: TopicLookup::Found(topic(name)),
         configs: Some(configs(settings)),
-        extents: BTreeMap::from([(0, extent)]),
+        log_ranges: BTreeMap::from([(0, extent)]),
     }
 }
 
 /// Removes the Read permission from a topic.
-pub fn closed(mut facts: TopicFacts) -> TopicFacts {
+pub fn deny_read(mut facts: TopicInfo) -> TopicInfo {
     if let TopicLookup::Found(topic) = &mut facts.lookup {
         topic.operations.read = false;
     }
@@ -45,8 +45,8 @@ pub fn sent_to(offset: i64) -> History {
     let partition = TopicPartition::new("orders", 0);
     let only = |offset: i64| OffsetSet::from_iter([offset]);
     let sent = Move {
-        letter_partition: 0,
-        letters: only(0),
+        dlq_partition: 0,
+        dlq_offsets: only(0),
         source: partition.clone(),
         source_id: TopicId::nil(),
         source_offsets: only(0),

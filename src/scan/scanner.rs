@@ -12,11 +12,11 @@ use super::format::{self, MAX_TOPIC_NAME_BYTES};
 use super::prepare;
 use super::record_summary::{RecordSummary, SummaryOptions};
 use super::resolve::{self, Evidence, Fingerprint, PayloadSource, Resolution};
-use super::result::{EarlierReplay, Findings, Survey};
+use super::result::{EarlierReplay, Findings, ScanResult};
 use super::scope::{ScanError, Scope};
 use super::select::{Filter, Matcher};
-use super::selected::Letter;
-use super::topics::{TopicFacts, look_up};
+use super::selected::SelectedDeadLetter;
+use super::topics::{TopicInfo, look_up};
 use crate::kafka::offset_set::{PartitionSets, by_partition};
 use crate::kafka::reader::{Fetched, Fetcher, Order, Reader};
 use crate::kafka::record::{Header, Headers, Record};
@@ -44,8 +44,8 @@ pub struct Scanner<'a> {
     sent_through_origin: PartitionSets,
     /// A header name that the user may have meant by one that no record has.
     similar_header: OnceLock<String>,
-    pub result: Survey,
-    pub topics: BTreeMap<String, TopicFacts>,
+    pub result: ScanResult,
+    pub topics: BTreeMap<String, TopicInfo>,
 }
 
 /// A dead letter that passes every filter that needs only its context headers.
@@ -79,13 +79,13 @@ impl<'a> Scanner<'a> {
             scope,
             matcher,
             past,
-            committed: Fetcher::of_committed(scope.settings),
+            committed: Fetcher::read_committed(scope.settings),
             uncommitted: Fetcher::new(scope.settings),
             handled_fingerprints: HandledFingerprints::default(),
             now: now(),
             sent_through_origin: PartitionSets::new(),
             similar_header: OnceLock::new(),
-            result: Survey::default(),
+            result: ScanResult::default(),
             topics: BTreeMap::new(),
         }
     }
@@ -114,7 +114,7 @@ impl<'a> Scanner<'a> {
     }
 
     fn check_source_limits(&self) -> Result<(), ScanError> {
-        if self.topics.len() > MAX_SOURCE_TOPICS || self.result.letters.len() > MAX_SOURCE_PARTITIONS {
+        if self.topics.len() > MAX_SOURCE_TOPICS || self.result.selected_by_source.len() > MAX_SOURCE_PARTITIONS {
             return Err(ScanError::TooManySources { topics: MAX_SOURCE_TOPICS, partitions: MAX_SOURCE_PARTITIONS });
         }
         Ok(())
@@ -135,7 +135,7 @@ impl<'a> Scanner<'a> {
     }
 
     fn read_excluded(&self, record: &Record) -> Option<Candidate> {
-        let dead_letter = format::read(record).ok().filter(|dead_letter| dead_letter.group == self.scope.group)?;
+        let dead_letter = format::parse(record).ok().filter(|dead_letter| dead_letter.group == self.scope.group)?;
         self.matcher.matches_source(&dead_letter.source).then(|| self.candidate(dead_letter, record, None))
     }
 
@@ -153,10 +153,10 @@ impl<'a> Scanner<'a> {
     }
 
     fn prefilter(&mut self, record: &Record) -> Option<Candidate> {
-        let dead_letter = match format::read(record) {
+        let dead_letter = match format::parse(record) {
             Ok(dead_letter) if dead_letter.group == self.scope.group => dead_letter,
             Ok(_) => {
-                self.result.of_other_groups += 1;
+                self.result.from_other_groups += 1;
                 return None;
             }
             Err(error) => {
@@ -189,7 +189,7 @@ impl<'a> Scanner<'a> {
     fn candidate(&self, dead_letter: DeadLetter, record: &Record, earlier: Option<EarlierReplay>) -> Candidate {
         let content =
             || Record { key: record.key.clone(), value: record.value.clone(), headers: Headers::default(), ..*record };
-        let embedded = dead_letter.has_copy.then(content);
+        let embedded = dead_letter.has_payload.then(content);
         Candidate { embedded, earlier, dead_letter, context_bytes: self.forwarded_context_bytes(record) }
     }
 
@@ -249,10 +249,13 @@ impl<'a> Scanner<'a> {
         let Some(send) = self.scope.send else {
             return SummaryOptions { fingerprint, hashes: false, max_bytes: usize::MAX };
         };
-        let context =
-            candidates.iter().map(|candidate| candidate.context_bytes.min(format::MOST_CONTEXT)).max().unwrap_or(0);
+        let context = candidates
+            .iter()
+            .map(|candidate| candidate.context_bytes.min(format::MAX_CONTEXT_BYTES))
+            .max()
+            .unwrap_or(0);
         let overhead = self.overhead(MAX_TOPIC_NAME_BYTES) + context;
-        let smallest_limit = self.topics.values().filter_map(TopicFacts::max_message_bytes).min();
+        let smallest_limit = self.topics.values().filter_map(TopicInfo::max_message_bytes).min();
         let max_bytes = smallest_limit.map_or(usize::MAX, |limit| (limit as usize).saturating_sub(overhead));
         SummaryOptions { fingerprint, hashes: send.may_partition_by_key, max_bytes }
     }
@@ -279,7 +282,7 @@ impl<'a> Scanner<'a> {
     }
 
     fn is_stable(&self, source: &Coordinates) -> bool {
-        let range = self.topics.get(&source.topic).and_then(|topic| topic.extents.get(&source.partition));
+        let range = self.topics.get(&source.topic).and_then(|topic| topic.log_ranges.get(&source.partition));
         range.is_some_and(|range| source.offset < range.stable)
     }
 
@@ -327,7 +330,7 @@ impl<'a> Scanner<'a> {
         let message = dead_letter.message.clone();
         let entry =
             Findings { message: &message, earlier, origin, ..self.examine(&candidate, resolution, record, originals) };
-        self.result.add(Letter::new(candidate.dead_letter, attempts + 1), entry)
+        self.result.add(SelectedDeadLetter::new(candidate.dead_letter, attempts + 1), entry)
     }
 
     /// Counts a dead letter without a source record as a phantom, if it is one or the preview found it to be one.
@@ -373,7 +376,7 @@ impl<'a> Scanner<'a> {
         let source = &dead_letter.source;
         let source_record = originals.get(source);
         let mut entry = Findings::new(resolution);
-        entry.huge_context = candidate.context_bytes > format::MOST_CONTEXT;
+        entry.huge_context = candidate.context_bytes > format::MAX_CONTEXT_BYTES;
         entry.implausible =
             resolve::is_implausible(dead_letter.timestamp, self.now) || resolve::is_too_early(dead_letter.timestamp);
         entry.compacted_away = source_record.is_none() && self.is_gap(dead_letter) && self.is_compacted(source);
@@ -406,7 +409,7 @@ impl<'a> Scanner<'a> {
 
     /// For each hash, whether it maps the key to the message's source partition.
     fn match_hashes(&self, source: &Coordinates, hashes: [u32; 3]) -> Option<[bool; 3]> {
-        let partitions = self.topics.get(&source.topic)?.extents.len() as u32;
+        let partitions = self.topics.get(&source.topic)?.log_ranges.len() as u32;
         (partitions > 1).then(|| hashes.map(|hash| (hash % partitions).cast_signed() == source.partition))
     }
 
@@ -428,8 +431,8 @@ impl<'a> Scanner<'a> {
             return true;
         }
         let source = &candidate.dead_letter.source;
-        let may_exist = |topic: &TopicFacts| topic.is_hidden() || topic.contains(source);
-        let is_denied = self.topics.get(&source.topic).is_some_and(|topic| topic.is_closed() && may_exist(topic));
+        let may_exist = |topic: &TopicInfo| topic.is_describe_denied() || topic.contains(source);
+        let is_denied = self.topics.get(&source.topic).is_some_and(|topic| topic.is_read_denied() && may_exist(topic));
         self.result.skip_unsearchable(source, is_denied);
         false
     }
@@ -472,7 +475,7 @@ impl<'a> Scanner<'a> {
 
     /// Whether a missing source record means that the offset holds none. An embedded payload proves that there was a message.
     fn is_gap(&self, dead_letter: &DeadLetter) -> bool {
-        self.can_be_read(&dead_letter.source) && !dead_letter.has_copy
+        self.can_be_read(&dead_letter.source) && !dead_letter.has_payload
     }
 
     /// A phantom is a dead letter without a message, produced when a lock times out on a transaction marker.
@@ -481,12 +484,12 @@ impl<'a> Scanner<'a> {
     }
 
     fn is_compacted(&self, source: &Coordinates) -> bool {
-        self.topics.get(&source.topic).is_some_and(TopicFacts::is_compacted)
+        self.topics.get(&source.topic).is_some_and(TopicInfo::is_compacted)
     }
 
     /// Whether the original record is in the last tenth of its retention time.
     fn expires_soon(&self, dead_letter: &DeadLetter, timestamp: Millis) -> bool {
-        let retention = self.topics.get(&dead_letter.source.topic).and_then(TopicFacts::retention);
+        let retention = self.topics.get(&dead_letter.source.topic).and_then(TopicInfo::retention);
         retention.is_some_and(|retention| timestamp >= 0 && self.now - timestamp >= retention - retention / 10)
     }
 }

@@ -3,7 +3,7 @@
 use super::select::ParseSelectionError;
 use crate::api::SourceStatus;
 use crate::kafka::TopicPartition;
-use crate::kafka::admin::{Admin, AdminError, Refusal, TopicLookup};
+use crate::kafka::admin::{Admin, AdminError, BrokerError, TopicLookup};
 use crate::kafka::offset_set::PartitionSets;
 use crate::kafka::reader::ReadError;
 use crate::kafka::settings::Settings;
@@ -23,7 +23,7 @@ pub enum ScanError {
     #[error("dead-letter topic {topic} was not found ({lookup:?}); check the conditions of the ShareGroupDLQ")]
     DeadLetterTopicNotFound { topic: String, lookup: Option<TopicLookup> },
     #[error("cannot read the offsets of {partition}: {error}")]
-    ReadOffsets { partition: TopicPartition, error: Refusal },
+    ReadOffsets { partition: TopicPartition, error: BrokerError },
     #[error("the brokers returned no offsets for {partition}")]
     MissingOffsets { partition: TopicPartition },
     #[error(
@@ -31,7 +31,7 @@ pub enum ScanError {
     )]
     TooManySources { topics: usize, partitions: usize },
     #[error("cannot read the configs of group {group}: {error}. Grant DescribeConfigs on the group")]
-    ReadConfigs { group: String, error: Refusal },
+    ReadConfigs { group: String, error: BrokerError },
 }
 
 /// The queue to scan, and how to interpret its dead letters.

@@ -6,7 +6,7 @@ pub mod search;
 use self::search::Search;
 use super::prepare::{CONTEXT_PREFIX, REDRIVE_PREFIX};
 use crate::api::{self, Cause, KeyEncoding};
-use crate::kafka::offset_set::{ParseOffsets, PartitionSets, parse_ranges};
+use crate::kafka::offset_set::{ParseOffsetsError, PartitionSets, parse_ranges};
 use crate::kafka::record::Record;
 use crate::kafka::{Coordinates, Span};
 use crate::ledger::dead_letter;
@@ -19,7 +19,7 @@ use std::ops::RangeInclusive;
 #[derive(Debug, thiserror::Error)]
 pub enum ParseSelectionError {
     #[error("spec.selection.{field}: invalid ranges for partition {partition}: {source}")]
-    InvalidRanges { field: &'static str, partition: i32, source: ParseOffsets },
+    InvalidRanges { field: &'static str, partition: i32, source: ParseOffsetsError },
     #[error(
         "spec.selection.keys[{index}] is not valid {encoding:?}; correct it, or choose another spec.selection.keyEncoding"
     )]
@@ -311,7 +311,7 @@ mod tests {
             cause: dead_letter::Cause::Rejected,
             message: "Offset rejected by client.".into(),
             deliveries: Some(2),
-            has_copy: false,
+            has_payload: false,
         }
     }
 

@@ -5,7 +5,7 @@ use crate::kafka::record::Headers;
 use crate::ledger::dead_letter::{Cause, DeadLetter};
 
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Letter {
+pub struct SelectedDeadLetter {
     /// The partition and offset in the dead-letter topic.
     pub partition: i32,
     pub offset: i64,
@@ -17,14 +17,15 @@ pub struct Letter {
     pub deliveries: Option<i32>,
     /// The attempt number that a replay would have: 1, unless the message was replayed before and returned.
     pub attempt: u32,
-    pub has_copy: bool,
+    pub has_embedded_payload: bool,
     /// The dead letter's context headers, if the replay forwards them.
     pub error_headers: Headers,
 }
 
-impl Letter {
+impl SelectedDeadLetter {
     pub fn new(dead_letter: DeadLetter, attempt: u32) -> Self {
-        let DeadLetter { partition, offset, timestamp, source, cause, deliveries, has_copy, .. } = dead_letter;
+        let DeadLetter { partition, offset, timestamp, source, cause, deliveries, has_payload: has_copy, .. } =
+            dead_letter;
         Self {
             partition,
             offset,
@@ -33,7 +34,7 @@ impl Letter {
             cause,
             deliveries,
             attempt,
-            has_copy,
+            has_embedded_payload: has_copy,
             error_headers: Headers::default(),
         }
     }

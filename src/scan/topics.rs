@@ -7,11 +7,11 @@ use crate::kafka::config;
 use crate::kafka::{Coordinates, Isolation, Span, TopicPartition};
 use std::collections::{BTreeMap, BTreeSet};
 
-pub struct TopicFacts {
+pub struct TopicInfo {
     pub lookup: TopicLookup,
     /// `None` if the configs cannot be read.
     pub configs: Option<Configs>,
-    pub extents: BTreeMap<i32, LogRange>,
+    pub log_ranges: BTreeMap<i32, LogRange>,
 }
 
 /// The offsets that a partition currently holds.
@@ -25,13 +25,13 @@ pub struct LogRange {
     pub stable: i64,
 }
 
-impl TopicFacts {
+impl TopicInfo {
     pub fn found(&self) -> Option<&Topic> {
         self.lookup.found()
     }
 
     /// Whether Describe is denied, in which case it is unknown whether the topic exists.
-    pub fn is_hidden(&self) -> bool {
+    pub fn is_describe_denied(&self) -> bool {
         self.lookup == TopicLookup::NotAuthorized
     }
 
@@ -41,16 +41,16 @@ impl TopicFacts {
     }
 
     /// Whether ACLs deny access to the records, as opposed to the topic being gone.
-    pub fn is_closed(&self) -> bool {
-        self.is_hidden() || self.found().is_some_and(|topic| !topic.operations.read)
+    pub fn is_read_denied(&self) -> bool {
+        self.is_describe_denied() || self.found().is_some_and(|topic| !topic.operations.read)
     }
 
     pub fn is_compacted(&self) -> bool {
         self.value(config::CLEANUP).is_some_and(config::compacts)
     }
 
-    pub fn takes_dead_letters(&self) -> bool {
-        self.value(config::CONSENT) == Some("true")
+    pub fn is_dlq_enabled(&self) -> bool {
+        self.value(config::DLQ_ENABLED) == Some("true")
     }
 
     /// The topic's `max.message.bytes`.
@@ -71,12 +71,12 @@ impl TopicFacts {
 
     /// Whether the offset is within the log, even if no record has it.
     pub fn contains(&self, at: &Coordinates) -> bool {
-        self.extents.get(&at.partition).is_some_and(|range| (range.start..range.end).contains(&at.offset))
+        self.log_ranges.get(&at.partition).is_some_and(|range| (range.start..range.end).contains(&at.offset))
     }
 
     /// Whether an offset is past the end of its partition.
     pub fn ends_before(&self, at: &Coordinates) -> bool {
-        self.extents.get(&at.partition).is_some_and(|range| at.offset >= range.end)
+        self.log_ranges.get(&at.partition).is_some_and(|range| at.offset >= range.end)
     }
 
     pub fn value(&self, name: &str) -> Option<&str> {
@@ -88,7 +88,7 @@ impl TopicFacts {
     }
 }
 
-pub async fn look_up(admin: &Admin, names: &BTreeSet<String>) -> Result<BTreeMap<String, TopicFacts>, ScanError> {
+pub async fn look_up(admin: &Admin, names: &BTreeSet<String>) -> Result<BTreeMap<String, TopicInfo>, ScanError> {
     if names.is_empty() {
         return Ok(BTreeMap::new());
     }
@@ -100,7 +100,7 @@ pub async fn look_up(admin: &Admin, names: &BTreeSet<String>) -> Result<BTreeMap
             _ => BTreeMap::new(),
         };
         let configs = configs.remove(&name).and_then(Result::ok);
-        infos.insert(name, TopicFacts { lookup, configs, extents });
+        infos.insert(name, TopicInfo { lookup, configs, log_ranges: extents });
     }
     Ok(infos)
 }

@@ -2,7 +2,7 @@
 
 use crate::support::{
     Cluster,
-    apply::{Objects, TAKEN, with},
+    apply::{ACCEPTED, Objects, merge_patch},
 };
 use jiff::Timestamp;
 use kube::{Api, api::PostParams};
@@ -102,8 +102,8 @@ fn full_status() -> Value {
 
 async fn objects(namespace: &str) -> (&'static Cluster, Objects) {
     let cluster = Cluster::shared().await;
-    cluster.namespace(namespace).await;
-    (cluster, Objects::of::<DLQReplay>(cluster.client().await, namespace))
+    cluster.create_namespace(namespace).await;
+    (cluster, Objects::new::<DLQReplay>(cluster.client().await, namespace))
 }
 
 #[tokio::test]
@@ -133,11 +133,11 @@ async fn out_of_range_numbers_are_rejected() {
             ("a fraction", set(json!(1.5)), "must be of type integer"),
             ("a string", set(json!("10")), field),
         ];
-        objects.try_new(&minimal_spec(), rows).await;
+        objects.check_creates(&minimal_spec(), rows).await;
     }
     let ttl = |seconds: i64| json!({"ttlSecondsAfterFinished": seconds});
     let rows = vec![
-        ("ttl 0", ttl(0), TAKEN),
+        ("ttl 0", ttl(0), ACCEPTED),
         ("ttl -1", ttl(-1), "spec.ttlSecondsAfterFinished in body should be greater than or equal to 0"),
         (
             "ttl 2^31",
@@ -145,7 +145,7 @@ async fn out_of_range_numbers_are_rejected() {
             "spec.ttlSecondsAfterFinished in body should be less than or equal to 2147483647",
         ),
     ];
-    objects.try_new(&minimal_spec(), rows).await;
+    objects.check_creates(&minimal_spec(), rows).await;
 }
 
 #[tokio::test]
@@ -250,7 +250,7 @@ async fn invalid_spec_is_rejected_with_a_message() {
             ".spec.selection.offset: field not declared in schema",
         ),
     ];
-    objects.try_new(&minimal_spec(), rows).await;
+    objects.check_creates(&minimal_spec(), rows).await;
 }
 
 #[tokio::test]
@@ -259,7 +259,7 @@ async fn loose_selection_syntax_is_accepted_or_explained() {
     let ranges = |ranges: Value| json!({"selection": {"offsets": [{"partition": 0, "ranges": ranges}]}});
     let from = |time: &str| json!({"selection": {"deadLettered": {"from": time}}});
     let mut rows = vec![
-        ("one offset as a number", ranges(json!(5)), TAKEN),
+        ("one offset as a number", ranges(json!(5)), ACCEPTED),
         ("a negative number", ranges(json!(-5)), "greater than or equal to 0"),
         ("a key as a number", json!({"selection": {"keys": [4711]}}), "put it in quotes"),
         ("payloadContains as a number", json!({"selection": {"payloadContains": 4711}}), "put it in quotes"),
@@ -270,10 +270,10 @@ async fn loose_selection_syntax_is_accepted_or_explained() {
             "put it in quotes",
         ),
     ];
-    rows.extend(["0-9, 20", "0 - 9", "0-9,", "0-9\n"].map(|input| (input, ranges(json!(input)), TAKEN)));
+    rows.extend(["0-9, 20", "0 - 9", "0-9,", "0-9\n"].map(|input| (input, ranges(json!(input)), ACCEPTED)));
     let times = ["2026-12-24", "2026-12-24T19:02:43", "2026-12-24 19:02:43Z", "2026-12-24T19:02:43.1234567890123Z"];
     rows.extend(times.map(|input| (input, from(input), "like 2026-12-24T19:00:00Z")));
-    objects.try_new(&minimal_spec(), rows).await;
+    objects.check_creates(&minimal_spec(), rows).await;
 }
 
 #[tokio::test]
@@ -292,31 +292,35 @@ async fn misspelled_preview_token_field_is_rejected() {
 async fn valid_spec_is_accepted() {
     let (_, objects) = objects("api-replay-good").await;
     let rows = vec![
-        ("the minimal spec", json!({}), TAKEN),
-        ("every field", full_spec(), TAKEN),
-        ("a replay without a token", json!({"action": "Replay"}), TAKEN),
-        ("a dismissal with a token", json!({"action": "Dismiss", "previewToken": TOKEN}), TAKEN),
+        ("the minimal spec", json!({}), ACCEPTED),
+        ("every field", full_spec(), ACCEPTED),
+        ("a replay without a token", json!({"action": "Replay"}), ACCEPTED),
+        ("a dismissal with a token", json!({"action": "Dismiss", "previewToken": TOKEN}), ACCEPTED),
         (
             "the smallest numbers",
             json!({"canary": {"initialStepSize": 1, "maxStepSize": 1, "stepTimeoutSeconds": 1}, "messagesPerSecond": 1}),
-            TAKEN,
+            ACCEPTED,
         ),
         (
             "the largest numbers",
             json!({"canary": {"initialStepSize": 1_000_000, "maxStepSize": 1_000_000, "stepTimeoutSeconds": 86400}, "messagesPerSecond": 1_000_000}),
-            TAKEN,
+            ACCEPTED,
         ),
-        ("maxStepSize below the default initialStepSize", json!({"canary": {"maxStepSize": 5}}), TAKEN),
-        ("initialStepSize above the default maxStepSize", json!({"canary": {"initialStepSize": 1001}}), TAKEN),
+        ("maxStepSize below the default initialStepSize", json!({"canary": {"maxStepSize": 5}}), ACCEPTED),
+        ("initialStepSize above the default maxStepSize", json!({"canary": {"initialStepSize": 1001}}), ACCEPTED),
         (
             "the largest offset",
             json!({"selection": {"offsets": [{"partition": 0, "ranges": "0-9223372036854775807"}]}}),
-            TAKEN,
+            ACCEPTED,
         ),
-        ("an open-ended time range", json!({"selection": {"deadLettered": {"from": "2026-11-01T00:00:00.5Z"}}}), TAKEN),
-        ("an empty target.groupId", json!({"target": {"groupId": ""}}), TAKEN),
+        (
+            "an open-ended time range",
+            json!({"selection": {"deadLettered": {"from": "2026-11-01T00:00:00.5Z"}}}),
+            ACCEPTED,
+        ),
+        ("an empty target.groupId", json!({"target": {"groupId": ""}}), ACCEPTED),
     ];
-    objects.try_new(&minimal_spec(), rows).await;
+    objects.check_creates(&minimal_spec(), rows).await;
 }
 
 #[tokio::test]
@@ -330,7 +334,7 @@ async fn immutable_fields_cannot_change() {
     let rows = vec![
         // These fields are immutable, except that reason can be set until the replay starts.
         ("change dlqRef", preview.clone(), json!({"dlqRef": {"name": "b"}}), "dlqRef cannot change"),
-        ("add a reason at the start", preview.clone(), json!({"reason": "a", "action": "Replay"}), TAKEN),
+        ("add a reason at the start", preview.clone(), json!({"reason": "a", "action": "Replay"}), ACCEPTED),
         ("add a reason after the start", replay.clone(), json!({"reason": "a"}), "reason cannot change"),
         (
             "change the reason",
@@ -372,12 +376,12 @@ async fn immutable_fields_cannot_change() {
             "set the defaults explicitly",
             preview.clone(),
             json!({"strategy": "Canary", "canary": {"maxStepSize": 1000}}),
-            TAKEN,
+            ACCEPTED,
         ),
         // These fields can change until action is Replay or Dismiss.
-        ("replay", preview.clone(), replay.clone(), TAKEN),
-        ("replay with a token", preview.clone(), with_token.clone(), TAKEN),
-        ("dismiss", preview.clone(), json!({"action": "Dismiss"}), TAKEN),
+        ("replay", preview.clone(), replay.clone(), ACCEPTED),
+        ("replay with a token", preview.clone(), with_token.clone(), ACCEPTED),
+        ("dismiss", preview.clone(), json!({"action": "Dismiss"}), ACCEPTED),
         ("back to preview", replay.clone(), json!({"action": "Preview"}), action_is_final),
         ("back to preview by omitting action", replay.clone(), json!({"action": null}), action_is_final),
         ("dismiss after replay", replay.clone(), json!({"action": "Dismiss"}), action_is_final),
@@ -390,12 +394,12 @@ async fn immutable_fields_cannot_change() {
             "previewToken cannot change",
         ),
         ("remove the token", with_token.clone(), json!({"previewToken": null}), "previewToken cannot change"),
-        ("other readers in a preview", preview.clone(), json!({"allowOtherReaders": ["a"]}), TAKEN),
+        ("other readers in a preview", preview.clone(), json!({"allowOtherReaders": ["a"]}), ACCEPTED),
         (
             "other readers as the replay starts",
             preview.clone(),
             json!({"action": "Replay", "allowOtherReaders": ["a"]}),
-            TAKEN,
+            ACCEPTED,
         ),
         (
             "other readers in a replay",
@@ -409,31 +413,31 @@ async fn immutable_fields_cannot_change() {
             json!({"allowOtherReaders": null}),
             "allowOtherReaders cannot change",
         ),
-        ("onUnsendable in a preview", preview.clone(), json!({"onUnsendable": "Skip"}), TAKEN),
+        ("onUnsendable in a preview", preview.clone(), json!({"onUnsendable": "Skip"}), ACCEPTED),
         ("onUnsendable in a replay", replay.clone(), json!({"onUnsendable": "Skip"}), "onUnsendable cannot change"),
         // These fields can change at any time.
         (
             "rate, suspend and TTL of a preview",
             preview.clone(),
             json!({"messagesPerSecond": 5, "suspend": true, "ttlSecondsAfterFinished": 60}),
-            TAKEN,
+            ACCEPTED,
         ),
         (
             "rate, suspend and TTL of a replay",
             replay.clone(),
             json!({"messagesPerSecond": 5, "suspend": true, "ttlSecondsAfterFinished": 60}),
-            TAKEN,
+            ACCEPTED,
         ),
-        ("resume", json!({"action": "Replay", "suspend": true}), json!({"suspend": false}), TAKEN),
+        ("resume", json!({"action": "Replay", "suspend": true}), json!({"suspend": false}), ACCEPTED),
         // Cancel is final.
-        ("cancel a preview", preview.clone(), cancelled.clone(), TAKEN),
-        ("cancel a replay", replay.clone(), cancelled.clone(), TAKEN),
+        ("cancel a preview", preview.clone(), cancelled.clone(), ACCEPTED),
+        ("cancel a replay", replay.clone(), cancelled.clone(), ACCEPTED),
         ("undo cancel", cancelled.clone(), json!({"cancel": false}), "cancel cannot be undone; create a new DLQReplay"),
         ("undo cancel by omitting it", cancelled.clone(), json!({"cancel": null}), "cancel cannot be undone"),
         ("replay a canceled preview", cancelled.clone(), replay.clone(), "action cannot change after cancel"),
-        ("change the rate after cancel", cancelled.clone(), json!({"messagesPerSecond": 5}), TAKEN),
+        ("change the rate after cancel", cancelled.clone(), json!({"messagesPerSecond": 5}), ACCEPTED),
     ];
-    objects.try_changes(&minimal_spec(), rows).await;
+    objects.check_updates(&minimal_spec(), rows).await;
 }
 
 /// The API server also limits the cost of CEL rules at run time. A selection near the request size limit must stay within that
@@ -444,13 +448,13 @@ async fn replay_with_large_selection_can_be_suspended() {
     let ranges = vec!["1000000000000-1000000000009"; 2300].join(",");
     let offsets: Vec<_> = (0..10).map(|partition| json!({"partition": partition, "ranges": ranges})).collect();
     let keys: Vec<_> = (0..1000).map(|key| format!("{key:0>256}")).collect();
-    let spec = with(&minimal_spec(), json!({"selection": {"offsets": offsets, "keys": keys}}));
+    let spec = merge_patch(&minimal_spec(), json!({"selection": {"offsets": offsets, "keys": keys}}));
     objects.apply("large", &spec).await.expect("a large selection");
     objects
-        .apply("large", &with(&spec, json!({"suspend": true, "action": "Replay"})))
+        .apply("large", &merge_patch(&spec, json!({"suspend": true, "action": "Replay"})))
         .await
         .expect("suspend the replay");
-    let result = objects.try_apply("large", &with(&spec, json!({"selection": {"limit": 1}}))).await;
+    let result = objects.dry_run("large", &merge_patch(&spec, json!({"selection": {"limit": 1}}))).await;
     assert!(result.is_err_and(|error| error.contains("selection cannot change")));
 }
 
@@ -463,11 +467,11 @@ async fn defaults_are_applied() {
         "canary": {"initialStepSize": 10, "maxStepSize": 1000, "stepTimeoutSeconds": 60},
         "messagesPerSecond": 100, "onUnsendable": "Fail", "onInterruption": "Stop", "suspend": false, "cancel": false,
     });
-    assert_eq!(stored["spec"], with(&minimal_spec(), defaults));
+    assert_eq!(stored["spec"], merge_patch(&minimal_spec(), defaults));
     assert_eq!(stored["status"], json!({"observedGeneration": -1}), "kstatus must not report a new object as Current");
 
     let parts = json!({"selection": {"limit": 5}, "target": {"topic": "scratch"}, "canary": {"initialStepSize": 3}});
-    let stored = objects.try_apply("other", &with(&minimal_spec(), parts)).await.expect("a valid object");
+    let stored = objects.dry_run("other", &merge_patch(&minimal_spec(), parts)).await.expect("a valid object");
     let spec = &stored["spec"];
     assert_eq!(spec["selection"], json!({"limit": 5, "includeReplayed": false}));
     assert_eq!(spec["target"], json!({"topic": "scratch", "partitioning": "Source"}));
@@ -501,11 +505,11 @@ async fn invalid_status_is_rejected() {
         (json!({"steps": vec![&step; 21]}), "status.steps: Too many: 21: must have at most 20 items"),
         (json!({"conditions": [condition, condition]}), "duplicate entries for key [type=\"Succeeded\"]"),
         (
-            json!({"conditions": [with(condition, json!({"status": "Maybe"}))]}),
+            json!({"conditions": [merge_patch(condition, json!({"status": "Maybe"}))]}),
             "status.conditions[0].status: Unsupported value",
         ),
         (
-            json!({"conditions": [with(condition, json!({"reason": null}))]}),
+            json!({"conditions": [merge_patch(condition, json!({"reason": null}))]}),
             "status.conditions[0].reason: Required value",
         ),
         (json!({"progress": {"selected": -1}}), "progress.selected in body should be greater than or equal to 0"),

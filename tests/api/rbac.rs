@@ -1,7 +1,7 @@
 //! The admission policies and the chart's roles, tested by impersonating users with and without each permission.
 
 use crate::install::chart::chart;
-use crate::support::apply::with;
+use crate::support::apply::merge_patch;
 use crate::support::{Cluster, until};
 use serde_json::{Value, json};
 
@@ -66,14 +66,14 @@ struct Fixture {
 impl Fixture {
     async fn install() -> Self {
         let cluster = Cluster::shared().await;
-        cluster.namespace(NAMESPACE).await;
+        cluster.create_namespace(NAMESPACE).await;
         let values = format!("--set=crds.install=false,watchNamespaces={{{NAMESPACE}}}");
         cluster.helm(&["install", "rbac", &chart(), "-n", NAMESPACE, &values, IMAGE]).await.expect("helm install");
         for (user, extra_rules) in USERS {
             let base = role_and_binding(user, user, BASE_RULES);
             let extra = role_and_binding(&format!("{user}-extra"), user, extra_rules);
             cluster
-                .kubectl_with(&["apply", "-f", "-"], &format!("{base}\n---\n{extra}"))
+                .kubectl_with_stdin(&["apply", "-f", "-"], &format!("{base}\n---\n{extra}"))
                 .await
                 .expect("apply the roles");
         }
@@ -87,11 +87,13 @@ impl Fixture {
     }
 
     async fn create_replay(&self, user: &str, name: &str, spec: Value, annotations: Value) -> Result<String, String> {
-        let spec = with(&json!({"dlqRef": {"name": "orders"}}), spec);
+        let spec = merge_patch(&json!({"dlqRef": {"name": "orders"}}), spec);
         let metadata = json!({"name": name, "namespace": NAMESPACE, "annotations": annotations});
         let object =
             json!({"apiVersion": "redrive.dev/v1alpha1", "kind": "DLQReplay", "metadata": metadata, "spec": spec});
-        self.cluster.kubectl_with(&["create", "--as", user, "--validate=false", "-f", "-"], &object.to_string()).await
+        self.cluster
+            .kubectl_with_stdin(&["create", "--as", user, "--validate=false", "-f", "-"], &object.to_string())
+            .await
     }
 
     /// Dry-runs the creation of a ShareGroupDLQ with the given `spec.kafka`.
@@ -101,7 +103,7 @@ impl Fixture {
         let object =
             json!({"apiVersion": "redrive.dev/v1alpha1", "kind": "ShareGroupDLQ", "metadata": metadata, "spec": spec});
         let create = ["create", "--as", user, "--validate=false", "--dry-run=server", "-f", "-"];
-        self.cluster.kubectl_with(&create, &object.to_string()).await
+        self.cluster.kubectl_with_stdin(&create, &object.to_string()).await
     }
 
     async fn patch_replay(&self, user: &str, name: &str, patch: Value) -> Result<String, String> {
@@ -123,7 +125,7 @@ impl Fixture {
             "status": {"preview": preview},
         });
         let apply = ["apply", "--server-side", "--subresource", "status", "--validate=false", "--as", user, "-f", "-"];
-        self.cluster.kubectl_with(&apply, &object.to_string()).await
+        self.cluster.kubectl_with_stdin(&apply, &object.to_string()).await
     }
 
     async fn kubectl_as(&self, user: &str, arguments: &[&str]) -> Result<String, String> {
@@ -147,7 +149,7 @@ fn assert_denied(case: &str, result: Result<String, String>, expected: &str) {
 }
 
 fn replay_spec(overrides: Value) -> Value {
-    with(&json!({"action": "Replay"}), overrides)
+    merge_patch(&json!({"action": "Replay"}), overrides)
 }
 
 /// The steps share one Helm release and run in order, because later steps use the DLQReplay `preview` that the first one creates.
@@ -240,7 +242,11 @@ async fn check_dlq_status(fixture: &Fixture) {
         "metadata": {"name": "guarded", "namespace": NAMESPACE},
         "spec": {"kafka": {"bootstrapServers": "elsewhere:9092"}, "groupId": "guarded"},
     });
-    fixture.cluster.kubectl_with(&["create", "-f", "-"], &object.to_string()).await.expect("create the ShareGroupDLQ");
+    fixture
+        .cluster
+        .kubectl_with_stdin(&["create", "-f", "-"], &object.to_string())
+        .await
+        .expect("create the ShareGroupDLQ");
     let status = json!({"status": {"observedGeneration": 7}}).to_string();
     let patch = ["patch", "sharegroupdlq", "guarded", "--subresource", "status", "--type", "merge", "-p", &status];
     assert_denied("user writes ShareGroupDLQ status", fixture.kubectl_as("basic", &patch).await, OPERATOR_ONLY);
@@ -251,7 +257,10 @@ async fn check_queries(fixture: &Fixture) {
         let spec = json!({"dlqRef": {"name": dlq}, "groups": {}});
         let object =
             json!({"apiVersion": "redrive.dev/v1alpha1", "kind": "DLQQuery", "metadata": {"name": user}, "spec": spec});
-        fixture.cluster.kubectl_with(&["-n", NAMESPACE, "create", "--as", user, "-f", "-"], &object.to_string()).await
+        fixture
+            .cluster
+            .kubectl_with_stdin(&["-n", NAMESPACE, "create", "--as", user, "-f", "-"], &object.to_string())
+            .await
     };
     assert_denied("query without preview", query("basic", "orders").await, NEEDS_PREVIEW);
     assert_denied("query of another queue", query("previewer", "other").await, "sharegroupdlqs/other");
@@ -302,7 +311,7 @@ async fn is_allowed(cluster: &Cluster, user: &str, verb: &str, resource: &str) -
         "spec": {"user": user, "resourceAttributes": attributes},
     });
     let create = ["create", "-f", "-", "-o", "jsonpath={.status.allowed}"];
-    cluster.kubectl_with(&create, &review.to_string()).await.expect("create the SubjectAccessReview") == "true"
+    cluster.kubectl_with_stdin(&create, &review.to_string()).await.expect("create the SubjectAccessReview") == "true"
 }
 
 async fn bind_cluster_role(cluster: &Cluster, role: &str, user: &str) {
@@ -313,7 +322,7 @@ async fn bind_cluster_role(cluster: &Cluster, role: &str, user: &str) {
 
 #[tokio::test]
 async fn chart_roles_grant_the_expected_verbs() {
-    let cluster = Cluster::bare().await;
+    let cluster = Cluster::without_crds().await;
     let install = ["install", "redrive", &chart(), "-n", "redrive-system", "--create-namespace", IMAGE];
     cluster.helm(&install).await.expect("helm install");
     for role in ROLES {
@@ -336,7 +345,7 @@ async fn chart_roles_grant_the_expected_verbs() {
             "apiVersion": "redrive.dev/v1alpha1", "kind": "DLQReplay", "metadata": {"name": user, "namespace": "default"},
             "spec": {"dlqRef": {"name": "orders"}, "action": action},
         });
-        cluster.kubectl_with(&["create", "--dry-run=server", "--as", user, "-f", "-"], &object.to_string()).await
+        cluster.kubectl_with_stdin(&["create", "--dry-run=server", "--as", user, "-f", "-"], &object.to_string()).await
     };
     // The API server starts to enforce a policy shortly after it is created.
     let probe = async || create("previewer", "Replay").await;

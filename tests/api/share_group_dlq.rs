@@ -2,7 +2,7 @@
 
 use crate::support::{
     Cluster,
-    apply::{Objects, TAKEN, with},
+    apply::{ACCEPTED, Objects, merge_patch},
 };
 use kube::{
     Api, CustomResourceExt,
@@ -67,8 +67,8 @@ fn full_status() -> Value {
 
 async fn objects(namespace: &str) -> (&'static Cluster, Objects) {
     let cluster = Cluster::shared().await;
-    cluster.namespace(namespace).await;
-    (cluster, Objects::of::<ShareGroupDLQ>(cluster.client().await, namespace))
+    cluster.create_namespace(namespace).await;
+    (cluster, Objects::new::<ShareGroupDLQ>(cluster.client().await, namespace))
 }
 
 #[tokio::test]
@@ -188,7 +188,7 @@ async fn invalid_spec_is_rejected_with_a_message() {
         ),
         ("a string for a boolean", json!({"suspend": "yes"}), "spec.suspend"),
     ];
-    objects.try_new(&minimal_spec(), rows).await;
+    objects.check_creates(&minimal_spec(), rows).await;
 }
 
 #[tokio::test]
@@ -196,7 +196,7 @@ async fn group_id_with_copy_paste_artifacts_is_rejected() {
     let (_, objects) = objects("api-dlq-pasted").await;
     let ids = ["pay ", " pay", "pay\n", "pay\u{a0}", "p\u{200b}ay", "\u{feff}pay", "“pay”"];
     let rows = ids.map(|id| (id, json!({"groupId": id}), "retype the consumers' group.id"));
-    objects.try_new(&minimal_spec(), rows.into()).await;
+    objects.check_creates(&minimal_spec(), rows.into()).await;
 }
 
 #[tokio::test]
@@ -204,18 +204,22 @@ async fn valid_spec_is_accepted() {
     let (_, objects) = objects("api-dlq-good").await;
     let servers = |servers: &str| json!({"kafka": {"bootstrapServers": servers}});
     let rows = vec![
-        ("the minimal spec", json!({}), TAKEN),
-        ("two servers", servers("a:9092,b:9093"), TAKEN),
-        ("IPv6", servers("[::1]:9092"), TAKEN),
-        ("a binding", json!({"kafka": {"bootstrapServers": null, "bindingSecret": {"name": "orders-kafka"}}}), TAKEN),
-        ("TLS with the system's roots", json!({"kafka": {"tls": {}}}), TAKEN),
-        ("a group ID that is not a legal topic name", json!({"groupId": "orders / eu"}), TAKEN),
-        ("a non-ASCII group ID", json!({"groupId": "Aufträge-注文"}), TAKEN),
-        ("empty configs", json!({"groupConfig": {}, "topic": {"config": {}}}), TAKEN),
-        ("the largest numbers", json!({"topic": {"partitions": 100_000, "replicationFactor": 32767}}), TAKEN),
+        ("the minimal spec", json!({}), ACCEPTED),
+        ("two servers", servers("a:9092,b:9093"), ACCEPTED),
+        ("IPv6", servers("[::1]:9092"), ACCEPTED),
+        (
+            "a binding",
+            json!({"kafka": {"bootstrapServers": null, "bindingSecret": {"name": "orders-kafka"}}}),
+            ACCEPTED,
+        ),
+        ("TLS with the system's roots", json!({"kafka": {"tls": {}}}), ACCEPTED),
+        ("a group ID that is not a legal topic name", json!({"groupId": "orders / eu"}), ACCEPTED),
+        ("a non-ASCII group ID", json!({"groupId": "Aufträge-注文"}), ACCEPTED),
+        ("empty configs", json!({"groupConfig": {}, "topic": {"config": {}}}), ACCEPTED),
+        ("the largest numbers", json!({"topic": {"partitions": 100_000, "replicationFactor": 32767}}), ACCEPTED),
     ];
-    objects.try_new(&minimal_spec(), rows).await;
-    objects.try_apply("new", &full_spec()).await.expect("every field together");
+    objects.check_creates(&minimal_spec(), rows).await;
+    objects.dry_run("new", &full_spec()).await.expect("every field together");
 }
 
 #[tokio::test]
@@ -228,17 +232,17 @@ async fn group_and_topic_are_immutable() {
         ("change the topic", named("dlq.a"), named("dlq.b"), immutable),
         ("remove the topic name", named("dlq.a"), json!({"topic": {"name": null}}), immutable),
         ("remove the topic", named("dlq.a"), json!({"topic": null}), immutable),
-        ("set the topic name before one is in use", json!({}), named("dlq.a"), TAKEN),
-        ("change the bootstrap servers", json!({}), json!({"kafka": {"bootstrapServers": "b:9092"}}), TAKEN),
+        ("set the topic name before one is in use", json!({}), named("dlq.a"), ACCEPTED),
+        ("change the bootstrap servers", json!({}), json!({"kafka": {"bootstrapServers": "b:9092"}}), ACCEPTED),
         (
             "change every other field",
             json!({}),
             json!({"topic": {"create": "Never", "adopt": true, "partitions": 6, "config": {"retention.ms": "1"}},
                    "copyRecords": true, "groupConfig": {"share.session.timeout.ms": "5000"}, "deletionPolicy": "Delete", "suspend": true}),
-            TAKEN,
+            ACCEPTED,
         ),
     ];
-    objects.try_changes(&minimal_spec(), rows).await;
+    objects.check_updates(&minimal_spec(), rows).await;
 }
 
 #[tokio::test]
@@ -246,8 +250,8 @@ async fn omitted_topic_name_can_be_set_to_the_one_in_use() {
     let (_, objects) = objects("api-dlq-name").await;
     objects.apply("orders", &minimal_spec()).await.expect("a valid object");
     objects.apply_status("orders", &json!({"topic": {"name": "dlq.orders"}})).await.expect("a valid status");
-    let named = |name: &str| with(&minimal_spec(), json!({"topic": {"name": name}}));
-    let error = objects.try_apply("orders", &named("dlq.other")).await.expect_err("not the name in use");
+    let named = |name: &str| merge_patch(&minimal_spec(), json!({"topic": {"name": name}}));
+    let error = objects.dry_run("orders", &named("dlq.other")).await.expect_err("not the name in use");
     assert!(error.contains("topic.name can only be set to the name already in use (status.topic.name)"), "{error}");
     objects.apply("orders", &named("dlq.orders")).await.expect("the name in use");
 }
@@ -256,7 +260,7 @@ async fn omitted_topic_name_can_be_set_to_the_one_in_use() {
 async fn defaults_are_applied() {
     let (_, objects) = objects("api-dlq-defaults").await;
     let stored = objects.apply("orders", &minimal_spec()).await.expect("a valid object");
-    let expected = with(
+    let expected = merge_patch(
         &minimal_spec(),
         json!({
             "topic": {"create": "FollowBroker", "adopt": false, "provisioner": "Admin"},
@@ -267,7 +271,7 @@ async fn defaults_are_applied() {
     assert_eq!(stored["status"], json!({"observedGeneration": -1}), "kstatus must not report a new object as Current");
 
     let secrets = json!({"kafka": {"tls": {"clientSecret": {"name": "u"}}, "sasl": {"mechanism": "PLAIN", "secret": {"name": "u"}}}, "topic": {"adopt": true}});
-    let stored = objects.try_apply("other", &with(&minimal_spec(), secrets)).await.expect("a valid object");
+    let stored = objects.dry_run("other", &merge_patch(&minimal_spec(), secrets)).await.expect("a valid object");
     let kafka = &stored["spec"]["kafka"];
     let topic = &stored["spec"]["topic"];
     assert_eq!(kafka["tls"]["clientSecret"], json!({"name": "u", "certKey": "user.crt", "keyKey": "user.key"}));

@@ -1,7 +1,7 @@
 //! Measures many concurrent replays on one cluster with default settings.
 
 use super::{env_number, format_seconds, print_comparison, queues, start_broker};
-use crate::support::{Cluster, Operator, Story};
+use crate::support::{Cluster, Operator, Scenario};
 use futures::future::join_all;
 use std::time::{Duration, Instant};
 
@@ -9,7 +9,7 @@ const NAME: &str = "bench-concurrent";
 const MESSAGES: usize = 1000;
 
 /// Replays all queues concurrently and returns how long they take to settle.
-async fn time_replays(scenario: &Story, names: &[String]) -> Duration {
+async fn time_replays(scenario: &Scenario, names: &[String]) -> Duration {
     let start = Instant::now();
     let replay = async |queue: &String| {
         scenario.create_replay(queue, queues::replay_spec(queue, "Replay")).await;
@@ -24,9 +24,9 @@ async fn time_replays(scenario: &Story, names: &[String]) -> Duration {
 async fn replays() {
     let kafka = start_broker().await;
     let count = env_number("BENCH_REPLAYS", 100);
-    Cluster::shared().await.namespace(NAME).await;
+    Cluster::shared().await.create_namespace(NAME).await;
     let operator = Operator::start(NAME, &["--resync-seconds", "60"]).await;
-    let scenario = Story::begin_with_operator(kafka, NAME, 1, operator).await;
+    let scenario = Scenario::start_with_operator(kafka, NAME, 1, operator).await;
     let names = queues::declare(&scenario, count + 1, &kafka.direct()).await;
     join_all(names.iter().map(|queue| queues::produce_dead_letters(&scenario, queue, MESSAGES))).await;
     let alone = time_replays(&scenario, &names[..1]).await;

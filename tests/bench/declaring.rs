@@ -1,7 +1,7 @@
 //! Measures many ShareGroupDLQs: the time until all are Ready, the idle load, an update to all of them, and a takeover.
 
 use super::{TIMEOUT, env_number, format_seconds, print_comparison};
-use crate::support::{Cluster, Kafka, Operator, Options, until_within};
+use crate::support::{Cluster, Kafka, KafkaOptions, Operator, until_within};
 use futures::future::try_join_all;
 use futures::{StreamExt, stream};
 use kube::api::{ListParams, Patch, PatchParams};
@@ -35,16 +35,16 @@ struct Bench {
 impl Bench {
     async fn start() -> Self {
         let cluster = Cluster::shared().await;
-        cluster.namespace(NAMESPACE).await;
-        cluster.namespace(BASELINE_NAMESPACE).await;
+        cluster.create_namespace(NAMESPACE).await;
+        cluster.create_namespace(BASELINE_NAMESPACE).await;
         let account = format!("--serviceaccount={NAMESPACE}:{ACCOUNT}");
         let binding = ["create", "clusterrolebinding", ACCOUNT, "--clusterrole=cluster-admin", &account];
         for command in [&["create", "serviceaccount", ACCOUNT, "-n", NAMESPACE][..], &binding] {
             cluster.kubectl(command).await.expect("the object is created");
         }
         // With Kafka's default JVM options, JIT compilation would use a third of the machine for minutes.
-        let kafka = Kafka::own(Options::default()).await;
-        let baseline_kafka = Kafka::own(Options::default()).await;
+        let kafka = Kafka::dedicated(KafkaOptions::default()).await;
+        let baseline_kafka = Kafka::dedicated(KafkaOptions::default()).await;
         Self { kafka, baseline_kafka, cluster, count: env_number("BENCH_OBJECTS", 10_000) }
     }
 
@@ -174,7 +174,7 @@ async fn stop(operator: Operator) {
     until_idle(&operator).await;
     println!("peak memory of the operator: {} MiB", operator.peak_memory() >> 20);
     operator.terminate();
-    operator.ended().await;
+    operator.until_exited().await;
 }
 
 #[tokio::test]
@@ -202,12 +202,12 @@ async fn create_all(bench: &Bench) {
 
 async fn measure_idle(bench: &Bench, operator: &Operator) {
     until_idle(operator).await;
-    bench.kafka.proxy.requests();
+    bench.kafka.proxy.take_request_counts();
     let start = Instant::now();
     let cpu = operator.cpu_time();
     tokio::time::sleep(idle_duration()).await;
     let percent = 100.0 * (operator.cpu_time() - cpu).as_secs_f64() / start.elapsed().as_secs_f64();
-    let requests = bench.kafka.proxy.requests();
+    let requests = bench.kafka.proxy.take_request_counts();
     let per_minute = 60.0 * requests.values().sum::<usize>() as f64 / start.elapsed().as_secs_f64();
     println!("idle: {percent:.2}% of a core, {per_minute:.0} Kafka requests per minute: {requests:?}");
 }
@@ -217,7 +217,7 @@ async fn change_all(bench: &Bench, operator: Operator) {
     let changed = json!({"create": "Always", "config": {"retention.ms": "3600000"}});
     bench.apply(NAMESPACE, &changed).await;
     let ready = bench.until_ready(start, 2).await;
-    println!("Kafka requests for the change: {:?}", bench.kafka.proxy.requests());
+    println!("Kafka requests for the change: {:?}", bench.kafka.proxy.take_request_counts());
     stop(operator).await;
     let objects = bench.time_baseline(changed, 0).await;
     let topics = bench.alter_topics().await;
@@ -228,9 +228,9 @@ async fn change_all(bench: &Bench, operator: Operator) {
 
 async fn take_over(bench: &Bench) {
     let leader = bench.operator().await;
-    until_within(TIMEOUT, "the lease", || leader.leads(), |leads| *leads).await;
+    until_within(TIMEOUT, "the lease", || leader.is_leader(), |leads| *leads).await;
     leader.kill();
-    leader.ended().await;
+    leader.until_exited().await;
     let start = Instant::now();
     let operator = bench.operator().await;
     super::until_reconciled(&operator, bench.count).await;

@@ -11,7 +11,7 @@ mod takeover;
 mod transactions;
 
 use crate::support::{
-    DEFAULT_JVM_OPTIONS, Kafka, Operator, Options, Story, accept, java, message, reason, until, until_within,
+    DEFAULT_JVM_OPTIONS, Kafka, KafkaOptions, Operator, Scenario, accept, java, message, reason, until, until_within,
 };
 use redrive::api::DLQReplayStatus;
 use redrive::kafka::TopicPartition;
@@ -46,28 +46,28 @@ fn print_row(label: &str, measured: String, baseline: String, ratio: f64) {
 }
 
 /// Starts a scenario and adds `count` dead letters, each for a source record of `size` bytes.
-async fn filled_scenario(name: &str, count: usize, size: usize) -> Story {
+async fn filled_scenario(name: &str, count: usize, size: usize) -> Scenario {
     let scenario = start_scenario(name, 2, 1).await;
     fill(&scenario, count, size, 2, 1).await;
     scenario
 }
 
 async fn start_broker() -> &'static Kafka {
-    Kafka::own(Options { jvm: &DEFAULT_JVM_OPTIONS, ..Options::default() }).await
+    Kafka::dedicated(KafkaOptions { jvm: &DEFAULT_JVM_OPTIONS, ..KafkaOptions::default() }).await
 }
 
 /// Starts a scenario with two dead letters on a dedicated broker.
-async fn start_scenario(name: &str, source_partitions: usize, dlq_partitions: usize) -> Story {
+async fn start_scenario(name: &str, source_partitions: usize, dlq_partitions: usize) -> Scenario {
     let kafka = start_broker().await;
     kafka.clients().create_topic(name, source_partitions as i32, json!({})).await;
     // Bypass the fault-injecting proxy, which would distort the results.
     let dlq = json!({"kafka": {"bootstrapServers": kafka.direct()}, "topic": {"partitions": dlq_partitions}});
-    Story::begin_with_topic(kafka, name, source_partitions).await.and_dead_letters(2, dlq).await
+    Scenario::start_with_topic(kafka, name, source_partitions).await.add_dead_letters(2, dlq).await
 }
 
 /// Produces `count` source records, rounded up to whole batches, and a dead letter for each.
-async fn fill(scenario: &Story, count: usize, size: usize, source_partitions: i32, dlq_partitions: i32) {
-    let mut sender = Sender::own(&scenario.kafka.settings(), "filling").await.expect("a producer");
+async fn fill(scenario: &Scenario, count: usize, size: usize, source_partitions: i32, dlq_partitions: i32) {
+    let mut sender = Sender::take_over(&scenario.kafka.settings(), "filling").await.expect("a producer");
     let value = bytes::Bytes::from(vec![b'v'; size]);
     let partitions: Vec<_> =
         (0..source_partitions).map(|partition| Arc::new(TopicPartition::new(&scenario.name, partition))).collect();
@@ -86,7 +86,7 @@ async fn fill(scenario: &Story, count: usize, size: usize, source_partitions: i3
 }
 
 /// Builds a dead letter in the broker's format.
-fn dead_letter(scenario: &Story, partition: i32, offset: i64, partitions: i32) -> Outgoing {
+fn dead_letter(scenario: &Scenario, partition: i32, offset: i64, partitions: i32) -> Outgoing {
     let headers = [
         ("__dlq.errors.topic", scenario.name.clone()),
         ("__dlq.errors.partition", partition.to_string()),
@@ -167,7 +167,7 @@ async fn until_reconciled(operator: &Operator, count: usize) {
 }
 
 /// Returns the ledger entries of one kind.
-async fn ledger_entries(scenario: &Story, kind: &str) -> Vec<Value> {
+async fn ledger_entries(scenario: &Scenario, kind: &str) -> Vec<Value> {
     let ledger = scenario.clients.read(&scenario.ledger(), "read_committed").await;
     let parsed = ledger.iter().filter_map(|record| serde_json::from_slice::<Value>(record.value.as_ref()?).ok());
     parsed.filter(|entry| entry["kind"] == kind).map(|entry| entry["entry"].clone()).collect()
@@ -178,21 +178,21 @@ fn timestamps(ledger_entries: &[Value]) -> impl Iterator<Item = i64> {
 }
 
 /// Returns the records per second between the first intent and the last outcome in the ledger.
-async fn replay_rate(scenario: &Story, count: usize) -> f64 {
+async fn replay_rate(scenario: &Scenario, count: usize) -> f64 {
     let start = timestamps(&ledger_entries(scenario, "intent").await).min().unwrap_or_default();
     let end = timestamps(&ledger_entries(scenario, "outcome").await).max().unwrap_or_default();
     count as f64 * 1000.0 / (end - start) as f64
 }
 
-async fn ledger_bytes(scenario: &Story) -> usize {
+async fn ledger_bytes(scenario: &Scenario) -> usize {
     let ledger = scenario.clients.read(&scenario.ledger(), "read_committed").await;
     ledger.iter().map(|record| record.value.as_ref().map_or(0, Vec::len)).sum()
 }
 
 /// Creates a share group with offsets on the topic but no members. It makes Redrive keep transactions small and uses no CPU.
-async fn create_idle_share_group(scenario: &Story, topic: &str) {
+async fn create_idle_share_group(scenario: &Scenario, topic: &str) {
     scenario.clients.start_share_consumer(topic, topic, topic, accept()).await;
-    let offsets = || scenario.clients.ask("shareOffsets", json!({"group": topic}));
+    let offsets = || scenario.clients.request("shareOffsets", json!({"group": topic}));
     // The topic is empty, so the partitions are listed without a start offset.
     until("the share group's offsets", offsets, |offsets| offsets[0].is_object()).await;
     scenario.clients.stop_share_consumer(topic).await;
@@ -267,7 +267,7 @@ async fn partitions() {
     }
 }
 
-async fn measure_preview(scenario: &Story, count: usize) {
+async fn measure_preview(scenario: &Scenario, count: usize) {
     let dlq_time = consumer_time(scenario.kafka, &scenario.dead_letter_topic(), count).await;
     let baseline = dlq_time + consumer_time(scenario.kafka, &scenario.name, count).await;
     let name = format!("preview-{count}");
@@ -282,7 +282,7 @@ async fn measure_preview(scenario: &Story, count: usize) {
 }
 
 /// Replays every dead letter, and checks that all arrive and that memory and status size stay bounded.
-async fn measure_full_replay(scenario: &Story, count: usize) {
+async fn measure_full_replay(scenario: &Scenario, count: usize) {
     let target = format!("{}-all", scenario.name);
     scenario.clients.create_topic(&target, 2, json!({})).await;
     let start = Instant::now();

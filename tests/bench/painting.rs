@@ -1,8 +1,8 @@
 //! Measures the first paint of the dashboard's largest pages, compared with fetching the same objects from the API server.
 
 use super::{TIMEOUT, env_number, filled_scenario};
-use crate::dashboard::Stage;
-use crate::support::{Cluster, Kafka, Story, base64};
+use crate::dashboard::BrowserHarness;
+use crate::support::{Cluster, Kafka, Scenario, base64};
 use redrive::api::DLQReplayStatus;
 use serde_json::json;
 
@@ -14,10 +14,10 @@ const SENDING_SECONDS: usize = 200;
 async fn first_paint() {
     let scenario = start_long_replay(env_number("BENCH_LETTERS", 1_000_000)).await;
     let _large_message_scenario = with_large_message(scenario.kafka).await;
-    Stage::on(Cluster::shared().await).play("painting").await;
+    BrowserHarness::new(Cluster::shared().await).run("painting").await;
 }
 
-async fn start_long_replay(count: usize) -> Story {
+async fn start_long_replay(count: usize) -> Scenario {
     let scenario = filled_scenario("bench-painting", count, 100).await;
     let topic = "bench-painting-all";
     scenario.clients.create_topic(topic, 2, json!({})).await;
@@ -30,14 +30,14 @@ async fn start_long_replay(count: usize) -> Story {
     scenario
 }
 
-async fn with_large_message(kafka: &'static Kafka) -> Story {
-    let scenario = Story::begin_on(kafka, "bench-message").await;
+async fn with_large_message(kafka: &'static Kafka) -> Scenario {
+    let scenario = Scenario::start_on(kafka, "bench-message").await;
     scenario.apply_dlq(json!({"kafka": {"bootstrapServers": kafka.direct()}})).await;
     scenario.until_dlq("Ready", "True").await;
     // Query results are compressed, so the value must be random to stay large.
     let value: String = (0..1_000_000 / 32).map(|_| uuid::Uuid::new_v4().simple().to_string()).collect();
     let records = json!([{"partition": 0, "value": base64(&value)}]);
-    scenario.clients.ask("produce", json!({"topic": scenario.name, "records": records})).await;
+    scenario.clients.request("produce", json!({"topic": scenario.name, "records": records})).await;
     scenario.reject_until(1).await;
     scenario
 }

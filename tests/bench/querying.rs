@@ -1,10 +1,10 @@
 //! Measures DLQQuery: the round trip for one page, and a search through all dead letters.
 
 use super::{consumer_time, env_number, filled_scenario, print_row};
-use crate::query::{ask, asking, round_trip};
-use crate::support::Story;
+use crate::query::{new_pager, round_trip, run_query};
+use crate::support::Scenario;
 use futures::future::join_all;
-use redrive::api::dlq_query::{Asking, MessagesQuestion};
+use redrive::api::dlq_query::{MessagesQuestion, QueryPager};
 use serde_json::json;
 use std::time::{Duration, Instant};
 
@@ -35,8 +35,8 @@ async fn median_latency(clients: usize, work: impl AsyncFn()) -> Duration {
 async fn paging_and_search() {
     let count = env_number("BENCH_LETTERS", 1_000_000);
     let scenario = filled_scenario("bench-querying", count, 200).await;
-    let page = async || assert_eq!(ask::<MessagesQuestion>(&scenario, json!({})).await.messages.len(), 50);
-    let without_kafka = Asking::new("missing", MessagesQuestion::default()).next_query().expect("a query");
+    let page = async || assert_eq!(run_query::<MessagesQuestion>(&scenario, json!({})).await.messages.len(), 50);
+    let without_kafka = QueryPager::new("missing", MessagesQuestion::default()).next_query().expect("a query");
     for clients in [1, 20] {
         let baseline = median_latency(clients, async || drop(round_trip(&scenario, &without_kafka).await)).await;
         let measured = median_latency(clients, page).await;
@@ -46,11 +46,11 @@ async fn paging_and_search() {
     search(&scenario, count).await;
 }
 
-async fn search(scenario: &Story, count: usize) {
+async fn search(scenario: &Scenario, count: usize) {
     let dlq_time = consumer_time(scenario.kafka, &scenario.dead_letter_topic(), count).await;
     let baseline = dlq_time + consumer_time(scenario.kafka, &scenario.name, count).await;
     // Only one of the two oldest messages matches, so the search has to scan everything.
-    let mut pager = asking::<MessagesQuestion>(scenario, json!({"contains": "ID-1"}));
+    let mut pager = new_pager::<MessagesQuestion>(scenario, json!({"contains": "ID-1"}));
     let mut page_times = Vec::new();
     let mut peak_mib = Vec::new();
     while let Some(query) = pager.next_query() {

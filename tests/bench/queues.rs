@@ -2,14 +2,14 @@
 
 use super::TIMEOUT;
 use crate::queue::World;
-use crate::support::{Cluster, Story, base64, message, reason, until_within};
+use crate::support::{Cluster, Scenario, base64, message, reason, until_within};
 use futures::future::join_all;
 use kube::runtime::wait::await_condition;
 use redrive::api::DLQReplay;
 use serde_json::{Value, json};
 
 /// Declares `count` queues and returns their names, which are also the names of their groups and source topics.
-pub async fn declare(scenario: &Story, count: usize, servers: &str) -> Vec<String> {
+pub async fn declare(scenario: &Scenario, count: usize, servers: &str) -> Vec<String> {
     let world = World { client: Cluster::shared().await.client().await, namespace: scenario.namespace.clone() };
     let names: Vec<_> = (0..count).map(|index| format!("{}-{index}", scenario.name)).collect();
     let rules = json!({"default": "REJECT", "rules": [{"then": "ACCEPT", "header": ["redrive.attempt", base64("1")]}]});
@@ -26,9 +26,10 @@ pub async fn declare(scenario: &Story, count: usize, servers: &str) -> Vec<Strin
 }
 
 /// Produces `count` messages and waits until all of them are dead-lettered.
-pub async fn produce_dead_letters(scenario: &Story, queue: &str, count: usize) {
-    let end =
-        async || scenario.clients.ask("offsets", json!({"topic": format!("dlq.{queue}")})).await["0"]["end"].as_u64();
+pub async fn produce_dead_letters(scenario: &Scenario, queue: &str, count: usize) {
+    let end = async || {
+        scenario.clients.request("offsets", json!({"topic": format!("dlq.{queue}")})).await["0"]["end"].as_u64()
+    };
     let before = end().await.expect("an offset");
     scenario.clients.produce(queue, count, 1).await;
     until_within(TIMEOUT, "the dead letters", end, |end| *end >= Some(before + count as u64)).await;
@@ -39,7 +40,7 @@ pub fn replay_spec(queue: &str, action: &str) -> Value {
 }
 
 /// Waits until a replay has finished, and asserts that it settled `count` messages.
-pub async fn until_settled(scenario: &Story, name: &str, count: usize) {
+pub async fn until_settled(scenario: &Scenario, name: &str, count: usize) {
     let is_finished = |replay: Option<&DLQReplay>| {
         replay.and_then(|replay| replay.status.as_ref()?.completion_time.as_ref()).is_some()
     };

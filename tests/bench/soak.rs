@@ -4,8 +4,8 @@
 use super::{env_number, queues};
 use crate::install::alerts::{Prometheus, rule_file};
 use crate::query::round_trip;
-use crate::support::{ApiGate, Cluster, Kafka, Operator, Options, Story};
-use redrive::api::dlq_query::{Asking, MessagesQuestion};
+use crate::support::{ApiGate, Cluster, Kafka, KafkaOptions, Operator, Scenario};
+use redrive::api::dlq_query::{MessagesQuestion, QueryPager};
 use serde_json::json;
 use std::time::Duration;
 
@@ -15,33 +15,33 @@ const INCIDENTS_PER_MINUTE: usize = 4;
 const REPORTS: usize = 6;
 
 /// Simulates an incident: messages fail, and a user browses them, previews a replay and starts it.
-async fn incident(scenario: &Story, queue: &str, name: &str) {
+async fn incident(scenario: &Scenario, queue: &str, name: &str) {
     queues::produce_dead_letters(scenario, queue, MESSAGES).await;
-    let mut pager = Asking::new(queue, MessagesQuestion::default());
+    let mut pager = QueryPager::new(queue, MessagesQuestion::default());
     pager.take(&round_trip(scenario, &pager.next_query().expect("a query")).await).expect("a page");
     scenario.create_replay(name, queues::replay_spec(queue, "Preview")).await;
-    let token = scenario.previewed(name).await.token;
+    let token = scenario.until_previewed(name).await.token;
     scenario.patch_replay(name, json!({"action": "Replay", "previewToken": token})).await;
     queues::until_settled(scenario, name, MESSAGES).await;
 }
 
-fn report(scenario: &Story, gate: &ApiGate, incidents: usize) {
+fn report(scenario: &Scenario, gate: &ApiGate, incidents: usize) {
     let memory = scenario.operator.peak_memory() >> 20;
     let files = scenario.operator.open_files();
-    let kafka: usize = scenario.kafka.proxy.requests().values().sum();
-    let api = gate.requests().len();
+    let kafka: usize = scenario.kafka.proxy.take_request_counts().values().sum();
+    let api = gate.take_requests().len();
     println!("| {incidents} | {memory} MiB | {files} | {kafka} | {api} |");
 }
 
 #[tokio::test]
 #[ignore = "benchmark: run with make bench BENCH=soak"]
 async fn sustained_load_fires_no_alerts() {
-    let kafka = Kafka::own(Options::default()).await;
+    let kafka = Kafka::dedicated(KafkaOptions::default()).await;
     let cluster = Cluster::shared().await;
-    cluster.namespace(NAME).await;
+    cluster.create_namespace(NAME).await;
     let gate = ApiGate::start(cluster);
     let operator = Operator::start_behind(&gate, NAME, &["--resync-seconds", "2"]).await;
-    let scenario = Story::begin_with_operator(kafka, NAME, 1, operator).await;
+    let scenario = Scenario::start_with_operator(kafka, NAME, 1, operator).await;
     let prometheus = Prometheus::start(&scenario.operator, rule_file("prometheusRule.enabled=true").await);
     let names = queues::declare(&scenario, 10, &kafka.proxied()).await;
     let incidents = env_number("BENCH_MINUTES", 60) * INCIDENTS_PER_MINUTE;

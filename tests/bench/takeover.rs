@@ -1,7 +1,7 @@
 //! Measures how fast a new leader resumes a replay when the ledger is long and every entry belongs to the same queue.
 
 use super::{TIMEOUT, consumer_time, env_number, filled_scenario, format_seconds, print_comparison};
-use crate::support::{Operator, Story, until_within};
+use crate::support::{Operator, Scenario, until_within};
 use redrive::kafka::admin::Admin;
 use redrive::kafka::offset_set::OffsetSet;
 use redrive::kafka::sender::Sender;
@@ -26,8 +26,8 @@ fn earlier_replay(index: usize, source_id: TopicId) -> Vec<Entry> {
         let sent = offsets(batch, batch + 1);
         let partition = TopicPartition::new(NAME, 0);
         let moved = Move {
-            letter_partition: 0,
-            letters: sent.clone(),
+            dlq_partition: 0,
+            dlq_offsets: sent.clone(),
             source: partition.clone(),
             source_id,
             source_offsets: sent.clone(),
@@ -36,7 +36,7 @@ fn earlier_replay(index: usize, source_id: TopicId) -> Vec<Entry> {
             target_offsets: sent,
             attempt: 1,
         };
-        Entry::Outcome(Outcome { uid: uid.clone(), slice: batch, moves: vec![moved], ..Outcome::default() })
+        Entry::Outcome(Outcome { uid: uid.clone(), batch: batch, moves: vec![moved], ..Outcome::default() })
     };
     let start =
         Start { uid: uid.clone(), group: NAME.into(), selected: [(0, offsets(0, batches))].into(), ..Start::default() };
@@ -44,12 +44,12 @@ fn earlier_replay(index: usize, source_id: TopicId) -> Vec<Entry> {
     [Entry::Start(start)].into_iter().chain((0..batches).map(outcome)).chain([Entry::End(end)]).collect()
 }
 
-async fn fill_ledger(scenario: &Story, entries: usize) {
+async fn fill_ledger(scenario: &Scenario, entries: usize) {
     let admin = Admin::connect(&scenario.kafka.settings());
     let dlq = scenario.dead_letter_topic();
     let ledger = Ledger::find(&admin, &scenario.ledger()).await.expect("a response").expect("a ledger");
     let ids = admin.topic_ids(&[dlq.clone(), NAME.into()].into()).await.expect("the topic IDs");
-    let mut sender = Sender::own(&scenario.kafka.settings(), "filling").await.expect("a producer");
+    let mut sender = Sender::take_over(&scenario.kafka.settings(), "filling").await.expect("a producer");
     for index in 0..entries / ENTRIES_PER_REPLAY as usize {
         let records = earlier_replay(index, ids[NAME]).iter().map(|entry| entry.outgoing(&ledger, ids[&dlq])).collect();
         sender = sender.transact(records, |_| Vec::new()).await.expect("entries").0;
@@ -71,9 +71,10 @@ async fn with_a_long_ledger() {
     println!("a new replay is previewed and sending after {}", format_seconds(start.elapsed()));
 
     scenario.operator.terminate();
-    scenario.operator.ended().await;
-    let end_offset =
-        async || scenario.clients.ask("offsets", json!({"topic": "to"})).await["0"]["end"].as_i64().expect("an offset");
+    scenario.operator.until_exited().await;
+    let end_offset = async || {
+        scenario.clients.request("offsets", json!({"topic": "to"})).await["0"]["end"].as_i64().expect("an offset")
+    };
     let before = end_offset().await;
     let start = Instant::now();
     let new_leader = Operator::start(NAME, &[]).await;

@@ -11,7 +11,7 @@ const TOPIC: &str = "bench-transactions";
 
 /// Returns the records per second of Redrive's producer alone. Records match the perf tool's: 100 bytes and no headers.
 async fn rate(kafka: &Kafka, count: usize, batch_size: usize) -> f64 {
-    let mut sender = Sender::own_for(&kafka.settings(), "bench", 1 << 20).await.expect("a producer");
+    let mut sender = Sender::take_over_with_limit(&kafka.settings(), "bench", 1 << 20).await.expect("a producer");
     let record =
         |partition| Outgoing::new(Arc::new(TopicPartition::new(TOPIC, partition)), None, Some(vec![b'v'; 100].into()));
     let records = [0, 1].map(record);

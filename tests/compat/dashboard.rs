@@ -2,7 +2,7 @@
 
 use super::plugin::current_plugin;
 use super::{C4CC839, assert_preserved};
-use crate::support::{Cluster, Story, free, until};
+use crate::support::{Cluster, Scenario, free_port, until};
 use serde_json::json;
 use std::process::Stdio;
 use tokio::io::{AsyncBufReadExt, AsyncWriteExt, BufReader};
@@ -21,7 +21,7 @@ struct Dashboard {
 
 impl Dashboard {
     async fn start(namespace: &str, flags: &[&str]) -> Self {
-        let port = free();
+        let port = free_port();
         let log = tempfile::NamedTempFile::new().expect("a log file");
         let mut command = Cluster::shared().await.user_command(&current_plugin());
         command.args(["dashboard", "-n", namespace, "--port", &port.to_string()]).args(flags);
@@ -67,16 +67,16 @@ impl Dashboard {
     }
 }
 
-pub async fn assert_routes_preserved(story: &Story) {
-    let mut local = Dashboard::start(&story.namespace, &[]).await;
+pub async fn assert_routes_preserved(scenario: &Scenario) {
+    let mut local = Dashboard::start(&scenario.namespace, &[]).await;
     local.enter().await;
-    let shared = Dashboard::start(&story.namespace, &["--shared", "--address", "127.0.0.1"]).await;
+    let shared = Dashboard::start(&scenario.namespace, &["--shared", "--address", "127.0.0.1"]).await;
 
-    story.create_replay(REPLAY, json!({"selection": {"includeReplayed": true}, "messagesPerSecond": 1})).await;
-    let token = story.previewed(REPLAY).await.token;
-    let uid = story.replay(REPLAY).await.metadata.uid.expect("a UID");
+    scenario.create_replay(REPLAY, json!({"selection": {"includeReplayed": true}, "messagesPerSecond": 1})).await;
+    let token = scenario.until_previewed(REPLAY).await.token;
+    let uid = scenario.replay(REPLAY).await.metadata.uid.expect("a UID");
     let fill_in = |text: &str| {
-        let text = text.replace("{queue}", &story.name).replace("{replay}", REPLAY);
+        let text = text.replace("{queue}", &scenario.name).replace("{replay}", REPLAY);
         text.replace("{uid}", &uid).replace("{token}", &token)
     };
 
@@ -84,7 +84,7 @@ pub async fn assert_routes_preserved(story: &Story) {
         let [mode, method, path, form, status, expected_spec] = &row[..] else { panic!("{row:?} needs six cells") };
         let dashboard = if mode == "shared" { &shared } else { &local };
         if path.contains("/rest?") {
-            story.finished(REPLAY).await;
+            scenario.until_finished(REPLAY).await;
         }
         let head = dashboard.request(method, &fill_in(path), &fill_in(form)).await;
         assert_eq!(head[0].split(' ').nth(1), Some(status.as_str()), "{row:?}");
@@ -92,7 +92,7 @@ pub async fn assert_routes_preserved(story: &Story) {
         // A request that creates a preview redirects to it. Every other request acts on `REPLAY`.
         let redirect = head.iter().find_map(|line| line.strip_prefix("hx-redirect: "));
         let replay = redirect.and_then(|address| address.split(['/', '?']).nth(3)).unwrap_or(REPLAY);
-        let spec = json!(story.replay(replay).await.spec);
+        let spec = json!(scenario.replay(replay).await.spec);
         assert_preserved(&serde_json::from_str(expected_spec).expect("JSON"), &spec, &format!("{path} spec"));
     }
 }

@@ -3,7 +3,7 @@
 use super::plugin::current_plugin;
 use super::{C4CC839, RELEASES, assert_preserved};
 use crate::install::chart::{chart, documents};
-use crate::support::{Cluster, Story, accept, message, reason, until};
+use crate::support::{Cluster, Scenario, accept, message, reason, until};
 use redrive::api::{self, DlqReason, ProblemType, outcome::Reason};
 use serde_json::{Value, json};
 use std::process::{Command, Output};
@@ -124,24 +124,24 @@ fn reasons_and_annotations_keep_their_names() {
 async fn printed_commands_control_a_replay_and_metrics_count_it() {
     let name = "released-commands";
     let cluster = Cluster::shared().await;
-    let story = Story::with_dead_letters(name, 300).await;
-    story.start_consumer(accept()).await;
-    story.create_replay("first", json!({"messagesPerSecond": 1})).await;
-    let token = story.previewed("first").await.token;
+    let scenario = Scenario::with_dead_letters(name, 300).await;
+    scenario.start_consumer(accept()).await;
+    scenario.create_replay("first", json!({"messagesPerSecond": 1})).await;
+    let token = scenario.until_previewed("first").await.token;
     let patch = async |spec: Value| {
         let line =
             format!("-n {name} patch dlqreplay first --field-manager=redrive-cli --type merge -p {{\"spec\":{spec}}}");
         cluster.kubectl(&line.split(' ').collect::<Vec<_>>()).await.expect("the patch is accepted");
     };
     patch(json!({"action": "Replay", "previewToken": token})).await;
-    story.until_sent("first", 1).await;
+    scenario.until_sent("first", 1).await;
     patch(json!({"suspend": true})).await;
-    story.until_replay("first", "a pause", |status| reason(status) == "Suspended").await;
+    scenario.until_replay("first", "a pause", |status| reason(status) == "Suspended").await;
     patch(json!({"suspend": false, "messagesPerSecond": 1000})).await;
-    let (reason, status) = story.finished("first").await;
+    let (reason, status) = scenario.until_finished("first").await;
     assert_eq!(reason, "AllSettled", "{}", message(&status));
 
-    let metrics = async || story.operator.get("/metrics").await.expect("the metrics");
+    let metrics = async || scenario.operator.get("/metrics").await.expect("the metrics");
     for sample in [
         "redrive_leader 1\n",
         "redrive_messages_sent_total 300\n",
@@ -152,7 +152,7 @@ async fn printed_commands_control_a_replay_and_metrics_count_it() {
     ] {
         until(sample, metrics, |metrics| metrics.contains(&format!("\n{sample}"))).await;
     }
-    story.apply_dlq(json!({"kafka": {"tls": {"clientSecret": {"name": "absent"}}}})).await;
+    scenario.apply_dlq(json!({"kafka": {"tls": {"clientSecret": {"name": "absent"}}}})).await;
     let error = r#"redrive_errors_total{controller="sharegroupdlq",kind="SecretMissing"}"#;
     until(error, metrics, |metrics| metrics.contains(error)).await;
 }

@@ -1,7 +1,7 @@
 //! Runs the plugin session recorded in plugin.tsv, and compares exit codes and the shape of the JSON output.
 
 use super::{C4CC839, dashboard};
-use crate::support::{Cluster, Story, accept_but, cache, until};
+use crate::support::{Cluster, Scenario, accept_except, cache, until};
 use serde_json::{Value, json};
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
@@ -15,12 +15,12 @@ pub fn current_plugin() -> PathBuf {
 }
 
 /// Creates the queue that the session expects. The consumer rejects only the first replayed record.
-async fn create_queue(name: &str) -> Story {
-    let story = Story::with_one_partition(name, DEAD_LETTERS).await;
-    story.start_consumer(accept_but(&DEAD_LETTERS.to_string(), "REJECT")).await;
-    let status = async || json!(story.dlqs().get(name).await.expect("the queue").status);
+async fn create_queue(name: &str) -> Scenario {
+    let scenario = Scenario::with_one_partition(name, DEAD_LETTERS).await;
+    scenario.start_consumer(accept_except(&DEAD_LETTERS.to_string(), "REJECT")).await;
+    let status = async || json!(scenario.dlqs().get(name).await.expect("the queue").status);
     until("the backlog count", status, |status| status["backlog"]["notReplayed"] == DEAD_LETTERS).await;
-    story
+    scenario
 }
 
 /// Runs plugin commands, and fills in `{queue}`, `{replay}` and `{token}` from the last DLQReplay printed.
@@ -65,9 +65,9 @@ fn shape(value: &Value, path: &str) -> BTreeSet<String> {
     BTreeSet::from([format!("{path}:{json_type}")])
 }
 
-async fn assert_session_matches(plugin: &Path, story: &Story) {
+async fn assert_session_matches(plugin: &Path, scenario: &Scenario) {
     let shapes: Value = serde_json::from_str(&C4CC839.read("plugin-output.json")).expect("JSON");
-    let mut session = Session::new(plugin, &story.name);
+    let mut session = Session::new(plugin, &scenario.name);
     for row in C4CC839.rows("plugin.tsv") {
         let (output, printed) = session.run(&row[0]).await;
         let stderr = String::from_utf8_lossy(&output.stderr);
@@ -80,30 +80,30 @@ async fn assert_session_matches(plugin: &Path, story: &Story) {
     }
 
     // The session dismisses offsets 10 to 12 and replays every other dead letter once, including the returned one.
-    let records = story.clients.read(&story.name, "read_committed").await;
+    let records = scenario.clients.read(&scenario.name, "read_committed").await;
     let mut replayed: Vec<_> = records.iter().filter_map(|record| record.header("redrive.dead_letter")).collect();
     replayed.sort();
     let offsets = (0..10).chain(13..=DEAD_LETTERS);
-    let mut expected: Vec<_> = offsets.map(|offset| format!("{}-0@{offset}", story.dead_letter_topic())).collect();
+    let mut expected: Vec<_> = offsets.map(|offset| format!("{}-0@{offset}", scenario.dead_letter_topic())).collect();
     expected.sort();
     assert_eq!(replayed, expected);
 }
 
 /// Lists the operator's metric series, the Event reasons and the record headers, each with a prefix for its kind.
-async fn observed_names(story: &Story) -> BTreeSet<String> {
+async fn observed_names(scenario: &Scenario) -> BTreeSet<String> {
     let mut names = BTreeSet::new();
-    let metrics = story.operator.get("/metrics").await.expect("the metrics");
-    for line in metrics.replace(&story.name, "NAME").lines() {
+    let metrics = scenario.operator.get("/metrics").await.expect("the metrics");
+    for line in metrics.replace(&scenario.name, "NAME").lines() {
         if let Some(declaration) = line.strip_prefix("# TYPE ") {
             names.insert(format!("metric {declaration}"));
         } else if line.starts_with("redrive_") {
             names.insert(format!("series {}", line.rsplit_once(' ').expect("a sample").0));
         }
     }
-    let list_events = ["-n", &story.namespace, "get", "events", "-o", "jsonpath={.items[*].reason}"];
+    let list_events = ["-n", &scenario.namespace, "get", "events", "-o", "jsonpath={.items[*].reason}"];
     let reasons = Cluster::shared().await.kubectl(&list_events).await.expect("the Events");
     names.extend(reasons.split_whitespace().map(|reason| format!("event {reason}")));
-    for record in story.clients.read(&story.name, "read_committed").await {
+    for record in scenario.clients.read(&scenario.name, "read_committed").await {
         names.extend(record.headers.iter().map(|(name, _)| format!("header {}", String::from_utf8_lossy(name))));
     }
     names
@@ -112,19 +112,19 @@ async fn observed_names(story: &Story) -> BTreeSet<String> {
 /// One test covers all of these because each depends on the replays that the session runs.
 #[tokio::test]
 async fn plugin_output_metrics_events_and_dashboard_routes_are_preserved() {
-    let story = create_queue("compat-current-plugin").await;
-    assert_session_matches(&current_plugin(), &story).await;
+    let scenario = create_queue("compat-current-plugin").await;
+    assert_session_matches(&current_plugin(), &scenario).await;
 
     let expected: BTreeSet<_> = C4CC839.read("names.txt").lines().map(String::from).collect();
-    let missing = async || &expected - &observed_names(&story).await;
+    let missing = async || &expected - &observed_names(&scenario).await;
     until("every released metric, Event reason and header", missing, BTreeSet::is_empty).await;
 
-    dashboard::assert_routes_preserved(&story).await;
+    dashboard::assert_routes_preserved(&scenario).await;
 }
 
 #[tokio::test]
 async fn released_plugin_works_with_current_operator() {
     let plugin = cache("released").join("kubectl-redrive");
-    let story = create_queue("compat-released-plugin").await;
-    assert_session_matches(&plugin, &story).await;
+    let scenario = create_queue("compat-released-plugin").await;
+    assert_session_matches(&plugin, &scenario).await;
 }

@@ -1,14 +1,14 @@
 //! Objects and ledger entries that a released version stored are still read completely and with the same meaning.
 
 use super::{C4CC839, FE5CB2A, RELEASES, Release, assert_preserved};
-use crate::support::{Cluster, Kafka, Operator, Story, accept, base64, letters, message, reason, until};
+use crate::support::{Cluster, Kafka, Operator, Scenario, accept, base64, dead_letter_headers, message, reason, until};
 use base64::Engine;
 use base64::prelude::BASE64_URL_SAFE_NO_PAD;
 use redrive::api::{DLQQuery, DLQReplay, ShareGroupDLQ};
 use redrive::kafka::TopicId;
 use redrive::kafka::admin::Admin;
 use redrive::kafka::offset_set::PartitionSets;
-use redrive::ledger::{Done, Histories, Ledger, LedgerSpec};
+use redrive::ledger::{HistoryCache, Ledger, LedgerSpec, LedgerSummary};
 use serde_json::{Value, json};
 use sha2::{Digest, Sha256};
 
@@ -40,9 +40,9 @@ async fn restore(namespace: &str, object: &Value) -> Value {
     let mut object = object.clone();
     object["metadata"] = json!({"name": object["metadata"]["name"], "namespace": namespace});
     let apply = ["apply", "--server-side", "--validate=strict", "-o", "json", "-f", "-"];
-    cluster.kubectl_with(&apply, &object.to_string()).await.expect("the spec is accepted");
+    cluster.kubectl_with_stdin(&apply, &object.to_string()).await.expect("the spec is accepted");
     let apply_status = [&apply[..], &["--subresource=status", "--force-conflicts"]].concat();
-    let stored = cluster.kubectl_with(&apply_status, &object.to_string()).await.expect("the status is accepted");
+    let stored = cluster.kubectl_with_stdin(&apply_status, &object.to_string()).await.expect("the status is accepted");
     serde_json::from_str(&stored).expect("JSON")
 }
 
@@ -57,7 +57,7 @@ async fn restore_ledger(topic: &str, partitions: i32, rows: &str) -> Ledger {
         json!({"partition": partition, "key": base64(cells[1]), "value": base64(cells[2])})
     };
     let records: Vec<_> = rows.lines().map(record).collect();
-    kafka.clients().ask("produce", json!({"topic": topic, "records": records})).await;
+    kafka.clients().request("produce", json!({"topic": topic, "records": records})).await;
     ledger
 }
 
@@ -75,7 +75,7 @@ fn dead_letter_ids(topic: &str, sets: &PartitionSets) -> Vec<String> {
 async fn objects_round_trip_without_loss() {
     for release in RELEASES {
         let namespace = format!("released-objects-{}", release.0);
-        Cluster::shared().await.namespace(&namespace).await;
+        Cluster::shared().await.create_namespace(&namespace).await;
         for object in parse_objects(&release.read("objects.json")) {
             let stored = restore(&namespace, &object).await;
             let parsed = match string_at(&object, "/kind") {
@@ -98,7 +98,7 @@ async fn assert_ledger_matches_statuses(release: Release, topic: &str, handled: 
     let admin = Admin::connect(&settings);
     let dlq = dead_letter_topic_id(&rows).parse().expect("a topic ID");
     let ledger = restore_ledger(&format!("released.ledger.{}", release.0), 8, &rows).await;
-    let history = Histories::default().read(&ledger, &admin, &settings, dlq).await.expect("the ledger is readable");
+    let history = HistoryCache::default().read(&ledger, &admin, &settings, dlq).await.expect("the ledger is readable");
     assert_eq!((history.entries, history.replays.len()), (rows.lines().count(), 6));
 
     let ids = |sets: &PartitionSets| dead_letter_ids("dlq", sets);
@@ -106,16 +106,16 @@ async fn assert_ledger_matches_statuses(release: Release, topic: &str, handled: 
     for (uid, replay) in &history.replays {
         let object = objects.iter().find(|object| object["metadata"]["uid"] == *uid).expect("the replay's object");
         let status = serde_json::from_value::<DLQReplay>(object.clone()).expect("a replay").status.expect("a status");
-        assert_eq!(ids(&replay.sent()), letters("dlq", &[&status.sent]), "{uid}");
-        assert_eq!(ids(&replay.uncertain_letters()), letters("dlq", &[&status.uncertain]), "{uid}");
+        assert_eq!(ids(&replay.sent()), dead_letter_headers("dlq", &[&status.sent]), "{uid}");
+        assert_eq!(ids(&replay.uncertain_offsets()), dead_letter_headers("dlq", &[&status.uncertain]), "{uid}");
         assert_eq!(replay.end.as_ref().map_or("Suspended", |end| end.reason.as_str()), reason(&status));
     }
     let dismissed: Vec<_> = history.replays.values().flat_map(|replay| ids(&replay.dismissed())).collect();
     assert_eq!(dismissed, ids(&[(0, (20..25).collect())].into()));
 
-    let mut done = Done::default();
+    let mut done = LedgerSummary::default();
     done.catch_up(&ledger, &admin, &settings).await.expect("the ledger is readable");
-    assert_eq!(done.of(dlq).map(ids), Some(ids(&handled)));
+    assert_eq!(done.closed(dlq).map(ids), Some(ids(&handled)));
     assert_eq!(done.owned(dlq).map(|owned| (owned.topic.as_str(), owned.adopted)), Some((topic, false)));
 }
 
@@ -134,34 +134,34 @@ async fn ledger_matches_stored_statuses() {
 
 /// Adds accepted records at the offsets that the fixture's replays wrote to, then stops the operator so that it cannot
 /// see a half-restored state. Returns the ShareGroupDLQ, whose status has this run's topic IDs.
-async fn prepare_restore(story: &Story, partitions: usize) -> Value {
-    story.clients.produce(&story.name, 200, partitions).await;
-    story.start_consumer(accept()).await;
-    let queue = async || json!(story.dlqs().get(&story.name).await.expect("the queue"));
+async fn prepare_restore(scenario: &Scenario, partitions: usize) -> Value {
+    scenario.clients.produce(&scenario.name, 200, partitions).await;
+    scenario.start_consumer(accept()).await;
+    let queue = async || json!(scenario.dlqs().get(&scenario.name).await.expect("the queue"));
     let queue = until("the topic IDs", queue, |queue| TOPIC_IDS.iter().all(|id| queue.pointer(id).is_some())).await;
-    story.operator.terminate();
-    story.operator.ended().await;
+    scenario.operator.terminate();
+    scenario.operator.until_exited().await;
     queue
 }
 
 /// Restores the paused replay and the ledger, and starts the current operator.
-async fn restore_paused(story: &mut Story, objects: &str, ledger_rows: &str) {
+async fn restore_paused(scenario: &mut Scenario, objects: &str, ledger_rows: &str) {
     let mut paused = find_replay(objects, "paused");
     // The ledger was copied while its operator was running, so the takeover looks like one after a crash.
     paused["spec"]["onInterruption"] = json!("Resume");
-    let restored = restore(&story.namespace, &paused).await;
+    let restored = restore(&scenario.namespace, &paused).await;
     let ledger_rows = ledger_rows.replace(string_at(&paused, "/metadata/uid"), string_at(&restored, "/metadata/uid"));
-    restore_ledger(&story.ledger(), 1, &ledger_rows).await;
-    story.operator = Operator::start(&story.namespace, &[]).await;
+    restore_ledger(&scenario.ledger(), 1, &ledger_rows).await;
+    scenario.operator = Operator::start(&scenario.namespace, &[]).await;
 }
 
 /// Asserts that the replay settles `total` messages, of which the current operator sends exactly `remaining`.
-async fn assert_completes(story: &Story, replay: &str, total: i64, remaining: PartitionSets) {
-    let (reason, status) = story.finished(replay).await;
+async fn assert_completes(scenario: &Scenario, replay: &str, total: i64, remaining: PartitionSets) {
+    let (reason, status) = scenario.until_finished(replay).await;
     assert_eq!(reason, "AllSettled", "{}", message(&status));
     assert_eq!(status.progress.map(|progress| (progress.sent, progress.settled)), Some((total, total)));
-    let expected = dead_letter_ids(&story.dead_letter_topic(), &remaining);
-    assert_eq!(story.replayed(&story.name, replay, "read_uncommitted").await, expected);
+    let expected = dead_letter_ids(&scenario.dead_letter_topic(), &remaining);
+    assert_eq!(scenario.replayed(&scenario.name, replay, "read_uncommitted").await, expected);
 }
 
 #[tokio::test]
@@ -169,20 +169,20 @@ async fn paused_replay_of_fe5cb2a_resumes() {
     const OLD_SOURCE_ID: &str = "a729a143-0e85-4552-bb90-0a705c8e8019";
     let name = "released-paused";
     // The fixture's dead-letter topic had 70 records in partition 0 and 60 in partition 1.
-    let mut story = Story::begin(name).await.and_dead_letters(120, json!({"topic": {"partitions": 2}})).await;
-    story.clients.produce(name, 10, 1).await;
-    story.reject_until(130).await;
-    let queue = prepare_restore(&story, 2).await;
+    let mut scenario = Scenario::start(name).await.add_dead_letters(120, json!({"topic": {"partitions": 2}})).await;
+    scenario.clients.produce(name, 10, 1).await;
+    scenario.reject_until(130).await;
+    let queue = prepare_restore(&scenario, 2).await;
 
     let read =
         |file| ["orders", "shop", "default"].iter().fold(FE5CB2A.read(file), |text, old| text.replace(old, name));
     let [dlq_id, source_id, _] = TOPIC_IDS.map(|pointer| to_uuid(string_at(&queue, pointer)));
     let rows = read("ledger.tsv");
     let rows = rows.replace(dead_letter_topic_id(&rows), &dlq_id).replace(OLD_SOURCE_ID, &source_id);
-    restore_paused(&mut story, &read("objects.json"), &rows).await;
+    restore_paused(&mut scenario, &read("objects.json"), &rows).await;
 
-    story.patch_replay("paused", json!({"suspend": false})).await;
-    assert_completes(&story, "paused", 63, [(0, (60..70).collect()), (1, (42..60).collect())].into()).await;
+    scenario.patch_replay("paused", json!({"suspend": false})).await;
+    assert_completes(&scenario, "paused", 63, [(0, (60..70).collect()), (1, (42..60).collect())].into()).await;
 }
 
 /// Reads a fixture of c4cc839 with this run's cluster and topic IDs, which Kafka chooses at random.
@@ -208,8 +208,8 @@ fn released_token(preview_fixture: &str) -> String {
 async fn paused_replay_and_preview_of_c4cc839_continue() {
     // The name is part of the token and of the spec digest, so it must be the one in the fixture.
     let name = "compat-stored";
-    let mut story = Story::with_one_partition(name, 101).await;
-    let queue = prepare_restore(&story, 1).await;
+    let mut scenario = Scenario::with_one_partition(name, 101).await;
+    let queue = prepare_restore(&scenario, 1).await;
 
     let fixture: Value = serde_json::from_str(&C4CC839.read("preview.json")).expect("JSON");
     let old_token = string_at(&fixture, "/token");
@@ -218,19 +218,19 @@ async fn paused_replay_and_preview_of_c4cc839_continue() {
     let objects = read_with_current_ids("objects.json", &queue).replace(old_token, &token);
     let previewed = find_replay(&objects, "previewed");
     restore(name, &previewed).await;
-    restore_paused(&mut story, &objects, &read_with_current_ids("ledger.tsv", &queue)).await;
+    restore_paused(&mut scenario, &objects, &read_with_current_ids("ledger.tsv", &queue)).await;
 
-    story.patch_replay("paused", json!({"suspend": false, "messagesPerSecond": 1000})).await;
-    assert_completes(&story, "paused", 30, [(0, (52..70).collect())].into()).await;
+    scenario.patch_replay("paused", json!({"suspend": false, "messagesPerSecond": 1000})).await;
+    assert_completes(&scenario, "paused", 30, [(0, (52..70).collect())].into()).await;
 
-    story.create_replay("fresh", previewed["spec"].clone()).await;
-    assert_eq!(story.previewed("fresh").await.token, token, "the same data must give the same token");
+    scenario.create_replay("fresh", previewed["spec"].clone()).await;
+    assert_eq!(scenario.until_previewed("fresh").await.token, token, "the same data must give the same token");
     // The token must resolve to the stored preview, not to this one.
-    story.replays().delete("fresh", &Default::default()).await.expect("the preview is deleted");
+    scenario.replays().delete("fresh", &Default::default()).await.expect("the preview is deleted");
 
-    story.patch_replay("previewed", json!({"action": "Replay", "previewToken": token})).await;
-    assert_completes(&story, "previewed", 30, [(0, (70..100).collect())].into()).await;
-    let records = story.clients.read(&story.ledger(), "read_committed").await;
+    scenario.patch_replay("previewed", json!({"action": "Replay", "previewToken": token})).await;
+    assert_completes(&scenario, "previewed", 30, [(0, (70..100).collect())].into()).await;
+    let records = scenario.clients.read(&scenario.ledger(), "read_committed").await;
     let mut entries = records.iter().filter_map(|record| serde_json::from_slice::<Value>(record.value.as_ref()?).ok());
     let start = entries.find(|entry| entry["kind"] == "start" && entry["entry"]["name"] == "previewed");
     assert_eq!(start.expect("a start entry")["entry"]["spec_digest"], fixture["specDigest"]);

@@ -1,7 +1,7 @@
 //! Tests the dashboard in a real browser. Each flow is a script in this directory that starts the plugin and Chromium.
 //! A script controls Kafka, the cluster and the operator by sending requests to this module, one JSON line each.
 
-use crate::support::{Cluster, Kafka, Operator, Story, accept, cache, free, tool, until};
+use crate::support::{Cluster, Kafka, Operator, Scenario, accept, cache, free_port, tool, until};
 use serde_json::{Value, json};
 use std::path::Path;
 use std::process::Stdio;
@@ -12,41 +12,41 @@ const ROOT: &str = env!("CARGO_MANIFEST_DIR");
 
 #[tokio::test]
 async fn incident_is_resolved_by_keyboard_alone() {
-    Stage::with_chart("checkout").await.play("incident").await;
+    BrowserHarness::with_chart("checkout").await.run("incident").await;
 }
 
 #[tokio::test]
 async fn dismissals_take_effect_and_stay_in_the_activity_log() {
-    Stage::with_chart("dashboard-dismissal").await.play("dismissal").await;
+    BrowserHarness::with_chart("dashboard-dismissal").await.run("dismissal").await;
 }
 
 // tests/run.sh skips the dashboard tests with "shared" in their name if nginx is missing.
 #[tokio::test]
 async fn shared_mode_uses_user_permissions_and_escapes_messages() {
-    Stage::with_chart("dashboard-shared").await.play("shared").await;
+    BrowserHarness::with_chart("dashboard-shared").await.run("shared").await;
 }
 
 #[tokio::test]
 async fn pages_scale_to_1000_queues_and_reject_other_origins() {
-    Stage::on(&Cluster::with_crds().await).play("large").await;
+    BrowserHarness::new(&Cluster::with_crds().await).run("large").await;
 }
 
 /// Runs a browser script and serves its requests.
-pub struct Stage<'c> {
+pub struct BrowserHarness<'c> {
     cluster: &'c Cluster,
-    story: Option<Story>,
+    scenario: Option<Scenario>,
 }
 
-impl<'c> Stage<'c> {
-    pub fn on(cluster: &'c Cluster) -> Self {
-        Self { cluster, story: None }
+impl<'c> BrowserHarness<'c> {
+    pub fn new(cluster: &'c Cluster) -> Self {
+        Self { cluster, scenario: None }
     }
 
     /// Installs the chart with its policies and roles, starts an operator under the chart's service account, and
     /// creates an empty queue.
     async fn with_chart(name: &str) -> Self {
         let (cluster, kafka) = tokio::join!(Cluster::shared(), Kafka::shared());
-        cluster.namespace(name).await;
+        cluster.create_namespace(name).await;
         let values = format!(
             "image.repository=redrive,crds.install=false,watchNamespaces={{{name}}},\
              dashboard.enabled=true,dashboard.hosts={{redrive.localhost}},dashboard.clusterName=staging"
@@ -54,13 +54,13 @@ impl<'c> Stage<'c> {
         let chart = format!("{ROOT}/charts/redrive");
         cluster.helm(&["install", name, &chart, "-n", name, "--set", &values]).await.expect("the chart installs");
         kafka.clients().create_topic(name, 1, json!({})).await;
-        let story = Story::begin_with_operator(kafka, name, 1, start_operator(cluster, name).await).await;
-        story.apply_dlq(json!({"groupConfig": {"share.delivery.count.limit": "2"}})).await;
-        story.until_dlq("Ready", "True").await;
-        Self { cluster, story: Some(story) }
+        let scenario = Scenario::start_with_operator(kafka, name, 1, start_operator(cluster, name).await).await;
+        scenario.apply_dlq(json!({"groupConfig": {"share.delivery.count.limit": "2"}})).await;
+        scenario.until_dlq("Ready", "True").await;
+        Self { cluster, scenario: Some(scenario) }
     }
 
-    pub async fn play(mut self, flow: &str) {
+    pub async fn run(mut self, flow: &str) {
         let mut node = Command::new(tool("node"));
         node.arg(format!("{ROOT}/tests/dashboard/{flow}.js")).env("NODE_PATH", cache("tools/node_modules"));
         node.env("TOOLS", cache("tools/bin"));
@@ -80,34 +80,38 @@ impl<'c> Stage<'c> {
 
     async fn handle(&mut self, verb: &str, args: &[&str]) -> Value {
         let cluster = self.cluster;
-        match (verb, args, &mut self.story) {
-            ("port", [], _) => json!(free()),
+        match (verb, args, &mut self.scenario) {
+            ("port", [], _) => json!(free_port()),
             ("print", [line], _) => json!(println!("{line}")),
             ("time", [path], _) => json!(response_millis(cluster, path).await),
-            ("kubeconfig", [], _) => json!(cluster.kubeconfig_by_way_of(cluster.port())),
-            ("kubectl", [input, args @ ..], _) => json!(cluster.kubectl_with(args, input).await.expect("kubectl")),
-            ("kafka", [verb, body], Some(story)) => story.clients.ask(verb, body.parse().expect("JSON")).await,
-            ("consume", [rules], Some(story)) => json!(story.start_consumer(rules.parse().expect("JSON")).await),
-            ("rules", [rules], Some(story)) => {
-                json!(story.clients.change_rules(&story.name, rules.parse().expect("JSON")).await)
+            ("kubeconfig", [], _) => json!(cluster.kubeconfig_for_port(cluster.port())),
+            ("kubectl", [input, args @ ..], _) => {
+                json!(cluster.kubectl_with_stdin(args, input).await.expect("kubectl"))
             }
-            ("start reader", [group], Some(story)) => {
-                json!(story.clients.start_share_consumer(group, group, &story.name, accept()).await)
+            ("kafka", [verb, body], Some(scenario)) => {
+                scenario.clients.request(verb, body.parse().expect("JSON")).await
             }
-            ("stop reader", [group], Some(story)) => json!(story.clients.stop_share_consumer(group).await),
-            ("replayed", [topic, replay], Some(story)) => {
-                json!(story.replayed(topic, replay, "read_uncommitted").await)
+            ("consume", [rules], Some(scenario)) => json!(scenario.start_consumer(rules.parse().expect("JSON")).await),
+            ("rules", [rules], Some(scenario)) => {
+                json!(scenario.clients.change_rules(&scenario.name, rules.parse().expect("JSON")).await)
             }
-            ("stop operator", [], Some(story)) => {
-                story.operator.terminate();
-                json!(story.operator.ended().await)
+            ("start reader", [group], Some(scenario)) => {
+                json!(scenario.clients.start_share_consumer(group, group, &scenario.name, accept()).await)
             }
-            ("crash during replay", [replay, spec], Some(story)) => {
-                json!(story.cut_off_first_slice(replay, spec.parse().expect("JSON")).await)
+            ("stop reader", [group], Some(scenario)) => json!(scenario.clients.stop_share_consumer(group).await),
+            ("replayed", [topic, replay], Some(scenario)) => {
+                json!(scenario.replayed(topic, replay, "read_uncommitted").await)
             }
-            ("start operator", [], Some(story)) => {
-                story.operator = start_operator(cluster, &story.namespace).await;
-                json!(until("a leader", || story.operator.leads(), |leads| *leads).await)
+            ("stop operator", [], Some(scenario)) => {
+                scenario.operator.terminate();
+                json!(scenario.operator.until_exited().await)
+            }
+            ("crash during replay", [replay, spec], Some(scenario)) => {
+                json!(scenario.crash_before_first_commit(replay, spec.parse().expect("JSON")).await)
+            }
+            ("start operator", [], Some(scenario)) => {
+                scenario.operator = start_operator(cluster, &scenario.namespace).await;
+                json!(until("a leader", || scenario.operator.is_leader(), |leads| *leads).await)
             }
             // A script reports its own failure with the verb "failed", which also ends up here.
             _ => panic!("{verb}: {}", args.join("\n")),

@@ -1,8 +1,8 @@
 //! Extracts the commands that appear in the documentation, the chart and the operator's messages.
 
 use super::{captures, files_under, pages, read};
-use redrive::api::{AS_CLI, ORPHAN};
-use redrive::kafka::config::{CLEANUP, CONSENT};
+use redrive::api::{FIELD_MANAGER_FLAG, ORPHAN};
+use redrive::kafka::config::{CLEANUP, DLQ_ENABLED};
 use std::collections::BTreeSet;
 use std::path::Path;
 use std::sync::LazyLock;
@@ -38,10 +38,10 @@ const PAGE_TOOLS: &str = "redrive|make|cargo|docker|git|curl|flux|argocd|kustomi
 
 /// The placeholders in message templates, and the values from the documentation's examples that replace them.
 const PLACEHOLDERS: [(&str, &str); 11] = [
-    ("{FIELD_MANAGER_FLAG}", AS_CLI),
+    ("{FIELD_MANAGER_FLAG}", FIELD_MANAGER_FLAG),
     ("{ORPHAN}", ORPHAN),
-    ("{DLQ_ENABLED}", CONSENT),
-    ("{dlq_enable}", CONSENT),
+    ("{DLQ_ENABLED}", DLQ_ENABLED),
+    ("{dlq_enable}", DLQ_ENABLED),
     ("{CLEANUP}", CLEANUP),
     ("{name}={value}", "cleanup.policy=delete"),
     ("{name}", "orders"),

@@ -35,12 +35,12 @@ const SUBSTITUTIONS: [(&str, &str); 4] = [
 
 #[tokio::test]
 async fn documented_install_commands_succeed() {
-    let cluster = Cluster::bare().await;
+    let cluster = Cluster::without_crds().await;
     let user = User::without_cluster();
-    user.write("config", &cluster.kubeconfig_by_way_of(cluster.port()));
+    user.write("config", &cluster.kubeconfig_for_port(cluster.port()));
     for namespace in ["kafka", "shop"] {
-        cluster.namespace(namespace).await;
-        strimzi::kafka(&cluster, namespace, "plain", false, "kafka.invalid:9092").await;
+        cluster.create_namespace(namespace).await;
+        strimzi::install_kafka(&cluster, namespace, "plain", false, "kafka.invalid:9092").await;
     }
     user.shell("kubectl create namespace argocd; kubectl -n argocd create configmap argocd-cm", 0).await;
     let supports_mutating_policies = cluster.mutating_policies().await.is_some();

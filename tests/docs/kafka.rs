@@ -2,7 +2,7 @@
 
 use super::extract::commands;
 use crate::plugin::user::User;
-use crate::support::{Clients, Kafka, Options, accept, java, until};
+use crate::support::{Clients, Kafka, KafkaOptions, accept, java, until};
 use serde_json::{Value, json};
 
 /// Matches the line in docs/how-to/connections.md that defines the shell function `acls`.
@@ -45,7 +45,9 @@ const SUBSTITUTIONS: [(&str, &str); 11] = [
 async fn documented_kafka_commands_succeed() {
     let properties =
         "authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer\nsuper.users=User:ANONYMOUS\n";
-    let kafka = Kafka::own(Options { share_version: 1, properties: properties.into(), ..Options::default() }).await;
+    let kafka =
+        Kafka::dedicated(KafkaOptions { share_version: 1, properties: properties.into(), ..KafkaOptions::default() })
+            .await;
     let clients = kafka.clients();
     let user = User::without_cluster();
     create_empty_group(&clients).await;
@@ -78,7 +80,7 @@ fn tool_functions(kafka: &Kafka) -> String {
 }
 
 async fn offsets(clients: &Clients) -> Value {
-    clients.ask("shareOffsets", json!({"group": "orders"})).await
+    clients.request("shareOffsets", json!({"group": "orders"})).await
 }
 
 /// Creates a share group that has an offset but no members, because Kafka alters offsets only for an empty group.
@@ -88,7 +90,7 @@ async fn create_empty_group(clients: &Clients) {
     clients.start_share_consumer("docs-consumer", "orders", "orders", accept()).await;
     let produce_and_get_offsets = async || {
         clients.produce("orders", 1, 1).await;
-        clients.try_ask("shareOffsets", json!({"group": "orders"})).await
+        clients.try_request("shareOffsets", json!({"group": "orders"})).await
     };
     let has_advanced =
         |result: &Result<Value, _>| result.as_ref().is_ok_and(|offsets| offsets[0]["start"].as_i64() > Some(5));
@@ -96,6 +98,6 @@ async fn create_empty_group(clients: &Clients) {
         .await
         .expect("the last request succeeded");
     clients.stop_share_consumer("docs-consumer").await;
-    let group = || clients.ask("shareGroup", json!({"group": "orders"}));
+    let group = || clients.request("shareGroup", json!({"group": "orders"}));
     until("a group without members", group, |group| group["members"] == json!([])).await;
 }

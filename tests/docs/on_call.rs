@@ -2,7 +2,7 @@
 
 use super::extract::commands;
 use crate::plugin::user::User;
-use crate::support::{Story, accept};
+use crate::support::{Scenario, accept};
 
 const NAME: &str = "printed";
 
@@ -35,21 +35,21 @@ const SUBSTITUTIONS: [(&str, &str); 8] = [
 
 #[tokio::test]
 async fn documented_on_call_commands_succeed() {
-    let story = Story::with_one_partition(NAME, 30).await;
-    let user = User::of(NAME).await;
+    let scenario = Scenario::with_one_partition(NAME, 30).await;
+    let user = User::in_namespace(NAME).await;
     // Without a consumer, the replay stays at its first step, however long the commands take.
-    story.create_replay("running", serde_json::json!({"action": "Replay"})).await;
-    story.until_sent("running", 10).await;
+    scenario.create_replay("running", serde_json::json!({"action": "Replay"})).await;
+    scenario.until_sent("running", 10).await;
     for command in commands(DURING_REPLAY, &SUBSTITUTIONS) {
         user.shell(&command, 0).await;
     }
-    assert_eq!(story.finished("running").await.0, "Cancelled");
-    story.start_consumer(accept()).await;
+    assert_eq!(scenario.until_finished("running").await.0, "Cancelled");
+    scenario.start_consumer(accept()).await;
     for command in commands(AFTER_REPLAY, &SUBSTITUTIONS) {
         let prompts = command.contains("redrive rest ") || command.contains("redrive replay ");
         let yes = if prompts { " --yes" } else { "" };
         user.shell(&format!("EDITOR=true {command}{yes}"), 0).await;
     }
-    story.clients.stop_share_consumer(NAME).await;
-    assert_eq!(story.clients.read(NAME, "read_committed").await.len(), 60);
+    scenario.clients.stop_share_consumer(NAME).await;
+    assert_eq!(scenario.clients.read(NAME, "read_committed").await.len(), 60);
 }

@@ -18,10 +18,10 @@ async fn documented_openssl_commands_produce_pem() {
     let user = User::without_cluster();
     user.shell("openssl req -x509 -newkey rsa:2048 -nodes -subj /CN=kafka -keyout key -out crt", 0).await;
     for (pattern, create_input) in CONVERSIONS {
-        let expected = super::read(user.file(if pattern.contains("pkey") { "key" } else { "crt" }));
+        let expected = super::read(user.path(if pattern.contains("pkey") { "key" } else { "crt" }));
         for command in commands(&[pattern], &[]) {
             user.shell(&format!("openssl {create_input} -out FILE; {command} <<<secret >pem"), 0).await;
-            assert!(super::read(user.file("pem")).contains(&expected), "{command}");
+            assert!(super::read(user.path("pem")).contains(&expected), "{command}");
         }
     }
 }

@@ -3,7 +3,7 @@
 use super::read;
 use crate::plugin::manual::code_blocks;
 use crate::plugin::user::User;
-use crate::support::{Story, accept, reject, until};
+use crate::support::{Scenario, accept, reject, until};
 
 const NAME: &str = "tutorial";
 const ORDERS: usize = 50;
@@ -12,8 +12,8 @@ const EXIT_MESSAGES_RETURNED: i32 = 2;
 
 #[tokio::test]
 async fn tutorial_replays_every_order() {
-    let story = Story::with_one_partition(NAME, ORDERS).await;
-    let user = User::of(NAME).await;
+    let scenario = Scenario::with_one_partition(NAME, ORDERS).await;
+    let user = User::in_namespace(NAME).await;
     let page = read("docs/tutorial/first-replay.md").replace("-n shop", &format!("-n {NAME}")).replace("orders", NAME);
 
     for line in code_blocks(&page, "sh").flat_map(str::lines) {
@@ -22,13 +22,13 @@ async fn tutorial_replays_every_order() {
             let exit_code = if line.contains("redrive replay ") { EXIT_MESSAGES_RETURNED } else { 0 };
             user.shell(line, exit_code).await;
         } else if line.ends_with(" start broken") {
-            story.start_consumer(reject()).await;
+            scenario.start_consumer(reject()).await;
         } else if line.ends_with(" start fixed") {
-            until("the first step to return", || story.dead_letters(), |all| all.len() == ORDERS + FIRST_STEP).await;
-            story.clients.change_rules(NAME, accept()).await;
+            until("the first step to return", || scenario.dead_letters(), |all| all.len() == ORDERS + FIRST_STEP).await;
+            scenario.clients.change_rules(NAME, accept()).await;
         }
     }
 
     // The topic holds the original orders, the step that returned, and one successful replay of each order.
-    assert_eq!(story.clients.read(NAME, "read_committed").await.len(), ORDERS + FIRST_STEP + ORDERS);
+    assert_eq!(scenario.clients.read(NAME, "read_committed").await.len(), ORDERS + FIRST_STEP + ORDERS);
 }

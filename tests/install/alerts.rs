@@ -3,7 +3,7 @@
 mod prometheus;
 
 use crate::queue::World;
-use crate::support::{Cluster, Story, accept, reject};
+use crate::support::{Cluster, Scenario, accept, reject};
 pub use prometheus::Prometheus;
 use prometheus::promtool;
 use serde_json::{Value, json};
@@ -84,21 +84,21 @@ async fn alerts_have_runbooks_and_are_configurable() {
 async fn alerts_fire_and_clear_during_an_incident() {
     let name = "alerts";
     let values = "prometheusRule.enabled=true,prometheusRule.openForSeconds=1";
-    let story = Story::with_dead_letters(name, 4).await;
+    let scenario = Scenario::with_dead_letters(name, 4).await;
     let world = World { client: Cluster::shared().await.client().await, namespace: name.into() };
-    let prometheus = Prometheus::start(&story.operator, rule_file(values).await);
+    let prometheus = Prometheus::start(&scenario.operator, rule_file(values).await);
     prometheus.finds(r#"redrive_open_messages{namespace="alerts",name="alerts"} == 4"#).await;
-    world.apply("misnamed", &story.kafka.direct(), json!({"topic": {"name": "failures"}})).await;
-    story.clients.start_share_consumer("alerts-broken", name, name, reject()).await;
-    story.create_replay("early", json!({"action": "Replay", "selection": {"limit": 1}})).await;
-    assert_eq!(story.finished("early").await.0, "MessagesReturned");
+    world.apply("misnamed", &scenario.kafka.direct(), json!({"topic": {"name": "failures"}})).await;
+    scenario.clients.start_share_consumer("alerts-broken", name, name, reject()).await;
+    scenario.create_replay("early", json!({"action": "Replay", "selection": {"limit": 1}})).await;
+    assert_eq!(scenario.until_finished("early").await.0, "MessagesReturned");
     for (alert, queue) in [("DeadLettersWaiting", name), ("ReplayFailed", name), ("DeadLettersLost", "misnamed")] {
         prometheus.finds(&format!(r#"ALERTS{{alertname="Redrive{alert}",namespace="alerts",name="{queue}"}}"#)).await;
     }
     for query in grafana_queries().await {
         prometheus.finds(&query).await;
     }
-    let exported = story.operator.get("/metrics").await.expect("GET /metrics");
+    let exported = scenario.operator.get("/metrics").await.expect("GET /metrics");
     let rules = json!(alerts(values).await).to_string();
     for metric in metrics_in(&rules) {
         assert!(metrics_in(&exported).any(|name| name == metric), "an alert uses {metric}, which is not exported");
@@ -108,8 +108,8 @@ async fn alerts_fire_and_clear_during_an_incident() {
     }
 
     world.objects().delete("misnamed", &Default::default()).await.expect("delete the ShareGroupDLQ");
-    story.clients.change_rules("alerts-broken", accept()).await;
-    story.create_replay("rest", json!({"action": "Replay"})).await;
-    assert_eq!(story.finished("rest").await.0, "AllSettled");
+    scenario.clients.change_rules("alerts-broken", accept()).await;
+    scenario.create_replay("rest", json!({"action": "Replay"})).await;
+    assert_eq!(scenario.until_finished("rest").await.0, "AllSettled");
     prometheus.finds("redrive_open_messages == 0 and redrive_backlog_messages == 5 unless on () ALERTS").await;
 }

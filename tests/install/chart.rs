@@ -4,7 +4,7 @@ mod values;
 
 use crate::queue::World;
 use crate::support::strimzi::{self, TopicOperator};
-use crate::support::{Cluster, Kafka, Operator, Story, accept, message, until};
+use crate::support::{Cluster, Kafka, Operator, Scenario, accept, message, until};
 use serde_json::{Value, json};
 use std::path::Path;
 
@@ -37,7 +37,7 @@ async fn chart_lints_and_applies_without_drift() {
         let rendered = render(cluster, values).await.expect("manifests");
         let dry_run = ["apply", "--server-side", "--force-conflicts", "--dry-run=server", "-o", "json", "-f", "-"];
         let applied =
-            cluster.kubectl_with(&dry_run, &rendered).await.unwrap_or_else(|error| panic!("{values:?}: {error}"));
+            cluster.kubectl_with_stdin(&dry_run, &rendered).await.unwrap_or_else(|error| panic!("{values:?}: {error}"));
         // Argo CD would report any default that the API server adds to a policy as permanent drift.
         let expected = policy_specs(parse_with_kubectl(cluster, &rendered).await);
         assert_eq!(expected.len(), 10, "{values:?}");
@@ -58,7 +58,7 @@ async fn labels_are_valid_for_unusual_versions_and_names() {
     let package = folder.path().join("redrive-0.1.0+5062550e75fe.tgz").to_string_lossy().into_owned();
     let rendered = cluster.helm(&["template", "2025", &package, "--namespace", "default"]).await.expect("manifests");
     let dry_run = ["apply", "--server-side", "--force-conflicts", "--dry-run=server", "-f", "-"];
-    cluster.kubectl_with(&dry_run, &rendered).await.expect("the API server accepts the manifests");
+    cluster.kubectl_with_stdin(&dry_run, &rendered).await.expect("the API server accepts the manifests");
 }
 
 /// Parses a YAML stream. Unlike [`parse_with_kubectl`], it also works for kinds that the API server does not serve.
@@ -69,7 +69,7 @@ pub fn documents(yaml: &str) -> Vec<Value> {
 
 async fn parse_with_kubectl(cluster: &Cluster, manifests: &str) -> Vec<Value> {
     let parse = ["create", "--dry-run=client", "-o", "json", "-f", "-"];
-    json_objects(&cluster.kubectl_with(&parse, manifests).await.expect("JSON"))
+    json_objects(&cluster.kubectl_with_stdin(&parse, manifests).await.expect("JSON"))
 }
 
 /// Parses kubectl's JSON output, which is either a List or a stream of objects.
@@ -133,7 +133,7 @@ async fn operator_rules(cluster: &Cluster, kind: &str, manifests: &str) -> Vec<S
 async fn namespaced_permissions_suffice_for_a_replay() {
     let name = "chart-permissions";
     let cluster = Cluster::shared().await;
-    cluster.namespace(name).await;
+    cluster.create_namespace(name).await;
     let watch_one = format!("watchNamespaces={{{name}}}");
     let chart = chart();
     let install = ["install", "redrive", &chart, IMAGE, "-n", name, "--set", "crds.install=false", "--set", &watch_one];
@@ -154,21 +154,21 @@ async fn namespaced_permissions_suffice_for_a_replay() {
     let operator = Operator::start_as(cluster, name, "redrive", &[]).await;
     let kafka = Kafka::shared().await;
     kafka.clients().create_topic(name, 2, json!({})).await;
-    let story = Story::begin_with_operator(kafka, name, 2, operator).await;
-    let story = story.and_dead_letters(20, json!({"deletionPolicy": "Delete"})).await;
-    story.start_consumer(accept()).await;
+    let scenario = Scenario::start_with_operator(kafka, name, 2, operator).await;
+    let scenario = scenario.add_dead_letters(20, json!({"deletionPolicy": "Delete"})).await;
+    scenario.start_consumer(accept()).await;
     let spec = json!({"action": "Replay", "messagesPerSecond": 1000, "ttlSecondsAfterFinished": 5});
-    story.create_replay("try", spec).await;
-    let (reason, status) = story.finished("try").await;
+    scenario.create_replay("try", spec).await;
+    let (reason, status) = scenario.until_finished("try").await;
     assert_eq!(reason, "AllSettled", "{}", message(&status));
-    until("an Event", || story.events("AllSettled"), |events| !events.is_empty()).await;
-    let replay_is_gone = async || story.replays().get_opt("try").await.expect("get the DLQReplay").is_none();
+    until("an Event", || scenario.events("AllSettled"), |events| !events.is_empty()).await;
+    let replay_is_gone = async || scenario.replays().get_opt("try").await.expect("get the DLQReplay").is_none();
     until("the DLQReplay to be deleted after its TTL", replay_is_gone, |gone| *gone).await;
-    story.dlqs().delete(name, &Default::default()).await.expect("delete the ShareGroupDLQ");
-    let dlq_is_gone = async || story.dlqs().get_opt(name).await.expect("get the ShareGroupDLQ").is_none();
+    scenario.dlqs().delete(name, &Default::default()).await.expect("delete the ShareGroupDLQ");
+    let dlq_is_gone = async || scenario.dlqs().get_opt(name).await.expect("get the ShareGroupDLQ").is_none();
     until("the ShareGroupDLQ to be deleted", dlq_is_gone, |gone| *gone).await;
     create_and_delete_kafka_topic(name).await;
-    let log = story.operator.log().to_lowercase();
+    let log = scenario.operator.log().to_lowercase();
     assert!(!log.contains("forbidden"), "{log}");
     let untouched = unwatched.get("elsewhere").await;
     assert!(untouched.metadata.finalizers.is_none());
@@ -180,8 +180,8 @@ async fn namespaced_permissions_suffice_for_a_replay() {
 async fn create_and_delete_kafka_topic(namespace: &str) {
     let cluster = Cluster::shared().await;
     let kafka = Kafka::shared().await;
-    strimzi::kafka(cluster, namespace, "plain", false, &kafka.direct()).await;
-    strimzi::kafka_topics(cluster).await;
+    strimzi::install_kafka(cluster, namespace, "plain", false, &kafka.direct()).await;
+    strimzi::install_kafka_topic_crd(cluster).await;
     let world = World { client: cluster.client().await, namespace: namespace.into() };
     let _topic_operator = TopicOperator::start(&world.client, namespace, &kafka.settings());
     let spec = json!({
@@ -228,7 +228,7 @@ fn copy_dir(from: &Path, to: &Path) {
 async fn pods_meet_the_restricted_pod_security_standard() {
     let name = "chart-restricted";
     let cluster = Cluster::shared().await;
-    cluster.namespace(name).await;
+    cluster.create_namespace(name).await;
     let enforce = "pod-security.kubernetes.io/enforce=restricted";
     cluster.kubectl(&["label", "namespace", name, enforce]).await.expect("label the namespace");
     let rendered = render(cluster, &["policies.enabled=false", "crds.install=false"]).await.expect("manifests");
@@ -244,10 +244,10 @@ async fn pods_meet_the_restricted_pod_security_standard() {
     let mut pod = json!({"apiVersion": "v1", "kind": "Pod", "metadata": {"name": "redrive"}, "spec": pod_spec});
     pod["spec"]["serviceAccountName"] = json!("default");
     let create = ["create", "--dry-run=server", "-n", name, "-f", "-"];
-    cluster.kubectl_with(&create, &pod.to_string()).await.expect("the pod is admitted");
+    cluster.kubectl_with_stdin(&create, &pod.to_string()).await.expect("the pod is admitted");
     pod["spec"]["containers"][0]["securityContext"]["allowPrivilegeEscalation"] = json!(true);
     let error = cluster
-        .kubectl_with(&create, &pod.to_string())
+        .kubectl_with_stdin(&create, &pod.to_string())
         .await
         .expect_err("a pod that allows privilege escalation is rejected");
     assert!(error.contains("violates PodSecurity"), "{error}");
@@ -255,7 +255,7 @@ async fn pods_meet_the_restricted_pod_security_standard() {
 
 #[tokio::test]
 async fn objects_and_crds_survive_upgrade_and_uninstall() {
-    let cluster = Cluster::bare().await;
+    let cluster = Cluster::without_crds().await;
     let chart = chart();
     let older = older_chart();
     let older = older.path().to_string_lossy();
@@ -264,7 +264,7 @@ async fn objects_and_crds_survive_upgrade_and_uninstall() {
     cluster.kubectl(&["wait", "--for=condition=Established", "crd", "--all", "--timeout=30s"]).await.expect("CRDs");
     let object = r#"{"apiVersion": "redrive.dev/v1alpha1", "kind": "ShareGroupDLQ", "metadata": {"name": "orders", "namespace": "default"},
         "spec": {"kafka": {"bootstrapServers": "kafka:9092"}, "groupId": "orders", "topic": {}}}"#;
-    cluster.kubectl_with(&["apply", "-f", "-"], object).await.expect("create the ShareGroupDLQ");
+    cluster.kubectl_with_stdin(&["apply", "-f", "-"], object).await.expect("create the ShareGroupDLQ");
     let upgrade = ["upgrade", "redrive", &chart, IMAGE, "-n", "redrive-system", "--set", "replicas=3"];
     cluster.helm(&upgrade).await.expect("helm upgrade");
     let replicas = ["get", "deployment", "redrive", "-n", "redrive-system", "-o", "jsonpath={.spec.replicas}"];
@@ -275,7 +275,7 @@ async fn objects_and_crds_survive_upgrade_and_uninstall() {
     );
     let field = ["get", "dlqreplay", "new", "-o", &format!("jsonpath={{.spec.{NEW_FIELD}}}")];
     let field_is_stored = async || {
-        let applied = cluster.kubectl_with(&["apply", "--validate=strict", "-f", "-"], &replay).await;
+        let applied = cluster.kubectl_with_stdin(&["apply", "--validate=strict", "-f", "-"], &replay).await;
         applied.is_ok() && cluster.kubectl(&field).await == Ok("Resume".into())
     };
     until("the upgraded CRD to store the new field", field_is_stored, |stored| *stored).await;

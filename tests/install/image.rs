@@ -4,7 +4,7 @@
 //! if those are set.
 
 use crate::queue::World;
-use crate::support::{Cluster, Kafka, free};
+use crate::support::{Cluster, Kafka, free_port};
 use serde_json::json;
 use std::process::{Command, Stdio};
 
@@ -54,11 +54,11 @@ async fn image_runs_unprivileged_and_reconciles() {
     let world = World::new(NAMESPACE).await;
     let folder = tempfile::tempdir().expect("a directory");
     let kubeconfig = folder.path().join("kubeconfig");
-    std::fs::write(&kubeconfig, cluster.kubeconfig_by_way_of(cluster.port())).expect("a kubeconfig");
+    std::fs::write(&kubeconfig, cluster.kubeconfig_for_port(cluster.port())).expect("a kubeconfig");
     std::os::unix::fs::chown(folder.path(), Some(65532), Some(65532)).expect("chown, which needs root");
     std::os::unix::fs::chown(&kubeconfig, Some(65532), Some(65532)).expect("chown, which needs root");
     let volume = format!("{}:/kubeconfig:ro", kubeconfig.display());
-    let listen = format!("127.0.0.1:{}", free());
+    let listen = format!("127.0.0.1:{}", free_port());
     let confined = ["--network", "host", "--read-only", "--cap-drop", "all", "--security-opt", "no-new-privileges"];
     let container = ["--detach", "--volume", &volume, "--env", "KUBECONFIG=/kubeconfig", IMAGE];
     let operator = ["run", "--namespaces", NAMESPACE, "--lease-namespace", NAMESPACE, "--listen", &listen];

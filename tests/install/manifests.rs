@@ -23,9 +23,9 @@ async fn install(cluster: &Cluster, folder: &Path) {
 #[tokio::test]
 async fn manifests_and_examples_apply() {
     // The policies apply cluster-wide, so this test needs its own API server.
-    let cluster = Cluster::bare().await;
-    cluster.namespace("early").await;
-    let operator = Operator::begin_in(&cluster, "early");
+    let cluster = Cluster::without_crds().await;
+    cluster.create_namespace("early").await;
+    let operator = Operator::spawn_in(&cluster, "early");
     let probe = async || operator.get("/readyz").await.unwrap_or_default();
     let reports_missing_crd = |response: &String| response.contains(" 503 ") && response.contains("is not installed");
     until("the operator to report a missing CRD", probe, reports_missing_crd).await;
@@ -42,8 +42,8 @@ async fn manifests_and_examples_apply() {
     install(&cluster, &folder).await;
     cluster.kubectl(&["wait", "--for=condition=Established", "crd", "--all", "--timeout=30s"]).await.expect("CRDs");
     operator.until_ready().await;
-    strimzi::kafka_users(&cluster).await;
-    cluster.namespace("shop").await;
+    strimzi::install_kafka_user_crd(&cluster).await;
+    cluster.create_namespace("shop").await;
     let examples = std::fs::read_dir(folder.join("examples")).expect("list the examples");
     let mut count = 0;
     for entry in examples {

@@ -11,7 +11,7 @@ const MESSAGES: usize = 20;
 
 #[tokio::test]
 async fn chart_install_replays_for_authorized_users() {
-    let cluster = Cluster::bare().await;
+    let cluster = Cluster::without_crds().await;
     let kafka = Kafka::shared().await;
     install(&cluster).await;
     let _operator = Operator::start_as(&cluster, NAMESPACE, "redrive", &[]).await;
@@ -60,7 +60,7 @@ async fn create(cluster: &Cluster, user: &str, kind: &str, spec: Value, flags: &
     let object = json!({"apiVersion": "redrive.dev/v1alpha1", "kind": kind, "metadata": metadata, "spec": spec});
     let group = if user == "admin" { "system:masters" } else { "system:authenticated" };
     let create = ["create", "--as", user, "--as-group", group, "--validate=false", "-f", "-"];
-    cluster.kubectl_with(&[&create, flags].concat(), &object.to_string()).await
+    cluster.kubectl_with_stdin(&[&create, flags].concat(), &object.to_string()).await
 }
 
 async fn wait(cluster: &Cluster, kind: &str, condition: &str) {

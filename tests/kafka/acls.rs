@@ -1,8 +1,8 @@
 //! The minimal Kafka ACLs in docs/how-to/connections.md are sufficient, and each missing one is reported.
 
-use crate::support::apply::with;
-use crate::support::secured::{PASSWORD, Secured, USER};
-use crate::support::{Cluster, Kafka, Operator, Options, Story, accept, message, reason, reject, until};
+use crate::support::apply::merge_patch;
+use crate::support::secured::{PASSWORD, SecuredKafka, USER};
+use crate::support::{Cluster, Kafka, KafkaOptions, Operator, Scenario, accept, message, reason, reject, until};
 use k8s_openapi::api::core::v1::Secret;
 use kube::Api;
 use kube::api::{Patch, PatchParams};
@@ -55,11 +55,11 @@ fn parse_command(command: &str) -> Vec<Acl> {
         .collect()
 }
 
-async fn begin(name: &str) -> (Story, Secured) {
+async fn begin(name: &str) -> (Scenario, SecuredKafka) {
     let properties =
         "authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer\nsuper.users=User:ANONYMOUS\n";
-    let secured = Secured::start(properties).await;
-    let story = Story::begin_on(secured.kafka, name).await;
+    let secured = SecuredKafka::start(properties).await;
+    let scenario = Scenario::start_on(secured.kafka, name).await;
     let api: Api<Secret> = Api::namespaced(Cluster::shared().await.client().await, name);
     for (name, data) in
         [("ca", json!({"ca.crt": secured.ca})), ("user", json!({"username": USER, "password": PASSWORD}))]
@@ -69,15 +69,15 @@ async fn begin(name: &str) -> (Story, Secured) {
             .await
             .expect("the Secret is accepted");
     }
-    (story, secured)
+    (scenario, secured)
 }
 
-/// Returns the documented ACLs for the story's group, source topic and ledger.
-fn story_acls(story: &Story) -> Vec<Acl> {
+/// Returns the documented ACLs for the scenario's group, source topic and ledger.
+fn scenario_acls(scenario: &Scenario) -> Vec<Acl> {
     let localize = |mut acl: Acl| {
         acl.name = match acl.name.as_str() {
-            "orders" => story.name.clone(),
-            "redrive.ledger" => story.ledger(),
+            "orders" => scenario.name.clone(),
+            "redrive.ledger" => scenario.ledger(),
             other => other.into(),
         };
         acl
@@ -87,64 +87,64 @@ fn story_acls(story: &Story) -> Vec<Acl> {
 
 impl Acl {
     /// `verb` is allow, deny or withdraw.
-    async fn apply(&self, verb: &str, story: &Story) {
+    async fn apply(&self, verb: &str, scenario: &Scenario) {
         let Self { resource, name, pattern, operation } = self;
         let principal = format!("User:{USER}");
         let acl = json!({"resource": resource, "name": name, "pattern": pattern, "operation": operation, "principal": principal});
-        story.clients.ask(verb, acl).await;
+        scenario.clients.request(verb, acl).await;
     }
 
-    async fn restore(&self, story: &Story) {
-        self.apply("withdraw", story).await;
-        self.apply("allow", story).await;
+    async fn restore(&self, scenario: &Scenario) {
+        self.apply("withdraw", scenario).await;
+        self.apply("allow", scenario).await;
     }
 }
 
-async fn apply_dlq(story: &Story, secured: &Secured, overrides: Value) {
+async fn apply_dlq(scenario: &Scenario, secured: &SecuredKafka, overrides: Value) {
     let kafka = json!({
         "bootstrapServers": secured.address("SCRAM"),
         "tls": {"caSecret": {"name": "ca"}},
         "sasl": {"mechanism": "SCRAM-SHA-512", "secret": {"name": "user"}},
     });
-    story.apply_dlq(with(&json!({"kafka": kafka}), overrides)).await;
+    scenario.apply_dlq(merge_patch(&json!({"kafka": kafka}), overrides)).await;
 }
 
 /// Waits until Ready has the expected reason, and returns its message.
-async fn until_ready(story: &Story, expected: &str) -> String {
-    until_reason(story, conditions::READY, expected).await
+async fn until_ready(scenario: &Scenario, expected: &str) -> String {
+    until_reason(scenario, conditions::READY, expected).await
 }
 
 /// Waits until a condition of the ShareGroupDLQ has the expected reason, and returns its message.
-async fn until_reason(story: &Story, condition: &str, expected: &str) -> String {
+async fn until_reason(scenario: &Scenario, condition: &str, expected: &str) -> String {
     let get = || async {
-        let dlq = story.dlqs().get(&story.name).await.expect("the ShareGroupDLQ");
+        let dlq = scenario.dlqs().get(&scenario.name).await.expect("the ShareGroupDLQ");
         let condition = conditions::find(dlq.conditions(), condition).cloned();
         condition.map(|condition| (condition.reason, condition.message)).unwrap_or_default()
     };
     until(&format!("{condition}: {expected}"), get, |(reason, _)| reason == expected).await.1
 }
 
-/// Starts a story with six dead letters and all documented ACLs.
-async fn with_all_acls(name: &str) -> (Story, Secured) {
+/// Starts a scenario with six dead letters and all documented ACLs.
+async fn with_all_acls(name: &str) -> (Scenario, SecuredKafka) {
     with_acls_except(name, |_| false).await
 }
 
-/// Starts a story with six dead letters and all documented ACLs except the withheld ones.
-async fn with_acls_except(name: &str, withheld: impl Fn(&Acl) -> bool) -> (Story, Secured) {
-    let (story, secured) = begin(name).await;
-    for acl in story_acls(&story).iter().filter(|acl| !withheld(acl)) {
-        acl.apply("allow", &story).await;
+/// Starts a scenario with six dead letters and all documented ACLs except the withheld ones.
+async fn with_acls_except(name: &str, withheld: impl Fn(&Acl) -> bool) -> (Scenario, SecuredKafka) {
+    let (scenario, secured) = begin(name).await;
+    for acl in scenario_acls(&scenario).iter().filter(|acl| !withheld(acl)) {
+        acl.apply("allow", &scenario).await;
     }
-    apply_dlq(&story, &secured, json!({})).await;
-    story.until_dlq("Ready", "True").await;
-    story.clients.produce(name, 6, 2).await;
-    story.reject_until(6).await;
-    (story, secured)
+    apply_dlq(&scenario, &secured, json!({})).await;
+    scenario.until_dlq("Ready", "True").await;
+    scenario.clients.produce(name, 6, 2).await;
+    scenario.reject_until(6).await;
+    (scenario, secured)
 }
 
 /// Finds the documented ACL for this operation and resource.
-fn find_acl(story: &Story, resource: &str, name: &str, operation: &str) -> Acl {
-    let acl = story_acls(story)
+fn find_acl(scenario: &Scenario, resource: &str, name: &str, operation: &str) -> Acl {
+    let acl = scenario_acls(scenario)
         .into_iter()
         .find(|acl| acl.resource == resource && acl.name == name && acl.operation == operation);
     acl.unwrap_or_else(|| panic!("{operation} on {resource} {name} is not in the list"))
@@ -174,35 +174,35 @@ fn example_kafka_user_has_exactly_the_documented_acls() {
 #[tokio::test]
 async fn documented_acls_suffice_for_a_replay() {
     let name = "permissions-least";
-    let (story, _secured) = with_all_acls(name).await;
+    let (scenario, _secured) = with_all_acls(name).await;
     // Another team's group consumes a topic that Redrive's user may not describe.
-    story.clients.create_topic("permissions-foreign", 1, json!({})).await;
-    story.clients.start_share_consumer("foreign", "foreign", "permissions-foreign", accept()).await;
-    let admin = Admin::connect(&story.kafka.settings());
+    scenario.clients.create_topic("permissions-foreign", 1, json!({})).await;
+    scenario.clients.start_share_consumer("foreign", "foreign", "permissions-foreign", accept()).await;
+    let admin = Admin::connect(&scenario.kafka.settings());
     let members = async || admin.share_group("foreign").await.expect("a response").map(|group| group.members);
     let is_assigned = |members: &Option<Vec<Member>>| {
         members.as_ref().is_some_and(|all| all.iter().any(|member| !member.partitions.is_empty()))
     };
     until("the other group's assignment", members, is_assigned).await;
-    story.start_consumer(accept()).await;
-    story.create_replay("preview", json!({})).await;
-    let preview = story.previewed("preview").await;
+    scenario.start_consumer(accept()).await;
+    scenario.create_replay("preview", json!({})).await;
+    let preview = scenario.until_previewed("preview").await;
     assert!(preview.problems.iter().all(|problem| !problem.blocking), "{:?}", preview.problems);
-    story.create_replay("try", json!({"action": "Replay", "messagesPerSecond": 1000})).await;
-    let (reason, status) = story.finished("try").await;
+    scenario.create_replay("try", json!({"action": "Replay", "messagesPerSecond": 1000})).await;
+    let (reason, status) = scenario.until_finished("try").await;
     assert_eq!(reason, "AllSettled", "{}", message(&status));
-    story.is_told_truly("try", &status).await;
-    assert!(!story.operator.log().contains("not authorized"), "{}", story.operator.log());
-    let dlq = story.dlqs().get(name).await.expect("the ShareGroupDLQ");
+    scenario.assert_status_matches_kafka("try", &status).await;
+    assert!(!scenario.operator.log().contains("not authorized"), "{}", scenario.operator.log());
+    let dlq = scenario.dlqs().get(name).await.expect("the ShareGroupDLQ");
     assert!(dlq.conditions().iter().all(|condition| condition.reason != "NotAuthorized"), "{:?}", dlq.conditions());
 }
 
 #[tokio::test]
 async fn each_missing_queue_acl_is_reported() {
     let name = "permissions-dlq";
-    let (story, secured) = with_all_acls(name).await;
+    let (scenario, secured) = with_all_acls(name).await;
     // Without Describe on a topic that its members read, Kafka does not describe a group.
-    story.start_consumer(accept()).await;
+    scenario.start_consumer(accept()).await;
     let unchanged = || json!({});
     // Each case has the denied ACL, a spec change that needs it, and a phrase of the expected message.
     let table = [
@@ -233,13 +233,13 @@ async fn each_missing_queue_acl_is_reported() {
         ),
     ];
     for (resource, resource_name, operation, change, phrase) in table {
-        let acl = find_acl(&story, resource, resource_name, operation);
-        acl.apply("deny", &story).await;
-        apply_dlq(&story, &secured, change).await;
-        let message = until_ready(&story, "NotAuthorized").await;
+        let acl = find_acl(&scenario, resource, resource_name, operation);
+        acl.apply("deny", &scenario).await;
+        apply_dlq(&scenario, &secured, change).await;
+        let message = until_ready(&scenario, "NotAuthorized").await;
         assert!(message.contains(phrase), "{operation} on {resource}: {message}");
-        acl.restore(&story).await;
-        until_ready(&story, "Ready").await;
+        acl.restore(&scenario).await;
+        until_ready(&scenario, "Ready").await;
     }
     // A group that cannot be described is still configured, and the object stays Ready.
     let table = [
@@ -247,35 +247,35 @@ async fn each_missing_queue_acl_is_reported() {
         ("TOPIC", name, "and on every topic that its members read"),
     ];
     for (resource, resource_name, phrase) in table {
-        let acl = find_acl(&story, resource, resource_name, "DESCRIBE");
-        acl.apply("deny", &story).await;
-        let message = until_reason(&story, conditions::DEGRADED, "NotAuthorized").await;
+        let acl = find_acl(&scenario, resource, resource_name, "DESCRIBE");
+        acl.apply("deny", &scenario).await;
+        let message = until_reason(&scenario, conditions::DEGRADED, "NotAuthorized").await;
         assert!(message.contains(phrase), "{resource}: {message}");
-        until_ready(&story, "Ready").await;
-        acl.restore(&story).await;
+        until_ready(&scenario, "Ready").await;
+        acl.restore(&scenario).await;
         // The group's source topics are visible again, so their retention is compared again.
-        until_reason(&story, conditions::DEGRADED, "RetentionBelowSource").await;
+        until_reason(&scenario, conditions::DEGRADED, "RetentionBelowSource").await;
     }
-    let create = find_acl(&story, "TOPIC", "dlq.", "CREATE");
-    create.apply("deny", &story).await;
-    story.clients.ask("deleteTopic", json!({"topic": story.dead_letter_topic()})).await;
-    let message = until_ready(&story, "NotAuthorized").await;
+    let create = find_acl(&scenario, "TOPIC", "dlq.", "CREATE");
+    create.apply("deny", &scenario).await;
+    scenario.clients.request("deleteTopic", json!({"topic": scenario.dead_letter_topic()})).await;
+    let message = until_ready(&scenario, "NotAuthorized").await;
     assert!(message.contains("--operation Create --topic dlq.permissions-dlq"), "{message}");
-    create.restore(&story).await;
-    until_ready(&story, "Ready").await;
+    create.restore(&scenario).await;
+    until_ready(&scenario, "Ready").await;
 }
 
 /// Denies the ACL, checks that a new replay reports it, and restores the ACL.
-async fn assert_replay_reports(story: &Story, replay: &str, acl: &Acl, expected: &str, phrase: &str) {
-    acl.apply("deny", story).await;
-    story.create_replay(replay, json!({"action": "Replay", "messagesPerSecond": 1000})).await;
+async fn assert_replay_reports(scenario: &Scenario, replay: &str, acl: &Acl, expected: &str, phrase: &str) {
+    acl.apply("deny", scenario).await;
+    scenario.create_replay(replay, json!({"action": "Replay", "messagesPerSecond": 1000})).await;
     let is_reported = |status: &DLQReplayStatus| reason(status) == expected && message(status).contains(phrase);
-    story.until_replay(replay, &format!("{expected}: {phrase}"), is_reported).await;
-    story.replays().delete(replay, &Default::default()).await.expect("the delete succeeds");
-    let gone = async || story.replays().get_opt(replay).await.expect("a response").is_none();
+    scenario.until_replay(replay, &format!("{expected}: {phrase}"), is_reported).await;
+    scenario.replays().delete(replay, &Default::default()).await.expect("the delete succeeds");
+    let gone = async || scenario.replays().get_opt(replay).await.expect("a response").is_none();
     until("the object to be gone", gone, |gone| *gone).await;
-    acl.restore(story).await;
-    until_ready(story, "Ready").await;
+    acl.restore(scenario).await;
+    until_ready(scenario, "Ready").await;
 }
 
 #[tokio::test]
@@ -283,18 +283,18 @@ async fn each_missing_replay_acl_is_reported() {
     let name = "permissions-replay";
     // Without Create, the ledger is not created with the dead-letter topic, so the first replay has to create it.
     let creates_ledger = |acl: &Acl| acl.name == Operator::ledger(name) && acl.operation == "CREATE";
-    let (story, _secured) = with_acls_except(name, creates_ledger).await;
-    story.start_consumer(accept()).await;
-    let ledger = &story.ledger();
-    let ledger_acl = |operation| find_acl(&story, "TOPIC", ledger, operation);
+    let (scenario, _secured) = with_acls_except(name, creates_ledger).await;
+    scenario.start_consumer(accept()).await;
+    let ledger = &scenario.ledger();
+    let ledger_acl = |operation| find_acl(&scenario, "TOPIC", ledger, operation);
     let create = format!("Grant it Create on topic {ledger}");
-    assert_replay_reports(&story, "ledger-create", &ledger_acl("CREATE"), "DLQNotReady", &create).await;
+    assert_replay_reports(&scenario, "ledger-create", &ledger_acl("CREATE"), "DLQNotReady", &create).await;
     let configs = "Grant DescribeConfigs on it";
-    assert_replay_reports(&story, "ledger-configs", &ledger_acl("DESCRIBE_CONFIGS"), "DLQNotReady", configs).await;
-    story.create_replay("dismiss", json!({"action": "Dismiss", "selection": {"limit": 1}})).await;
-    assert_eq!(story.finished("dismiss").await.0, "Dismissed");
+    assert_replay_reports(&scenario, "ledger-configs", &ledger_acl("DESCRIBE_CONFIGS"), "DLQNotReady", configs).await;
+    scenario.create_replay("dismiss", json!({"action": "Dismiss", "selection": {"limit": 1}})).await;
+    assert_eq!(scenario.until_finished("dismiss").await.0, "Dismissed");
 
-    let dead_letters = story.dead_letter_topic();
+    let dead_letters = scenario.dead_letter_topic();
     let fence = || "grant Write and Describe on transactional ids".to_owned();
     let table = [
         (
@@ -319,21 +319,27 @@ async fn each_missing_replay_acl_is_reported() {
         ("find", ("TRANSACTIONAL_ID", "redrive.", "DESCRIBE"), "Blocked", fence()),
     ];
     for (replay, (resource, resource_name, operation), expected, phrase) in table {
-        assert_replay_reports(&story, replay, &find_acl(&story, resource, resource_name, operation), expected, &phrase)
-            .await;
+        assert_replay_reports(
+            &scenario,
+            replay,
+            &find_acl(&scenario, resource, resource_name, operation),
+            expected,
+            &phrase,
+        )
+        .await;
     }
-    assert_eq!(story.clients.read(name, "read_uncommitted").await.len(), 6, "nothing is sent");
+    assert_eq!(scenario.clients.read(name, "read_uncommitted").await.len(), 6, "nothing is sent");
 
     // An ACL that is revoked during a replay is also reported, and the replay resumes once it is restored.
-    let acl = find_acl(&story, "TOPIC", ledger, "WRITE");
+    let acl = find_acl(&scenario, "TOPIC", ledger, "WRITE");
     let spec = json!({"action": "Replay", "messagesPerSecond": 1, "onInterruption": "Resume"});
-    story.create_replay("on", spec).await;
-    story.until_sent("on", 1).await;
-    acl.apply("deny", &story).await;
+    scenario.create_replay("on", spec).await;
+    scenario.until_sent("on", 1).await;
+    acl.apply("deny", &scenario).await;
     let phrase = format!("no longer authorized to write to {ledger}");
-    story.until_replay("on", "the missing ACL", |status| message(status).contains(&phrase)).await;
-    acl.restore(&story).await;
-    let (reason, status) = story.finished("on").await;
+    scenario.until_replay("on", "the missing ACL", |status| message(status).contains(&phrase)).await;
+    acl.restore(&scenario).await;
+    let (reason, status) = scenario.until_finished("on").await;
     let progress = status.progress.clone().unwrap_or_default();
     // One was dismissed above.
     assert_eq!((progress.sent + progress.uncertain, progress.remaining), (5, 0), "{reason}: {}", message(&status));
@@ -343,52 +349,55 @@ async fn each_missing_replay_acl_is_reported() {
 #[tokio::test]
 async fn hidden_resources_are_reported_and_block_deletion() {
     let name = "permissions-hidden";
-    let (story, _secured) = with_all_acls(name).await;
-    let ledger = find_acl(&story, "TOPIC", &story.ledger(), "DESCRIBE");
-    ledger.apply("deny", &story).await;
-    let dlq = story.until_dlq("Degraded", "True").await.status.unwrap_or_default();
+    let (scenario, _secured) = with_all_acls(name).await;
+    let ledger = find_acl(&scenario, "TOPIC", &scenario.ledger(), "DESCRIBE");
+    ledger.apply("deny", &scenario).await;
+    let dlq = scenario.until_dlq("Degraded", "True").await.status.unwrap_or_default();
     let warning = conditions::find(&dlq.conditions, "Degraded").expect("Degraded");
     assert_eq!(warning.reason, "NotAuthorized", "{}", warning.message);
     assert!(conditions::is_true(&dlq.conditions, "Ready"));
-    ledger.restore(&story).await;
-    story.until_dlq("Degraded", "False").await;
+    ledger.restore(&scenario).await;
+    scenario.until_dlq("Degraded", "False").await;
 
-    let cluster = find_acl(&story, "CLUSTER", "kafka-cluster", "DESCRIBE");
-    cluster.apply("deny", &story).await;
-    let warning = until_reason(&story, conditions::DEGRADED, "NotAuthorized").await;
+    let cluster = find_acl(&scenario, "CLUSTER", "kafka-cluster", "DESCRIBE");
+    cluster.apply("deny", &scenario).await;
+    let warning = until_reason(&scenario, conditions::DEGRADED, "NotAuthorized").await;
     assert!(warning.contains("cannot check whether the brokers are allowed to write dead letters"), "{warning}");
-    cluster.restore(&story).await;
-    story.until_dlq("Degraded", "False").await;
+    cluster.restore(&scenario).await;
+    scenario.until_dlq("Degraded", "False").await;
 
     // The group's source topics are cached, so restart the operator to make it describe them again.
-    story.operator.terminate();
-    story.operator.ended().await;
-    find_acl(&story, "TOPIC", name, "DESCRIBE").apply("deny", &story).await;
+    scenario.operator.terminate();
+    scenario.operator.until_exited().await;
+    find_acl(&scenario, "TOPIC", name, "DESCRIBE").apply("deny", &scenario).await;
     let _second = Operator::start(name, &[]).await;
-    let message = || until_ready(&story, "Ready");
+    let message = || until_ready(&scenario, "Ready");
     until("the hidden source topic to be reported", message, |message| message.contains("No source topics were found"))
         .await;
 
     let unseen = json!({
         "resource": "GROUP", "name": "permissions-unseen", "operation": "DESCRIBE_CONFIGS", "principal": format!("User:{USER}"),
     });
-    story.clients.ask("deny", unseen.clone()).await;
+    scenario.clients.request("deny", unseen.clone()).await;
     let configs = json!({"errors.deadletterqueue.topic.name": "dlq.another"});
-    story.clients.ask("alterConfigs", json!({"resource": "GROUP", "name": "permissions-unseen", "set": configs})).await;
+    scenario
+        .clients
+        .request("alterConfigs", json!({"resource": "GROUP", "name": "permissions-unseen", "set": configs}))
+        .await;
     let delete = json!({
         "resource": "TOPIC", "name": "dlq.", "pattern": "PREFIXED", "operation": "DELETE", "principal": format!("User:{USER}"),
     });
-    story.clients.ask("allow", delete).await;
+    scenario.clients.request("allow", delete).await;
     let policy = Patch::Merge(json!({"spec": {"deletionPolicy": "Delete"}}));
-    story.dlqs().patch(name, &PatchParams::default(), &policy).await.expect("the request is accepted");
-    let dlq = || async { story.dlqs().get_opt(name).await.expect("a response") };
+    scenario.dlqs().patch(name, &PatchParams::default(), &policy).await.expect("the request is accepted");
+    let dlq = || async { scenario.dlqs().get_opt(name).await.expect("a response") };
     let has_finalizer = |dlq: &Option<ShareGroupDLQ>| dlq.as_ref().is_some_and(|dlq| dlq.metadata.finalizers.is_some());
     until("the finalizer", dlq, has_finalizer).await;
-    story.dlqs().delete(name, &Default::default()).await.expect("the delete succeeds");
-    let message = until_ready(&story, "DeletionBlocked").await;
+    scenario.dlqs().delete(name, &Default::default()).await.expect("the delete succeeds");
+    let message = until_ready(&scenario, "DeletionBlocked").await;
     assert!(message.contains("cannot read the configs of group permissions-unseen"), "{message}");
-    assert_eq!(story.dead_letters().await.len(), 6);
-    story.clients.ask("withdraw", unseen).await;
+    assert_eq!(scenario.dead_letters().await.len(), 6);
+    scenario.clients.request("withdraw", unseen).await;
     until("the object to be gone", dlq, Option::is_none).await;
 }
 
@@ -402,43 +411,43 @@ async fn brokers_without_write_acl_are_reported() {
          authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer\nsuper.users=User:ANONYMOUS\n"
     );
     let listeners = &[("AMONG", "SASL_PLAINTEXT")];
-    let kafka = Kafka::own(Options { listeners, properties, ..Options::default() }).await;
+    let kafka = Kafka::dedicated(KafkaOptions { listeners, properties, ..KafkaOptions::default() }).await;
     let acl = |resource: &str, resource_name: &str, operation: &str| json!({"resource": resource, "name": resource_name, "operation": operation, "principal": "User:broker"});
-    kafka.clients().ask("allow", acl("CLUSTER", "kafka-cluster", "ALL")).await;
+    kafka.clients().request("allow", acl("CLUSTER", "kafka-cluster", "ALL")).await;
     // The brokers need Describe to report a group's progress.
-    kafka.clients().ask("allow", acl("TOPIC", "*", "DESCRIBE")).await;
-    let story = Story::begin_on(kafka, name).await;
-    story.apply_dlq(json!({})).await;
-    let warning = until_reason(&story, conditions::DEGRADED, "BrokersNotAuthorized").await;
+    kafka.clients().request("allow", acl("TOPIC", "*", "DESCRIBE")).await;
+    let scenario = Scenario::start_on(kafka, name).await;
+    scenario.apply_dlq(json!({})).await;
+    let warning = until_reason(&scenario, conditions::DEGRADED, "BrokersNotAuthorized").await;
     let remedy = "--allow-principal 'User:broker' --operation Write --topic dlq.permissions-brokers";
     assert!(warning.contains(remedy), "{warning}");
 
-    until_ready(&story, "BrokersNotAuthorized").await;
+    until_ready(&scenario, "BrokersNotAuthorized").await;
 
     // The warning is accurate: records that are rejected now are lost.
-    story.clients.produce(name, 4, 2).await;
-    story.start_consumer(reject()).await;
-    let offsets = || story.clients.ask("shareOffsets", json!({"group": name}));
+    scenario.clients.produce(name, 4, 2).await;
+    scenario.start_consumer(reject()).await;
+    let offsets = || scenario.clients.request("shareOffsets", json!({"group": name}));
     let is_settled = |offsets: &Value| {
         let partitions = offsets.as_array().filter(|partitions| partitions.len() == 2);
         partitions.is_some_and(|partitions| partitions.iter().all(|partition| partition["lag"] == 0))
     };
     until("all records to be settled", offsets, is_settled).await;
-    assert_eq!(story.dead_letters().await, []);
+    assert_eq!(scenario.dead_letters().await, []);
 
-    story.clients.ask("allow", acl("TOPIC", &story.dead_letter_topic(), "WRITE")).await;
-    until_reason(&story, conditions::DEGRADED, "NoWarnings").await;
-    story.clients.produce(name, 4, 2).await;
-    until("the dead letters", || story.dead_letters(), |dead_letters| dead_letters.len() == 4).await;
+    scenario.clients.request("allow", acl("TOPIC", &scenario.dead_letter_topic(), "WRITE")).await;
+    until_reason(&scenario, conditions::DEGRADED, "NoWarnings").await;
+    scenario.clients.produce(name, 4, 2).await;
+    until("the dead letters", || scenario.dead_letters(), |dead_letters| dead_letters.len() == 4).await;
 
     // The same applies to brokers that have only ClusterAction.
-    story.clients.ask("allow", acl("CLUSTER", "kafka-cluster", "CLUSTER_ACTION")).await;
-    story.clients.ask("withdraw", acl("CLUSTER", "kafka-cluster", "ALL")).await;
+    scenario.clients.request("allow", acl("CLUSTER", "kafka-cluster", "CLUSTER_ACTION")).await;
+    scenario.clients.request("withdraw", acl("CLUSTER", "kafka-cluster", "ALL")).await;
     // A canary would look healthy while it loses messages.
-    story.clients.ask("withdraw", acl("TOPIC", &story.dead_letter_topic(), "WRITE")).await;
-    until_reason(&story, conditions::DEGRADED, "BrokersNotAuthorized").await;
-    story.create_replay("blind", json!({})).await;
-    let preview = story.previewed("blind").await;
+    scenario.clients.request("withdraw", acl("TOPIC", &scenario.dead_letter_topic(), "WRITE")).await;
+    until_reason(&scenario, conditions::DEGRADED, "BrokersNotAuthorized").await;
+    scenario.create_replay("blind", json!({})).await;
+    let preview = scenario.until_previewed("blind").await;
     let lost = preview.problems.iter().find(|problem| problem.type_ == ProblemType::DeadLettersWouldBeLost);
     assert!(
         lost.is_some_and(|lost| lost.blocking && lost.message.contains("the brokers are not allowed to write to")),

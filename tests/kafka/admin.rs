@@ -111,10 +111,10 @@ async fn topics_are_created_described_grown_and_deleted() {
     admin.grow_partitions(&name, 3).await.unwrap();
     admin.grow_partitions(&name, 3).await.expect("growing to the current count succeeds");
     let fewer = admin.grow_partitions(&name, 1).await.unwrap_err();
-    assert!(matches!(fewer, AdminError::Refused { .. }), "{fewer}");
+    assert!(matches!(fewer, AdminError::Rejected { .. }), "{fewer}");
 
-    admin.delete_topic_of(id).await.unwrap();
-    assert!(admin.delete_topic_of(id).await.unwrap_err().is_unknown());
+    admin.delete_topic_by_id(id).await.unwrap();
+    assert!(admin.delete_topic_by_id(id).await.unwrap_err().is_unknown());
 }
 
 #[tokio::test]

@@ -1,22 +1,22 @@
 //! Kafka behavior that Redrive depends on. These tests fail if a later Kafka version changes it.
 
 use crate::replay::failover::three_brokers;
-use crate::support::{Found, Kafka, reject, until};
+use crate::support::{ConsumedRecord, Kafka, reject, until};
 use serde_json::{Value, json};
 
 /// Has a share consumer reject ten records from a single partition, and returns the dead letters.
-async fn reject_ten(kafka: &Kafka, name: &str, group_configs: Value) -> Vec<Found> {
+async fn reject_ten(kafka: &Kafka, name: &str, group_configs: Value) -> Vec<ConsumedRecord> {
     let clients = kafka.clients();
     let topic = format!("dlq.{name}");
     clients.create_topic(name, 1, json!({})).await;
     clients.create_topic(&topic, 1, json!({"errors.deadletterqueue.group.enable": "true"})).await;
     let mut configs = json!({"share.auto.offset.reset": "earliest", "errors.deadletterqueue.topic.name": topic});
     configs.as_object_mut().expect("an object").extend(group_configs.as_object().cloned().unwrap_or_default());
-    clients.ask("alterConfigs", json!({"resource": "GROUP", "name": name, "set": configs})).await;
+    clients.request("alterConfigs", json!({"resource": "GROUP", "name": name, "set": configs})).await;
     clients.produce(name, 10, 1).await;
     clients.start_share_consumer(name, name, name, reject()).await;
     let read = || clients.read(&topic, "read_uncommitted");
-    let records = until("ten dead letters", read, |records: &Vec<Found>| records.len() >= 10).await;
+    let records = until("ten dead letters", read, |records: &Vec<ConsumedRecord>| records.len() >= 10).await;
     clients.stop_share_consumer(name).await;
     records
 }
@@ -56,11 +56,11 @@ async fn delivery_limit_has_its_own_cause() {
         "share.auto.offset.reset": "earliest", "errors.deadletterqueue.topic.name": "dlq.facts-limit",
         "share.delivery.count.limit": "2",
     });
-    clients.ask("alterConfigs", json!({"resource": "GROUP", "name": name, "set": configs})).await;
+    clients.request("alterConfigs", json!({"resource": "GROUP", "name": name, "set": configs})).await;
     clients.produce(name, 1, 1).await;
     clients.start_share_consumer(name, name, name, json!({"default": "RELEASE"})).await;
     let read = || clients.read("dlq.facts-limit", "read_uncommitted");
-    let dead_letters = until("the dead letter", read, |records: &Vec<Found>| !records.is_empty()).await;
+    let dead_letters = until("the dead letter", read, |records: &Vec<ConsumedRecord>| !records.is_empty()).await;
     clients.stop_share_consumer(name).await;
     assert_eq!(
         dead_letters[0].header("__dlq.errors.message").as_deref(),
@@ -74,7 +74,7 @@ async fn topics_are_not_dlq_enabled_by_default() {
     let clients = Kafka::shared().await.clients();
     clients.create_topic("dlq.facts-consent", 1, json!({})).await;
     let arguments = json!({"resource": "TOPIC", "name": "dlq.facts-consent"});
-    let configs = clients.ask("configs", arguments).await;
+    let configs = clients.request("configs", arguments).await;
     assert_eq!(configs["errors.deadletterqueue.group.enable"], json!("false"), "{configs}");
 }
 
@@ -84,10 +84,10 @@ async fn dead_lettering_works_with_three_replicas() {
     let dead_letters = reject_ten(kafka, "facts-three", json!({})).await;
     assert_eq!(dead_letters.len(), 10);
     let clients = kafka.clients();
-    let topic = clients.ask("describeTopic", json!({"topic": "dlq.facts-three"})).await;
+    let topic = clients.request("describeTopic", json!({"topic": "dlq.facts-three"})).await;
     assert_eq!(topic["replicationFactor"], json!(3));
 
     // The group has settled the rejected records, so they are not delivered again.
-    let offsets = || clients.ask("shareOffsets", json!({"group": "facts-three"}));
+    let offsets = || clients.request("shareOffsets", json!({"group": "facts-three"}));
     until("the records to be settled", offsets, |offsets| offsets[0]["lag"] == 0).await;
 }

@@ -6,9 +6,9 @@ mod strimzi;
 mod user_input;
 
 use crate::replay::failover::three_brokers;
-use crate::support::secured::{PASSWORD, Secured, USER};
-use crate::support::tokens::{CLIENT, SECRET, Tokens};
-use crate::support::{Operator, Story, accept, message, reason, until};
+use crate::support::secured::{PASSWORD, SecuredKafka, USER};
+use crate::support::tokens::{CLIENT_ID, CLIENT_SECRET, TokenServer};
+use crate::support::{Operator, Scenario, accept, message, reason, until};
 use k8s_openapi::api::core::v1::Secret;
 use kube::Api;
 use kube::api::{Patch, PatchParams};
@@ -17,20 +17,20 @@ use redrive::kafka::admin::Admin;
 use redrive::kafka::settings::Settings;
 use serde_json::{Value, json};
 
-/// A story on a secured broker, with Secrets for its CA, client certificate and user.
+/// A scenario on a secured broker, with Secrets for its CA, client certificate and user.
 struct World {
-    story: Story,
-    secured: Secured,
+    scenario: Scenario,
+    secured: SecuredKafka,
 }
 
 impl World {
     async fn begin(name: &str) -> Self {
-        Self::begin_on(Secured::start("").await, name).await
+        Self::begin_on(SecuredKafka::start("").await, name).await
     }
 
-    async fn begin_on(secured: Secured, name: &str) -> Self {
-        let world = Self { story: Story::begin_on(secured.kafka, name).await, secured };
-        let Secured { ca, other_ca, client, .. } = &world.secured;
+    async fn begin_on(secured: SecuredKafka, name: &str) -> Self {
+        let world = Self { scenario: Scenario::start_on(secured.kafka, name).await, secured };
+        let SecuredKafka { ca, other_ca, client, .. } = &world.secured;
         world.put_strings("ca", json!({"ca.crt": ca, "ca.p12": "binary"})).await;
         world.put_strings("other-ca", json!({"ca.crt": other_ca})).await;
         world.put_strings("client", json!({"user.crt": client.0, "user.key": client.1})).await;
@@ -54,7 +54,7 @@ impl World {
 
     async fn put_secret(&self, name: &str, mut secret: Value) {
         let api: Api<Secret> =
-            Api::namespaced(crate::support::Cluster::shared().await.client().await, &self.story.namespace);
+            Api::namespaced(crate::support::Cluster::shared().await.client().await, &self.scenario.namespace);
         secret["apiVersion"] = json!("v1");
         secret["kind"] = json!("Secret");
         secret["metadata"]["name"] = json!(name);
@@ -66,11 +66,11 @@ impl World {
     /// Applies a ShareGroupDLQ with its own group and this `spec.kafka`.
     async fn apply(&self, name: &str, kafka: &Value) {
         let spec =
-            json!({"kafka": kafka, "groupId": format!("{}-{name}", self.story.name), "topic": {"create": "Always"}});
+            json!({"kafka": kafka, "groupId": format!("{}-{name}", self.scenario.name), "topic": {"create": "Always"}});
         let object = json!({
             "apiVersion": "redrive.dev/v1alpha1", "kind": "ShareGroupDLQ", "metadata": {"name": name}, "spec": spec,
         });
-        self.story
+        self.scenario
             .dlqs()
             .patch(name, &PatchParams::apply("test").force(), &Patch::Apply(object))
             .await
@@ -84,13 +84,13 @@ impl World {
 
     /// Waits until Ready has the expected reason and its message contains `phrase`.
     async fn until_ready_says(&self, name: &str, expected: &str, phrase: &str) -> String {
-        let get = async || ready(&self.story.dlqs().get(name).await.expect("the ShareGroupDLQ")).unwrap_or_default();
+        let get = async || ready(&self.scenario.dlqs().get(name).await.expect("the ShareGroupDLQ")).unwrap_or_default();
         let matches = |(reason, message): &(String, String)| reason == expected && message.contains(phrase);
         until(&format!("{name}: {expected}, {phrase}"), get, matches).await.1
     }
 
     /// Returns a `spec.kafka` that gets OAuth tokens from this path of the token server.
-    fn token(&self, tokens: &Tokens, path: &str) -> Value {
+    fn token(&self, tokens: &TokenServer, path: &str) -> Value {
         let oauth = json!({"tokenEndpoint": tokens.url(path), "scope": "kafka", "caSecret": {"name": "ca"}});
         json!({
             "bootstrapServers": self.secured.address("TOKEN"),
@@ -98,9 +98,9 @@ impl World {
         })
     }
 
-    async fn token_server(&self) -> Tokens {
-        self.put_strings("oauth", json!({"username": CLIENT, "password": SECRET})).await;
-        Tokens::start(&self.secured.server).await
+    async fn token_server(&self) -> TokenServer {
+        self.put_strings("oauth", json!({"username": CLIENT_ID, "password": CLIENT_SECRET})).await;
+        TokenServer::start(&self.secured.server).await
     }
 
     fn scram(&self) -> Value {
@@ -135,18 +135,18 @@ fn with(mut kafka: Value, change: &[(&str, Value)]) -> Value {
 async fn replay_works_over_tls_and_scram() {
     let name = "connections-scram";
     let world = World::begin(name).await;
-    let story = &world.story;
-    story.apply_dlq(json!({"kafka": world.scram()})).await;
-    story.until_dlq("Ready", "True").await;
-    story.clients.produce(name, 30, 2).await;
-    story.reject_until(30).await;
-    story.start_consumer(accept()).await;
-    story.create_replay("try", json!({"action": "Replay", "messagesPerSecond": 1000})).await;
-    let (reason, status) = story.finished("try").await;
+    let scenario = &world.scenario;
+    scenario.apply_dlq(json!({"kafka": world.scram()})).await;
+    scenario.until_dlq("Ready", "True").await;
+    scenario.clients.produce(name, 30, 2).await;
+    scenario.reject_until(30).await;
+    scenario.start_consumer(accept()).await;
+    scenario.create_replay("try", json!({"action": "Replay", "messagesPerSecond": 1000})).await;
+    let (reason, status) = scenario.until_finished("try").await;
     assert_eq!(reason, "AllSettled", "{}", message(&status));
-    story.is_told_truly("try", &status).await;
-    let log = story.operator.log();
-    let objects = format!("{:?} {:?}", story.dlqs().get(name).await, status);
+    scenario.assert_status_matches_kafka("try", &status).await;
+    let log = scenario.operator.log();
+    let objects = format!("{:?} {:?}", scenario.dlqs().get(name).await, status);
     assert!(log.contains("leading"), "{log}");
     assert!(!log.contains(PASSWORD) && !objects.contains(PASSWORD), "the password leaked");
 }
@@ -155,27 +155,27 @@ async fn replay_works_over_tls_and_scram() {
 async fn replay_works_across_oauth_token_renewals() {
     let name = "connections-token";
     let world = World::begin(name).await;
-    let story = &world.story;
+    let scenario = &world.scenario;
     let tokens = world.token_server().await;
-    story.apply_dlq(json!({"kafka": world.token(&tokens, "/token")})).await;
-    story.until_dlq("Ready", "True").await;
-    story.clients.produce(name, 40, 2).await;
-    story.reject_until(40).await;
-    story.start_consumer(accept()).await;
+    scenario.apply_dlq(json!({"kafka": world.token(&tokens, "/token")})).await;
+    scenario.until_dlq("Ready", "True").await;
+    scenario.clients.produce(name, 40, 2).await;
+    scenario.reject_until(40).await;
+    scenario.start_consumer(accept()).await;
     // The replay is slow enough to outlast several tokens and the broker's reauthentication interval.
-    story.create_replay("try", json!({"action": "Replay", "messagesPerSecond": 2})).await;
-    let (reason, status) = story.finished("try").await;
+    scenario.create_replay("try", json!({"action": "Replay", "messagesPerSecond": 2})).await;
+    let (reason, status) = scenario.until_finished("try").await;
     assert_eq!(reason, "AllSettled", "{}", message(&status));
-    story.is_told_truly("try", &status).await;
-    let requests = tokens.asked();
+    scenario.assert_status_matches_kafka("try", &status).await;
+    let requests = tokens.requests();
     assert!(
         (3..60).contains(&requests.len()),
         "tokens are reused until they expire, but {} were requested",
         requests.len()
     );
     assert!(requests.iter().all(|form| form == "grant_type=client_credentials&scope=kafka"), "{requests:?}");
-    let log = story.operator.log();
-    let objects = format!("{:?} {:?}", story.dlqs().get(name).await, status);
+    let log = scenario.operator.log();
+    let objects = format!("{:?} {:?}", scenario.dlqs().get(name).await, status);
     let is_hidden = |text: &str| !text.contains("s3cret") && !text.contains("eyJ");
     assert!(log.contains("leading") && is_hidden(&log) && is_hidden(&objects), "a secret leaked");
 }
@@ -184,10 +184,10 @@ async fn replay_works_across_oauth_token_renewals() {
 async fn oauth_errors_are_reported_until_fixed() {
     let world = World::begin("connections-no-token").await;
     let tokens = world.token_server().await;
-    world.put_strings("other-client", json!({"username": CLIENT, "password": "other s3cret"})).await;
+    world.put_strings("other-client", json!({"username": CLIENT_ID, "password": "other s3cret"})).await;
     let good = world.token(&tokens, "/token");
     let with_endpoint = |path: &str| world.token(&tokens, path);
-    let closed_port = json!(format!("https://127.0.0.1:{}/token", crate::support::free()));
+    let closed_port = json!(format!("https://127.0.0.1:{}/token", crate::support::free_port()));
     let plain = json!(tokens.url("/token").replace("https", "http"));
     let table = [
         (
@@ -237,13 +237,13 @@ async fn oauth_errors_are_reported_until_fixed() {
         assert!(message.contains(phrase), "{name}: {message}");
         assert!(!message.contains("s3cret"), "{name}: {message}");
     }
-    world.put_strings("other-client", json!({"username": CLIENT, "password": SECRET})).await;
+    world.put_strings("other-client", json!({"username": CLIENT_ID, "password": CLIENT_SECRET})).await;
     world.put_strings("absent", json!({"ca.crt": world.secured.ca})).await;
     world.apply("page", &good).await;
     for name in ["client", "no-token-ca", "page"] {
         world.until_ready_is(name, "Ready").await;
     }
-    assert!(!world.story.operator.log().contains("s3cret"), "a secret is in the log");
+    assert!(!world.scenario.operator.log().contains("s3cret"), "a secret is in the log");
 }
 
 /// Waits until the cluster lists exactly these brokers.
@@ -293,9 +293,9 @@ async fn every_authentication_method_connects() {
     let system_roots = json!({"bootstrapServers": world.secured.address("TLS"), "tls": {}});
     world.apply("system", &system_roots).await;
     world.until_ready_is("system", "SecretInvalid").await;
-    world.story.operator.terminate();
-    world.story.operator.ended().await;
-    let _operator = Operator::start_trusting(&world.story.namespace, &world.secured.ca).await;
+    world.scenario.operator.terminate();
+    world.scenario.operator.until_exited().await;
+    let _operator = Operator::start_trusting(&world.scenario.namespace, &world.secured.ca).await;
     world.until_ready_is("system", "Ready").await;
 }
 
@@ -314,9 +314,10 @@ async fn strimzi_cluster_and_binding_supply_the_connection() {
     let message = world.until_ready_is("strimzi", "KafkaUnreachable").await;
     assert!(message.contains("there is no Kafka our"), "{message}");
     let cluster = crate::support::Cluster::shared().await;
-    crate::support::strimzi::kafka(cluster, &world.story.namespace, "scram", true, &address).await;
-    let get =
-        || async { ready(&world.story.dlqs().get("strimzi").await.expect("the ShareGroupDLQ")).unwrap_or_default().1 };
+    crate::support::strimzi::install_kafka(cluster, &world.scenario.namespace, "scram", true, &address).await;
+    let get = || async {
+        ready(&world.scenario.dlqs().get("strimzi").await.expect("the ShareGroupDLQ")).unwrap_or_default().1
+    };
     until("the missing CA Secret to be reported", get, |message| message.contains("no Secret our-cluster-ca-cert"))
         .await;
     world.put_strings("our-cluster-ca-cert", json!({"ca.crt": world.secured.ca, "ca.password": "x"})).await;
@@ -406,7 +407,7 @@ async fn connection_errors_are_reported_until_fixed() {
     for name in ["password", "secret", "pem"] {
         world.until_ready_is(name, "Ready").await;
     }
-    let log = world.story.operator.log();
+    let log = world.scenario.operator.log();
     assert!(!log.contains("horse"), "a password is in the log");
 }
 
@@ -414,51 +415,51 @@ async fn connection_errors_are_reported_until_fixed() {
 async fn replay_survives_ca_and_password_rotation() {
     let name = "connections-turned";
     let world = World::begin(name).await;
-    let story = &world.story;
-    story.apply_dlq(json!({"kafka": world.scram()})).await;
-    story.until_dlq("Ready", "True").await;
-    story.clients.produce(name, 40, 2).await;
-    story.reject_until(40).await;
-    story.start_consumer(accept()).await;
-    story.create_replay("try", json!({"action": "Replay", "messagesPerSecond": 4})).await;
-    story.until_sent("try", 4).await;
-    world.secured.turn("another").await;
+    let scenario = &world.scenario;
+    scenario.apply_dlq(json!({"kafka": world.scram()})).await;
+    scenario.until_dlq("Ready", "True").await;
+    scenario.clients.produce(name, 40, 2).await;
+    scenario.reject_until(40).await;
+    scenario.start_consumer(accept()).await;
+    scenario.create_replay("try", json!({"action": "Replay", "messagesPerSecond": 4})).await;
+    scenario.until_sent("try", 4).await;
+    world.secured.rotate_credentials("another").await;
     let is_waiting = |phrase: &'static str| {
         move |status: &DLQReplayStatus| reason(status) == "KafkaUnreachable" && message(status).contains(phrase)
     };
-    story.until_replay("try", "the CA error", is_waiting("is not trusted")).await;
+    scenario.until_replay("try", "the CA error", is_waiting("is not trusted")).await;
     world.put_strings("ca", json!({"ca.crt": world.secured.other_ca})).await;
-    story.until_replay("try", "the password error", is_waiting("rejected the credentials")).await;
+    scenario.until_replay("try", "the password error", is_waiting("rejected the credentials")).await;
     world.put_strings("user", json!({"username": USER, "password": "another"})).await;
     let started = std::time::Instant::now();
     let has_resumed = |status: &DLQReplayStatus| reason(status) != "KafkaUnreachable";
-    let replay = story.until_replay("try", "the replay to resume", has_resumed).await;
+    let replay = scenario.until_replay("try", "the replay to resume", has_resumed).await;
     assert!(started.elapsed().as_secs() < 60, "it took {:?}", started.elapsed());
     assert_eq!(replay.status.and_then(|status| status.completion_time), None, "the replay is still running");
-    story.patch_replay("try", json!({"messagesPerSecond": 1000})).await;
-    let (reason, status) = story.finished("try").await;
+    scenario.patch_replay("try", json!({"messagesPerSecond": 1000})).await;
+    let (reason, status) = scenario.until_finished("try").await;
     let progress = status.progress.clone().unwrap_or_default();
     assert_eq!(progress.sent + progress.uncertain, 40, "{reason}: {}", message(&status));
-    story.is_told_truly("try", &status).await;
+    scenario.assert_status_matches_kafka("try", &status).await;
 }
 
 #[tokio::test]
 async fn cleanup_works_after_secrets_are_deleted() {
     let name = "connections-parting";
     let world = World::begin(name).await;
-    let story = &world.story;
-    story.apply_dlq(json!({"kafka": world.scram(), "deletionPolicy": "Delete"})).await;
-    story.until_dlq("Ready", "True").await;
+    let scenario = &world.scenario;
+    scenario.apply_dlq(json!({"kafka": world.scram(), "deletionPolicy": "Delete"})).await;
+    scenario.until_dlq("Ready", "True").await;
     let client = crate::support::Cluster::shared().await.client().await;
     let secrets: Api<Secret> = Api::namespaced(client, name);
     for secret in ["user", "ca"] {
         secrets.delete(secret, &Default::default()).await.expect("the delete succeeds");
     }
     world.until_ready_is(name, "SecretMissing").await;
-    story.dlqs().delete(name, &Default::default()).await.expect("the delete succeeds");
-    let gone = async || story.dlqs().get_opt(name).await.expect("a response").is_none();
+    scenario.dlqs().delete(name, &Default::default()).await.expect("the delete succeeds");
+    let gone = async || scenario.dlqs().get_opt(name).await.expect("a response").is_none();
     until("the object to be gone", gone, |gone| *gone).await;
-    let topic = json!({"topic": story.dead_letter_topic()});
-    let gone = async || story.clients.try_ask("describeTopic", topic.clone()).await.is_err();
+    let topic = json!({"topic": scenario.dead_letter_topic()});
+    let gone = async || scenario.clients.try_request("describeTopic", topic.clone()).await.is_err();
     until("the topic to be gone", gone, |gone| *gone).await;
 }

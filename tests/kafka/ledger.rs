@@ -8,7 +8,7 @@ use redrive::kafka::offset_set::{OffsetSet, PartitionSets};
 use redrive::kafka::sender::{Outgoing, SendError, Sender};
 use redrive::kafka::settings::Settings;
 use redrive::kafka::{TopicId, TopicPartition};
-use redrive::ledger::{Claim, Entry, Histories, History, Ledger, LedgerError, LedgerSpec, Move, Outcome, Start};
+use redrive::ledger::{Claim, Entry, History, HistoryCache, Ledger, LedgerError, LedgerSpec, Move, Outcome, Start};
 use serde_json::json;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -18,7 +18,7 @@ struct Fixture {
     settings: Settings,
     admin: Admin,
     spec: LedgerSpec,
-    histories: Histories,
+    histories: HistoryCache,
 }
 
 async fn fixture(partitions: i32) -> Fixture {
@@ -28,7 +28,7 @@ async fn fixture(partitions: i32) -> Fixture {
     Fixture {
         settings,
         admin,
-        histories: Histories::default(),
+        histories: HistoryCache::default(),
         spec: LedgerSpec { topic, partitions, replication_factor: Some(1) },
     }
 }
@@ -43,7 +43,7 @@ impl Fixture {
     }
 
     async fn sender(&self, dlq: TopicId) -> Sender {
-        Sender::own(&self.settings, &format!("redrive.{}.{dlq}", self.spec.topic)).await.unwrap()
+        Sender::take_over(&self.settings, &format!("redrive.{}.{dlq}", self.spec.topic)).await.unwrap()
     }
 }
 
@@ -79,8 +79,8 @@ fn start(uid: &str) -> Entry {
 fn outcome(uid: &str, step: u32) -> Entry {
     let base = i64::from(step) * 100;
     let moved = Move {
-        letter_partition: 0,
-        letters: OffsetSet::from_iter(base..base + 100),
+        dlq_partition: 0,
+        dlq_offsets: OffsetSet::from_iter(base..base + 100),
         source: TopicPartition::new("orders", 1),
         source_id: TopicId::from_u128(1),
         source_offsets: OffsetSet::from_iter((base..base + 100).map(|offset| 3 * offset)),
@@ -121,7 +121,7 @@ async fn topic_with_delete_policy_is_rejected() {
     };
     fixture.admin.create_topic(&new).await.unwrap();
     let error = Ledger::ensure(&fixture.admin, &fixture.spec).await.unwrap_err();
-    assert!(matches!(&error, LedgerError::TrustTopic { .. }), "{error}");
+    assert!(matches!(&error, LedgerError::UnsafeSettings { .. }), "{error}");
     assert!(error.to_string().contains("cleanup.policy"), "{error}");
 }
 
@@ -152,7 +152,8 @@ async fn cached_history_matches_a_fresh_read() {
     let fixture = fixture(1).await;
     let dlq = TopicId::from_u128(1);
     let ledger = fixture.ensure().await;
-    let fresh_read = async || Histories::default().read(&ledger, &fixture.admin, &fixture.settings, dlq).await.unwrap();
+    let fresh_read =
+        async || HistoryCache::default().read(&ledger, &fixture.admin, &fixture.settings, dlq).await.unwrap();
     let mut sender = write(fixture.sender(dlq).await, &ledger, dlq, &[claim(1), start("a")]).await;
     for step in 1..=3 {
         sender = write(sender, &ledger, dlq, &[outcome("a", step)]).await;
@@ -163,8 +164,10 @@ async fn cached_history_matches_a_fresh_read() {
 
     let clients = Kafka::shared().await.clients();
     let topic = &ledger.topic;
-    clients.ask("alterConfigs", json!({"resource": "TOPIC", "name": topic, "set": {"cleanup.policy": "delete"}})).await;
-    let delete = || clients.try_ask("deleteRecords", json!({"topic": topic, "partition": 0, "before": 1}));
+    clients
+        .request("alterConfigs", json!({"resource": "TOPIC", "name": topic, "set": {"cleanup.policy": "delete"}}))
+        .await;
+    let delete = || clients.try_request("deleteRecords", json!({"topic": topic, "partition": 0, "before": 1}));
     until("the record to be deleted", delete, Result::is_ok).await.unwrap();
     assert_eq!(fixture.read(&ledger, dlq).await.unwrap().claim, None);
 }
@@ -252,14 +255,14 @@ async fn read_waits_for_other_open_transactions() {
 async fn recreated_ledger_is_detected() {
     let fixture = fixture(1).await;
     let ledger = fixture.ensure().await;
-    fixture.admin.delete_topic_of(ledger.id).await.unwrap();
+    fixture.admin.delete_topic_by_id(ledger.id).await.unwrap();
     // The broker's metadata may list the topic a little longer.
     let lookup = || async { fixture.admin.topic(&fixture.spec.topic).await.unwrap() };
     until("the topic to be gone", lookup, |lookup| lookup.found().is_none()).await;
     let recreated = fixture.ensure().await;
     assert_ne!(recreated.id, ledger.id);
     let error = fixture.read(&ledger, TopicId::nil()).await.unwrap_err();
-    assert!(matches!(error, LedgerError::KeepTopic { .. }), "{error}");
+    assert!(matches!(error, LedgerError::Recreated { .. }), "{error}");
 }
 
 #[tokio::test]
@@ -272,5 +275,5 @@ async fn undecodable_entry_error_has_its_offset() {
     let (sender, sent, _) = fixture.sender(dlq).await.transact(vec![unknown_version], |_| Vec::new()).await.unwrap();
     drop(sender);
     let error = fixture.read(&ledger, dlq).await.unwrap_err();
-    assert!(matches!(&error, LedgerError::DecodeEntry { at, .. } if at.offset == sent[0].offset), "{error}");
+    assert!(matches!(&error, LedgerError::DecodeFailed { at, .. } if at.offset == sent[0].offset), "{error}");
 }

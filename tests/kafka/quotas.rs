@@ -1,7 +1,7 @@
 //! Kafka quotas slow Redrive down but cause no failures.
 
 use super::helpers::{Topic, collect};
-use crate::support::{Kafka, Options, Story, accept, base64, java, message, reason};
+use crate::support::{Kafka, KafkaOptions, Scenario, accept, base64, java, message, reason};
 use redrive::api::DLQReplayStatus;
 use redrive::kafka::admin::{Admin, NewTopic};
 use redrive::kafka::reader::{Order, Reader};
@@ -29,20 +29,20 @@ async fn set_quota(kafka: &Kafka, client: &str, quota: &str) -> Settings {
 }
 
 /// Creates 100 KB dead letters and an accepting consumer. The broker is dedicated, because all operators share a client ID.
-async fn large_dead_letters(name: &str, count: usize) -> Story {
-    let story = Story::begin_on(Kafka::own(Options::default()).await, name).await;
-    story.apply_dlq(json!({})).await;
-    story.until_dlq("Ready", "True").await;
+async fn large_dead_letters(name: &str, count: usize) -> Scenario {
+    let scenario = Scenario::start_on(Kafka::dedicated(KafkaOptions::default()).await, name).await;
+    scenario.apply_dlq(json!({})).await;
+    scenario.until_dlq("Ready", "True").await;
     let value = base64(&"v".repeat(100_000));
     let records: Vec<_> = (0..count).map(|n| json!({"value": value, "partition": n % 2})).collect();
-    story.clients.ask("produce", json!({"topic": name, "records": records})).await;
-    story.reject_until(count).await;
-    story.start_consumer(accept()).await;
-    story
+    scenario.clients.request("produce", json!({"topic": name, "records": records})).await;
+    scenario.reject_until(count).await;
+    scenario.start_consumer(accept()).await;
+    scenario
 }
 
 /// Waits for the replay to finish, and checks that it reported the quota and delivered everything once.
-async fn assert_throttled_but_complete(story: &Story, count: i64, quota: &str) {
+async fn assert_throttled_but_complete(scenario: &Scenario, count: i64, quota: &str) {
     let was_reported = Cell::new(false);
     let is_finished = |status: &DLQReplayStatus| {
         let message = message(status);
@@ -53,51 +53,51 @@ async fn assert_throttled_but_complete(story: &Story, count: i64, quota: &str) {
         assert!(!was_reported.get() || reason(status) != "KafkaUnreachable", "{message}");
         status.completion_time.is_some()
     };
-    story.until_replay_within(Duration::from_secs(300), "try", "the replay to finish", is_finished).await;
-    assert_delivered_once(story, count).await;
+    scenario.until_replay_within(Duration::from_secs(300), "try", "the replay to finish", is_finished).await;
+    assert_delivered_once(scenario, count).await;
     assert!(was_reported.get(), "the status never named {quota}");
 }
 
-async fn assert_delivered_once(story: &Story, count: i64) {
-    let (reason, status) = story.finished("try").await;
+async fn assert_delivered_once(scenario: &Scenario, count: i64) {
+    let (reason, status) = scenario.until_finished("try").await;
     let progress = status.progress.clone().unwrap_or_default();
     assert_eq!((reason.as_str(), progress.sent, progress.uncertain), ("AllSettled", count, 0), "{}", message(&status));
-    story.is_told_truly("try", &status).await;
+    scenario.assert_status_matches_kafka("try", &status).await;
 }
 
-async fn set_quota_mid_replay(story: &Story, quota: &str) {
-    story.create_replay("try", json!({"action": "Replay", "messagesPerSecond": 1})).await;
-    story.until_sent("try", 1).await;
-    story.patch_replay("try", json!({"suspend": true})).await;
-    set_quota(story.kafka, "redrive", quota).await;
-    story.patch_replay("try", json!({"suspend": false, "messagesPerSecond": 100})).await;
+async fn set_quota_mid_replay(scenario: &Scenario, quota: &str) {
+    scenario.create_replay("try", json!({"action": "Replay", "messagesPerSecond": 1})).await;
+    scenario.until_sent("try", 1).await;
+    scenario.patch_replay("try", json!({"suspend": true})).await;
+    set_quota(scenario.kafka, "redrive", quota).await;
+    scenario.patch_replay("try", json!({"suspend": false, "messagesPerSecond": 100})).await;
 }
 
 #[tokio::test]
 async fn producer_quota_only_slows_replay() {
-    let story = large_dead_letters("quota-writing", 70).await;
-    set_quota(story.kafka, "redrive", "producer_byte_rate=200000").await;
-    story
+    let scenario = large_dead_letters("quota-writing", 70).await;
+    set_quota(scenario.kafka, "redrive", "producer_byte_rate=200000").await;
+    scenario
         .create_replay("try", json!({"action": "Replay", "strategy": "AllAtOnce", "messagesPerSecond": 1_000_000}))
         .await;
-    assert_throttled_but_complete(&story, 70, "producer_byte_rate").await;
+    assert_throttled_but_complete(&scenario, 70, "producer_byte_rate").await;
 }
 
 #[tokio::test]
 async fn consumer_quota_set_mid_replay_only_slows_it() {
-    let story = large_dead_letters("quota-reading", 60).await;
-    set_quota_mid_replay(&story, "consumer_byte_rate=250000").await;
-    assert_throttled_but_complete(&story, 60, "consumer_byte_rate").await;
+    let scenario = large_dead_letters("quota-reading", 60).await;
+    set_quota_mid_replay(&scenario, "consumer_byte_rate=250000").await;
+    assert_throttled_but_complete(&scenario, 60, "consumer_byte_rate").await;
 }
 
 /// Throughput under a request quota depends on the machine, so this sets one that every machine exceeds and then raises it.
 #[tokio::test]
 async fn replay_reports_request_quota_until_raised() {
-    let story = large_dead_letters("quota-asking", 30).await;
-    set_quota_mid_replay(&story, "request_percentage=0.001").await;
-    story.until_replay("try", "the quota", |status| message(status).contains("request_percentage")).await;
-    set_quota(story.kafka, "redrive", "request_percentage=1000").await;
-    assert_delivered_once(&story, 30).await;
+    let scenario = large_dead_letters("quota-asking", 30).await;
+    set_quota_mid_replay(&scenario, "request_percentage=0.001").await;
+    scenario.until_replay("try", "the quota", |status| message(status).contains("request_percentage")).await;
+    set_quota(scenario.kafka, "redrive", "request_percentage=1000").await;
+    assert_delivered_once(&scenario, 30).await;
 }
 
 fn records(topic: &Topic, count: usize, bytes: usize) -> Vec<Outgoing> {
@@ -110,11 +110,11 @@ async fn long_throttle_shortens_batch_without_loss() {
     let kafka = Kafka::shared().await;
     let topic = Topic::create(&kafka.settings(), "quota-cut", 1, &[]).await;
     let settings = set_quota(kafka, "quota-cut", "producer_byte_rate=5000").await;
-    let sender = Sender::own_for(&settings, &topic.name, 1 << 20).await.expect("a sender");
+    let sender = Sender::take_over_with_limit(&settings, &topic.name, 1 << 20).await.expect("a sender");
     let closing = records(&topic, 1, 7);
     let (_, sent, closed) = sender.transact(records(&topic, 3, 500_000), |_| closing).await.expect("a commit");
-    assert_eq!((sent.len(), sent[0].place, closed.len()), (1, 0, 1));
-    assert!(settings.heard.throttles.writing.remaining() > redrive::kafka::sender::TRANSACTION_TIMEOUT);
+    assert_eq!((sent.len(), sent[0].index, closed.len()), (1, 0, 1));
+    assert!(settings.cluster_state.throttles.produce.remaining() > redrive::kafka::sender::TRANSACTION_TIMEOUT);
     let read = topic.read_all(0, Isolation::ReadCommitted).await;
     assert_eq!(read.iter().map(|record| record.size()).collect::<Vec<_>>(), [500_000, 7]);
 }
@@ -123,13 +123,13 @@ async fn long_throttle_shortens_batch_without_loss() {
 async fn reader_timeout_excludes_throttle_time() {
     let kafka = Kafka::shared().await;
     let topic = Topic::create(&kafka.settings(), "quota-read", 1, &[]).await;
-    let sender = Sender::own(&topic.settings, &topic.name).await.expect("a sender");
+    let sender = Sender::take_over(&topic.settings, &topic.name).await.expect("a sender");
     sender.transact(records(&topic, 8, 100_000), |_| vec![]).await.expect("a commit");
     let settings = set_quota(kafka, "quota-read", "consumer_byte_rate=50000").await;
     let spans = topic.span(0, 0, 8);
     let timeout = Duration::from_secs(5);
     let reader =
-        Reader::open_patiently(&settings, &topic.name, spans, Isolation::ReadCommitted, Order::ByPartition, timeout);
+        Reader::open_with_timeout(&settings, &topic.name, spans, Isolation::ReadCommitted, Order::ByPartition, timeout);
     assert_eq!(collect(reader).await.expect("the records").len(), 8);
 }
 

@@ -74,10 +74,10 @@ async fn timeout_error_has_the_awaited_offset() {
     let name = &topic.name;
     let read_timeout = Duration::from_secs(1);
     let mut reader =
-        Reader::open_patiently(&topic.settings, name, spans, ReadUncommitted, Order::ByPartition, read_timeout);
+        Reader::open_with_timeout(&topic.settings, name, spans, ReadUncommitted, Order::ByPartition, read_timeout);
     assert_eq!(offsets(&reader.next_batch().await.unwrap().unwrap()), [0, 1]);
     let error = reader.next_batch().await.unwrap().unwrap_err();
-    assert!(matches!(&error, ReadError::AwaitRecords { at, .. } if *at == Coordinates::new(name, 1, 2)), "{error}");
+    assert!(matches!(&error, ReadError::TimedOut { at, .. } if *at == Coordinates::new(name, 1, 2)), "{error}");
     assert!(reader.next_batch().await.is_none());
 }
 
@@ -108,7 +108,7 @@ async fn span_of_deleted_records_is_an_error() {
     topic.send(&topic.producer(&[]), 0, 0..10);
     topic.delete_before(0, 5).await;
     let error = topic.read(topic.span(0, 2, 10), ReadUncommitted).await.unwrap_err();
-    assert!(matches!(&error, ReadError::FindOffset { at } if at.offset == 2), "{error}");
+    assert!(matches!(&error, ReadError::OffsetOutOfRange { at } if at.offset == 2), "{error}");
     assert_eq!(offsets(&topic.read(topic.span(0, 5, 10), ReadUncommitted).await.unwrap()), [5, 6, 7, 8, 9]);
 }
 
@@ -135,21 +135,21 @@ async fn records_deleted_while_reading_are_an_error() {
             Err(failure) => error = Some(failure),
         }
     }
-    assert!(matches!(&error, Some(ReadError::FindOffset { at }) if at.offset == next), "{error:?} after {next}");
+    assert!(matches!(&error, Some(ReadError::OffsetOutOfRange { at }) if at.offset == next), "{error:?} after {next}");
 }
 
 #[tokio::test]
 async fn missing_topic_is_an_error() {
     let mut topic = Topic::create(&settings().await, "vanished", 1, &[]).await;
     let error = topic.read(topic.span(7, 0, 5), ReadUncommitted).await.unwrap_err();
-    assert!(matches!(&error, ReadError::FindTopic { at } if at.partition == 7), "{error}");
+    assert!(matches!(&error, ReadError::TopicGone { at } if at.partition == 7), "{error}");
 
     topic.name.push_str(".never");
     let error = topic.read(topic.span(0, 0, 5), ReadUncommitted).await.unwrap_err();
-    assert!(matches!(&error, ReadError::FindTopic { .. }), "{error}");
+    assert!(matches!(&error, ReadError::TopicGone { .. }), "{error}");
     let fetcher = Fetcher::new(&topic.settings);
     let error = fetcher.fetch(&coordinates(&topic, [0])).await.unwrap_err();
-    assert!(matches!(&error, ReadError::FindTopic { .. }), "{error}");
+    assert!(matches!(&error, ReadError::TopicGone { .. }), "{error}");
 }
 
 #[tokio::test]
@@ -161,7 +161,7 @@ async fn topic_deleted_while_reading_is_an_error() {
     assert_eq!(reader.next_batch().await.unwrap().unwrap().len(), 10);
     topic.delete().await;
     let error = reader.next_batch().await.unwrap().unwrap_err();
-    assert!(matches!(&error, ReadError::FindTopic { at } if at.offset == 10), "{error}");
+    assert!(matches!(&error, ReadError::TopicGone { at } if at.offset == 10), "{error}");
 }
 
 #[tokio::test]

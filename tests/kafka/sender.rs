@@ -67,7 +67,7 @@ fn edge_case_records(topic: &Topic) -> Vec<Outgoing> {
 #[tokio::test]
 async fn records_arrive_unchanged_and_in_order() {
     let topic = Topic::create(&settings().await, "exact", 3, &[]).await;
-    let sender = Sender::own(&topic.settings, &transactional_id()).await.unwrap();
+    let sender = Sender::take_over(&topic.settings, &transactional_id()).await.unwrap();
     let records = edge_case_records(&topic);
     let (_, sent, _) = sender.transact(records.clone(), no_closing_records).await.unwrap();
     assert!(sent.iter().all(|ack| ack.to == partition_of(&topic, 2)));
@@ -83,7 +83,7 @@ async fn records_arrive_unchanged_and_in_order() {
 #[tokio::test]
 async fn closing_records_join_the_transaction() {
     let topic = Topic::create(&settings().await, "closing", 2, &[]).await;
-    let mut sender = Sender::own(&topic.settings, &transactional_id()).await.unwrap();
+    let mut sender = Sender::take_over(&topic.settings, &transactional_id()).await.unwrap();
     for round in 0..3i64 {
         let records = (0..100).map(|number| outgoing(&topic, 0, &format!("{round}/{number}"))).collect();
         let ledger = partition_of(&topic, 1);
@@ -107,14 +107,14 @@ async fn closing_records_join_the_transaction() {
 async fn failed_transaction_commits_nothing() {
     let topic = Topic::create(&settings().await, "refused", 2, &[("max.message.bytes", "300000")]).await;
     let id = transactional_id();
-    let sender = Sender::own(&topic.settings, &id).await.unwrap();
+    let sender = Sender::take_over(&topic.settings, &id).await.unwrap();
     let mut records: Vec<_> = (0..500).map(|number| outgoing(&topic, number % 2, "small")).collect();
     records.insert(123, outgoing(&topic, 1, &"x".repeat(400_000)));
     let error = sender.transact(records, no_closing_records).await.err().unwrap();
-    assert!(matches!(&error, SendError::Refuse { index: 123, .. }), "{error}");
+    assert!(matches!(&error, SendError::Rejected { index: 123, .. }), "{error}");
 
     // Initializing the next producer aborts the transaction that the failed one left open.
-    let sender = Sender::own(&topic.settings, &id).await.unwrap();
+    let sender = Sender::take_over(&topic.settings, &id).await.unwrap();
     assert!(topic.read_all(0, ReadCommitted).await.is_empty());
     assert!(topic.read_all(1, ReadCommitted).await.is_empty());
     let (_, sent, _) = sender.transact(vec![outgoing(&topic, 0, "again")], no_closing_records).await.unwrap();
@@ -124,21 +124,21 @@ async fn failed_transaction_commits_nothing() {
 #[tokio::test]
 async fn rejected_record_is_not_reported_as_fencing() {
     let topic = Topic::create(&settings().await, "nameless", 2, &[("cleanup.policy", "compact")]).await;
-    let sender = Sender::own(&topic.settings, &transactional_id()).await.unwrap();
+    let sender = Sender::take_over(&topic.settings, &transactional_id()).await.unwrap();
     let keyed =
         |partition: i32| Outgoing { key: (partition == 0).then(|| vec![1].into()), ..outgoing(&topic, partition, "") };
     let error = sender.transact(vec![keyed(0), keyed(0), keyed(1)], no_closing_records).await.err().unwrap();
-    assert!(matches!(&error, SendError::Refuse { index: 2, .. }), "{error}");
+    assert!(matches!(&error, SendError::Rejected { index: 2, .. }), "{error}");
 }
 
 #[tokio::test]
 async fn missing_target_is_rejected() {
     let mut topic = Topic::create(&settings().await, "missing", 1, &[]).await;
-    let sender = Sender::own(&topic.settings, &transactional_id()).await.unwrap();
+    let sender = Sender::take_over(&topic.settings, &transactional_id()).await.unwrap();
     let error = sender.transact(vec![outgoing(&topic, 5, "value")], no_closing_records).await.err().unwrap();
-    assert!(matches!(&error, SendError::Refuse { index: 0, .. }), "{error}");
+    assert!(matches!(&error, SendError::Rejected { index: 0, .. }), "{error}");
     topic.name.push_str(".never");
-    let sender = Sender::own(&topic.settings, &transactional_id()).await.unwrap();
+    let sender = Sender::take_over(&topic.settings, &transactional_id()).await.unwrap();
     let error = sender.transact(vec![outgoing(&topic, 0, "value")], no_closing_records).await.err().unwrap();
     assert!(!matches!(&error, SendError::Fenced { .. }), "{error}");
 }
@@ -161,7 +161,7 @@ async fn sender_is_fenced_during_transaction() {
     let topic = Topic::create(&settings().await, "fenced", 2, &[]).await;
     let id = transactional_id();
     for closing in [vec![outgoing(&topic, 1, "entry")], Vec::new()] {
-        let first = Sender::own(&topic.settings, &id).await.unwrap();
+        let first = Sender::take_over(&topic.settings, &id).await.unwrap();
         let (paused, is_paused) = std::sync::mpsc::channel();
         let (resume, resumed) = std::sync::mpsc::channel();
         let records = vec![outgoing(&topic, 0, "from the first sender")];
@@ -170,7 +170,7 @@ async fn sender_is_fenced_during_transaction() {
         tokio::task::spawn_blocking(move || is_paused.recv().unwrap()).await.unwrap();
         assert_eq!(topic.end(0), before + 1, "the record has arrived");
 
-        let second = Sender::own(&topic.settings, &id).await.unwrap();
+        let second = Sender::take_over(&topic.settings, &id).await.unwrap();
         resume.send(()).unwrap();
         let error = first.await.unwrap().err().unwrap();
         assert!(matches!(&error, SendError::Fenced { .. }), "{error}");
@@ -192,8 +192,8 @@ async fn late_commit_does_not_commit_next_transaction() {
     let id = transactional_id();
     let gate = |side| Gate { api: END_TXN, contains: vec![id.clone()], nth: 1, side };
     let request = kafka.proxy.hold(gate(Side::Request));
-    let response = kafka.proxy.hold(gate(Side::Answer));
-    let sender = Sender::own(&topic.settings, &id).await.unwrap();
+    let response = kafka.proxy.hold(gate(Side::Response));
+    let sender = Sender::take_over(&topic.settings, &id).await.unwrap();
     let (sender, first, _) = sender.transact(vec![outgoing(&topic, 0, "first")], no_closing_records).await.unwrap();
 
     let (paused, is_paused) = std::sync::mpsc::channel();
@@ -216,9 +216,9 @@ async fn late_commit_does_not_commit_next_transaction() {
 async fn sender_is_fenced_between_transactions() {
     let topic = Topic::create(&settings().await, "fenced", 1, &[]).await;
     let id = transactional_id();
-    let first = Sender::own(&topic.settings, &id).await.unwrap();
+    let first = Sender::take_over(&topic.settings, &id).await.unwrap();
     let (first, sent, _) = first.transact(vec![outgoing(&topic, 0, "early")], no_closing_records).await.unwrap();
-    let _second = Sender::own(&topic.settings, &id).await.unwrap();
+    let _second = Sender::take_over(&topic.settings, &id).await.unwrap();
     let error = first.transact(vec![outgoing(&topic, 0, "late")], no_closing_records).await.err().unwrap();
     assert!(matches!(&error, SendError::Fenced { .. }), "{error}");
     assert_eq!(offsets(&topic.read_all(0, ReadUncommitted).await), [sent[0].offset]);
@@ -228,7 +228,7 @@ async fn sender_is_fenced_between_transactions() {
 async fn dropped_transaction_is_not_committed() {
     let topic = Topic::create(&settings().await, "abandoned", 1, &[]).await;
     let id = transactional_id();
-    let sender = Sender::own(&topic.settings, &id).await.unwrap();
+    let sender = Sender::take_over(&topic.settings, &id).await.unwrap();
     let (paused, is_paused) = std::sync::mpsc::channel();
     let (resume, resumed) = std::sync::mpsc::channel();
     let sending = tokio::spawn(sender.transact(vec![outgoing(&topic, 0, "value")], pause(paused, resumed, Vec::new())));
@@ -237,7 +237,7 @@ async fn dropped_transaction_is_not_committed() {
     assert!(sending.await.is_err_and(|error| error.is_cancelled()));
     resume.send(()).unwrap();
 
-    Sender::own(&topic.settings, &id).await.unwrap();
+    Sender::take_over(&topic.settings, &id).await.unwrap();
     assert_eq!(topic.read_all(0, ReadUncommitted).await.len(), 1);
     assert!(topic.read_all(0, ReadCommitted).await.is_empty());
 }
@@ -245,7 +245,7 @@ async fn dropped_transaction_is_not_committed() {
 #[tokio::test]
 async fn large_batch_spans_many_partitions() {
     let topic = Topic::create(&settings().await, "batch", 8, &[]).await;
-    let sender = Sender::own(&topic.settings, &transactional_id()).await.unwrap();
+    let sender = Sender::take_over(&topic.settings, &transactional_id()).await.unwrap();
     let value = "v".repeat(1000);
     let records: Vec<_> = (0..32_000).map(|number| outgoing(&topic, number % 8, &value)).collect();
     let (_, sent, _) = sender.transact(records, no_closing_records).await.unwrap();

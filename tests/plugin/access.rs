@@ -1,5 +1,5 @@
 use super::user::{User, assert_contains, contains_phrase, suggested_command};
-use crate::support::{Cluster, Story, accept, proxy::ApiProxy, until};
+use crate::support::{Cluster, Scenario, accept, proxy::ApiProxy, until};
 
 /// Installs the chart's roles, and its admission policies for one namespace. The policy on status updates is skipped,
 /// because the test's operator runs as an administrator instead of the chart's service account.
@@ -15,31 +15,48 @@ async fn install_roles_and_policies(namespace: &str) {
         let yaml = yaml.expect("the chart renders");
         let objects: Vec<_> =
             yaml.split("\n---").filter(|object| object.contains(kind) && !object.contains("-status\n")).collect();
-        cluster.kubectl_with(&["apply", "-f", "-"], &objects.join("\n---")).await.expect("the objects are applied");
+        cluster
+            .kubectl_with_stdin(&["apply", "-f", "-"], &objects.join("\n---"))
+            .await
+            .expect("the objects are applied");
     }
 }
 
 #[tokio::test]
 async fn roles_limit_commands_and_denials_name_the_missing_role() {
     install_roles_and_policies("kr-roles").await;
-    let story = Story::with_one_partition("kr-roles", 3).await;
-    let user = User::of("kr-roles").await;
+    let scenario = Scenario::with_one_partition("kr-roles", 3).await;
+    let user = User::in_namespace("kr-roles").await;
     let bind = "kubectl create rolebinding $role --clusterrole kr-redrive-$role --user $role --group ${role}s";
     user.shell(&format!("for role in viewer previewer replayer; do {bind}; done"), 0).await;
     let can_replay = |output: &String| contains_phrase(output, "replay messages ok");
     until("the role bindings to take effect", || user.run("check --as replayer", 0), can_replay).await;
-    user.reads("--as nobody", 1, &["not allowed to list"]).await;
-    user.reads("check --as viewer", 0, &["CRDs ok", "see queues ok", "read messages no"]).await;
-    user.reads("show kr-roles --as x --as-group viewers", 0, &["open in kr-roles", "Could not count the causes"]).await;
-    user.reads("messages kr-roles --as viewer", 1, &["Ask for the role redrive-previewer in namespace kr-roles."])
-        .await;
-    user.reads("messages kr-roles --as previewer", 0, &["k2 v2"]).await;
+    user.expect_output("--as nobody", 1, &["not allowed to list"]).await;
+    user.expect_output("check --as viewer", 0, &["CRDs ok", "see queues ok", "read messages no"]).await;
+    user.expect_output(
+        "show kr-roles --as x --as-group viewers",
+        0,
+        &["open in kr-roles", "Could not count the causes"],
+    )
+    .await;
+    user.expect_output(
+        "messages kr-roles --as viewer",
+        1,
+        &["Ask for the role redrive-previewer in namespace kr-roles."],
+    )
+    .await;
+    user.expect_output("messages kr-roles --as previewer", 0, &["k2 v2"]).await;
     let denied = user.run_on_terminal("replay kr-roles --as previewer").wait_for_exit(1).await;
     assert!(contains_phrase(&denied, "Ask for the role redrive-replayer") && !denied.contains("[y/N]"));
     let preview = user.run("preview kr-roles --as previewer", 0).await;
-    user.reads(suggested_command(&preview, "start"), 1, &["redrive-replayer"]).await;
-    story.start_consumer(accept()).await;
-    user.reads(&suggested_command(&preview, "start").replace("previewer", "replayer"), 0, &["Done: 3 messages."]).await;
+    user.expect_output(suggested_command(&preview, "start"), 1, &["redrive-replayer"]).await;
+    scenario.start_consumer(accept()).await;
+    user.expect_output(
+        &suggested_command(&preview, "start").replace("previewer", "replayer"),
+        0,
+        &["Done: 3 messages."],
+    )
+    .await;
 }
 
 /// Writes a second kubeconfig whose user authenticates through an exec plugin that prints the file `credential`.
@@ -58,13 +75,14 @@ printf '{"apiVersion": "client.authentication.k8s.io/v1beta1", "kind": "ExecCred
 
 #[tokio::test]
 async fn watch_survives_expired_credentials_and_a_hung_connection() {
-    let story = Story::with_one_partition("kr-login", 12).await;
-    let user = User::of("kr-login").await;
+    let scenario = Scenario::with_one_partition("kr-login", 12).await;
+    let user = User::in_namespace("kr-login").await;
     let cluster = Cluster::shared().await;
     let proxy = ApiProxy::start(cluster.port());
-    user.write("first", &cluster.kubeconfig_by_way_of(proxy.port));
+    user.write("first", &cluster.kubeconfig_for_port(proxy.port));
     user.shell(&[CREATE_ACCOUNT, WRITE_EXEC_KUBECONFIG].concat(), 0).await;
-    user.reads("check --kubeconfig first:second --context ana", 0, &["kr-login:ana in namespace kr-login"]).await;
+    user.expect_output("check --kubeconfig first:second --context ana", 0, &["kr-login:ana in namespace kr-login"])
+        .await;
 
     let replay =
         "KUBECONFIG=first:absent:second exec kubectl redrive --context ana replay kr-login -y --step-timeout 10m";
@@ -75,7 +93,7 @@ async fn watch_survives_expired_credentials_and_a_hung_connection() {
     terminal.wait_for("Log in again.").await;
     proxy.freeze();
     user.shell(CREATE_ACCOUNT, 0).await;
-    story.start_consumer(accept()).await;
+    scenario.start_consumer(accept()).await;
     terminal.wait_for("The cluster is not responding").await;
     proxy.thaw();
     assert_contains(&terminal.wait_for_exit(0).await, &["Done: 12 messages."]);

@@ -1,22 +1,23 @@
 use super::user::{User, assert_contains, contains_phrase};
-use crate::support::{Story, base64, forged, until};
+use crate::support::{Scenario, base64, forged_dead_letter, until};
 use serde_json::{Value, json};
 
 #[tokio::test]
 async fn queues_and_messages_are_listed_filtered_and_paged() {
-    let story = Story::with_one_partition("kr-look", 25).await;
-    let user = User::of("kr-look").await;
+    let scenario = Scenario::with_one_partition("kr-look", 25).await;
+    let user = User::in_namespace("kr-look").await;
     let is_counted = |list: &String| contains_phrase(list, "kr-look 25") && contains_phrase(list, "rejected");
     until("the count and the cause", || user.run("", 0), is_counted).await;
-    user.reads(
+    user.expect_output(
         "show kr-look",
         0,
         &["25 open in kr-look. The oldest is from", "Kafka may delete it in", "25 rejected kr-look"],
     )
     .await;
     assert_eq!(user.json("show kr-look", 0).await["groups"][0]["count"], 25);
-    user.reads("show kr-lok", 1, &["There is no queue kr-lok in namespace kr-look. Did you mean kr-look?"]).await;
-    user.reads("show 'a/b?c'", 1, &["-n a"]).await;
+    user.expect_output("show kr-lok", 1, &["There is no queue kr-lok in namespace kr-look. Did you mean kr-look?"])
+        .await;
+    user.expect_output("show 'a/b?c'", 1, &["-n a"]).await;
 
     let first_page = user.run("messages kr-look", 0).await;
     let (_, older) = first_page
@@ -41,31 +42,35 @@ async fn queues_and_messages_are_listed_filtered_and_paged() {
 
     let spec = json!({"groupId": "g", "kafka": {"bindingSecret": {"name": "missing"}}});
     let broken = serde_json::from_value(json!({"metadata": {"name": "zz"}, "spec": spec})).expect("a valid queue");
-    story.dlqs().create(&Default::default(), &broken).await.expect("the queue is created");
-    user.reads("", 0, &["LAST REPLAY zz ?", "kr-look/zz is not ready:", "kubectl redrive show zz"]).await;
+    scenario.dlqs().create(&Default::default(), &broken).await.expect("the queue is created");
+    user.expect_output("", 0, &["LAST REPLAY zz ?", "kr-look/zz is not ready:", "kubectl redrive show zz"]).await;
 
     user.run("preview kr-look --key private-1 --key k1 --contains V1", 0).await;
     let report =
         user.shell("kubectl redrive report r.zip; jar xf r.zip; cat replays.json events.json queues.json", 0).await;
     assert!(report.contains("(hidden)") && report.contains("dlq.kr-look"));
     assert!(!report.contains("private-1"));
-    user.reads("report r.zip", 1, &["Specify another file."]).await;
+    user.expect_output("report r.zip", 1, &["Specify another file."]).await;
 }
 
 #[tokio::test]
 async fn terminal_escapes_in_messages_are_printed_as_text() {
-    let story = Story::begin("kr-text").await;
-    let user = User::of("kr-text").await;
-    story.apply_dlq(json!({})).await;
-    story.until_dlq("Ready", "True").await;
+    let scenario = Scenario::start("kr-text").await;
+    let user = User::in_namespace("kr-text").await;
+    scenario.apply_dlq(json!({})).await;
+    scenario.until_dlq("Ready", "True").await;
     let text = format!("\x1b[2J\x1b]0;title\x07\u{9b}1m\u{202e}\x7f\r\n{}", "你好".repeat(20));
     let record =
         json!({"key": base64(&text), "value": base64(&text), "partition": 0, "headers": [[text, base64(&text)]]});
-    story.clients.ask("produce", json!({"topic": "kr-text", "records": [record]})).await;
-    story.reject_until(1).await;
+    scenario.clients.request("produce", json!({"topic": "kr-text", "records": [record]})).await;
+    scenario.reject_until(1).await;
     user.write("reason", &text);
-    user.reads("dismiss kr-text --yes --reason \"$(cat reason)\"", 0, &["all that are open", "1 of 1 dismissed."])
-        .await;
+    user.expect_output(
+        "dismiss kr-text --yes --reason \"$(cat reason)\"",
+        0,
+        &["all that are open", "1 of 1 dismissed."],
+    )
+    .await;
     let list = "messages kr-text --include-replayed";
     let message = "message kr-text 0@0";
     let formats = ["", "--raw", "-o json", "-o yaml"].map(|flags| format!("{message} {flags}"));
@@ -88,16 +93,16 @@ async fn terminal_escapes_in_messages_are_printed_as_text() {
 
 #[tokio::test]
 async fn counting_stops_at_1000_distinct_errors() {
-    let story = Story::with_one_partition("kr-texts", 1).await;
-    let user = User::of("kr-texts").await;
+    let scenario = Scenario::with_one_partition("kr-texts", 1).await;
+    let user = User::in_namespace("kr-texts").await;
     let dead_letter = |offset| {
-        let mut dead_letter = forged(&story.name, &story.name, 0, offset, json!({}));
+        let mut dead_letter = forged_dead_letter(&scenario.name, &scenario.name, 0, offset, json!({}));
         dead_letter["headers"][4] = json!(["__dlq.errors.message", base64(&format!("no order {offset}"))]);
         dead_letter
     };
     for (offsets, is_truncated) in [(1..150, false), (150..3000, true)] {
         let records: Value = offsets.map(dead_letter).collect();
-        story.clients.ask("produce", json!({"topic": story.dead_letter_topic(), "records": records})).await;
+        scenario.clients.request("produce", json!({"topic": scenario.dead_letter_topic(), "records": records})).await;
         let output = user.run("show kr-texts", 0).await;
         let json = user.json("show kr-texts", 0).await;
         assert!(output.lines().count() < 35, "{output}");

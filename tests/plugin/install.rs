@@ -10,7 +10,7 @@ async fn archive_matches_krew_manifest_and_provides_completion() {
     let script = concat!(env!("CARGO_MANIFEST_DIR"), "/crates/kubectl-redrive/dist.sh");
     let install = format!("'{script}' \"$(command -v kubectl-redrive)\" dist; mkdir bin; tar -C bin -xf dist/*.tar.gz");
     user.shell(&install, 0).await;
-    let read = |name: &str| fs::read(user.file("dist").join(name)).expect("dist.sh wrote the file");
+    let read = |name: &str| fs::read(user.path("dist").join(name)).expect("dist.sh wrote the file");
     let manifest: Value = serde_saphyr::from_slice(&read("redrive.yaml")).expect("the manifest is YAML");
     let platform = &manifest["spec"]["platforms"][0];
     let archive = platform["uri"].as_str().and_then(|uri| uri.rsplit('/').next()).expect("the URI names the archive");
@@ -41,7 +41,7 @@ async fn usage_errors_name_the_cause_and_exit_with_1() {
         ("rate x 0", "1..=1000000"),
     ];
     for (args, cause) in cases {
-        User::without_cluster().reads(args, 1, &[cause]).await;
+        User::without_cluster().expect_output(args, 1, &[cause]).await;
     }
 }
 
@@ -56,12 +56,12 @@ kubectl label deployment redrive app.kubernetes.io/name=redrive"#;
 
 #[tokio::test]
 async fn missing_or_old_install_fails_instead_of_dropping_a_filter() {
-    let cluster = Cluster::bare().await;
+    let cluster = Cluster::without_crds().await;
     let user = User::without_cluster();
     let repo = env!("CARGO_MANIFEST_DIR");
-    user.write("config", &cluster.kubeconfig_by_way_of(cluster.port()));
+    user.write("config", &cluster.kubeconfig_for_port(cluster.port()));
     for args in ["", "show orders", "version"] {
-        user.reads(args, 1, &["Redrive is not installed"]).await;
+        user.expect_output(args, 1, &["Redrive is not installed"]).await;
     }
     user.shell(&format!("kubectl create -f '{repo}/crds'{DOWNGRADE}"), 0).await;
     user.shell(&format!("kubectl create -f '{repo}/manifests/examples/sharegroupdlq.yaml'"), 0).await;
@@ -69,8 +69,8 @@ async fn missing_or_old_install_fails_instead_of_dropping_a_filter() {
         |output: &String| contains_phrase(output, "DLQReplay.spec.selection.payloadContains is missing");
     let versions = until("the old CRD to be reported", || user.run("version || true", 0), reports_old_crd).await;
     assert_contains(&versions, &["0.0.9", "differs from the plugin version"]);
-    user.reads("replay orders -n shop --contains EUR --yes", 1, &["too old"]).await;
-    user.reads("-A", 0, &["NAMESPACE QUEUE", "shop orders", "kubectl redrive show orders -n shop"]).await;
-    user.reads("show orders", 1, &["add -n shop"]).await;
+    user.expect_output("replay orders -n shop --contains EUR --yes", 1, &["too old"]).await;
+    user.expect_output("-A", 0, &["NAMESPACE QUEUE", "shop orders", "kubectl redrive show orders -n shop"]).await;
+    user.expect_output("show orders", 1, &["add -n shop"]).await;
     assert_eq!(user.run("__complete -nshop show o", 0).await, "orders\n:4\n");
 }

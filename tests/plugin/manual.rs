@@ -1,7 +1,7 @@
 //! Runs the kubectl commands in the README and the documentation exactly as they are written.
 
 use super::user::User;
-use crate::support::{Story, accept};
+use crate::support::{Scenario, accept};
 
 /// The pages whose kubectl commands run here, in this order. See tests/docs/commands.rs for all other commands.
 pub const PAGES: [&str; 6] = [
@@ -24,41 +24,41 @@ pub fn code_blocks<'p>(page: &'p str, language: &'p str) -> impl Iterator<Item =
 }
 
 /// Sets up a queue with 12 dead letters, a working consumer, and a user who has the example manifests.
-async fn set_up_incident(name: &str) -> (Story, User) {
-    let story = Story::with_one_partition(name, 12).await;
-    let user = User::of(name).await;
-    story.start_consumer(accept()).await;
-    std::fs::create_dir_all(user.file("manifests/examples")).expect("the directory is created");
+async fn set_up_incident(name: &str) -> (Scenario, User) {
+    let scenario = Scenario::with_one_partition(name, 12).await;
+    let user = User::in_namespace(name).await;
+    scenario.start_consumer(accept()).await;
+    std::fs::create_dir_all(user.path("manifests/examples")).expect("the directory is created");
     for example in ["manifests/examples/preview.yaml", "manifests/examples/query.yaml"] {
         user.write(example, &read_renamed(example, name));
     }
-    (story, user)
+    (scenario, user)
 }
 
 #[tokio::test]
 async fn readme_commands_resolve_an_incident() {
-    let (story, user) = set_up_incident("readme").await;
-    let readme = read_renamed("README.md", "readme").replace("kafka.readme.svc:9092", &story.kafka.proxied());
+    let (scenario, user) = set_up_incident("readme").await;
+    let readme = read_renamed("README.md", "readme").replace("kafka.readme.svc:9092", &scenario.kafka.proxied());
     user.write("queue.yaml", code_blocks(&readme, "yaml").next().expect("the README declares a queue"));
     user.shell("kubectl apply -f queue.yaml", 0).await;
-    story.clients.stop_share_consumer("readme").await;
+    scenario.clients.stop_share_consumer("readme").await;
     for block in code_blocks(&readme, "sh") {
         let mut terminal = user.on_terminal(block);
         if block.contains("redrive replay") {
             terminal.wait_for("[y/N]").await;
-            story.start_consumer(accept()).await;
+            scenario.start_consumer(accept()).await;
             terminal.press("y\n");
         }
         terminal.wait_for_exit(0).await;
     }
-    assert_eq!(story.clients.read("readme", "read_committed").await.len(), 24);
+    assert_eq!(scenario.clients.read("readme", "read_committed").await.len(), 24);
 }
 
 #[tokio::test]
 async fn documented_kubectl_commands_succeed() {
-    let (story, user) = set_up_incident("pages").await;
+    let (scenario, user) = set_up_incident("pages").await;
     user.shell("kubectl apply -f manifests/examples/preview.yaml", 0).await;
-    let token = story.previewed("pages-first").await.token;
+    let token = scenario.until_previewed("pages-first").await.token;
     let text = PAGES.map(|path| read_renamed(path, "pages")).concat();
     let text = text.replace("pv1-...", &token).replace("|\n  xargs", "| xargs").replace(" --watch", "");
     let lines = code_blocks(&text, "").chain(code_blocks(&text, "sh")).flat_map(str::lines);
@@ -76,5 +76,5 @@ async fn documented_kubectl_commands_succeed() {
     for command in real_runs {
         user.shell(command, 0).await;
     }
-    assert_eq!(story.replayed("pages", "pages-first", "read_committed").await.len(), 12);
+    assert_eq!(scenario.replayed("pages", "pages-first", "read_committed").await.len(), 12);
 }

@@ -1,7 +1,7 @@
 use super::manual::code_blocks;
 use super::user::{CTRL_C, User, assert_contains, contains_phrase, suggested_command};
 use crate::queue::World;
-use crate::support::{Cluster, Operator, Story, accept, base64, forged, reject, until};
+use crate::support::{Cluster, Operator, Scenario, accept, base64, forged_dead_letter, reject, until};
 use kube::ResourceExt;
 use serde_json::{Value, json};
 
@@ -9,38 +9,38 @@ use serde_json::{Value, json};
 const STALE_WARNING: &str = "No recent updates";
 
 /// Sets up a queue with `count` dead letters, and a user in its namespace.
-async fn set_up(name: &str, count: usize) -> (Story, User) {
-    (Story::with_one_partition(name, count).await, User::of(name).await)
+async fn set_up(name: &str, count: usize) -> (Scenario, User) {
+    (Scenario::with_one_partition(name, count).await, User::in_namespace(name).await)
 }
 
-async fn replay_names(story: &Story) -> Vec<String> {
-    let replays = story.replays().list(&Default::default()).await.expect("the replays are listed");
+async fn replay_names(scenario: &Scenario) -> Vec<String> {
+    let replays = scenario.replays().list(&Default::default()).await.expect("the replays are listed");
     replays.iter().map(ResourceExt::name_any).collect()
 }
 
 /// Counts how often each of the keys k0, k1, ... was replayed, as seen by an independent consumer.
-async fn times_sent(story: &Story, keys: usize) -> Vec<usize> {
-    let mut records = story.clients.read(&story.name, "read_uncommitted").await;
+async fn times_sent(scenario: &Scenario, keys: usize) -> Vec<usize> {
+    let mut records = scenario.clients.read(&scenario.name, "read_uncommitted").await;
     records.retain(|record| record.header("redrive.replay").is_some());
     (0..keys).map(|key| records.iter().filter(|record| record.key == Some(format!("k{key}").into())).count()).collect()
 }
 
 #[tokio::test]
 async fn suggested_commands_resolve_an_incident() {
-    let (story, user) = set_up("kr-incident", 40).await;
-    story.start_consumer(reject()).await;
+    let (scenario, user) = set_up("kr-incident", 40).await;
+    scenario.start_consumer(reject()).await;
     let mut terminal = user.run_on_terminal("replay kr-incident --first-step 1 --reason 'a guess'");
     terminal.wait_for("Send 40 messages to kr-incident? [y/N]").await;
     terminal.press("y\n");
     let stopped = terminal.wait_for_exit(2).await;
     assert_contains(&stopped, &["Stopped: 1 of 1 message returned. Not sent: 39. 0@40 rejected"]);
     assert!(terminal.raw_output().contains("\x1b[31mStopped"));
-    user.reads(suggested_command(&stopped, "message"), 0, &["\"a guess\"). It returned.", "Key: k0"]).await;
+    user.expect_output(suggested_command(&stopped, "message"), 0, &["\"a guess\"). It returned.", "Key: k0"]).await;
     let mut plain = user.on_terminal("NO_COLOR=1 kubectl redrive status kr-incident");
     plain.wait_for_exit(2).await;
     assert!(!plain.raw_output().contains('\x1b'));
 
-    story.clients.change_rules(&story.name, accept()).await;
+    scenario.clients.change_rules(&scenario.name, accept()).await;
     let mut terminal =
         user.run_on_terminal(&format!("{} --first-step 10 --reason fixed", suggested_command(&stopped, "rest")));
     terminal.wait_for("Send 40 messages to kr-incident? [y/N]").await;
@@ -49,93 +49,94 @@ async fn suggested_commands_resolve_an_incident() {
     let progress: Vec<_> = screen.lines().skip_while(|line| !line.ends_with("[y/N] yes")).skip(3).collect();
     let steps = ["  10   ██████████   done", "  20   ██████████   done", "  10   ██████████   done"];
     assert_eq!(progress, [&steps[..], &["Done: 40 messages. None returned."]].concat());
-    assert_eq!(times_sent(&story, 40).await, [vec![2], vec![1; 39]].concat());
+    assert_eq!(times_sent(&scenario, 40).await, [vec![2], vec![1; 39]].concat());
 
     user.shell("kubectl delete dlqreplays --all", 0).await;
-    user.reads("log", 0, &["all 40 done fixed", "stopped, 1 returned a guess"]).await;
+    user.expect_output("log", 0, &["all 40 done fixed", "stopped, 1 returned a guess"]).await;
 }
 
 #[tokio::test]
 async fn replay_does_not_depend_on_an_identical_earlier_preview() {
-    let (story, user) = set_up("kr-twin", 4).await;
-    story.create_replay("earlier", json!({})).await;
-    story.previewed("earlier").await;
-    story.start_consumer(reject()).await;
+    let (scenario, user) = set_up("kr-twin", 4).await;
+    scenario.create_replay("earlier", json!({})).await;
+    scenario.until_previewed("earlier").await;
+    scenario.start_consumer(reject()).await;
     let stopped = user.run("replay kr-twin --first-step 1 --yes", 2).await;
     assert_contains(&stopped, &["0@4 rejected"]);
-    user.reads("message kr-twin 0@0", 0, &["If it returned, it has a newer dead letter."]).await;
+    user.expect_output("message kr-twin 0@0", 0, &["If it returned, it has a newer dead letter."]).await;
     user.shell("kubectl delete dlqreplay earlier", 0).await;
-    story.clients.change_rules(&story.name, accept()).await;
-    user.reads(&format!("{} --yes", suggested_command(&stopped, "rest")), 0, &["Done: 4 messages."]).await;
+    scenario.clients.change_rules(&scenario.name, accept()).await;
+    user.expect_output(&format!("{} --yes", suggested_command(&stopped, "rest")), 0, &["Done: 4 messages."]).await;
 }
 
 #[tokio::test]
 async fn returned_message_is_shown_by_its_offset_in_this_queue() {
-    let (story, user) = set_up("kr-named", 3).await;
-    story.start_consumer(reject()).await;
-    story.create_replay("quoted", json!({"selection": {"limit": 1}})).await;
-    let token = story.previewed("quoted").await.token;
-    story.create_replay("quoting", json!({"action": "Replay", "previewToken": token})).await;
-    user.reads("status quoting --watch", 2, &["0@3 rejected"]).await;
+    let (scenario, user) = set_up("kr-named", 3).await;
+    scenario.start_consumer(reject()).await;
+    scenario.create_replay("quoted", json!({"selection": {"limit": 1}})).await;
+    let token = scenario.until_previewed("quoted").await.token;
+    scenario.create_replay("quoting", json!({"action": "Replay", "previewToken": token})).await;
+    user.expect_output("status quoting --watch", 2, &["0@3 rejected"]).await;
 
     // Another group rejects message 0@2, which becomes the first dead letter in that group's queue.
     let other = "kr-named-other";
-    story.clients.create_topic(other, 1, json!({})).await;
-    let world = World { client: Cluster::shared().await.client().await, namespace: story.namespace.clone() };
+    scenario.clients.create_topic(other, 1, json!({})).await;
+    let world = World { client: Cluster::shared().await.client().await, namespace: scenario.namespace.clone() };
     let spec = json!({"topic": {"create": "Always"}, "groupConfig": {"share.auto.offset.reset": "earliest"}});
-    world.apply(other, &story.kafka.proxied(), spec).await;
+    world.apply(other, &scenario.kafka.proxied(), spec).await;
     world.reaches(other, "Ready").await;
-    story.clients.start_share_consumer(other, other, other, reject()).await;
+    scenario.clients.start_share_consumer(other, other, other, reject()).await;
     let offsets = json!([{"partition": 0, "ranges": "2"}]);
     let target = json!({"topic": other, "groupId": other});
-    story
+    scenario
         .create_replay("elsewhere", json!({"action": "Replay", "selection": {"offsets": offsets}, "target": target}))
         .await;
-    user.reads("status elsewhere --watch", 2, &["0@2 rejected"]).await;
-    let (_, status) = story.finished("elsewhere").await;
+    user.expect_output("status elsewhere --watch", 2, &["0@2 rejected"]).await;
+    let (_, status) = scenario.until_finished("elsewhere").await;
     assert_eq!((status.returned[0].dead_letter_offset, status.returned[0].in_same_queue), (0, Some(false)));
 }
 
 #[tokio::test]
 async fn rest_sends_only_the_remaining_messages_once() {
-    let (story, user) = set_up("kr-rest", 80).await;
+    let (scenario, user) = set_up("kr-rest", 80).await;
     // More messages return than the status can list. The consumer starts only after the whole step is sent.
     user.run("replay kr-rest --limit 70 --include-replayed --first-step 60 --yes --no-wait", 0).await;
-    let first = replay_names(&story).await.remove(0);
-    story.until_sent(&first, 60).await;
-    user.reads(&format!("rest {first} --yes"), 1, &["is not a finished replay"]).await;
-    story.reject_until(140).await;
+    let first = replay_names(&scenario).await.remove(0);
+    scenario.until_sent(&first, 60).await;
+    user.expect_output(&format!("rest {first} --yes"), 1, &["is not a finished replay"]).await;
+    scenario.reject_until(140).await;
     user.run("status kr-rest --watch", 2).await;
-    story.start_consumer(accept()).await;
-    user.reads(&format!("rest {first} --yes"), 0, &["Done: 70 messages."]).await;
+    scenario.start_consumer(accept()).await;
+    user.expect_output(&format!("rest {first} --yes"), 0, &["Done: 70 messages."]).await;
     user.run(&format!("rest {first} --yes"), 0).await;
-    user.reads("rest kr-rest --yes", 0, &["has no remaining messages"]).await;
-    assert_eq!(times_sent(&story, 80).await, [vec![2; 60], vec![1; 10], vec![0; 10]].concat());
+    user.expect_output("rest kr-rest --yes", 0, &["has no remaining messages"]).await;
+    assert_eq!(times_sent(&scenario, 80).await, [vec![2; 60], vec![1; 10], vec![0; 10]].concat());
 }
 
 #[tokio::test]
 async fn rest_of_blocked_replay_keeps_target_and_skips_newer_messages() {
-    let (story, user) = set_up("kr-blocked", 4).await;
+    let (scenario, user) = set_up("kr-blocked", 4).await;
     let args = "kr-blocked --to kr-scratch --strategy all-at-once";
-    user.reads(&format!("replay {args} --yes"), 4, &["Blocked:", "kr-scratch"]).await;
+    user.expect_output(&format!("replay {args} --yes"), 4, &["Blocked:", "kr-scratch"]).await;
     let mut blocked = Vec::new();
     for filter in ["--limit 1", "--message 0@3-9", ""] {
         let preview = user.run(&format!("preview {args} {filter}"), 4).await;
         blocked.push(user.json(suggested_command(&preview, "start"), 5).await["metadata"]["name"].clone());
     }
-    story.clients.produce(&story.name, 2, 1).await;
-    story.reject_until(6).await;
-    story.clients.create_topic("kr-scratch", 1, json!({})).await;
-    user.reads(&format!("rest {} --yes", blocked[0]), 1, &["its limit may now select different messages"]).await;
+    scenario.clients.produce(&scenario.name, 2, 1).await;
+    scenario.reject_until(6).await;
+    scenario.clients.create_topic("kr-scratch", 1, json!({})).await;
+    user.expect_output(&format!("rest {} --yes", blocked[0]), 1, &["its limit may now select different messages"])
+        .await;
     for (name, sent) in [(&blocked[1], 1), (&blocked[2], 4)] {
         user.run(&format!("rest {name} --yes"), 0).await;
-        assert_eq!(story.clients.read("kr-scratch", "read_uncommitted").await.len(), sent);
+        assert_eq!(scenario.clients.read("kr-scratch", "read_uncommitted").await.len(), sent);
     }
 }
 
 #[tokio::test]
 async fn nothing_is_sent_without_confirmation_or_the_matching_token() {
-    let (story, user) = set_up("kr-consent", 3).await;
+    let (scenario, user) = set_up("kr-consent", 3).await;
     assert_contains(&user.shell("echo y | kubectl redrive replay kr-consent", 1).await, &["3 messages", "Add --yes"]);
     for keys in ["\n", "no\n", "\x04", CTRL_C] {
         let mut terminal = user.run_on_terminal("replay kr-consent >log");
@@ -143,25 +144,25 @@ async fn nothing_is_sent_without_confirmation_or_the_matching_token() {
         terminal.press(keys);
         assert_contains(&terminal.wait_for_exit(5).await, &["Nothing was changed."]);
     }
-    assert_eq!(replay_names(&story).await, [""; 0]);
+    assert_eq!(replay_names(&scenario).await, [""; 0]);
 
     let preview = user.run("preview kr-consent --key k1", 0).await;
-    let name = replay_names(&story).await.remove(0);
+    let name = replay_names(&scenario).await.remove(0);
     let other_token = user.json("preview kr-consent", 0).await["status"]["preview"]["token"].clone();
-    user.reads(&format!("start {name} --token {other_token}"), 1, &["token does not match"]).await;
-    story.start_consumer(accept()).await;
+    user.expect_output(&format!("start {name} --token {other_token}"), 1, &["token does not match"]).await;
+    scenario.start_consumer(accept()).await;
     let finished = user.json(&format!("{} --reason late", suggested_command(&preview, "start")), 0).await;
     assert_eq!((&finished["spec"]["reason"], finished["spec"].get("ttlSecondsAfterFinished")), (&json!("late"), None));
-    user.reads(suggested_command(&preview, "start"), 1, &["has already been started"]).await;
+    user.expect_output(suggested_command(&preview, "start"), 1, &["has already been started"]).await;
     let preview = user.run("preview kr-consent", 0).await;
     let finished = user.json(&format!("{} --dismiss", suggested_command(&preview, "start")), 0).await;
     assert_eq!(finished["status"]["progress"]["dismissed"], 2);
-    assert_eq!(times_sent(&story, 3).await, [0, 1, 0]);
+    assert_eq!(times_sent(&scenario, 3).await, [0, 1, 0]);
 }
 
 #[tokio::test]
 async fn replay_survives_ctrl_c_and_is_controlled_by_queue_name() {
-    let (story, user) = set_up("kr-steer", 30).await;
+    let (scenario, user) = set_up("kr-steer", 30).await;
     let mut terminal = user.run_on_terminal("replay kr-steer --yes --step-timeout 10m");
     terminal.wait_for("10 of 30 sent, 0 done, none returned. Group kr-steer has no consumer").await;
     terminal.press(CTRL_C);
@@ -169,17 +170,17 @@ async fn replay_survives_ctrl_c_and_is_controlled_by_queue_name() {
     let piped = user.run(&format!("{} --timeout 1s", suggested_command(&screen, "status")), 3).await;
     assert!(screen.contains('░') && !piped.contains(['░', '\x1b']));
     assert_contains(&piped, &["Still running."]);
-    user.reads("pause kr-steer", 0, &["is paused: 10 of 30 sent"]).await;
+    user.expect_output("pause kr-steer", 0, &["is paused: 10 of 30 sent"]).await;
     assert_eq!(user.json("rate kr-steer 7", 0).await["spec"]["messagesPerSecond"], 7);
     assert_eq!(user.json("pace kr-steer 8", 0).await["spec"]["messagesPerSecond"], 8, "pace is an alias of rate");
     user.run(suggested_command(&user.run("status kr-steer --watch", 4).await, "resume"), 0).await;
-    let name = replay_names(&story).await.remove(0);
+    let name = replay_names(&scenario).await.remove(0);
     assert_eq!(user.run("__complete cancel ''", 0).await, format!("{name}\n:4\n"));
 
-    story.create_replay("second", json!({"action": "Replay", "suspend": true})).await;
-    user.reads("cancel kr-steer", 1, &["Specify one", "second", &name]).await;
+    scenario.create_replay("second", json!({"action": "Replay", "suspend": true})).await;
+    user.expect_output("cancel kr-steer", 1, &["Specify one", "second", &name]).await;
     assert_eq!(user.json("cancel second", 0).await["spec"]["cancel"], true);
-    user.reads("pause second", 1, &["has already ended"]).await;
+    user.expect_output("pause second", 1, &["has already ended"]).await;
 
     let mut terminal = user.run_on_terminal("status kr-steer -w");
     terminal.wait_for("Ctrl-C leaves it running.").await;
@@ -189,105 +190,105 @@ async fn replay_survives_ctrl_c_and_is_controlled_by_queue_name() {
 
 #[tokio::test]
 async fn commands_report_that_the_operator_is_down() {
-    let (story, user) = set_up("kr-down", 3).await;
-    story.create_replay("running", json!({"action": "Replay", "selection": {"limit": 1}})).await;
-    story.until_sent("running", 1).await;
-    story.operator.kill();
+    let (scenario, user) = set_up("kr-down", 3).await;
+    scenario.create_replay("running", json!({"action": "Replay", "selection": {"limit": 1}})).await;
+    scenario.until_sent("running", 1).await;
+    scenario.operator.kill();
     let mut terminal = user.run_on_terminal("replay kr-down --yes");
     terminal.wait_for("Preparing the preview.").await;
     terminal.press(CTRL_C);
     assert_contains(&terminal.wait_for_exit(5).await, &["Nothing was changed."]);
-    story.patch_replay("running", json!({"suspend": true})).await;
+    scenario.patch_replay("running", json!({"suspend": true})).await;
     assert!(!contains_phrase(&user.run("status running", 3).await, "Still running"));
     let operator_down = ["The operator is not responding.", "kubectl get pods"];
     tokio::join!(
-        user.reads("", 0, &["kr-down"]),
-        user.reads("messages kr-down", 1, &operator_down),
-        user.reads("replay kr-down --yes", 1, &operator_down),
-        user.reads("check", 1, &operator_down),
-        user.reads("pause running", 3, &["has not confirmed it"]),
+        user.expect_output("", 0, &["kr-down"]),
+        user.expect_output("messages kr-down", 1, &operator_down),
+        user.expect_output("replay kr-down --yes", 1, &operator_down),
+        user.expect_output("check", 1, &operator_down),
+        user.expect_output("pause running", 3, &["has not confirmed it"]),
     );
     let status = user.run("status running", 3).await;
     assert!(!contains_phrase(&status, "Still running"), "{status}");
     assert_contains(&status, &[STALE_WARNING, "pause request is saved, but the operator has not confirmed it"]);
     let watched = user.run("status running --watch --timeout 1s", 3).await;
     assert_eq!(watched.matches(STALE_WARNING).count(), 2, "expected a warning at the start and at the end: {watched}");
-    user.reads("", 0, &[&format!("The replay of kr-down/kr-down: {STALE_WARNING}")]).await;
-    assert_eq!(replay_names(&story).await, ["running"]);
+    user.expect_output("", 0, &[&format!("The replay of kr-down/kr-down: {STALE_WARNING}")]).await;
+    assert_eq!(replay_names(&scenario).await, ["running"]);
 }
 
 #[tokio::test]
 async fn reference_page_commands_work_in_order() {
-    let (story, user) = set_up("kr-manual", 200).await;
-    story.start_consumer(accept()).await;
+    let (scenario, user) = set_up("kr-manual", 200).await;
+    scenario.start_consumer(accept()).await;
     let page = include_str!("../../docs/reference/kubectl-redrive.md").replace("payments", "kr-manual");
     for block in code_blocks(&page, "sh") {
         let mut terminal = user.on_terminal(block);
         terminal.press("y\n");
         terminal.wait_for_exit(0).await;
     }
-    assert_eq!(times_sent(&story, 200).await, [vec![1; 3], vec![0], vec![1; 196]].concat());
+    assert_eq!(times_sent(&scenario, 200).await, [vec![1; 3], vec![0], vec![1; 196]].concat());
 }
 
 #[tokio::test]
 async fn queue_name_never_resolves_to_an_idle_replay_or_a_dismissal() {
-    let (story, user) = set_up("kr-names", 30).await;
-    story.create_replay("kr-names", json!({})).await;
-    story.create_replay("running", json!({"action": "Replay"})).await;
-    story.until_sent("running", 10).await;
-    user.reads("cancel kr-names", 1, &["Specify the running replay: running"]).await;
+    let (scenario, user) = set_up("kr-names", 30).await;
+    scenario.create_replay("kr-names", json!({})).await;
+    scenario.create_replay("running", json!({"action": "Replay"})).await;
+    scenario.until_sent("running", 10).await;
+    user.expect_output("cancel kr-names", 1, &["Specify the running replay: running"]).await;
     user.shell("kubectl delete dlqreplay kr-names", 0).await;
     user.run("cancel kr-names", 0).await;
     user.run("dismiss kr-names --message 0@29 --yes", 0).await;
-    story.start_consumer(accept()).await;
-    user.reads("rest kr-names --yes", 0, &["Done: 19 messages."]).await;
+    scenario.start_consumer(accept()).await;
+    user.expect_output("rest kr-names --yes", 0, &["Done: 19 messages."]).await;
 }
 
 #[tokio::test]
 async fn rest_works_for_replay_canceled_before_first_ledger_entry() {
-    let (story, user) = set_up("kr-early", 5).await;
-    story.start_consumer(accept()).await;
-    story.create_replay("other", json!({"action": "Replay", "selection": {"limit": 1}})).await;
-    let owner = story.finished("other").await.1.owner.expect("the replay has an owner");
-    story.create_replay("early", json!({})).await;
-    story.previewed("early").await;
-    story.patch_replay("early", json!({"action": "Replay", "cancel": true})).await;
-    story.finished("early").await;
+    let (scenario, user) = set_up("kr-early", 5).await;
+    scenario.start_consumer(accept()).await;
+    scenario.create_replay("other", json!({"action": "Replay", "selection": {"limit": 1}})).await;
+    let owner = scenario.until_finished("other").await.1.owner.expect("the replay has an owner");
+    scenario.create_replay("early", json!({})).await;
+    scenario.until_previewed("early").await;
+    scenario.patch_replay("early", json!({"action": "Replay", "cancel": true})).await;
+    scenario.until_finished("early").await;
     // The window between setting the owner and writing the first ledger entry is too short to hit, so it is simulated.
     let set_owner = kube::api::Patch::Merge(json!({"status": {"owner": owner}}));
-    story.replays().patch_status("early", &Default::default(), &set_owner).await.expect("the status is patched");
+    scenario.replays().patch_status("early", &Default::default(), &set_owner).await.expect("the status is patched");
     user.run("rest early --yes", 0).await;
-    assert_eq!(times_sent(&story, 5).await, [1; 5]);
+    assert_eq!(times_sent(&scenario, 5).await, [1; 5]);
 }
 
 #[tokio::test]
 async fn blocked_preview_suggests_only_remedies_that_work() {
-    let (story, user) = set_up("kr-advice", 1).await;
+    let (scenario, user) = set_up("kr-advice", 1).await;
     let preview = user.run("preview kr-advice --to dlq.kr-advice", 4).await;
     assert_contains(&preview, &["dlq.kr-advice is a dead-letter topic"]);
     assert!(!preview.contains("--token"), "{preview}");
 
-    story.clients.produce(&story.name, 1, 1).await;
-    let mut dead_letter = forged(&story.name, &story.name, 0, 1, json!({}));
+    scenario.clients.produce(&scenario.name, 1, 1).await;
+    let mut dead_letter = forged_dead_letter(&scenario.name, &scenario.name, 0, 1, json!({}));
     dead_letter["headers"][4] = json!(["__dlq.errors.message", base64(&"x".repeat(5000))]);
-    story.clients.ask("produce", json!({"topic": story.dead_letter_topic(), "records": [dead_letter]})).await;
-    story.clients.create_topic("kr-advice-to", 1, json!({})).await;
+    scenario.clients.request("produce", json!({"topic": scenario.dead_letter_topic(), "records": [dead_letter]})).await;
+    scenario.clients.create_topic("kr-advice-to", 1, json!({})).await;
     let replay = "replay kr-advice --to kr-advice-to --strategy all-at-once --yes";
-    user.reads(replay, 4, &["--error-headers drop"]).await;
+    user.expect_output(replay, 4, &["--error-headers drop"]).await;
     user.run(&format!("{replay} --error-headers drop"), 0).await;
-    assert_eq!(story.clients.read("kr-advice-to", "read_committed").await.len(), 2);
+    assert_eq!(scenario.clients.read("kr-advice-to", "read_committed").await.len(), 2);
 }
 
 #[tokio::test]
 async fn preview_warns_that_the_queue_is_not_ready() {
     const WARNING: &str = "kr-unready is not ready. A replay waits until it is";
-    let (story, user) = set_up("kr-unready", 2).await;
+    let (scenario, user) = set_up("kr-unready", 2).await;
     assert!(!user.run("preview kr-unready", 0).await.contains("not ready"));
     let spec = json!({"spec": {"topic": {"config": {"segment.ms": "soon"}}}});
     user.shell(&format!("kubectl patch sharegroupdlq kr-unready --type merge -p '{spec}'"), 0).await;
-    story.until_dlq("Ready", "False").await;
-    user.reads("preview kr-unready", 0, &[WARNING, "segment.ms"]).await;
-    user.reads("replay kr-unready", 1, &[WARNING, "--yes"]).await;
+    scenario.until_dlq("Ready", "False").await;
+    user.expect_output("preview kr-unready", 0, &[WARNING, "segment.ms"]).await;
+    user.expect_output("replay kr-unready", 1, &[WARNING, "--yes"]).await;
     assert!(!user.run("dismiss kr-unready --yes", 0).await.contains("not ready"), "a dismissal does not wait");
 }
 
@@ -295,40 +296,46 @@ async fn preview_warns_that_the_queue_is_not_ready() {
 /// for that topic.
 #[tokio::test]
 async fn rest_keeps_source_topics_and_distinguishes_embedded_payloads() {
-    let (story, user) = set_up("kr-copies", 1).await;
-    story.clients.create_topic("kr-copies-from", 1, json!({})).await;
-    story.clients.create_topic("kr-copies-to", 1, json!({})).await;
-    let dead_letter = |i| forged(&story.name, "kr-copies-from", 0, 0, json!({"value": base64(&format!("copy{i}"))}));
+    let (scenario, user) = set_up("kr-copies", 1).await;
+    scenario.clients.create_topic("kr-copies-from", 1, json!({})).await;
+    scenario.clients.create_topic("kr-copies-to", 1, json!({})).await;
+    let dead_letter =
+        |i| forged_dead_letter(&scenario.name, "kr-copies-from", 0, 0, json!({"value": base64(&format!("copy{i}"))}));
     let records: Value = (0..100).map(dead_letter).collect();
-    story.clients.ask("produce", json!({"topic": story.dead_letter_topic(), "records": records})).await;
+    scenario.clients.request("produce", json!({"topic": scenario.dead_letter_topic(), "records": records})).await;
     let replay = "replay kr-copies --source-topic kr-copies-from --to kr-copies-to --strategy all-at-once";
     // --pace is an alias of --rate.
     user.run(&format!("{replay} --pace 1 --yes --no-wait"), 0).await;
-    let first = replay_names(&story).await.remove(0);
-    story.until_sent(&first, 1).await;
+    let first = replay_names(&scenario).await.remove(0);
+    scenario.until_sent(&first, 1).await;
     user.run(&format!("cancel {first}"), 0).await;
     user.run(&format!("rest {first} --rate 100 --yes"), 0).await;
-    let sent = story.clients.read("kr-copies-to", "read_uncommitted").await;
+    let sent = scenario.clients.read("kr-copies-to", "read_uncommitted").await;
     assert_eq!(sent.len(), 100);
 }
 
 #[tokio::test]
 async fn uncertain_messages_are_reported_until_sent_or_dismissed() {
     const NOT_RECEIVED: &str = "Consumers with read_committed did not receive them";
-    let (story, user) = set_up("kr-crash", 12).await;
-    story.apply_dlq(json!({"groupConfig": {"share.isolation.level": "read_committed"}})).await;
+    let (scenario, user) = set_up("kr-crash", 12).await;
+    scenario.apply_dlq(json!({"groupConfig": {"share.isolation.level": "read_committed"}})).await;
     let generation =
-        async || story.until_dlq("Ready", "True").await.status.and_then(|status| status.observed_generation);
+        async || scenario.until_dlq("Ready", "True").await.status.and_then(|status| status.observed_generation);
     until("the isolation level to be applied", generation, |generation| *generation == Some(2)).await;
-    story.cut_off_first_slice("cut", json!({})).await;
-    let _successor = Operator::start(&story.namespace, &[]).await;
-    assert_eq!(story.finished("cut").await.0, "Interrupted");
-    story.start_consumer(accept()).await;
-    user.reads("rest cut --yes", 0, &["interrupted while sending 10 messages", "Done: 2 messages."]).await;
-    user.reads("preview kr-crash", 0, &["No other dead letter matches", "skipped 10 uncertain dead letters"]).await;
-    user.reads("message kr-crash 0@0", 0, &["Interrupted while sending to kr-crash", "did not receive that record"])
+    scenario.crash_before_first_commit("cut", json!({})).await;
+    let _successor = Operator::start(&scenario.namespace, &[]).await;
+    assert_eq!(scenario.until_finished("cut").await.0, "Interrupted");
+    scenario.start_consumer(accept()).await;
+    user.expect_output("rest cut --yes", 0, &["interrupted while sending 10 messages", "Done: 2 messages."]).await;
+    user.expect_output("preview kr-crash", 0, &["No other dead letter matches", "skipped 10 uncertain dead letters"])
         .await;
-    user.reads("messages kr-crash", 0, &["while sending 10 messages", NOT_RECEIVED, "--message 0@0-9"]).await;
+    user.expect_output(
+        "message kr-crash 0@0",
+        0,
+        &["Interrupted while sending to kr-crash", "did not receive that record"],
+    )
+    .await;
+    user.expect_output("messages kr-crash", 0, &["while sending 10 messages", NOT_RECEIVED, "--message 0@0-9"]).await;
 
     user.run("dismiss kr-crash --include-replayed --message 0@4 --yes", 0).await;
     let queue = user.run("show kr-crash", 0).await;
@@ -337,18 +344,18 @@ async fn uncertain_messages_are_reported_until_sent_or_dismissed() {
     assert_contains(&sent, &["9 messages were in an aborted transaction", "Done: 9 messages."]);
     assert!(!sent.contains("SECOND TIME"), "{sent}");
     assert_eq!(user.json("show kr-crash", 0).await["uncertain"], Value::Null);
-    user.reads("preview kr-crash --include-replayed --message 0@0", 0, &["A SECOND TIME"]).await;
-    let committed = story.clients.read(&story.name, "read_committed").await;
+    user.expect_output("preview kr-crash --include-replayed --message 0@0", 0, &["A SECOND TIME"]).await;
+    let committed = scenario.clients.read(&scenario.name, "read_committed").await;
     assert_eq!(committed.iter().filter(|record| record.header("redrive.replay").is_some()).count(), 11);
 }
 
 #[tokio::test]
 async fn waiting_for_a_paused_replay_is_not_reported_as_stale() {
-    let (story, user) = set_up("kr-waits", 30).await;
-    story.create_replay("first", json!({"action": "Replay", "selection": {"limit": 20}})).await;
-    story.until_sent("first", 10).await;
+    let (scenario, user) = set_up("kr-waits", 30).await;
+    scenario.create_replay("first", json!({"action": "Replay", "selection": {"limit": 20}})).await;
+    scenario.until_sent("first", 10).await;
     user.run("pause first", 0).await;
-    story.create_replay("second", json!({"action": "Replay"})).await;
+    scenario.create_replay("second", json!({"action": "Replay"})).await;
     let is_waiting = |output: &String| contains_phrase(output, "waiting for another replay");
     until("the second replay to wait", || user.run("show kr-waits", 0), is_waiting).await;
     // Replacing the managed fields makes the replay look as if it was last updated long ago.
@@ -357,7 +364,7 @@ async fn waiting_for_a_paused_replay_is_not_reported_as_stale() {
     let patch = json!({"metadata": {"managedFields": [entry]}});
     let backdate = || async {
         user.shell(&format!("kubectl patch dlqreplay second --type merge -p '{patch}'"), 0).await;
-        story.replay("second").await.managed_fields().len()
+        scenario.replay("second").await.managed_fields().len()
     };
     until("the backdated entry to be the only one", backdate, |managers| *managers == 1).await;
     let status = user.run("status second", 3).await;

@@ -1,6 +1,6 @@
 //! A simulated user with a home directory, a kubeconfig and the plugin on the PATH.
 
-use crate::support::{self, Cluster, PATIENCE, until};
+use crate::support::{self, Cluster, WAIT_TIMEOUT, until};
 use rustix::pty::{self, OpenptFlags};
 use rustix::termios::{Winsize, tcsetwinsize};
 use serde_json::Value;
@@ -22,20 +22,20 @@ impl User {
     }
 
     /// Returns a cluster administrator whose context defaults to `namespace`.
-    pub async fn of(namespace: &str) -> Self {
+    pub async fn in_namespace(namespace: &str) -> Self {
         let user = Self::without_cluster();
         let cluster = Cluster::shared().await;
-        user.write("config", &cluster.kubeconfig_by_way_of(cluster.port()));
+        user.write("config", &cluster.kubeconfig_for_port(cluster.port()));
         user.shell(&format!("kubectl config set-context --current --namespace {namespace}"), 0).await;
         user
     }
 
-    pub fn file(&self, name: &str) -> PathBuf {
+    pub fn path(&self, name: &str) -> PathBuf {
         self.home.path().join(name)
     }
 
     pub fn write(&self, name: &str, text: &str) {
-        fs::write(self.file(name), text).expect("the file is written");
+        fs::write(self.path(name), text).expect("the file is written");
     }
 
     /// Builds a command that runs `script` in a new session, so that it does not inherit the test runner's terminal.
@@ -51,14 +51,14 @@ impl User {
             .kill_on_drop(true)
             .env_clear();
         command
-            .env("PATH", format!("{}:{}:{}:{path}", self.file("bin").display(), target_dir.display(), tools.display()));
-        command.env("HOME", self.home.path()).env("KUBECONFIG", self.file("config")).env("TERM", "xterm");
+            .env("PATH", format!("{}:{}:{}:{path}", self.path("bin").display(), target_dir.display(), tools.display()));
+        command.env("HOME", self.home.path()).env("KUBECONFIG", self.path("config")).env("TERM", "xterm");
         command
     }
 
     /// Runs a script, checks its exit code, and returns its stdout followed by its stderr.
     pub async fn shell(&self, script: &str, code: i32) -> String {
-        let output = timeout(PATIENCE, self.command("-w", script).stdin(Stdio::null()).output()).await;
+        let output = timeout(WAIT_TIMEOUT, self.command("-w", script).stdin(Stdio::null()).output()).await;
         let output = output.unwrap_or_else(|_| panic!("timed out: {script}")).expect("the shell starts");
         let text = String::from_utf8([output.stdout, output.stderr].concat()).expect("the output is UTF-8");
         println!("$ {script}\n{text}");
@@ -72,13 +72,13 @@ impl User {
     }
 
     /// Runs `kubectl redrive` and checks that its output contains every expected phrase.
-    pub async fn reads(&self, args: &str, code: i32, expected: &[&str]) {
+    pub async fn expect_output(&self, args: &str, code: i32, expected: &[&str]) {
         assert_contains(&self.run(args, code).await, expected);
     }
 
     pub async fn json(&self, args: &str, code: i32) -> Value {
         self.run(&format!("{args} -o json >out.json"), code).await;
-        let stdout = fs::read(self.file("out.json")).expect("stdout was saved");
+        let stdout = fs::read(self.path("out.json")).expect("stdout was saved");
         serde_json::from_slice(&stdout).expect("stdout contains only JSON")
     }
 

@@ -1,7 +1,7 @@
 //! The lifecycle of a query from creation to deletion, including validation and failures.
 
 use super::*;
-use crate::support::apply::{Objects, TAKEN};
+use crate::support::apply::{ACCEPTED, Objects};
 use crate::support::{Cluster, Kafka, Operator, until};
 use futures::future::join_all;
 use kube::api::{Patch, PatchParams};
@@ -9,13 +9,13 @@ use kube::api::{Patch, PatchParams};
 #[tokio::test]
 async fn api_server_rejects_invalid_queries() {
     let cluster = Cluster::shared().await;
-    cluster.namespace("query-api").await;
-    let objects = Objects::of::<DLQQuery>(cluster.client().await, "query-api");
+    cluster.create_namespace("query-api").await;
+    let objects = Objects::new::<DLQQuery>(cluster.client().await, "query-api");
     let base = json!({"dlqRef": {"name": "orders"}});
     let key = AnswerKey::generate().public();
     let cases = vec![
-        ("unencrypted counts", json!({"groups": {}}), TAKEN),
-        ("encrypted list", json!({"messages": {}, "answerTo": key}), TAKEN),
+        ("unencrypted counts", json!({"groups": {}}), ACCEPTED),
+        ("encrypted list", json!({"messages": {}, "answerTo": key}), ACCEPTED),
         ("no question", json!({}), "exactly one"),
         ("two questions", json!({"groups": {}, "activity": {}}), "exactly one"),
         ("unencrypted list", json!({"messages": {}}), "set answerTo"),
@@ -23,15 +23,18 @@ async fn api_server_rejects_invalid_queries() {
         ("invalid key", json!({"groups": {}, "answerTo": "abc"}), "X25519"),
         ("limit in the selection", json!({"messages": {"selection": {"limit": 1}}, "answerTo": key}), "messages.limit"),
     ];
-    objects.try_new(&base, cases).await;
+    objects.check_creates(&base, cases).await;
     let rekeyed = ("changed key", json!({"groups": {}}), json!({"answerTo": key}), "cannot change");
-    objects.try_changes(&base, vec![rekeyed]).await;
+    objects.check_updates(&base, vec![rekeyed]).await;
 }
 
 #[tokio::test]
 async fn failed_query_reports_the_cause() {
-    let story = Story::with_one_partition("query-why", 2).await;
-    story.clients.ask("deleteRecords", json!({"topic": story.dead_letter_topic(), "partition": 0, "before": 1})).await;
+    let scenario = Scenario::with_one_partition("query-why", 2).await;
+    scenario
+        .clients
+        .request("deleteRecords", json!({"topic": scenario.dead_letter_topic(), "partition": 0, "before": 1}))
+        .await;
     let reversed_range = json!({"offsets": [{"partition": 0, "ranges": "9-1"}]});
     for (spec, reason, phrase) in [
         (json!({"groups": {}, "dlqRef": {"name": "typo"}}), "DLQNotFound", "no ShareGroupDLQ typo"),
@@ -44,31 +47,31 @@ async fn failed_query_reports_the_cause() {
         (json!({"message": {"partition": 77, "offset": 0}}), "MessageNotFound", "the last partition is"),
         (json!({"sent": {"replay": "never"}}), "ReplayNotFound", "no replay never"),
     ] {
-        let mut query = new_query(&story.name, spec);
+        let mut query = new_query(&scenario.name, spec);
         query.spec.answer_to.get_or_insert(AnswerKey::generate().public());
-        let state = round_trip(&story, &query).await.state().cloned().expect("the query has a condition");
+        let state = round_trip(&scenario, &query).await.state().cloned().expect("the query has a condition");
         assert!(state.status == "False" && state.reason == reason && state.message.contains(phrase), "{state:?}");
     }
 }
 
 #[tokio::test]
 async fn fourth_query_waits_and_results_expire_after_a_minute() {
-    let story = Story::with_one_partition("query-turns", 1).await;
-    let api = queries(&story);
+    let scenario = Scenario::with_one_partition("query-turns", 1).await;
+    let api = queries(&scenario);
     let create = async || {
-        let query = new_query(&story.name, json!({"groups": {}}));
+        let query = new_query(&scenario.name, json!({"groups": {}}));
         api.create(&Default::default(), &query).await.expect("the query is created").name_any()
     };
     // Every query reads the ledger, so this open transaction blocks them all.
-    let open = json!({"topic": story.ledger(), "records": [record("k", "v", "-")], "transaction": "open", "transactionName": story.name});
-    story.clients.ask("produce", open).await;
+    let open = json!({"topic": scenario.ledger(), "records": [record("k", "v", "-")], "transaction": "open", "transactionName": scenario.name});
+    scenario.clients.request("produce", open).await;
     let names = join_all((0..4).map(|_| create())).await;
     let reasons = async || {
         let queries = api.list(&Default::default()).await.expect("the queries are listed");
         queries.iter().filter_map(|query| Some(query.state()?.reason.clone())).collect::<Vec<_>>()
     };
     assert_eq!(until("the first condition", reasons, |reasons| !reasons.is_empty()).await, ["Waiting"]);
-    story.clients.ask("endTransaction", json!({"transactionName": story.name, "commit": false})).await;
+    scenario.clients.request("endTransaction", json!({"transactionName": scenario.name, "commit": false})).await;
     let mut finished = join_all(names.iter().map(|name| wait_until_finished(&api, name))).await;
     let is_answered = |query: &DLQQuery| query.state().is_some_and(|state| state.reason == "Answered");
     assert!(finished.iter().all(is_answered), "{finished:?}");
@@ -98,11 +101,11 @@ const RBAC_WITHOUT_QUERIES: &str = "
 async fn operator_runs_without_query_crd_or_rbac_and_picks_them_up() {
     let cluster = Cluster::with_crds().await;
     let name = "query-upgrade";
-    cluster.namespace(name).await;
+    cluster.create_namespace(name).await;
     cluster.kubectl(&["delete", "crd", "dlqqueries.redrive.dev"]).await.expect("the CRD is deleted");
     let apply = async |yaml: &str| {
         cluster
-            .kubectl_with(&["-n", name, "apply", "--server-side", "-f", "-"], yaml)
+            .kubectl_with_stdin(&["-n", name, "apply", "--server-side", "-f", "-"], yaml)
             .await
             .expect("kubectl applies it")
     };

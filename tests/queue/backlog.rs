@@ -2,17 +2,17 @@
 
 use crate::plugin::user::User;
 use crate::support::proxy::{Gate, Side};
-use crate::support::{Kafka, PATIENCE, Story, accept, forged, until};
+use crate::support::{Kafka, Scenario, WAIT_TIMEOUT, accept, forged_dead_letter, until};
 use redrive::api::{Backlog, conditions};
 use redrive::kafka::admin::Admin;
 use redrive::kafka::offset_set::{OffsetSet, PartitionSets};
 use redrive::kafka::sender::Sender;
 use redrive::kafka::{TopicId, TopicPartition};
-use redrive::ledger::{Dismissed, Done, Entry, Ledger, LedgerSpec, Move, Outcome};
+use redrive::ledger::{Dismissed, Entry, Ledger, LedgerSpec, LedgerSummary, Move, Outcome};
 use serde_json::json;
 use std::time::Instant;
 
-impl Story {
+impl Scenario {
     async fn backlog(&self) -> Backlog {
         let dlq = self.dlqs().get(&self.name).await.expect("the ShareGroupDLQ");
         dlq.status.and_then(|status| status.backlog).unwrap_or_default()
@@ -26,54 +26,54 @@ impl Story {
 
 #[tokio::test]
 async fn replayed_and_dismissed_dead_letters_are_not_open() {
-    let story = Story::with_dead_letters("dlq-left", 12).await;
-    story.until_backlog(12, 12).await;
-    story.create_replay("junk", json!({"action": "Dismiss", "selection": {"limit": 5}})).await;
-    assert_eq!(story.finished("junk").await.0, "Dismissed");
-    story.until_backlog(12, 7).await;
-    story.start_consumer(accept()).await;
-    story.create_replay("some", json!({"action": "Replay", "selection": {"limit": 3}})).await;
-    assert_eq!(story.finished("some").await.0, "AllSettled");
-    story.until_backlog(12, 4).await;
-    assert_eq!(story.backlog().await.trend.last().map(|point| point.open), Some(4));
+    let scenario = Scenario::with_dead_letters("dlq-left", 12).await;
+    scenario.until_backlog(12, 12).await;
+    scenario.create_replay("junk", json!({"action": "Dismiss", "selection": {"limit": 5}})).await;
+    assert_eq!(scenario.until_finished("junk").await.0, "Dismissed");
+    scenario.until_backlog(12, 7).await;
+    scenario.start_consumer(accept()).await;
+    scenario.create_replay("some", json!({"action": "Replay", "selection": {"limit": 3}})).await;
+    assert_eq!(scenario.until_finished("some").await.0, "AllSettled");
+    scenario.until_backlog(12, 4).await;
+    assert_eq!(scenario.backlog().await.trend.last().map(|point| point.open), Some(4));
     // A restarted operator must rebuild the counts from the ledger.
-    story.operator.kill();
-    story.operator.ended().await;
-    let _second = crate::support::Operator::start(&story.namespace, &["--identity", "second"]).await;
-    story.create_replay("rest", json!({"action": "Replay"})).await;
-    assert_eq!(story.finished("rest").await.0, "AllSettled");
-    story.until_backlog(12, 0).await;
+    scenario.operator.kill();
+    scenario.operator.until_exited().await;
+    let _second = crate::support::Operator::start(&scenario.namespace, &["--identity", "second"]).await;
+    scenario.create_replay("rest", json!({"action": "Replay"})).await;
+    assert_eq!(scenario.until_finished("rest").await.0, "AllSettled");
+    scenario.until_backlog(12, 0).await;
 }
 
 #[tokio::test]
 async fn duplicate_of_replayed_dead_letter_is_not_open() {
     let name = "dlq-doubled";
-    let story = Story::with_dead_letters(name, 4).await;
-    let second = forged(name, name, 0, 0, json!({}));
-    story.clients.ask("produce", json!({"topic": story.dead_letter_topic(), "records": [&second]})).await;
-    story.start_consumer(accept()).await;
-    story.create_replay("all", json!({"action": "Replay"})).await;
-    assert_eq!(story.finished("all").await.1.progress.map(|progress| progress.sent), Some(4));
-    story.until_backlog(5, 0).await;
+    let scenario = Scenario::with_dead_letters(name, 4).await;
+    let second = forged_dead_letter(name, name, 0, 0, json!({}));
+    scenario.clients.request("produce", json!({"topic": scenario.dead_letter_topic(), "records": [&second]})).await;
+    scenario.start_consumer(accept()).await;
+    scenario.create_replay("all", json!({"action": "Replay"})).await;
+    assert_eq!(scenario.until_finished("all").await.1.progress.map(|progress| progress.sent), Some(4));
+    scenario.until_backlog(5, 0).await;
     // A duplicate that arrives after the replay stays open, because no replay has skipped it.
-    story.clients.ask("produce", json!({"topic": story.dead_letter_topic(), "records": [second]})).await;
-    story.until_backlog(6, 1).await;
-    User::of(name).await.run("dismiss dlq-doubled --include-replayed --yes", 0).await;
-    story.until_backlog(6, 0).await;
+    scenario.clients.request("produce", json!({"topic": scenario.dead_letter_topic(), "records": [second]})).await;
+    scenario.until_backlog(6, 1).await;
+    User::in_namespace(name).await.run("dismiss dlq-doubled --include-replayed --yes", 0).await;
+    scenario.until_backlog(6, 0).await;
 }
 
 #[tokio::test]
 async fn expired_dead_letters_are_not_open_or_selected() {
     let name = "dlq-retained";
-    let story =
-        Story::begin(name).await.and_dead_letters(2, json!({"topic": {"create": "Always", "partitions": 1}})).await;
-    let topic = story.dead_letter_topic();
-    let records: Vec<_> = (0..998).map(|offset| forged(name, name, 0, offset, json!({}))).collect();
-    story.clients.ask("produce", json!({"topic": topic, "records": records})).await;
-    story.clients.ask("deleteRecords", json!({"topic": topic, "partition": 0, "before": 900})).await;
-    story.until_backlog(100, 100).await;
-    story.create_replay("preview", json!({})).await;
-    let preview = story.previewed("preview").await;
+    let scenario =
+        Scenario::start(name).await.add_dead_letters(2, json!({"topic": {"create": "Always", "partitions": 1}})).await;
+    let topic = scenario.dead_letter_topic();
+    let records: Vec<_> = (0..998).map(|offset| forged_dead_letter(name, name, 0, offset, json!({}))).collect();
+    scenario.clients.request("produce", json!({"topic": topic, "records": records})).await;
+    scenario.clients.request("deleteRecords", json!({"topic": topic, "partition": 0, "before": 900})).await;
+    scenario.until_backlog(100, 100).await;
+    scenario.create_replay("preview", json!({})).await;
+    let preview = scenario.until_previewed("preview").await;
     assert_eq!((preview.messages, preview.entries), (100, 100), "{}", preview.summary);
 }
 
@@ -81,24 +81,24 @@ async fn expired_dead_letters_are_not_open_or_selected() {
 async fn dismissal_clears_expiry_warning() {
     let name = "dlq-going";
     let topic = json!({"create": "Always", "partitions": 1, "config": {"retention.ms": "3600000"}});
-    let story = Story::begin(name).await;
-    story.apply_dlq(json!({"topic": topic})).await;
-    story.until_dlq("Ready", "True").await;
+    let scenario = Scenario::start(name).await;
+    scenario.apply_dlq(json!({"topic": topic})).await;
+    scenario.until_dlq("Ready", "True").await;
     // This dead letter expires in three minutes.
     let time = jiff::Timestamp::now().as_millisecond() - 57 * 60_000;
-    let old = forged(name, name, 0, 5, json!({"timestamp": time}));
-    story.clients.ask("produce", json!({"topic": story.dead_letter_topic(), "records": [old]})).await;
-    story.clients.produce(name, 2, 2).await;
-    story.reject_until(3).await;
+    let old = forged_dead_letter(name, name, 0, 5, json!({"timestamp": time}));
+    scenario.clients.request("produce", json!({"topic": scenario.dead_letter_topic(), "records": [old]})).await;
+    scenario.clients.produce(name, 2, 2).await;
+    scenario.reject_until(3).await;
     let degraded = || async {
-        let dlq = story.dlqs().get(name).await.expect("the ShareGroupDLQ");
+        let dlq = scenario.dlqs().get(name).await.expect("the ShareGroupDLQ");
         conditions::find(dlq.conditions(), conditions::DEGRADED)
             .map(|condition| condition.reason.clone())
             .unwrap_or_default()
     };
     until("the warning", degraded, |reason| reason == "BacklogExpiresSoon").await;
-    story.create_replay("junk", json!({"action": "Dismiss", "selection": {"limit": 1}})).await;
-    assert_eq!(story.finished("junk").await.0, "Dismissed");
+    scenario.create_replay("junk", json!({"action": "Dismiss", "selection": {"limit": 1}})).await;
+    assert_eq!(scenario.until_finished("junk").await.0, "Dismissed");
     // The newer dead letters only warrant the warning that they expire before their source records.
     until("the expiry warning to clear", degraded, |reason| reason == "RetentionBelowSource").await;
 }
@@ -108,49 +108,50 @@ async fn backlog_times_follow_oldest_open_dead_letter() {
     const HOUR: i64 = 3600;
     let name = "dlq-since";
     let now = jiff::Timestamp::now().as_second();
-    let story = Story::begin(name).await;
+    let scenario = Scenario::start(name).await;
     let topic = json!({"create": "Always", "partitions": 1, "config": {"retention.ms": 24 * HOUR * 1000}});
-    story.apply_dlq(json!({"topic": topic})).await;
-    story.until_dlq("Ready", "True").await;
-    let old = [5, 3, 0].map(|hours| forged(name, name, 0, hours, json!({"timestamp": (now - hours * HOUR) * 1000})));
-    story.clients.ask("produce", json!({"topic": story.dead_letter_topic(), "records": old})).await;
+    scenario.apply_dlq(json!({"topic": topic})).await;
+    scenario.until_dlq("Ready", "True").await;
+    let old = [5, 3, 0]
+        .map(|hours| forged_dead_letter(name, name, 0, hours, json!({"timestamp": (now - hours * HOUR) * 1000})));
+    scenario.clients.request("produce", json!({"topic": scenario.dead_letter_topic(), "records": old})).await;
     let hours = |time: Option<redrive::api::Time>| time.map(|time| (time.0.as_second() - now) / HOUR);
     let times = async || {
-        let backlog = story.backlog().await;
+        let backlog = scenario.backlog().await;
         (hours(backlog.oldest_open_time), hours(backlog.expiry_time), backlog.last_hour)
     };
     until("the oldest dead letter's times", times, |times| *times == (Some(-5), Some(19), Some(1))).await;
-    story.create_replay("one", json!({"action": "Dismiss", "selection": {"limit": 1}})).await;
+    scenario.create_replay("one", json!({"action": "Dismiss", "selection": {"limit": 1}})).await;
     until("the next dead letter's times", times, |times| *times == (Some(-3), Some(21), Some(1))).await;
-    story.create_replay("rest", json!({"action": "Dismiss"})).await;
+    scenario.create_replay("rest", json!({"action": "Dismiss"})).await;
     until("the times to clear", times, |times| *times == (None, None, Some(1))).await;
 }
 
 #[tokio::test]
 async fn timestamp_lookup_timeout_only_drops_backlog_times() {
     const LIST_OFFSETS: i16 = 2;
-    let story = Story::with_one_partition("dlq-late-times", 2).await;
-    until("the times", || story.backlog(), |backlog| backlog.oldest_time.is_some()).await;
+    let scenario = Scenario::with_one_partition("dlq-late-times", 2).await;
+    until("the times", || scenario.backlog(), |backlog| backlog.oldest_time.is_some()).await;
     // Only the lookup of timestamp 0 contains eight zero bytes in a row.
-    let contains = vec![story.dead_letter_topic(), "\0".repeat(8)];
+    let contains = vec![scenario.dead_letter_topic(), "\0".repeat(8)];
     let gate = Gate { api: LIST_OFFSETS, contains, nth: 1, side: Side::Request };
     // Each gate holds one request and hides it from the later gates.
-    let held: Vec<_> = (0..50).map(|_| story.kafka.proxy.hold(gate.clone())).collect();
-    let untimed = until("no times", || story.backlog(), |backlog| backlog.oldest_time.is_none()).await;
+    let held: Vec<_> = (0..50).map(|_| scenario.kafka.proxy.hold(gate.clone())).collect();
+    let untimed = until("no times", || scenario.backlog(), |backlog| backlog.oldest_time.is_none()).await;
     assert_eq!((untimed.not_replayed, untimed.last_hour), (Some(2), None));
-    let page = story.operator.get("/metrics").await.expect("the metrics page");
+    let page = scenario.operator.get("/metrics").await.expect("the metrics page");
     assert!(page.contains(r#"redrive_errors_total{controller="sharegroupdlq",kind="SearchByTime"}"#), "{page}");
     drop(held);
-    until("the times again", || story.backlog(), |backlog| backlog.last_hour == Some(2)).await;
-    assert_eq!(story.events("KafkaUnreachable").await, [""; 0]);
+    until("the times again", || scenario.backlog(), |backlog| backlog.last_hour == Some(2)).await;
+    assert_eq!(scenario.events("KafkaUnreachable").await, [""; 0]);
 }
 
 fn sent(step: u32, offsets: std::ops::Range<i64>) -> Entry {
     let partition = TopicPartition::new("orders", 0);
     let set = || OffsetSet::from_iter(offsets.clone());
     let moved = Move {
-        letter_partition: 1,
-        letters: set(),
+        dlq_partition: 1,
+        dlq_offsets: set(),
         source: partition.clone(),
         source_id: TopicId::from_u128(1),
         source_offsets: set(),
@@ -171,16 +172,16 @@ async fn ledger_index_reads_incrementally() {
     let first_dlq = TopicId::from_u128(2);
     let second_dlq = TopicId::from_u128(3);
     let write = async |dlq: TopicId, entries: &[Entry]| {
-        let sender = Sender::own(&settings, &format!("read-on.{dlq}")).await.expect("a sender");
+        let sender = Sender::take_over(&settings, &format!("read-on.{dlq}")).await.expect("a sender");
         let records = entries.iter().map(|entry| entry.outgoing(&ledger, dlq)).collect();
         sender.transact(records, |_| Vec::new()).await.expect("they are written");
     };
-    let mut done = Done::default();
+    let mut done = LedgerSummary::default();
     // Transaction markers are written after the commit returns, so records may only show up in a later poll.
     let mut read_more = async |expected: usize| {
         let mut read = 0;
         let started = Instant::now();
-        while read < expected && started.elapsed() < PATIENCE {
+        while read < expected && started.elapsed() < WAIT_TIMEOUT {
             read += done.catch_up(&ledger, &admin, &settings).await.expect("the ledger is read");
         }
         read += done.catch_up(&ledger, &admin, &settings).await.expect("the ledger is read");
@@ -190,12 +191,12 @@ async fn ledger_index_reads_incrementally() {
     write(first_dlq, &[sent(1, 0..10), sent(2, 20..25)]).await;
     read_more(2).await;
     let gone = PartitionSets::from([(0, OffsetSet::from_iter(7..9))]);
-    write(second_dlq, &[Entry::Dismissed(Dismissed { uid: "b".into(), number: 0, letters: vec![], gone, at: 1 })])
+    write(second_dlq, &[Entry::Dismissed(Dismissed { uid: "b".into(), number: 0, dismissals: vec![], gone, at: 1 })])
         .await;
     write(first_dlq, &[sent(3, 25..30)]).await;
     read_more(2).await;
     let ranges =
-        |dlq, partition| done.of(dlq).and_then(|partitions| partitions.get(&partition)).map(OffsetSet::to_ranges);
+        |dlq, partition| done.closed(dlq).and_then(|partitions| partitions.get(&partition)).map(OffsetSet::to_ranges);
     assert_eq!(ranges(first_dlq, 1).as_deref(), Some("0-9,20-29"));
     assert_eq!((ranges(second_dlq, 0).as_deref(), ranges(second_dlq, 1)), (Some("7-8"), None));
 }

@@ -1,14 +1,14 @@
 //! How broker settings and broker outages affect a ShareGroupDLQ.
 
-use super::world::{Ask, World, condition, ready, spare_broker};
-use crate::support::{Kafka, Operator, Options, Story, reject, until};
+use super::world::{KafkaAdmin, World, condition, ready, spare_broker};
+use crate::support::{Kafka, KafkaOptions, Operator, Scenario, reject, until};
 use redrive::api::{ShareGroupDLQ, conditions};
 use redrive::kafka::admin::Admin;
 use serde_json::json;
 
 #[tokio::test]
 async fn low_share_version_blocks_until_upgrade() {
-    let kafka = Kafka::start(Options { share_version: 1, ..Options::default() }).await;
+    let kafka = Kafka::start(KafkaOptions { share_version: 1, ..KafkaOptions::default() }).await;
     let world = World::new("dlq-version").await;
     let clients = kafka.clients();
     let _operator = world.operator("a").await;
@@ -17,7 +17,7 @@ async fn low_share_version_blocks_until_upgrade() {
     assert!(ready(&object).is_some_and(|(_, message)| message.contains("upgrade --feature share.version=2")));
     assert_eq!(clients.topic("dlq.version").await, None);
 
-    clients.ask("updateFeature", json!({"feature": "share.version", "level": 2})).await;
+    clients.request("updateFeature", json!({"feature": "share.version", "level": 2})).await;
     let object = world.reaches("version", "Ready").await;
     assert!(condition(&object, conditions::SUPPORTED).is_some_and(|(status, ..)| status == "True"));
 }
@@ -97,29 +97,29 @@ async fn topic_recreated_by_broker_is_adopted_and_repaired() {
     let name = "dlq-remade";
     let topic = "dlq.dlq-remade";
     let properties = "errors.deadletterqueue.auto.create.topics.enable=true\n".into();
-    let kafka = Kafka::own(Options { properties, ..Options::default() }).await;
-    let story = Story::begin_on(kafka, name).await;
+    let kafka = Kafka::dedicated(KafkaOptions { properties, ..KafkaOptions::default() }).await;
+    let scenario = Scenario::start_on(kafka, name).await;
     let admin = Admin::connect(&kafka.settings());
-    story.apply_dlq(json!({"topic": {"partitions": 3, "config": {"retention.ms": -1}}})).await;
-    story.until_dlq("Ready", "True").await;
+    scenario.apply_dlq(json!({"topic": {"partitions": 3, "config": {"retention.ms": -1}}})).await;
+    scenario.until_dlq("Ready", "True").await;
     // Stop the operator, so that the broker recreates the topic first.
-    story.operator.terminate();
-    story.operator.ended().await;
-    story.clients.ask("deleteTopic", json!({"topic": topic})).await;
-    let partitions = async || story.clients.topic(topic).await.and_then(|topic| topic["partitions"].as_u64());
+    scenario.operator.terminate();
+    scenario.operator.until_exited().await;
+    scenario.clients.request("deleteTopic", json!({"topic": topic})).await;
+    let partitions = async || scenario.clients.topic(topic).await.and_then(|topic| topic["partitions"].as_u64());
     until("the topic to be gone", partitions, Option::is_none).await;
     assert_eq!(redrive::queue::loss::dead_letter_losses(&admin, name).await.expect("a response"), []);
-    story.clients.produce(name, 2, 2).await;
-    story.start_consumer(reject()).await;
+    scenario.clients.produce(name, 2, 2).await;
+    scenario.start_consumer(reject()).await;
     until("the broker's topic", partitions, |count| *count == Some(1)).await;
 
     let _operator = Operator::start(name, &[]).await;
     until("its partitions", partitions, |count| *count == Some(3)).await;
     until(
         "its retention",
-        || story.clients.config("TOPIC", topic, "retention.ms"),
+        || scenario.clients.config("TOPIC", topic, "retention.ms"),
         |value| value.as_deref() == Some("-1"),
     )
     .await;
-    until("the dead letters", || story.dead_letters(), |dead_letters| dead_letters.len() == 2).await;
+    until("the dead letters", || scenario.dead_letters(), |dead_letters| dead_letters.len() == 2).await;
 }

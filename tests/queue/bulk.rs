@@ -1,7 +1,7 @@
 //! With many objects on one Kafka cluster, requests are batched and idle objects cause no writes.
 
-use super::world::{Ask, DLQ_ENABLED, TOPIC_NAME, World, ready};
-use crate::support::{ApiGate, Cluster, Kafka, Operator, Options, until};
+use super::world::{DLQ_ENABLED, KafkaAdmin, TOPIC_NAME, World, ready};
+use crate::support::{ApiGate, Cluster, Kafka, KafkaOptions, Operator, until};
 use futures::future::join_all;
 use k8s_openapi::api::core::v1::Secret;
 use kube::Api;
@@ -37,7 +37,7 @@ async fn unready(world: &World) -> Vec<String> {
 #[tokio::test]
 async fn requests_are_batched_and_idle_objects_write_nothing() {
     let world = World::new(NAMESPACE).await;
-    let kafka = Kafka::own(Options::default()).await;
+    let kafka = Kafka::dedicated(KafkaOptions::default()).await;
     let gate = ApiGate::start(Cluster::shared().await);
     let operator = Operator::start_behind(&gate, NAMESPACE, &["--lease-seconds", "60"]).await;
     let names: Vec<String> = (0..OBJECTS).map(|number| format!("bulk-{number}")).collect();
@@ -56,18 +56,18 @@ async fn requests_are_batched_and_idle_objects_write_nothing() {
     // Creation Events are written one at a time, after the statuses.
     let writes_events = async || {
         wait_for_resyncs(&operator, 1).await;
-        gate.requests().iter().any(|request| request.contains("/events"))
+        gate.take_requests().iter().any(|request| request.contains("/events"))
     };
     until("the last Event", writes_events, |writes| !writes).await;
-    kafka.proxy.requests();
+    kafka.proxy.take_request_counts();
     wait_for_resyncs(&operator, 3).await;
-    let kafka_requests = kafka.proxy.requests();
+    let kafka_requests = kafka.proxy.take_request_counts();
     let total: usize = kafka_requests.values().sum();
     assert!(
         total <= 5 * 40,
         "requests by API key, for three to five reconciles of {OBJECTS} objects: {kafka_requests:?}"
     );
-    let requests = gate.requests();
+    let requests = gate.take_requests();
     let is_expected =
         |request: &&String| ["/leases/", "watch=true", "/secrets/"].iter().any(|part| request.contains(part));
     let unexpected: Vec<_> = requests.iter().filter(|request| !is_expected(request)).collect();
@@ -78,7 +78,7 @@ async fn requests_are_batched_and_idle_objects_write_nothing() {
 }
 
 async fn assert_cached_secret_survives_api_errors(world: &World, gate: &ApiGate, operator: &Operator, servers: &str) {
-    gate.keep_back(Some(("/secrets/", 429)));
+    gate.fail_reads(Some(("/secrets/", 429)));
     wait_for_resyncs(operator, 2).await;
     assert_eq!(unready(world).await, Vec::<String>::new());
     assert!(operator.log().contains("using the previous connection settings"), "{}", operator.log());
@@ -86,7 +86,7 @@ async fn assert_cached_secret_survives_api_errors(world: &World, gate: &ApiGate,
     world.apply("bulk-new", "", spec).await;
     let object = world.reaches("bulk-new", "ApiServerUnavailable").await;
     assert!(ready(&object).is_some_and(|(_, message)| message.contains("Secret new")), "{object:?}");
-    gate.keep_back(None);
+    gate.fail_reads(None);
     world.reaches("bulk-new", "Ready").await;
 }
 

@@ -1,7 +1,7 @@
 //! What happens to the topic and the group when a ShareGroupDLQ is deleted.
 
-use super::world::{Ask, DLQ_ENABLED, TOPIC_NAME, World, condition, ready, spare_broker};
-use crate::support::{ApiGate, Cluster, Kafka, Operator, Options, Story, accept, until};
+use super::world::{DLQ_ENABLED, KafkaAdmin, TOPIC_NAME, World, condition, ready, spare_broker};
+use crate::support::{ApiGate, Cluster, Kafka, KafkaOptions, Operator, Scenario, accept, until};
 use k8s_openapi::api::core::v1::Namespace;
 use kube::Api;
 use kube::api::{Patch, PatchParams};
@@ -75,12 +75,12 @@ async fn delete_policy_skips_unowned_and_missing_topics() {
     world.reaches("recreated", "Ready").await;
     world.apply("recreated", &kafka.direct(), with_delete_policy(json!({"topic": {"create": "Never"}}))).await;
     world.reaches("recreated", "Ready").await;
-    clients.ask("deleteTopic", json!({"topic": "dlq.recreated"})).await;
+    clients.request("deleteTopic", json!({"topic": "dlq.recreated"})).await;
     world.reaches("recreated", "TopicMissing").await;
     clients.create_topic("dlq.recreated", 1, json!({DLQ_ENABLED: "true"})).await;
     world.apply("gone-before", &kafka.direct(), with_delete_policy(json!({"topic": {"create": "Never"}}))).await;
     world.reaches("gone-before", "Ready").await;
-    clients.ask("deleteTopic", json!({"topic": "dlq.gone-before"})).await;
+    clients.request("deleteTopic", json!({"topic": "dlq.gone-before"})).await;
     world.reaches("gone-before", "TopicMissing").await;
     for name in ["here-before", "gone-before", "recreated"] {
         world.delete(name).await;
@@ -163,7 +163,7 @@ async fn deletion_waits_for_kafka_unless_orphaned() {
 
 #[tokio::test]
 async fn namespace_deletion_does_not_hang_on_kafka() {
-    let kafka = Kafka::start(Options::default()).await;
+    let kafka = Kafka::start(KafkaOptions::default()).await;
     // The operator keeps its lease elsewhere, because nothing can be created in a terminating namespace.
     let home = World::new("dlq-namespace-home").await;
     let world = World::new("dlq-namespace").await;
@@ -185,7 +185,7 @@ async fn namespace_deletion_does_not_hang_on_kafka() {
 
 #[tokio::test]
 async fn disabled_topic_deletion_does_not_block_finalizer() {
-    let options = Options { properties: "delete.topic.enable=false\n".into(), ..Options::default() };
+    let options = KafkaOptions { properties: "delete.topic.enable=false\n".into(), ..KafkaOptions::default() };
     let kafka = Kafka::start(options).await;
     let world = World::new("dlq-undeletable").await;
     let clients = kafka.clients();
@@ -203,27 +203,28 @@ async fn disabled_topic_deletion_does_not_block_finalizer() {
 
 #[tokio::test]
 async fn deletion_waits_for_running_replay() {
-    let story = Story::with_dead_letters("dlq-busy", 12).await;
-    story.apply_dlq(json!({"deletionPolicy": "Delete"})).await;
+    let scenario = Scenario::with_dead_letters("dlq-busy", 12).await;
+    scenario.apply_dlq(json!({"deletionPolicy": "Delete"})).await;
     let has_finalizer =
         |dlq: &redrive::api::ShareGroupDLQ| dlq.metadata.finalizers.as_ref().is_some_and(|all| !all.is_empty());
-    until("the finalizer", async || story.dlqs().get("dlq-busy").await.expect("the object exists"), has_finalizer)
+    until("the finalizer", async || scenario.dlqs().get("dlq-busy").await.expect("the object exists"), has_finalizer)
         .await;
-    story.start_consumer(accept()).await;
-    story.create_replay("slow", json!({"action": "Replay", "messagesPerSecond": 1})).await;
-    story.until_sent("slow", 1).await;
-    story.dlqs().delete("dlq-busy", &Default::default()).await.expect("the delete succeeds");
+    scenario.start_consumer(accept()).await;
+    scenario.create_replay("slow", json!({"action": "Replay", "messagesPerSecond": 1})).await;
+    scenario.until_sent("slow", 1).await;
+    scenario.dlqs().delete("dlq-busy", &Default::default()).await.expect("the delete succeeds");
     let is_blocked = |dlq: &redrive::api::ShareGroupDLQ| {
         condition(dlq, conditions::DEGRADED)
             .is_some_and(|(_, reason, message)| reason == "DeletionBlocked" && message.contains("DLQReplay slow"))
     };
-    until("DeletionBlocked", async || story.dlqs().get("dlq-busy").await.expect("the object exists"), is_blocked).await;
-    assert!(story.clients.topic("dlq.dlq-busy").await.is_some());
-    let (reason, status) = story.finished("slow").await;
+    until("DeletionBlocked", async || scenario.dlqs().get("dlq-busy").await.expect("the object exists"), is_blocked)
+        .await;
+    assert!(scenario.clients.topic("dlq.dlq-busy").await.is_some());
+    let (reason, status) = scenario.until_finished("slow").await;
     assert_eq!(reason, "AllSettled", "{}", crate::support::message(&status));
-    let gone = async || story.dlqs().get_opt("dlq-busy").await.expect("the API server responds");
+    let gone = async || scenario.dlqs().get_opt("dlq-busy").await.expect("the API server responds");
     until("the object to be gone", gone, Option::is_none).await;
-    until("the topic to be gone", async || story.clients.topic("dlq.dlq-busy").await, Option::is_none).await;
+    until("the topic to be gone", async || scenario.clients.topic("dlq.dlq-busy").await, Option::is_none).await;
 }
 
 /// Errors that the finalizer patch can get: a write conflict, a rejection by a webhook, or a server error.
@@ -233,34 +234,34 @@ const PATCH_ERRORS: [u16; 3] = [409, 422, 500];
 async fn finalizer_removal_is_retried() {
     let name = "dlq-finalizers";
     let cluster = Cluster::shared().await;
-    cluster.namespace(name).await;
+    cluster.create_namespace(name).await;
     let gate = ApiGate::start(cluster);
     let kafka = Kafka::shared().await;
     kafka.clients().create_topic(name, 2, json!({})).await;
     let operator = Operator::start_behind(&gate, name, &[]).await;
-    let story = Story::begin_with_operator(kafka, name, 2, operator).await;
-    let story = story.and_dead_letters(6, json!({"deletionPolicy": "Delete"})).await;
+    let scenario = Scenario::start_with_operator(kafka, name, 2, operator).await;
+    let scenario = scenario.add_dead_letters(6, json!({"deletionPolicy": "Delete"})).await;
     let world = World { client: cluster.client().await, namespace: name.into() };
-    let refused = PATCH_ERRORS.map(|code| gate.refuse_patch("\"finalizers\":[]", code));
+    let refused = PATCH_ERRORS.map(|code| gate.reject_patch("\"finalizers\":[]", code));
     world.delete(name).await;
     world.until_gone(name).await;
     assert!(refused.iter().all(|refused| refused.patch().is_some()), "every error was injected");
-    let topic = async || story.clients.topic(&story.dead_letter_topic()).await;
+    let topic = async || scenario.clients.topic(&scenario.dead_letter_topic()).await;
     until("the topic to be gone", topic, Option::is_none).await;
 
     // A 404 counts as a successful removal.
     world.apply("gone", &kafka.direct(), with_delete_policy(json!({}))).await;
     world.reaches("gone", "Ready").await;
-    let gone = gate.refuse_patch("\"finalizers\":[]", 404);
+    let gone = gate.reject_patch("\"finalizers\":[]", 404);
     world.delete("gone").await;
     until("the injected 404", async || gone.patch().is_some(), |injected| *injected).await;
     let remove_finalizers = Patch::Merge(json!({"metadata": {"finalizers": null}}));
     // The object still exists, so the test and the operator race to remove the finalizer. Either may win.
     let _ = world.objects().patch("gone", &PatchParams::default(), &remove_finalizers).await;
     world.until_gone("gone").await;
-    let failures = story.operator.log().matches("cannot write the finalizers").count();
+    let failures = scenario.operator.log().matches("cannot write the finalizers").count();
     let expected = PATCH_ERRORS.iter().filter(|code| **code != 409).count();
-    assert_eq!(failures, expected, "404 and 409 are not logged as failures: {}", story.operator.log());
+    assert_eq!(failures, expected, "404 and 409 are not logged as failures: {}", scenario.operator.log());
 }
 
 #[tokio::test]

@@ -1,7 +1,7 @@
 //! Drift is corrected, conflicts go to the older object, and an idle object causes no writes.
 
 use super::bulk::idle_reconciles;
-use super::world::{Ask, DLQ_ENABLED, TOPIC_NAME, World, ready};
+use super::world::{DLQ_ENABLED, KafkaAdmin, TOPIC_NAME, World, ready};
 use crate::support::{Kafka, Operator, until};
 use kube::ResourceExt;
 use serde_json::json;

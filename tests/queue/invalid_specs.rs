@@ -1,7 +1,7 @@
 //! Specs that would lose dead letters are rejected before anything is created.
 
-use super::world::{Ask, DLQ_ENABLED, TOPIC_NAME, World, condition, ready};
-use crate::support::{Found, Kafka, reject, until};
+use super::world::{DLQ_ENABLED, KafkaAdmin, TOPIC_NAME, World, condition, ready};
+use crate::support::{ConsumedRecord, Kafka, reject, until};
 use k8s_openapi::api::events::v1::Event;
 use redrive::api::conditions;
 use serde_json::json;
@@ -68,10 +68,10 @@ async fn min_isr_above_replica_count_loses_nothing() {
     clients.create_topic(name, 1, json!({})).await;
     clients.create_topic("dlq.facts-insync", 1, json!({DLQ_ENABLED: "true", "min.insync.replicas": "2"})).await;
     let configs = json!({"share.auto.offset.reset": "earliest", TOPIC_NAME: "dlq.facts-insync"});
-    clients.ask("alterConfigs", json!({"resource": "GROUP", "name": name, "set": configs})).await;
+    clients.request("alterConfigs", json!({"resource": "GROUP", "name": name, "set": configs})).await;
     clients.produce(name, 3, 1).await;
     clients.start_share_consumer(name, name, name, reject()).await;
     let read = || clients.read("dlq.facts-insync", "read_uncommitted");
-    until("the dead letters", read, |records: &Vec<Found>| records.len() == 3).await;
+    until("the dead letters", read, |records: &Vec<ConsumedRecord>| records.len() == 3).await;
     clients.stop_share_consumer(name).await;
 }

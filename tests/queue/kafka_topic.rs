@@ -1,9 +1,9 @@
 //! Topics managed by Strimzi's topic operator: Redrive changes them only through their KafkaTopic, so the two never fight.
 
 use super::bulk::idle_reconciles;
-use super::world::{Ask, DLQ_ENABLED, TOPIC_NAME, World, condition, ready};
+use super::world::{DLQ_ENABLED, KafkaAdmin, TOPIC_NAME, World, condition, ready};
 use crate::support::strimzi::{self, TopicOperator};
-use crate::support::{ApiGate, Cluster, Kafka, Operator, Options, until};
+use crate::support::{ApiGate, Cluster, Kafka, KafkaOptions, Operator, until};
 use kube::Api;
 use kube::api::{DynamicObject, Patch, PatchParams};
 use redrive::api::{ShareGroupDLQ, TopicOrigin, conditions};
@@ -29,8 +29,8 @@ impl Strimzi {
     async fn begin_on(kafka: &'static Kafka, namespace: &str) -> Self {
         let cluster = Cluster::shared().await;
         let world = World::new(namespace).await;
-        strimzi::kafka(cluster, namespace, "plain", false, &kafka.proxied()).await;
-        strimzi::kafka_topics(cluster).await;
+        strimzi::install_kafka(cluster, namespace, "plain", false, &kafka.proxied()).await;
+        strimzi::install_kafka_topic_crd(cluster).await;
         Self { world, kafka }
     }
 
@@ -87,17 +87,17 @@ fn message(object: &ShareGroupDLQ) -> String {
 }
 
 async fn assert_no_idle_writes(gate: &ApiGate, operator: &Operator) {
-    gate.requests();
+    gate.take_requests();
     let before = idle_reconciles(operator).await;
     until("three reconciles", || idle_reconciles(operator), |count| *count >= before + 3).await;
-    let requests = gate.requests();
+    let requests = gate.take_requests();
     let written = requests.iter().filter(|request| !request.starts_with("GET") && !request.contains("/leases/"));
     assert_eq!(written.collect::<Vec<_>>(), Vec::<&String>::new(), "nothing is written while idle");
 }
 
 #[tokio::test]
 async fn topic_is_changed_only_through_kafka_topic() {
-    let strimzi = Strimzi::begin_on(Kafka::own(Options::default()).await, "dlq-strimzi").await;
+    let strimzi = Strimzi::begin_on(Kafka::dedicated(KafkaOptions::default()).await, "dlq-strimzi").await;
     let gate = ApiGate::start(Cluster::shared().await);
     // Create the ledger up front, because the operator would create it with the admin API.
     let ledger = LedgerSpec { topic: Operator::ledger("dlq-strimzi"), partitions: 1, replication_factor: Some(1) };
@@ -124,14 +124,14 @@ async fn topic_is_changed_only_through_kafka_topic() {
     let version = |object: Option<DynamicObject>| object.and_then(|object| object.metadata.resource_version);
     let before = version(strimzi.topic("dlq.made").await);
     for (name, value) in [(RETENTION, "7200000"), ("segment.ms", "7200000")] {
-        let reverted = topic_operator.taken_back();
+        let reverted = topic_operator.revert_count();
         strimzi.kafka.clients().configure("TOPIC", "dlq.made", name, Some(value)).await;
-        until("the topic operator to revert it", async || topic_operator.taken_back(), |now| *now > reverted).await;
+        until("the topic operator to revert it", async || topic_operator.revert_count(), |now| *now > reverted).await;
     }
     strimzi.world.reaches("made", "Ready").await;
-    let reverted = topic_operator.taken_back();
+    let reverted = topic_operator.revert_count();
     assert_no_idle_writes(&gate, &operator).await;
-    assert_eq!((version(strimzi.topic("dlq.made").await), topic_operator.taken_back()), (before, reverted));
+    assert_eq!((version(strimzi.topic("dlq.made").await), topic_operator.revert_count()), (before, reverted));
 
     // Redrive reverts drift in the KafkaTopic.
     strimzi.patch("dlq.made", json!({"spec": {"config": {DLQ_ENABLED: "false"}}})).await;
@@ -148,7 +148,7 @@ async fn topic_is_changed_only_through_kafka_topic() {
     until("the default", || strimzi.config("dlq.made", RETENTION), |now| *now != Some("3600000".into())).await;
     strimzi.apply("made", topic_spec(3), json!({})).await;
     assert!(message(&strimzi.world.reaches("made", "PartitionDecreaseNotSupported").await).contains("to 4 or more"));
-    let requests = strimzi.kafka.proxy.requests();
+    let requests = strimzi.kafka.proxy.take_request_counts();
     assert!(TOPIC_ADMIN_APIS.iter().all(|api_key| !requests.contains_key(api_key)), "{requests:?}");
 }
 
@@ -237,10 +237,10 @@ async fn admin_provisioner_leaves_managed_topic_alone() {
     strimzi.patch("dlq.admin", managed("true")).await;
     let object = strimzi.world.reaches("admin", "AdoptionNotAllowed").await;
     assert!(message(&object).contains("Set spec.topic.provisioner to KafkaTopic"), "{}", message(&object));
-    let reverted = topic_operator.taken_back();
+    let reverted = topic_operator.revert_count();
     let before = idle_reconciles(&operator).await;
     until("three reconciles", || idle_reconciles(&operator), |count| *count >= before + 3).await;
-    assert_eq!(topic_operator.taken_back(), reverted, "the topic operator has nothing to revert");
+    assert_eq!(topic_operator.revert_count(), reverted, "the topic operator has nothing to revert");
 
     strimzi.apply("admin", topic_spec("KafkaTopic"), json!({})).await;
     strimzi.world.reaches("admin", "Ready").await;
@@ -253,13 +253,13 @@ async fn concurrently_created_kafka_topic_is_not_adopted() {
     let gate = ApiGate::start(Cluster::shared().await);
     let _operator = Operator::start_behind(&gate, "dlq-strimzi-race", &[]).await;
     // Hide the KafkaTopic, as if it were created between the operator's read and its write.
-    gate.keep_back(Some(("kafkatopics/dlq.race", 404)));
+    gate.fail_reads(Some(("kafkatopics/dlq.race", 404)));
     strimzi.create_kafka_topic("dlq.race", "our", json!({"segment.ms": "7200000"})).await;
     let original = strimzi.topic("dlq.race").await.map(|topic| topic.data["spec"].clone());
     strimzi.apply("race", json!({}), json!({})).await;
     let writes = |request: &String| request.starts_with("PATCH") && request.contains("kafkatopics/dlq.race");
-    until("the write", async || gate.requests(), |requests| requests.iter().any(writes)).await;
-    gate.keep_back(None);
+    until("the write", async || gate.take_requests(), |requests| requests.iter().any(writes)).await;
+    gate.fail_reads(None);
     strimzi.world.reaches("race", "NotEnabledForGroups").await;
     let remaining = strimzi.topic("dlq.race").await.expect("the object exists");
     assert_eq!(Some(&remaining.data["spec"]), original.as_ref());
@@ -294,15 +294,15 @@ async fn missing_strimzi_crds_block_until_installed() {
     let cluster = Cluster::with_crds().await;
     let namespace = "dlq-no-crd";
     let kafka = Kafka::shared().await;
-    cluster.namespace(namespace).await;
+    cluster.create_namespace(namespace).await;
     let world = World { client: cluster.client().await, namespace: namespace.into() };
-    strimzi::kafka(&cluster, namespace, "plain", false, &kafka.direct()).await;
+    strimzi::install_kafka(&cluster, namespace, "plain", false, &kafka.direct()).await;
     let _operator = Operator::start_in(&cluster, namespace).await;
     let strimzi = Strimzi { world, kafka };
     strimzi.apply("no-crd", json!({}), json!({})).await;
     let object = strimzi.world.reaches("no-crd", "TopicOperatorSilent").await;
     assert!(message(&object).contains("Install Strimzi's CRDs"), "{}", message(&object));
-    strimzi::kafka_topics(&cluster).await;
+    strimzi::install_kafka_topic_crd(&cluster).await;
     let _topic_operator = strimzi.topic_operator();
     strimzi.world.reaches("no-crd", "Ready").await;
 }

@@ -59,7 +59,7 @@ async fn terminated_leader_exits_and_releases_lease() {
 
     let terminated_at = Instant::now();
     first.terminate();
-    first.ended().await;
+    first.until_exited().await;
     assert!(terminated_at.elapsed() < Duration::from_secs(10), "{:?}", terminated_at.elapsed());
     assert_eq!(world.lease().await.holder_identity.as_deref(), Some(""));
     let _second = world.operator("second").await;
@@ -74,10 +74,10 @@ async fn leader_paused_past_its_lease_steps_down() {
     world.wait_for_leader("first").await;
     world.apply("before", &kafka.direct(), json!({"topic": {"create": "Always"}})).await;
     world.reaches("before", "Ready").await;
-    first.stop();
+    first.suspend();
     let second = world.operator("second").await;
     world.wait_for_leader("second").await;
-    first.cont();
+    first.resume();
     until("the leader to step down", || is_leader(&first), |is_leader| !is_leader).await;
     let exports_backlog = async |operator: &Operator| {
         operator.get("/metrics").await.unwrap_or_default().contains("\nredrive_backlog_messages{")

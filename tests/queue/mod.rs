@@ -18,4 +18,4 @@ mod unparsable;
 mod warnings;
 mod world;
 
-pub use world::{Ask, World, spare_broker};
+pub use world::{KafkaAdmin, World, spare_broker};

@@ -1,7 +1,7 @@
 //! Clusters that cannot create the topics that share groups and replays need.
 
-use super::world::{Ask, World, condition};
-use crate::support::{Kafka, Operator, Options, until};
+use super::world::{KafkaAdmin, World, condition};
+use crate::support::{Kafka, KafkaOptions, Operator, until};
 use redrive::api::conditions;
 use serde_json::json;
 use tokio::sync::OnceCell;
@@ -11,7 +11,7 @@ pub async fn strict_broker() -> &'static Kafka {
     static STRICT: OnceCell<Kafka> = OnceCell::const_new();
     let properties = "transaction.state.log.replication.factor=3\nshare.coordinator.state.topic.replication.factor=3\n\
                       create.topic.policy.class.name=dev.redrive.test.TopicPolicy\n";
-    STRICT.get_or_init(|| Kafka::start(Options { properties: properties.into(), ..Options::default() })).await
+    STRICT.get_or_init(|| Kafka::start(KafkaOptions { properties: properties.into(), ..KafkaOptions::default() })).await
 }
 
 async fn start_with_queue(name: &str) -> (World, Operator) {

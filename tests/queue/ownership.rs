@@ -1,10 +1,10 @@
 //! Topic ownership outlives the ShareGroupDLQ: the group's next object may change and delete the topic.
 
-use super::world::{Ask, DLQ_ENABLED, TOPIC_NAME, World, condition};
+use super::world::{DLQ_ENABLED, KafkaAdmin, TOPIC_NAME, World, condition};
 use crate::support::{Kafka, Operator, until};
 use redrive::api::{TopicOrigin, conditions};
 use redrive::kafka::admin::Admin;
-use redrive::ledger::{Done, Ledger};
+use redrive::ledger::{Ledger, LedgerSummary};
 use serde_json::{Value, json};
 
 fn with_delete_policy(topic: Value) -> Value {
@@ -29,7 +29,7 @@ async fn recreated_object_still_owns_topic() {
     world.delete_and_wait("again").await;
     // Restart the operator, so that ownership cannot come from memory.
     operator.terminate();
-    operator.ended().await;
+    operator.until_exited().await;
     let _operator = world.operator("b").await;
     clients.configure("TOPIC", "dlq.again", DLQ_ENABLED, Some("false")).await;
     world.apply("again", &kafka.direct(), with_delete_policy(json!({"config": {"retention.ms": "3600000"}}))).await;
@@ -55,7 +55,7 @@ async fn ledger_records_only_owned_topics_and_only_once() {
     world.apply("owned", &kafka.direct(), json!({"topic": {"create": "Always", "partitions": 4}})).await;
     world.reaches("owned", "Ready").await;
     let settings = kafka.settings();
-    let mut done = Done::default();
+    let mut done = LedgerSummary::default();
     let admin = Admin::connect(&settings);
     let ledger = Ledger::find(&admin, &Operator::ledger("dlq-owned")).await.expect("a response").expect("a ledger");
     assert_eq!(done.catch_up(&ledger, &admin, &settings).await.expect("the ledger is read"), 1);

@@ -1,7 +1,7 @@
 //! Common ways to write, and to mistype, a ShareGroupDLQ spec.
 
-use super::world::{Ask, World, ready};
-use crate::support::{Kafka, Story, accept, until};
+use super::world::{KafkaAdmin, World, ready};
+use crate::support::{Kafka, Scenario, accept, until};
 use serde_json::json;
 
 #[tokio::test]
@@ -71,10 +71,10 @@ async fn maximum_retention_means_no_expiry() {
     let name = "dlq-for-ever";
     let kafka = Kafka::shared().await;
     kafka.clients().create_topic(name, 1, json!({"retention.ms": "-1"})).await;
-    let story = Story::begin_with_topic(kafka, name, 1).await.and_dead_letters(1, json!({})).await;
-    story.until_dlq("Degraded", "True").await;
-    story.apply_dlq(json!({"topic": {"create": "Always", "config": {"retention.ms": i64::MAX.to_string()}}})).await;
+    let scenario = Scenario::start_with_topic(kafka, name, 1).await.add_dead_letters(1, json!({})).await;
+    scenario.until_dlq("Degraded", "True").await;
+    scenario.apply_dlq(json!({"topic": {"create": "Always", "config": {"retention.ms": i64::MAX.to_string()}}})).await;
     let backlog =
-        story.until_dlq("Degraded", "False").await.status.and_then(|status| status.backlog).unwrap_or_default();
+        scenario.until_dlq("Degraded", "False").await.status.and_then(|status| status.backlog).unwrap_or_default();
     assert!(backlog.oldest_open_time.is_some() && backlog.expiry_time.is_none(), "{backlog:?}");
 }

@@ -1,7 +1,7 @@
 //! Cluster states that have their own reason: a changed cluster, a non-share group, a shared topic, and missing or
 //! inconsistent brokers.
 
-use super::world::{Ask, DLQ_ENABLED, TOPIC_NAME, World, condition, ready, spare_broker};
+use super::world::{DLQ_ENABLED, KafkaAdmin, TOPIC_NAME, World, condition, ready, spare_broker};
 use crate::replay::failover::three_brokers;
 use crate::support::{Cluster, Kafka, until};
 use redrive::api::{ShareGroupDLQ, conditions};
@@ -53,14 +53,14 @@ async fn wrong_group_type_and_replication_are_reported() {
     let _operator = world.operator("a").await;
     let clients = kafka.clients();
     clients.create_topic("kinds", 1, json!({})).await;
-    clients.ask("startConsumer", json!({"name": "kinds", "group": "kinds", "topics": ["kinds"]})).await;
+    clients.request("startConsumer", json!({"name": "kinds", "group": "kinds", "topics": ["kinds"]})).await;
     let admin = Admin::connect(&kafka.settings());
     let groups = async || admin.groups().await.expect("a list");
     until("the group", groups, |groups| groups.iter().any(|group| group.id == "kinds")).await;
     world.apply("kinds", &kafka.direct(), json!({"topic": {"create": "Always"}})).await;
     world.reaches("kinds", "NotAShareGroup").await;
     assert_eq!(clients.config("GROUP", "kinds", TOPIC_NAME).await.unwrap_or_default(), "");
-    clients.ask("stopConsumer", json!({"name": "kinds"})).await;
+    clients.request("stopConsumer", json!({"name": "kinds"})).await;
 
     clients.create_topic("dlq.factor", 1, json!({DLQ_ENABLED: "true"})).await;
     world.apply("factor", &kafka.direct(), json!({"topic": {"replicationFactor": 2}})).await;

@@ -1,6 +1,6 @@
 //! `spec.suspend` stops all changes to Kafka.
 
-use super::world::{Ask, World, condition};
+use super::world::{KafkaAdmin, World, condition};
 use crate::support::Kafka;
 use redrive::api::conditions;
 use serde_json::json;

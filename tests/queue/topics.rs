@@ -1,7 +1,7 @@
 //! Creating a dead-letter topic, and the problems that keep it from accepting dead letters. Each problem is reported, and
 //! clears once its cause is gone.
 
-use super::world::{Ask, DLQ_ENABLED, TOPIC_NAME, World, condition, ready};
+use super::world::{DLQ_ENABLED, KafkaAdmin, TOPIC_NAME, World, condition, ready};
 use crate::support::proxy::{CREATE_TOPICS, Gate, Side};
 use crate::support::{Kafka, accept, reject, until};
 use redrive::api::{ShareGroupDLQ, TopicOrigin, conditions};
@@ -50,7 +50,7 @@ async fn topic_is_owned_despite_lost_create_response() {
     let world = World::new("dlq-unanswered").await;
     let _operator = world.operator("a").await;
     let contains = vec!["dlq.unanswered".to_owned()];
-    let response = kafka.proxy.hold(Gate { api: CREATE_TOPICS, contains, nth: 1, side: Side::Answer });
+    let response = kafka.proxy.hold(Gate { api: CREATE_TOPICS, contains, nth: 1, side: Side::Response });
     world.apply("unanswered", &kafka.proxied(), json!({"topic": {"create": "Always"}})).await;
     response.reached().await;
     let object = world.reaches("unanswered", "Ready").await;
@@ -162,7 +162,7 @@ async fn deleted_topic_is_recreated_with_new_id() {
     world.apply("deleted", &kafka.direct(), json!({"topic": {"create": "Always"}})).await;
     let id = |object: &ShareGroupDLQ| object.status.clone().and_then(|status| status.topic).and_then(|topic| topic.id);
     let before = id(&world.reaches("deleted", "Ready").await);
-    clients.ask("deleteTopic", json!({"topic": "dlq.deleted"})).await;
+    clients.request("deleteTopic", json!({"topic": "dlq.deleted"})).await;
     let is_recreated = |object: &ShareGroupDLQ| id(object).is_some() && id(object) != before && is_ready(object);
     let object = until("the new topic", || world.get("deleted"), is_recreated).await;
     let topic = clients.topic("dlq.deleted").await.expect("it exists");
@@ -205,7 +205,7 @@ async fn source_topic_is_rejected_as_dead_letter_topic() {
     let clients = kafka.clients();
     clients.create_topic("dlq.same", 1, json!({DLQ_ENABLED: "true"})).await;
     clients.start_share_consumer("same", "same", "dlq.same", accept()).await;
-    let members = async || clients.try_ask("shareGroup", json!({"group": "same"})).await;
+    let members = async || clients.try_request("shareGroup", json!({"group": "same"})).await;
     let reads =
         |group: &Result<Value, String>| group.as_ref().is_ok_and(|group| group.to_string().contains("dlq.same"));
     until("the consumer", members, reads).await.expect("the group is described");

@@ -35,7 +35,7 @@ impl World {
 async fn unparsable_replay_is_reported_and_skipped() {
     let cluster = Cluster::with_crds().await;
     let namespace = "dlq-broken-replay";
-    cluster.namespace(namespace).await;
+    cluster.create_namespace(namespace).await;
     let newer = r#"[{"op": "add", "value": "Ask",
         "path": "/spec/versions/0/schema/openAPIV3Schema/properties/spec/properties/onInterruption/enum/-"}]"#;
     cluster.kubectl(&["patch", "crd", DLQReplay::crd_name(), "--type=json", "-p", newer]).await.expect("patched");
@@ -45,7 +45,7 @@ async fn unparsable_replay_is_reported_and_skipped() {
         let spec = json!({"dlqRef": {"name": "orders"}, "onInterruption": on_interruption});
         let replay =
             json!({"apiVersion": "redrive.dev/v1alpha1", "kind": "DLQReplay", "metadata": metadata, "spec": spec});
-        cluster.kubectl_with(&["apply", "-f", "-"], &replay.to_string()).await
+        cluster.kubectl_with_stdin(&["apply", "-f", "-"], &replay.to_string()).await
     };
     until("the newer schema", async || apply_untyped("bad", "Ask").await, Result::is_ok)
         .await
@@ -72,7 +72,7 @@ async fn unparsable_replay_is_reported_and_skipped() {
 #[tokio::test]
 async fn unparsable_queue_is_reported_and_skipped() {
     let cluster = Cluster::with_crds().await;
-    cluster.namespace(NAMESPACE).await;
+    cluster.create_namespace(NAMESPACE).await;
     cluster
         .kubectl(&["patch", "crd", ShareGroupDLQ::crd_name(), "--type=json", "-p", ADD_NEWER_POLICY])
         .await
@@ -82,7 +82,7 @@ async fn unparsable_queue_is_reported_and_skipped() {
         let arguments = ["create", "--dry-run=server", "-n", NAMESPACE, "-f", "-"];
         let object = r#"{"apiVersion": "redrive.dev/v1alpha1", "kind": "ShareGroupDLQ", "metadata": {"name": "dry"},
             "spec": {"kafka": {"bootstrapServers": "a:1"}, "groupId": "dry", "deletionPolicy": "Archive"}}"#;
-        cluster.kubectl_with(&arguments, object).await
+        cluster.kubectl_with_stdin(&arguments, object).await
     };
     until("the newer schema", dry_run, Result::is_ok).await.expect("the schema is in effect");
     world.apply_untyped("broken-first", "Archive").await;

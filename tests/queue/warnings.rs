@@ -1,7 +1,7 @@
 //! Warnings in the `Degraded` condition: the queue works but may lose dead letters or surprise. Each clears with its cause.
 
 use super::world::{World, condition};
-use crate::support::{Kafka, base64, forged, reject, until};
+use crate::support::{Kafka, base64, forged_dead_letter, reject, until};
 use redrive::api::{ShareGroupDLQ, conditions};
 use serde_json::json;
 
@@ -63,7 +63,7 @@ async fn largest_source_record_fits_as_embedded_payload() {
     // With dead-letter headers added, this exceeds the default size limit of both topics.
     let value = "x".repeat(1_048_450);
     let record = json!({"key": null, "value": base64(&value), "partition": 0, "headers": []});
-    clients.ask("produce", json!({"topic": "largest", "records": [record]})).await;
+    clients.request("produce", json!({"topic": "largest", "records": [record]})).await;
     clients.start_share_consumer("largest", "largest", "largest", reject()).await;
     let read = || clients.read("dlq.largest", "read_uncommitted");
     let dead_letters = until("the dead letter", read, |dead_letters| !dead_letters.is_empty()).await;
@@ -83,8 +83,8 @@ async fn imminent_expiry_is_reported() {
     world.reaches("expiring", "Ready").await;
     // Three minutes of retention remain, so the broker does not delete the record before the operator sees it.
     let time = jiff::Timestamp::now().as_millisecond() - 57 * 60_000;
-    let dead_letter = forged("expiring", "expiring", 0, 0, json!({"timestamp": time}));
-    clients.ask("produce", json!({"topic": "dlq.expiring", "records": [dead_letter]})).await;
+    let dead_letter = forged_dead_letter("expiring", "expiring", 0, 0, json!({"timestamp": time}));
+    clients.request("produce", json!({"topic": "dlq.expiring", "records": [dead_letter]})).await;
     let phrases = ["Kafka will soon delete dead letters in dlq.expiring", "no replay has sent or dismissed"];
     world.wait_for_warning("expiring", "BacklogExpiresSoon", &phrases).await;
     world.apply("expiring", &kafka.direct(), spec("86400000")).await;

@@ -1,6 +1,6 @@
 //! The fixture for these tests: a namespace, a broker with clients, and operator processes that watch only that namespace.
 
-use crate::support::{Clients, Cluster, Kafka, Operator, Options, PATIENCE, until};
+use crate::support::{Clients, Cluster, Kafka, KafkaOptions, Operator, WAIT_TIMEOUT, until};
 use k8s_openapi::api::events::v1::Event;
 use kube::api::{ListParams, Patch, PatchParams};
 use kube::runtime::wait::{Condition, await_condition};
@@ -16,7 +16,7 @@ static SPARE: OnceCell<Mutex<Kafka>> = OnceCell::const_new();
 
 /// Locks a broker for one test that reconfigures or kills it. The test must restore it.
 pub async fn spare_broker() -> MutexGuard<'static, Kafka> {
-    let started = SPARE.get_or_init(|| async { Mutex::new(Kafka::start(Options::default()).await) });
+    let started = SPARE.get_or_init(|| async { Mutex::new(Kafka::start(KafkaOptions::default()).await) });
     let kafka = started.await.lock().await;
     // A failed test may have left the broker down.
     kafka.restart_all().await;
@@ -24,16 +24,16 @@ pub async fn spare_broker() -> MutexGuard<'static, Kafka> {
 }
 
 /// Kafka admin calls through clients that are independent of Redrive's own.
-pub trait Ask {
+pub trait KafkaAdmin {
     async fn config(&self, resource: &str, resource_name: &str, name: &str) -> Option<String>;
     async fn configure(&self, resource: &str, resource_name: &str, name: &str, value: Option<&str>);
     async fn topic(&self, name: &str) -> Option<Value>;
 }
 
-impl Ask for Clients {
+impl KafkaAdmin for Clients {
     /// `resource` is TOPIC, GROUP or BROKER.
     async fn config(&self, resource: &str, resource_name: &str, name: &str) -> Option<String> {
-        let configs = self.ask("configs", json!({"resource": resource, "name": resource_name})).await;
+        let configs = self.request("configs", json!({"resource": resource, "name": resource_name})).await;
         configs[name].as_str().map(str::to_owned)
     }
 
@@ -43,12 +43,12 @@ impl Ask for Clients {
             Some(value) => json!({"resource": resource, "name": resource_name, "set": {name: value}}),
             None => json!({"resource": resource, "name": resource_name, "delete": [name]}),
         };
-        self.ask("alterConfigs", change).await;
+        self.request("alterConfigs", change).await;
     }
 
     /// Describes the topic, if it exists.
     async fn topic(&self, name: &str) -> Option<Value> {
-        self.try_ask("describeTopic", json!({"topic": name})).await.ok()
+        self.try_request("describeTopic", json!({"topic": name})).await.ok()
     }
 }
 
@@ -61,7 +61,7 @@ pub struct World {
 impl World {
     pub async fn new(namespace: &str) -> World {
         let cluster = Cluster::shared().await;
-        cluster.namespace(namespace).await;
+        cluster.create_namespace(namespace).await;
         World { client: cluster.client().await, namespace: namespace.to_owned() }
     }
 
@@ -95,7 +95,7 @@ impl World {
     }
 
     pub async fn wait_for(&self, name: &str, what: &str, condition: impl Condition<ShareGroupDLQ>) -> ShareGroupDLQ {
-        let waited = tokio::time::timeout(PATIENCE, await_condition(self.objects(), name, condition)).await;
+        let waited = tokio::time::timeout(WAIT_TIMEOUT, await_condition(self.objects(), name, condition)).await;
         match waited {
             Ok(Ok(object)) => object.expect("the object exists"),
             failure => panic!("{name} does not reach {what}: {failure:?}\n{:#?}", self.get(name).await.status),

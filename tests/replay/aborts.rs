@@ -2,7 +2,7 @@
 //! interrupted replay must leave a shorter run.
 
 use crate::support::proxy::{Gate, PRODUCE, Side};
-use crate::support::{Operator, Setting, Story, accept, message, until};
+use crate::support::{Operator, Scenario, ScenarioOptions, accept, message, until};
 use serde_json::{Value, json};
 
 fn read_committed(mut group_config: Value) -> Value {
@@ -10,31 +10,32 @@ fn read_committed(mut group_config: Value) -> Value {
     json!({"groupConfig": group_config})
 }
 
-async fn set_up(name: &str, count: usize, group_config: Value) -> Story {
-    let story = Story::with_setting(name, count, Setting { partitions: 1, dlq: read_committed(group_config) }).await;
-    story.start_consumer(accept()).await;
-    story
+async fn set_up(name: &str, count: usize, group_config: Value) -> Scenario {
+    let scenario =
+        Scenario::with_options(name, count, ScenarioOptions { partitions: 1, dlq: read_committed(group_config) }).await;
+    scenario.start_consumer(accept()).await;
+    scenario
 }
 
 /// Kills two operators in a row, each with a full batch written but not committed. A third operator sends the rest.
 async fn crash_twice_and_finish(name: &str, count: usize, group_config: Value) {
-    let story = set_up(name, count, group_config).await;
+    let scenario = set_up(name, count, group_config).await;
     let outcome_write =
-        || Gate { api: PRODUCE, contains: vec![story.ledger(), "outcome/".into()], nth: 1, side: Side::Request };
-    let first = story.kafka.proxy.hold(outcome_write());
+        || Gate { api: PRODUCE, contains: vec![scenario.ledger(), "outcome/".into()], nth: 1, side: Side::Request };
+    let first = scenario.kafka.proxy.hold(outcome_write());
     let spec = json!({"action": "Replay", "strategy": "AllAtOnce", "messagesPerSecond": 1_000_000, "onInterruption": "Resume"});
-    story.create_replay("killed", spec).await;
+    scenario.create_replay("killed", spec).await;
     first.reached().await;
-    story.operator.kill();
-    story.operator.ended().await;
-    let second = story.kafka.proxy.hold(outcome_write());
+    scenario.operator.kill();
+    scenario.operator.until_exited().await;
+    let second = scenario.kafka.proxy.hold(outcome_write());
     let operator = Operator::start(name, &[]).await;
     second.reached().await;
     operator.kill();
-    operator.ended().await;
+    operator.until_exited().await;
     let _third = Operator::start(name, &[]).await;
 
-    let (_, status) = story.finished("killed").await;
+    let (_, status) = scenario.until_finished("killed").await;
     let progress = status.progress.clone().unwrap_or_default();
     assert!(progress.uncertain > 0 && progress.sent > 0, "{}", message(&status));
     assert_eq!(
@@ -43,7 +44,7 @@ async fn crash_twice_and_finish(name: &str, count: usize, group_config: Value) {
         "{}",
         message(&status)
     );
-    story.is_told_truly("killed", &status).await;
+    scenario.assert_status_matches_kafka("killed", &status).await;
 }
 
 #[tokio::test]
@@ -59,12 +60,16 @@ async fn two_crashes_do_not_stall_a_group_with_few_locks() {
 
 #[tokio::test]
 async fn more_record_locks_unblock_a_stalled_group() {
-    let story = set_up("aborts-others", 1, json!({})).await;
-    let lag = async || story.clients.ask("shareOffsets", json!({"group": story.name})).await[0]["lag"].as_i64();
+    let scenario = set_up("aborts-others", 1, json!({})).await;
+    let lag =
+        async || scenario.clients.request("shareOffsets", json!({"group": scenario.name})).await[0]["lag"].as_i64();
     let records = vec![json!({"value": "dg==", "partition": 0}); 3000];
-    story.clients.ask("produce", json!({"topic": story.name, "records": records, "transaction": "abort"})).await;
-    story.clients.produce(&story.name, 5, 1).await;
+    scenario
+        .clients
+        .request("produce", json!({"topic": scenario.name, "records": records, "transaction": "abort"}))
+        .await;
+    scenario.clients.produce(&scenario.name, 5, 1).await;
     until("the stall", lag, |lag| *lag == Some(3006)).await;
-    story.apply_dlq(read_committed(json!({"share.partition.max.record.locks": "4000"}))).await;
+    scenario.apply_dlq(read_committed(json!({"share.partition.max.record.locks": "4000"}))).await;
     until("the group to catch up", lag, |lag| *lag == Some(0)).await;
 }

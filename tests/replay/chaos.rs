@@ -3,7 +3,9 @@
 //!
 //! The test prints its seed. Set `REDRIVE_SEED` to repeat the same random choices.
 
-use crate::support::{ApiGate, Chance, Cluster, Kafka, Operator, Options, Story, accept, letters, until};
+use crate::support::{
+    ApiGate, Cluster, Kafka, KafkaOptions, Operator, Scenario, SeededRng, accept, dead_letter_headers, until,
+};
 use redrive::api::DLQReplayStatus;
 use redrive::api::outcome::{Reason, reason_of};
 use serde_json::json;
@@ -18,29 +20,29 @@ const LONG_LEASE: [&str; 2] = ["--lease-seconds", "120"];
 
 struct Chaos {
     gate: ApiGate,
-    story: Story,
+    scenario: Scenario,
     workers: Vec<Operator>,
-    chance: Chance,
+    chance: SeededRng,
     replays: Vec<String>,
 }
 
 impl Chaos {
     async fn begin(name: &str) -> Self {
-        let mut chance = Chance::seeded(name);
-        let (cluster, kafka) = (Cluster::shared().await, Kafka::own(Options::default()).await);
-        cluster.namespace(name).await;
-        let gate = ApiGate::where_everybody_leads(cluster);
+        let mut chance = SeededRng::from_env_or_random(name);
+        let (cluster, kafka) = (Cluster::shared().await, Kafka::dedicated(KafkaOptions::default()).await);
+        cluster.create_namespace(name).await;
+        let gate = ApiGate::start_split_brain(cluster);
         kafka.clients().create_topic(name, 2, json!({})).await;
         let first = Operator::start_behind(&gate, name, &LONG_LEASE).await;
-        let story = Story::begin_with_operator(kafka, name, 2, first).await;
-        let story = story.and_dead_letters(MESSAGES, json!({})).await;
-        story.start_consumer(accept()).await;
-        kafka.proxy.delay(&mut chance, Duration::from_millis(40));
+        let scenario = Scenario::start_with_operator(kafka, name, 2, first).await;
+        let scenario = scenario.add_dead_letters(MESSAGES, json!({})).await;
+        scenario.start_consumer(accept()).await;
+        kafka.proxy.start_delays(&mut chance, Duration::from_millis(40));
         let mut workers = Vec::new();
         for _ in 1..WORKERS {
             workers.push(Operator::start_behind(&gate, name, &LONG_LEASE).await);
         }
-        Self { gate, story, workers, chance, replays: Vec::new() }
+        Self { gate, scenario, workers, chance, replays: Vec::new() }
     }
 
     /// Starts another replay of the remaining dead letters.
@@ -50,12 +52,12 @@ impl Chaos {
         // With Resume, a fenced operator takes the replay back, which keeps the operators competing.
         let mut spec = json!({"action": "Replay", "messagesPerSecond": 200, "canary": canary});
         spec["onInterruption"] = json!("Resume");
-        self.story.create_replay(&name, spec).await;
+        self.scenario.create_replay(&name, spec).await;
         self.replays.push(name);
     }
 
     async fn status(&self, replay: &str) -> DLQReplayStatus {
-        self.story.replay(replay).await.status.unwrap_or_default()
+        self.scenario.replay(replay).await.status.unwrap_or_default()
     }
 
     async fn is_idle(&self) -> bool {
@@ -69,27 +71,27 @@ impl Chaos {
     async fn inject_fault(&mut self) {
         let victim = self.chance.below(self.workers.len() as u64) as usize;
         if self.chance.below(4) > 0 {
-            self.workers[victim].stop();
+            self.workers[victim].suspend();
             tokio::time::sleep(self.chance.up_to(Duration::from_millis(2500))).await;
-            self.workers[victim].cont();
+            self.workers[victim].resume();
         } else {
             self.workers[victim].kill();
-            self.workers[victim].ended().await;
-            self.workers[victim] = Operator::start_behind(&self.gate, &self.story.name, &LONG_LEASE).await;
+            self.workers[victim].until_exited().await;
+            self.workers[victim] = Operator::start_behind(&self.gate, &self.scenario.name, &LONG_LEASE).await;
         }
     }
 }
 
 /// Describes how the replay's status differs from the records in Kafka, or returns `None` if they match.
-async fn difference(story: &Story, dlq: &str, replay: &str) -> Option<String> {
-    let status = story.replay(replay).await.status.expect("a status");
+async fn difference(scenario: &Scenario, dlq: &str, replay: &str) -> Option<String> {
+    let status = scenario.replay(replay).await.status.expect("a status");
     let mut differences = String::new();
     for (isolation, lists) in [
         ("read_committed", vec![&status.sent[..]]),
         ("read_uncommitted", vec![&status.sent[..], &status.uncertain[..]]),
     ] {
-        let actual: BTreeSet<_> = story.replayed(&story.name, replay, isolation).await.into_iter().collect();
-        let listed: BTreeSet<_> = letters(dlq, &lists).into_iter().collect();
+        let actual: BTreeSet<_> = scenario.replayed(&scenario.name, replay, isolation).await.into_iter().collect();
+        let listed: BTreeSet<_> = dead_letter_headers(dlq, &lists).into_iter().collect();
         if actual != listed {
             let unlisted = actual.difference(&listed);
             let missing = listed.difference(&actual);
@@ -111,29 +113,29 @@ async fn fencing_alone_prevents_duplicate_and_unlisted_sends() {
         chaos.inject_fault().await;
     }
     // Keep one operator to write the final statuses.
-    let Chaos { story, workers, replays, .. } = chaos;
-    story.kafka.proxy.delay_no_more();
-    story.operator.kill();
-    story.operator.ended().await;
+    let Chaos { scenario, workers, replays, .. } = chaos;
+    scenario.kafka.proxy.stop_delays();
+    scenario.operator.kill();
+    scenario.operator.until_exited().await;
     let (survivor, others) = workers.split_first().expect("at least one worker");
     others.iter().for_each(Operator::kill);
-    survivor.cont();
+    survivor.resume();
     let last = replays.last().expect("at least one replay");
-    story.finished(last).await;
+    scenario.until_finished(last).await;
 
-    let dlq = story.dead_letter_topic();
+    let dlq = scenario.dead_letter_topic();
     let mut sent = 0;
     let mut seen = BTreeSet::new();
     for replay in &replays {
         // A killed operator's in-flight requests can arrive after the replay has finished.
-        let compare = || async { difference(&story, &dlq, replay).await };
+        let compare = || async { difference(&scenario, &dlq, replay).await };
         until(&format!("the status of {replay} to match Kafka"), compare, Option::is_none).await;
-        let appended = story.replayed(&story.name, replay, "read_uncommitted").await;
+        let appended = scenario.replayed(&scenario.name, replay, "read_uncommitted").await;
         sent += appended.len();
         seen.extend(appended);
     }
     assert_eq!(seen.len(), sent, "a dead letter was sent twice");
-    let ledger = story.clients.read(&story.ledger(), "read_committed").await;
+    let ledger = scenario.clients.read(&scenario.ledger(), "read_committed").await;
     let is_claim = |key: &Vec<u8>| key.ends_with(b"/claim");
     let takeovers = ledger.iter().filter(|entry| entry.key.as_ref().is_some_and(is_claim)).count();
     eprintln!("{} replays, {sent} messages, {takeovers} takeovers", replays.len());

@@ -4,7 +4,7 @@
 //! the topic's end offset. That lets the tests address messages by offset.
 
 use super::helpers::replay_spec;
-use crate::support::{Setting, Story, accept, accept_but, letters, message, reject, until};
+use crate::support::{Scenario, ScenarioOptions, accept, accept_except, dead_letter_headers, message, reject, until};
 use redrive::api::{Cause, DLQReplayStatus, StepVerdict};
 use serde_json::{Value, json};
 
@@ -17,8 +17,8 @@ const STEP_TIMEOUT_SECONDS: u32 = 20;
 /// A step timeout, in seconds, that no test reaches.
 const NO_STEP_TIMEOUT: u32 = 600;
 
-async fn set_up(name: &str, count: usize, lock_ms: u32) -> Story {
-    Story::with_setting(name, count, Setting::with_locks_of(lock_ms)).await
+async fn set_up(name: &str, count: usize, lock_ms: u32) -> Scenario {
+    Scenario::with_options(name, count, ScenarioOptions::with_lock_millis(lock_ms)).await
 }
 
 fn always(verdict: &str) -> Value {
@@ -40,8 +40,8 @@ fn counts(status: &DLQReplayStatus) -> (i64, i64, i64, i64) {
 }
 
 /// Waits until the consumer has received a record.
-async fn until_delivery(story: &Story, consumer: &str) {
-    let seen = || story.clients.ask("seen", json!({"name": consumer}));
+async fn until_delivery(scenario: &Scenario, consumer: &str) {
+    let seen = || scenario.clients.request("seen", json!({"name": consumer}));
     until("a delivery", seen, |seen: &Value| {
         seen["deliveries"].as_array().is_some_and(|deliveries| !deliveries.is_empty())
     })
@@ -50,12 +50,13 @@ async fn until_delivery(story: &Story, consumer: &str) {
 
 /// Produces one more record and waits for its delivery. The start offset that Kafka reports lags one write behind, so it
 /// takes another accepted record to reveal the earlier acknowledgements.
-async fn flush_start_offset(story: &Story, consumers: &[&str]) {
-    let sent = story.clients.ask("produce", json!({"topic": story.name, "records": [{"partition": 0}]})).await;
+async fn flush_start_offset(scenario: &Scenario, consumers: &[&str]) {
+    let sent =
+        scenario.clients.request("produce", json!({"topic": scenario.name, "records": [{"partition": 0}]})).await;
     let accepted = || async {
         let mut delivered = false;
         for consumer in consumers {
-            let seen = story.clients.ask("seen", json!({"name": consumer})).await;
+            let seen = scenario.clients.request("seen", json!({"name": consumer})).await;
             delivered |= seen["deliveries"]
                 .as_array()
                 .is_some_and(|deliveries| deliveries.iter().any(|delivery| delivery["offset"] == sent[0]["offset"]));
@@ -67,25 +68,25 @@ async fn flush_start_offset(story: &Story, consumers: &[&str]) {
 
 /// A group of two members. One keeps renewing the last three messages of the first step while the other keeps consuming.
 struct PartlySettledStep {
-    story: Story,
+    scenario: Scenario,
     consumers: [String; 2],
 }
 
 impl PartlySettledStep {
     /// Starts a replay and waits until its first step has settled except for those three messages.
     async fn begin(name: &str) -> Self {
-        let story = set_up(name, 60, SHORT_LOCK_MS).await;
+        let scenario = set_up(name, 60, SHORT_LOCK_MS).await;
         let consumers = [1, 2].map(|number| format!("{name}-{number}"));
         for consumer in &consumers {
-            let rules = accept_but("67-69", "RENEW");
-            story.clients.start_share_consumer(consumer, &story.name, &story.name, rules).await;
+            let rules = accept_except("67-69", "RENEW");
+            scenario.clients.start_share_consumer(consumer, &scenario.name, &scenario.name, rules).await;
         }
-        story.create_replay("try", with_step_timeout(STEP_TIMEOUT_SECONDS)).await;
-        until_step_sent(&story, "try").await;
+        scenario.create_replay("try", with_step_timeout(STEP_TIMEOUT_SECONDS)).await;
+        until_step_sent(&scenario, "try").await;
         let count_renewals = || async {
             let mut renewals = 0;
             for consumer in &consumers {
-                let seen = story.clients.ask("seen", json!({"name": consumer})).await;
+                let seen = scenario.clients.request("seen", json!({"name": consumer})).await;
                 let renewed = |delivery: &&Value| delivery["verdict"] == "RENEW";
                 renewals +=
                     seen["deliveries"].as_array().map_or(0, |deliveries| deliveries.iter().filter(renewed).count());
@@ -93,50 +94,50 @@ impl PartlySettledStep {
             renewals
         };
         until("renewals", count_renewals, |renewals| *renewals >= 3).await;
-        flush_start_offset(&story, &consumers.each_ref().map(String::as_str)).await;
-        Self { story, consumers }
+        flush_start_offset(&scenario, &consumers.each_ref().map(String::as_str)).await;
+        Self { scenario, consumers }
     }
 
     async fn until_second_step(&self) -> DLQReplayStatus {
         let second = |status: &DLQReplayStatus| status.step.as_ref().is_some_and(|step| step.number == 2);
-        let replay = self.story.until_replay("try", "the second step", second).await;
+        let replay = self.scenario.until_replay("try", "the second step", second).await;
         replay.status.expect("a status")
     }
 
     async fn change_rules(&self, rules: Value) {
         for consumer in &self.consumers {
-            self.story.clients.change_rules(consumer, rules.clone()).await;
+            self.scenario.clients.change_rules(consumer, rules.clone()).await;
         }
     }
 }
 
-async fn until_step_sent(story: &Story, replay: &str) {
+async fn until_step_sent(scenario: &Scenario, replay: &str) {
     let sent =
         |status: &DLQReplayStatus| status.step.as_ref().is_some_and(|step| step.sent > 0 && step.sent == step.size);
-    story.until_replay(replay, "the step to be sent", sent).await;
+    scenario.until_replay(replay, "the step to be sent", sent).await;
 }
 
 #[tokio::test]
 async fn holding_consumer_stops_replay_after_first_step() {
-    let story = set_up("consumers-hold", 30, LONG_LOCK_MS).await;
-    story.start_consumer(always("HOLD")).await;
-    story.create_replay("try", with_step_timeout(3)).await;
-    let (reason, status) = story.finished("try").await;
+    let scenario = set_up("consumers-hold", 30, LONG_LOCK_MS).await;
+    scenario.start_consumer(always("HOLD")).await;
+    scenario.create_replay("try", with_step_timeout(3)).await;
+    let (reason, status) = scenario.until_finished("try").await;
     assert_eq!(reason, "NoneSettled", "{}", message(&status));
     assert_eq!((counts(&status), verdicts(&status)), ((10, 0, 0, 20), vec![StepVerdict::NoneSettled]));
-    story.is_told_truly("try", &status).await;
+    scenario.assert_status_matches_kafka("try", &status).await;
 }
 
 #[tokio::test]
 async fn earlier_held_record_is_reported_as_blocking() {
-    let story = set_up("consumers-blocked", 30, LONG_LOCK_MS).await;
-    story.clients.produce(&story.name, 1, 1).await;
-    let holds = accept_but("30", "RENEW");
-    story.clients.start_share_consumer("consumers-blocked-holding", &story.name, &story.name, holds).await;
-    until_delivery(&story, "consumers-blocked-holding").await;
-    story.start_consumer(accept()).await;
-    story.create_replay("try", with_step_timeout(3)).await;
-    let (reason, status) = story.finished("try").await;
+    let scenario = set_up("consumers-blocked", 30, LONG_LOCK_MS).await;
+    scenario.clients.produce(&scenario.name, 1, 1).await;
+    let holds = accept_except("30", "RENEW");
+    scenario.clients.start_share_consumer("consumers-blocked-holding", &scenario.name, &scenario.name, holds).await;
+    until_delivery(&scenario, "consumers-blocked-holding").await;
+    scenario.start_consumer(accept()).await;
+    scenario.create_replay("try", with_step_timeout(3)).await;
+    let (reason, status) = scenario.until_finished("try").await;
     assert_eq!(reason, "Unsettled", "{}", message(&status));
     assert!(message(&status).contains("BlockedAt 30"), "{}", message(&status));
     assert_eq!((status.progress.map(|progress| progress.sent), status.returned.len()), (Some(10), 0));
@@ -147,23 +148,23 @@ async fn earlier_held_record_is_reported_as_blocking() {
 #[tokio::test]
 async fn long_poll_receives_every_step_with_read_committed() {
     let dlq = json!({"groupConfig": {"share.isolation.level": "read_committed"}});
-    let story = Story::with_setting("consumers-patient", 150, Setting { partitions: 3, dlq }).await;
+    let scenario = Scenario::with_options("consumers-patient", 150, ScenarioOptions { partitions: 3, dlq }).await;
     let consumer = json!({
-        "name": story.name, "group": story.name, "topics": [story.name], "rules": accept(), "pollMillis": 3_600_000,
+        "name": scenario.name, "group": scenario.name, "topics": [scenario.name], "rules": accept(), "pollMillis": 3_600_000,
     });
-    story.clients.ask("startShareConsumer", consumer).await;
-    story.create_replay("try", with_step_timeout(NO_STEP_TIMEOUT)).await;
-    let (reason, status) = story.finished("try").await;
+    scenario.clients.request("startShareConsumer", consumer).await;
+    scenario.create_replay("try", with_step_timeout(NO_STEP_TIMEOUT)).await;
+    let (reason, status) = scenario.until_finished("try").await;
     assert_eq!(reason, "AllSettled", "{}", message(&status));
     assert_eq!(counts(&status), (150, 150, 0, 0));
 }
 
 #[tokio::test]
 async fn released_messages_return_at_the_delivery_limit() {
-    let story = set_up("consumers-release", 30, LONG_LOCK_MS).await;
-    story.start_consumer(always("RELEASE")).await;
-    story.create_replay("try", with_step_timeout(NO_STEP_TIMEOUT)).await;
-    let (reason, status) = story.finished("try").await;
+    let scenario = set_up("consumers-release", 30, LONG_LOCK_MS).await;
+    scenario.start_consumer(always("RELEASE")).await;
+    scenario.create_replay("try", with_step_timeout(NO_STEP_TIMEOUT)).await;
+    let (reason, status) = scenario.until_finished("try").await;
     assert_eq!(reason, "MessagesReturned", "{}", message(&status));
     assert_eq!(verdicts(&status), [StepVerdict::Returned]);
     let (sent, ..) = counts(&status);
@@ -176,23 +177,23 @@ async fn released_messages_return_at_the_delivery_limit() {
 
 #[tokio::test]
 async fn messages_released_once_and_then_accepted_settle() {
-    let story = set_up("consumers-second", 30, LONG_LOCK_MS).await;
+    let scenario = set_up("consumers-second", 30, LONG_LOCK_MS).await;
     let rules = json!({"default": "ACCEPT", "rules": [{"then": "RELEASE", "deliveriesBelow": 2}]});
-    story.start_consumer(rules).await;
-    story.create_replay("try", with_step_timeout(NO_STEP_TIMEOUT)).await;
-    let (reason, status) = story.finished("try").await;
+    scenario.start_consumer(rules).await;
+    scenario.create_replay("try", with_step_timeout(NO_STEP_TIMEOUT)).await;
+    let (reason, status) = scenario.until_finished("try").await;
     assert_eq!(reason, "AllSettled", "{}", message(&status));
     assert_eq!(counts(&status), (30, 30, 0, 0));
 }
 
 #[tokio::test]
 async fn replay_waits_for_consumer_that_renews_locks() {
-    let story = set_up("consumers-renew", 10, SHORT_LOCK_MS).await;
-    story.start_consumer(always("RENEW")).await;
-    story.create_replay("try", with_step_timeout(NO_STEP_TIMEOUT)).await;
-    until_step_sent(&story, "try").await;
+    let scenario = set_up("consumers-renew", 10, SHORT_LOCK_MS).await;
+    scenario.start_consumer(always("RENEW")).await;
+    scenario.create_replay("try", with_step_timeout(NO_STEP_TIMEOUT)).await;
+    until_step_sent(&scenario, "try").await;
     let renewals = |seen: &Value| seen["deliveries"].as_array().map_or(0, Vec::len);
-    let seen = || story.clients.ask("seen", json!({"name": "consumers-renew"}));
+    let seen = || scenario.clients.request("seen", json!({"name": "consumers-renew"}));
     // Ten messages renewed four times a second reach 480 after 12 seconds, which is longer than two lock durations.
     until("renewals", seen, |seen| renewals(seen) > 480).await;
     let seen = seen().await;
@@ -202,41 +203,41 @@ async fn replay_waits_for_consumer_that_renews_locks() {
             .is_some_and(|deliveries| deliveries.iter().all(|delivery| delivery["count"] == 1)),
         "{seen}"
     );
-    story.clients.change_rules(&story.name, accept()).await;
-    let (reason, status) = story.finished("try").await;
+    scenario.clients.change_rules(&scenario.name, accept()).await;
+    let (reason, status) = scenario.until_finished("try").await;
     assert_eq!(reason, "AllSettled", "{}", message(&status));
     assert_eq!(counts(&status), (10, 10, 0, 0));
 }
 
 #[tokio::test]
 async fn crashing_consumer_returns_messages_at_delivery_limit() {
-    let story = set_up("consumers-crash", 30, SHORT_LOCK_MS).await;
-    story.create_replay("try", with_step_timeout(NO_STEP_TIMEOUT)).await;
-    until_step_sent(&story, "try").await;
+    let scenario = set_up("consumers-crash", 30, SHORT_LOCK_MS).await;
+    scenario.create_replay("try", with_step_timeout(NO_STEP_TIMEOUT)).await;
+    until_step_sent(&scenario, "try").await;
     for _ in 0..2 {
-        let crashing = story.clients.apart();
-        crashing.start_share_consumer("crashing", &story.name, &story.name, always("CRASH")).await;
-        crashing.crashed().await;
+        let crashing = scenario.clients.in_separate_process();
+        crashing.start_share_consumer("crashing", &scenario.name, &scenario.name, always("CRASH")).await;
+        crashing.until_crashed().await;
     }
-    let (reason, status) = story.finished("try").await;
+    let (reason, status) = scenario.until_finished("try").await;
     assert_eq!(reason, "MessagesReturned", "{}", message(&status));
     assert_eq!(counts(&status).0, 10);
     assert!(!status.returned.is_empty());
     for returned in &status.returned {
         assert_eq!((returned.cause, returned.deliveries), (Cause::DeliveryLimit, Some(2)));
     }
-    story.is_told_truly("try", &status).await;
+    scenario.assert_status_matches_kafka("try", &status).await;
 }
 
 #[tokio::test]
 async fn restarted_consumer_settles_every_message() {
-    let story = set_up("consumers-restart", 30, SHORT_LOCK_MS).await;
-    let crashing = story.clients.apart();
-    crashing.start_share_consumer("crashing", &story.name, &story.name, always("CRASH")).await;
-    story.create_replay("try", with_step_timeout(NO_STEP_TIMEOUT)).await;
-    crashing.crashed().await;
-    story.start_consumer(accept()).await;
-    let (reason, status) = story.finished("try").await;
+    let scenario = set_up("consumers-restart", 30, SHORT_LOCK_MS).await;
+    let crashing = scenario.clients.in_separate_process();
+    crashing.start_share_consumer("crashing", &scenario.name, &scenario.name, always("CRASH")).await;
+    scenario.create_replay("try", with_step_timeout(NO_STEP_TIMEOUT)).await;
+    crashing.until_crashed().await;
+    scenario.start_consumer(accept()).await;
+    let (reason, status) = scenario.until_finished("try").await;
     assert_eq!(reason, "AllSettled", "{}", message(&status));
     assert_eq!(counts(&status), (30, 30, 0, 0));
 }
@@ -247,7 +248,7 @@ async fn partly_settled_step_is_followed_and_can_settle_late() {
     let progress = fixture.until_second_step().await.progress.unwrap_or_default();
     assert_eq!((progress.settled, progress.returned), (7, 0));
     fixture.change_rules(accept()).await;
-    let (reason, status) = fixture.story.finished("try").await;
+    let (reason, status) = fixture.scenario.until_finished("try").await;
     assert_eq!(reason, "AllSettled", "{}", message(&status));
     assert_eq!(counts(&status), (60, 60, 0, 0));
     assert_eq!(verdicts(&status), [StepVerdict::PartlySettled, StepVerdict::Settled, StepVerdict::Settled]);
@@ -257,53 +258,53 @@ async fn partly_settled_step_is_followed_and_can_settle_late() {
 async fn late_return_from_partly_settled_step_stops_replay() {
     let fixture = PartlySettledStep::begin("consumers-late-return").await;
     fixture.until_second_step().await;
-    fixture.story.until_sent("try", 30).await;
-    fixture.change_rules(accept_but("67-69", "REJECT")).await;
-    let PartlySettledStep { story, .. } = fixture;
-    let (reason, status) = story.finished("try").await;
+    fixture.scenario.until_sent("try", 30).await;
+    fixture.change_rules(accept_except("67-69", "REJECT")).await;
+    let PartlySettledStep { scenario, .. } = fixture;
+    let (reason, status) = scenario.until_finished("try").await;
     assert_eq!(reason, "MessagesReturned", "{}", message(&status));
     assert_eq!(status.steps.first().and_then(|step| step.verdict), Some(StepVerdict::PartlySettled));
     let (sent, _, _, remaining) = counts(&status);
     assert_eq!((sent, remaining), (30, 30), "the second step is sent and the third is not");
     assert!(!status.returned.is_empty());
     assert!(status.returned.iter().all(|returned| (7..10).contains(&returned.offset)), "{:?}", status.returned);
-    story.is_told_truly("try", &status).await;
+    scenario.assert_status_matches_kafka("try", &status).await;
 }
 
 #[tokio::test]
 async fn stuck_message_blocks_later_steps_and_is_reported() {
-    let PartlySettledStep { story, .. } = PartlySettledStep::begin("consumers-stuck").await;
-    let (reason, status) = story.finished("try").await;
+    let PartlySettledStep { scenario, .. } = PartlySettledStep::begin("consumers-stuck").await;
+    let (reason, status) = scenario.until_finished("try").await;
     assert_eq!(reason, "Unsettled", "{}", message(&status));
     assert!(message(&status).contains("BlockedAt 67"), "{}", message(&status));
     let (sent, _, _, remaining) = counts(&status);
     assert_eq!((sent, remaining), (30, 30));
-    story.is_told_truly("try", &status).await;
+    scenario.assert_status_matches_kafka("try", &status).await;
 }
 
 #[tokio::test]
 async fn records_deleted_after_delivery_count_as_expired() {
-    let story = set_up("consumers-deleted", 30, LONG_LOCK_MS).await;
-    story.start_consumer(always("HOLD")).await;
-    story.create_replay("try", with_step_timeout(NO_STEP_TIMEOUT)).await;
-    until_step_sent(&story, "try").await;
-    until_delivery(&story, &story.name).await;
-    let end = story.clients.ask("offsets", json!({"topic": story.name})).await["0"]["end"].clone();
-    story.clients.ask("deleteRecords", json!({"topic": story.name, "partition": 0, "before": end})).await;
-    let (reason, status) = story.finished("try").await;
+    let scenario = set_up("consumers-deleted", 30, LONG_LOCK_MS).await;
+    scenario.start_consumer(always("HOLD")).await;
+    scenario.create_replay("try", with_step_timeout(NO_STEP_TIMEOUT)).await;
+    until_step_sent(&scenario, "try").await;
+    until_delivery(&scenario, &scenario.name).await;
+    let end = scenario.clients.request("offsets", json!({"topic": scenario.name})).await["0"]["end"].clone();
+    scenario.clients.request("deleteRecords", json!({"topic": scenario.name, "partition": 0, "before": end})).await;
+    let (reason, status) = scenario.until_finished("try").await;
     assert_eq!(reason, "Expired", "{}", message(&status));
     let progress = status.progress.clone().unwrap_or_default();
     assert_eq!((progress.sent, progress.settled, progress.expired, progress.remaining), (10, 0, 10, 20));
-    assert_eq!(letters(&story.dead_letter_topic(), &[&status.sent]).len(), 10);
+    assert_eq!(dead_letter_headers(&scenario.dead_letter_topic(), &[&status.sent]).len(), 10);
 }
 
 #[tokio::test]
 async fn records_deleted_before_delivery_count_as_expired() {
-    let story = set_up("consumers-unread", 30, LONG_LOCK_MS).await;
-    story.create_replay("try", with_step_timeout(NO_STEP_TIMEOUT)).await;
-    until_step_sent(&story, "try").await;
-    story.clients.ask("deleteRecords", json!({"topic": story.name, "partition": 0, "before": 35})).await;
-    let (reason, status) = story.finished("try").await;
+    let scenario = set_up("consumers-unread", 30, LONG_LOCK_MS).await;
+    scenario.create_replay("try", with_step_timeout(NO_STEP_TIMEOUT)).await;
+    until_step_sent(&scenario, "try").await;
+    scenario.clients.request("deleteRecords", json!({"topic": scenario.name, "partition": 0, "before": 35})).await;
+    let (reason, status) = scenario.until_finished("try").await;
     assert_eq!(reason, "Expired", "{}", message(&status));
     let progress = status.progress.clone().unwrap_or_default();
     assert_eq!((progress.sent, progress.settled, progress.expired), (10, 0, 5));
@@ -311,16 +312,16 @@ async fn records_deleted_before_delivery_count_as_expired() {
 
 #[tokio::test]
 async fn offset_reset_backward_settles_nothing() {
-    let story = set_up("consumers-back", 30, LONG_LOCK_MS).await;
-    story.start_consumer(accept()).await;
-    flush_start_offset(&story, &[&story.name]).await;
-    flush_start_offset(&story, &[&story.name]).await;
-    story.clients.stop_share_consumer(&story.name).await;
-    story.create_replay("try", with_step_timeout(STEP_TIMEOUT_SECONDS)).await;
-    until_step_sent(&story, "try").await;
-    let reset = json!({"group": story.name, "topic": story.name, "partition": 0, "offset": 3});
-    story.clients.ask("alterShareOffsets", reset).await;
-    let (reason, status) = story.finished("try").await;
+    let scenario = set_up("consumers-back", 30, LONG_LOCK_MS).await;
+    scenario.start_consumer(accept()).await;
+    flush_start_offset(&scenario, &[&scenario.name]).await;
+    flush_start_offset(&scenario, &[&scenario.name]).await;
+    scenario.clients.stop_share_consumer(&scenario.name).await;
+    scenario.create_replay("try", with_step_timeout(STEP_TIMEOUT_SECONDS)).await;
+    until_step_sent(&scenario, "try").await;
+    let reset = json!({"group": scenario.name, "topic": scenario.name, "partition": 0, "offset": 3});
+    scenario.clients.request("alterShareOffsets", reset).await;
+    let (reason, status) = scenario.until_finished("try").await;
     assert_eq!(reason, "Unsettled", "{}", message(&status));
     assert!(message(&status).contains("moved back"), "{}", message(&status));
     assert_eq!(counts(&status).1, 0);
@@ -328,16 +329,16 @@ async fn offset_reset_backward_settles_nothing() {
 
 #[tokio::test]
 async fn offset_reset_past_step_is_reported_and_halts_growth() {
-    let story = set_up("consumers-skipped", 30, LONG_LOCK_MS).await;
-    story.create_replay("try", with_step_timeout(NO_STEP_TIMEOUT)).await;
-    until_step_sent(&story, "try").await;
-    let skip = json!({"group": story.name, "topic": story.name, "partition": 0, "offset": 41});
-    story.clients.ask("alterShareOffsets", skip).await;
+    let scenario = set_up("consumers-skipped", 30, LONG_LOCK_MS).await;
+    scenario.create_replay("try", with_step_timeout(NO_STEP_TIMEOUT)).await;
+    until_step_sent(&scenario, "try").await;
+    let skip = json!({"group": scenario.name, "topic": scenario.name, "partition": 0, "offset": 41});
+    scenario.clients.request("alterShareOffsets", skip).await;
     let second = |status: &DLQReplayStatus| status.step.as_ref().is_some_and(|step| step.number == 2);
-    let second = story.until_replay("try", "the second step", second).await;
+    let second = scenario.until_replay("try", "the second step", second).await;
     assert_eq!(second.status.and_then(|status| status.step).map(|step| step.size), Some(10));
-    story.start_consumer(accept()).await;
-    let (reason, status) = story.finished("try").await;
+    scenario.start_consumer(accept()).await;
+    let (reason, status) = scenario.until_finished("try").await;
     assert_eq!(reason, "AllSettled", "{}", message(&status));
     assert!(message(&status).contains("GroupWasEmpty"), "{}", message(&status));
     assert_eq!(counts(&status), (30, 30, 0, 0));
@@ -345,16 +346,16 @@ async fn offset_reset_past_step_is_reported_and_halts_growth() {
 
 #[tokio::test]
 async fn only_rejected_messages_are_listed_as_returned() {
-    let story = set_up("consumers-mixed", 30, LONG_LOCK_MS).await;
-    story.start_consumer(accept_but("33,36", "REJECT")).await;
-    story.create_replay("try", with_step_timeout(NO_STEP_TIMEOUT)).await;
-    let (reason, status) = story.finished("try").await;
+    let scenario = set_up("consumers-mixed", 30, LONG_LOCK_MS).await;
+    scenario.start_consumer(accept_except("33,36", "REJECT")).await;
+    scenario.create_replay("try", with_step_timeout(NO_STEP_TIMEOUT)).await;
+    let (reason, status) = scenario.until_finished("try").await;
     assert_eq!(reason, "MessagesReturned", "{}", message(&status));
     assert_eq!(counts(&status).0, 10);
     let returned: Vec<_> = status.returned.iter().map(|entry| (entry.offset, entry.cause)).collect();
     // The replay stops at the first return, so it may not have seen the other one.
     let rejected = [(3, Cause::Rejected), (6, Cause::Rejected)];
     assert!(!returned.is_empty() && returned.iter().all(|entry| rejected.contains(entry)), "{returned:?}");
-    story.clients.change_rules(&story.name, reject()).await;
-    assert_eq!(story.replayed(&story.name, "try", "read_uncommitted").await.len(), 10, "nothing more is sent");
+    scenario.clients.change_rules(&scenario.name, reject()).await;
+    assert_eq!(scenario.replayed(&scenario.name, "try", "read_uncommitted").await.len(), 10, "nothing more is sent");
 }

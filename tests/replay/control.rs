@@ -2,45 +2,45 @@
 
 use super::helpers::{assert_no_duplicates, count_end_entries, sent_count, until_reason};
 use crate::support::proxy::{Gate, PRODUCE, Side};
-use crate::support::{ApiGate, Cluster, Kafka, Operator, Story, accept, message, until};
+use crate::support::{ApiGate, Cluster, Kafka, Operator, Scenario, accept, message, until};
 use k8s_openapi::api::core::v1::Namespace;
 use redrive::api::DLQReplayStatus;
 use serde_json::json;
 
 #[tokio::test]
 async fn suspend_stops_sending_until_resumed() {
-    let story = Story::with_dead_letters("control-pause", 60).await;
-    story.start_consumer(accept()).await;
-    story.create_replay("slow", json!({"action": "Replay", "messagesPerSecond": 2})).await;
-    story.until_sent("slow", 2).await;
-    story.patch_replay("slow", json!({"suspend": true})).await;
-    let paused = until_reason(&story, "slow", "Suspended").await;
-    let sent = story.replayed("control-pause", "slow", "read_uncommitted").await.len();
+    let scenario = Scenario::with_dead_letters("control-pause", 60).await;
+    scenario.start_consumer(accept()).await;
+    scenario.create_replay("slow", json!({"action": "Replay", "messagesPerSecond": 2})).await;
+    scenario.until_sent("slow", 2).await;
+    scenario.patch_replay("slow", json!({"suspend": true})).await;
+    let paused = until_reason(&scenario, "slow", "Suspended").await;
+    let sent = scenario.replayed("control-pause", "slow", "read_uncommitted").await.len();
     assert!(sent < 60);
     let settled =
         |status: &DLQReplayStatus| status.progress.as_ref().is_some_and(|progress| progress.settled == progress.sent);
-    story.until_replay("slow", "the sent messages to settle while suspended", settled).await;
-    assert_eq!(story.replayed("control-pause", "slow", "read_uncommitted").await.len(), sent, "{paused:?}");
-    story.patch_replay("slow", json!({"suspend": false, "messagesPerSecond": 1000})).await;
-    assert_eq!(story.finished("slow").await.0, "AllSettled");
-    assert_eq!(story.replayed("control-pause", "slow", "read_uncommitted").await.len(), 60);
+    scenario.until_replay("slow", "the sent messages to settle while suspended", settled).await;
+    assert_eq!(scenario.replayed("control-pause", "slow", "read_uncommitted").await.len(), sent, "{paused:?}");
+    scenario.patch_replay("slow", json!({"suspend": false, "messagesPerSecond": 1000})).await;
+    assert_eq!(scenario.until_finished("slow").await.0, "AllSettled");
+    assert_eq!(scenario.replayed("control-pause", "slow", "read_uncommitted").await.len(), 60);
 }
 
 #[tokio::test]
 async fn cancel_stops_sending() {
-    let story = Story::with_dead_letters("control-cancel", 60).await;
-    story.start_consumer(accept()).await;
-    story.create_replay("slow", json!({"action": "Replay", "messagesPerSecond": 2})).await;
-    story.until_sent("slow", 2).await;
-    story.patch_replay("slow", json!({"cancel": true})).await;
-    let (reason, status) = story.finished("slow").await;
+    let scenario = Scenario::with_dead_letters("control-cancel", 60).await;
+    scenario.start_consumer(accept()).await;
+    scenario.create_replay("slow", json!({"action": "Replay", "messagesPerSecond": 2})).await;
+    scenario.until_sent("slow", 2).await;
+    scenario.patch_replay("slow", json!({"cancel": true})).await;
+    let (reason, status) = scenario.until_finished("slow").await;
     assert_eq!(reason, "Cancelled", "{}", message(&status));
-    let sent = story.replayed("control-cancel", "slow", "read_uncommitted").await.len();
+    let sent = scenario.replayed("control-cancel", "slow", "read_uncommitted").await.len();
     assert!(sent < 60, "the replay must stop early");
     assert_eq!(status.progress.map(|progress| progress.sent), Some(sent as i64));
-    story.create_replay("rest", json!({"action": "Replay", "messagesPerSecond": 1000})).await;
-    assert_eq!(story.finished("rest").await.0, "AllSettled");
-    assert_eq!(story.replayed("control-cancel", "rest", "read_uncommitted").await.len(), 60 - sent);
+    scenario.create_replay("rest", json!({"action": "Replay", "messagesPerSecond": 1000})).await;
+    assert_eq!(scenario.until_finished("rest").await.0, "AllSettled");
+    assert_eq!(scenario.replayed("control-cancel", "rest", "read_uncommitted").await.len(), 60 - sent);
 }
 
 #[tokio::test]
@@ -48,95 +48,100 @@ async fn suspend_and_cancel_work_while_queue_is_unreadable() {
     let name = "control-heard";
     let cluster = Cluster::shared().await;
     let kafka = Kafka::shared().await;
-    cluster.namespace(name).await;
+    cluster.create_namespace(name).await;
     kafka.clients().create_topic(name, 2, json!({})).await;
     let gate = ApiGate::start(cluster);
     let operator = Operator::start_behind(&gate, name, &[]).await;
-    let story = Story::begin_with_operator(kafka, name, 2, operator).await.and_dead_letters(60, json!({})).await;
-    story.start_consumer(accept()).await;
-    story.create_replay("slow", json!({"action": "Replay", "messagesPerSecond": 1})).await;
-    story.until_sent("slow", 1).await;
+    let scenario = Scenario::start_with_operator(kafka, name, 2, operator).await.add_dead_letters(60, json!({})).await;
+    scenario.start_consumer(accept()).await;
+    scenario.create_replay("slow", json!({"action": "Replay", "messagesPerSecond": 1})).await;
+    scenario.until_sent("slow", 1).await;
     let dlq_path = format!("/sharegroupdlqs/{name}");
-    gate.keep_back(Some((dlq_path.as_str(), 500)));
-    story.patch_replay("slow", json!({"suspend": true})).await;
-    until_reason(&story, "slow", "Suspended").await;
-    story.patch_replay("slow", json!({"cancel": true})).await;
-    let (reason, status) = story.finished("slow").await;
+    gate.fail_reads(Some((dlq_path.as_str(), 500)));
+    scenario.patch_replay("slow", json!({"suspend": true})).await;
+    until_reason(&scenario, "slow", "Suspended").await;
+    scenario.patch_replay("slow", json!({"cancel": true})).await;
+    let (reason, status) = scenario.until_finished("slow").await;
     assert_eq!(reason, "Cancelled", "{}", message(&status));
-    assert!(story.replayed(name, "slow", "read_uncommitted").await.len() < 60, "the replay must stop early");
+    assert!(scenario.replayed(name, "slow", "read_uncommitted").await.len() < 60, "the replay must stop early");
 }
 
 #[tokio::test]
 async fn replays_of_one_group_run_in_sequence() {
-    let story = Story::with_dead_letters("control-queue", 40).await;
-    story.create_replay("first", json!({"action": "Replay", "messagesPerSecond": 1, "selection": {"limit": 20}})).await;
-    story.until_sent("first", 1).await;
-    story.create_replay("second", json!({"action": "Replay"})).await;
-    let waiting = until_reason(&story, "second", "WaitingForReplay").await;
+    let scenario = Scenario::with_dead_letters("control-queue", 40).await;
+    scenario
+        .create_replay("first", json!({"action": "Replay", "messagesPerSecond": 1, "selection": {"limit": 20}}))
+        .await;
+    scenario.until_sent("first", 1).await;
+    scenario.create_replay("second", json!({"action": "Replay"})).await;
+    let waiting = until_reason(&scenario, "second", "WaitingForReplay").await;
     assert!(message(&waiting).contains("control-queue/first"));
-    story.start_consumer(accept()).await;
-    story.patch_replay("first", json!({"messagesPerSecond": 1000})).await;
-    assert_eq!(story.finished("first").await.0, "AllSettled");
-    let (reason, status) = story.finished("second").await;
+    scenario.start_consumer(accept()).await;
+    scenario.patch_replay("first", json!({"messagesPerSecond": 1000})).await;
+    assert_eq!(scenario.until_finished("first").await.0, "AllSettled");
+    let (reason, status) = scenario.until_finished("second").await;
     assert!(["SelectionChanged", "AllSettled"].contains(&reason.as_str()), "{reason} {}", message(&status));
-    assert_no_duplicates(&story).await;
+    assert_no_duplicates(&scenario).await;
 }
 
 #[tokio::test]
 async fn deleting_a_running_replay_cancels_it() {
-    let story = Story::with_dead_letters("control-delete", 40).await;
-    story.start_consumer(accept()).await;
-    story.create_replay("slow", json!({"action": "Replay", "messagesPerSecond": 2})).await;
-    story.until_sent("slow", 1).await;
-    story.replays().delete("slow", &Default::default()).await.expect("the delete is accepted");
-    assert!(story.replays().get_opt("slow").await.expect("a response").is_none(), "no finalizer delays the deletion");
-    until("the end entry in the ledger", || count_end_entries(&story), |count| *count > 0).await;
-    let sent = story.replayed("control-delete", "slow", "read_uncommitted").await.len();
+    let scenario = Scenario::with_dead_letters("control-delete", 40).await;
+    scenario.start_consumer(accept()).await;
+    scenario.create_replay("slow", json!({"action": "Replay", "messagesPerSecond": 2})).await;
+    scenario.until_sent("slow", 1).await;
+    scenario.replays().delete("slow", &Default::default()).await.expect("the delete is accepted");
+    assert!(
+        scenario.replays().get_opt("slow").await.expect("a response").is_none(),
+        "no finalizer delays the deletion"
+    );
+    until("the end entry in the ledger", || count_end_entries(&scenario), |count| *count > 0).await;
+    let sent = scenario.replayed("control-delete", "slow", "read_uncommitted").await.len();
     assert!(sent < 40, "the replay must stop early");
 }
 
 #[tokio::test]
 async fn deleted_suspended_replay_does_not_block_the_next() {
-    let story = Story::with_dead_letters("control-paused", 20).await;
-    story.start_consumer(accept()).await;
-    story.create_replay("first", json!({"action": "Replay", "messagesPerSecond": 2})).await;
-    story.until_sent("first", 1).await;
-    story.patch_replay("first", json!({"suspend": true})).await;
-    until_reason(&story, "first", "Suspended").await;
-    story.replays().delete("first", &Default::default()).await.expect("the delete is accepted");
-    story.create_replay("second", json!({"action": "Replay", "messagesPerSecond": 1000})).await;
-    let (reason, status) = story.finished("second").await;
+    let scenario = Scenario::with_dead_letters("control-paused", 20).await;
+    scenario.start_consumer(accept()).await;
+    scenario.create_replay("first", json!({"action": "Replay", "messagesPerSecond": 2})).await;
+    scenario.until_sent("first", 1).await;
+    scenario.patch_replay("first", json!({"suspend": true})).await;
+    until_reason(&scenario, "first", "Suspended").await;
+    scenario.replays().delete("first", &Default::default()).await.expect("the delete is accepted");
+    scenario.create_replay("second", json!({"action": "Replay", "messagesPerSecond": 1000})).await;
+    let (reason, status) = scenario.until_finished("second").await;
     assert!(["AllSettled", "SelectionChanged"].contains(&reason.as_str()), "{reason} {}", message(&status));
-    assert_no_duplicates(&story).await;
+    assert_no_duplicates(&scenario).await;
 }
 
 #[tokio::test]
 async fn deleting_the_queue_stops_the_replay() {
-    let story = Story::with_dead_letters("control-gone", 40).await;
-    story.start_consumer(accept()).await;
-    story.create_replay("slow", json!({"action": "Replay", "messagesPerSecond": 2})).await;
-    story.until_sent("slow", 1).await;
-    story.dlqs().delete("control-gone", &Default::default()).await.expect("the delete is accepted");
-    let (reason, status) = story.finished("slow").await;
+    let scenario = Scenario::with_dead_letters("control-gone", 40).await;
+    scenario.start_consumer(accept()).await;
+    scenario.create_replay("slow", json!({"action": "Replay", "messagesPerSecond": 2})).await;
+    scenario.until_sent("slow", 1).await;
+    scenario.dlqs().delete("control-gone", &Default::default()).await.expect("the delete is accepted");
+    let (reason, status) = scenario.until_finished("slow").await;
     assert_eq!(reason, "DLQGone", "{}", message(&status));
-    let sent = story.replayed("control-gone", "slow", "read_uncommitted").await.len();
+    let sent = scenario.replayed("control-gone", "slow", "read_uncommitted").await.len();
     assert_eq!(status.progress.map(|progress| progress.sent), Some(sent as i64));
 }
 
 #[tokio::test]
 async fn suspend_works_while_a_batch_is_in_flight() {
-    let story = Story::with_one_partition("control-stuck", 20).await;
-    story.start_consumer(accept()).await;
-    let contains = vec![story.ledger(), "redrive.dead_letter".into()];
-    let held = story.kafka.proxy.hold(Gate { api: PRODUCE, contains, nth: 1, side: Side::Request });
-    story.create_replay("slow", json!({"action": "Replay"})).await;
+    let scenario = Scenario::with_one_partition("control-stuck", 20).await;
+    scenario.start_consumer(accept()).await;
+    let contains = vec![scenario.ledger(), "redrive.dead_letter".into()];
+    let held = scenario.kafka.proxy.hold(Gate { api: PRODUCE, contains, nth: 1, side: Side::Request });
+    scenario.create_replay("slow", json!({"action": "Replay"})).await;
     held.reached().await;
-    story.patch_replay("slow", json!({"suspend": true})).await;
-    until_reason(&story, "slow", "Suspended").await;
+    scenario.patch_replay("slow", json!({"suspend": true})).await;
+    until_reason(&scenario, "slow", "Suspended").await;
     held.release();
-    story.until_replay("slow", "the batch in flight to be counted", |status| sent_count(status) == 10).await;
-    story.patch_replay("slow", json!({"suspend": false})).await;
-    assert_eq!(story.finished("slow").await.0, "AllSettled");
+    scenario.until_replay("slow", "the batch in flight to be counted", |status| sent_count(status) == 10).await;
+    scenario.patch_replay("slow", json!({"suspend": false})).await;
+    assert_eq!(scenario.until_finished("slow").await.0, "AllSettled");
 }
 
 #[tokio::test]
@@ -145,20 +150,20 @@ async fn running_replay_does_not_block_namespace_deletion() {
     let name = "control-namespace";
     let cluster = Cluster::shared().await;
     let kafka = Kafka::shared().await;
-    cluster.namespace(home).await;
-    cluster.namespace(name).await;
+    cluster.create_namespace(home).await;
+    cluster.create_namespace(name).await;
     kafka.clients().create_topic(name, 2, json!({})).await;
     // The operator keeps its lease in another namespace, because nothing can be created in a terminating one.
     let operator = Operator::start(home, &["--namespaces", name]).await;
-    let story = Story::begin_with_operator(kafka, name, 2, operator).await.and_dead_letters(40, json!({})).await;
-    story.start_consumer(accept()).await;
-    story.create_replay("slow", json!({"action": "Replay", "messagesPerSecond": 2})).await;
-    story.until_sent("slow", 2).await;
+    let scenario = Scenario::start_with_operator(kafka, name, 2, operator).await.add_dead_letters(40, json!({})).await;
+    scenario.start_consumer(accept()).await;
+    scenario.create_replay("slow", json!({"action": "Replay", "messagesPerSecond": 2})).await;
+    scenario.until_sent("slow", 2).await;
     let namespaces = kube::Api::<Namespace>::all(cluster.client().await);
     namespaces.delete(name, &Default::default()).await.expect("the delete is accepted");
     // Stand in for the namespace controller, which deletes a namespace's objects in any order.
-    story.dlqs().delete(name, &Default::default()).await.expect("the delete is accepted");
-    story.replays().delete("slow", &Default::default()).await.expect("the delete is accepted");
+    scenario.dlqs().delete(name, &Default::default()).await.expect("the delete is accepted");
+    scenario.replays().delete("slow", &Default::default()).await.expect("the delete is accepted");
     let gone = || async { namespaces.get_opt(name).await.expect("a response").is_none() };
     until("the namespace to be deleted", gone, |gone| *gone).await;
 }

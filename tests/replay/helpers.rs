@@ -1,7 +1,7 @@
 //! Helpers shared by the replay tests.
 
 use crate::support::proxy::{Gate, Side};
-use crate::support::{Story, reason};
+use crate::support::{Scenario, reason};
 use redrive::api::DLQReplayStatus;
 use serde_json::{Value, json};
 use std::collections::BTreeSet;
@@ -25,14 +25,14 @@ pub fn sent_count(status: &DLQReplayStatus) -> i64 {
 }
 
 /// Waits until the replay's `Succeeded` condition has the `expected` reason.
-pub async fn until_reason(story: &Story, replay: &str, expected: &str) -> DLQReplayStatus {
-    let replay = story.until_replay(replay, expected, |status| reason(status) == expected).await;
+pub async fn until_reason(scenario: &Scenario, replay: &str, expected: &str) -> DLQReplayStatus {
+    let replay = scenario.until_replay(replay, expected, |status| reason(status) == expected).await;
     replay.status.expect("a status")
 }
 
 /// Asserts that no dead letter was replayed twice, even in an aborted transaction, and returns how many were replayed.
-pub async fn assert_no_duplicates(story: &Story) -> usize {
-    let records = story.clients.read(&story.name, "read_uncommitted").await;
+pub async fn assert_no_duplicates(scenario: &Scenario) -> usize {
+    let records = scenario.clients.read(&scenario.name, "read_uncommitted").await;
     let sent: Vec<_> = records.iter().filter_map(|record| record.header("redrive.dead_letter")).collect();
     let distinct: BTreeSet<_> = sent.iter().collect();
     assert_eq!(distinct.len(), sent.len(), "a dead letter was sent twice");
@@ -40,8 +40,8 @@ pub async fn assert_no_duplicates(story: &Story) -> usize {
 }
 
 /// Counts the committed ledger entries that record the end of a replay.
-pub async fn count_end_entries(story: &Story) -> usize {
-    let entries = story.clients.read(&story.ledger(), "read_committed").await;
+pub async fn count_end_entries(scenario: &Scenario) -> usize {
+    let entries = scenario.clients.read(&scenario.ledger(), "read_committed").await;
     let keys = entries.into_iter().filter_map(|entry| entry.key);
     keys.filter(|key| String::from_utf8_lossy(key).contains("/end/")).count()
 }

@@ -4,7 +4,7 @@ mod groups;
 mod records;
 mod selections;
 
-use crate::support::{Story, message};
+use crate::support::{Scenario, message};
 use redrive::api::{DLQReplayStatus, Preview, Problem, ProblemType};
 use serde_json::{Value, json};
 
@@ -27,26 +27,26 @@ fn assert_contains(text: &str, part: &str) {
 }
 
 /// Sets up a Ready ShareGroupDLQ that has no dead letters.
-async fn empty_queue(name: &str) -> Story {
-    let story = Story::begin(name).await;
-    story.apply_dlq(json!({})).await;
-    story.until_dlq("Ready", "True").await;
-    story
+async fn empty_queue(name: &str) -> Scenario {
+    let scenario = Scenario::start(name).await;
+    scenario.apply_dlq(json!({})).await;
+    scenario.until_dlq("Ready", "True").await;
+    scenario
 }
 
-async fn produce(story: &Story, records: Value) {
-    story.clients.ask("produce", json!({"topic": story.name, "records": records})).await;
+async fn produce(scenario: &Scenario, records: Value) {
+    scenario.clients.request("produce", json!({"topic": scenario.name, "records": records})).await;
 }
 
-async fn preview(story: &Story, name: &str, spec: Value) -> Preview {
-    story.create_replay(name, spec).await;
-    story.previewed(name).await
+async fn preview(scenario: &Scenario, name: &str, spec: Value) -> Preview {
+    scenario.create_replay(name, spec).await;
+    scenario.until_previewed(name).await
 }
 
 /// Starts an existing preview and asserts that the replay finishes with the expected reason.
-async fn replay_expecting(story: &Story, name: &str, expected: &str) -> DLQReplayStatus {
-    story.patch_replay(name, json!({"action": "Replay"})).await;
-    let (reason, status) = story.finished(name).await;
+async fn replay_expecting(scenario: &Scenario, name: &str, expected: &str) -> DLQReplayStatus {
+    scenario.patch_replay(name, json!({"action": "Replay"})).await;
+    let (reason, status) = scenario.until_finished(name).await;
     assert_eq!(reason, expected, "{}", message(&status));
     status
 }

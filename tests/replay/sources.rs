@@ -1,7 +1,7 @@
 //! Source topics that were deleted, recreated or changed after their messages were dead-lettered.
 
 use crate::query;
-use crate::support::{Found, Story, accept, base64, forged, message, reject, until};
+use crate::support::{ConsumedRecord, Scenario, accept, base64, forged_dead_letter, message, reject, until};
 use redrive::api::dlq_query::{Message, MessageState, MessagesQuestion};
 use redrive::api::{Preview, Problem, ProblemType, SourceStatus};
 use serde_json::{Value, json};
@@ -11,54 +11,57 @@ fn problem(preview: &Preview, type_: ProblemType) -> Problem {
     problem.unwrap_or_else(|| panic!("no {type_} among {:?}", preview.problems)).clone()
 }
 
-async fn recreate_source(story: &Story) {
-    story.clients.ask("deleteTopic", json!({"topic": story.name})).await;
-    let create = || story.clients.try_ask("createTopic", json!({"topic": story.name, "partitions": 2, "configs": {}}));
+async fn recreate_source(scenario: &Scenario) {
+    scenario.clients.request("deleteTopic", json!({"topic": scenario.name})).await;
+    let create =
+        || scenario.clients.try_request("createTopic", json!({"topic": scenario.name, "partitions": 2, "configs": {}}));
     until("the recreated topic", create, Result::is_ok).await.expect("the topic is created");
 }
 
 /// Returns the sorted values that a replay sent to the source topic.
-async fn sent_values(story: &Story, replay: &str) -> Vec<String> {
-    let prefix = format!("{}/{replay}/", story.namespace);
-    let records = story.clients.read(&story.name, "read_committed").await;
-    let is_replayed = |record: &&Found| record.header("redrive.replay").is_some_and(|id| id.starts_with(&prefix));
-    let text = |record: &Found| String::from_utf8_lossy(record.value.as_deref().unwrap_or_default()).into_owned();
+async fn sent_values(scenario: &Scenario, replay: &str) -> Vec<String> {
+    let prefix = format!("{}/{replay}/", scenario.namespace);
+    let records = scenario.clients.read(&scenario.name, "read_committed").await;
+    let is_replayed =
+        |record: &&ConsumedRecord| record.header("redrive.replay").is_some_and(|id| id.starts_with(&prefix));
+    let text =
+        |record: &ConsumedRecord| String::from_utf8_lossy(record.value.as_deref().unwrap_or_default()).into_owned();
     let mut values: Vec<_> = records.iter().filter(is_replayed).map(text).collect();
     values.sort();
     values
 }
 
 /// Sets up four dead letters with embedded payloads, and four more from the same offsets of the recreated source.
-async fn with_recreated_source(name: &str) -> Story {
-    let story = Story::begin(name).await.and_dead_letters(4, json!({"copyRecords": true})).await;
-    recreate_source(&story).await;
+async fn with_recreated_source(name: &str) -> Scenario {
+    let scenario = Scenario::start(name).await.add_dead_letters(4, json!({"copyRecords": true})).await;
+    recreate_source(&scenario).await;
     let new: Vec<Value> = (0..4).map(|i| json!({"partition": i % 2, "value": base64(&format!("new{i}"))})).collect();
-    story.clients.ask("produce", json!({"topic": story.name, "records": new})).await;
-    story.reject_until(8).await;
-    story
+    scenario.clients.request("produce", json!({"topic": scenario.name, "records": new})).await;
+    scenario.reject_until(8).await;
+    scenario
 }
 
 /// Starts an accepting consumer and waits until the group has offsets in the source topic.
-async fn start_consumer(story: &Story) {
-    story.start_consumer(accept()).await;
-    until_group_has_offsets(story).await;
+async fn start_consumer(scenario: &Scenario) {
+    scenario.start_consumer(accept()).await;
+    until_group_has_offsets(scenario).await;
 }
 
-async fn until_group_has_offsets(story: &Story) {
-    let poll = || story.clients.ask("snapshot", json!({"about": story.name}));
+async fn until_group_has_offsets(scenario: &Scenario) {
+    let poll = || scenario.clients.request("snapshot", json!({"about": scenario.name}));
     until("the group's offsets", poll, |snapshot: &Value| {
-        snapshot["groups"][&story.name]["offsets"].as_array().is_some_and(|list| list.len() == 2)
+        snapshot["groups"][&scenario.name]["offsets"].as_array().is_some_and(|list| list.len() == 2)
     })
     .await;
 }
 
 #[tokio::test]
 async fn offsets_past_the_end_of_a_recreated_source_block() {
-    let story = Story::with_dead_letters("sources-empty", 6).await;
-    recreate_source(&story).await;
-    start_consumer(&story).await;
-    story.create_replay("try", json!({"action": "Replay"})).await;
-    let (reason, status) = story.finished("try").await;
+    let scenario = Scenario::with_dead_letters("sources-empty", 6).await;
+    recreate_source(&scenario).await;
+    start_consumer(&scenario).await;
+    scenario.create_replay("try", json!({"action": "Replay"})).await;
+    let (reason, status) = scenario.until_finished("try").await;
     assert_eq!(reason, "Blocked", "{}", message(&status));
     let preview = status.preview.expect("a preview");
     let recreated = problem(&preview, ProblemType::SourceRecreated);
@@ -69,23 +72,23 @@ async fn offsets_past_the_end_of_a_recreated_source_block() {
         recreated.message
     );
     assert_eq!(preview.payload.map(|payload| (payload.original, payload.unavailable)), Some((0, 6)));
-    assert!(story.clients.read("sources-empty", "read_uncommitted").await.is_empty());
+    assert!(scenario.clients.read("sources-empty", "read_uncommitted").await.is_empty());
 }
 
 #[tokio::test]
 async fn ledger_reveals_a_source_recreated_and_refilled() {
-    let story = Story::with_dead_letters("sources-other", 6).await;
-    start_consumer(&story).await;
-    story.create_replay("some", json!({"action": "Replay", "selection": {"limit": 2}})).await;
-    let (reason, status) = story.finished("some").await;
+    let scenario = Scenario::with_dead_letters("sources-other", 6).await;
+    start_consumer(&scenario).await;
+    scenario.create_replay("some", json!({"action": "Replay", "selection": {"limit": 2}})).await;
+    let (reason, status) = scenario.until_finished("some").await;
     assert_eq!(reason, "AllSettled", "{}", message(&status));
-    story.clients.stop_share_consumer("sources-other").await;
-    recreate_source(&story).await;
+    scenario.clients.stop_share_consumer("sources-other").await;
+    recreate_source(&scenario).await;
     // Unrelated records now occupy the offsets of the dead-lettered messages.
-    story.clients.produce("sources-other", 10, 2).await;
-    start_consumer(&story).await;
-    story.create_replay("rest", json!({"action": "Replay"})).await;
-    let (reason, status) = story.finished("rest").await;
+    scenario.clients.produce("sources-other", 10, 2).await;
+    start_consumer(&scenario).await;
+    scenario.create_replay("rest", json!({"action": "Replay"})).await;
+    let (reason, status) = scenario.until_finished("rest").await;
     assert_eq!(reason, "Blocked", "{}", message(&status));
     let preview = status.preview.expect("a preview");
     assert_eq!(problem(&preview, ProblemType::SourceRecreated).messages, 4);
@@ -94,62 +97,68 @@ async fn ledger_reveals_a_source_recreated_and_refilled() {
         "{}",
         preview.summary
     );
-    assert_eq!(story.clients.read("sources-other", "read_uncommitted").await.len(), 10, "nothing was sent");
+    assert_eq!(scenario.clients.read("sources-other", "read_uncommitted").await.len(), 10, "nothing was sent");
 }
 
 #[tokio::test]
 async fn embedded_payload_is_sent_when_the_source_was_recreated() {
-    let story = Story::begin("sources-copy").await;
-    let story = story.and_dead_letters(4, json!({"copyRecords": true})).await;
-    recreate_source(&story).await;
+    let scenario = Scenario::start("sources-copy").await;
+    let scenario = scenario.add_dead_letters(4, json!({"copyRecords": true})).await;
+    recreate_source(&scenario).await;
     let replacements: Vec<Value> = (0..4).map(|i| json!({"partition": i % 2, "value": "b3RoZXI="})).collect();
-    story.clients.ask("produce", json!({"topic": "sources-copy", "records": replacements})).await;
-    start_consumer(&story).await;
-    story.create_replay("try", json!({"action": "Replay"})).await;
-    let (reason, status) = story.finished("try").await;
+    scenario.clients.request("produce", json!({"topic": "sources-copy", "records": replacements})).await;
+    start_consumer(&scenario).await;
+    scenario.create_replay("try", json!({"action": "Replay"})).await;
+    let (reason, status) = scenario.until_finished("try").await;
     assert_eq!(reason, "AllSettled", "{}", message(&status));
     let preview = status.preview.expect("a preview");
     let headers_lost = problem(&preview, ProblemType::HeadersLost);
     assert!(headers_lost.message.contains("for 4 of them, the topic was recreated"), "{}", headers_lost.message);
-    assert_eq!(sent_values(&story, "try").await, ["v0", "v1", "v2", "v3"]);
+    assert_eq!(sent_values(&scenario, "try").await, ["v0", "v1", "v2", "v3"]);
 }
 
 #[tokio::test]
 async fn same_offsets_before_and_after_recreation_are_distinct() {
-    let story = with_recreated_source("sources-twice").await;
-    start_consumer(&story).await;
+    let scenario = with_recreated_source("sources-twice").await;
+    start_consumer(&scenario).await;
     // Replaying the older messages must not mark the newer ones at the same offsets as replayed.
-    story.create_replay("older", json!({"action": "Replay", "selection": {"limit": 4}})).await;
-    let (reason, status) = story.finished("older").await;
+    scenario.create_replay("older", json!({"action": "Replay", "selection": {"limit": 4}})).await;
+    let (reason, status) = scenario.until_finished("older").await;
     assert_eq!(reason, "AllSettled", "{}", message(&status));
-    assert_eq!(sent_values(&story, "older").await, ["v0", "v1", "v2", "v3"]);
-    story.create_replay("both", json!({"selection": {"includeReplayed": true}})).await;
-    let preview = story.previewed("both").await;
+    assert_eq!(sent_values(&scenario, "older").await, ["v0", "v1", "v2", "v3"]);
+    scenario.create_replay("both", json!({"selection": {"includeReplayed": true}})).await;
+    let preview = scenario.until_previewed("both").await;
     assert_eq!((preview.messages, preview.entries), (8, 8), "{}", preview.summary);
-    story.create_replay("newer", json!({"action": "Replay"})).await;
-    let (reason, status) = story.finished("newer").await;
+    scenario.create_replay("newer", json!({"action": "Replay"})).await;
+    let (reason, status) = scenario.until_finished("newer").await;
     assert_eq!(reason, "AllSettled", "{}", message(&status));
-    assert_eq!(sent_values(&story, "newer").await, ["new0", "new1", "new2", "new3"]);
+    assert_eq!(sent_values(&scenario, "newer").await, ["new0", "new1", "new2", "new3"]);
 }
 
 /// Writes a second dead letter for the message `v0`, or for its replayed record at `offset`.
-async fn forge_duplicate(story: &Story, offset: i64) {
-    let duplicate = forged(&story.name, &story.name, 0, offset, json!({"key": base64("k0"), "value": base64("v0")}));
-    story.clients.ask("produce", json!({"topic": story.dead_letter_topic(), "records": [duplicate]})).await;
+async fn forge_duplicate(scenario: &Scenario, offset: i64) {
+    let duplicate = forged_dead_letter(
+        &scenario.name,
+        &scenario.name,
+        0,
+        offset,
+        json!({"key": base64("k0"), "value": base64("v0")}),
+    );
+    scenario.clients.request("produce", json!({"topic": scenario.dead_letter_topic(), "records": [duplicate]})).await;
 }
 
 /// Duplicates the dead letter for `offset`, recreates the source, and returns how many messages a preview selects.
-async fn count_open_after_duplicate_and_recreate(story: &Story, offset: i64) -> i64 {
-    story.clients.stop_share_consumer(&story.name).await;
-    forge_duplicate(story, offset).await;
-    recreate_source(story).await;
-    story.create_replay("again", json!({})).await;
-    story.previewed("again").await.messages
+async fn count_open_after_duplicate_and_recreate(scenario: &Scenario, offset: i64) -> i64 {
+    scenario.clients.stop_share_consumer(&scenario.name).await;
+    forge_duplicate(scenario, offset).await;
+    recreate_source(scenario).await;
+    scenario.create_replay("again", json!({})).await;
+    scenario.until_previewed("again").await.messages
 }
 
 /// Returns the sorted values of the messages in `state` that a DLQQuery lists.
-async fn listed_values(story: &Story, request: Value, state: MessageState) -> Vec<String> {
-    let messages = query::ask::<MessagesQuestion>(story, request).await.messages;
+async fn listed_values(scenario: &Scenario, request: Value, state: MessageState) -> Vec<String> {
+    let messages = query::run_query::<MessagesQuestion>(scenario, request).await.messages;
     let value = |message: &Message| Some(message.value.as_ref()?.text()?.to_owned());
     let mut values: Vec<_> = messages.iter().filter(|message| message.state == state).filter_map(value).collect();
     values.sort();
@@ -158,37 +167,40 @@ async fn listed_values(story: &Story, request: Value, state: MessageState) -> Ve
 
 #[tokio::test]
 async fn same_offsets_of_two_deleted_sources_are_each_sent_once() {
-    let story = with_recreated_source("sources-thrice").await;
-    forge_duplicate(&story, 0).await;
-    recreate_source(&story).await;
-    start_consumer(&story).await;
-    story.create_replay("older", json!({"action": "Replay", "selection": {"limit": 4}})).await;
-    let (reason, status) = story.finished("older").await;
+    let scenario = with_recreated_source("sources-thrice").await;
+    forge_duplicate(&scenario, 0).await;
+    recreate_source(&scenario).await;
+    start_consumer(&scenario).await;
+    scenario.create_replay("older", json!({"action": "Replay", "selection": {"limit": 4}})).await;
+    let (reason, status) = scenario.until_finished("older").await;
     assert_eq!(reason, "AllSettled", "{}", message(&status));
-    assert_eq!(sent_values(&story, "older").await, ["v0", "v1", "v2", "v3"]);
+    assert_eq!(sent_values(&scenario, "older").await, ["v0", "v1", "v2", "v3"]);
     let newer = ["new0", "new1", "new2", "new3"];
     for request in [json!({}), json!({"selection": {"includeReplayed": true}})] {
-        assert_eq!(listed_values(&story, request, MessageState::Open).await, newer);
+        assert_eq!(listed_values(&scenario, request, MessageState::Open).await, newer);
     }
-    story.create_replay("newer", json!({"action": "Replay"})).await;
-    let (reason, status) = story.finished("newer").await;
+    scenario.create_replay("newer", json!({"action": "Replay"})).await;
+    let (reason, status) = scenario.until_finished("newer").await;
     assert_eq!(reason, "AllSettled", "{}", message(&status));
-    assert_eq!(sent_values(&story, "newer").await, newer);
+    assert_eq!(sent_values(&scenario, "newer").await, newer);
 }
 
 #[tokio::test]
 async fn duplicate_stays_replayed_after_the_first_dead_letter_expires() {
     let dlq = json!({"copyRecords": true, "topic": {"partitions": 1}});
-    let story = Story::begin("sources-expired").await.and_dead_letters(1, dlq).await;
-    forge_duplicate(&story, 0).await;
-    recreate_source(&story).await;
-    start_consumer(&story).await;
-    story.create_replay("first", json!({"action": "Replay", "selection": {"limit": 1}})).await;
-    story.finished("first").await;
-    assert_eq!(sent_values(&story, "first").await, ["v0"]);
-    story.clients.ask("deleteRecords", json!({"topic": story.dead_letter_topic(), "partition": 0, "before": 1})).await;
-    story.create_replay("again", json!({"action": "Replay"})).await;
-    let (reason, status) = story.finished("again").await;
+    let scenario = Scenario::start("sources-expired").await.add_dead_letters(1, dlq).await;
+    forge_duplicate(&scenario, 0).await;
+    recreate_source(&scenario).await;
+    start_consumer(&scenario).await;
+    scenario.create_replay("first", json!({"action": "Replay", "selection": {"limit": 1}})).await;
+    scenario.until_finished("first").await;
+    assert_eq!(sent_values(&scenario, "first").await, ["v0"]);
+    scenario
+        .clients
+        .request("deleteRecords", json!({"topic": scenario.dead_letter_topic(), "partition": 0, "before": 1}))
+        .await;
+    scenario.create_replay("again", json!({"action": "Replay"})).await;
+    let (reason, status) = scenario.until_finished("again").await;
     assert_eq!(reason, "NothingSelected", "{}", message(&status));
 }
 
@@ -197,13 +209,13 @@ async fn duplicate_stays_replayed_or_dismissed_after_recreation() {
     let cases = [("Replay", MessageState::Replayed), ("Dismiss", MessageState::Dismissed)];
     for (action, state) in cases {
         let name = format!("sources-second-{}", action.to_lowercase());
-        let story = Story::begin(&name).await.and_dead_letters(1, json!({"copyRecords": true})).await;
-        start_consumer(&story).await;
-        story.create_replay("first", json!({"action": action})).await;
-        story.finished("first").await;
-        assert_eq!(count_open_after_duplicate_and_recreate(&story, 0).await, 0, "{action}");
+        let scenario = Scenario::start(&name).await.add_dead_letters(1, json!({"copyRecords": true})).await;
+        start_consumer(&scenario).await;
+        scenario.create_replay("first", json!({"action": action})).await;
+        scenario.until_finished("first").await;
+        assert_eq!(count_open_after_duplicate_and_recreate(&scenario, 0).await, 0, "{action}");
         let all = json!({"selection": {"includeReplayed": true}});
-        assert_eq!(listed_values(&story, all, state).await, ["v0"]);
+        assert_eq!(listed_values(&scenario, all, state).await, ["v0"]);
     }
 }
 
@@ -211,101 +223,101 @@ async fn duplicate_stays_replayed_or_dismissed_after_recreation() {
 async fn duplicate_of_a_return_stays_closed_after_recreation() {
     for action in ["Replay", "Dismiss"] {
         let name = format!("sources-back-{}", action.to_lowercase());
-        let story = Story::begin(&name).await.and_dead_letters(1, json!({"copyRecords": true})).await;
-        story.start_consumer(reject()).await;
-        story.create_replay("first", json!({"action": "Replay"})).await;
-        assert_eq!(story.finished("first").await.0, "MessagesReturned");
-        story.clients.stop_share_consumer(&name).await;
-        start_consumer(&story).await;
-        story.create_replay("rest", json!({"action": action})).await;
-        story.finished("rest").await;
-        assert_eq!(count_open_after_duplicate_and_recreate(&story, 1).await, 0, "{action}");
+        let scenario = Scenario::start(&name).await.add_dead_letters(1, json!({"copyRecords": true})).await;
+        scenario.start_consumer(reject()).await;
+        scenario.create_replay("first", json!({"action": "Replay"})).await;
+        assert_eq!(scenario.until_finished("first").await.0, "MessagesReturned");
+        scenario.clients.stop_share_consumer(&name).await;
+        start_consumer(&scenario).await;
+        scenario.create_replay("rest", json!({"action": action})).await;
+        scenario.until_finished("rest").await;
+        assert_eq!(count_open_after_duplicate_and_recreate(&scenario, 1).await, 0, "{action}");
     }
 }
 
 #[tokio::test]
 async fn return_is_distinct_from_later_failures_at_its_offset() {
-    let story = Story::begin("sources-back").await.and_dead_letters(1, json!({"copyRecords": true})).await;
-    story.start_consumer(reject()).await;
-    story.create_replay("first", json!({"action": "Replay"})).await;
-    let (reason, status) = story.finished("first").await;
+    let scenario = Scenario::start("sources-back").await.add_dead_letters(1, json!({"copyRecords": true})).await;
+    scenario.start_consumer(reject()).await;
+    scenario.create_replay("first", json!({"action": "Replay"})).await;
+    let (reason, status) = scenario.until_finished("first").await;
     assert_eq!(reason, "MessagesReturned", "{}", message(&status));
-    let before = until_source_status(&story, |_| true).await;
-    story.clients.stop_share_consumer("sources-back").await;
-    recreate_source(&story).await;
+    let before = until_source_status(&scenario, |_| true).await;
+    scenario.clients.stop_share_consumer("sources-back").await;
+    recreate_source(&scenario).await;
     // The second record takes the offset that the replayed record had.
     let replacements = ["new0", "new1"].map(|value| json!({"partition": 0, "value": base64(value)}));
-    story.clients.ask("produce", json!({"topic": story.name, "records": replacements})).await;
-    story.reject_until(4).await;
+    scenario.clients.request("produce", json!({"topic": scenario.name, "records": replacements})).await;
+    scenario.reject_until(4).await;
     // Until the ShareGroupDLQ has seen the new topic ID, all dead letters are attributed to the old topic.
-    until_source_status(&story, |source| source.id != before.id).await;
-    assert_eq!(listed_values(&story, json!({"returnedFrom": "first"}), MessageState::Open).await, ["v0"]);
-    recreate_source(&story).await;
-    assert_eq!(listed_values(&story, json!({"returnedFrom": "first"}), MessageState::Open).await, ["v0"]);
+    until_source_status(&scenario, |source| source.id != before.id).await;
+    assert_eq!(listed_values(&scenario, json!({"returnedFrom": "first"}), MessageState::Open).await, ["v0"]);
+    recreate_source(&scenario).await;
+    assert_eq!(listed_values(&scenario, json!({"returnedFrom": "first"}), MessageState::Open).await, ["v0"]);
 }
 
 #[tokio::test]
 async fn return_from_the_original_offset_stays_open_after_recreation() {
-    let story = Story::begin("sources-again").await.and_dead_letters(1, json!({"copyRecords": true})).await;
+    let scenario = Scenario::start("sources-again").await.add_dead_letters(1, json!({"copyRecords": true})).await;
     for replay in ["first", "second"] {
-        story.start_consumer(reject()).await;
-        until_group_has_offsets(&story).await;
-        story.create_replay(replay, json!({"action": "Replay"})).await;
-        let (reason, status) = story.finished(replay).await;
+        scenario.start_consumer(reject()).await;
+        until_group_has_offsets(&scenario).await;
+        scenario.create_replay(replay, json!({"action": "Replay"})).await;
+        let (reason, status) = scenario.until_finished(replay).await;
         assert_eq!(reason, "MessagesReturned", "{}", message(&status));
-        story.clients.stop_share_consumer("sources-again").await;
-        recreate_source(&story).await;
+        scenario.clients.stop_share_consumer("sources-again").await;
+        recreate_source(&scenario).await;
     }
-    assert_eq!(listed_values(&story, json!({"returnedFrom": "second"}), MessageState::Open).await, ["v0"]);
+    assert_eq!(listed_values(&scenario, json!({"returnedFrom": "second"}), MessageState::Open).await, ["v0"]);
 }
 
 #[tokio::test]
 async fn deleted_source_is_replayed_elsewhere_once_named() {
     let name = "sources-gone";
-    let story = Story::begin(name).await.and_dead_letters(4, json!({"copyRecords": true})).await;
-    story.clients.create_topic("sources-gone-to", 2, json!({})).await;
-    let dead_letters = story.dead_letters().await;
-    story.clients.ask("deleteTopic", json!({"topic": name})).await;
+    let scenario = Scenario::start(name).await.add_dead_letters(4, json!({"copyRecords": true})).await;
+    scenario.clients.create_topic("sources-gone-to", 2, json!({})).await;
+    let dead_letters = scenario.dead_letters().await;
+    scenario.clients.request("deleteTopic", json!({"topic": name})).await;
     let spec = |selection: Value| {
         let target = json!({"topic": "sources-gone-to"});
         json!({"action": "Replay", "strategy": "AllAtOnce", "target": target, "selection": selection})
     };
-    story.create_replay("blocked", spec(json!({}))).await;
-    let (reason, status) = story.finished("blocked").await;
+    scenario.create_replay("blocked", spec(json!({}))).await;
+    let (reason, status) = scenario.until_finished("blocked").await;
     assert_eq!(reason, "Blocked", "{}", message(&status));
     assert!(message(&status).contains("in spec.selection.sourceTopics"), "{}", message(&status));
-    story.create_replay("named", spec(json!({"sourceTopics": [name]}))).await;
-    let (reason, status) = story.finished("named").await;
+    scenario.create_replay("named", spec(json!({"sourceTopics": [name]}))).await;
+    let (reason, status) = scenario.until_finished("named").await;
     assert_eq!(reason, "SentWithoutCheck", "{}", message(&status));
-    assert_eq!(story.replayed("sources-gone-to", "named", "read_committed").await.len(), 4);
+    assert_eq!(scenario.replayed("sources-gone-to", "named", "read_committed").await.len(), 4);
 
     // A duplicate dead letter must not reopen a message that was sent.
     let first = &dead_letters[0];
     let number = |header: &str| first.header(header).unwrap_or_default().parse::<i64>().expect("a number");
     let partition = number("__dlq.errors.partition");
     let offset = number("__dlq.errors.offset");
-    let duplicate = forged(name, name, partition as i32, offset, json!({"value": "djA="}));
-    story.clients.ask("produce", json!({"topic": story.dead_letter_topic(), "records": [duplicate]})).await;
-    story.create_replay("again", spec(json!({"sourceTopics": [name]}))).await;
-    let (reason, status) = story.finished("again").await;
+    let duplicate = forged_dead_letter(name, name, partition as i32, offset, json!({"value": "djA="}));
+    scenario.clients.request("produce", json!({"topic": scenario.dead_letter_topic(), "records": [duplicate]})).await;
+    scenario.create_replay("again", spec(json!({"sourceTopics": [name]}))).await;
+    let (reason, status) = scenario.until_finished("again").await;
     assert_eq!(reason, "NothingSelected", "{}", message(&status));
 }
 
 #[tokio::test]
 async fn preview_reports_aborted_originals_and_newer_keys() {
-    let story = Story::begin("sources-warn").await;
+    let scenario = Scenario::start("sources-warn").await;
     let compact = json!({"resource": "TOPIC", "name": "sources-warn", "set": {"cleanup.policy": "compact"}});
-    story.clients.ask("alterConfigs", compact).await;
-    story.apply_dlq(json!({})).await;
-    story.until_dlq("Ready", "True").await;
+    scenario.clients.request("alterConfigs", compact).await;
+    scenario.apply_dlq(json!({})).await;
+    scenario.until_dlq("Ready", "True").await;
     let record = |key: &str| json!({"partition": 0, "key": base64(key), "value": base64("v")});
     let aborted = json!({"topic": "sources-warn", "records": [record("a")], "transaction": "abort"});
-    story.clients.ask("produce", aborted).await;
-    story.clients.ask("produce", json!({"topic": "sources-warn", "records": [record("b"), record("c")]})).await;
-    story.reject_until(3).await;
-    story.clients.ask("produce", json!({"topic": "sources-warn", "records": [record("c"), record("c")]})).await;
-    story.create_replay("plan", json!({})).await;
-    let preview = story.previewed("plan").await;
+    scenario.clients.request("produce", aborted).await;
+    scenario.clients.request("produce", json!({"topic": "sources-warn", "records": [record("b"), record("c")]})).await;
+    scenario.reject_until(3).await;
+    scenario.clients.request("produce", json!({"topic": "sources-warn", "records": [record("c"), record("c")]})).await;
+    scenario.create_replay("plan", json!({})).await;
+    let preview = scenario.until_previewed("plan").await;
     assert_eq!(preview.messages, 3, "{}", preview.summary);
     assert_eq!(problem(&preview, ProblemType::AbortedOriginal).messages, 1);
     assert_eq!(problem(&preview, ProblemType::NewerRecordSameKey).messages, 1);
@@ -313,27 +325,30 @@ async fn preview_reports_aborted_originals_and_newer_keys() {
 
 #[tokio::test]
 async fn preview_reports_expiring_payloads_and_future_timestamps() {
-    let story = Story::with_dead_letters("sources-times", 2).await;
+    let scenario = Scenario::with_dead_letters("sources-times", 2).await;
     let day = 86_400_000;
     let now = now_millis();
     // By default a broker rejects a timestamp that is ten days ahead.
     let configs = json!({"message.timestamp.after.max.ms": (20 * day).to_string(), "retention.ms": day.to_string()});
-    story.clients.ask("alterConfigs", json!({"resource": "TOPIC", "name": "sources-times", "set": configs})).await;
+    scenario
+        .clients
+        .request("alterConfigs", json!({"resource": "TOPIC", "name": "sources-times", "set": configs}))
+        .await;
     let old = json!({"partition": 0, "value": "YQ==", "timestamp": now - day + day / 20});
     let future = json!({"partition": 0, "value": "YQ==", "timestamp": now + 10 * day});
-    story.clients.ask("produce", json!({"topic": "sources-times", "records": [old, future]})).await;
-    story.reject_until(4).await;
-    story.create_replay("plan", json!({})).await;
-    let preview = story.previewed("plan").await;
+    scenario.clients.request("produce", json!({"topic": "sources-times", "records": [old, future]})).await;
+    scenario.reject_until(4).await;
+    scenario.create_replay("plan", json!({})).await;
+    let preview = scenario.until_previewed("plan").await;
     assert_eq!(preview.messages, 4, "{}", preview.summary);
     assert_eq!(problem(&preview, ProblemType::PayloadExpiresSoon).messages, 1);
     assert_eq!(problem(&preview, ProblemType::TimestampsImplausible).messages, 1);
 }
 
 /// Waits for an entry of the ShareGroupDLQ's `status.sources` that satisfies `is_wanted`.
-async fn until_source_status(story: &Story, is_wanted: impl Fn(&SourceStatus) -> bool) -> SourceStatus {
+async fn until_source_status(scenario: &Scenario, is_wanted: impl Fn(&SourceStatus) -> bool) -> SourceStatus {
     let poll = || async {
-        let status = story.dlqs().get(&story.name).await.expect("the ShareGroupDLQ").status.unwrap_or_default();
+        let status = scenario.dlqs().get(&scenario.name).await.expect("the ShareGroupDLQ").status.unwrap_or_default();
         status.sources.into_iter().find(&is_wanted)
     };
     until("the source topic in the status", poll, Option::is_some).await.expect("a source")
@@ -345,57 +360,58 @@ fn now_millis() -> i64 {
 
 #[tokio::test]
 async fn producer_clock_skew_is_not_mistaken_for_recreation() {
-    let story = Story::begin("sources-ahead").await;
-    story.apply_dlq(json!({})).await;
-    story.until_dlq("Ready", "True").await;
-    start_consumer(&story).await;
-    let source = until_source_status(&story, |_| true).await;
-    story.clients.stop_share_consumer("sources-ahead").await;
+    let scenario = Scenario::start("sources-ahead").await;
+    scenario.apply_dlq(json!({})).await;
+    scenario.until_dlq("Ready", "True").await;
+    start_consumer(&scenario).await;
+    let source = until_source_status(&scenario, |_| true).await;
+    scenario.clients.stop_share_consumer("sources-ahead").await;
     let clock = || std::future::ready(now_millis());
     let id_certain_at = source.since.0.as_millisecond() + 10_000;
     until("the topic ID to be older than the clock tolerance", clock, |now| *now > id_certain_at).await;
     let ahead = now_millis() + 14_000;
     let record = json!({"partition": 0, "value": "YQ==", "timestamp": ahead});
-    story.clients.ask("produce", json!({"topic": "sources-ahead", "records": [record]})).await;
-    story.reject_until(1).await;
+    scenario.clients.request("produce", json!({"topic": "sources-ahead", "records": [record]})).await;
+    scenario.reject_until(1).await;
     until("the record's timestamp to become plausible", clock, |now| *now > ahead - 9_000).await;
-    story.create_replay("plan", json!({})).await;
-    let preview = story.previewed("plan").await;
+    scenario.create_replay("plan", json!({})).await;
+    let preview = scenario.until_previewed("plan").await;
     assert!(preview.problems.iter().all(|problem| !problem.blocking), "{}", preview.summary);
     assert_eq!(preview.payload.map(|payload| payload.original), Some(1));
 }
 
 #[tokio::test]
 async fn recreation_is_detected_despite_old_timestamps() {
-    let story = Story::with_dead_letters("sources-old", 4).await;
-    let before = until_source_status(&story, |_| true).await;
-    recreate_source(&story).await;
+    let scenario = Scenario::with_dead_letters("sources-old", 4).await;
+    let before = until_source_status(&scenario, |_| true).await;
+    recreate_source(&scenario).await;
     let old: Vec<Value> = (0..4)
         .map(|i| json!({"partition": i % 2, "value": "b3RoZXI=", "timestamp": now_millis() - 3_600_000}))
         .collect();
-    story.clients.ask("produce", json!({"topic": "sources-old", "records": old})).await;
+    scenario.clients.request("produce", json!({"topic": "sources-old", "records": old})).await;
     for name in ["at-once", "later"] {
-        story.create_replay(name, json!({})).await;
-        let preview = story.previewed(name).await;
+        scenario.create_replay(name, json!({})).await;
+        let preview = scenario.until_previewed(name).await;
         assert_eq!(problem(&preview, ProblemType::SourceRecreated).messages, 4, "{}", preview.summary);
-        start_consumer(&story).await;
-        let source = until_source_status(&story, |source| source.id != before.id).await;
+        start_consumer(&scenario).await;
+        let source = until_source_status(&scenario, |source| source.id != before.id).await;
         assert!(source.other_until.is_some_and(|until| until.0 < source.since.0));
-        story.clients.stop_share_consumer("sources-old").await;
+        scenario.clients.stop_share_consumer("sources-old").await;
     }
 }
 
 #[tokio::test]
 async fn too_many_source_topics_block_with_a_remedy() {
-    let story = Story::with_one_partition("sources-many", 2).await;
-    let dead_letter = |number| forged(&story.name, &format!("nowhere-{number}"), 0, 0, json!({"value": "eA=="}));
+    let scenario = Scenario::with_one_partition("sources-many", 2).await;
+    let dead_letter =
+        |number| forged_dead_letter(&scenario.name, &format!("nowhere-{number}"), 0, 0, json!({"value": "eA=="}));
     let records: Value = (0..1100).map(dead_letter).collect();
-    story.clients.ask("produce", json!({"topic": story.dead_letter_topic(), "records": records})).await;
-    story.create_replay("all", json!({})).await;
-    let (reason, status) = story.finished("all").await;
+    scenario.clients.request("produce", json!({"topic": scenario.dead_letter_topic(), "records": records})).await;
+    scenario.create_replay("all", json!({})).await;
+    let (reason, status) = scenario.until_finished("all").await;
     assert!(reason == "Blocked" && message(&status).contains("more than 1000 source topics"), "{}", message(&status));
-    let user = crate::plugin::user::User::of(&story.name).await;
-    user.reads("replay sources-many --yes", 5, &["--source-topic"]).await;
-    story.create_replay("own", json!({"selection": {"sourceTopics": [story.name]}})).await;
-    assert_eq!(story.previewed("own").await.messages, 2);
+    let user = crate::plugin::user::User::in_namespace(&scenario.name).await;
+    user.expect_output("replay sources-many --yes", 5, &["--source-topic"]).await;
+    scenario.create_replay("own", json!({"selection": {"sourceTopics": [scenario.name]}})).await;
+    assert_eq!(scenario.until_previewed("own").await.messages, 2);
 }

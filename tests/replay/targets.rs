@@ -1,6 +1,6 @@
 //! Replays to another topic: how records are partitioned, and how share groups and consumer groups settle them.
 
-use crate::support::{Clients, Found, Story, accept, base64, message, reject, until};
+use crate::support::{Clients, ConsumedRecord, Scenario, accept, base64, message, reject, until};
 use redrive::kafka::partitioner;
 use serde_json::{Value, json};
 use std::collections::BTreeMap;
@@ -9,20 +9,20 @@ use std::collections::BTreeMap;
 async fn start_committed_consumer(clients: &Clients, group: &str, topic: &str, partitions: i32, protocol: &str) {
     let first: Vec<_> =
         (0..partitions).map(|partition| json!({"partition": partition, "value": base64("first")})).collect();
-    clients.ask("produce", json!({"topic": topic, "records": first})).await;
+    clients.request("produce", json!({"topic": topic, "records": first})).await;
     let arguments = json!({"name": group, "group": group, "topics": [topic], "protocol": protocol});
-    clients.ask("startConsumer", arguments).await;
-    let offsets = || clients.ask("consumerOffsets", json!({"group": group}));
+    clients.request("startConsumer", arguments).await;
+    let offsets = || clients.request("consumerOffsets", json!({"group": group}));
     let is_complete = |offsets: &Value| offsets.as_array().is_some_and(|list| list.len() == partitions as usize);
     until("committed offsets", offsets, is_complete).await;
 }
 
-async fn replayed(story: &Story, topic: &str) -> Vec<Found> {
-    let records = story.clients.read(topic, "read_committed").await;
+async fn replayed(scenario: &Scenario, topic: &str) -> Vec<ConsumedRecord> {
+    let records = scenario.clients.read(topic, "read_committed").await;
     records.into_iter().filter(|record| record.header("redrive.replay").is_some()).collect()
 }
 
-fn source_partition(record: &Found) -> i32 {
+fn source_partition(record: &ConsumedRecord) -> i32 {
     let from = record.header("redrive.replayed_from").unwrap_or_default();
     let topic_partition = from.split('@').next().unwrap_or_default();
     topic_partition.rsplit('-').next().and_then(|number| number.parse().ok()).unwrap_or(-1)
@@ -30,22 +30,22 @@ fn source_partition(record: &Found) -> i32 {
 
 #[tokio::test]
 async fn key_partitioning_matches_the_java_client() {
-    let story = Story::begin("targets-key").await;
-    let clients = &story.clients;
+    let scenario = Scenario::start("targets-key").await;
+    let clients = &scenario.clients;
     let target = "targets-key-scratch";
     clients.create_topic(target, 7, json!({})).await;
     // The Java producer provides the expected partition of each key.
     let keys: Vec<String> = (0..40).map(|i| format!("key {i}")).chain([String::new()]).collect();
     let keyed: Vec<_> = keys.iter().map(|key| json!({"key": base64(key), "value": base64("java")})).collect();
-    let sent = clients.ask("produce", json!({"topic": target, "records": keyed})).await;
+    let sent = clients.request("produce", json!({"topic": target, "records": keyed})).await;
     let java_partition = |index: usize| sent[index]["partition"].as_i64().expect("a partition") as i32;
     let expected: BTreeMap<Vec<u8>, i32> =
         keys.iter().enumerate().map(|(i, key)| (key.clone().into_bytes(), java_partition(i))).collect();
     for (key, partition) in &expected {
         assert_eq!(partitioner::KeyHash::Murmur2.partition(key, 7), *partition, "{}", String::from_utf8_lossy(key));
     }
-    story.apply_dlq(json!({})).await;
-    story.until_dlq("Ready", "True").await;
+    scenario.apply_dlq(json!({})).await;
+    scenario.until_dlq("Ready", "True").await;
     let keyless = (0..2).map(|partition| json!({"partition": partition, "value": base64("keyless")}));
     let records: Vec<_> = keys
         .iter()
@@ -53,15 +53,15 @@ async fn key_partitioning_matches_the_java_client() {
         .map(|(i, key)| json!({"key": base64(key), "value": base64("keyed"), "partition": i % 2}))
         .chain(keyless)
         .collect();
-    clients.ask("produce", json!({"topic": "targets-key", "records": records})).await;
-    story.reject_until(records.len()).await;
+    clients.request("produce", json!({"topic": "targets-key", "records": records})).await;
+    scenario.reject_until(records.len()).await;
     let target_spec = json!({"topic": target, "partitioning": "Key"});
     let spec =
         json!({"action": "Replay", "strategy": "AllAtOnce", "target": target_spec, "messagesPerSecond": 1_000_000});
-    story.create_replay("try", spec).await;
-    let (reason, status) = story.finished("try").await;
+    scenario.create_replay("try", spec).await;
+    let (reason, status) = scenario.until_finished("try").await;
     assert_eq!(reason, "SentWithoutCheck", "{}", message(&status));
-    let replayed = replayed(&story, target).await;
+    let replayed = replayed(&scenario, target).await;
     assert_eq!(replayed.len(), records.len());
     for record in replayed {
         let expected = record.key.as_ref().map_or(source_partition(&record), |key| expected[key]);
@@ -71,19 +71,19 @@ async fn key_partitioning_matches_the_java_client() {
 
 #[tokio::test]
 async fn source_partitioning_falls_back_on_a_smaller_target() {
-    let story = Story::with_dead_letters("targets-fewer", 24).await;
-    story.clients.create_topic("targets-fewer-one", 1, json!({})).await;
-    story.clients.create_topic("targets-fewer-two", 2, json!({})).await;
+    let scenario = Scenario::with_dead_letters("targets-fewer", 24).await;
+    scenario.clients.create_topic("targets-fewer-one", 1, json!({})).await;
+    scenario.clients.create_topic("targets-fewer-two", 2, json!({})).await;
     for (name, topic) in [("one", "targets-fewer-one"), ("two", "targets-fewer-two")] {
         let selection = json!({"includeReplayed": true});
         let spec =
             json!({"action": "Replay", "strategy": "AllAtOnce", "target": {"topic": topic}, "selection": selection});
-        story.create_replay(name, spec).await;
-        let (reason, status) = story.finished(name).await;
+        scenario.create_replay(name, spec).await;
+        let (reason, status) = scenario.until_finished(name).await;
         assert_eq!(reason, "SentWithoutCheck", "{}", message(&status));
     }
-    assert_eq!(replayed(&story, "targets-fewer-one").await.len(), 24);
-    let two = replayed(&story, "targets-fewer-two").await;
+    assert_eq!(replayed(&scenario, "targets-fewer-one").await.len(), 24);
+    let two = replayed(&scenario, "targets-fewer-two").await;
     assert_eq!(two.len(), 24);
     assert!(two.iter().all(|record| record.partition == source_partition(record)));
 }
@@ -93,24 +93,24 @@ async fn consumer_group_settles_by_committing() {
     for protocol in ["consumer", "classic"] {
         let name = format!("targets-{protocol}");
         let target = format!("{name}-scratch");
-        let story = Story::with_dead_letters(&name, 30).await;
-        story.clients.create_topic(&target, 2, json!({})).await;
+        let scenario = Scenario::with_dead_letters(&name, 30).await;
+        scenario.clients.create_topic(&target, 2, json!({})).await;
         let group = format!("{name}-group");
-        start_committed_consumer(&story.clients, &group, &target, 2, protocol).await;
+        start_committed_consumer(&scenario.clients, &group, &target, 2, protocol).await;
         let spec = json!({"action": "Replay", "target": {"topic": target}, "messagesPerSecond": 1000});
-        story.create_replay("healthy", spec).await;
-        let (reason, status) = story.finished("healthy").await;
+        scenario.create_replay("healthy", spec).await;
+        let (reason, status) = scenario.until_finished("healthy").await;
         assert_eq!(reason, "AllSettled", "{protocol}: {}", message(&status));
         assert_eq!(status.progress.map(|progress| (progress.sent, progress.settled)), Some((30, 30)));
-        assert_eq!(replayed(&story, &target).await.len(), 30);
+        assert_eq!(replayed(&scenario, &target).await.len(), 30);
 
-        story.clients.ask("stopConsumer", json!({"name": group})).await;
+        scenario.clients.request("stopConsumer", json!({"name": group})).await;
         let spec = json!({
             "action": "Replay", "target": {"topic": target, "groupId": group}, "canary": {"stepTimeoutSeconds": 3, "consumerWaitSeconds": 0},
             "selection": {"includeReplayed": true},
         });
-        story.create_replay("unread", spec).await;
-        let (reason, status) = story.finished("unread").await;
+        scenario.create_replay("unread", spec).await;
+        let (reason, status) = scenario.until_finished("unread").await;
         assert_eq!(reason, "NoneSettled", "{protocol}: {}", message(&status));
         assert_eq!(status.progress.map(|progress| progress.sent), Some(10));
     }
@@ -118,15 +118,15 @@ async fn consumer_group_settles_by_committing() {
 
 #[tokio::test]
 async fn empty_consumer_group_without_offsets_blocks() {
-    let story = Story::with_dead_letters("targets-uncommitted", 3).await;
-    story.clients.create_topic("targets-uncommitted-scratch", 1, json!({})).await;
-    start_committed_consumer(&story.clients, "targets-uncommitted-g", "targets-uncommitted-scratch", 1, "consumer")
+    let scenario = Scenario::with_dead_letters("targets-uncommitted", 3).await;
+    scenario.clients.create_topic("targets-uncommitted-scratch", 1, json!({})).await;
+    start_committed_consumer(&scenario.clients, "targets-uncommitted-g", "targets-uncommitted-scratch", 1, "consumer")
         .await;
-    story.clients.ask("stopConsumer", json!({"name": "targets-uncommitted-g"})).await;
-    story.clients.ask("growPartitions", json!({"topic": "targets-uncommitted-scratch", "partitions": 3})).await;
+    scenario.clients.request("stopConsumer", json!({"name": "targets-uncommitted-g"})).await;
+    scenario.clients.request("growPartitions", json!({"topic": "targets-uncommitted-scratch", "partitions": 3})).await;
     let target = json!({"topic": "targets-uncommitted-scratch", "groupId": "targets-uncommitted-g"});
-    story.create_replay("try", json!({"action": "Replay", "target": target})).await;
-    let (reason, status) = story.finished("try").await;
+    scenario.create_replay("try", json!({"action": "Replay", "target": target})).await;
+    let (reason, status) = scenario.until_finished("try").await;
     assert_eq!(reason, "Blocked", "{}", message(&status));
     assert!(message(&status).contains("has no committed offset on"), "{}", message(&status));
 }
@@ -136,71 +136,72 @@ async fn create_target_group(clients: &Clients, group: &str, topic: &str, dlq_to
     clients.create_topic(topic, 1, json!({})).await;
     clients.create_topic(dlq_topic, 1, json!({"errors.deadletterqueue.group.enable": "true"})).await;
     let configs = json!({"share.auto.offset.reset": "earliest", "errors.deadletterqueue.topic.name": dlq_topic});
-    clients.ask("alterConfigs", json!({"resource": "GROUP", "name": group, "set": configs})).await;
+    clients.request("alterConfigs", json!({"resource": "GROUP", "name": group, "set": configs})).await;
     clients.start_share_consumer(group, group, topic, rules).await;
 }
 
 #[tokio::test]
 async fn returns_are_found_in_the_target_groups_dead_letter_topic() {
-    let story = Story::with_dead_letters("targets-other", 30).await;
+    let scenario = Scenario::with_dead_letters("targets-other", 30).await;
     let group = "targets-other-g";
     let topic = "targets-other-scratch";
-    create_target_group(&story.clients, group, topic, "dlq.targets-other-g", reject()).await;
-    story.create_replay("try", json!({"action": "Replay", "target": {"topic": topic, "groupId": group}})).await;
-    let (reason, status) = story.finished("try").await;
+    create_target_group(&scenario.clients, group, topic, "dlq.targets-other-g", reject()).await;
+    scenario.create_replay("try", json!({"action": "Replay", "target": {"topic": topic, "groupId": group}})).await;
+    let (reason, status) = scenario.until_finished("try").await;
     assert_eq!(reason, "MessagesReturned", "{}", message(&status));
-    assert_eq!(story.replayed(topic, "try", "read_uncommitted").await.len(), 10, "only the first step is sent");
+    assert_eq!(scenario.replayed(topic, "try", "read_uncommitted").await.len(), 10, "only the first step is sent");
     assert!(!status.returned.is_empty());
-    assert_eq!(story.dead_letters().await.len(), 30, "the ShareGroupDLQ's topic is unchanged");
+    assert_eq!(scenario.dead_letters().await.len(), 30, "the ShareGroupDLQ's topic is unchanged");
 }
 
 #[tokio::test]
 async fn dead_letter_topic_switched_mid_step_is_watched_after_restart() {
-    let story = Story::with_dead_letters("targets-moved", 30).await;
+    let scenario = Scenario::with_dead_letters("targets-moved", 30).await;
     let group = "targets-moved-g";
     let topic = "targets-moved-scratch";
-    create_target_group(&story.clients, group, topic, "dlq.targets-moved-a", json!({"default": "HOLD"})).await;
+    create_target_group(&scenario.clients, group, topic, "dlq.targets-moved-a", json!({"default": "HOLD"})).await;
     let configs = json!({"errors.deadletterqueue.group.enable": "true"});
-    story.clients.create_topic("dlq.targets-moved-b", 1, configs).await;
+    scenario.clients.create_topic("dlq.targets-moved-b", 1, configs).await;
     let target = json!({"topic": topic, "groupId": group});
-    story.create_replay("try", json!({"action": "Replay", "target": target, "onInterruption": "Resume"})).await;
-    story.until_replay("try", "a step to settle", |status| crate::support::reason(status) == "Settling").await;
+    scenario.create_replay("try", json!({"action": "Replay", "target": target, "onInterruption": "Resume"})).await;
+    scenario.until_replay("try", "a step to settle", |status| crate::support::reason(status) == "Settling").await;
     let set = json!({"errors.deadletterqueue.topic.name": "dlq.targets-moved-b"});
-    story.clients.ask("alterConfigs", json!({"resource": "GROUP", "name": group, "set": set})).await;
+    scenario.clients.request("alterConfigs", json!({"resource": "GROUP", "name": group, "set": set})).await;
     let last_start_entry = || async {
-        let entries = story.clients.read(&story.ledger(), "read_committed").await;
-        let is_start =
-            |entry: &Found| entry.key.as_ref().is_some_and(|key| String::from_utf8_lossy(key).contains("/start/"));
+        let entries = scenario.clients.read(&scenario.ledger(), "read_committed").await;
+        let is_start = |entry: &ConsumedRecord| {
+            entry.key.as_ref().is_some_and(|key| String::from_utf8_lossy(key).contains("/start/"))
+        };
         let value = entries.into_iter().filter(is_start).filter_map(|entry| entry.value).next_back();
         String::from_utf8_lossy(&value.unwrap_or_default()).into_owned()
     };
     until("the new topic in the ledger", last_start_entry, |start| start.contains("dlq.targets-moved-b")).await;
-    story.operator.kill();
-    story.operator.ended().await;
-    story.clients.change_rules(group, reject()).await;
-    let returns = || story.clients.read("dlq.targets-moved-b", "read_uncommitted");
+    scenario.operator.kill();
+    scenario.operator.until_exited().await;
+    scenario.clients.change_rules(group, reject()).await;
+    let returns = || scenario.clients.read("dlq.targets-moved-b", "read_uncommitted");
     until("the returns while no operator runs", returns, |records| records.len() >= 10).await;
     let _next_operator = crate::support::Operator::start("targets-moved", &[]).await;
-    let (reason, status) = story.finished("try").await;
+    let (reason, status) = scenario.until_finished("try").await;
     assert_eq!(reason, "MessagesReturned", "{}", message(&status));
-    assert_eq!(story.replayed(topic, "try", "read_uncommitted").await.len(), 10);
+    assert_eq!(scenario.replayed(topic, "try", "read_uncommitted").await.len(), 10);
 }
 
 #[tokio::test]
 async fn all_at_once_sends_and_settles_one_step() {
-    let story = Story::with_dead_letters("targets-once", 300).await;
-    story.start_consumer(accept()).await;
+    let scenario = Scenario::with_dead_letters("targets-once", 300).await;
+    scenario.start_consumer(accept()).await;
     let spec = json!({"action": "Replay", "strategy": "AllAtOnce", "messagesPerSecond": 1_000_000});
-    story.create_replay("try", spec).await;
-    let (reason, status) = story.finished("try").await;
+    scenario.create_replay("try", spec).await;
+    let (reason, status) = scenario.until_finished("try").await;
     assert_eq!(reason, "AllSettled", "{}", message(&status));
     assert_eq!(status.steps.iter().map(|step| step.size).collect::<Vec<_>>(), [300]);
-    assert_eq!(story.replayed("targets-once", "try", "read_uncommitted").await.len(), 300);
+    assert_eq!(scenario.replayed("targets-once", "try", "read_uncommitted").await.len(), 300);
 }
 
 #[tokio::test]
 async fn all_at_once_fails_on_timeout_or_return() {
-    let story = Story::with_dead_letters("targets-once-bad", 40).await;
+    let scenario = Scenario::with_dead_letters("targets-once-bad", 40).await;
     let spec = |mut spec: Value| {
         spec["action"] = json!("Replay");
         spec["strategy"] = json!("AllAtOnce");
@@ -208,12 +209,12 @@ async fn all_at_once_fails_on_timeout_or_return() {
         spec
     };
     let half = json!({"selection": {"limit": 20}, "canary": {"stepTimeoutSeconds": 2, "consumerWaitSeconds": 0}});
-    story.create_replay("unread", spec(half)).await;
-    let (reason, status) = story.finished("unread").await;
+    scenario.create_replay("unread", spec(half)).await;
+    let (reason, status) = scenario.until_finished("unread").await;
     assert_eq!(reason, "NoneSettled", "{}", message(&status));
-    story.start_consumer(reject()).await;
-    story.create_replay("broken", spec(json!({}))).await;
-    let (reason, status) = story.finished("broken").await;
+    scenario.start_consumer(reject()).await;
+    scenario.create_replay("broken", spec(json!({}))).await;
+    let (reason, status) = scenario.until_finished("broken").await;
     assert_eq!(reason, "MessagesReturned", "{}", message(&status));
 }
 
@@ -221,21 +222,21 @@ async fn all_at_once_fails_on_timeout_or_return() {
 async fn replays_are_tracked_per_target_topic() {
     let name = "targets-inspect";
     let scratch = "targets-inspect-scratch";
-    let story = Story::with_dead_letters(name, 10).await;
-    story.clients.create_topic(scratch, 1, json!({})).await;
+    let scenario = Scenario::with_dead_letters(name, 10).await;
+    scenario.clients.create_topic(scratch, 1, json!({})).await;
     let target = json!({"topic": scratch});
     let first_four = json!({
         "action": "Replay", "strategy": "AllAtOnce", "target": target, "selection": {"limit": 4}, "messagesPerSecond": 1000,
     });
-    story.create_replay("inspect", first_four).await;
-    let (reason, status) = story.finished("inspect").await;
+    scenario.create_replay("inspect", first_four).await;
+    let (reason, status) = scenario.until_finished("inspect").await;
     assert_eq!(reason, "SentWithoutCheck", "{}", message(&status));
-    story.create_replay("rest", json!({"strategy": "AllAtOnce", "target": target})).await;
-    assert_eq!(story.previewed("rest").await.messages, 6);
-    story.start_consumer(accept()).await;
-    story.create_replay("all", json!({"action": "Replay", "messagesPerSecond": 1000})).await;
-    let (reason, status) = story.finished("all").await;
+    scenario.create_replay("rest", json!({"strategy": "AllAtOnce", "target": target})).await;
+    assert_eq!(scenario.until_previewed("rest").await.messages, 6);
+    scenario.start_consumer(accept()).await;
+    scenario.create_replay("all", json!({"action": "Replay", "messagesPerSecond": 1000})).await;
+    let (reason, status) = scenario.until_finished("all").await;
     assert_eq!(reason, "AllSettled", "{}", message(&status));
-    story.is_told_truly("all", &status).await;
-    assert_eq!(story.replayed(name, "all", "read_committed").await.len(), 10);
+    scenario.assert_status_matches_kafka("all", &status).await;
+    assert_eq!(scenario.replayed(name, "all", "read_committed").await.len(), 10);
 }

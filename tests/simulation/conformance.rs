@@ -93,7 +93,10 @@ async fn retention_deletes_records_of_open_transaction() -> BrokerResult<()> {
     let epoch = begin(&mut pair).await?;
     pair.write(epoch, 1).await?;
     pair.model.logs(SOURCE)[0].start = 1;
-    pair.real.clients().ask("deleteRecords", json!({"topic": "model-retention", "partition": 0, "before": 1})).await;
+    pair.real
+        .clients()
+        .request("deleteRecords", json!({"topic": "model-retention", "partition": 0, "before": 1}))
+        .await;
     assert_eq!(pair.fetch(0, false).await, Err(OffsetOutOfRange));
     assert_eq!(pair.fetch(1, false).await?.offsets, [1, 1, 2]);
     assert_eq!(pair.fetch(3, false).await, Err(OffsetOutOfRange));
@@ -104,7 +107,7 @@ async fn retention_deletes_records_of_open_transaction() -> BrokerResult<()> {
 async fn commit_succeeds_after_topic_is_recreated() -> BrokerResult<()> {
     let mut pair = Pair::new("model-recreated").await;
     let epoch = begin(&mut pair).await?;
-    pair.real.clients().ask("deleteTopic", json!({"topic": "model-recreated"})).await;
+    pair.real.clients().request("deleteTopic", json!({"topic": "model-recreated"})).await;
     pair.create_topic(json!({})).await;
     assert_eq!(pair.fetch(0, false).await, Err(UnknownTopicId));
     pair.look_up_topic().await;

@@ -2,9 +2,9 @@
 //! responses, and unsendable messages. Kafka is modeled as a list of records and the ledger as a list of entries.
 
 use proptest::prelude::*;
-use redrive::engine::accounting::{Account, next_slice};
+use redrive::engine::accounting::{Account, next_batch_number};
 use redrive::engine::canary::{Action, Canary, Observation, Policy, Request};
-use redrive::engine::settle::offsets::Standing;
+use redrive::engine::settle::offsets::Settlement;
 use redrive::engine::settle::returns::SentIndex;
 use redrive::kafka::offset_set::by_partition::count;
 use redrive::kafka::offset_set::{OffsetSet, PartitionSets};
@@ -113,8 +113,8 @@ fn moves(appended: &[(i64, i64)]) -> Vec<Move> {
     }
     let partition = || TopicPartition::new("orders", 0);
     vec![Move {
-        letter_partition: 0,
-        letters: appended.iter().map(|(letter, _)| *letter).collect(),
+        dlq_partition: 0,
+        dlq_offsets: appended.iter().map(|(letter, _)| *letter).collect(),
         source: partition(),
         source_id: TopicId::default(),
         source_offsets: appended.iter().map(|(letter, _)| *letter).collect(),
@@ -146,7 +146,7 @@ impl World {
     fn take_over(&mut self) {
         let history = self.history();
         let Some(replay) = history.replays.get(UID) else { return };
-        let open = replay.open_letters();
+        let open = replay.unresolved();
         let is_open = |letter: i64| open.values().any(|set| set.contains(letter));
         let aborted = self.target.iter().enumerate().filter(|(_, record)| !record.committed && is_open(record.letter));
         let moves = moves(&aborted.map(|(offset, record)| (record.letter, offset as i64)).collect::<Vec<_>>());
@@ -166,11 +166,11 @@ impl World {
         let owner = &mut self.owner;
         let left_out = |account: &Account| count(&account.uncertain) + count(&account.skipped);
         let before = left_out(&owner.account);
-        let new = owner.account.learn(replay, &mut owner.index);
-        let sent = new.iter().map(|moved| moved.letters.len()).sum();
-        owner.canary.record_slice(sent, left_out(&owner.account) - before, 0);
+        let new = owner.account.update_from_ledger(replay, &mut owner.index);
+        let sent = new.iter().map(|moved| moved.dlq_offsets.len()).sum();
+        owner.canary.record_batch(sent, left_out(&owner.account) - before, 0);
         owner.intended.clear();
-        owner.batches = next_slice(replay).max(owner.batches + 1);
+        owner.batches = next_batch_number(replay).max(owner.batches + 1);
     }
 
     /// Switches to a new process that knows only the ledger, and returns the previous owner.
@@ -180,13 +180,13 @@ impl World {
         let replay = history.replays.get(UID)?;
         let mut account = Account::new(sets(0..self.selected), PartitionSets::new());
         let mut index = SentIndex::default();
-        account.learn(replay, &mut index);
+        account.update_from_ledger(replay, &mut index);
         if !(replay.released || self.resumes) {
             self.end();
         }
-        let already = account.already(replay, 0);
+        let already = account.prior_progress(replay, 0);
         let canary = Canary::resume(self.policy, self.selected.unsigned_abs(), true, already, 0);
-        let batches = next_slice(replay);
+        let batches = next_batch_number(replay);
         let owner = Owner { account, index, canary, intended: Vec::new(), batches };
         Some(std::mem::replace(&mut self.owner, owner))
     }
@@ -216,17 +216,17 @@ impl World {
         self.returned += u64::from(tick.returns && count(&self.owner.account.sent) > 0);
         // The consumers settle everything immediately, because this model is about sending.
         let sent = self.owner.canary.step().filter(|step| step.end.is_none()).map_or(0, |step| step.sent);
-        let standing = Standing { settled: sent, ..Standing::default() };
+        let standing = Settlement { settled: sent, ..Settlement::default() };
         let observation = Observation {
             returned: self.returned,
-            standing,
-            earlier: Standing::default(),
+            current: standing,
+            earlier: Settlement::default(),
             dlq_ready: true,
-            blind: false,
+            extends_deadline: false,
         };
         match self.owner.canary.next(&observation, Request { suspend: false, cancel: tick.cancel }, 0) {
             Action::BeginStep { number, size } => {
-                self.owner.canary.record_begun(number, size, 0);
+                self.owner.canary.record_step_started(number, size, 0);
                 self.owner.intended.clear();
             }
             Action::Send { .. } if self.owner.intended.is_empty() => self.intend(),
@@ -242,7 +242,7 @@ impl World {
             letters(&self.owner.account.remaining()).into_iter().skip(skip).take(at_most.min(20) as usize).collect();
         let (step, size) = self.owner.canary.step().map_or((0, 0), |step| (step.number, step.size));
         let letters = sets(pending.clone());
-        (pending, Intent { uid: UID.into(), step, size, letters, ..Intent::default() })
+        (pending, Intent { uid: UID.into(), step, size, dlq_offsets: letters, ..Intent::default() })
     }
 
     fn intend(&mut self) {
@@ -276,7 +276,7 @@ impl World {
             self.ledger.push(Entry::Outcome(Outcome {
                 uid: UID.into(),
                 step: self.owner.canary.step().map_or(0, |step| step.number),
-                slice: self.owner.batches,
+                batch: self.owner.batches,
                 moves: moves(&placements),
                 skipped: sets(skipped.clone()),
                 at: 0,
@@ -300,7 +300,7 @@ impl World {
         owner.account.add_skipped(&sets(skipped.to_vec()));
         owner.intended.drain(..size);
         owner.batches += 1;
-        owner.canary.record_slice(placements.len() as u64, skipped.len() as u64, 0);
+        owner.canary.record_batch(placements.len() as u64, skipped.len() as u64, 0);
         owner.intended = pipelined.unwrap_or_else(|| std::mem::take(&mut owner.intended));
     }
 
@@ -320,7 +320,7 @@ impl World {
         prop_assert_eq!(parts.iter().sum::<u64>(), count(&account.selected), "sums add up: {:?}", parts);
         if self.finished {
             let appended = sets(self.target.iter().filter(|record| !record.committed).map(|record| record.letter));
-            prop_assert_eq!(&replay.uncertain_letters(), &appended, "exactly the aborted records are uncertain");
+            prop_assert_eq!(&replay.uncertain_offsets(), &appended, "exactly the aborted records are uncertain");
         }
         Ok(())
     }
@@ -339,7 +339,7 @@ proptest! {
         ticks in prop::collection::vec(tick(), 1..120),
     ) {
         let policy =
-            Policy { initial_step: 10, max_step: 40, step_timeout: 60_000, redelivery_time: 1, all_at_once, most_in_partition: None };
+            Policy { initial_step: 10, max_step: 40, step_timeout: 60_000, redelivery_time: 1, all_at_once, max_per_partition: None };
         let mut world = World::new(policy, selected, resumes);
         for tick in &ticks {
             let before = (world.finished, world.target.len());

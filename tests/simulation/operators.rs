@@ -5,7 +5,7 @@ use super::api_server::ApiServer;
 use super::system::{self, Millis, now, trace};
 use clap::{Args, Command, FromArgMatches};
 use futures::future::BoxFuture;
-use redrive::connect::Connections;
+use redrive::connect::ConnectionResolver;
 use redrive::controllers::context::Context;
 use redrive::runtime::{Config, Events, Leadership, Metrics, Shutdown, Trigger};
 use std::sync::Arc;
@@ -195,11 +195,11 @@ fn context(identity: &str, operators: &Operators, api: &ApiServer) -> Context {
     Context {
         leadership: Leadership::new(identity, "simulation", 0, Duration::ZERO),
         events: Events::new(client.clone(), identity, metrics.clone()),
-        watching: client.clone(),
+        watch_client: client.clone(),
         client,
         metrics,
         config: operators.config.clone(),
-        connections: Connections::new(operators.refresh_interval),
+        connections: ConnectionResolver::new(operators.refresh_interval),
         clusters: Default::default(),
         corrections: Default::default(),
         histories: Default::default(),

@@ -1,13 +1,13 @@
 //! The seeded random number generator behind every choice in a run.
 
-use crate::support::Chance;
+use crate::support::SeededRng;
 use std::ops::Range;
 
-pub struct Rng(Chance);
+pub struct Rng(SeededRng);
 
 impl Rng {
     pub fn new(seed: u64) -> Self {
-        Self(Chance::of(seed))
+        Self(SeededRng::from_seed(seed))
     }
 
     pub fn fork(&mut self) -> Self {

@@ -2,7 +2,7 @@
 //! make every operator believe that it holds the lease.
 
 use super::Cluster;
-use super::ports::free;
+use super::ports::free_port;
 use axum::body::{Body, to_bytes};
 use axum::extract::{Request, State};
 use axum::http::{Method, StatusCode, header};
@@ -62,12 +62,12 @@ impl ApiGate {
     }
 
     /// Starts a gate that grants every operator the same lease for the same term.
-    pub fn where_everybody_leads(cluster: &'static Cluster) -> Self {
+    pub fn start_split_brain(cluster: &'static Cluster) -> Self {
         Self::spawn(cluster, true)
     }
 
     fn spawn(cluster: &'static Cluster, split_brain: bool) -> Self {
-        let port = free();
+        let port = free_port();
         let shared = Arc::new(Shared::default());
         let server_shared = shared.clone();
         let (ready, started) = std::sync::mpsc::channel();
@@ -87,7 +87,7 @@ impl ApiGate {
     }
 
     /// Returns the method and URI of each request since the last call.
-    pub fn requests(&self) -> Vec<String> {
+    pub fn take_requests(&self) -> Vec<String> {
         std::mem::take(&mut self.shared.requests.lock().expect("no panic while locked"))
     }
 
@@ -104,18 +104,18 @@ impl ApiGate {
     }
 
     /// Fails GET requests whose path contains the string with the given code. `None` lets them through again.
-    pub fn keep_back(&self, rule: Option<(&str, u16)>) {
+    pub fn fail_reads(&self, rule: Option<(&str, u16)>) {
         let rule = rule.map(|(path, code)| (path.into(), StatusCode::from_u16(code).expect("a status code")));
         *self.shared.failing_reads.lock().expect("no panic while locked") = rule;
     }
 
     /// Rejects the next status patch that contains the given text with 409 Conflict.
-    pub fn refuse_status(&self, contains: &str) -> PatchRejection {
+    pub fn reject_status(&self, contains: &str) -> PatchRejection {
         self.add_patch_rule(true, contains, StatusCode::CONFLICT)
     }
 
     /// Rejects the next patch that contains the given text with `code`. Status patches do not match.
-    pub fn refuse_patch(&self, contains: &str, code: u16) -> PatchRejection {
+    pub fn reject_patch(&self, contains: &str, code: u16) -> PatchRejection {
         self.add_patch_rule(false, contains, StatusCode::from_u16(code).expect("a status code"))
     }
 

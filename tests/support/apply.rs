@@ -7,7 +7,7 @@ use kube::{
 use serde_json::{Value, json};
 
 /// The expected error message for an object that the API server accepts.
-pub const TAKEN: &str = "";
+pub const ACCEPTED: &str = "";
 
 /// Applies objects of one kind in one namespace.
 pub struct Objects {
@@ -16,7 +16,7 @@ pub struct Objects {
 }
 
 impl Objects {
-    pub fn of<K: CustomResourceExt>(client: Client, namespace: &str) -> Self {
+    pub fn new<K: CustomResourceExt>(client: Client, namespace: &str) -> Self {
         let resource = K::api_resource();
         Self { api: Api::namespaced_with(client, namespace, &resource), resource }
     }
@@ -27,7 +27,7 @@ impl Objects {
     }
 
     /// Applies an object as a dry run.
-    pub async fn try_apply(&self, name: &str, spec: &Value) -> Result<Value, String> {
+    pub async fn dry_run(&self, name: &str, spec: &Value) -> Result<Value, String> {
         self.send(name, json!({"spec": spec}), &PatchParams::apply("test").validation_strict().dry_run()).await
     }
 
@@ -48,30 +48,30 @@ impl Objects {
         let skeleton = json!({
             "apiVersion": self.resource.api_version, "kind": self.resource.kind, "metadata": {"name": name},
         });
-        with(&skeleton, content)
+        merge_patch(&skeleton, content)
     }
 
     /// Dry-runs a new object per case: a description, a change to `valid`, and part of the expected error or `ACCEPTED`.
-    pub async fn try_new(&self, valid: &Value, cases: Vec<(&str, Value, &str)>) {
+    pub async fn check_creates(&self, valid: &Value, cases: Vec<(&str, Value, &str)>) {
         let mut failures = Vec::new();
         for (description, change, expected) in cases {
-            let result = self.try_apply("new", &with(valid, change)).await;
+            let result = self.dry_run("new", &merge_patch(valid, change)).await;
             failures.extend(describe_mismatch(description, result, expected));
         }
         assert!(failures.is_empty(), "{}", failures.join("\n"));
     }
 
     /// For each case, stores `valid` with the first change and then dry-runs the second change as an update.
-    pub async fn try_changes(&self, valid: &Value, cases: Vec<(&str, Value, Value, &str)>) {
+    pub async fn check_updates(&self, valid: &Value, cases: Vec<(&str, Value, Value, &str)>) {
         let mut failures = Vec::new();
         for (index, (description, first, second, expected)) in cases.into_iter().enumerate() {
             let name = format!("row-{index}");
-            let old = with(valid, first);
+            let old = merge_patch(valid, first);
             if let Err(message) = self.apply(&name, &old).await {
                 failures.push(format!("{description}: the first version was rejected: {message}"));
                 continue;
             }
-            let result = self.try_apply(&name, &with(&old, second)).await;
+            let result = self.dry_run(&name, &merge_patch(&old, second)).await;
             failures.extend(describe_mismatch(description, result, expected));
         }
         assert!(failures.is_empty(), "{}", failures.join("\n"));
@@ -87,15 +87,15 @@ fn error_message(error: kube::Error) -> String {
 
 fn describe_mismatch(description: &str, result: Result<Value, String>, expected: &str) -> Option<String> {
     match result {
-        Ok(_) if expected == TAKEN => None,
+        Ok(_) if expected == ACCEPTED => None,
         Ok(_) => Some(format!("{description}: accepted, expected a rejection with {expected:?}")),
-        Err(message) if expected != TAKEN && message.contains(expected) => None,
+        Err(message) if expected != ACCEPTED && message.contains(expected) => None,
         Err(message) => Some(format!("{description}: rejected with {message:?}, expected {expected:?}")),
     }
 }
 
 /// Applies `change` to `base` as a JSON merge patch (RFC 7396), in which null removes a field.
-pub fn with(base: &Value, change: Value) -> Value {
+pub fn merge_patch(base: &Value, change: Value) -> Value {
     let Value::Object(change) = change else { return change };
     let mut merged = base.as_object().cloned().unwrap_or_default();
     for (name, value) in change {
@@ -103,7 +103,7 @@ pub fn with(base: &Value, change: Value) -> Value {
             merged.remove(&name);
         } else {
             let old = merged.remove(&name).unwrap_or_default();
-            merged.insert(name, with(&old, value));
+            merged.insert(name, merge_patch(&old, value));
         }
     }
     Value::Object(merged)

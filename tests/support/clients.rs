@@ -66,7 +66,7 @@ pub struct Clients {
 
 /// A record as read by Kafka's Java consumer.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Found {
+pub struct ConsumedRecord {
     pub partition: i32,
     pub offset: i64,
     pub key: Option<Vec<u8>>,
@@ -74,7 +74,7 @@ pub struct Found {
     pub headers: Vec<(Vec<u8>, Option<Vec<u8>>)>,
 }
 
-impl Found {
+impl ConsumedRecord {
     /// Returns the value of the last header with this key.
     pub fn header(&self, key: &str) -> Option<String> {
         let (_, value) = self.headers.iter().rfind(|(name, _)| name == key.as_bytes())?;
@@ -152,12 +152,12 @@ fn dispatch_responses(stdout: impl BufRead, pending: &PendingRequests) {
 }
 
 impl Clients {
-    pub fn of(bootstrap: &str) -> Self {
+    pub fn new(bootstrap: &str) -> Self {
         Self { bootstrap: bootstrap.into(), process: None }
     }
 
     /// Returns clients for the same cluster in a separate JVM, which a test may crash.
-    pub fn apart(&self) -> Self {
+    pub fn in_separate_process(&self) -> Self {
         Self { bootstrap: self.bootstrap.clone(), process: Some(Arc::new(Process::start())) }
     }
 
@@ -166,12 +166,12 @@ impl Clients {
     }
 
     /// Waits until the separate JVM has exited.
-    pub async fn crashed(&self) {
+    pub async fn until_crashed(&self) {
         super::until("the consumer to crash", || async { self.process().has_exited() }, |exited| *exited).await;
     }
 
     /// Sends a request and returns its result. An error consists of Kafka's error name and a message.
-    pub async fn try_ask(&self, verb: &str, mut arguments: Value) -> Result<Value, String> {
+    pub async fn try_request(&self, verb: &str, mut arguments: Value) -> Result<Value, String> {
         let (reply_to, response) = oneshot::channel();
         arguments["bootstrap"] = json!(self.bootstrap);
         self.process().send(verb, &mut arguments, Some(reply_to)).expect("the clients' JVM is running");
@@ -190,13 +190,13 @@ impl Clients {
     }
 
     /// Sends a request and returns its result, or panics if it fails.
-    pub async fn ask(&self, verb: &str, arguments: Value) -> Value {
+    pub async fn request(&self, verb: &str, arguments: Value) -> Value {
         let request = arguments.to_string();
-        self.try_ask(verb, arguments).await.unwrap_or_else(|error| panic!("{verb} {request:.300}: {error}"))
+        self.try_request(verb, arguments).await.unwrap_or_else(|error| panic!("{verb} {request:.300}: {error}"))
     }
 
     pub async fn create_topic(&self, topic: &str, partitions: i32, configs: Value) {
-        self.ask("createTopic", json!({"topic": topic, "partitions": partitions, "configs": configs})).await;
+        self.request("createTopic", json!({"topic": topic, "partitions": partitions, "configs": configs})).await;
     }
 
     /// Sends `count` records `v0`, `v1`, ... spread over the partitions, each with a key and two headers.
@@ -206,28 +206,29 @@ impl Clients {
             json!({"key": base64(&format!("k{i}")), "value": base64(&format!("v{i}")), "partition": i % partitions, "headers": headers})
         };
         let records: Vec<_> = (0..count).map(record).collect();
-        self.ask("produce", json!({"topic": topic, "records": records})).await;
+        self.request("produce", json!({"topic": topic, "records": records})).await;
     }
 
     /// Starts a share consumer that acknowledges each record according to `rules` (see `Rules.java`).
     pub async fn start_share_consumer(&self, name: &str, group: &str, topic: &str, rules: Value) {
-        self.ask("startShareConsumer", json!({"name": name, "group": group, "topics": [topic], "rules": rules})).await;
+        self.request("startShareConsumer", json!({"name": name, "group": group, "topics": [topic], "rules": rules}))
+            .await;
     }
 
     pub async fn change_rules(&self, name: &str, rules: Value) {
-        self.ask("changeRules", json!({"name": name, "rules": rules})).await;
+        self.request("changeRules", json!({"name": name, "rules": rules})).await;
     }
 
     pub async fn stop_share_consumer(&self, name: &str) {
-        self.ask("stopShareConsumer", json!({"name": name})).await;
+        self.request("stopShareConsumer", json!({"name": name})).await;
     }
 
     /// Reads the whole topic at the given isolation level.
-    pub async fn read(&self, topic: &str, isolation: &str) -> Vec<Found> {
-        let records = self.ask("readTopic", json!({"topic": topic, "isolation": isolation})).await;
+    pub async fn read(&self, topic: &str, isolation: &str) -> Vec<ConsumedRecord> {
+        let records = self.request("readTopic", json!({"topic": topic, "isolation": isolation})).await;
         let bytes = |value: &Value| value.as_str().map(|text| BASE64_STANDARD.decode(text).expect("base64"));
         let pair = |pair: &Value| (bytes(&pair[0]).unwrap_or_default(), bytes(&pair[1]));
-        let record = |record: &Value| Found {
+        let record = |record: &Value| ConsumedRecord {
             partition: record["partition"].as_i64().unwrap_or(-1) as i32,
             offset: record["offset"].as_i64().unwrap_or(-1),
             key: bytes(&record["key"]),

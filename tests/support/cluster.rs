@@ -34,7 +34,7 @@ impl Cluster {
     }
 
     /// Starts a dedicated cluster without the CRDs.
-    pub async fn bare() -> Self {
+    pub async fn without_crds() -> Self {
         let dir = super::temp_dir::create("c-").keep();
         let started = tokio::task::spawn_blocking(move || Self::start_in(&dir)).await;
         started.expect("the API server starts")
@@ -42,7 +42,7 @@ impl Cluster {
 
     /// Starts a dedicated cluster with the CRDs installed.
     pub async fn with_crds() -> Self {
-        let cluster = Self::bare().await;
+        let cluster = Self::without_crds().await;
         let crds = Path::new(env!("CARGO_MANIFEST_DIR")).join("crds");
         cluster
             .kubectl(&["apply", "--server-side", "-f", &crds.to_string_lossy()])
@@ -73,7 +73,7 @@ impl Cluster {
         command.stdin(Stdio::piped()).stdout(Stdio::piped()).process_group(0);
         // The API server's heap is small, so by default it would spend a fifth of its time on garbage collection.
         command.env("GOGC", "400");
-        command.env("API_PORT", super::free().to_string());
+        command.env("API_PORT", super::free_port().to_string());
         let mut supervisor = command.spawn().expect("a shell");
         let lines = BufReader::new(supervisor.stdout.take().expect("stdout is piped")).lines();
         let ready = lines.map_while(Result::ok).any(|line| line.starts_with("ready "));
@@ -91,7 +91,7 @@ impl Cluster {
         client_from(Kubeconfig::from_yaml(&self.kubeconfig_as(namespace, account).await)).await
     }
 
-    pub async fn namespace(&self, name: &str) {
+    pub async fn create_namespace(&self, name: &str) {
         let metadata = ObjectMeta { name: Some(name.to_owned()), ..ObjectMeta::default() };
         let namespace = Namespace { metadata, ..Namespace::default() };
         let api = Api::<Namespace>::all(self.client().await);
@@ -106,18 +106,18 @@ impl Cluster {
     }
 
     /// Returns a kubeconfig that points at a proxy on another local port.
-    pub fn kubeconfig_by_way_of(&self, port: u16) -> String {
+    pub fn kubeconfig_for_port(&self, port: u16) -> String {
         let file = std::fs::read_to_string(&self.kubeconfig).expect("a kubeconfig");
         file.replace(&format!("127.0.0.1:{}", self.port()), &format!("127.0.0.1:{port}"))
     }
 
     /// Runs kubectl and returns its stdout, or its stderr if it fails.
     pub async fn kubectl(&self, arguments: &[&str]) -> Result<String, String> {
-        self.kubectl_with(arguments, "").await
+        self.kubectl_with_stdin(arguments, "").await
     }
 
     /// Runs kubectl with `input` on its stdin.
-    pub async fn kubectl_with(&self, arguments: &[&str], input: &str) -> Result<String, String> {
+    pub async fn kubectl_with_stdin(&self, arguments: &[&str], input: &str) -> Result<String, String> {
         // Mutating admission policies only recognize a new kind a few seconds after its CRD is established.
         let is_transient =
             |error: &String| error.contains("There can be a delay between when CustomResourceDefinitions");

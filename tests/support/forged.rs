@@ -4,7 +4,7 @@ use super::base64;
 use serde_json::{Value, json};
 
 /// Returns a dead letter for a `produce` request. `extra_fields` adds record fields, such as a timestamp.
-pub fn forged(group: &str, topic: &str, partition: i32, offset: i64, extra_fields: Value) -> Value {
+pub fn forged_dead_letter(group: &str, topic: &str, partition: i32, offset: i64, extra_fields: Value) -> Value {
     let headers = json!([
         ["__dlq.errors.topic", base64(topic)],
         ["__dlq.errors.partition", base64(&partition.to_string())],

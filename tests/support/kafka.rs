@@ -1,7 +1,7 @@
 //! Real Kafka 4.4 clusters of one or three brokers. Each broker is reachable directly and through a proxy.
 
 use super::clients::Clients;
-use super::ports::free;
+use super::ports::free_port;
 use super::process::{SupervisedProcess, log_tail};
 use super::proxy::KafkaProxy;
 use super::{cache, until};
@@ -15,7 +15,7 @@ use std::process::Command;
 use std::sync::Mutex;
 use tokio::sync::OnceCell;
 
-pub struct Options {
+pub struct KafkaOptions {
     pub nodes: usize,
     pub share_version: u8,
     /// The names and security protocols of extra listeners.
@@ -32,7 +32,7 @@ const FAST_START_JVM_OPTIONS: [&str; 4] = ["-Xms256m", "-Xmx1g", "-XX:+UseSerial
 pub const DEFAULT_JVM_OPTIONS: [&str; 5] =
     ["-Xms1g", "-Xmx1g", "-XX:+UseG1GC", "-XX:MaxGCPauseMillis=20", "-XX:InitiatingHeapOccupancyPercent=35"];
 
-impl Default for Options {
+impl Default for KafkaOptions {
     fn default() -> Self {
         Self { nodes: 1, share_version: 2, listeners: &[], properties: String::new(), jvm: &FAST_START_JVM_OPTIONS }
     }
@@ -84,27 +84,28 @@ impl Drop for KillGuard {
 impl Kafka {
     /// Returns the shared broker. It has Kafka's default settings, except for shorter timeouts.
     pub async fn shared() -> &'static Kafka {
-        SHARED.get_or_init(|| Self::start(Options::default())).await
+        SHARED.get_or_init(|| Self::start(KafkaOptions::default())).await
     }
 
     /// Starts brokers for one test. They are killed when the test's thread exits.
-    pub async fn own(options: Options) -> &'static Kafka {
-        let kafka = Self::lasting(options).await;
+    pub async fn dedicated(options: KafkaOptions) -> &'static Kafka {
+        let kafka = Self::start_static(options).await;
         DEDICATED.with_borrow_mut(|guards| guards.push(KillGuard(kafka)));
         kafka
     }
 
     /// Starts brokers that live until the end of the run, for several tests to share.
-    pub async fn lasting(options: Options) -> &'static Kafka {
+    pub async fn start_static(options: KafkaOptions) -> &'static Kafka {
         Box::leak(Box::new(Self::start(options).await))
     }
 
     /// Starts brokers that are killed when the returned value is dropped.
-    pub async fn start(options: Options) -> Kafka {
+    pub async fn start(options: KafkaOptions) -> Kafka {
         let dir = super::temp_dir::create("k-");
-        let ports: Vec<_> =
-            (0..options.nodes).map(|_| Ports { direct: free(), proxied: free(), controller: free() }).collect();
-        let extra_ports: BTreeMap<_, _> = options.listeners.iter().map(|(name, _)| (*name, free())).collect();
+        let ports: Vec<_> = (0..options.nodes)
+            .map(|_| Ports { direct: free_port(), proxied: free_port(), controller: free_port() })
+            .collect();
+        let extra_ports: BTreeMap<_, _> = options.listeners.iter().map(|(name, _)| (*name, free_port())).collect();
         let proxy = KafkaProxy::start(ports.iter().map(|ports| ports.proxied).collect());
         let cluster_id = cluster_id();
         let mut nodes = Vec::new();
@@ -156,7 +157,7 @@ impl Kafka {
     }
 
     pub fn clients(&self) -> Clients {
-        Clients::of(&self.direct())
+        Clients::new(&self.direct())
     }
 
     /// Kills a broker without a clean shutdown.

@@ -22,15 +22,15 @@ pub mod tokens;
 mod until;
 
 pub use api_gate::ApiGate;
-pub use clients::{Clients, Found, base64, java};
+pub use clients::{Clients, ConsumedRecord, base64, java};
 pub use cluster::Cluster;
-pub use forged::forged;
-pub use kafka::{DEFAULT_JVM_OPTIONS, Kafka, Options};
+pub use forged::forged_dead_letter;
+pub use kafka::{DEFAULT_JVM_OPTIONS, Kafka, KafkaOptions};
 pub use operator::Operator;
-pub use ports::free;
-pub use rng::Chance;
-pub use scenario::{Setting, Story, accept, accept_but, letters, message, reason, reject};
-pub use until::{PATIENCE, until, until_within};
+pub use ports::free_port;
+pub use rng::SeededRng;
+pub use scenario::{Scenario, ScenarioOptions, accept, accept_except, dead_letter_headers, message, reason, reject};
+pub use until::{WAIT_TIMEOUT, until, until_within};
 
 use std::env;
 use std::path::{Path, PathBuf};

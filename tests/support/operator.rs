@@ -2,7 +2,7 @@
 
 use super::Cluster;
 use super::api_gate::ApiGate;
-use super::ports::free;
+use super::ports::free_port;
 use super::process::{SupervisedProcess, log_tail};
 use super::proxy::ApiProxy;
 use super::until;
@@ -32,7 +32,7 @@ impl Operator {
 
     async fn start_at(cluster: &Cluster, namespace: &str, arguments: &[&str]) -> Self {
         let api = ApiProxy::start(cluster.port());
-        let kubeconfig = cluster.kubeconfig_by_way_of(api.port);
+        let kubeconfig = cluster.kubeconfig_for_port(api.port);
         Self::start_with(namespace, arguments, api, &kubeconfig).await
     }
 
@@ -57,16 +57,16 @@ impl Operator {
         let api = ApiProxy::start(cluster.port());
         let file = super::temp_dir::create("roots-").keep().join("roots.crt");
         std::fs::write(&file, roots).expect("a file");
-        let kubeconfig = cluster.kubeconfig_by_way_of(api.port);
+        let kubeconfig = cluster.kubeconfig_for_port(api.port);
         let operator = Self::launch(namespace, &[], api, &kubeconfig, &[("SSL_CERT_FILE", &file.to_string_lossy())]);
         operator.until_ready().await;
         operator
     }
 
     /// Starts an operator without waiting for it to be ready.
-    pub fn begin_in(cluster: &Cluster, namespace: &str) -> Self {
+    pub fn spawn_in(cluster: &Cluster, namespace: &str) -> Self {
         let api = ApiProxy::start(cluster.port());
-        let kubeconfig = cluster.kubeconfig_by_way_of(api.port);
+        let kubeconfig = cluster.kubeconfig_for_port(api.port);
         Self::launch(namespace, &[], api, &kubeconfig, &[])
     }
 
@@ -85,7 +85,7 @@ impl Operator {
     ) -> Self {
         let dir = super::temp_dir::create("o-");
         let log = dir.path().join("log");
-        let port = free();
+        let port = free_port();
         let kubeconfig_path = dir.path().join("kubeconfig");
         std::fs::write(&kubeconfig_path, kubeconfig).expect("the kubeconfig is written");
         // `make bench` sets this variable to measure the binary that ships in the image.
@@ -132,7 +132,7 @@ impl Operator {
     }
 
     /// Returns whether the operator reports itself as the leader.
-    pub async fn leads(&self) -> bool {
+    pub async fn is_leader(&self) -> bool {
         self.get("/metrics").await.is_ok_and(|page| page.contains("\nredrive_leader 1"))
     }
 
@@ -168,16 +168,16 @@ impl Operator {
     }
 
     /// Suspends the process with SIGSTOP, which it cannot detect.
-    pub fn stop(&self) {
+    pub fn suspend(&self) {
         self.process.signal("STOP");
     }
 
-    pub fn cont(&self) {
+    pub fn resume(&self) {
         self.process.signal("CONT");
     }
 
     /// Waits until the process has exited.
-    pub async fn ended(&self) {
+    pub async fn until_exited(&self) {
         until("the operator to exit", || async { self.process.is_running() }, |running| !running).await;
     }
 }

@@ -29,7 +29,7 @@ fn reserve(first: u16) -> bool {
 }
 
 /// Returns an unused port.
-pub fn free() -> u16 {
+pub fn free_port() -> u16 {
     loop {
         let port = *RANGE_START + NEXT.fetch_add(1, Ordering::Relaxed) % PORTS_PER_RUN;
         if is_free(port) {
@@ -48,7 +48,7 @@ fn is_free(port: u16) -> bool {
 
 #[test]
 fn probed_port_stays_free_while_processes_spawn() {
-    let port = free();
+    let port = free_port();
     let spawner = std::thread::spawn(|| (0..300).all(|_| std::process::Command::new("true").status().is_ok()));
     while !spawner.is_finished() {
         assert!(is_free(port), "the previous probe still holds the port");

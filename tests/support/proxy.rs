@@ -1,8 +1,8 @@
 //! Fault-injecting TCP proxies. The Kafka proxy parses just enough of the protocol to hold a chosen request or response,
 //! and can add random delays. Both it and the API server proxy can be frozen to simulate a network partition.
 
-use super::Chance;
-use super::ports::free;
+use super::SeededRng;
+use super::ports::free_port;
 use std::collections::{BTreeMap, HashMap};
 use std::io;
 use std::sync::{Arc, Mutex};
@@ -21,7 +21,7 @@ pub const END_TXN: i16 = 26;
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Side {
     Request,
-    Answer,
+    Response,
 }
 
 /// Selects the `nth` request (counting from 1) with this API key whose bytes include all of `contains`, or its response.
@@ -67,7 +67,7 @@ impl GateHandle {
     /// Waits until the request or response has arrived and is being held.
     pub async fn reached(&self) {
         let mut held = self.0.held.subscribe();
-        let waited = tokio::time::timeout(super::PATIENCE, held.wait_for(|held| *held)).await;
+        let waited = tokio::time::timeout(super::WAIT_TIMEOUT, held.wait_for(|held| *held)).await;
         assert!(waited.is_ok(), "{:?} was never reached", self.0.gate);
     }
 
@@ -85,7 +85,7 @@ impl Drop for GateHandle {
 type Gates = Arc<Mutex<Vec<Arc<GateState>>>>;
 
 /// The generator and upper bound for random delays, or `None` if delays are off.
-type Delays = Arc<Mutex<Option<(Chance, Duration)>>>;
+type Delays = Arc<Mutex<Option<(SeededRng, Duration)>>>;
 
 /// Request counts by API key.
 type Counts = Arc<Mutex<BTreeMap<i16, usize>>>;
@@ -120,16 +120,16 @@ impl KafkaProxy {
     }
 
     /// Returns the number of requests since the last call, by API key.
-    pub fn requests(&self) -> BTreeMap<i16, usize> {
+    pub fn take_request_counts(&self) -> BTreeMap<i16, usize> {
         std::mem::take(&mut self.counts.lock().expect("no panic while locked"))
     }
 
     /// Delays a random third of all requests and responses by up to `max_delay` each.
-    pub fn delay(&self, rng: &mut Chance, max_delay: Duration) {
+    pub fn start_delays(&self, rng: &mut SeededRng, max_delay: Duration) {
         *self.delays.lock().expect("no panic while locked") = Some((rng.fork(), max_delay));
     }
 
-    pub fn delay_no_more(&self) {
+    pub fn stop_delays(&self) {
         *self.delays.lock().expect("no panic while locked") = None;
     }
 
@@ -182,7 +182,7 @@ fn serve<F>(handle: impl Fn(TcpStream) -> F + Send + 'static) -> u16
 where
     F: Future<Output = io::Result<()>> + Send + 'static,
 {
-    let port = free();
+    let port = free_port();
     let (ready, started) = std::sync::mpsc::channel();
     std::thread::spawn(move || {
         let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().expect("a runtime");
@@ -300,7 +300,7 @@ async fn proxy_requests(
         for gate in gates.iter().filter(|gate| gate.should_hold(api, &frame)) {
             match gate.gate.side {
                 Side::Request => gate.hold().await,
-                Side::Answer => {
+                Side::Response => {
                     response_gates.lock().expect("no panic while locked").insert(correlation_id, gate.clone());
                 }
             }

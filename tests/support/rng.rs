@@ -4,18 +4,18 @@ use std::time::Duration;
 
 /// A SplitMix64 generator.
 #[derive(Clone, Debug)]
-pub struct Chance(u64);
+pub struct SeededRng(u64);
 
-impl Chance {
+impl SeededRng {
     /// Uses the seed in `REDRIVE_SEED` or else a random one, and prints it after `label`.
-    pub fn seeded(label: &str) -> Self {
+    pub fn from_env_or_random(label: &str) -> Self {
         let from_env = std::env::var("REDRIVE_SEED").ok().and_then(|seed| seed.parse().ok());
         let seed = from_env.unwrap_or_else(|| u64::from(uuid::Uuid::new_v4().as_fields().0));
         eprintln!("{label}: REDRIVE_SEED={seed}");
         Self(seed)
     }
 
-    pub fn of(seed: u64) -> Self {
+    pub fn from_seed(seed: u64) -> Self {
         Self(seed)
     }
 

@@ -1,7 +1,7 @@
 //! The common fixture of replay tests: a source topic, a share group, its dead-letter topic, an operator and dead letters.
 
 use super::proxy::{Gate, PRODUCE, Side};
-use super::{Clients, Cluster, Found, Kafka, Operator, PATIENCE, until, until_within};
+use super::{Clients, Cluster, ConsumedRecord, Kafka, Operator, WAIT_TIMEOUT, until, until_within};
 use kube::api::{DynamicObject, Patch, PatchParams};
 use kube::{Api, Client, CustomResourceExt};
 use redrive::api::{DLQReplay, DLQReplayStatus, PartitionRanges, ShareGroupDLQ};
@@ -9,7 +9,7 @@ use redrive::kafka::offset_set::OffsetSet;
 use serde_json::{Value, json};
 use std::time::Duration;
 
-pub struct Story {
+pub struct Scenario {
     pub namespace: String,
     /// The name of the source topic, the share group and the ShareGroupDLQ.
     pub name: String,
@@ -22,16 +22,16 @@ pub struct Story {
 
 /// Options for setting up a scenario.
 #[derive(Clone, Default)]
-pub struct Setting {
+pub struct ScenarioOptions {
     /// The number of partitions in the source topic.
     pub partitions: usize,
     /// Extra fields for the ShareGroupDLQ's spec.
     pub dlq: Value,
 }
 
-impl Setting {
+impl ScenarioOptions {
     /// Sets a delivery limit of 2 and a short record lock, so that consumer crashes produce dead letters quickly.
-    pub fn with_locks_of(millis: u32) -> Self {
+    pub fn with_lock_millis(millis: u32) -> Self {
         let group = json!({
             "share.record.lock.duration.ms": millis.to_string(),
             "share.delivery.count.limit": "2",
@@ -53,32 +53,32 @@ pub fn reject() -> Value {
 }
 
 /// Returns share consumer rules that apply `verdict` to the given offsets and accept all other records.
-pub fn accept_but(offsets: &str, verdict: &str) -> Value {
+pub fn accept_except(offsets: &str, verdict: &str) -> Value {
     json!({"default": "ACCEPT", "rules": [{"then": verdict, "offsets": offsets}]})
 }
 
-impl Story {
+impl Scenario {
     /// Creates a namespace and a source topic with two partitions, and starts an operator.
-    pub async fn begin(name: &str) -> Self {
-        Self::begin_on(Kafka::shared().await, name).await
+    pub async fn start(name: &str) -> Self {
+        Self::start_on(Kafka::shared().await, name).await
     }
 
     /// Starts a scenario on the given brokers, such as dedicated ones that the test may kill or disconnect.
-    pub async fn begin_on(kafka: &'static Kafka, name: &str) -> Self {
+    pub async fn start_on(kafka: &'static Kafka, name: &str) -> Self {
         let partitions = 2;
         kafka.clients().create_topic(name, partitions as i32, json!({})).await;
-        Self::begin_with_topic(kafka, name, partitions).await
+        Self::start_with_topic(kafka, name, partitions).await
     }
 
     /// Starts a scenario with a source topic that the test has already created.
-    pub async fn begin_with_topic(kafka: &'static Kafka, name: &str, partitions: usize) -> Self {
-        Cluster::shared().await.namespace(name).await;
+    pub async fn start_with_topic(kafka: &'static Kafka, name: &str, partitions: usize) -> Self {
+        Cluster::shared().await.create_namespace(name).await;
         let operator = Operator::start(name, &[]).await;
-        Self::begin_with_operator(kafka, name, partitions, operator).await
+        Self::start_with_operator(kafka, name, partitions, operator).await
     }
 
     /// Starts a scenario with an operator that the test has already started in the namespace `name`.
-    pub async fn begin_with_operator(kafka: &'static Kafka, name: &str, partitions: usize, operator: Operator) -> Self {
+    pub async fn start_with_operator(kafka: &'static Kafka, name: &str, partitions: usize, operator: Operator) -> Self {
         let client = Cluster::shared().await.client().await;
         Self {
             namespace: name.into(),
@@ -97,30 +97,30 @@ impl Story {
     }
 
     pub async fn with_dead_letters_on(kafka: &'static Kafka, name: &str, count: usize) -> Self {
-        Self::begin_on(kafka, name).await.and_dead_letters(count, json!({})).await
+        Self::start_on(kafka, name).await.add_dead_letters(count, json!({})).await
     }
 
-    pub async fn with_setting(name: &str, count: usize, options: Setting) -> Self {
+    pub async fn with_options(name: &str, count: usize, options: ScenarioOptions) -> Self {
         Self::with_options_on(Kafka::shared().await, name, count, options).await
     }
 
     /// With one partition, each batch is a single Produce request, so a proxy gate can select a specific batch.
     pub async fn with_one_partition_on(kafka: &'static Kafka, name: &str, count: usize) -> Self {
-        Self::with_options_on(kafka, name, count, Setting { partitions: 1, dlq: json!({}) }).await
+        Self::with_options_on(kafka, name, count, ScenarioOptions { partitions: 1, dlq: json!({}) }).await
     }
 
     pub async fn with_one_partition(name: &str, count: usize) -> Self {
         Self::with_one_partition_on(Kafka::shared().await, name, count).await
     }
 
-    async fn with_options_on(kafka: &'static Kafka, name: &str, count: usize, options: Setting) -> Self {
+    async fn with_options_on(kafka: &'static Kafka, name: &str, count: usize, options: ScenarioOptions) -> Self {
         kafka.clients().create_topic(name, options.partitions as i32, json!({})).await;
-        let scenario = Self::begin_with_topic(kafka, name, options.partitions).await;
-        scenario.and_dead_letters(count, options.dlq).await
+        let scenario = Self::start_with_topic(kafka, name, options.partitions).await;
+        scenario.add_dead_letters(count, options.dlq).await
     }
 
     /// Applies the ShareGroupDLQ and fills its topic with `count` dead letters.
-    pub async fn and_dead_letters(self, count: usize, dlq: Value) -> Self {
+    pub async fn add_dead_letters(self, count: usize, dlq: Value) -> Self {
         self.apply_dlq(dlq).await;
         self.until_dlq("Ready", "True").await;
         self.clients.produce(&self.name, count, self.partitions).await;
@@ -148,7 +148,7 @@ impl Story {
         self.clients.start_share_consumer(&self.name, &self.name, &self.name, rules).await;
     }
 
-    pub async fn dead_letters(&self) -> Vec<Found> {
+    pub async fn dead_letters(&self) -> Vec<ConsumedRecord> {
         self.clients.read(&self.dead_letter_topic(), "read_uncommitted").await
     }
 
@@ -166,12 +166,12 @@ impl Story {
     }
 
     /// Asserts that the source topic holds exactly the records that the status lists, once each, at both isolation levels.
-    pub async fn is_told_truly(&self, replay: &str, status: &DLQReplayStatus) {
+    pub async fn assert_status_matches_kafka(&self, replay: &str, status: &DLQReplayStatus) {
         let dlq = self.dead_letter_topic();
         let committed = self.replayed(&self.name, replay, "read_committed").await;
         let appended = self.replayed(&self.name, replay, "read_uncommitted").await;
-        assert_eq!(committed, letters(&dlq, &[&status.sent]), "sent");
-        assert_eq!(appended, letters(&dlq, &[&status.sent, &status.uncertain]), "sent and uncertain");
+        assert_eq!(committed, dead_letter_headers(&dlq, &[&status.sent]), "sent");
+        assert_eq!(appended, dead_letter_headers(&dlq, &[&status.sent, &status.uncertain]), "sent and uncertain");
     }
 
     pub async fn apply_dlq(&self, overrides: Value) {
@@ -211,7 +211,7 @@ impl Story {
 
     /// Makes the API server reject DLQReplay status updates in this namespace that match a CEL expression. `replay` names an
     /// existing DLQReplay, which is used to detect when the policy takes effect.
-    pub async fn refuse_statuses(&self, replay: &str, expression: &str) {
+    pub async fn reject_statuses(&self, replay: &str, expression: &str) {
         use k8s_openapi::api::admissionregistration::v1 as admission;
         let name = format!("refuse-{}", self.namespace);
         let rule = json!({
@@ -278,7 +278,7 @@ impl Story {
         description: &str,
         predicate: impl Fn(&DLQReplayStatus) -> bool,
     ) -> DLQReplay {
-        self.until_replay_within(PATIENCE, name, description, predicate).await
+        self.until_replay_within(WAIT_TIMEOUT, name, description, predicate).await
     }
 
     /// Waits up to `timeout` until the DLQReplay's status satisfies `predicate`.
@@ -294,14 +294,14 @@ impl Story {
     }
 
     /// Starts a replay and kills the operator after it has written the first batch but before it commits.
-    pub async fn cut_off_first_slice(&self, name: &str, mut spec: Value) {
+    pub async fn crash_before_first_commit(&self, name: &str, mut spec: Value) {
         let contains = vec![self.ledger(), "\"kind\":\"outcome\"".into()];
         let held = self.kafka.proxy.hold(Gate { api: PRODUCE, contains, nth: 1, side: Side::Request });
         merge(&mut spec, json!({"action": "Replay", "messagesPerSecond": 1000}));
         self.create_replay(name, spec).await;
         held.reached().await;
         self.operator.kill();
-        self.operator.ended().await;
+        self.operator.until_exited().await;
     }
 
     /// Waits until the replay has sent at least `count` messages.
@@ -311,13 +311,13 @@ impl Story {
     }
 
     /// Waits for the replay's preview and returns it.
-    pub async fn previewed(&self, name: &str) -> redrive::api::Preview {
+    pub async fn until_previewed(&self, name: &str) -> redrive::api::Preview {
         let replay = self.until_replay(name, "a preview", |status| status.preview.is_some()).await;
         replay.status.and_then(|status| status.preview).expect("a preview")
     }
 
     /// Waits until the replay has finished, and returns the reason of its `Succeeded` condition and its status.
-    pub async fn finished(&self, name: &str) -> (String, redrive::api::DLQReplayStatus) {
+    pub async fn until_finished(&self, name: &str) -> (String, redrive::api::DLQReplayStatus) {
         let replay = self.until_replay(name, "the replay to finish", |status| status.completion_time.is_some()).await;
         let status = replay.status.expect("a status");
         (reason(&status), status)
@@ -337,7 +337,7 @@ pub fn message(status: &redrive::api::DLQReplayStatus) -> String {
 }
 
 /// Expands offset ranges into the sorted values that their `redrive.dead_letter` headers would have.
-pub fn letters(topic: &str, lists: &[&[PartitionRanges]]) -> Vec<String> {
+pub fn dead_letter_headers(topic: &str, lists: &[&[PartitionRanges]]) -> Vec<String> {
     let mut ids = Vec::new();
     for ranges in lists.iter().copied().flatten() {
         let offsets = OffsetSet::parse(&ranges.ranges).expect("valid offset ranges");

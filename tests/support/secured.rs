@@ -1,6 +1,6 @@
 //! A broker with one listener per authentication method, along with its certificates and passwords.
 
-use super::{Kafka, Options};
+use super::{Kafka, KafkaOptions};
 use rcgen::{BasicConstraints, CertificateParams, CertifiedIssuer, DnType, IsCa, KeyPair};
 use serde_json::json;
 
@@ -20,7 +20,7 @@ const MAX_REAUTH_MS: &str = "3000";
 /// The package with Kafka's callback handlers for unsigned tokens.
 const UNSECURED_PACKAGE: &str = "org.apache.kafka.common.security.oauthbearer.internals.unsecured";
 
-pub struct Secured {
+pub struct SecuredKafka {
     pub kafka: &'static Kafka,
     /// The PEM certificate of the CA that signed the broker, server and client certificates.
     pub ca: String,
@@ -51,12 +51,13 @@ fn issue_certificate(ca: &Ca, name: &str) -> (String, String) {
     (params.signed_by(&key, ca).expect("a certificate").pem(), key.serialize_pem())
 }
 
-impl Secured {
+impl SecuredKafka {
     pub async fn start(extra_properties: &str) -> Self {
         let ca = new_ca("the brokers' CA");
         let other = new_ca("another CA");
         let properties = properties(&ca.pem(), &issue_certificate(&ca, "broker")) + extra_properties;
-        let kafka = Kafka::own(Options { listeners: &LISTENERS, properties, ..Options::default() }).await;
+        let kafka =
+            Kafka::dedicated(KafkaOptions { listeners: &LISTENERS, properties, ..KafkaOptions::default() }).await;
         let secured = Self {
             kafka,
             ca: ca.pem(),
@@ -71,11 +72,11 @@ impl Secured {
 
     pub async fn set_password(&self, password: &str) {
         let user = json!({"user": USER, "password": password});
-        self.kafka.clients().ask("setPassword", user).await;
+        self.kafka.clients().request("setPassword", user).await;
     }
 
     /// Restarts the broker with a certificate from the second CA and sets a new SCRAM password.
-    pub async fn turn(&self, password: &str) {
+    pub async fn rotate_credentials(&self, password: &str) {
         // Established connections would survive the rotation, so kill the broker to close them.
         self.kafka.kill(0);
         self.kafka.append_properties(0, &keystore(&self.other_broker));
@@ -89,12 +90,12 @@ impl Secured {
 }
 
 /// Escapes the line breaks in a PEM value for a Java properties file.
-pub fn value(pem: &str) -> String {
+pub fn escape_pem(pem: &str) -> String {
     pem.replace("\r\n", "\n").replace('\n', "\\n")
 }
 
 fn keystore((certificate, key): &(String, String)) -> String {
-    format!("ssl.keystore.certificate.chain={}\nssl.keystore.key={}\n", value(certificate), value(key))
+    format!("ssl.keystore.certificate.chain={}\nssl.keystore.key={}\n", escape_pem(certificate), escape_pem(key))
 }
 
 fn properties(ca: &str, broker: &(String, String)) -> String {
@@ -104,7 +105,7 @@ fn properties(ca: &str, broker: &(String, String)) -> String {
     [
         ("ssl.keystore.type", "PEM".into()),
         ("ssl.truststore.type", "PEM".into()),
-        ("ssl.truststore.certificates", value(ca)),
+        ("ssl.truststore.certificates", escape_pem(ca)),
         ("listener.name.mutual.ssl.client.auth", "required".into()),
         ("sasl.enabled.mechanisms", "PLAIN,SCRAM-SHA-256,SCRAM-SHA-512,OAUTHBEARER".into()),
         ("listener.name.plain.sasl.enabled.mechanisms", "PLAIN".into()),

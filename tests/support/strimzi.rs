@@ -21,13 +21,13 @@ async fn install_crd(cluster: &Cluster, kind: &str, plural: &str, versions: Valu
         "apiVersion": "apiextensions.k8s.io/v1", "kind": "CustomResourceDefinition", "metadata": {"name": name},
         "spec": {"group": "kafka.strimzi.io", "scope": "Namespaced", "names": names, "versions": versions},
     });
-    cluster.kubectl_with(&APPLY, &crd.to_string()).await.expect("the CRD is applied");
+    cluster.kubectl_with_stdin(&APPLY, &crd.to_string()).await.expect("the CRD is applied");
     let established = ["wait", "--for=condition=Established", &format!("crd/{name}"), "--timeout=30s"];
     cluster.kubectl(&established).await.expect("the CRD is established");
 }
 
 /// Installs the Kafka CRD and applies a `Kafka` named `our` with one internal listener.
-pub async fn kafka(cluster: &Cluster, namespace: &str, listener: &str, tls: bool, address: &str) {
+pub async fn install_kafka(cluster: &Cluster, namespace: &str, listener: &str, tls: bool, address: &str) {
     let schema = json!({"openAPIV3Schema": {"type": "object", "x-kubernetes-preserve-unknown-fields": true}});
     let versions = json!([{"name": "v1beta2", "served": true, "storage": true, "schema": schema}]);
     install_crd(cluster, "Kafka", "kafkas", versions).await;
@@ -37,11 +37,11 @@ pub async fn kafka(cluster: &Cluster, namespace: &str, listener: &str, tls: bool
         "spec": {"kafka": {"listeners": [{"name": listener, "port": 9093, "type": "internal", "tls": tls}]}},
         "status": {"listeners": [{"name": listener, "bootstrapServers": address}]},
     });
-    cluster.kubectl_with(&APPLY, &kafka.to_string()).await.expect("the Kafka is applied");
+    cluster.kubectl_with_stdin(&APPLY, &kafka.to_string()).await.expect("the Kafka is applied");
 }
 
 /// Installs the KafkaTopic CRD with its published schema, in both versions.
-pub async fn kafka_topics(cluster: &Cluster) {
+pub async fn install_kafka_topic_crd(cluster: &Cluster) {
     let condition = json!({"type": "object", "properties": {
         "type": {"type": "string"}, "status": {"type": "string"}, "lastTransitionTime": {"type": "string"},
         "reason": {"type": "string"}, "message": {"type": "string"},
@@ -66,7 +66,7 @@ pub async fn kafka_topics(cluster: &Cluster) {
 }
 
 /// Installs the KafkaUser CRD with the parts of its published schema that concern ACLs.
-pub async fn kafka_users(cluster: &Cluster) {
+pub async fn install_kafka_user_crd(cluster: &Cluster) {
     let one_of = |words: &[&str]| json!({"type": "string", "enum": words});
     let resource = json!({"type": "object", "required": ["type"], "properties": {
         "type": one_of(&["topic", "group", "cluster", "transactionalId"]), "name": {"type": "string"},
@@ -145,7 +145,7 @@ impl TopicOperator {
     }
 
     /// Returns how often the operator has altered a topic's config to match its KafkaTopic.
-    pub fn taken_back(&self) -> usize {
+    pub fn revert_count(&self) -> usize {
         self.reverts.load(Ordering::Relaxed)
     }
 }
@@ -184,7 +184,7 @@ impl Reconciler {
     async fn delete_topic(&self, object: &DynamicObject, topic: &str) {
         let Ok(lookup) = self.admin.topic(topic).await else { return };
         if let Some(existing) = lookup.found()
-            && self.admin.delete_topic_of(existing.id).await.is_err_and(|error| !error.is_unknown())
+            && self.admin.delete_topic_by_id(existing.id).await.is_err_and(|error| !error.is_unknown())
         {
             return;
         }

@@ -18,20 +18,20 @@ use tokio_rustls::rustls::pki_types::pem::PemObject;
 use tokio_rustls::rustls::pki_types::{CertificateDer, PrivateKeyDer};
 use tokio_rustls::server::TlsStream;
 
-pub const CLIENT: &str = "redrive";
+pub const CLIENT_ID: &str = "redrive";
 /// The secret includes characters that must be form-encoded.
-pub const SECRET: &str = "s3cret: with+space";
+pub const CLIENT_SECRET: &str = "s3cret: with+space";
 /// Tokens expire quickly so that they are refreshed within a test.
 const LIFETIME_SECONDS: u64 = 10;
 
 #[derive(Clone)]
-pub struct Tokens {
+pub struct TokenServer {
     port: u16,
     /// The form bodies of authenticated requests.
     requests: Arc<Mutex<Vec<String>>>,
 }
 
-impl Tokens {
+impl TokenServer {
     /// Starts the server, which runs until the test's runtime shuts down.
     pub async fn start((certificate, key): &(String, String)) -> Self {
         let listener = TcpListener::bind("127.0.0.1:0").await.expect("a free port");
@@ -49,14 +49,15 @@ impl Tokens {
     }
 
     /// Returns the form bodies of the authenticated requests so far.
-    pub fn asked(&self) -> Vec<String> {
+    pub fn requests(&self) -> Vec<String> {
         self.requests.lock().expect("no panic while locked").clone()
     }
 }
 
-async fn issue_token(State(tokens): State<Tokens>, request: Request) -> Response {
+async fn issue_token(State(tokens): State<TokenServer>, request: Request) -> Response {
     let path = request.uri().path().to_owned();
-    let credentials = format!("{CLIENT}:{}", if path == "/literal" { SECRET } else { "s3cret%3A+with%2Bspace" });
+    let credentials =
+        format!("{CLIENT_ID}:{}", if path == "/literal" { CLIENT_SECRET } else { "s3cret%3A+with%2Bspace" });
     let basic = format!("Basic {}", BASE64_STANDARD.encode(credentials));
     let is_authenticated =
         request.headers().get(header::AUTHORIZATION).is_some_and(|actual| actual.as_bytes() == basic.as_bytes());
@@ -72,7 +73,7 @@ async fn issue_token(State(tokens): State<Tokens>, request: Request) -> Response
     tokens.requests.lock().expect("no panic while locked").push(form);
     let now = SystemTime::now().duration_since(UNIX_EPOCH).expect("after 1970").as_secs();
     let expires = if path == "/old" { now - 1000 } else { now + LIFETIME_SECONDS };
-    let claims = json!({"sub": CLIENT, "iat": now - 2000, "exp": expires, "scope": "kafka"});
+    let claims = json!({"sub": CLIENT_ID, "iat": now - 2000, "exp": expires, "scope": "kafka"});
     let body = json!({"access_token": unsigned_jwt(&claims), "token_type": "Bearer", "expires_in": LIFETIME_SECONDS});
     body.to_string().into_response()
 }

@@ -4,7 +4,7 @@ use std::fmt::Debug;
 use std::time::{Duration, Instant};
 
 /// The default timeout. It is generous so that tests also pass on a heavily loaded machine.
-pub const PATIENCE: Duration = Duration::from_secs(120);
+pub const WAIT_TIMEOUT: Duration = Duration::from_secs(120);
 const MIN_POLL_INTERVAL: Duration = Duration::from_millis(50);
 const MAX_POLL_INTERVAL: Duration = Duration::from_millis(500);
 
@@ -14,7 +14,7 @@ pub async fn until<T: Debug, F: Future<Output = T>>(
     poll: impl Fn() -> F,
     predicate: impl Fn(&T) -> bool,
 ) -> T {
-    until_within(PATIENCE, description, poll, predicate).await
+    until_within(WAIT_TIMEOUT, description, poll, predicate).await
 }
 
 /// Works like [`until`], with a custom timeout.

@@ -2,6 +2,7 @@
 
 pub mod conditions;
 mod crds;
+mod deprecated;
 pub mod dlq_query;
 pub mod dlq_replay;
 pub mod outcome;
@@ -10,6 +11,7 @@ mod schema;
 pub mod share_group_dlq;
 
 pub use crds::{PrintCrdError, crd_files, crds, crds_yaml};
+pub use deprecated::*;
 pub use dlq_query::DLQQuery;
 pub use dlq_replay::*;
 pub use k8s_openapi::apimachinery::pkg::apis::meta::v1::{Condition, Time};
@@ -28,13 +30,13 @@ pub const ORPHAN: &str = "redrive.dev/orphan";
 
 /// Added to every `kubectl patch` and `kubectl annotate` command that a status suggests. Flux treats changes by a field
 /// manager whose name starts with `kubectl` as drift and reverts them.
-pub const AS_CLI: &str = "--field-manager=redrive-cli";
+pub const FIELD_MANAGER_FLAG: &str = "--field-manager=redrive-cli";
 
 /// Annotation on a DLQReplay: the user who requested the replay, as recorded by the API server.
 pub const REPLAY_REQUESTED_BY: &str = "redrive.dev/replay-requested-by";
 
 /// Maximum characters of external text (a broker error, a dead letter's cause) that a status list quotes.
-pub const CLIPPED_MESSAGE: usize = 256;
+pub const MAX_QUOTED_CHARS: usize = 256;
 
 /// Truncates `text` to `max` characters, ending it with an ellipsis if anything was removed.
 /// The API server rejects the whole status if one value is longer than its schema allows.

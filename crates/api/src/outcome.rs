@@ -196,8 +196,13 @@ pub fn is_newer(conditions: &[Condition]) -> bool {
 }
 
 /// Whether the replay has finished sending, even if only a newer version knows the reason.
-pub fn is_over(conditions: &[Condition]) -> bool {
+pub fn is_finished(conditions: &[Condition]) -> bool {
     conditions::is_true(conditions, conditions::FINISHED)
+}
+
+#[deprecated(note = "renamed to `is_finished`")]
+pub fn is_over(conditions: &[Condition]) -> bool {
+    is_finished(conditions)
 }
 
 #[cfg(test)]
@@ -278,7 +283,7 @@ mod tests {
                     "{reason}"
                 );
                 assert_eq!(reason_of(&conditions), Some(reason));
-                assert_eq!((is_over(&conditions), is_newer(&conditions)), (reason.is_final(), false));
+                assert_eq!((is_finished(&conditions), is_newer(&conditions)), (reason.is_final(), false));
                 seen.push(reason);
             }
         }
@@ -300,6 +305,6 @@ mod tests {
         assert!(!is_newer(&conditions), "a new object");
         set(&mut conditions, Failed, "", None, &Time(Timestamp::UNIX_EPOCH));
         conditions.iter_mut().for_each(|condition| condition.reason = "Teleported".into());
-        assert!(is_newer(&conditions) && is_over(&conditions));
+        assert!(is_newer(&conditions) && is_finished(&conditions));
     }
 }

@@ -19,12 +19,12 @@ pub use append::Append;
 pub use cluster::Cluster;
 pub use configs::{ConfigChange, ConfigEntry, ConfigNames, ConfigSource, Configs};
 pub use error::AdminError;
-pub use error::{right_to, shell_word};
+pub use error::{required_acl, shell_quote};
 pub use lookups::{Operations, Partition, Topic, TopicLookup};
 pub use offsets::{OffsetSpec, Position};
 pub use topics::NewTopic;
 
-pub use super::connection::Refusal;
+pub use super::connection::BrokerError;
 
 use std::time::Duration;
 

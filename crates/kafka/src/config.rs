@@ -5,15 +5,15 @@ pub const AUTO_CREATE: &str = "errors.deadletterqueue.auto.create.topics.enable"
 /// Broker: the required prefix of dead-letter topic names. An empty prefix allows any name.
 pub const PREFIX: &str = "errors.deadletterqueue.topic.name.prefix";
 /// Broker: the default limit on the size of a record batch, in bytes.
-pub const LARGEST_MESSAGE: &str = "message.max.bytes";
+pub const BROKER_MAX_MESSAGE: &str = "message.max.bytes";
 /// Broker: whether resources without any ACL are open to every principal.
 pub const OPEN_WITHOUT_ACL: &str = "allow.everyone.if.no.acl.found";
 /// Topic: whether it is DLQ-enabled, so that it may receive dead letters.
-pub const CONSENT: &str = "errors.deadletterqueue.group.enable";
+pub const DLQ_ENABLED: &str = "errors.deadletterqueue.group.enable";
 /// Group: its dead-letter topic.
 pub const TOPIC_NAME: &str = "errors.deadletterqueue.topic.name";
 /// Group: whether dead letters embed the original key and value.
-pub const COPY: &str = "errors.deadletterqueue.copy.record.enable";
+pub const COPY_RECORD: &str = "errors.deadletterqueue.copy.record.enable";
 /// Topic: delete, compact or both.
 pub const CLEANUP: &str = "cleanup.policy";
 /// Topic: the limit on the size of a record batch, in bytes.
@@ -23,7 +23,7 @@ pub const COMPRESSION: &str = "compression.type";
 /// Topic: how long records are retained, in milliseconds. -1 means forever.
 pub const RETENTION: &str = "retention.ms";
 /// Topic: how many replicas must be in sync for writes to succeed.
-pub const IN_SYNC: &str = "min.insync.replicas";
+pub const MIN_IN_SYNC: &str = "min.insync.replicas";
 /// Topic: whether an out-of-sync replica may become the leader.
 pub const UNCLEAN_ELECTION: &str = "unclean.leader.election.enable";
 /// Group: where it starts in a partition for which it has no offset.

@@ -29,7 +29,7 @@ pub use crate::throttle::{Throttle, Throttles};
 pub use crate::transport::tls::{TlsError, check_ca, check_identity, check_system_roots};
 #[cfg(feature = "simulation")]
 pub use crate::transport::{NETWORK, Transport};
-pub use broker_error::Refusal;
+pub use broker_error::BrokerError;
 pub use deadline::Deadline;
 pub use error::ConnectionError;
 
@@ -98,7 +98,12 @@ impl Connection {
     pub fn new(settings: &Settings) -> Self {
         let bootstrap = bootstrap::parse_servers(&settings.bootstrap_servers);
         let pool = Pool::new(settings.clone());
-        Self(Arc::new(Shared { bootstrap, cluster_state: settings.heard.clone(), pool, cache: Mutex::default() }))
+        Self(Arc::new(Shared {
+            bootstrap,
+            cluster_state: settings.cluster_state.clone(),
+            pool,
+            cache: Mutex::default(),
+        }))
     }
 
     /// Retries until a response arrives or the deadline passes.
@@ -260,7 +265,7 @@ impl Connection {
 
     /// Whether a quota is throttling requests other than Produce and Fetch.
     pub fn is_throttled(&self) -> bool {
-        self.0.cluster_state.throttles.asking.is_recent()
+        self.0.cluster_state.throttles.admin.is_recent()
     }
 
     /// Closes the connections that will stay throttled for more than `longer_than`.

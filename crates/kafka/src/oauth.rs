@@ -8,7 +8,7 @@ mod endpoint;
 pub use endpoint::{Endpoint, EndpointError};
 
 use crate::credential_hints;
-use crate::secret::Hidden;
+use crate::secret::Redacted;
 use crate::transport::tls::Tls;
 use serde::Deserialize;
 use std::hash::{Hash, Hasher};
@@ -32,19 +32,19 @@ const MAX_ERROR_CHARS: usize = 200;
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum TokenError {
     #[error("cannot get a token from {endpoint}: {reason}")]
-    ReachEndpoint { endpoint: String, reason: String },
+    Unreachable { endpoint: String, reason: String },
     #[error("the token endpoint {endpoint} is not trusted: {reason}")]
-    TrustEndpoint { endpoint: String, reason: String },
+    UntrustedEndpoint { endpoint: String, reason: String },
     #[error("{endpoint} denied client {client} a token: {reason}")]
-    BeTrusted { endpoint: String, client: String, reason: String },
+    ClientRejected { endpoint: String, client: String, reason: String },
     #[error("{endpoint} returned no valid token: {reason}")]
-    ReadToken { endpoint: String, reason: String },
+    InvalidResponse { endpoint: String, reason: String },
 }
 
 /// A bearer token for authenticating to brokers.
 #[derive(Clone, Debug)]
 pub struct Token {
-    pub value: Hidden,
+    pub value: Redacted,
     refresh_at: Instant,
     /// The token remains usable until this time if refreshing fails.
     valid_until: Instant,
@@ -52,7 +52,7 @@ pub struct Token {
 
 /// Fetches and caches tokens. Issuers are equal if their requests are equal, and clones share the cache.
 #[derive(Clone, Debug)]
-pub struct Issuer {
+pub struct TokenProvider {
     pub client_id: String,
     request: Arc<Request>,
     cache: Arc<Mutex<TokenCache>>,
@@ -75,26 +75,26 @@ pub struct Request {
     /// Used to verify an https endpoint.
     pub tls: Tls,
     pub client_id: String,
-    pub client_secret: Hidden,
+    pub client_secret: Redacted,
     pub scope: Option<String>,
     pub audience: Option<String>,
 }
 
-impl PartialEq for Issuer {
+impl PartialEq for TokenProvider {
     fn eq(&self, other: &Self) -> bool {
         self.request == other.request
     }
 }
 
-impl Eq for Issuer {}
+impl Eq for TokenProvider {}
 
-impl Hash for Issuer {
+impl Hash for TokenProvider {
     fn hash<H: Hasher>(&self, state: &mut H) {
         self.request.hash(state);
     }
 }
 
-impl Issuer {
+impl TokenProvider {
     pub fn new(request: Request) -> Self {
         Self { client_id: request.client_id.clone(), request: Arc::new(request), cache: Arc::default() }
     }
@@ -132,12 +132,12 @@ impl Issuer {
         let credential_encodings = endpoint::credential_encodings(&self.client_id, self.request.client_secret.reveal());
         let first = self.fetch(&credential_encodings[*encoding]).await;
         let other = (*encoding + 1) % credential_encodings.len();
-        if other == *encoding || !matches!(first, Err(TokenError::BeTrusted { .. })) {
+        if other == *encoding || !matches!(first, Err(TokenError::ClientRejected { .. })) {
             return first;
         }
         match self.fetch(&credential_encodings[other]).await {
             // The first error may be more informative, for example if it concerns the scope.
-            Err(TokenError::BeTrusted { reason, .. })
+            Err(TokenError::ClientRejected { reason, .. })
                 if reason.starts_with("401") || reason.contains("invalid_client") =>
             {
                 first
@@ -166,19 +166,23 @@ impl Issuer {
     fn endpoint_failed(&self, error: EndpointError) -> TokenError {
         let endpoint = self.request.endpoint.to_string();
         match error {
-            EndpointError::Unreachable(reason) => TokenError::ReachEndpoint { endpoint, reason },
-            EndpointError::Untrusted(reason) => TokenError::TrustEndpoint { endpoint, reason },
+            EndpointError::Unreachable(reason) => TokenError::Unreachable { endpoint, reason },
+            EndpointError::Untrusted(reason) => TokenError::UntrustedEndpoint { endpoint, reason },
         }
     }
 
     fn rejected(&self, reason: String) -> TokenError {
         let secret = self.request.client_secret.reveal();
         let reason = reason + &credential_hints::describe([("client id", &self.client_id), ("client secret", secret)]);
-        TokenError::BeTrusted { endpoint: self.request.endpoint.to_string(), client: self.client_id.clone(), reason }
+        TokenError::ClientRejected {
+            endpoint: self.request.endpoint.to_string(),
+            client: self.client_id.clone(),
+            reason,
+        }
     }
 
     fn invalid_response(&self, reason: String) -> TokenError {
-        TokenError::ReadToken { endpoint: self.request.endpoint.to_string(), reason }
+        TokenError::InvalidResponse { endpoint: self.request.endpoint.to_string(), reason }
     }
 }
 
@@ -225,7 +229,7 @@ fn parse_token(body: &[u8], now: Instant) -> Result<Token, String> {
     if lifetime.is_zero() {
         return Err("its token has a lifetime of zero".into());
     }
-    let value = Hidden::new(granted.access_token);
+    let value = Redacted::new(granted.access_token);
     Ok(Token {
         value,
         refresh_at: now + lifetime.mul_f64(0.8),
@@ -272,7 +276,7 @@ mod tests {
     fn failed_refresh_keeps_token_until_expiry() {
         let started = Instant::now();
         let after = |seconds| started + Duration::from_secs(seconds);
-        let unreachable = || Err(TokenError::ReachEndpoint { endpoint: "sso".into(), reason: "refused".into() });
+        let unreachable = || Err(TokenError::Unreachable { endpoint: "sso".into(), reason: "refused".into() });
         let token = parse_token(br#"{"access_token": "a", "expires_in": 100}"#, started).unwrap();
         let mut cache = TokenCache { token: Some(token.clone()), ..TokenCache::default() };
         assert_eq!(cache.update(unreachable(), after(80)).unwrap().refresh_at, after(90));

@@ -20,7 +20,7 @@ impl Eq for OffsetSet {}
 
 /// An error in a textual list of offsets.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-pub enum ParseOffsets {
+pub enum ParseOffsetsError {
     #[error("\"{0}\" is neither an offset nor a range of offsets such as 0-9")]
     InvalidRange(String),
     #[error("the range \"{0}\" ends before it starts")]
@@ -143,7 +143,7 @@ impl OffsetSet {
 
     /// Parses the output of [`to_ranges`](Self::to_ranges). Ranges may be in any order, and spaces and empty input are
     /// allowed.
-    pub fn parse(text: &str) -> Result<Self, ParseOffsets> {
+    pub fn parse(text: &str) -> Result<Self, ParseOffsetsError> {
         let mut set = Self::new();
         for range in parse_ranges(text)? {
             set.insert_range(range);
@@ -154,7 +154,7 @@ impl OffsetSet {
 
 /// Parses "0-9,12" without building a set. User input may span all possible offsets, and such a set would exhaust
 /// memory.
-pub fn parse_ranges(text: &str) -> Result<Vec<RangeInclusive<i64>>, ParseOffsets> {
+pub fn parse_ranges(text: &str) -> Result<Vec<RangeInclusive<i64>>, ParseOffsetsError> {
     text.split(',').map(str::trim).filter(|part| !part.is_empty()).map(parse_range).collect()
 }
 
@@ -166,17 +166,17 @@ fn range_text(range: &RangeInclusive<i64>) -> String {
     if range.start() == range.end() { range.start().to_string() } else { format!("{}-{}", range.start(), range.end()) }
 }
 
-fn parse_range(text: &str) -> Result<RangeInclusive<i64>, ParseOffsets> {
+fn parse_range(text: &str) -> Result<RangeInclusive<i64>, ParseOffsetsError> {
     let (first, last) = text.split_once('-').unwrap_or((text, text));
     let number = |digits: &str| {
         let digits = digits.trim();
         match digits.parse::<i64>() {
             Ok(offset) if digits.bytes().all(|byte| byte.is_ascii_digit()) => Ok(offset),
-            _ => Err(ParseOffsets::InvalidRange(text.to_owned())),
+            _ => Err(ParseOffsetsError::InvalidRange(text.to_owned())),
         }
     };
     let range = number(first)?..=number(last)?;
-    if range.is_empty() { Err(ParseOffsets::ReversedRange(text.to_owned())) } else { Ok(range) }
+    if range.is_empty() { Err(ParseOffsetsError::ReversedRange(text.to_owned())) } else { Ok(range) }
 }
 
 impl fmt::Display for OffsetSet {

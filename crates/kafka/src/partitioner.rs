@@ -24,7 +24,7 @@ impl KeyHash {
     pub const ALL: [Self; 3] = [Self::Murmur2, Self::Crc32, Self::Fnv1a];
 
     /// Hashes a key. The partition is the hash modulo the partition count.
-    pub fn of(self, key: &[u8]) -> u32 {
+    pub fn hash_key(self, key: &[u8]) -> u32 {
         match self {
             Self::Murmur2 => murmur2(key) & 0x7fff_ffff,
             Self::Crc32 => crc32(key),
@@ -35,7 +35,7 @@ impl KeyHash {
     /// Returns the partition for a key. An empty key is hashed like any other; the caller places records with a null
     /// key.
     pub fn partition(self, key: &[u8], partitions: i32) -> i32 {
-        (self.of(key) % partitions.max(1).cast_unsigned()).cast_signed()
+        (self.hash_key(key) % partitions.max(1).cast_unsigned()).cast_signed()
     }
 }
 

@@ -4,9 +4,9 @@ use std::fmt;
 
 /// A secret that must not appear in a log, Event or status.
 #[derive(Clone, PartialEq, Eq, Hash)]
-pub struct Hidden(String);
+pub struct Redacted(String);
 
-impl Hidden {
+impl Redacted {
     pub fn new(text: impl Into<String>) -> Self {
         Self(text.into())
     }
@@ -16,7 +16,7 @@ impl Hidden {
     }
 }
 
-impl fmt::Debug for Hidden {
+impl fmt::Debug for Redacted {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str("(hidden)")
     }

@@ -1,9 +1,9 @@
 //! Settings for connecting to a Kafka cluster.
 
-pub use crate::secret::Hidden;
+pub use crate::secret::Redacted;
 pub use crate::transport::tls::{Identity, Tls};
 
-use crate::oauth::Issuer;
+use crate::oauth::TokenProvider;
 use crate::throttle::Throttles;
 use crate::transport::Address;
 use parking_lot::{Mutex, MutexGuard};
@@ -22,7 +22,7 @@ pub struct Settings {
     /// `None` if the client is anonymous or identified by its certificate.
     pub sasl: Option<Sasl>,
     pub client_id: String,
-    pub heard: ClusterState,
+    pub cluster_state: ClusterState,
 }
 
 /// What connections have learned about the cluster, shared between clones. It is not configuration, so all values
@@ -57,14 +57,14 @@ impl Hash for ClusterState {
 pub enum Sasl {
     Password(Credentials),
     /// OAUTHBEARER.
-    Token(Issuer),
+    Token(TokenProvider),
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct Credentials {
     pub mechanism: Mechanism,
     pub username: String,
-    pub password: Hidden,
+    pub password: Redacted,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
@@ -96,12 +96,12 @@ impl Settings {
             tls: None,
             sasl: None,
             client_id: CLIENT_ID.into(),
-            heard: ClusterState::default(),
+            cluster_state: ClusterState::default(),
         }
     }
 
     /// Returns a warning with a remedy if credentials are sent unencrypted. SCRAM never sends the password.
-    pub fn exposure(&self) -> Option<String> {
+    pub fn cleartext_warning(&self) -> Option<String> {
         let secret = match (self.sasl.as_ref()?, &self.tls) {
             (Sasl::Password(Credentials { mechanism: Mechanism::Plain, .. }), None) => "password",
             (Sasl::Token(_), None) => "token",
@@ -120,8 +120,8 @@ mod tests {
     use super::*;
 
     fn secured() -> Settings {
-        let identity = Identity { certificates: "cert".into(), key: Hidden::new("private") };
-        let (username, password) = ("redrive".into(), Hidden::new("secret"));
+        let identity = Identity { certificates: "cert".into(), key: Redacted::new("private") };
+        let (username, password) = ("redrive".into(), Redacted::new("secret"));
         let sasl = Sasl::Password(Credentials { mechanism: Mechanism::ScramSha512, username, password });
         let tls = Tls { ca: Some("ca".into()), identity: Some(identity), ..Tls::default() };
         Settings { tls: Some(tls), sasl: Some(sasl), ..Settings::plaintext("a:9092,b:9092") }

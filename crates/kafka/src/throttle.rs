@@ -44,19 +44,19 @@ impl Throttle {
 /// exceeded.
 #[derive(Debug, Default)]
 pub struct Throttles {
-    pub writing: Throttle,
-    pub reading: Throttle,
-    pub asking: Throttle,
+    pub produce: Throttle,
+    pub fetch: Throttle,
+    pub admin: Throttle,
 }
 
 impl Throttles {
     pub(crate) fn record(&self, api: ApiKey, time: Duration) {
         match api {
-            ApiKey::Produce => self.writing.record(time),
-            ApiKey::Fetch => self.reading.record(time),
+            ApiKey::Produce => self.produce.record(time),
+            ApiKey::Fetch => self.fetch.record(time),
             // A mutation quota delays only the next mutation, which reports the throttle itself.
             _ if is_mutation(api) => {}
-            _ => self.asking.record(time),
+            _ => self.admin.record(time),
         }
     }
 }

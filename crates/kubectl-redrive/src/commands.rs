@@ -22,7 +22,7 @@ use crate::format::terminal::{LiveView, Page, Stream};
 use crate::format::text::number;
 use output::Printer;
 use redrive_api::DLQReplay;
-use redrive_api::dlq_query::{Asking, Question};
+use redrive_api::dlq_query::{QueryPager, Question};
 use redrive_api::outcome::{Reason, Stage};
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -118,7 +118,7 @@ impl Session {
 
     /// Runs a query and returns its result and continuation cursor. Shows scan progress on a terminal.
     async fn query<Q: Question>(&self, queue: &str, question: Q) -> Result<(Q::Answer, Option<String>), Failure> {
-        let mut asking = Asking::new(queue, question);
+        let mut asking = QueryPager::new(queue, question);
         let mut live = LiveView::on(Stream::Err);
         // The result is still useful if stderr cannot be written.
         let mut note = |text: &str| drop(live.show(Page::new().text(text)));

@@ -3,7 +3,7 @@
 //! A preview, its start, a takeover and each page of a query all need the same history. Committed entries never change, and every
 //! call still asks Kafka for the ledger's current end.
 
-use super::codec::{self, DecodeEntry};
+use super::codec::{self, DecodeError};
 use super::error::LedgerError;
 use super::history::History;
 use super::topic::Ledger;
@@ -25,9 +25,9 @@ type Slot = tokio::sync::Mutex<CachedHistory>;
 
 /// Clones share the cache.
 #[derive(Clone, Default)]
-pub struct Histories(Arc<Mutex<HashMap<Key, Weak<Slot>>>>);
+pub struct HistoryCache(Arc<Mutex<HashMap<Key, Weak<Slot>>>>);
 
-impl Histories {
+impl HistoryCache {
     /// Returns everything committed about a dead-letter topic, up to the ledger's current end. If the call is canceled, the next one
     /// continues from where it stopped.
     ///
@@ -49,7 +49,7 @@ impl Histories {
         }
         let history = cached.catch_up(ledger, settings, dlq, spans).await?;
         drop(cached);
-        ledger.check_kept(admin).await?;
+        ledger.check_not_recreated(admin).await?;
         Ok(history)
     }
 
@@ -95,7 +95,7 @@ impl CachedHistory {
         while let Some(batch) = reader.next_batch().await {
             for record in batch? {
                 let at = || Coordinates::new(&ledger.topic, record.partition, record.offset);
-                self.add(dlq, &record).map_err(|source| LedgerError::DecodeEntry { at: at(), source })?;
+                self.add(dlq, &record).map_err(|source| LedgerError::DecodeFailed { at: at(), source })?;
             }
         }
         self.read.extend(spans.into_iter().map(|span| (span.partition, span)));
@@ -107,7 +107,7 @@ impl CachedHistory {
         Span { from: read.until, ..span }
     }
 
-    fn add(&mut self, dlq: TopicId, record: &Record) -> Result<(), DecodeEntry> {
+    fn add(&mut self, dlq: TopicId, record: &Record) -> Result<(), DecodeError> {
         if let Some(entry) = codec::decode(dlq, record.key.as_deref(), record.value.as_deref())? {
             Arc::make_mut(&mut self.history).add(entry);
         }

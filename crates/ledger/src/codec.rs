@@ -11,7 +11,7 @@ pub const VERSION: u32 = 1;
 /// Why a ledger record can't be decoded. Reading stops at the first error, because an owner that can't read the whole ledger doesn't
 /// know what was sent.
 #[derive(Debug, thiserror::Error)]
-pub enum DecodeEntry {
+pub enum DecodeError {
     #[error("its key \"{0}\" is not a ledger key")]
     InvalidKey(String),
     #[error("it has no value")]
@@ -76,7 +76,7 @@ pub fn start_of(uid: &str, key: &[u8]) -> Option<TopicId> {
 }
 
 /// Returns `None` if the record is about another dead-letter topic.
-pub fn decode(dlq: TopicId, key: Option<&[u8]>, value: Option<&[u8]>) -> Result<Option<Entry>, DecodeEntry> {
+pub fn decode(dlq: TopicId, key: Option<&[u8]>, value: Option<&[u8]>) -> Result<Option<Entry>, DecodeError> {
     let (topic, text) = read_key(key)?;
     if topic != dlq {
         return Ok(None);
@@ -85,7 +85,7 @@ pub fn decode(dlq: TopicId, key: Option<&[u8]>, value: Option<&[u8]>) -> Result<
 }
 
 /// Decodes only the kinds of entry that close dead letters or record topic ownership, for any dead-letter topic.
-pub fn decode_done(key: Option<&[u8]>, value: Option<&[u8]>) -> Result<Option<(TopicId, Entry)>, DecodeEntry> {
+pub fn decode_for_summary(key: Option<&[u8]>, value: Option<&[u8]>) -> Result<Option<(TopicId, Entry)>, DecodeError> {
     let (topic, text) = read_key(key)?;
     match text.split('/').nth(1) {
         Some("start" | "outcome" | "dismissed" | "owned") => Ok(Some((topic, decode_entry(topic, text, value)?))),
@@ -93,18 +93,18 @@ pub fn decode_done(key: Option<&[u8]>, value: Option<&[u8]>) -> Result<Option<(T
     }
 }
 
-fn read_key(key: Option<&[u8]>) -> Result<(TopicId, &str), DecodeEntry> {
+fn read_key(key: Option<&[u8]>) -> Result<(TopicId, &str), DecodeError> {
     let key = key.unwrap_or_default();
-    let unreadable = || DecodeEntry::InvalidKey(String::from_utf8_lossy(key).into_owned());
+    let unreadable = || DecodeError::InvalidKey(String::from_utf8_lossy(key).into_owned());
     let text = str::from_utf8(key).map_err(|_| unreadable())?;
     let topic = text.split('/').next().and_then(|id| TopicId::try_parse(id).ok()).ok_or_else(unreadable)?;
     Ok((topic, text))
 }
 
-fn decode_entry(dlq: TopicId, text: &str, value: Option<&[u8]>) -> Result<Entry, DecodeEntry> {
-    let entry = decode_value(value.ok_or(DecodeEntry::MissingValue)?)?;
+fn decode_entry(dlq: TopicId, text: &str, value: Option<&[u8]>) -> Result<Entry, DecodeError> {
+    let entry = decode_value(value.ok_or(DecodeError::MissingValue)?)?;
     let expected = entry.key(dlq);
-    if text == expected { Ok(entry) } else { Err(DecodeEntry::KeyMismatch { key: text.to_owned(), value: expected }) }
+    if text == expected { Ok(entry) } else { Err(DecodeError::KeyMismatch { key: text.to_owned(), value: expected }) }
 }
 
 /// Reads the kind from a value that starts exactly as [`encode`] writes it, which saves parsing the JSON twice.
@@ -117,18 +117,18 @@ fn peek_kind(value: &[u8]) -> Option<&str> {
     str::from_utf8(kind).ok()
 }
 
-fn decode_value(value: &[u8]) -> Result<Entry, DecodeEntry> {
+fn decode_value(value: &[u8]) -> Result<Entry, DecodeError> {
     if let Some(kind) = peek_kind(value) {
         return decode_kind(kind, value);
     }
     let head: Head = serde_json::from_slice(value)?;
     if head.v != VERSION {
-        return Err(DecodeEntry::UnsupportedVersion { found: head.v });
+        return Err(DecodeError::UnsupportedVersion { found: head.v });
     }
     decode_kind(&head.kind, value)
 }
 
-fn decode_kind(kind: &str, value: &[u8]) -> Result<Entry, DecodeEntry> {
+fn decode_kind(kind: &str, value: &[u8]) -> Result<Entry, DecodeError> {
     Ok(match kind {
         "claim" => Entry::Claim(body(value)?),
         "start" => Entry::Start(body(value)?),
@@ -139,11 +139,11 @@ fn decode_kind(kind: &str, value: &[u8]) -> Result<Entry, DecodeEntry> {
         "release" => Entry::Release(body(value)?),
         "end" => Entry::End(body(value)?),
         "owned" => Entry::Owned(body(value)?),
-        _ => return Err(DecodeEntry::UnknownKind(kind.into())),
+        _ => return Err(DecodeError::UnknownKind(kind.into())),
     })
 }
 
-fn body<T: DeserializeOwned>(value: &[u8]) -> Result<T, DecodeEntry> {
+fn body<T: DeserializeOwned>(value: &[u8]) -> Result<T, DecodeError> {
     let body: Body<T> = serde_json::from_slice(value)?;
     Ok(body.entry)
 }

@@ -21,7 +21,7 @@ pub struct DeadLetter {
     pub deliveries: Option<i32>,
     /// Whether the dead letter embeds a key or a value. The broker omits both when copying is off, and also, without saying so, for
     /// records that are too large or already deleted. Such a dead letter looks the same as one for a record with a null key and value.
-    pub has_copy: bool,
+    pub has_payload: bool,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]

@@ -74,7 +74,7 @@ pub struct Start {
     pub dead_letter_ends: BTreeMap<i32, i64>,
     /// Every dead-letter topic that the settling group has used since the first send. Older versions write only `dead_letter_ends`.
     #[serde(rename = "tails", default, skip_serializing_if = "Vec::is_empty")]
-    pub tails: Vec<TailStart>,
+    pub watch_starts: Vec<WatchStart>,
     pub at: i64,
 }
 
@@ -110,7 +110,7 @@ impl Destination {
 
 /// The offsets from which a dead-letter topic is watched for returned messages.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub struct TailStart {
+pub struct WatchStart {
     pub topic: String,
     pub id: TopicId,
     /// A partition that is missing here is read from its beginning.
@@ -125,19 +125,19 @@ pub struct Intent {
     /// The size of the whole step. A large step has several consecutive intents.
     pub size: u64,
     #[serde(rename = "letters")]
-    pub letters: PartitionSets,
+    pub dlq_offsets: PartitionSets,
     pub targets: Vec<IntentTarget>,
     /// A checkpoint of what had settled when this was written, and needs no further checks.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub settled: Option<Settled>,
     #[serde(rename = "disturbed", default, skip_serializing_if = "Option::is_none")]
-    pub disturbed: Option<Disturbed>,
+    pub invalidation: Option<Invalidation>,
     pub at: i64,
 }
 
 /// Records that settlement can no longer be verified for the messages that were unsettled at the time, up to and including `step`.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Disturbed {
+pub struct Invalidation {
     pub step: u32,
     /// A sentence for the user.
     pub cause: String,
@@ -148,10 +148,10 @@ pub struct Disturbed {
 pub struct Settled {
     /// The checkpoint covers the batches below this number.
     #[serde(rename = "slices")]
-    pub slices: u32,
+    pub batches: u32,
     /// How far the dead-letter topics had been read.
     #[serde(rename = "tails")]
-    pub tails: Vec<TailStart>,
+    pub watch_starts: Vec<WatchStart>,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -169,7 +169,7 @@ pub struct Outcome {
     pub uid: String,
     pub step: u32,
     #[serde(rename = "slice")]
-    pub slice: u32,
+    pub batch: u32,
     pub moves: Vec<Move>,
     /// Dead letters that turned out to be unsendable and were skipped.
     #[serde(default, skip_serializing_if = "PartitionSets::is_empty")]
@@ -181,7 +181,7 @@ impl Outcome {
     /// Merges a later outcome of the same replay into this one.
     pub fn extend(&mut self, later: Self) {
         self.step = later.step;
-        self.slice = later.slice;
+        self.batch = later.batch;
         self.at = later.at;
         for new_move in later.moves {
             if !self.moves.iter_mut().any(|existing| existing.extend(&new_move)) {
@@ -199,9 +199,9 @@ impl Outcome {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Move {
     #[serde(rename = "letter_partition")]
-    pub letter_partition: i32,
+    pub dlq_partition: i32,
     #[serde(rename = "letters")]
-    pub letters: OffsetSet,
+    pub dlq_offsets: OffsetSet,
     pub source: TopicPartition,
     pub source_id: TopicId,
     pub source_offsets: OffsetSet,
@@ -221,7 +221,7 @@ impl Move {
     /// Merges a later move along the same route. Returns false and changes nothing if the route differs, or if dead letters and
     /// target offsets would no longer pair up by rank.
     pub fn extend(&mut self, later: &Self) -> bool {
-        let same_route = self.letter_partition == later.letter_partition
+        let same_route = self.dlq_partition == later.dlq_partition
             && self.source_id == later.source_id
             && self.target_id == later.target_id
             && self.attempt == later.attempt
@@ -229,10 +229,10 @@ impl Move {
             && self.target == later.target;
         let ascends = |first: &OffsetSet, second: &OffsetSet| first.last() < second.first();
         let fits = same_route
-            && ascends(&self.letters, &later.letters)
+            && ascends(&self.dlq_offsets, &later.dlq_offsets)
             && ascends(&self.target_offsets, &later.target_offsets);
         if fits {
-            self.letters.union_with(&later.letters);
+            self.dlq_offsets.union_with(&later.dlq_offsets);
             self.source_offsets.union_with(&later.source_offsets);
             self.target_offsets.union_with(&later.target_offsets);
         }
@@ -261,7 +261,7 @@ pub struct Dismissed {
     /// Counts this replay's entries from 0, because a large selection has several.
     pub number: u32,
     #[serde(rename = "letters")]
-    pub letters: Vec<Dismissal>,
+    pub dismissals: Vec<Dismissal>,
     /// Dead letters that were deleted from the topic before they could be read.
     #[serde(default, skip_serializing_if = "PartitionSets::is_empty")]
     pub gone: PartitionSets,
@@ -269,10 +269,10 @@ pub struct Dismissed {
 }
 
 impl Dismissed {
-    pub fn all_letters(&self) -> PartitionSets {
+    pub fn dlq_offsets(&self) -> PartitionSets {
         let mut all = self.gone.clone();
-        for dismissal in &self.letters {
-            all.entry(dismissal.letter_partition).or_default().union_with(&dismissal.letters);
+        for dismissal in &self.dismissals {
+            all.entry(dismissal.dlq_partition).or_default().union_with(&dismissal.dlq_offsets);
         }
         all
     }
@@ -282,9 +282,9 @@ impl Dismissed {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Dismissal {
     #[serde(rename = "letter_partition")]
-    pub letter_partition: i32,
+    pub dlq_partition: i32,
     #[serde(rename = "letters")]
-    pub letters: OffsetSet,
+    pub dlq_offsets: OffsetSet,
     pub source: TopicPartition,
     pub source_id: TopicId,
     pub source_offsets: OffsetSet,
@@ -328,7 +328,7 @@ impl Entry {
             | Self::Intent(Intent { uid, .. })
             | Self::Release(Release { uid, .. })
             | Self::End(End { uid, .. }) => format!("{dlq}/{kind}/{uid}"),
-            Self::Outcome(Outcome { uid, step, slice: number, .. })
+            Self::Outcome(Outcome { uid, step, batch: number, .. })
             | Self::Uncertain(Uncertain { uid, step, number, .. }) => format!("{dlq}/{kind}/{uid}/{step}/{number}"),
             Self::Dismissed(Dismissed { uid, number, .. }) => format!("{dlq}/{kind}/{uid}/{number}"),
         }

@@ -1,7 +1,7 @@
 //! Errors from reading, writing and checking the ledger.
 
-use super::codec::DecodeEntry;
-use redrive_kafka::admin::{AdminError, Refusal};
+use super::codec::DecodeError;
+use redrive_kafka::admin::{AdminError, BrokerError};
 use redrive_kafka::reader::ReadError;
 use redrive_kafka::{Coordinates, TopicPartition};
 use std::time::Duration;
@@ -10,50 +10,50 @@ use std::time::Duration;
 #[derive(Debug, thiserror::Error)]
 pub enum LedgerError {
     #[error("could not look up the ledger topic {topic}: {source}")]
-    FindTopic { topic: String, source: AdminError },
+    LookupFailed { topic: String, source: AdminError },
     #[error(
         "the operator may not describe the ledger topic {topic}. Grant it Describe, DescribeConfigs, Read and Write on that topic"
     )]
-    AuthorizeTopic { topic: String },
+    NotAuthorized { topic: String },
     #[error("{topic} is not a valid name for the ledger topic")]
-    NameTopic { topic: String },
+    InvalidName { topic: String },
     #[error("could not create the ledger topic {topic}: {source}")]
-    CreateTopic { topic: String, source: AdminError },
+    CreateFailed { topic: String, source: AdminError },
     #[error("some partitions of the ledger topic {topic} still have no leader after {} s", waited.as_secs())]
-    AwaitLeaders { topic: String, waited: Duration },
+    NoLeader { topic: String, waited: Duration },
     #[error("could not read the configuration of the ledger topic {topic}: {reason}")]
-    ReadConfig { topic: String, reason: String },
+    DescribeConfigsFailed { topic: String, reason: String },
     #[error("the ledger topic {topic} can't be relied on: {problem}")]
-    TrustTopic { topic: String, problem: String },
+    UnsafeSettings { topic: String, problem: String },
     #[error(
         "the ledger topic {topic} was deleted or recreated since it was last used, so the record of what was sent is lost"
     )]
-    KeepTopic { topic: String },
-    #[error("could not list the offsets of {at}: {refusal}")]
-    AskOffsets { at: TopicPartition, refusal: Refusal },
+    Recreated { topic: String },
+    #[error("could not list the offsets of {at}: {broker_error}")]
+    OffsetsRejected { at: TopicPartition, broker_error: BrokerError },
     #[error("could not list the offsets of the ledger topic {topic}: {source}")]
-    AskBroker { topic: String, source: AdminError },
+    ListOffsetsFailed { topic: String, source: AdminError },
     #[error("could not write to the ledger topic {topic}: {source}")]
-    WriteEntry { topic: String, source: AdminError },
+    WriteFailed { topic: String, source: AdminError },
     #[error("could not read the ledger: {0}")]
-    ReadTopic(#[from] ReadError),
+    ReadFailed(#[from] ReadError),
     #[error("the ledger's record at {at} can't be read: {source}")]
-    DecodeEntry { at: Coordinates, source: DecodeEntry },
+    DecodeFailed { at: Coordinates, source: DecodeError },
 }
 
 impl LedgerError {
     /// Returns whether the brokers were unreachable, as opposed to rejecting the request.
     pub fn is_unreachable(&self) -> bool {
         match self {
-            Self::FindTopic { source, .. } | Self::CreateTopic { source, .. } | Self::AskBroker { source, .. } => {
-                source.is_unreachable()
-            }
+            Self::LookupFailed { source, .. }
+            | Self::CreateFailed { source, .. }
+            | Self::ListOffsetsFailed { source, .. } => source.is_unreachable(),
             // A leader error may still be transient even though the retries ran out.
-            Self::WriteEntry { source, .. } => {
-                source.is_unreachable() || source.refusal().is_some_and(Refusal::is_passing_at_leader)
+            Self::WriteFailed { source, .. } => {
+                source.is_unreachable() || source.broker_error().is_some_and(BrokerError::is_retriable_at_leader)
             }
-            Self::ReadTopic(error) => error.is_unreachable(),
-            Self::AwaitLeaders { .. } | Self::AskOffsets { .. } => true,
+            Self::ReadFailed(error) => error.is_unreachable(),
+            Self::NoLeader { .. } | Self::OffsetsRejected { .. } => true,
             _ => false,
         }
     }

@@ -58,23 +58,23 @@ impl History {
     }
 
     /// Returns whether the replay may have a send in flight that no later owner has recovered.
-    pub fn is_open(&self, replay: &ReplayHistory) -> bool {
+    pub fn needs_recovery(&self, replay: &ReplayHistory) -> bool {
         replay.end.is_none() && !replay.released && replay.intent_position > self.claim_position
     }
 
     /// Returns the dead letters that replays of `group` began to send, and whose outcome no owner has determined yet.
     pub fn in_doubt(&self, group: &str) -> PartitionSets {
-        self.open_letters(group, |replay| self.is_open(replay))
+        self.unresolved(group, |replay| self.needs_recovery(replay))
     }
 
     /// Returns the dead letters that unfinished replays of `group` intended to send, and are not known to have sent.
     pub fn unsent(&self, group: &str) -> PartitionSets {
-        self.open_letters(group, |replay| replay.end.is_none())
+        self.unresolved(group, |replay| replay.end.is_none())
     }
 
-    fn open_letters(&self, group: &str, include: impl Fn(&ReplayHistory) -> bool) -> PartitionSets {
-        let replays = self.replays.values().filter(|replay| replay.is_of(group) && include(replay));
-        let open: Vec<_> = replays.map(ReplayHistory::open_letters).collect();
+    fn unresolved(&self, group: &str, include: impl Fn(&ReplayHistory) -> bool) -> PartitionSets {
+        let replays = self.replays.values().filter(|replay| replay.is_for_group(group) && include(replay));
+        let open: Vec<_> = replays.map(ReplayHistory::unresolved).collect();
         merged(open.iter())
     }
 
@@ -84,7 +84,7 @@ impl History {
     }
 
     /// For each recreated topic, returns the last time a replay saw its old ID. `current` holds the current IDs.
-    pub fn made_anew(&self, current: &BTreeMap<String, TopicId>) -> BTreeMap<String, i64> {
+    pub fn recreated_topics(&self, current: &BTreeMap<String, TopicId>) -> BTreeMap<String, i64> {
         let mut times = BTreeMap::new();
         for start in self.starts() {
             for (topic, id) in &start.topics {
@@ -104,7 +104,7 @@ impl History {
 
 impl ReplayHistory {
     /// Returns whether this replays dead letters of `group`.
-    pub fn is_of(&self, group: &str) -> bool {
+    pub fn is_for_group(&self, group: &str) -> bool {
         self.start.as_ref().is_some_and(|start| start.group == group)
     }
 
@@ -137,7 +137,7 @@ impl ReplayHistory {
     fn add_outcome(&mut self, outcome: Outcome, position: usize) {
         self.released = false;
         self.last_action_position = position;
-        let at = |other: &Outcome| (other.step, other.slice).cmp(&(outcome.step, outcome.slice));
+        let at = |other: &Outcome| (other.step, other.batch).cmp(&(outcome.step, outcome.batch));
         match self.outcomes.binary_search_by(at) {
             Ok(index) => self.outcomes[index] = outcome,
             Err(index) => self.outcomes.insert(index, outcome),
@@ -197,14 +197,14 @@ impl ReplayHistory {
     }
 
     /// Returns the dead letters whose records only `read_uncommitted` consumers may have seen.
-    pub fn uncertain_letters(&self) -> PartitionSets {
+    pub fn uncertain_offsets(&self) -> PartitionSets {
         let mut uncertain = merged(self.uncertain.iter().map(|entry| &entry.unlocated));
         self.uncertain_moves().for_each(|(sent_move, ..)| add(&mut uncertain, sent_move));
         uncertain
     }
 
     /// Returns the dead letters that were sent to `topic` or are uncertain there. `None` means their source topics.
-    pub fn taken_to(&self, topic: Option<&str>) -> PartitionSets {
+    pub fn sent_or_uncertain_to(&self, topic: Option<&str>) -> PartitionSets {
         let mut handled = PartitionSets::new();
         if self.start.as_ref().is_none_or(|start| may_be_to(start, topic)) {
             handled = merged(self.uncertain.iter().map(|entry| &entry.unlocated));
@@ -226,14 +226,14 @@ impl ReplayHistory {
     /// Returns the dead letters that were dismissed.
     pub fn dismissed(&self) -> PartitionSets {
         let mut dismissed = PartitionSets::new();
-        self.dismissed.iter().for_each(|entry| by_partition::add(&mut dismissed, &entry.all_letters()));
+        self.dismissed.iter().for_each(|entry| by_partition::add(&mut dismissed, &entry.dlq_offsets()));
         dismissed
     }
 
     /// Returns the dead letters of the last intent that have no outcome. A new owner searches the targets for them.
-    pub fn open_letters(&self) -> PartitionSets {
-        let mut open = self.intent.as_ref().map(|intent| intent.letters.clone()).unwrap_or_default();
-        for resolved in [self.sent(), self.uncertain_letters(), self.skipped()] {
+    pub fn unresolved(&self) -> PartitionSets {
+        let mut open = self.intent.as_ref().map(|intent| intent.dlq_offsets.clone()).unwrap_or_default();
+        for resolved in [self.sent(), self.uncertain_offsets(), self.skipped()] {
             by_partition::subtract(&mut open, &resolved);
         }
         open
@@ -254,7 +254,7 @@ fn merged<'s>(sets: impl Iterator<Item = &'s PartitionSets>) -> PartitionSets {
 }
 
 fn add(sets: &mut PartitionSets, sent_move: &Move) {
-    sets.entry(sent_move.letter_partition).or_default().union_with(&sent_move.letters);
+    sets.entry(sent_move.dlq_partition).or_default().union_with(&sent_move.dlq_offsets);
 }
 
 /// Returns whether a replay's unlocated records may have gone to `topic`. `None` means their source topics.

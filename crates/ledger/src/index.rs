@@ -3,8 +3,8 @@
 use super::dead_letter::DeadLetter;
 use super::entry::{Dismissed, Move, Start};
 use super::history::{History, ReplayHistory, may_be_to};
-use super::recreated::{HandledRange, RecreatedSources, Taken};
-use super::replay_ref::{ReplaysByPartition, Sighting, latest, record, replays_at_source};
+use super::recreated::{Candidate, HandledRange, RecreatedSources};
+use super::replay_ref::{ReplayRef, ReplaysByPartition, latest, record, replays_at_source};
 use redrive_kafka::offset_set::{OffsetSet, PartitionSets, by_partition};
 use redrive_kafka::{Coordinates, TopicId, TopicPartition};
 use std::collections::{BTreeMap, HashMap};
@@ -12,7 +12,7 @@ use std::sync::Arc;
 
 /// What one group's replays sent to one target. Sending messages to another topic doesn't count as replaying them to their source.
 #[derive(Clone, Debug, Default)]
-pub struct Replayed {
+pub struct ReplayIndex {
     sent: ReplaysByPartition,
     uncertain: ReplaysByPartition,
     recreated: RecreatedSources,
@@ -24,11 +24,11 @@ pub struct Replayed {
     /// The end offsets of the dead-letter topic before each replay's first send, by replay UID.
     ends_before: HashMap<Arc<str>, BTreeMap<i32, i64>>,
     /// Dead letters that were sent or are uncertain.
-    letters: ReplaysByDlqPartition,
+    sent_dead_letters: ReplaysByDlqPartition,
     /// The uncertain dead letters that no replay has committed.
-    cut_off: PartitionSets,
+    interrupted: PartitionSets,
     /// Dead letters that were dismissed.
-    handled: ReplaysByDlqPartition,
+    dismissed_dead_letters: ReplaysByDlqPartition,
     /// Dead letters whose send began, and whose outcome no owner has determined yet.
     in_doubt: PartitionSets,
     /// Maps replayed records on topics other than the target back to their dead letters.
@@ -42,11 +42,11 @@ pub struct Replayed {
 struct Origin {
     replayed_records: OffsetSet,
     partition: i32,
-    letters: OffsetSet,
+    dlq_offsets: OffsetSet,
 }
 
 /// For each partition of the dead-letter topic, the offsets that each replay handled.
-type ReplaysByDlqPartition = HashMap<i32, Vec<(OffsetSet, Sighting)>>;
+type ReplaysByDlqPartition = HashMap<i32, Vec<(OffsetSet, ReplayRef)>>;
 
 impl History {
     /// Indexes the replays of `group` to the target `to`, where `None` means the source topics.
@@ -54,36 +54,36 @@ impl History {
     /// `current` holds the current topic IDs. Offsets in a topic that was recreated are indexed separately, because it restarted at 0.
     /// A topic that is missing from `current` was deleted or is not authorized, so nothing new can have come from it. Its entries
     /// still count, or a message with two dead letters could be sent twice.
-    pub fn index_of_current(&self, group: &str, to: Option<&str>, current: &BTreeMap<String, TopicId>) -> Replayed {
-        Replayed::of(self, group, to, |(topic, id)| current.get(topic).is_none_or(|now| *now == id))
+    pub fn index_of_current(&self, group: &str, to: Option<&str>, current: &BTreeMap<String, TopicId>) -> ReplayIndex {
+        ReplayIndex::build(self, group, to, |(topic, id)| current.get(topic).is_none_or(|now| *now == id))
     }
 
     /// Returns the dead letters that only `read_uncommitted` consumers of the target can have received.
-    fn cut_off(&self, group: &str, to: Option<&str>) -> PartitionSets {
-        let replays = || self.replays.values().filter(|replay| replay.is_of(group));
+    fn interrupted(&self, group: &str, to: Option<&str>) -> PartitionSets {
+        let replays = || self.replays.values().filter(|replay| replay.is_for_group(group));
         let mut letters = PartitionSets::new();
         for replay in replays().filter(|replay| !replay.uncertain.is_empty()) {
-            by_partition::add(&mut letters, &replay.taken_to(to));
+            by_partition::add(&mut letters, &replay.sent_or_uncertain_to(to));
         }
         for (sent_move, ..) in
             replays().flat_map(ReplayHistory::sent_moves).filter(|(sent_move, ..)| sent_move.is_to(to))
         {
-            letters.entry(sent_move.letter_partition).and_modify(|set| set.subtract(&sent_move.letters));
+            letters.entry(sent_move.dlq_partition).and_modify(|set| set.subtract(&sent_move.dlq_offsets));
         }
         letters
     }
 }
 
-impl Replayed {
-    pub(super) fn of(
+impl ReplayIndex {
+    pub(super) fn build(
         history: &History,
         group: &str,
         to: Option<&str>,
         is_current_topic: impl Fn((&str, TopicId)) -> bool,
     ) -> Self {
         let mut index =
-            Self { in_doubt: history.in_doubt(group), cut_off: history.cut_off(group, to), ..Self::default() };
-        for replay in history.replays.values().filter(|replay| replay.is_of(group)) {
+            Self { in_doubt: history.in_doubt(group), interrupted: history.interrupted(group, to), ..Self::default() };
+        for replay in history.replays.values().filter(|replay| replay.is_for_group(group)) {
             index.add(replay, to, &is_current_topic);
         }
         index
@@ -91,17 +91,17 @@ impl Replayed {
 
     fn add(&mut self, replay: &ReplayHistory, to: Option<&str>, is_current_topic: &impl Fn((&str, TopicId)) -> bool) {
         let Some(start) = &replay.start else { return };
-        let by = Sighting { at: 0, replay: format!("{}/{}", start.namespace, start.name).into(), uid: uid(start) };
+        let by = ReplayRef { at: 0, replay: format!("{}/{}", start.namespace, start.name).into(), uid: uid(start) };
         self.ends_before.insert(by.uid.clone(), start.dead_letter_ends.clone());
         let sent = || replay.sent_moves().filter(|(sent_move, ..)| sent_move.is_to(to));
         let uncertain = || replay.uncertain_moves().filter(|(sent_move, ..)| sent_move.is_to(to));
         for (sent_move, _, at) in sent().chain(uncertain()) {
-            record(&mut self.letters, (&sent_move.letter_partition, &sent_move.letters), at, &by);
+            record(&mut self.sent_dead_letters, (&sent_move.dlq_partition, &sent_move.dlq_offsets), at, &by);
         }
         if may_be_to(start, to) {
             for entry in &replay.uncertain {
                 for unlocated in &entry.unlocated {
-                    record(&mut self.letters, unlocated, entry.at, &by);
+                    record(&mut self.sent_dead_letters, unlocated, entry.at, &by);
                 }
             }
         }
@@ -113,9 +113,14 @@ impl Replayed {
             record(&mut self.uncertain, (&sent_move.source, &sent_move.source_offsets), at, &by);
         }
         for (sent_move, _, at) in sent().chain(uncertain()).filter(|(sent_move, ..)| !is_current(sent_move)) {
-            let letters = (sent_move.letter_partition, &sent_move.letters);
+            let letters = (sent_move.dlq_partition, &sent_move.dlq_offsets);
             let source = (&sent_move.source, &sent_move.source_offsets);
-            self.recreated.add(start, HandledRange { letters, source, source_id: sent_move.source_id }, at, &by);
+            self.recreated.add(
+                start,
+                HandledRange { dlq_offsets: letters, source, source_id: sent_move.source_id },
+                at,
+                &by,
+            );
         }
         replay.dismissed.iter().for_each(|entry| self.add_dismissed(start, entry, &by, is_current_topic));
         for (sent_move, _, at) in replay.sent_moves().chain(replay.uncertain_moves()) {
@@ -126,8 +131,8 @@ impl Replayed {
                 if to.is_some_and(|to| to != sent_move.target.topic) {
                     let origin = Origin {
                         replayed_records: sent_move.target_offsets.clone(),
-                        partition: sent_move.letter_partition,
-                        letters: sent_move.letters.clone(),
+                        partition: sent_move.dlq_partition,
+                        dlq_offsets: sent_move.dlq_offsets.clone(),
                     };
                     self.origins.entry(sent_move.target.clone()).or_default().push(origin);
                 }
@@ -141,20 +146,20 @@ impl Replayed {
         &mut self,
         start: &Start,
         entry: &Dismissed,
-        by: &Sighting,
+        by: &ReplayRef,
         is_current_topic: &impl Fn((&str, TopicId)) -> bool,
     ) {
-        entry.gone.iter().for_each(|gone| record(&mut self.handled, gone, entry.at, by));
-        for dismissal in &entry.letters {
-            let letters = (dismissal.letter_partition, &dismissal.letters);
+        entry.gone.iter().for_each(|gone| record(&mut self.dismissed_dead_letters, gone, entry.at, by));
+        for dismissal in &entry.dismissals {
+            let letters = (dismissal.dlq_partition, &dismissal.dlq_offsets);
             let source = (&dismissal.source, &dismissal.source_offsets);
-            record(&mut self.handled, (&dismissal.letter_partition, &dismissal.letters), entry.at, by);
+            record(&mut self.dismissed_dead_letters, (&dismissal.dlq_partition, &dismissal.dlq_offsets), entry.at, by);
             if is_current_topic((&dismissal.source.topic, dismissal.source_id)) {
                 record(&mut self.dismissed, source, entry.at, by);
             } else {
                 self.recreated.add(
                     start,
-                    HandledRange { letters, source, source_id: dismissal.source_id },
+                    HandledRange { dlq_offsets: letters, source, source_id: dismissal.source_id },
                     entry.at,
                     by,
                 );
@@ -163,13 +168,13 @@ impl Replayed {
     }
 
     /// Returns the latest replay that sent this exact dead letter, or left it uncertain.
-    pub fn was_taken(&self, partition: i32, offset: i64) -> Option<Sighting> {
-        latest(self.letters.get(&partition)?, offset)
+    pub fn dead_letter_sent_by(&self, partition: i32, offset: i64) -> Option<ReplayRef> {
+        latest(self.sent_dead_letters.get(&partition)?, offset)
     }
 
     /// Returns the dead letters whose send was interrupted, and that no replay has committed.
-    pub fn cut_off(&self) -> &PartitionSets {
-        &self.cut_off
+    pub fn interrupted(&self) -> &PartitionSets {
+        &self.interrupted
     }
 
     /// Returns whether the dead letter may be on its target without any owner having checked yet.
@@ -178,52 +183,53 @@ impl Replayed {
     }
 
     /// Returns the latest replay that sent the message at `source`.
-    pub fn was_sent(&self, source: &Coordinates) -> Option<Sighting> {
+    pub fn sent_by(&self, source: &Coordinates) -> Option<ReplayRef> {
         latest(self.sent.get(&source.topic_partition())?, source.offset)
     }
 
     /// Returns the latest replay that left the message at `source` uncertain.
-    pub fn was_uncertain(&self, source: &Coordinates) -> Option<Sighting> {
+    pub fn left_uncertain_by(&self, source: &Coordinates) -> Option<ReplayRef> {
         latest(self.uncertain.get(&source.topic_partition())?, source.offset)
     }
 
     /// If the source topic was recreated, returns the replays that may have handled this message through another dead letter.
-    pub fn taken_of_remade(&self, dead_letter: &DeadLetter) -> impl Iterator<Item = Taken<'_>> {
+    pub fn recreated_source_candidates(&self, dead_letter: &DeadLetter) -> impl Iterator<Item = Candidate<'_>> {
         // A returned record has the same payload as the message that was once at its offset. Only a later replay can have handled it.
-        let follows_replayed_records =
-            |by: &Sighting| self.lost_copies_at(dead_letter).all(|sender| sender.uid != by.uid && sender.at < by.at);
+        let follows_replayed_records = |by: &ReplayRef| {
+            self.writers_before_recreation(dead_letter).all(|sender| sender.uid != by.uid && sender.at < by.at)
+        };
         self.recreated
-            .taken_from(dead_letter)
+            .candidates(dead_letter)
             .filter(move |taken| taken.by.at >= dead_letter.timestamp || follows_replayed_records(taken.by))
     }
 
     /// Returns the latest replay that dismissed the message at `source`.
-    pub fn was_dismissed(&self, source: &Coordinates) -> Option<Sighting> {
+    pub fn dismissed_by(&self, source: &Coordinates) -> Option<ReplayRef> {
         latest(self.dismissed.get(&source.topic_partition())?, source.offset)
     }
 
     /// Returns the latest replay that dismissed this exact dead letter.
-    pub fn was_handled(&self, partition: i32, offset: i64) -> Option<Sighting> {
-        latest(self.handled.get(&partition)?, offset)
+    pub fn dead_letter_dismissed_by(&self, partition: i32, offset: i64) -> Option<ReplayRef> {
+        latest(self.dismissed_dead_letters.get(&partition)?, offset)
     }
 
     /// Returns the replay that wrote the record at `target`.
-    pub fn came_back_from(&self, target: &Coordinates) -> Option<Sighting> {
+    pub fn written_by(&self, target: &Coordinates) -> Option<ReplayRef> {
         latest(self.replayed_records.get(&target.topic_partition())?, target.offset)
     }
 
     /// Returns whether a replay wrote the record at the dead letter's source after the dead letter was written. That means the topic
     /// was recreated: the record may be the same message, but it has not returned.
-    pub fn is_before_copy(&self, dead_letter: &DeadLetter) -> bool {
+    pub fn predates_replayed_record(&self, dead_letter: &DeadLetter) -> bool {
         // This cheap check comes first, because there may be thousands of replays and most records were not replayed.
         if self.attempt_of(&dead_letter.source) == 0 {
             return false;
         }
-        self.came_back_from(&dead_letter.source).is_some_and(|by| self.is_before(dead_letter, &by.uid))
+        self.written_by(&dead_letter.source).is_some_and(|by| self.is_before(dead_letter, &by.uid))
     }
 
     /// Returns the replays that wrote a record at the dead letter's source before it was written, in a topic that was later recreated.
-    pub fn lost_copies_at(&self, dead_letter: &DeadLetter) -> impl Iterator<Item = &Sighting> {
+    pub fn writers_before_recreation(&self, dead_letter: &DeadLetter) -> impl Iterator<Item = &ReplayRef> {
         replays_at_source(&self.lost_records, dead_letter).filter(|by| !self.is_before(dead_letter, &by.uid))
     }
 
@@ -239,9 +245,9 @@ impl Replayed {
     pub fn origin_of(&self, position: &Coordinates) -> Option<(i32, i64)> {
         let origins = self.origins.get(&position.topic_partition())?;
         // There may be thousands of origins, and most records were not replayed.
-        self.came_back_from(position)?;
+        self.written_by(position)?;
         let dead_letter = |origin: &Origin| {
-            Some((origin.partition, origin.letters.nth(origin.replayed_records.rank_of(position.offset)?)?))
+            Some((origin.partition, origin.dlq_offsets.nth(origin.replayed_records.rank_of(position.offset)?)?))
         };
         origins.iter().rev().find_map(dead_letter)
     }

@@ -18,19 +18,19 @@ mod summary;
 mod tests;
 mod topic;
 
-pub use cache::Histories;
-pub use codec::{DecodeEntry, VERSION};
+pub use cache::HistoryCache;
+pub use codec::{DecodeError, VERSION};
 pub use entry::{
-    Claim, Destination, Dismissal, Dismissed, Disturbed, End, Entry, Intent, IntentTarget, Move, Outcome, Owned,
-    Release, Settled, Start, TailStart, Uncertain,
+    Claim, Destination, Dismissal, Dismissed, End, Entry, Intent, IntentTarget, Invalidation, Move, Outcome, Owned,
+    Release, Settled, Start, Uncertain, WatchStart,
 };
 pub use error::LedgerError;
 pub use history::{History, ReplayHistory};
-pub use index::Replayed;
-pub use recreated::Taken;
-pub use replay_ref::Sighting;
-pub use summary::Done;
-pub use topic::{Ledger, LedgerSpec, MAX_ENTRY_BYTES, Remains};
+pub use index::ReplayIndex;
+pub use recreated::Candidate;
+pub use replay_ref::ReplayRef;
+pub use summary::LedgerSummary;
+pub use topic::{Completeness, Ledger, LedgerSpec, MAX_ENTRY_BYTES};
 
 use redrive_kafka::admin::Append;
 use redrive_kafka::sender::Outgoing;

@@ -9,7 +9,7 @@ use std::sync::Arc;
 
 /// A reference to the replay that handled a message.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Sighting {
+pub struct ReplayRef {
     /// When that replay last sent from the same source partition, in milliseconds since the epoch.
     pub at: i64,
     /// `namespace/name` of the replay object.
@@ -18,14 +18,14 @@ pub struct Sighting {
 }
 
 /// For each topic partition, the offsets that each replay handled.
-pub(super) type ReplaysByPartition = HashMap<TopicPartition, Vec<(OffsetSet, Sighting)>>;
+pub(super) type ReplaysByPartition = HashMap<TopicPartition, Vec<(OffsetSet, ReplayRef)>>;
 
 /// A replay's moves are added consecutively, so if it already has a set, that is the last one.
 pub(super) fn record<P: Clone + Eq + Hash>(
-    replays: &mut HashMap<P, Vec<(OffsetSet, Sighting)>>,
+    replays: &mut HashMap<P, Vec<(OffsetSet, ReplayRef)>>,
     (partition, new): (&P, &OffsetSet),
     at: i64,
-    by: &Sighting,
+    by: &ReplayRef,
 ) {
     let sets = replays.entry(partition.clone()).or_default();
     match sets.last_mut() {
@@ -33,12 +33,12 @@ pub(super) fn record<P: Clone + Eq + Hash>(
             offsets.union_with(new);
             replay.at = replay.at.max(at);
         }
-        _ => sets.push((new.clone(), Sighting { at, ..by.clone() })),
+        _ => sets.push((new.clone(), ReplayRef { at, ..by.clone() })),
     }
 }
 
 /// Returns the most recent replay that handled `offset`.
-pub(super) fn latest<'s>(sets: impl IntoIterator<Item = &'s (OffsetSet, Sighting)>, offset: i64) -> Option<Sighting> {
+pub(super) fn latest<'s>(sets: impl IntoIterator<Item = &'s (OffsetSet, ReplayRef)>, offset: i64) -> Option<ReplayRef> {
     let matching = sets.into_iter().filter(|(offsets, _)| offsets.contains(offset));
     matching.map(|(_, replay)| replay).max_by_key(|replay| replay.at).cloned()
 }
@@ -47,7 +47,7 @@ pub(super) fn latest<'s>(sets: impl IntoIterator<Item = &'s (OffsetSet, Sighting
 pub(super) fn replays_at_source<'s>(
     by_source: &'s ReplaysByPartition,
     dead_letter: &DeadLetter,
-) -> impl Iterator<Item = &'s Sighting> {
+) -> impl Iterator<Item = &'s ReplayRef> {
     let sets = by_source.get(&dead_letter.source.topic_partition()).into_iter().flatten();
     sets.filter(|(offsets, _)| offsets.contains(dead_letter.source.offset)).map(|(_, by)| by)
 }

@@ -13,14 +13,14 @@ use std::collections::{BTreeMap, HashMap};
 
 /// A dead letter is closed once a replay committed it to its source, dismissed it or found it redundant. An uncertain one stays open.
 #[derive(Clone, Debug, Default)]
-pub struct Done {
+pub struct LedgerSummary {
     /// The next offset to read, by ledger partition.
     read_until: BTreeMap<i32, i64>,
     closed: HashMap<TopicId, PartitionSets>,
     owned: HashMap<TopicId, Owned>,
 }
 
-impl Done {
+impl LedgerSummary {
     /// Reads what was committed since the last call, and returns the number of records. It stops at open transactions instead of
     /// waiting. An entry only ever replaces one with the same or fewer offsets, so a union is enough.
     pub async fn catch_up(
@@ -34,14 +34,14 @@ impl Done {
         if !spans.is_empty() {
             let until: Vec<_> = spans.iter().map(|span| (span.partition, span.until)).collect();
             read = self.read(ledger, settings, spans).await?;
-            ledger.check_kept(admin).await?;
+            ledger.check_not_recreated(admin).await?;
             self.read_until.extend(until);
         }
         Ok(read)
     }
 
     /// Returns the closed offsets of a dead-letter topic.
-    pub fn of(&self, dlq: TopicId) -> Option<&PartitionSets> {
+    pub fn closed(&self, dlq: TopicId) -> Option<&PartitionSets> {
         self.closed.get(&dlq)
     }
 
@@ -62,12 +62,12 @@ impl Done {
             }
             Entry::Outcome(outcome) => {
                 for sent in outcome.moves.iter().filter(|sent| sent.is_to(None)) {
-                    close(sent.letter_partition, &sent.letters);
+                    close(sent.dlq_partition, &sent.dlq_offsets);
                 }
             }
             Entry::Dismissed(dismissed) => {
-                for dismissal in &dismissed.letters {
-                    close(dismissal.letter_partition, &dismissal.letters);
+                for dismissal in &dismissed.dismissals {
+                    close(dismissal.dlq_partition, &dismissal.dlq_offsets);
                 }
                 for (partition, offsets) in &dismissed.gone {
                     close(*partition, offsets);
@@ -87,8 +87,8 @@ impl Done {
             for record in batch? {
                 read += 1;
                 let at = || Coordinates::new(&ledger.topic, record.partition, record.offset);
-                let entry = codec::decode_done(record.key.as_deref(), record.value.as_deref());
-                if let Some((dlq, entry)) = entry.map_err(|source| LedgerError::DecodeEntry { at: at(), source })? {
+                let entry = codec::decode_for_summary(record.key.as_deref(), record.value.as_deref());
+                if let Some((dlq, entry)) = entry.map_err(|source| LedgerError::DecodeFailed { at: at(), source })? {
                     self.add(dlq, entry);
                 }
             }

@@ -38,14 +38,14 @@ fn start(uid: &str, group: &str) -> Start {
 
 fn intent(uid: &str, step: u32, letters: &str) -> Intent {
     let letters = sets(0, letters);
-    Intent { uid: uid.into(), step, size: letters[&0].len(), letters, at: 1, ..Intent::default() }
+    Intent { uid: uid.into(), step, size: letters[&0].len(), dlq_offsets: letters, at: 1, ..Intent::default() }
 }
 
 /// Builds a move from dead-letter partition 0 and source `orders-3` back to `orders-3`.
 fn sent(letters: &str, sources: &str, targets: &str, attempt: u32) -> Move {
     Move {
-        letter_partition: 0,
-        letters: offsets(letters),
+        dlq_partition: 0,
+        dlq_offsets: offsets(letters),
         source: TopicPartition::new("orders", 3),
         source_id: TopicId::from_u128(1),
         source_offsets: offsets(sources),
@@ -57,18 +57,18 @@ fn sent(letters: &str, sources: &str, targets: &str, attempt: u32) -> Move {
 }
 
 fn outcome(uid: &str, step: u32, slice: u32, moves: Vec<Move>) -> Outcome {
-    Outcome { uid: uid.into(), step, slice, moves, at: i64::from(100 * step + slice), ..Outcome::default() }
+    Outcome { uid: uid.into(), step, batch: slice, moves, at: i64::from(100 * step + slice), ..Outcome::default() }
 }
 
 fn dismissed(uid: &str, number: u32, letters: &str, sources: &str) -> Entry {
     let one = Dismissal {
-        letter_partition: 0,
-        letters: offsets(letters),
+        dlq_partition: 0,
+        dlq_offsets: offsets(letters),
         source: TopicPartition::new("orders", 3),
         source_id: TopicId::from_u128(1),
         source_offsets: offsets(sources),
     };
-    Entry::Dismissed(Dismissed { uid: uid.into(), number, letters: vec![one], gone: PartitionSets::new(), at: 400 })
+    Entry::Dismissed(Dismissed { uid: uid.into(), number, dismissals: vec![one], gone: PartitionSets::new(), at: 400 })
 }
 
 fn history(entries: Vec<Entry>) -> History {
@@ -90,10 +90,10 @@ fn ownership_entry_is_not_a_send() {
     assert!(history(vec![owned()]).is_empty());
     let read = codec::decode(DLQ, Some(owned().key(DLQ).as_bytes()), Some(&codec::encode(&owned())));
     assert_eq!(read.unwrap(), Some(owned()));
-    let mut done = Done::default();
+    let mut done = LedgerSummary::default();
     done.add(DLQ, owned());
     assert_eq!(done.owned(DLQ).map(|owned| owned.topic.as_str()), Some("dlq.orders"));
-    assert_eq!((done.owned(TopicId::from_u128(8)), done.of(DLQ)), (None, None));
+    assert_eq!((done.owned(TopicId::from_u128(8)), done.closed(DLQ)), (None, None));
 }
 
 #[test]
@@ -139,16 +139,16 @@ fn invalid_record_names_the_cause() {
     assert!(decode(&key, &good).unwrap().is_some());
     assert!(decode(&key.replace(&DLQ.to_string(), &TopicId::nil().to_string()), "anything").unwrap().is_none());
 
-    assert!(matches!(decode("claim", &good), Err(DecodeEntry::InvalidKey(_))));
-    assert!(matches!(codec::decode(DLQ, None, Some(b"{}")), Err(DecodeEntry::InvalidKey(_))));
-    assert!(matches!(codec::decode(DLQ, Some(key.as_bytes()), None), Err(DecodeEntry::MissingValue)));
-    assert!(matches!(decode(&format!("{DLQ}/start/u"), &good), Err(DecodeEntry::KeyMismatch { .. })));
+    assert!(matches!(decode("claim", &good), Err(DecodeError::InvalidKey(_))));
+    assert!(matches!(codec::decode(DLQ, None, Some(b"{}")), Err(DecodeError::InvalidKey(_))));
+    assert!(matches!(codec::decode(DLQ, Some(key.as_bytes()), None), Err(DecodeError::MissingValue)));
+    assert!(matches!(decode(&format!("{DLQ}/start/u"), &good), Err(DecodeError::KeyMismatch { .. })));
     let newer = good.replace("\"v\":1", "\"v\":2");
-    assert!(matches!(decode(&key, &newer), Err(DecodeEntry::UnsupportedVersion { found: 2 })));
+    assert!(matches!(decode(&key, &newer), Err(DecodeError::UnsupportedVersion { found: 2 })));
     let other = good.replace("\"claim\",", "\"oath\",");
-    assert!(matches!(decode(&key, &other), Err(DecodeEntry::UnknownKind(kind)) if kind == "oath"));
-    assert!(matches!(decode(&key, "{\"v\":1,\"kind\":\"claim\",\"entry\":{}}"), Err(DecodeEntry::InvalidValue(_))));
-    assert!(matches!(decode(&key, ""), Err(DecodeEntry::InvalidValue(_))));
+    assert!(matches!(decode(&key, &other), Err(DecodeError::UnknownKind(kind)) if kind == "oath"));
+    assert!(matches!(decode(&key, "{\"v\":1,\"kind\":\"claim\",\"entry\":{}}"), Err(DecodeError::InvalidValue(_))));
+    assert!(matches!(decode(&key, ""), Err(DecodeError::InvalidValue(_))));
 }
 
 #[test]
@@ -174,7 +174,7 @@ fn step_can_be_interrupted_twice() {
         Entry::Uncertain(Uncertain { uid: "u".into(), step: 1, number, moves: vec![], unlocated, at: 0 })
     };
     let history = history(vec![Entry::Start(start("u", "g")), cut(1, "5"), cut(0, "2-3"), cut(1, "6")]);
-    assert_eq!(history.replays["u"].uncertain_letters(), sets(0, "2-3,6"));
+    assert_eq!(history.replays["u"].uncertain_offsets(), sets(0, "2-3,6"));
 }
 
 #[test]
@@ -185,16 +185,16 @@ fn intent_is_unresolved_until_sent_or_uncertain() {
         Entry::Outcome(outcome("u", 1, 0, vec![sent("0-9", "0-9", "100-109", 1)])),
         Entry::Intent(intent("u", 2, "10-29")),
     ];
-    assert_eq!(history(entries.clone()).replays["u"].open_letters(), sets(0, "10-29"));
+    assert_eq!(history(entries.clone()).replays["u"].unresolved(), sets(0, "10-29"));
     entries.push(Entry::Outcome(outcome("u", 2, 0, vec![sent("10-14", "10-14", "111-115", 1)])));
-    assert_eq!(history(entries.clone()).replays["u"].open_letters(), sets(0, "15-29"));
+    assert_eq!(history(entries.clone()).replays["u"].unresolved(), sets(0, "15-29"));
     let moves = vec![sent("15-16", "15-16", "117-118", 1)];
     let unlocated = sets(0, "20");
     entries.push(Entry::Uncertain(Uncertain { uid: "u".into(), step: 2, number: 0, moves, unlocated, at: 5 }));
     let replay = history(entries).replays.remove("u").unwrap();
-    assert_eq!(replay.open_letters(), sets(0, "17-19,21-29"));
+    assert_eq!(replay.unresolved(), sets(0, "17-19,21-29"));
     assert_eq!(replay.sent(), sets(0, "0-14"));
-    assert_eq!(replay.uncertain_letters(), sets(0, "15-16,20"));
+    assert_eq!(replay.uncertain_offsets(), sets(0, "15-16,20"));
 }
 
 #[test]
@@ -206,8 +206,8 @@ fn unlocated_records_count_for_every_possible_target() {
         let history = history(vec![Entry::Start(start), Entry::Uncertain(cut.clone())]);
         [None, Some("scratch"), Some("other")].map(|topic| {
             let index = history.index_of_current("g", topic, &BTreeMap::new());
-            let taken = !history.replays["u"].taken_to(topic).is_empty();
-            assert_eq!(taken, index.was_taken(0, 5).is_some(), "the preview and the start see the same");
+            let taken = !history.replays["u"].sent_or_uncertain_to(topic).is_empty();
+            assert_eq!(taken, index.dead_letter_sent_by(0, 5).is_some(), "the preview and the start see the same");
             taken
         })
     };
@@ -226,12 +226,12 @@ fn skipped_dead_letters_are_resolved_but_not_sent() {
     ];
     let replay = history(entries).replays.remove("u").unwrap();
     assert_eq!((replay.sent(), replay.skipped()), (sets(0, "0-2"), sets(0, "3-4,50")));
-    assert_eq!(replay.open_letters(), sets(0, "5-9"));
+    assert_eq!(replay.unresolved(), sets(0, "5-9"));
 }
 
 #[test]
 fn dismissals_are_indexed_by_source() {
-    let gone = Dismissed { uid: "u".into(), number: 2, letters: vec![], gone: sets(1, "7"), at: 5 };
+    let gone = Dismissed { uid: "u".into(), number: 2, dismissals: vec![], gone: sets(1, "7"), at: 5 };
     let entries = vec![
         Entry::Start(start("u", "g")),
         dismissed("u", 0, "0-1", "10,12"),
@@ -242,11 +242,11 @@ fn dismissals_are_indexed_by_source() {
     let both = PartitionSets::from([(0, offsets("0-1")), (1, offsets("7"))]);
     assert_eq!(history.replays["u"].dismissed(), both);
     let index = history.index_of_current("g", None, &BTreeMap::new());
-    let by = |offset| index.was_dismissed(&Coordinates::new("orders", 3, offset)).map(|seen| seen.replay.to_string());
+    let by = |offset| index.dismissed_by(&Coordinates::new("orders", 3, offset)).map(|seen| seen.replay.to_string());
     assert_eq!((by(12), by(11)), (Some("shop/replay-u".into()), None));
-    assert_eq!(index.was_sent(&Coordinates::new("orders", 3, 12)), None);
+    assert_eq!(index.sent_by(&Coordinates::new("orders", 3, 12)), None);
     let others = history.index_of_current("h", None, &BTreeMap::new());
-    assert!(others.was_dismissed(&Coordinates::new("orders", 3, 12)).is_none());
+    assert!(others.dismissed_by(&Coordinates::new("orders", 3, 12)).is_none());
 }
 
 #[test]
@@ -279,7 +279,7 @@ fn release_lasts_until_the_next_send() {
 fn finished_replay_merges_its_outcomes() {
     let end =
         End { uid: "u".into(), reason: "AllSettled".into(), message: String::new(), counts: BTreeMap::new(), at: 9 };
-    let other_way = Move { letter_partition: 1, ..sent("5", "50", "104", 1) };
+    let other_way = Move { dlq_partition: 1, ..sent("5", "50", "104", 1) };
     let mut entries = vec![
         Entry::Start(start("u", "g")),
         Entry::Outcome(outcome("u", 1, 0, vec![sent("1,3", "60-61", "100,102", 1)])),
@@ -316,14 +316,14 @@ fn index_reports_sender_and_attempt() {
     ]);
     let at = |offset| Coordinates::new("orders", 3, offset);
     let index = history.index_of_current("g", None, &BTreeMap::new());
-    let seen = index.was_sent(&at(10)).unwrap();
+    let seen = index.sent_by(&at(10)).unwrap();
     assert_eq!((seen.at, &*seen.replay, &*seen.uid), (100, "shop/replay-one", "one"));
-    assert_eq!(index.was_sent(&at(100)).map(|seen| seen.uid.to_string()), Some("two".into()));
-    assert_eq!((index.was_sent(&at(11)), index.was_sent(&at(77))), (None, None));
-    assert_eq!(index.was_uncertain(&at(12)).map(|seen| seen.uid.to_string()), Some("two".into()));
-    assert_eq!(index.was_uncertain(&at(10)), None);
-    let back = index.came_back_from(&at(101)).map(|seen| seen.uid.to_string());
-    assert_eq!((back, index.came_back_from(&at(10))), (Some("one".into()), None));
+    assert_eq!(index.sent_by(&at(100)).map(|seen| seen.uid.to_string()), Some("two".into()));
+    assert_eq!((index.sent_by(&at(11)), index.sent_by(&at(77))), (None, None));
+    assert_eq!(index.left_uncertain_by(&at(12)).map(|seen| seen.uid.to_string()), Some("two".into()));
+    assert_eq!(index.left_uncertain_by(&at(10)), None);
+    let back = index.written_by(&at(101)).map(|seen| seen.uid.to_string());
+    assert_eq!((back, index.written_by(&at(10))), (Some("one".into()), None));
     let elsewhere = history.index_of_current("g", Some("elsewhere"), &BTreeMap::new());
     let origins = [100, 101, 200, 203, 10].map(|offset| elsewhere.origin_of(&at(offset)).map(|(_, letter)| letter));
     assert_eq!(origins, [Some(0), Some(1), Some(40), Some(41), None]);
@@ -333,7 +333,7 @@ fn index_reports_sender_and_attempt() {
 
     let current = BTreeMap::from([("orders".to_owned(), TopicId::from_u128(2))]);
     let index = history.index_of_current("g", None, &current);
-    assert_eq!((index.was_sent(&at(10)), index.attempt_of(&at(200))), (None, 0));
+    assert_eq!((index.sent_by(&at(10)), index.attempt_of(&at(200))), (None, 0));
 }
 
 fn any_sets() -> impl Strategy<Value = PartitionSets> {
@@ -345,8 +345,8 @@ fn any_move() -> impl Strategy<Value = Move> {
         |(partition, offsets, topic, id, attempt)| {
             let set = OffsetSet::from_iter(offsets);
             Move {
-                letter_partition: partition,
-                letters: set.clone(),
+                dlq_partition: partition,
+                dlq_offsets: set.clone(),
                 source: TopicPartition::new(&topic, partition),
                 source_id: TopicId::from_u128(id),
                 source_offsets: set.clone(),
@@ -366,7 +366,7 @@ fn any_entry() -> impl Strategy<Value = Entry> {
     let start =
         (text(), text(), option::of(text()), any_sets(), any::<i64>()).prop_map(|(uid, name, reason, selected, at)| {
             let ends = BTreeMap::from([(3, at)]);
-            let tails = vec![TailStart { topic: name.clone(), id: TopicId::from_u128(3), ends }];
+            let tails = vec![WatchStart { topic: name.clone(), id: TopicId::from_u128(3), ends }];
             let (skipped, dead_letter_topic, dismisses) = (selected.clone(), name.clone(), at % 2 == 0);
             let destination = Destination {
                 topic: reason.clone(),
@@ -375,29 +375,39 @@ fn any_entry() -> impl Strategy<Value = Entry> {
                 is_elsewhere: at % 5 == 0,
                 ..Destination::default()
             };
-            let start = Start { skipped, dead_letter_topic, dismisses, destination, tails, ..start(&uid, "g") };
+            let start =
+                Start { skipped, dead_letter_topic, dismisses, destination, watch_starts: tails, ..start(&uid, "g") };
             Entry::Start(Start { name, requested_by: reason.clone(), reason, selected, at, ..start })
         });
     let target = (text(), any::<u128>(), 0..9i32, any::<i64>()).prop_map(|(topic, id, partition, end_offset)| {
         IntentTarget { topic, id: TopicId::from_u128(id), partition, end_offset }
     });
     let intent = (text(), any::<u32>(), any_sets(), vec(target, 0..3)).prop_map(|(uid, step, letters, targets)| {
-        let settled = (step % 2 == 0).then(|| Settled { slices: step, tails: vec![TailStart::default()] });
-        let disturbed = (step % 3 == 0).then(|| Disturbed { step, cause: "something changed".into() });
-        Entry::Intent(Intent { uid, step, size: 9, letters, targets, settled, disturbed, at: 3 })
+        let settled = (step % 2 == 0).then(|| Settled { batches: step, watch_starts: vec![WatchStart::default()] });
+        let disturbed = (step % 3 == 0).then(|| Invalidation { step, cause: "something changed".into() });
+        Entry::Intent(Intent {
+            uid,
+            step,
+            size: 9,
+            dlq_offsets: letters,
+            targets,
+            settled,
+            invalidation: disturbed,
+            at: 3,
+        })
     });
     let outcome = (text(), any::<u32>(), any::<u32>(), vec(any_move(), 0..3), any_sets()).prop_map(
-        |(uid, step, slice, moves, skipped)| Entry::Outcome(Outcome { uid, step, slice, moves, skipped, at: 3 }),
+        |(uid, step, slice, moves, skipped)| Entry::Outcome(Outcome { uid, step, batch: slice, moves, skipped, at: 3 }),
     );
     let dismissed = (text(), any::<u32>(), vec(any_move(), 0..3), any_sets()).prop_map(|(uid, number, moves, gone)| {
         let dismissal = |sent_move: Move| Dismissal {
-            letter_partition: sent_move.letter_partition,
-            letters: sent_move.letters,
+            dlq_partition: sent_move.dlq_partition,
+            dlq_offsets: sent_move.dlq_offsets,
             source: sent_move.source,
             source_id: sent_move.source_id,
             source_offsets: sent_move.source_offsets,
         };
-        Entry::Dismissed(Dismissed { uid, number, letters: moves.into_iter().map(dismissal).collect(), gone, at: 3 })
+        Entry::Dismissed(Dismissed { uid, number, dismissals: moves.into_iter().map(dismissal).collect(), gone, at: 3 })
     });
     let uncertain =
         (text(), any::<u32>(), vec(any_move(), 0..3), any_sets()).prop_map(|(uid, step, moves, unlocated)| {
@@ -433,7 +443,7 @@ proptest! {
         let history = history(entries);
         let replay = &history.replays["u"];
         let sent: u64 = replay.sent().values().map(OffsetSet::len).sum();
-        let open: u64 = replay.open_letters().values().map(OffsetSet::len).sum();
+        let open: u64 = replay.unresolved().values().map(OffsetSet::len).sum();
         prop_assert_eq!((sent, sent + open), (offset as u64, letters as u64));
     }
 }

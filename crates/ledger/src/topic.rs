@@ -40,12 +40,12 @@ pub struct Ledger {
 
 /// How much of what was written to the ledger is still there.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Remains {
-    All,
+pub enum Completeness {
+    Complete,
     /// Records were deleted. Compaction can't be the cause, because it doesn't move the log start offset.
-    Part,
+    Truncated,
     /// Nothing was ever written, or it was lost with a disk.
-    Nothing,
+    Empty,
 }
 
 impl Ledger {
@@ -63,10 +63,10 @@ impl Ledger {
     }
 
     /// Checks the topic's settings as [`Self::ensure`] does, but never creates it.
-    pub async fn check_fit(&self, admin: &Admin, spec: &LedgerSpec) -> Result<(), LedgerError> {
+    pub async fn check_settings(&self, admin: &Admin, spec: &LedgerSpec) -> Result<(), LedgerError> {
         match look_up(admin, &self.topic).await? {
             Some(topic) if topic.id == self.id => check(admin, spec, &topic).await,
-            _ => Err(LedgerError::KeepTopic { topic: self.topic.clone() }),
+            _ => Err(LedgerError::Recreated { topic: self.topic.clone() }),
         }
     }
 
@@ -80,16 +80,16 @@ impl Ledger {
         self.writable
     }
 
-    pub async fn remains(&self, admin: &Admin) -> Result<Remains, LedgerError> {
+    pub async fn completeness(&self, admin: &Admin) -> Result<Completeness, LedgerError> {
         let starts = self.offsets(admin, OffsetSpec::Earliest, Isolation::ReadUncommitted).await?;
         let ends = self.offsets(admin, OffsetSpec::Latest, Isolation::ReadUncommitted).await?;
         if starts.values().any(|offset| *offset != 0) {
-            return Ok(Remains::Part);
+            return Ok(Completeness::Truncated);
         }
         if ends.values().all(|offset| *offset == 0) {
-            return Ok(Remains::Nothing);
+            return Ok(Completeness::Empty);
         }
-        Ok(Remains::All)
+        Ok(Completeness::Complete)
     }
 
     /// All entries about one dead-letter topic go to one partition, so that they are read in commit order.
@@ -111,12 +111,12 @@ impl Ledger {
             let keys = batch?.into_iter().filter_map(|record| record.key);
             found = found.or(keys.filter_map(|key| codec::start_of(uid, &key)).next());
         }
-        self.check_kept(admin).await?;
+        self.check_not_recreated(admin).await?;
         Ok(found)
     }
 
     pub(super) fn open(&self, settings: &Settings, spans: Vec<Span>) -> Reader {
-        Reader::open_patiently(
+        Reader::open_with_timeout(
             settings,
             &self.topic,
             spans,
@@ -148,14 +148,14 @@ impl Ledger {
     /// Returns the full range of every partition, because the partition count may have grown since an entry was written.
     pub(super) async fn spans(&self, admin: &Admin) -> Result<Vec<Span>, LedgerError> {
         // This also refreshes the leaders. A former leader that is partitioned off could report a stale end offset.
-        self.check_kept(admin).await?;
+        self.check_not_recreated(admin).await?;
         // With `ReadCommitted`, the end would be the first open transaction.
         let isolation = Isolation::ReadUncommitted;
         let starts = match self.offsets(admin, OffsetSpec::Earliest, isolation).await {
             // Distinguish a deleted topic from one that is temporarily unavailable.
-            Err(LedgerError::AskOffsets { at, refusal }) if refusal.is_unknown() => {
-                self.check_kept(admin).await?;
-                return Err(LedgerError::AskOffsets { at, refusal });
+            Err(LedgerError::OffsetsRejected { at, broker_error }) if broker_error.is_unknown() => {
+                self.check_not_recreated(admin).await?;
+                return Err(LedgerError::OffsetsRejected { at, broker_error });
             }
             starts => starts?,
         };
@@ -175,19 +175,20 @@ impl Ledger {
         let partitions: BTreeSet<_> =
             (0..self.partitions).map(|partition| TopicPartition::new(&self.topic, partition)).collect();
         let response = admin.offsets(&partitions, spec, isolation).await;
-        let response = response.map_err(|source| LedgerError::AskBroker { topic: self.topic.clone(), source })?;
+        let response =
+            response.map_err(|source| LedgerError::ListOffsetsFailed { topic: self.topic.clone(), source })?;
         let offset = |(at, offset): (TopicPartition, Result<i64, _>)| match offset {
             Ok(offset) => Ok((at.partition, offset)),
-            Err(refusal) => Err(LedgerError::AskOffsets { at, refusal }),
+            Err(broker_error) => Err(LedgerError::OffsetsRejected { at, broker_error }),
         };
         response.into_iter().map(offset).collect()
     }
 
     /// Fails if the topic was deleted or recreated, in which case a read may have been incomplete.
-    pub async fn check_kept(&self, admin: &Admin) -> Result<(), LedgerError> {
+    pub async fn check_not_recreated(&self, admin: &Admin) -> Result<(), LedgerError> {
         match look_up(admin, &self.topic).await? {
             Some(topic) if topic.id == self.id => Ok(()),
-            _ => Err(LedgerError::KeepTopic { topic: self.topic.clone() }),
+            _ => Err(LedgerError::Recreated { topic: self.topic.clone() }),
         }
     }
 }
@@ -195,11 +196,11 @@ impl Ledger {
 async fn look_up(admin: &Admin, name: &str) -> Result<Option<Topic>, LedgerError> {
     let topic = name.to_owned();
     let lookups = admin.topics(&BTreeSet::from([topic.clone()])).await;
-    let mut lookups = lookups.map_err(|source| LedgerError::FindTopic { topic: topic.clone(), source })?;
+    let mut lookups = lookups.map_err(|source| LedgerError::LookupFailed { topic: topic.clone(), source })?;
     match lookups.remove(name) {
         Some(TopicLookup::Found(topic)) => Ok(Some(topic)),
-        Some(TopicLookup::NotAuthorized) => Err(LedgerError::AuthorizeTopic { topic }),
-        Some(TopicLookup::Invalid) => Err(LedgerError::NameTopic { topic }),
+        Some(TopicLookup::NotAuthorized) => Err(LedgerError::NotAuthorized { topic }),
+        Some(TopicLookup::Invalid) => Err(LedgerError::InvalidName { topic }),
         Some(TopicLookup::Missing) | None => Ok(None),
     }
 }
@@ -217,7 +218,7 @@ async fn find_or_create(admin: &Admin, spec: &LedgerSpec) -> Result<Topic, Ledge
             None => creation::create(admin, spec).await?,
         }
     }
-    Err(LedgerError::AwaitLeaders { topic: spec.topic.clone(), waited: since.elapsed() })
+    Err(LedgerError::NoLeader { topic: spec.topic.clone(), waited: since.elapsed() })
 }
 
 fn has_leaders(topic: &Topic) -> bool {
@@ -225,13 +226,13 @@ fn has_leaders(topic: &Topic) -> bool {
 }
 
 async fn check(admin: &Admin, spec: &LedgerSpec, topic: &Topic) -> Result<(), LedgerError> {
-    let failed = |reason: String| LedgerError::ReadConfig { topic: spec.topic.clone(), reason };
+    let failed = |reason: String| LedgerError::DescribeConfigsFailed { topic: spec.topic.clone(), reason };
     let configs = admin.topic_configs(&BTreeSet::from([spec.topic.clone()])).await;
     let configs = configs.map_err(|error| failed(error.to_string()))?.remove(&spec.topic);
     let configs = configs.ok_or_else(|| failed("the broker's response omitted it".to_owned()))?;
-    let configs = configs.map_err(|refusal| {
-        let hint = if refusal.is_not_authorized() { ". Grant DescribeConfigs on it" } else { "" };
-        failed(format!("{refusal}{hint}"))
+    let configs = configs.map_err(|broker_error| {
+        let hint = if broker_error.is_not_authorized() { ". Grant DescribeConfigs on it" } else { "" };
+        failed(format!("{broker_error}{hint}"))
     })?;
     match unsafe_settings(spec, topic, &configs) {
         Some(error) => Err(error),
@@ -242,7 +243,7 @@ async fn check(admin: &Admin, spec: &LedgerSpec, topic: &Topic) -> Result<(), Le
 fn unsafe_settings(spec: &LedgerSpec, topic: &Topic, configs: &Configs) -> Option<LedgerError> {
     let replicas = topic.partitions.iter().map(|partition| partition.replicas.len()).min().unwrap_or(0);
     let problem = config_problem(configs).or_else(|| replica_problem(spec, replicas))?;
-    Some(LedgerError::TrustTopic { topic: spec.topic.clone(), problem })
+    Some(LedgerError::UnsafeSettings { topic: spec.topic.clone(), problem })
 }
 
 fn config_problem(configs: &Configs) -> Option<String> {

@@ -1,7 +1,7 @@
 //! Reads a whole connection from one Secret, in the format of the Service Binding specification and Strimzi's KafkaAccess.
 
 use super::{ConnectError, Values, system_roots};
-use crate::kafka::settings::{Credentials, Hidden, Mechanism, Sasl, Settings, Tls};
+use crate::kafka::settings::{Credentials, Mechanism, Redacted, Sasl, Settings, Tls};
 
 pub fn settings(binding: &Values) -> Result<Settings, ConnectError> {
     let servers = binding.text("bootstrapServers")?;
@@ -45,5 +45,5 @@ fn sasl(binding: &Values) -> Result<Sasl, ConnectError> {
         _ => return Err(binding.unusable("saslMechanism", "must be one of PLAIN, SCRAM-SHA-256 and SCRAM-SHA-512")),
     };
     let username = binding.line(if binding.has("username") { "username" } else { "user" })?;
-    Ok(Sasl::Password(Credentials { mechanism, username, password: Hidden::new(binding.line("password")?) }))
+    Ok(Sasl::Password(Credentials { mechanism, username, password: Redacted::new(binding.line("password")?) }))
 }

@@ -2,7 +2,7 @@
 
 use super::ConnectError;
 use crate::kafka::connection::{TlsError, check_ca, check_identity};
-use crate::kafka::settings::{Hidden, Identity};
+use crate::kafka::settings::{Identity, Redacted};
 use k8s_openapi::api::core::v1::Secret;
 use kube::ResourceExt;
 use std::collections::BTreeMap;
@@ -109,19 +109,19 @@ impl Values {
         let mut cas: Vec<_> =
             keys.ok_or_else(|| self.missing_key("*.crt"))?.into_iter().map(|key| self.ca(key)).collect();
         if cas.iter().any(Result::is_ok) {
-            cas.retain(|ca| !matches!(ca, Err(ConnectError::UseTls { source: TlsError::FindCertificate(_), .. })));
+            cas.retain(|ca| !matches!(ca, Err(ConnectError::InvalidTls { source: TlsError::NoCertificate(_), .. })));
         }
         Ok(cas.into_iter().collect::<Result<Vec<_>, _>>()?.join("\n"))
     }
 
     pub fn identity(&self, certificates: &str, key: &str) -> Result<Identity, ConnectError> {
         let identity = Identity {
-            key: Hidden::new(self.decoded(key, BINARY)?),
+            key: Redacted::new(self.decoded(key, BINARY)?),
             certificates: self.decoded(certificates, BINARY)?,
         };
         match check_identity(&identity) {
             Ok(()) => Ok(identity),
-            Err(source @ (TlsError::FindCertificate(_) | TlsError::ReadCertificate)) => {
+            Err(source @ (TlsError::NoCertificate(_) | TlsError::InvalidCertificate)) => {
                 Err(self.tls_error(certificates, source))
             }
             Err(source) => Err(self.tls_error(key, source)),
@@ -138,15 +138,15 @@ impl Values {
         } else {
             format!(" (it has {})", keys.join(", "))
         };
-        ConnectError::FindKey { field: self.field, secret: self.secret.clone(), key: key.into(), present }
+        ConnectError::KeyNotFound { field: self.field, secret: self.secret.clone(), key: key.into(), present }
     }
 
     fn tls_error(&self, key: &str, source: TlsError) -> ConnectError {
-        ConnectError::UseTls { what: format!("{}: {key} of Secret {}", self.field, self.secret), source }
+        ConnectError::InvalidTls { what: format!("{}: {key} of Secret {}", self.field, self.secret), source }
     }
 
     pub fn unusable(&self, key: &str, reason: &'static str) -> ConnectError {
-        ConnectError::UseValue { field: self.field, secret: self.secret.clone(), key: key.into(), reason }
+        ConnectError::InvalidValue { field: self.field, secret: self.secret.clone(), key: key.into(), reason }
     }
 }
 

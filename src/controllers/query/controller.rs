@@ -8,7 +8,7 @@ use super::{activity, groups, message, messages, sent, status};
 use crate::api::dlq_query::{DLQQuerySpec, DLQQueryStatus, QueryReason, Recipient};
 use crate::api::{DLQQuery, ShareGroupDLQ};
 use crate::controllers::context::Context;
-use crate::runtime::{Shutdown, apply_status, in_own_task, unpaged_watch_config};
+use crate::runtime::{Shutdown, apply_status, spawn_reconcile, unpaged_watch_config};
 use futures::future::{BoxFuture, join_all, ready};
 use futures::{FutureExt, StreamExt};
 use kube::api::{ApiResource, DeleteParams, ListParams, Object, Preconditions};
@@ -85,7 +85,9 @@ fn reconcile(query: Arc<Query>, controller: Arc<Controller>) -> BoxFuture<'stati
         metrics.failed(CONTROLLER, "FinishReconcile");
         Ok(Action::requeue(status::RESULT_TTL))
     };
-    in_own_task(async move { controller.reconcile(&query).await }).map(|result| result.unwrap_or_else(on_panic)).boxed()
+    spawn_reconcile(async move { controller.reconcile(&query).await })
+        .map(|result| result.unwrap_or_else(on_panic))
+        .boxed()
 }
 
 fn on_error(query: Arc<Query>, error: &kube::Error, controller: Arc<Controller>) -> Action {
@@ -119,7 +121,7 @@ impl Controller {
         let reason = result.as_ref().map_or_else(QueryError::reason, |_| QueryReason::Answered);
         let bytes = result.as_ref().map_or(0, |page| page.answer.len());
         apply_status(&self.context.client, query, None, &status::ended(result)).await?;
-        self.context.metrics.answered(query_type, &reason.to_string(), bytes);
+        self.context.metrics.query_finished(query_type, &reason.to_string(), bytes);
         Ok(())
     }
 

@@ -6,7 +6,7 @@ use super::page::{Page, fit};
 use super::snapshot::Snapshot;
 use super::time;
 use crate::api::dlq_query::{Bucket, Group, GroupsAnswer, GroupsQuestion, Order, Recipient};
-use crate::api::{CLIPPED_MESSAGE, clip};
+use crate::api::{MAX_QUOTED_CHARS, clip};
 use crate::ledger::dead_letter::DeadLetter;
 use crate::scan::select::cause;
 
@@ -39,7 +39,7 @@ pub async fn answer(
 fn group_of_one(queue: &Snapshot<'_>, dead_letter: DeadLetter) -> Group {
     Group {
         cause: cause(dead_letter.cause),
-        error: clip(&dead_letter.message, CLIPPED_MESSAGE),
+        error: clip(&dead_letter.message, MAX_QUOTED_CHARS),
         count: 1,
         returned: (queue.past.attempts(&dead_letter) > 0 && !queue.past.is_source_recreated(&dead_letter)).into(),
         deliveries: dead_letter.deliveries,

@@ -1,7 +1,7 @@
 //! Limits queries. Few run at once, to protect memory and the brokers. The size of results is rate limited too, because etcd
 //! keeps every revision until it is compacted.
 
-use crate::runtime::InUse;
+use crate::runtime::IdleCache;
 use parking_lot::Mutex;
 use std::sync::Arc;
 use tokio::sync::{AcquireError, Semaphore, SemaphorePermit};
@@ -15,18 +15,18 @@ const MINUTE: Duration = Duration::from_secs(60);
 pub struct Limits {
     global: Arc<Limit>,
     /// Keyed by the ShareGroupDLQ's UID.
-    queues: InUse<String, Arc<Limit>>,
+    queues: IdleCache<String, Arc<Limit>>,
 }
 
 impl Default for Limits {
     fn default() -> Self {
-        Self { global: Limit::new(GLOBAL_LIMIT), queues: InUse::default() }
+        Self { global: Limit::new(GLOBAL_LIMIT), queues: IdleCache::default() }
     }
 }
 
 impl Limits {
     pub fn for_queue(&self, uid: String) -> QueueLimits {
-        QueueLimits([self.queues.get_or_put(uid, || Limit::new(PER_QUEUE_LIMIT)), self.global.clone()])
+        QueueLimits([self.queues.get_or_insert_with(uid, || Limit::new(PER_QUEUE_LIMIT)), self.global.clone()])
     }
 }
 

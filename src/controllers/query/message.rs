@@ -6,7 +6,9 @@ use super::page::{Page, fit};
 use super::returned::{dead_letter_sent_to, moves};
 use super::snapshot::Snapshot;
 use super::time;
-use crate::api::dlq_query::{Attempt, Content, MessageAnswer, MessageHeader, MessageQuestion, Place, Recipient};
+use crate::api::dlq_query::{
+    Attempt, Content, MessageAnswer, MessageHeader, MessageQuestion, Recipient, RecordLocation,
+};
 use crate::kafka::Coordinates;
 use crate::kafka::offset_set::by_partition;
 use crate::kafka::record::{Header, Record};
@@ -113,7 +115,7 @@ fn previous_dead_letter(queue: &Snapshot<'_>, dead_letter: &DeadLetter) -> Optio
 }
 
 /// The replays and dismissals of one dead letter. `failed` is its replayed record that is known to have returned.
-fn attempts_at(queue: &Snapshot<'_>, at: &Coordinates, failed: Option<&Place>) -> Vec<Attempt> {
+fn attempts_at(queue: &Snapshot<'_>, at: &Coordinates, failed: Option<&RecordLocation>) -> Vec<Attempt> {
     let attempt = |(start, replay): (&Start, &ReplayHistory)| {
         let target = moves(replay).find_map(|sent| target_of(sent, at));
         (target.is_some() || by_partition::contains(&replay.dismissed(), at.partition, at.offset)).then(|| Attempt {
@@ -129,10 +131,10 @@ fn attempts_at(queue: &Snapshot<'_>, at: &Coordinates, failed: Option<&Place>) -
     queue.replays().filter_map(attempt).collect()
 }
 
-fn target_of(sent: &Move, dead_letter: &Coordinates) -> Option<Place> {
-    if sent.letter_partition != dead_letter.partition {
+fn target_of(sent: &Move, dead_letter: &Coordinates) -> Option<RecordLocation> {
+    if sent.dlq_partition != dead_letter.partition {
         return None;
     }
-    let offset = sent.target_offsets.nth(sent.letters.rank_of(dead_letter.offset)?)?;
-    Some(Place { topic: sent.target.topic.clone(), partition: sent.target.partition, offset })
+    let offset = sent.target_offsets.nth(sent.dlq_offsets.rank_of(dead_letter.offset)?)?;
+    Some(RecordLocation { topic: sent.target.topic.clone(), partition: sent.target.partition, offset })
 }

@@ -6,9 +6,9 @@ use super::page::{Page, fit};
 use super::snapshot::Snapshot;
 use super::{returned, time};
 use crate::api::dlq_query::{
-    Content, DEFAULT_LIMIT, Message, MessageState, MessagesAnswer, MessagesQuestion, Origin, Place, Recipient,
+    Content, DEFAULT_LIMIT, Message, MessageState, MessagesAnswer, MessagesQuestion, Origin, Recipient, RecordLocation,
 };
-use crate::api::{CLIPPED_MESSAGE, Selection, clip};
+use crate::api::{MAX_QUOTED_CHARS, Selection, clip};
 use crate::kafka::Coordinates;
 use crate::kafka::record::Record;
 use crate::scan::resolve::PayloadSource;
@@ -86,7 +86,7 @@ pub fn row<T>(queue: &Snapshot<'_>, resolved: &ResolvedMessage<T>, excerpts: Opt
         dead_lettered_at: time(dead_letter.timestamp),
         source: to_api(&dead_letter.source),
         cause: cause(dead_letter.cause),
-        error: clip(&dead_letter.message, CLIPPED_MESSAGE),
+        error: clip(&dead_letter.message, MAX_QUOTED_CHARS),
         deliveries: dead_letter.deliveries,
         returns: if resolution.replaced { 0 } else { queue.past.attempts(dead_letter) },
         state: state(queue, resolved),
@@ -101,8 +101,8 @@ pub fn row<T>(queue: &Snapshot<'_>, resolved: &ResolvedMessage<T>, excerpts: Opt
     }
 }
 
-pub fn to_api(at: &Coordinates) -> Place {
-    Place { topic: at.topic.clone(), partition: at.partition, offset: at.offset }
+pub fn to_api(at: &Coordinates) -> RecordLocation {
+    RecordLocation { topic: at.topic.clone(), partition: at.partition, offset: at.offset }
 }
 
 fn state<T>(queue: &Snapshot<'_>, resolved: &ResolvedMessage<T>) -> MessageState {

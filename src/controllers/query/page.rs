@@ -2,7 +2,7 @@
 
 use super::error::QueryError;
 use crate::api::PartitionRanges;
-use crate::api::dlq_query::{LARGEST_ANSWER, Recipient};
+use crate::api::dlq_query::{MAX_ANSWER_BYTES, Recipient};
 use crate::kafka::offset_set::PartitionSets;
 use serde::Serialize;
 
@@ -45,7 +45,7 @@ fn encode(recipient: Option<&Recipient>, answer: &impl Serialize) -> Result<Opti
         Some(recipient) => recipient.seal(json.as_bytes())?,
         None => json,
     };
-    Ok((text.len() <= LARGEST_ANSWER).then_some(text))
+    Ok((text.len() <= MAX_ANSWER_BYTES).then_some(text))
 }
 
 /// Returns as many ranges as fit in a row, and whether that is all of them.

@@ -15,7 +15,7 @@ pub fn moves(replay: &ReplayHistory) -> impl Iterator<Item = &Move> {
 pub fn dead_letter_sent_to(queue: &Snapshot<'_>, replay: &ReplayHistory, target: &Coordinates) -> Option<Coordinates> {
     moves(replay).filter(|sent| sent.target == target.topic_partition()).find_map(|sent| {
         let rank = sent.target_offsets.rank_of(target.offset)?;
-        Some(queue.coordinates(sent.letter_partition, sent.letters.nth(rank)?))
+        Some(queue.coordinates(sent.dlq_partition, sent.dlq_offsets.nth(rank)?))
     })
 }
 

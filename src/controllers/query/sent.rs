@@ -36,9 +36,9 @@ pub fn answer(queue: &Snapshot<'_>, request: &SentQuestion, recipient: Option<&R
 
 /// Open dead letters count as uncertain until the replay has an end entry, which is only written once their outcome is known.
 fn uncertain(replay: &ReplayHistory) -> PartitionSets {
-    let mut uncertain = replay.uncertain_letters();
+    let mut uncertain = replay.uncertain_offsets();
     if replay.end.is_none() {
-        by_partition::add(&mut uncertain, &replay.open_letters());
+        by_partition::add(&mut uncertain, &replay.unresolved());
     }
     uncertain
 }
@@ -58,11 +58,11 @@ fn first(offsets: &PartitionSets, mut count: u64) -> (Vec<Span>, Option<String>)
 }
 
 fn within(entry: &Move, span: &Span) -> Option<SentMessages> {
-    if entry.letter_partition != span.partition {
+    if entry.dlq_partition != span.partition {
         return None;
     }
-    let offsets = entry.letters.within(span.from, span.until);
-    let target = |offset| entry.target_offsets.nth(entry.letters.rank_of(offset)?);
+    let offsets = entry.dlq_offsets.within(span.from, span.until);
+    let target = |offset| entry.target_offsets.nth(entry.dlq_offsets.rank_of(offset)?);
     let targets = entry.target_offsets.within(target(offsets.first()?)?, target(offsets.last()?)? + 1);
     Some(SentMessages {
         partition: span.partition,
@@ -86,7 +86,7 @@ mod tests {
 
     #[test]
     fn pages_are_contiguous() {
-        let offsets = by_partition::of([(0, 3), (0, 9), (2, 5)]);
+        let offsets = by_partition::from_pairs([(0, 3), (0, 9), (2, 5)]);
         for (count, shown, next) in [(1, "3", Some("0@9")), (2, "3,9", Some("2@5")), (3, "3,9 5", None)] {
             let (spans, cursor) = first(&offsets, count);
             let ranges: Vec<_> = ranges(&offsets, &spans).into_iter().map(|entry| entry.ranges).collect();

@@ -7,7 +7,7 @@ use crate::api::{ShareGroupDLQ, conditions};
 use crate::controllers::context::Context;
 use crate::kafka::offset_set::{PartitionSets, by_partition};
 use crate::kafka::{Coordinates, Span};
-use crate::ledger::{Histories, History, Ledger, ReplayHistory, Start};
+use crate::ledger::{History, HistoryCache, Ledger, ReplayHistory, Start};
 use crate::queue::Queue;
 use crate::scan::classify::PastReplays;
 use crate::scan::scanner::incremental::IncrementalScanner;
@@ -34,7 +34,7 @@ pub async fn resolve_queue(context: &Context, dlq: &ShareGroupDLQ) -> Result<Que
     let topic = dlq.status.as_ref().and_then(|status| status.topic.as_ref());
     let topic = topic.ok_or_else(|| unusable(readiness(dlq)))?;
     let namespace = dlq.namespace().unwrap_or_default();
-    let settings = match context.connections.known(&namespace, &dlq.spec.kafka) {
+    let settings = match context.connections.last_resolved(&namespace, &dlq.spec.kafka) {
         Some(settings) => Ok(settings),
         None => context.connections.resolve(&context.client, &namespace, &dlq.spec.kafka).await,
     };
@@ -53,7 +53,7 @@ async fn source_topics(queue: &Queue) -> Result<BTreeSet<String>, ScanError> {
 }
 
 impl<'a> Snapshot<'a> {
-    pub async fn read(queue: &'a Queue, ledger_topic: &str, histories: &Histories) -> Result<Self, ScanError> {
+    pub async fn read(queue: &'a Queue, ledger_topic: &str, histories: &HistoryCache) -> Result<Self, ScanError> {
         let admin = &queue.admin;
         let scope = Scope::new(queue);
         let topic = find_dead_letter_topic(&scope).await?;
@@ -78,7 +78,7 @@ impl<'a> Snapshot<'a> {
 
     /// The replays of this queue's group. Other groups may share the topic.
     pub fn replays(&self) -> impl Iterator<Item = (&Start, &ReplayHistory)> {
-        let replays = self.history.replays.values().filter(|replay| replay.is_of(self.scope.group));
+        let replays = self.history.replays.values().filter(|replay| replay.is_for_group(self.scope.group));
         replays.filter_map(|replay| Some((replay.start.as_ref()?, replay)))
     }
 

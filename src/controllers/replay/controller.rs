@@ -15,7 +15,7 @@ mod watching;
 
 use self::backoff::Backoff;
 use self::cancel::Cancels;
-use self::cleanup::time_left;
+use self::cleanup::ttl_remaining;
 use self::error::ReconcileError;
 use self::limits::ClusterLimits;
 use self::runs::Runs;
@@ -23,8 +23,10 @@ use self::watching::Watches;
 use super::preview::plan;
 use super::preview::quote::preview_of;
 use super::start;
-use super::status::next::{is_in_doubt, is_newer, is_previewed, is_spec_new, readiness, reason_of, was_begun};
-use super::status::writer::{self, is_turn, tell_turn};
+use super::status::next::{
+    describe_readiness, has_started, has_unobserved_spec, is_in_doubt, is_newer, is_previewed, reason_of,
+};
+use super::status::writer::{self, emit_transition, is_transition};
 use super::status::{report, watch};
 use super::{CONTROLLER, Guarded};
 use crate::api::outcome::Reason;
@@ -32,7 +34,7 @@ use crate::api::{Action as ReplayAction, DLQReplay, DLQReplaySpec, DLQReplayStat
 use crate::controllers::context::Context;
 use crate::engine::requests;
 use crate::queue::Queue;
-use crate::runtime::{Outcome, Shutdown, in_own_task, unpaged_watch_config, watch_config};
+use crate::runtime::{Outcome, Shutdown, spawn_reconcile, unpaged_watch_config, watch_config};
 use crate::scan::select::Matcher;
 use futures::future::BoxFuture;
 use futures::{FutureExt, StreamExt};
@@ -53,9 +55,9 @@ const MAX_CONCURRENT_DLQ_READS: usize = 32;
 /// How often a replay that waits for another one is reconciled.
 const WAITING_REQUEUE: Duration = Duration::from_secs(2);
 /// The requeue delay when a change is imminent.
-pub(super) const SOON: Duration = Duration::from_millis(500);
+pub(super) const SHORT_REQUEUE: Duration = Duration::from_millis(500);
 /// How often a running replay is reconciled, because its task may end without a successful status write.
-pub(super) const LOOK_AFTER: Duration = Duration::from_secs(60);
+pub(super) const RUNNING_REQUEUE: Duration = Duration::from_secs(60);
 /// Multiplies the backoff after a rejected status write, because each retry may read the whole topic.
 const REJECTED_STATUS_BACKOFF_FACTOR: u32 = 10;
 const DLQ_GONE: &str = "the ShareGroupDLQ, and with it the Kafka connection, was deleted while no operator was running this replay: nothing more is sent. status.sent is as last reported; the ledger has the complete record";
@@ -122,9 +124,9 @@ pub async fn run(context: Arc<Context>, shutdown: Shutdown) {
     let work = async { tokio::join!(futures::future::join_all(loops), release) };
     tokio::select! {
         _ = work => {}
-        never = controller.follow_users() => match never {},
+        never = controller.forward_spec_changes() => match never {},
     }
-    controller.runs.ended().await;
+    controller.runs.join_all().await;
 }
 
 /// The DLQReplays that refer to a ShareGroupDLQ and satisfy `predicate`.
@@ -140,7 +142,7 @@ fn referring_to(
 impl Controller {
     async fn reconcile(&self, object: &DLQReplay) -> Result<Action, ReconcileError> {
         if !self.context.leadership.is_held() {
-            return Err(ReconcileError::KeepLease);
+            return Err(ReconcileError::LeaseLost);
         }
         if object.metadata.deletion_timestamp.is_some() {
             return Ok(Action::await_change());
@@ -151,16 +153,16 @@ impl Controller {
         }
         let dlq = self.dlq_of(object).await?;
         let is_finished = reason_of(object).is_some_and(Reason::is_final);
-        if let Some((cluster, kafka)) = dlq.as_ref().and_then(requests::way) {
-            self.runs.redirect(object, cluster, kafka);
+        if let Some((cluster, kafka)) = dlq.as_ref().and_then(requests::verified_connection) {
+            self.runs.update_connection(object, cluster, kafka);
         }
-        if self.runs.tell_dlq(object, requests::state(dlq.as_ref())) {
+        if self.runs.set_dlq_state(object, requests::dlq_state(dlq.as_ref())) {
             // If the final status is written, the object can be cleaned up once its task ends, which may still wait for Kafka.
-            let backoff = || self.backoff.failed(&object.uid().unwrap_or_default());
-            return Ok(Action::requeue(if is_finished { backoff() } else { LOOK_AFTER }));
+            let backoff = || self.backoff.next_delay(&object.uid().unwrap_or_default());
+            return Ok(Action::requeue(if is_finished { backoff() } else { RUNNING_REQUEUE }));
         }
         // The TTL applies whatever the state of the ShareGroupDLQ.
-        if time_left(object).is_some_and(|left| left.is_zero()) {
+        if ttl_remaining(object).is_some_and(|left| left.is_zero()) {
             return self.clean_up(object).await;
         }
         if is_finished {
@@ -168,23 +170,23 @@ impl Controller {
             if is_in_doubt(&object)
                 && let Some(dlq) = &dlq
             {
-                return self.find_out(&object, dlq).boxed().await;
+                return self.resolve_in_doubt(&object, dlq).boxed().await;
             }
             if watch::is_active(&object) {
-                return self.watch_on(&object, dlq.as_ref()).boxed().await;
+                return self.continue_watch(&object, dlq.as_ref()).boxed().await;
             }
             return self.clean_up(&object).await;
         }
         if let Some(message) = self.validate(&object.spec) {
             return self.finish(object, Reason::Blocked, &message).await;
         }
-        if object.spec.cancel && !was_begun(object) {
+        if object.spec.cancel && !has_started(object) {
             return self.finish(object, Reason::Cancelled, "cancelled before anything was sent").await;
         }
         let advance = async {
             // A cancellation skips the per-cluster limit, so that it takes effect in time.
             let _permit = match &dlq {
-                Some(dlq) if !object.spec.cancel => self.limits.at(dlq).await,
+                Some(dlq) if !object.spec.cancel => self.limits.acquire(dlq).await,
                 _ => None,
             };
             self.advance(object, dlq.as_ref()).await
@@ -197,7 +199,7 @@ impl Controller {
         let status = object.status.clone().unwrap_or_default();
         let succeeded = conditions::find(&status.conditions, conditions::SUCCEEDED).cloned();
         match (reason_of(object), succeeded) {
-            (Some(reason), Some(succeeded)) if is_spec_new(object) => {
+            (Some(reason), Some(succeeded)) if has_unobserved_spec(object) => {
                 self.write(object, status, reason, &succeeded.message).await
             }
             _ => Ok(object.clone()),
@@ -210,7 +212,7 @@ impl Controller {
             return Some(error.to_string());
         }
         let ledger = &self.context.config.ledger_topic;
-        if plan::target(spec) == Some(ledger) {
+        if plan::target_topic(spec) == Some(ledger) {
             return Some(format!("spec.target.topic: {ledger} is the ledger; choose another topic"));
         }
         None
@@ -220,7 +222,7 @@ impl Controller {
     async fn advance(&self, object: &DLQReplay, dlq: Option<&ShareGroupDLQ>) -> Result<Action, ReconcileError> {
         let name = &object.spec.dlq_ref.name;
         let Some(dlq) = dlq else {
-            if was_begun(object) {
+            if has_started(object) {
                 let reason = if object.spec.cancel { Reason::Cancelled } else { Reason::DLQGone };
                 return self.finish(object, reason, DLQ_GONE).await;
             }
@@ -229,15 +231,15 @@ impl Controller {
         };
         let mut queue = self.queue(dlq);
         // A replay that has started resumes or ends from the ledger, even if the dead-letter topic is gone.
-        if queue.is_none() && was_begun(object) {
+        if queue.is_none() && has_started(object) {
             queue = self.queue_without_topic(dlq);
         }
         let Some(queue) = queue else {
             // Just after the operator starts, a Ready queue has no connection until its first reconcile.
             if conditions::is_true(dlq.conditions(), conditions::READY) {
-                return Ok(Action::requeue(self.backoff.failed(&object.uid().unwrap_or_default())));
+                return Ok(Action::requeue(self.backoff.next_delay(&object.uid().unwrap_or_default())));
             }
-            let message = format!("ShareGroupDLQ {name} is not usable yet: {}", readiness(dlq));
+            let message = format!("ShareGroupDLQ {name} is not usable yet: {}", describe_readiness(dlq));
             return self.wait(object, Reason::WaitingForDLQ, &message).await;
         };
         match preview_of(object) {
@@ -265,7 +267,7 @@ impl Controller {
     /// Returns `None` until the ShareGroupDLQ controller has resolved the connection and written a status.
     fn resolve_queue(&self, dlq: &ShareGroupDLQ, topic: String) -> Option<Queue> {
         let context = &self.context;
-        let settings = context.connections.known(&dlq.namespace().unwrap_or_default(), &dlq.spec.kafka)?;
+        let settings = context.connections.last_resolved(&dlq.namespace().unwrap_or_default(), &dlq.spec.kafka)?;
         let queue = Queue::resolve(dlq, topic, settings, context.services())?;
         Some(Queue { expects_ledger_entries: self.has_acted(dlq), ..queue })
     }
@@ -293,14 +295,14 @@ impl Controller {
             Reason::Suspended => Action::await_change(),
             Reason::WaitingForReplay => Action::requeue(WAITING_REQUEUE),
             // Changes to the ShareGroupDLQ trigger a reconcile, but its connection becoming known after a restart does not.
-            _ => Action::requeue(self.backoff.failed(&object.uid().unwrap_or_default())),
+            _ => Action::requeue(self.backoff.next_delay(&object.uid().unwrap_or_default())),
         })
     }
 
     async fn report_wait(&self, object: &DLQReplay, reason: Reason, message: &str) -> Result<(), ReconcileError> {
         let mut status = object.status.clone().unwrap_or_default();
         if status.preview.is_none() {
-            report::tell_previewed(&mut status, false, Reason::DLQNotReady, message, object.metadata.generation);
+            report::set_previewed(&mut status, false, Reason::DLQNotReady, message, object.metadata.generation);
         }
         self.write(object, status, reason, message).await.map(drop)
     }
@@ -313,7 +315,7 @@ impl Controller {
     ) -> Result<Action, ReconcileError> {
         let mut status = object.status.clone().unwrap_or_default();
         report::stop_step(&mut status);
-        watch::begin_unseen(&mut status, reason, message);
+        watch::begin_from_counts(&mut status, reason, message);
         let object = self.write(object, status, reason, message).await?;
         self.clean_up(&object).await
     }
@@ -325,16 +327,16 @@ impl Controller {
         reason: Reason,
         message: &str,
     ) -> Result<DLQReplay, ReconcileError> {
-        report::tell(&mut status, reason, message, object.metadata.generation, Timestamp::now());
+        report::set_outcome(&mut status, reason, message, object.metadata.generation, Timestamp::now());
         if object.spec.action != ReplayAction::Preview || reason.is_final() {
-            report::tell_preview(&mut status, object.metadata.generation);
+            report::refresh_previewed(&mut status, object.metadata.generation);
         }
         // The write fails if another owner has changed the object since it was read, because the decision is then stale.
         let version = object.resource_version();
         let written = writer::write(&self.context, object, version, &status).await;
-        let Some(written) = written.map_err(ReconcileError::of_status)? else { return Ok(object.clone()) };
-        if is_turn(reason_of(object), reason) {
-            tell_turn(&self.context, object, reason, message);
+        let Some(written) = written.map_err(ReconcileError::from_status_write)? else { return Ok(object.clone()) };
+        if is_transition(reason_of(object), reason) {
+            emit_transition(&self.context, object, reason, message);
         }
         self.written.lock().insert(object.uid().unwrap_or_default());
         Ok(written)
@@ -346,7 +348,7 @@ impl Controller {
         let wrote_status = self.written.lock().remove(&object.uid().unwrap_or_default());
         let outcome = if wrote_status { Outcome::Changed } else { Outcome::Unchanged };
         match &result {
-            Err(error) if error.is_outdated() => return Ok(Action::requeue(SOON)),
+            Err(error) if error.is_outdated() => return Ok(Action::requeue(SHORT_REQUEUE)),
             Ok(_) => self.context.metrics.reconciled(CONTROLLER, outcome),
             Err(_) => {}
         }
@@ -377,17 +379,17 @@ fn reconcile(object: Arc<Guarded>, controller: Arc<Controller>) -> BoxFuture<'st
         match &object.0 {
             Ok(parsed) => controller.reconcile_and_count(parsed).await,
             Err(error) => {
-                controller.context.tell_broken(CONTROLLER, &*object, error);
+                controller.context.report_invalid_object(CONTROLLER, &*object, error);
                 Ok(Action::await_change())
             }
         }
     };
-    in_own_task(work).map(|result| result.unwrap_or(Err(ReconcileError::FinishReconcile))).boxed()
+    spawn_reconcile(work).map(|result| result.unwrap_or(Err(ReconcileError::TaskFailed))).boxed()
 }
 
 fn on_error(object: Arc<Guarded>, error: &ReconcileError, controller: Arc<Controller>) -> Action {
-    let delay = controller.backoff.failed(&object.uid().unwrap_or_default());
-    let ReconcileError::WriteStatus(cause) = error else { return Action::requeue(delay) };
-    writer::tell_refused(&controller.context, &*object, cause);
+    let delay = controller.backoff.next_delay(&object.uid().unwrap_or_default());
+    let ReconcileError::StatusRejected(cause) = error else { return Action::requeue(delay) };
+    writer::report_rejected_status(&controller.context, &*object, cause);
     Action::requeue(REJECTED_STATUS_BACKOFF_FACTOR * delay)
 }

@@ -8,16 +8,16 @@ pub use self::error::StartError;
 use self::job::{destination, new_job, resumed_job};
 pub use self::scan::{PreviewScan, Purpose};
 use super::preview::observe::Observed;
-use super::preview::plan::{self, Planned};
+use super::preview::plan::{self, PreviewPlan};
 use super::preview::quote::{self, QuotedPreview};
 use super::preview::token;
-use super::status::next::was_begun;
+use super::status::next::has_started;
 use crate::api::outcome::Reason;
-use crate::api::{self, ACCEPT_LEDGER, AS_CLI, Action, DLQReplay, DLQReplaySpec, Preview, Problem};
+use crate::api::{self, ACCEPT_LEDGER, Action, DLQReplay, DLQReplaySpec, FIELD_MANAGER_FLAG, Preview, Problem};
 use crate::controllers::context::Context;
 use crate::engine::Job;
 use crate::kafka::{parse_topic_id, topic_id_text};
-use crate::ledger::{Ledger, LedgerError, Remains, Start};
+use crate::ledger::{Completeness, Ledger, LedgerError, Start};
 use crate::queue::Queue;
 use crate::runtime::now;
 use crate::runtime::plural::counted;
@@ -38,13 +38,13 @@ pub async fn decide(
     quoted: &QuotedPreview,
 ) -> Result<Decision, StartError> {
     let run = |job| Decision::Run(Box::new(job));
-    if let Some(job) = unfinished(context, queue, object, quoted).await? {
+    if let Some(job) = unfinished_job(context, queue, object, quoted).await? {
         return Ok(run(job));
     }
     match decide_first_start(context, queue, object, quoted).await? {
         // A previous owner that has not yet noticed losing its lease may have started the replay during the scan.
-        end @ Decision::Finish(..) if was_begun(object) => {
-            Ok(unfinished(context, queue, object, quoted).await?.map_or(end, run))
+        end @ Decision::Finish(..) if has_started(object) => {
+            Ok(unfinished_job(context, queue, object, quoted).await?.map_or(end, run))
         }
         decision => Ok(decision),
     }
@@ -63,7 +63,8 @@ async fn decide_first_start(
         return Ok(Decision::Finish(Reason::LedgerLost, message.into()));
     }
     let purpose = Purpose::Verify(&quoted.preview);
-    let scan = PreviewScan { context, queue, replay: &name_of(object), spec: &spec, purpose, running_replay: None };
+    let scan =
+        PreviewScan { context, queue, replay: &qualified_name(object), spec: &spec, purpose, running_replay: None };
     let (observed, planned) = scan.with_recovery().await?;
     if let Some(message) = find_ledger_loss(queue, object, observed.ledger.as_ref()).await? {
         return Ok(Decision::Finish(Reason::LedgerLost, message));
@@ -77,14 +78,17 @@ async fn decide_first_start(
     }
     let ledger = ledger_to_write(context, queue, observed.ledger.as_ref()).await?;
     if !ledger.is_writable() {
-        return Ok(Decision::Finish(Reason::Blocked, format!("nothing is done: {}", plan::unwritable(&ledger))));
+        return Ok(Decision::Finish(
+            Reason::Blocked,
+            format!("nothing is done: {}", plan::ledger_unwritable_message(&ledger)),
+        ));
     }
     let start = start_entry(queue, object, &spec, quoted);
     Ok(Decision::Run(Box::new(new_job(context, queue, &spec, start, ledger, &observed, planned).await?)))
 }
 
 /// The job that recovers what an earlier owner sent, or `None` if the ledger has no entry for the replay.
-pub async fn unfinished(
+pub async fn unfinished_job(
     context: &Context,
     queue: &Queue,
     object: &DLQReplay,
@@ -98,12 +102,12 @@ pub async fn unfinished(
 async fn ledger_to_write(context: &Context, queue: &Queue, existing: Option<&Ledger>) -> Result<Ledger, LedgerError> {
     let spec = context.config.ledger();
     let Some(ledger) = existing else { return Ledger::ensure(&queue.admin, &spec).await };
-    ledger.check_fit(&queue.admin, &spec).await?;
+    ledger.check_settings(&queue.admin, &spec).await?;
     Ok(ledger.clone())
 }
 
 /// `<namespace>/<name>`.
-pub fn name_of(object: &DLQReplay) -> String {
+pub fn qualified_name(object: &DLQReplay) -> String {
     format!("{}/{}", object.namespace().unwrap_or_default(), object.name_any())
 }
 
@@ -132,7 +136,7 @@ fn reason_not_to_start(
     spec: &DLQReplaySpec,
     quoted: &QuotedPreview,
     observed: &Observed,
-    planned: &Planned,
+    planned: &PreviewPlan,
 ) -> Option<(Reason, String)> {
     if planned.preview.token != quoted.preview.token {
         let prefix = quoted.name.as_ref().map(|name| format!("spec.previewToken belongs to DLQReplay {name}; "));
@@ -149,7 +153,7 @@ fn reason_not_to_start(
     if planned.preview.problems.iter().any(|problem| problem.blocking) {
         return Some((Reason::Blocked, explain_blocked(&quoted.preview.problems, &planned.preview.problems)));
     }
-    if planned.skipped == observed.survey.selected {
+    if planned.skipped == observed.scan.selected {
         return Some((Reason::NothingSelected, planned.preview.summary.clone()));
     }
     // Without a token the user has not reviewed a preview, and accepts whatever is there.
@@ -196,16 +200,18 @@ async fn find_ledger_loss(
     if queue.accepted_ledger_id.as_deref().and_then(parse_topic_id) == current_id {
         return Ok(None);
     }
-    let loss = lost_entries(ledger.remains(&queue.admin).await?, queue.expects_ledger_entries);
+    let loss = lost_entries(ledger.completeness(&queue.admin).await?, queue.expects_ledger_entries);
     Ok(loss.map(|loss| explain_loss(object, ledger, loss)))
 }
 
 /// The evidence that the ledger topic has lost entries without being recreated.
-fn lost_entries(remains: Remains, expects_entries: bool) -> Option<&'static str> {
+fn lost_entries(remains: Completeness, expects_entries: bool) -> Option<&'static str> {
     match remains {
-        Remains::Nothing if expects_entries => Some("it is empty, though DLQReplays have sent or dismissed messages"),
-        Remains::Part => Some("some of its records were deleted"),
-        Remains::Nothing | Remains::All => None,
+        Completeness::Empty if expects_entries => {
+            Some("it is empty, though DLQReplays have sent or dismissed messages")
+        }
+        Completeness::Truncated => Some("some of its records were deleted"),
+        Completeness::Empty | Completeness::Complete => None,
     }
 }
 
@@ -217,7 +223,7 @@ pub fn has_acted(object: &DLQReplay) -> bool {
 
 fn explain_loss(object: &DLQReplay, ledger: &Ledger, loss: &str) -> String {
     format!(
-        "the ledger {} has lost entries: {loss}. The replay history is incomplete, so nothing is sent. Once you accept the loss, a new DLQReplay may resend messages that were already replayed: put status.sent of earlier replays in its selection.excludeOffsets. To accept it: kubectl -n {} annotate sharegroupdlq {} --overwrite {AS_CLI} {ACCEPT_LEDGER}={}",
+        "the ledger {} has lost entries: {loss}. The replay history is incomplete, so nothing is sent. Once you accept the loss, a new DLQReplay may resend messages that were already replayed: put status.sent of earlier replays in its selection.excludeOffsets. To accept it: kubectl -n {} annotate sharegroupdlq {} --overwrite {FIELD_MANAGER_FLAG} {ACCEPT_LEDGER}={}",
         ledger.topic,
         object.namespace().unwrap_or_default(),
         object.spec.dlq_ref.name,
@@ -229,7 +235,7 @@ fn explain_loss(object: &DLQReplay, ledger: &Ledger, loss: &str) -> String {
 pub fn explain_change(before: &Preview, now: &Preview, observed: &Observed) -> String {
     let taken_at = before.taken_at.0.as_millisecond();
     // `takenAt` is truncated to seconds, so a replay within that second may have come before the preview.
-    let later_replay = observed.survey.last_replay.as_ref().filter(|last| last.at >= taken_at + 1000);
+    let later_replay = observed.scan.last_replay.as_ref().filter(|last| last.at >= taken_at + 1000);
     let cause = if now.messages > before.messages {
         // Nothing else can add messages within the same bounds.
         "some could not be selected then, because another replay was about to send them or reading their records was denied"
@@ -293,10 +299,10 @@ mod tests {
     #[test]
     fn emptied_or_truncated_ledger_is_lost() {
         let rows = [
-            (Remains::All, true, false),
-            (Remains::Nothing, false, false),
-            (Remains::Nothing, true, true),
-            (Remains::Part, false, true),
+            (Completeness::Complete, true, false),
+            (Completeness::Empty, false, false),
+            (Completeness::Empty, true, true),
+            (Completeness::Truncated, false, true),
         ];
         for (remains, expects_entries, is_lost) in rows {
             assert_eq!(lost_entries(remains, expects_entries).is_some(), is_lost, "{remains:?} {expects_entries}");

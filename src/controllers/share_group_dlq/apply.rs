@@ -33,7 +33,7 @@ pub struct Applied {
 pub async fn apply(context: &Context, caches: &Caches, object: &ShareGroupDLQ, plan: &Plan) -> Applied {
     let mut applied = Applied::default();
     let namespace = object.namespace().unwrap_or_default();
-    let Some(settings) = context.connections.known(&namespace, &object.spec.kafka) else { return applied };
+    let Some(settings) = context.connections.last_resolved(&namespace, &object.spec.kafka) else { return applied };
     let admin = context.clusters.admin(&settings);
     if let Some(loss) = &plan.loss {
         tracing::warn!("{}", loss.message);
@@ -104,7 +104,7 @@ fn record_correction(context: &Context, object: &ShareGroupDLQ, action: &Action)
     let (resource, changes, keys) = match action {
         Action::AlterGroup { group, changes, .. } => (group, changes, &[config::TOPIC_NAME][..]),
         // A spec cannot request compaction, so a change of the cleanup policy means that the topic was compacted.
-        Action::AlterTopic { topic, changes, .. } => (topic, changes, &[config::CONSENT, config::CLEANUP][..]),
+        Action::AlterTopic { topic, changes, .. } => (topic, changes, &[config::DLQ_ENABLED, config::CLEANUP][..]),
         _ => return,
     };
     let broker = object.status.as_ref().and_then(|status| status.broker.as_ref());
@@ -141,7 +141,7 @@ async fn execute_in_kafka(admin: &Admin, action: &Action) -> Result<Option<Topic
         Action::GrowPartitions { topic, count } => Box::pin(admin.grow_partitions(topic, *count)).await.map(|()| None),
         Action::AlterTopic { topic, changes, .. } => admin.alter_topic_config(topic, changes).await.map(|()| None),
         Action::AlterGroup { group, changes, .. } => admin.alter_group_config(group, changes).await.map(|()| None),
-        Action::DeleteTopic { id, .. } => match Box::pin(admin.delete_topic_of(*id)).await {
+        Action::DeleteTopic { id, .. } => match Box::pin(admin.delete_topic_by_id(*id)).await {
             // The topic is already deleted.
             Err(error) if error.is_unknown() => Ok(None),
             result => result.map(|()| None),

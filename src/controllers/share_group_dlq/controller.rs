@@ -12,7 +12,7 @@ use super::plan::{self, Plan, Requeue};
 use super::{CONTROLLER, status};
 use crate::api::{ShareGroupDLQ, ShareGroupDLQStatus};
 use crate::controllers::context::Context;
-use crate::runtime::{Outcome, Shutdown, in_own_task, throttled, watch_config};
+use crate::runtime::{Outcome, Shutdown, spawn_reconcile, throttled, watch_config};
 use futures::future::BoxFuture;
 use futures::{FutureExt, StreamExt, TryStreamExt, stream};
 use kube::core::DeserializeGuard;
@@ -287,7 +287,7 @@ impl Controller {
         plan: &Plan,
         applied: &Applied,
     ) -> Result<bool, ReconcileError> {
-        let _events_guard = self.context.events.after_status();
+        let _events_guard = self.context.events.delay_for_status_write();
         let _permit = self.writes.acquire().await;
         // A process that lost the lease must not overwrite the new leader's status.
         if !self.context.leadership.is_held() {
@@ -365,7 +365,7 @@ fn reconcile(object: Arc<Guarded>, controller: Arc<Controller>) -> BoxFuture<'st
             result => result,
         }
     };
-    in_own_task(work).map(|result| result.unwrap_or(Err(ReconcileError::TaskFailed))).boxed()
+    spawn_reconcile(work).map(|result| result.unwrap_or(Err(ReconcileError::TaskFailed))).boxed()
 }
 
 fn on_error(object: Arc<Guarded>, _: &ReconcileError, controller: Arc<Controller>) -> Action {

@@ -23,7 +23,7 @@ use super::strimzi::kafka_topic::{belongs_to, name_for};
 use crate::api::{Condition, DeletionPolicy, DlqReason, Provisioner, ShareGroupDLQ, conditions};
 use crate::connect::ConnectError;
 use crate::controllers::context::Context;
-use crate::kafka::admin::{Admin, AdminError, ConfigNames, Configs, Refusal, TopicLookup};
+use crate::kafka::admin::{Admin, AdminError, BrokerError, ConfigNames, Configs, TopicLookup};
 use crate::kafka::config;
 use crate::kafka::settings::Settings;
 use crate::kafka::share_groups::GroupKind;
@@ -150,7 +150,7 @@ async fn settings(context: &Context, object: &ShareGroupDLQ) -> Result<Settings,
     let kafka = &object.spec.kafka;
     match context.connections.resolve(&context.client, &namespace, kafka).await {
         Err(error) if object.metadata.deletion_timestamp.is_some() => {
-            context.connections.known(&namespace, kafka).ok_or(error)
+            context.connections.last_resolved(&namespace, kafka).ok_or(error)
         }
         resolved => resolved,
     }
@@ -276,10 +276,10 @@ async fn read(
 async fn group_config_error(
     admin: &Admin,
     object: &ShareGroupDLQ,
-    configs: &Result<Configs, Refusal>,
-) -> Result<Option<Refusal>, AdminError> {
+    configs: &Result<Configs, BrokerError>,
+) -> Result<Option<BrokerError>, AdminError> {
     let Ok(configs) = configs else { return Ok(None) };
-    admin.try_group_config(&object.spec.group_id, &plan::changes_to_validate(object, configs)).await
+    admin.validate_group_config(&object.spec.group_id, &plan::changes_to_validate(object, configs)).await
 }
 
 /// Finds the groups that use the topic. It lists group configs, because ListGroups omits groups that no consumer has joined.
@@ -301,7 +301,9 @@ async fn users(admin: &Admin, object: &ShareGroupDLQ, topic: &str) -> Result<Opt
                 users.groups.insert(group.clone());
             }
             Ok(_) => {}
-            Err(refusal) => users.hidden = Some(format!("cannot read the configs of group {group}: {refusal}")),
+            Err(broker_error) => {
+                users.hidden = Some(format!("cannot read the configs of group {group}: {broker_error}"))
+            }
         }
     }
     Ok(Some(users))
@@ -318,9 +320,9 @@ async fn source_configs(admin: &Admin, sources: &BTreeSet<String>) -> Result<BTr
 }
 
 /// Treats a deleted topic as having no configs to compare, rather than as unreadable.
-fn readable_configs(configs: Result<Configs, Refusal>) -> Option<Configs> {
+fn readable_configs(configs: Result<Configs, BrokerError>) -> Option<Configs> {
     match configs {
-        Err(refusal) if refusal.is_unknown() => Some(Configs::default()),
+        Err(broker_error) if broker_error.is_unknown() => Some(Configs::default()),
         configs => configs.ok(),
     }
 }
@@ -369,7 +371,7 @@ mod tests {
 
     #[test]
     fn deleted_source_is_not_reported_as_unreadable() {
-        let read = |code| readable_configs(Err(Refusal { code, message: String::new() }));
+        let read = |code| readable_configs(Err(BrokerError { code, message: String::new() }));
         assert_eq!((read(3), read(29)), (Some(Configs::default()), None));
     }
 }

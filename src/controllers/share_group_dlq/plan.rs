@@ -36,12 +36,12 @@ use super::observe::related_objects::Relation;
 use super::observe::snapshot::{KafkaObservation, KafkaState, Observed};
 use super::strimzi::kafka_topic::DesiredKafkaTopic;
 use crate::api::{
-    ACCEPT_CLUSTER, ACCEPT_LEDGER, AS_CLI, Backlog, BrokerStatus, Provisioner, ShareGroupDLQ, ShareGroupDLQStatus,
-    SourceStatus, Time, TopicStatus,
+    ACCEPT_CLUSTER, ACCEPT_LEDGER, Backlog, BrokerStatus, FIELD_MANAGER_FLAG, Provisioner, ShareGroupDLQ,
+    ShareGroupDLQStatus, SourceStatus, Time, TopicStatus,
 };
 use crate::kafka::admin::{ConfigChange, NewTopic, TopicLookup};
 use crate::kafka::{TopicId, parse_topic_id, topic_id_text};
-use crate::queue::loss::Cause;
+use crate::queue::loss::LossCause;
 use kube::ResourceExt;
 
 /// One idempotent change to Kafka or to a KafkaTopic.
@@ -326,7 +326,7 @@ fn awaits_external(object: &ShareGroupDLQ, topic: &Check, actions: &[Action]) ->
 
 fn supported(object: &ShareGroupDLQ, kafka: &KafkaState) -> Check {
     let level = kafka.cluster.share_version;
-    match losses::with_cause(Cause::ShareVersionTooLow, object, kafka) {
+    match losses::with_cause(LossCause::ShareVersionTooLow, object, kafka) {
         Some(loss) => Check::stalled(Reason::ShareVersionTooLow, loss.to_string()),
         None => Check::passed(Reason::Supported, format!("share.version is {level} and all brokers are reachable")),
     }
@@ -345,7 +345,7 @@ fn check_cluster_id(object: &ShareGroupDLQ, kafka: &KafkaState) -> Option<Check>
         Reason::ClusterChanged,
         format!(
             "the Kafka cluster ID changed from {previous} to {id}, so Redrive is making no changes. If this is intended: \
-             kubectl annotate sharegroupdlq {name} -n {namespace} --overwrite {AS_CLI} {ACCEPT_CLUSTER}={id}"
+             kubectl annotate sharegroupdlq {name} -n {namespace} --overwrite {FIELD_MANAGER_FLAG} {ACCEPT_CLUSTER}={id}"
         ),
     ))
 }

@@ -28,7 +28,7 @@ pub async fn report(
     let condition = |type_| conditions::find(&status.conditions, type_);
     // A severe warning also appears in Ready, but its Event is published for Degraded.
     let reason = checks.ready().reason;
-    let has_event = !is_pending(reason) && !Reason::GRAVE.contains(&reason);
+    let has_event = !is_pending(reason) && !Reason::SEVERE_WARNINGS.contains(&reason);
     if has_event && let Some(ready) = condition(conditions::READY) {
         events::publish_ready(context, object, current, ready, plan.requeue == Requeue::BackOff);
     }
@@ -133,7 +133,7 @@ mod tests {
     use crate::api::Condition;
     use crate::controllers::share_group_dlq::observe::snapshot::KafkaObservation;
     use crate::controllers::share_group_dlq::plan::{fixtures, plan};
-    use crate::kafka::admin::{AdminError, Refusal};
+    use crate::kafka::admin::{AdminError, BrokerError};
     use jiff::{SignedDuration, Timestamp};
 
     fn at(second: i64) -> Time {
@@ -182,7 +182,8 @@ mod tests {
         let plan = plan(&object, &observed);
         let origin = |applied: &Applied| build_at(&object, &plan, applied, &at(1)).topic.and_then(|topic| topic.origin);
         assert_eq!(origin(&Applied { done: plan.actions.len(), ..Applied::default() }), Some(TopicOrigin::Adopted));
-        let refused = AdminError::Refused { action: "".into(), refusal: Refusal { code: 29, message: String::new() } };
+        let refused =
+            AdminError::Rejected { action: "".into(), broker_error: BrokerError { code: 29, message: String::new() } };
         let failure = Some((plan.actions[0].clone(), refused.into()));
         assert_eq!(origin(&Applied { failure, ..Applied::default() }), None);
     }

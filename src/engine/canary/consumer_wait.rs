@@ -17,7 +17,7 @@ pub struct ConsumerWait {
 }
 
 impl ConsumerWait {
-    pub fn of(canary: &Canary) -> Self {
+    pub fn from_spec(canary: &Canary) -> Self {
         let default_seconds = DEFAULT_STEP_TIMEOUTS * Millis::from(canary.step_timeout_seconds);
         let timeout = canary.consumer_wait_seconds.map_or(default_seconds, Millis::from) * 1000;
         Self { timeout, deadline: None, is_waiting: false }
@@ -47,7 +47,7 @@ mod tests {
 
     #[test]
     fn flapping_consumer_does_not_extend_the_wait() {
-        let mut wait = ConsumerWait::of(&Canary::default());
+        let mut wait = ConsumerWait::from_spec(&Canary::default());
         for (lacks, now, waits) in [(true, 0, true), (false, 9, false), (true, 299_999, true), (true, 300_000, false)] {
             wait.update(lacks, now);
             assert_eq!(wait.is_waiting(), waits, "at {now}");

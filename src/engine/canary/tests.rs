@@ -7,12 +7,18 @@ const POLICY: Policy = Policy {
     step_timeout: 60_000,
     redelivery_time: 150_000,
     all_at_once: false,
-    most_in_partition: None,
+    max_per_partition: None,
 };
 
 fn observation(settled: u64, pending: u64) -> Observation {
-    let standing = Standing { settled, pending, ..Standing::default() };
-    Observation { returned: 0, standing, earlier: Standing::default(), dlq_ready: true, blind: false }
+    let standing = Settlement { settled, pending, ..Settlement::default() };
+    Observation {
+        returned: 0,
+        current: standing,
+        earlier: Settlement::default(),
+        dlq_ready: true,
+        extends_deadline: false,
+    }
 }
 
 fn no_request() -> Request {
@@ -30,9 +36,9 @@ fn poll_twice(canary: &mut Canary, observation: &Observation, request: Request, 
 fn after_first_step() -> Canary {
     let mut canary = Canary::new(POLICY, 120, true);
     assert_eq!(canary.next(&observation(0, 0), no_request(), 0), Action::BeginStep { number: 1, size: 10 });
-    canary.record_begun(1, 10, 0);
+    canary.record_step_started(1, 10, 0);
     assert_eq!(canary.next(&observation(0, 0), no_request(), 0), Action::Send { at_most: 10 });
-    canary.record_slice(10, 0, 0);
+    canary.record_batch(10, 0, 0);
     canary
 }
 
@@ -43,8 +49,8 @@ fn steps_double_up_to_the_cap() {
     while let Action::BeginStep { number, size } =
         canary.next(&observation(canary.step().map_or(0, |s| s.size), 0), no_request(), 0)
     {
-        canary.record_begun(number, size, 0);
-        canary.record_slice(size, 0, 0);
+        canary.record_step_started(number, size, 0);
+        canary.record_batch(size, 0, 0);
         sizes.push(size);
     }
     assert_eq!(sizes, [10, 20, 40, 40, 10]);
@@ -56,7 +62,7 @@ fn return_stops_even_while_suspended() {
     let returned = Observation { returned: 1, ..observation(0, 10) };
     for request in [no_request(), Request { suspend: true, cancel: false }] {
         let mut sending = Canary::new(POLICY, 120, true);
-        sending.record_begun(1, 10, 0);
+        sending.record_step_started(1, 10, 0);
         assert_eq!(sending.next(&returned, request, 1), Action::Finish(Verdict::Returned));
         assert_eq!(after_first_step().next(&returned, request, 1), Action::Finish(Verdict::Returned));
     }
@@ -65,7 +71,7 @@ fn return_stops_even_while_suspended() {
 #[test]
 fn unsettled_step_stops_at_the_timeout() {
     let none = Observation {
-        standing: Standing { none_processed: true, pending: 10, ..Standing::default() },
+        current: Settlement { none_processed: true, pending: 10, ..Settlement::default() },
         ..observation(0, 10)
     };
     let mut canary = after_first_step();
@@ -91,9 +97,10 @@ fn partly_settled_step_waits_for_redelivery() {
 #[test]
 fn pending_earlier_step_prevents_success() {
     let mut canary = Canary::new(Policy { max_step: 10, ..POLICY }, 10, true);
-    canary.record_begun(1, 10, 0);
-    canary.record_slice(10, 0, 0);
-    let pending_earlier = Observation { earlier: Standing { pending: 1, ..Standing::default() }, ..observation(10, 0) };
+    canary.record_step_started(1, 10, 0);
+    canary.record_batch(10, 0, 0);
+    let pending_earlier =
+        Observation { earlier: Settlement { pending: 1, ..Settlement::default() }, ..observation(10, 0) };
     assert_eq!(canary.next(&pending_earlier, no_request(), 1), Action::Finish(Verdict::Unsettled(Cause::Waiting)));
 }
 
@@ -125,7 +132,7 @@ fn cancel_finishes_in_every_phase() {
     let cancel = Request { suspend: false, cancel: true };
     let mut between = Canary::new(POLICY, 5, true);
     let mut sending = Canary::new(POLICY, 5, true);
-    sending.record_begun(1, 5, 0);
+    sending.record_step_started(1, 5, 0);
     for canary in [&mut between, &mut sending, &mut after_first_step()] {
         assert_eq!(canary.next(&observation(0, 0), cancel, 0), Action::Finish(Verdict::Cancelled));
         assert_eq!(
@@ -152,10 +159,10 @@ fn all_at_once_uses_one_step() {
     let policy = Policy { all_at_once: true, ..POLICY };
     let mut canary = Canary::new(policy, 500, true);
     assert_eq!(canary.next(&observation(0, 0), no_request(), 0), Action::BeginStep { number: 1, size: 500 });
-    canary.record_begun(1, 500, 0);
-    canary.record_slice(300, 5, 0);
+    canary.record_step_started(1, 500, 0);
+    canary.record_batch(300, 5, 0);
     assert_eq!(canary.next(&observation(100, 200), no_request(), 1), Action::Send { at_most: 195 });
-    canary.record_slice(195, 0, 10);
+    canary.record_batch(195, 0, 10);
     assert_eq!(canary.next(&observation(400, 95), no_request(), 60_009), Action::Watch);
     let unsettled = Action::Finish(Verdict::Unsettled(Cause::Waiting));
     let mut slow = canary.clone();
@@ -187,15 +194,15 @@ fn all_at_once_resumes_its_step() {
 #[test]
 fn no_settling_group_finishes_unchecked() {
     let mut canary = Canary::new(Policy { all_at_once: true, ..POLICY }, 20, false);
-    canary.record_begun(1, 20, 0);
-    canary.record_slice(20, 0, 0);
+    canary.record_step_started(1, 20, 0);
+    canary.record_batch(20, 0, 0);
     assert_eq!(canary.next(&observation(0, 0), no_request(), 0), Action::Finish(Verdict::SentWithoutCheck));
     assert_eq!(canary.step().and_then(|step| step.end), Some(StepVerdict::Unchecked));
 }
 
 #[test]
 fn last_step_always_gets_a_verdict() {
-    let expired = Observation { standing: Standing { expired: 1, ..Standing::default() }, ..observation(0, 0) };
+    let expired = Observation { current: Settlement { expired: 1, ..Settlement::default() }, ..observation(0, 0) };
     let mut canary = after_first_step();
     assert_eq!(canary.next(&expired, no_request(), 1), Action::Finish(Verdict::Expired));
     assert_eq!(canary.step().and_then(|step| step.end), Some(StepVerdict::Expired));
@@ -207,13 +214,13 @@ fn last_step_always_gets_a_verdict() {
 #[test]
 fn empty_group_prevents_step_growth() {
     let mut canary = after_first_step();
-    let standing = Standing { settled: 10, group_was_empty: true, ..Standing::default() };
+    let standing = Settlement { settled: 10, group_was_empty: true, ..Settlement::default() };
     assert_eq!(
-        canary.next(&Observation { standing, ..observation(0, 0) }, no_request(), 1),
+        canary.next(&Observation { current: standing, ..observation(0, 0) }, no_request(), 1),
         Action::BeginStep { number: 2, size: 10 }
     );
-    canary.record_begun(2, 10, 1);
-    canary.record_slice(10, 0, 1);
+    canary.record_step_started(2, 10, 1);
+    canary.record_batch(10, 0, 1);
     assert_eq!(
         canary.next(&observation(10, 0), no_request(), 2),
         Action::BeginStep { number: 3, size: 20 },
@@ -223,7 +230,7 @@ fn empty_group_prevents_step_growth() {
 
 #[test]
 fn unobserved_time_extends_the_deadline() {
-    let blind = Observation { blind: true, ..observation(0, 10) };
+    let blind = Observation { extends_deadline: true, ..observation(0, 10) };
     let mut canary = after_first_step();
     assert_eq!(canary.next(&observation(0, 10), no_request(), 10_000), Action::Watch);
     assert_eq!(canary.next(&blind, no_request(), 70_000), Action::Watch);
@@ -235,8 +242,8 @@ fn unobserved_time_extends_the_deadline() {
 fn late_return_stops_the_replay() {
     let mut canary = after_first_step();
     assert_eq!(canary.next(&observation(10, 0), no_request(), 1), Action::BeginStep { number: 2, size: 20 });
-    canary.record_begun(2, 20, 1);
-    canary.record_slice(5, 0, 1);
+    canary.record_step_started(2, 20, 1);
+    canary.record_batch(5, 0, 1);
     let late = Observation { returned: 1, ..observation(0, 5) };
     assert_eq!(canary.next(&late, no_request(), 2), Action::Finish(Verdict::Returned));
 }
@@ -244,19 +251,19 @@ fn late_return_stops_the_replay() {
 #[test]
 fn fully_skipped_step_is_followed_by_the_next() {
     let mut canary = Canary::new(POLICY, 12, true);
-    canary.record_begun(1, 10, 0);
-    canary.record_slice(0, 10, 0);
+    canary.record_step_started(1, 10, 0);
+    canary.record_batch(0, 10, 0);
     assert_eq!(canary.next(&observation(0, 0), no_request(), 1), Action::BeginStep { number: 2, size: 2 });
-    canary.record_begun(2, 2, 1);
-    canary.record_slice(0, 2, 1);
+    canary.record_step_started(2, 2, 1);
+    canary.record_batch(0, 2, 1);
     assert_eq!(canary.next(&observation(0, 0), no_request(), 2), Action::Finish(Verdict::AllSettled));
 }
 
 #[test]
 fn fully_skipped_step_prevents_step_growth() {
     let mut canary = Canary::new(POLICY, 100, true);
-    canary.record_begun(1, 10, 0);
-    canary.record_slice(0, 10, 0);
+    canary.record_step_started(1, 10, 0);
+    canary.record_batch(0, 10, 0);
     assert_eq!(canary.next(&observation(0, 0), no_request(), 1), Action::BeginStep { number: 2, size: 10 });
 }
 
@@ -361,16 +368,22 @@ impl World {
 
     fn observation(&self, tick: &Tick) -> Observation {
         let before = self.sent - self.sent_in_step;
-        let standing = Standing {
+        let standing = Settlement {
             settled: self.settled_in_step,
             pending: self.sent_in_step - self.settled_in_step,
             expired: self.expired,
             group_was_empty: tick.group_was_empty,
-            ..Standing::default()
+            ..Settlement::default()
         };
         let pending = before - self.settled_before;
-        let earlier = Standing { settled: self.settled_before, pending, ..Standing::default() };
-        Observation { returned: self.returned, standing, earlier, dlq_ready: tick.ready, blind: tick.blind }
+        let earlier = Settlement { settled: self.settled_before, pending, ..Settlement::default() };
+        Observation {
+            returned: self.returned,
+            current: standing,
+            earlier,
+            dlq_ready: tick.ready,
+            extends_deadline: tick.blind,
+        }
     }
 
     fn advance(&mut self, tick: &Tick) -> Result<(), TestCaseError> {
@@ -389,12 +402,12 @@ impl World {
                 self.settled_before += self.settled_in_step;
                 (self.sent_in_step, self.settled_in_step) = (0, 0);
                 self.begun = Some((number, size));
-                self.canary.record_begun(number, size, self.now);
+                self.canary.record_step_started(number, size, self.now);
             }
             Action::Send { at_most } => {
                 let batch = tick.batch.min(at_most);
                 let left_out = batch * tick.left_out / 100;
-                self.canary.record_slice(batch - left_out, left_out, self.now);
+                self.canary.record_batch(batch - left_out, left_out, self.now);
                 self.sent += batch - left_out;
                 self.sent_in_step += batch - left_out;
                 self.left_out += left_out;
@@ -434,7 +447,7 @@ impl World {
 fn policy() -> impl Strategy<Value = Policy> {
     (any::<bool>(), 1u64..50, 0u64..100, 1i64..200_000).prop_map(
         |(all_at_once, initial_step, more, redelivery_time)| Policy {
-            most_in_partition: None,
+            max_per_partition: None,
             all_at_once,
             initial_step,
             max_step: initial_step + more,
@@ -486,8 +499,8 @@ proptest! {
         for _ in 0..5_000 {
             let open = canary.step().filter(|step| step.end.is_none()).map_or(0, |step| step.sent);
             match canary.next(&observation(open, 0), Request::default(), 0) {
-                Action::BeginStep { number, size } => canary.record_begun(number, size, 0),
-                Action::Send { at_most } => canary.record_slice(at_most, 0, 0),
+                Action::BeginStep { number, size } => canary.record_step_started(number, size, 0),
+                Action::Send { at_most } => canary.record_batch(at_most, 0, 0),
                 _ => break,
             }
         }

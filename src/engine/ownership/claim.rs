@@ -6,15 +6,15 @@
 
 use super::recovery::{self, RecoveryError};
 use super::registry::Ownerships;
-use crate::kafka::sender::{Acknowledged, Outgoing, Refused, SendError, Sender};
+use crate::kafka::sender::{Acknowledged, Outgoing, Rejection, SendError, Sender};
 use crate::ledger::{Claim, Entry, History, Ledger, LedgerError};
-use crate::queue::location::Place;
+use crate::queue::location::QueueHandle;
 use crate::runtime::Leadership;
 use crate::runtime::now;
 use std::sync::Arc;
 
 #[derive(Debug, thiserror::Error)]
-pub enum OwnError {
+pub enum OwnershipError {
     #[error("the lease was lost")]
     LeaseLost,
     #[error(
@@ -39,7 +39,7 @@ pub enum OwnError {
 
 /// The producer of one dead-letter topic while this process owns it.
 pub struct Owner {
-    location: Place,
+    location: QueueHandle,
     leadership: Leadership,
     sender: Sender,
 }
@@ -48,15 +48,15 @@ impl Owner {
     /// Fences every earlier owner, reads the ledger, claims the topic and resolves the messages that were in flight.
     ///
     /// Also returns the ledger history and the previous claim. `max_record_batch_bytes` is the size that all targets accept.
-    pub async fn take(
-        place: &Place,
+    pub async fn acquire(
+        place: &QueueHandle,
         leadership: &Leadership,
         ownerships: &Ownerships,
         max_record_batch_bytes: usize,
-    ) -> Result<(Owner, Arc<History>, Option<Claim>), OwnError> {
+    ) -> Result<(Owner, Arc<History>, Option<Claim>), OwnershipError> {
         require_lease(leadership)?;
         let id = format!("redrive.{}.{}", place.ledger.topic, place.dead_letter_topic);
-        let sender = Sender::own_for(&place.settings, &id, max_record_batch_bytes).await?;
+        let sender = Sender::take_over_with_limit(&place.settings, &id, max_record_batch_bytes).await?;
         let (predecessor, unresolved) = {
             let history = place.history().await?;
             (history.claim.clone(), recovery::find_unresolved(&history))
@@ -74,19 +74,19 @@ impl Owner {
         let history = place.history().await?;
         // A history without the new claim came from an isolated broker and may be missing other entries too.
         if history.claim == predecessor {
-            return Err(OwnError::ClaimNotVisible);
+            return Err(OwnershipError::ClaimNotVisible);
         }
         Ok((owner, history, predecessor))
     }
 
     /// Fails if the ledger has a claim with a higher lease term. Unlike acquiring ownership, this fences no producer.
-    pub async fn check_term(place: &Place, leadership: &Leadership) -> Result<(), OwnError> {
+    pub async fn check_term(place: &QueueHandle, leadership: &Leadership) -> Result<(), OwnershipError> {
         let history = place.history().await?;
         check_claim(history.claim.as_ref(), leadership)
     }
 
     /// Commits a transaction that contains only ledger entries.
-    pub async fn record(self, entries: Vec<Entry>) -> Result<Owner, OwnError> {
+    pub async fn record(self, entries: Vec<Entry>) -> Result<Owner, OwnershipError> {
         let (owner, _) = self.send(Vec::new(), move |_| entries).await?;
         Ok(owner)
     }
@@ -96,7 +96,7 @@ impl Owner {
         self,
         records: Vec<Outgoing>,
         entries: impl FnOnce(&[Acknowledged]) -> Vec<Entry> + Send + 'static,
-    ) -> Result<(Owner, Vec<Acknowledged>), OwnError> {
+    ) -> Result<(Owner, Vec<Acknowledged>), OwnershipError> {
         require_lease(&self.leadership)?;
         let Owner { location: place, leadership, sender } = self;
         let ledger = place.ledger.clone();
@@ -120,28 +120,34 @@ impl Owner {
 }
 
 /// Distinguishes a deleted ledger topic from a deleted target topic.
-fn classify_send_error(ledger: &Ledger, error: SendError) -> OwnError {
+fn classify_send_error(ledger: &Ledger, error: SendError) -> OwnershipError {
     match &error {
-        SendError::Refuse { target, .. } if target.topic == ledger.topic && error.refusal() == Some(Refused::Topic) => {
-            LedgerError::KeepTopic { topic: ledger.topic.clone() }.into()
+        SendError::Rejected { target, .. }
+            if target.topic == ledger.topic && error.rejection() == Some(Rejection::Topic) =>
+        {
+            LedgerError::Recreated { topic: ledger.topic.clone() }.into()
         }
-        SendError::Refuse { target, refusal, .. } if refusal.is_unknown() => {
-            OwnError::TargetLost { topic: target.topic.clone() }
+        SendError::Rejected { target, broker_error, .. } if broker_error.is_unknown() => {
+            OwnershipError::TargetLost { topic: target.topic.clone() }
         }
         _ => error.into(),
     }
 }
 
-fn require_lease(leadership: &Leadership) -> Result<(), OwnError> {
-    if leadership.is_held() { Ok(()) } else { Err(OwnError::LeaseLost) }
+fn require_lease(leadership: &Leadership) -> Result<(), OwnershipError> {
+    if leadership.is_held() { Ok(()) } else { Err(OwnershipError::LeaseLost) }
 }
 
 /// Lease terms are comparable only within one installation. Between two installations, the later one continues until the run
 /// has found the other's claim twice (see `takeover`).
-fn check_claim(claim: Option<&Claim>, leadership: &Leadership) -> Result<(), OwnError> {
+fn check_claim(claim: Option<&Claim>, leadership: &Leadership) -> Result<(), OwnershipError> {
     match claim {
         Some(claim) if claim.installation == leadership.installation() && claim.term > leadership.term() => {
-            Err(OwnError::StaleTerm { operator: claim.operator.clone(), term: claim.term, held: leadership.term() })
+            Err(OwnershipError::StaleTerm {
+                operator: claim.operator.clone(),
+                term: claim.term,
+                held: leadership.term(),
+            })
         }
         _ => Ok(()),
     }

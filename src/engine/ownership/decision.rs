@@ -111,7 +111,7 @@ fn decide_new<'h>(history: &History, run: &RunState<'_>) -> Decision<'h> {
 /// The outcome of a DLQReplay that was recreated after it ran. It is `AlreadyReplayed` only if the first run left nothing to send.
 fn recreated_replay_outcome(first_run: &ReplayHistory, start: &Start) -> (Reason, String) {
     let mut remaining = start.selected.clone();
-    for handled in [first_run.sent(), first_run.uncertain_letters(), first_run.dismissed()] {
+    for handled in [first_run.sent(), first_run.uncertain_offsets(), first_run.dismissed()] {
         by_partition::subtract(&mut remaining, &handled);
     }
     let handled_none = count(&remaining) == count(&start.selected);
@@ -146,7 +146,7 @@ fn started_replays(history: &History) -> impl Iterator<Item = (&ReplayHistory, &
 
 /// Whether `other` has dismissed any of `letters`, or sent any of them to the destination of `start`.
 fn has_handled_any(other: &ReplayHistory, start: &Start, letters: &PartitionSets) -> bool {
-    let handled = [other.taken_to(start.destination.topic.as_deref()), other.dismissed()];
+    let handled = [other.sent_or_uncertain_to(start.destination.topic.as_deref()), other.dismissed()];
     handled.iter().any(|handled| overlaps(letters, handled))
 }
 

@@ -4,7 +4,7 @@
 //! the target's log for Redrive's headers: a message that is found is uncertain, and one that is not was never sent. If the
 //! log is no longer complete, every message of the intent that has no outcome is uncertain.
 
-use crate::engine::send::moves::{Ids, Moves, Sent};
+use crate::engine::send::moves::{MovesBuilder, SentRecord, TopicIds};
 use crate::kafka::admin::{AdminError, OffsetSpec, Topic, TopicLookup};
 use crate::kafka::config;
 use crate::kafka::offset_set::{PartitionSets, by_partition};
@@ -12,7 +12,7 @@ use crate::kafka::reader::{Order, ReadError, Reader};
 use crate::kafka::record::Record;
 use crate::kafka::{Coordinates, Isolation, Span, TopicId, TopicPartition};
 use crate::ledger::{Entry, History, Intent, IntentTarget, Uncertain};
-use crate::queue::location::Place;
+use crate::queue::location::QueueHandle;
 use crate::runtime::now;
 use crate::scan::prepare::{ATTEMPT, DEAD_LETTER, REPLAY, REPLAYED_FROM};
 use std::collections::{BTreeMap, BTreeSet};
@@ -44,9 +44,9 @@ pub struct UnresolvedIntent {
 /// claim's owner resolved them, and the target's log may no longer cover them.
 pub fn find_unresolved(history: &History) -> Vec<UnresolvedIntent> {
     let mut unresolved = Vec::new();
-    for (uid, replay) in history.replays.iter().filter(|(_, replay)| history.is_open(replay)) {
+    for (uid, replay) in history.replays.iter().filter(|(_, replay)| history.needs_recovery(replay)) {
         let Some(intent) = &replay.intent else { continue };
-        let letters = replay.open_letters();
+        let letters = replay.unresolved();
         if letters.values().all(|offsets| offsets.is_empty()) {
             continue;
         }
@@ -63,7 +63,7 @@ pub fn find_unresolved(history: &History) -> Vec<UnresolvedIntent> {
 
 /// Returns the ledger entries that resolve the intents. This must run after fencing, because only then can the previous owner
 /// append nothing past the current end of the log.
-pub async fn resolve(place: &Place, unresolved: Vec<UnresolvedIntent>) -> Result<Vec<Entry>, RecoveryError> {
+pub async fn resolve(place: &QueueHandle, unresolved: Vec<UnresolvedIntent>) -> Result<Vec<Entry>, RecoveryError> {
     let mut entries = Vec::new();
     for intent in unresolved {
         if let Some(uncertain) = resolve_one(place, intent).await? {
@@ -73,7 +73,7 @@ pub async fn resolve(place: &Place, unresolved: Vec<UnresolvedIntent>) -> Result
     Ok(entries)
 }
 
-async fn resolve_one(place: &Place, unresolved: UnresolvedIntent) -> Result<Option<Uncertain>, RecoveryError> {
+async fn resolve_one(place: &QueueHandle, unresolved: UnresolvedIntent) -> Result<Option<Uncertain>, RecoveryError> {
     let names: BTreeSet<String> = unresolved.intent.targets.iter().map(|target| target.topic.clone()).collect();
     let topics = place.admin.topics(&names).await?;
     let compacted = find_compacted(place, &names).await?;
@@ -99,7 +99,7 @@ async fn resolve_one(place: &Place, unresolved: UnresolvedIntent) -> Result<Opti
 }
 
 /// The topics that are or may be compacted, and so may no longer hold the records.
-async fn find_compacted(place: &Place, names: &BTreeSet<String>) -> Result<BTreeSet<String>, RecoveryError> {
+async fn find_compacted(place: &QueueHandle, names: &BTreeSet<String>) -> Result<BTreeSet<String>, RecoveryError> {
     let configs = place.admin.topic_configs(names).await?;
     let may_be_compacted = |name: &&String| match configs.get(*name) {
         Some(Ok(configs)) => configs.value(config::CLEANUP).is_none_or(|policy| policy.contains("compact")),
@@ -110,7 +110,7 @@ async fn find_compacted(place: &Place, names: &BTreeSet<String>) -> Result<BTree
 
 /// The offset ranges of a target that may hold the intent's records, or `None` if any part of them has been deleted.
 async fn spans(
-    place: &Place,
+    place: &QueueHandle,
     topic: &Topic,
     targets: impl Iterator<Item = &IntentTarget>,
 ) -> Result<Option<Vec<Span>>, RecoveryError> {
@@ -132,7 +132,12 @@ async fn spans(
     Ok(Some(spans))
 }
 
-async fn scan(place: &Place, topic: &str, spans: Vec<Span>, search: &mut TargetSearch) -> Result<(), RecoveryError> {
+async fn scan(
+    place: &QueueHandle,
+    topic: &str,
+    spans: Vec<Span>,
+    search: &mut TargetSearch,
+) -> Result<(), RecoveryError> {
     let mut reader = Reader::open(&place.settings, topic, spans, Isolation::ReadUncommitted, Order::ByPartition);
     while let Some(batch) = reader.next_batch().await {
         for record in batch? {
@@ -187,13 +192,13 @@ impl TargetSearch {
     fn into_uncertain(self, unresolved: UnresolvedIntent, source_ids: &BTreeMap<String, TopicId>) -> Option<Uncertain> {
         let mut ids = source_ids.clone();
         ids.extend(unresolved.intent.targets.iter().map(|target| (target.topic.clone(), target.id)));
-        let mut moves = Moves::new(Ids { topics: &ids, replaced: &unresolved.source_recreated });
+        let mut moves = MovesBuilder::new(TopicIds { topics: &ids, source_recreated: &unresolved.source_recreated });
         for record in &self.records {
-            moves.add(Sent {
+            moves.add(SentRecord {
                 letter_partition: record.letter.partition,
                 letter_offset: record.letter.offset,
                 source: &record.source,
-                to: &record.target,
+                target: &record.target,
                 offset: record.offset,
                 attempt: record.attempt,
             });
@@ -201,7 +206,7 @@ impl TargetSearch {
         let moves = moves.finish();
         let mut unlocated = if self.log_is_incomplete { unresolved.letters } else { PartitionSets::new() };
         let located = self.records.iter().map(|record| (record.letter.partition, record.letter.offset));
-        by_partition::subtract(&mut unlocated, &by_partition::of(located));
+        by_partition::subtract(&mut unlocated, &by_partition::from_pairs(located));
         if moves.is_empty() && unlocated.is_empty() {
             return None;
         }

@@ -1,12 +1,12 @@
 //! Acquires ownership of the dead-letter topic for a run, and carries out the `Decision` that follows from the ledger.
 
-use super::claim::{OwnError, Owner};
+use super::claim::{Owner, OwnershipError};
 use super::decision::{Decision, RunState, decide};
 use crate::api::StepVerdict;
 use crate::api::outcome::Reason;
 use crate::engine::dismiss::ActiveDismissal;
-use crate::engine::send::dead_letters::Letters;
-use crate::engine::send::route::Limits;
+use crate::engine::send::dead_letters::DeadLetterReader;
+use crate::engine::send::route::LimitsByTopic;
 use crate::engine::settle::poll::PollContext;
 use crate::engine::settle::sampler;
 use crate::engine::state::Phase;
@@ -19,14 +19,15 @@ impl Run {
     /// Fences earlier owners, then starts, continues or ends the replay according to the ledger.
     pub(crate) async fn become_owner(&mut self) -> Result<(), RunError> {
         let _operation = self.progress.begin_operation("determining what was already sent");
-        let place = &self.job.place;
+        let place = &self.job.location;
         let leadership = &self.job.leadership;
         if self.has_stale_term {
             Owner::check_term(place, leadership).await?;
         }
-        self.limits = Limits::ask(&place.admin, &self.job.targets()).await.map_err(sampler::WatchError::from)?;
+        self.limits =
+            LimitsByTopic::fetch(&place.admin, &self.job.targets()).await.map_err(sampler::WatchError::from)?;
         let (owner, history, predecessor) =
-            Owner::take(place, leadership, &self.job.ownerships, self.limits.smallest()).await?;
+            Owner::acquire(place, leadership, &self.job.ownerships, self.limits.smallest()).await?;
         self.owner = Some(owner);
         let replay = history.replays.get(&self.job.start.uid).filter(|replay| replay.start.is_some());
         if let Err(conflict) = self.count_foreign_claim(predecessor.as_ref())
@@ -34,7 +35,7 @@ impl Run {
         {
             // The final status must include what the other installation sent.
             if let Some(replay) = replay {
-                self.account.learn(replay, &mut self.index);
+                self.account.update_from_ledger(replay, &mut self.index);
             }
             return Err(conflict.into());
         }
@@ -47,7 +48,7 @@ impl Run {
     }
 
     /// Two installations that share a ledger would fence each other forever, so the one that notices it stops.
-    fn count_foreign_claim(&mut self, predecessor: Option<&Claim>) -> Result<(), OwnError> {
+    fn count_foreign_claim(&mut self, predecessor: Option<&Claim>) -> Result<(), OwnershipError> {
         let Some(claim) = predecessor else { return Ok(()) };
         if self.is_foreign(claim) {
             self.foreign_claims += 1;
@@ -55,7 +56,7 @@ impl Run {
         if self.foreign_claims < 2 {
             Ok(())
         } else {
-            Err(OwnError::OtherInstallation { other: claim.installation.clone() })
+            Err(OwnershipError::OtherInstallation { other: claim.installation.clone() })
         }
     }
 
@@ -64,7 +65,7 @@ impl Run {
         let left_out_before = self.left_out();
         let mut new_moves = Vec::new();
         if let Some(replay) = replay {
-            new_moves = self.account.learn(replay, &mut self.index);
+            new_moves = self.account.update_from_ledger(replay, &mut self.index);
             if let Some(start) = &replay.start {
                 self.job.start = start.clone();
             }
@@ -75,11 +76,11 @@ impl Run {
             remaining: self.account.remaining(),
             is_ending: self.phase.ending().is_some(),
             has_steps: self.phase.steps().is_some(),
-            is_same_owner: self.job.ownerships.has_run(self.job.place.dead_letter_topic, &self.job.start.uid),
+            is_same_owner: self.job.ownerships.has_run(self.job.location.dead_letter_topic, &self.job.start.uid),
             suspend,
             cancel,
-            resume_on_interruption: self.job.resume,
-            has_preview_token: self.job.quotes_token,
+            resume_on_interruption: self.job.resume_on_interruption,
+            has_preview_token: self.job.has_preview_token,
             include_replayed: self.job.include_replayed,
         };
         match decide(history, state) {
@@ -87,7 +88,7 @@ impl Run {
             Decision::Reject { reason, message } => self.phase.end_without_ledger_entry(reason, message),
             Decision::KeepEnding => {}
             Decision::AlreadyEnded(end) => {
-                self.account.at_end = end.counts.clone();
+                self.account.final_counts = end.counts.clone();
                 let reason = end.reason.parse().unwrap_or(Reason::Failed);
                 self.phase.end_without_ledger_entry(reason, end.message.clone());
             }
@@ -108,7 +109,7 @@ impl Run {
 
     /// Records the selection in the ledger, which fixes what this replay may send.
     async fn freeze_selection(&mut self) -> Result<(), RunError> {
-        sampler::check_topics(&self.job.place.admin, &self.job.topic_ids()).await?;
+        sampler::check_topics(&self.job.location.admin, &self.job.topic_ids()).await?;
         if self.job.start.dismisses {
             self.start_dismissing(0);
             return self.record(vec![Entry::Start(self.job.start.clone())]).await;
@@ -117,7 +118,7 @@ impl Run {
         let starts = steps.returns.starts();
         let own_topic = starts.iter().find(|start| start.topic == self.job.dead_letter_topic);
         self.job.start.dead_letter_ends = own_topic.map(|start| start.ends.clone()).unwrap_or_default();
-        self.job.start.tails = starts;
+        self.job.start.watch_starts = starts;
         // This must precede the entry. If the commit's response is lost, this run still knows that it started the replay.
         self.start_sending(steps);
         self.record(vec![Entry::Start(self.job.start.clone())]).await
@@ -127,7 +128,7 @@ impl Run {
     async fn restore(&mut self, replay: &ReplayHistory, may_resume: bool, cancel: bool) -> Result<(), RunError> {
         let rebuilt = self.rebuild_steps(replay).await;
         let Some(steps) = self.unless_cancelled(rebuilt, cancel)? else { return Ok(()) };
-        let predecessor = self.job.ownerships.previous_claim(self.job.place.dead_letter_topic);
+        let predecessor = self.job.ownerships.previous_claim(self.job.location.dead_letter_topic);
         // A running replay that another installation fenced continues, until `count_foreign_claim` stops it.
         let was_fenced_by_other_installation =
             self.phase.steps().is_some() && predecessor.as_ref().is_some_and(|claim| self.is_foreign(claim));
@@ -140,7 +141,7 @@ impl Run {
     }
 
     async fn rebuild_steps(&self, replay: &ReplayHistory) -> Result<ActiveSteps, RunError> {
-        sampler::check_topics(&self.job.place.admin, &self.job.topic_ids()).await?;
+        sampler::check_topics(&self.job.location.admin, &self.job.topic_ids()).await?;
         ActiveSteps::resume(&self.job, &self.account, replay).await
     }
 
@@ -162,12 +163,12 @@ impl Run {
     }
 
     fn start_sending(&mut self, steps: ActiveSteps) {
-        self.job.ownerships.register_replay(self.job.place.dead_letter_topic, &self.job.start.uid);
+        self.job.ownerships.register_replay(self.job.location.dead_letter_topic, &self.job.start.uid);
         self.phase.set_steps(steps);
     }
 
     fn start_dismissing(&mut self, next_entry: u32) {
-        let letters = Letters::of(&self.job, self.account.remaining());
+        let letters = DeadLetterReader::new(&self.job, self.account.remaining());
         self.phase = Phase::Dismissing(Box::new(ActiveDismissal { letters, next_entry }));
     }
 

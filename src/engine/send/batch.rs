@@ -1,9 +1,9 @@
 //! Builds a batch, the records of one transaction, before the transaction begins, and builds its ledger entries afterward.
 
-use super::dead_letters::{Found, Letters, LettersError, PendingLetter};
-use super::moves::{Moves, Sent};
-use super::route::{Limits, Route};
-use super::unsendable::{Unsendable, Why, offsets_of};
+use super::dead_letters::{DeadLetterReader, ParsedDeadLetter, PendingDeadLetter, ReadDeadLettersError};
+use super::moves::{MovesBuilder, SentRecord};
+use super::route::{LimitsByTopic, Route};
+use super::unsendable::{Unsendable, UnsendableReason, offsets_of};
 use crate::kafka::offset_set::{PartitionSets, by_partition};
 use crate::kafka::reader::{Fetched, Fetcher, ReadError};
 use crate::kafka::record::Record;
@@ -13,7 +13,7 @@ use crate::kafka::{Coordinates, TopicPartition};
 use crate::ledger::Move;
 use crate::scan::prepare::RecordBuilder;
 use crate::scan::resolve::{PayloadSource, SourceRecord, choose_payload, fingerprint};
-use crate::scan::selected::Letter;
+use crate::scan::selected::SelectedDeadLetter;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
@@ -25,35 +25,35 @@ const MAX_FETCH_BYTES: usize = 2 * MAX_BATCH_BYTES;
 const INITIAL_MESSAGE_BYTES: usize = 64 << 10;
 
 #[derive(Debug, thiserror::Error)]
-pub enum SliceError {
+pub enum BuildBatchError {
     #[error("cannot read the original records: {0}")]
     FetchOriginals(#[from] ReadError),
     #[error(transparent)]
-    ReadLetters(#[from] LettersError),
+    ReadDeadLetters(#[from] ReadDeadLettersError),
 }
 
 /// The routing rules and limits for building a batch.
 #[derive(Clone, Copy)]
 pub struct Routing<'r> {
     pub route: &'r Route,
-    pub limits: &'r Limits,
+    pub limits: &'r LimitsByTopic,
     /// The maximum number of records per target partition in one batch, if there is a limit.
-    pub most_in_partition: Option<usize>,
+    pub max_per_partition: Option<usize>,
 }
 
 /// Records ready to send, their dead letters in the same order, and the dead letters that cannot be sent.
 #[derive(Default)]
-pub struct Slice {
-    pub letters: Vec<Arc<Letter>>,
+pub struct Batch {
+    pub dead_letters: Vec<Arc<SelectedDeadLetter>>,
     pub records: Vec<Outgoing>,
     pub unsendable: Vec<Unsendable>,
     bytes: usize,
 }
 
-impl Slice {
+impl Batch {
     /// The number of dead letters, including unsendable ones.
     pub fn len(&self) -> usize {
-        self.letters.len() + self.unsendable.len()
+        self.dead_letters.len() + self.unsendable.len()
     }
 
     pub fn is_empty(&self) -> bool {
@@ -66,7 +66,9 @@ impl Slice {
 
     /// The offsets of the dead letters that are about to be sent.
     pub fn offsets(&self) -> PartitionSets {
-        by_partition::of(self.letters.iter().map(|dead_letter| (dead_letter.partition, dead_letter.offset)))
+        by_partition::from_pairs(
+            self.dead_letters.iter().map(|dead_letter| (dead_letter.partition, dead_letter.offset)),
+        )
     }
 
     /// How many more records fit, whichever partition they go to. Returns `None` once a partition is nearly full, because
@@ -80,19 +82,19 @@ impl Slice {
 }
 
 /// Builds batches from the remaining dead letters.
-pub struct SliceBuilder {
-    reader: Letters,
+pub struct BatchBuilder {
+    reader: DeadLetterReader,
     fetcher: Fetcher,
     /// The next batch, built while the previous one was in flight.
-    ahead: Option<Slice>,
+    ahead: Option<Batch>,
     /// The estimated size of a message, which errs on the high side.
     message_bytes: usize,
     /// The dead letters whose records a broker has rejected, and why.
-    rejected: BTreeMap<(i32, i64), Why>,
+    rejected: BTreeMap<(i32, i64), UnsendableReason>,
 }
 
-impl SliceBuilder {
-    pub fn new(settings: &Settings, letters: Letters) -> Self {
+impl BatchBuilder {
+    pub fn new(settings: &Settings, letters: DeadLetterReader) -> Self {
         Self {
             reader: letters,
             fetcher: Fetcher::new(settings),
@@ -103,28 +105,28 @@ impl SliceBuilder {
     }
 
     /// Starts over with the remaining dead letters.
-    pub fn restart(&mut self, settings: &Settings, letters: Letters) {
+    pub fn restart(&mut self, settings: &Settings, letters: DeadLetterReader) {
         self.reader = letters;
         self.ahead = None;
         self.fetcher.reopen(settings);
     }
 
-    pub async fn peek(&mut self, skip: usize, count: usize) -> Result<Vec<PendingLetter>, LettersError> {
+    pub async fn peek(&mut self, skip: usize, count: usize) -> Result<Vec<PendingDeadLetter>, ReadDeadLettersError> {
         self.reader.peek(skip, count).await
     }
 
     /// Reads ahead by at most one fetch. Returns false once `count` dead letters are buffered or none are left.
-    pub async fn read_towards(&mut self, count: usize) -> Result<bool, LettersError> {
-        self.reader.read_towards(count).await
+    pub async fn read_step(&mut self, count: usize) -> Result<bool, ReadDeadLettersError> {
+        self.reader.read_step(count).await
     }
 
     /// Marks the dead letter as unsendable from now on.
-    pub fn refuse(&mut self, dead_letter: &Letter, why: Why) {
+    pub fn mark_rejected(&mut self, dead_letter: &SelectedDeadLetter, why: UnsendableReason) {
         self.rejected.insert((dead_letter.partition, dead_letter.offset), why);
     }
 
     /// Returns the next batch, of at most `size` dead letters.
-    pub async fn next(&mut self, routing: Routing<'_>, size: usize) -> Result<Slice, SliceError> {
+    pub async fn next(&mut self, routing: Routing<'_>, size: usize) -> Result<Batch, BuildBatchError> {
         match self.ahead.take().filter(|batch| batch.len() <= size && !batch.is_empty()) {
             Some(batch) => Ok(batch),
             None => self.build(routing, 0, size).await,
@@ -132,13 +134,13 @@ impl SliceBuilder {
     }
 
     /// Builds the batch that follows the `current` dead letters in flight, and reads ahead for the batch after that.
-    pub async fn prepare(&mut self, routing: Routing<'_>, current: usize, size: usize) -> Result<(), SliceError> {
+    pub async fn prepare(&mut self, routing: Routing<'_>, current: usize, size: usize) -> Result<(), BuildBatchError> {
         self.ahead = Some(self.build(routing, current, size).await?);
         self.reader.read_ahead(current + 2 * size).await?;
         Ok(())
     }
 
-    pub fn put_back(&mut self, batch: Slice) {
+    pub fn put_back(&mut self, batch: Batch) {
         self.ahead = Some(batch);
     }
 
@@ -152,11 +154,11 @@ impl SliceBuilder {
     }
 
     /// Builds a batch in several fetches, because message sizes are only known once they have been read.
-    async fn build(&mut self, routing: Routing<'_>, skip: usize, size: usize) -> Result<Slice, SliceError> {
-        let mut batch = Slice::default();
+    async fn build(&mut self, routing: Routing<'_>, skip: usize, size: usize) -> Result<Batch, BuildBatchError> {
+        let mut batch = Batch::default();
         while batch.len() < size && batch.bytes < MAX_BATCH_BYTES {
             let fitting = (MAX_BATCH_BYTES - batch.bytes).div_ceil(self.message_bytes);
-            let Some(room) = routing.most_in_partition.map_or(Some(size), |max| batch.room(max)) else { break };
+            let Some(room) = routing.max_per_partition.map_or(Some(size), |max| batch.room(max)) else { break };
             let count = fitting.min(room).clamp(1, size - batch.len());
             let pending = self.reader.peek(skip + batch.len(), count).await?;
             if pending.is_empty() {
@@ -175,21 +177,27 @@ impl SliceBuilder {
         Ok(batch)
     }
 
-    fn add(&self, routing: Routing<'_>, pending: Vec<PendingLetter>, mut payloads: Payloads<'_>, batch: &mut Slice) {
+    fn add(
+        &self,
+        routing: Routing<'_>,
+        pending: Vec<PendingDeadLetter>,
+        mut payloads: Payloads<'_>,
+        batch: &mut Batch,
+    ) {
         let mut builder = RecordBuilder::new(&routing.route.provenance);
-        for PendingLetter { partition, offset, found } in pending {
+        for PendingDeadLetter { partition, offset, parsed: found } in pending {
             let parsed = match self.rejected.get(&(partition, offset)) {
                 Some(why) => Err(why.clone()),
                 None => found,
             };
             let built = parsed.and_then(|parsed| {
-                let record = build_record(routing, &mut builder, &parsed.letter, payloads.take(&parsed)?)?;
-                Ok((parsed.letter, record))
+                let record = build_record(routing, &mut builder, &parsed.dead_letter, payloads.take(&parsed)?)?;
+                Ok((parsed.dead_letter, record))
             });
             match built {
                 Ok((dead_letter, record)) => {
                     batch.bytes += record.size();
-                    batch.letters.push(dead_letter);
+                    batch.dead_letters.push(dead_letter);
                     batch.records.push(record);
                 }
                 Err(why) => batch.unsendable.push(Unsendable { partition, offset, why }),
@@ -199,10 +207,14 @@ impl SliceBuilder {
 
     /// Fetches the original records, then the embedded payloads of those that are gone or replaced. Returns `None` if several
     /// messages together are far larger than estimated.
-    async fn fetch<'r>(&self, route: &'r Route, pending: &[PendingLetter]) -> Result<Option<Payloads<'r>>, SliceError> {
+    async fn fetch<'r>(
+        &self,
+        route: &'r Route,
+        pending: &[PendingDeadLetter],
+    ) -> Result<Option<Payloads<'r>>, BuildBatchError> {
         let max = if pending.len() > 1 { MAX_FETCH_BYTES } else { usize::MAX };
-        let parsed = || pending.iter().filter_map(|pending| pending.found.as_ref().ok());
-        let sources = parsed().map(|parsed| &parsed.letter.source).filter(|source| route.knows_source(source));
+        let parsed = || pending.iter().filter_map(|pending| pending.parsed.as_ref().ok());
+        let sources = parsed().map(|parsed| &parsed.dead_letter.source).filter(|source| route.knows_source(source));
         let Some(originals) = self.fetcher.fetch_within(sources, max).await? else { return Ok(None) };
         let mut payloads = Payloads::new(originals, route);
         parsed().for_each(|dead_letter| payloads.resolve(dead_letter));
@@ -226,7 +238,7 @@ struct Payloads<'r> {
     /// The dead letters whose embedded payload is to be sent.
     needs_embedded: BTreeSet<Coordinates>,
     /// The dead letters without a usable payload, by partition and offset.
-    unavailable: BTreeMap<(i32, i64), Why>,
+    unavailable: BTreeMap<(i32, i64), UnsendableReason>,
     route: &'r Route,
 }
 
@@ -241,18 +253,18 @@ impl<'r> Payloads<'r> {
         }
     }
 
-    fn coordinates(&self, dead_letter: &Letter) -> Coordinates {
+    fn coordinates(&self, dead_letter: &SelectedDeadLetter) -> Coordinates {
         Coordinates::new(&self.route.provenance.dead_letter_topic, dead_letter.partition, dead_letter.offset)
     }
 
     /// Decides where the message comes from, by the same rule as the preview.
-    fn resolve(&mut self, parsed: &Found) {
-        let dead_letter = &parsed.letter;
+    fn resolve(&mut self, parsed: &ParsedDeadLetter) {
+        let dead_letter = &parsed.dead_letter;
         let source = match self.originals.get(&dead_letter.source) {
-            Some(record) => SourceRecord::Present(parsed.copy.is_some().then(|| fingerprint(record))),
+            Some(record) => SourceRecord::Present(parsed.embedded.is_some().then(|| fingerprint(record))),
             None => SourceRecord::Missing,
         };
-        match choose_payload(parsed.copy, source, self.route.is_replaced(dead_letter)).payload {
+        match choose_payload(parsed.embedded, source, self.route.is_replaced(dead_letter)).payload {
             PayloadSource::Original => {}
             PayloadSource::Embedded => {
                 self.needs_embedded.insert(self.coordinates(dead_letter));
@@ -260,38 +272,40 @@ impl<'r> Payloads<'r> {
             PayloadSource::Unavailable => {
                 let original = dead_letter.source.clone();
                 let why = match source {
-                    SourceRecord::Missing => Why::OriginalMissing { original },
-                    SourceRecord::Present(_) => Why::OriginalReplaced { original },
+                    SourceRecord::Missing => UnsendableReason::OriginalMissing { original },
+                    SourceRecord::Present(_) => UnsendableReason::OriginalReplaced { original },
                 };
                 self.unavailable.insert((dead_letter.partition, dead_letter.offset), why);
             }
         }
     }
 
-    fn take(&mut self, parsed: &Found) -> Result<Content, Why> {
-        let dead_letter = &parsed.letter;
+    fn take(&mut self, parsed: &ParsedDeadLetter) -> Result<Content, UnsendableReason> {
+        let dead_letter = &parsed.dead_letter;
         if let Some(why) = self.unavailable.remove(&(dead_letter.partition, dead_letter.offset)) {
             return Err(why);
         }
-        if let Some(expected) = parsed.copy {
+        if let Some(expected) = parsed.embedded {
             let at = self.coordinates(dead_letter);
             if self.needs_embedded.contains(&at) {
                 // The record must be the same dead letter that was read from this offset before.
                 let embedded = self.embedded.take(&at).filter(|record| fingerprint(record) == expected);
-                return embedded.map(Content::Embedded).ok_or(Why::LoseLetter);
+                return embedded.map(Content::Embedded).ok_or(UnsendableReason::DeadLetterDeleted);
             }
         }
         let original = self.originals.take(&dead_letter.source);
-        original.map(Content::Original).ok_or_else(|| Why::OriginalMissing { original: dead_letter.source.clone() })
+        original
+            .map(Content::Original)
+            .ok_or_else(|| UnsendableReason::OriginalMissing { original: dead_letter.source.clone() })
     }
 }
 
 fn build_record(
     routing: Routing<'_>,
     builder: &mut RecordBuilder<'_>,
-    dead_letter: &Letter,
+    dead_letter: &SelectedDeadLetter,
     content: Content,
-) -> Result<Outgoing, Why> {
+) -> Result<Outgoing, UnsendableReason> {
     let (Content::Original(record) | Content::Embedded(record)) = &content;
     let to = routing.route.choose(dead_letter, record.key.as_deref())?;
     let codec = record.codec;
@@ -304,22 +318,22 @@ fn build_record(
 }
 
 /// The dead letters of a batch that was cut short that were not acknowledged.
-pub fn unsent(letters: &[Arc<Letter>], acknowledged: &[Acknowledged]) -> PartitionSets {
-    let mut sent = acknowledged.iter().map(|ack| ack.place).peekable();
+pub fn unsent(letters: &[Arc<SelectedDeadLetter>], acknowledged: &[Acknowledged]) -> PartitionSets {
+    let mut sent = acknowledged.iter().map(|ack| ack.index).peekable();
     let unsent = letters.iter().enumerate().filter(|(index, _)| sent.next_if_eq(index).is_none());
-    by_partition::of(unsent.map(|(_, dead_letter)| (dead_letter.partition, dead_letter.offset)))
+    by_partition::from_pairs(unsent.map(|(_, dead_letter)| (dead_letter.partition, dead_letter.offset)))
 }
 
 /// Builds the ledger entries of a batch: which dead letters were acknowledged, and at which target offsets.
-pub fn moves(route: &Route, letters: &[Arc<Letter>], acknowledged: &[Acknowledged]) -> Vec<Move> {
-    let mut moves = Moves::new(route.topic_ids());
+pub fn moves(route: &Route, letters: &[Arc<SelectedDeadLetter>], acknowledged: &[Acknowledged]) -> Vec<Move> {
+    let mut moves = MovesBuilder::new(route.topic_ids());
     for acknowledged in acknowledged {
-        let dead_letter = &letters[acknowledged.place];
-        moves.add(Sent {
+        let dead_letter = &letters[acknowledged.index];
+        moves.add(SentRecord {
             letter_partition: dead_letter.partition,
             letter_offset: dead_letter.offset,
             source: &dead_letter.source,
-            to: &acknowledged.to,
+            target: &acknowledged.to,
             offset: acknowledged.offset,
             attempt: dead_letter.attempt,
         });
@@ -342,8 +356,8 @@ mod tests {
         Record { partition: 0, offset: 7, timestamp: -1, key: None, value, headers: Default::default(), codec: None }
     }
 
-    fn parsed(embedded: Option<&str>) -> Found {
-        let dead_letter = Letter {
+    fn parsed(embedded: Option<&str>) -> ParsedDeadLetter {
+        let dead_letter = SelectedDeadLetter {
             partition: 1,
             offset: 9,
             timestamp: 100_000,
@@ -351,10 +365,13 @@ mod tests {
             cause: Cause::Rejected,
             deliveries: None,
             attempt: 1,
-            has_copy: embedded.is_some(),
+            has_embedded_payload: embedded.is_some(),
             error_headers: Default::default(),
         };
-        Found { letter: Arc::new(dead_letter), copy: embedded.map(|value| fingerprint(&record(value))) }
+        ParsedDeadLetter {
+            dead_letter: Arc::new(dead_letter),
+            embedded: embedded.map(|value| fingerprint(&record(value))),
+        }
     }
 
     /// Returns what is sent (`O` for the original, `C` for the embedded payload) or why nothing is. `reread` is the value
@@ -373,9 +390,9 @@ mod tests {
         match payloads.take(&parsed) {
             Ok(Content::Original(_)) => "O".into(),
             Ok(Content::Embedded(_)) => "C".into(),
-            Err(Why::OriginalMissing { .. }) => "missing".into(),
-            Err(Why::OriginalReplaced { .. }) => "other".into(),
-            Err(Why::LoseLetter) => "lost".into(),
+            Err(UnsendableReason::OriginalMissing { .. }) => "missing".into(),
+            Err(UnsendableReason::OriginalReplaced { .. }) => "other".into(),
+            Err(UnsendableReason::DeadLetterDeleted) => "lost".into(),
             Err(other) => other.to_string(),
         }
     }

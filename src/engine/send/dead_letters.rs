@@ -1,54 +1,54 @@
 //! Rereads the selected dead letters in the order in which they are sent, oldest first. Only their offsets stay in memory
 //! for the whole replay.
 
-use super::unsendable::Why;
+use super::unsendable::UnsendableReason;
 use crate::engine::Job;
-use crate::kafka::admin::{Admin, AdminError, OffsetSpec, Refusal, TopicLookup};
+use crate::kafka::admin::{Admin, AdminError, BrokerError, OffsetSpec, TopicLookup};
 use crate::kafka::offset_set::{OffsetSet, PartitionSets, by_partition};
 use crate::kafka::reader::{Order, ReadError, Reader};
 use crate::kafka::record::{Header, HeadersWriter, Record};
 use crate::kafka::settings::Settings;
 use crate::kafka::{Isolation, Span, TopicId, TopicPartition};
-use crate::ledger::Replayed;
-use crate::scan::format::{self, MOST_CONTEXT};
+use crate::ledger::ReplayIndex;
+use crate::scan::format::{self, MAX_CONTEXT_BYTES};
 use crate::scan::prepare::context_headers;
 use crate::scan::resolve::{Fingerprint, fingerprint};
-use crate::scan::selected::Letter;
+use crate::scan::selected::SelectedDeadLetter;
 use std::collections::{BTreeSet, VecDeque};
 use std::sync::Arc;
 
 #[derive(Debug, thiserror::Error)]
-pub enum LettersError {
+pub enum ReadDeadLettersError {
     #[error("cannot read the dead-letter topic: {0}")]
     ReadTopic(#[from] ReadError),
     #[error("cannot look up the dead-letter topic: {0}")]
-    AskKafka(#[from] AdminError),
-    #[error("cannot read the start offset of {partition}: {refusal}")]
-    ReadStart { partition: TopicPartition, refusal: Refusal },
+    Admin(#[from] AdminError),
+    #[error("cannot read the start offset of {partition}: {broker_error}")]
+    ReadStart { partition: TopicPartition, broker_error: BrokerError },
     #[error("topic {topic} was deleted or recreated since the replay was previewed")]
-    LoseTopic { topic: String },
+    TopicGone { topic: String },
     #[error("cannot describe topic {topic}: grant Describe on it")]
-    SeeTopic { topic: String },
+    DescribeDenied { topic: String },
 }
 
 /// A selected dead letter that has not been sent or skipped yet.
 #[derive(Clone, Debug)]
-pub struct PendingLetter {
+pub struct PendingDeadLetter {
     pub partition: i32,
     pub offset: i64,
     /// The parsed dead letter, or why it is no longer usable.
-    pub found: Result<Found, Why>,
+    pub parsed: Result<ParsedDeadLetter, UnsendableReason>,
 }
 
 #[derive(Clone, Debug)]
-pub struct Found {
-    pub letter: Arc<Letter>,
+pub struct ParsedDeadLetter {
+    pub dead_letter: Arc<SelectedDeadLetter>,
     /// The fingerprint of the embedded payload, if there is one.
-    pub copy: Option<Fingerprint>,
+    pub embedded: Option<Fingerprint>,
 }
 
 /// Yields the selected dead letters in order, a few at a time.
-pub struct Letters {
+pub struct DeadLetterReader {
     admin: Admin,
     settings: Settings,
     topic: String,
@@ -61,28 +61,28 @@ pub struct Letters {
     unread: PartitionSets,
     /// The offsets that are no longer in the log.
     lost: PartitionSets,
-    index: Replayed,
+    index: ReplayIndex,
     /// The dead letters whose source topic was recreated. Their coordinates may now hold other replayed records.
     replaced: PartitionSets,
     /// `None` unless context headers are forwarded.
     error_headers: Option<HeadersWriter>,
-    buffered: VecDeque<PendingLetter>,
+    buffered: VecDeque<PendingDeadLetter>,
 }
 
-impl Letters {
+impl DeadLetterReader {
     /// `unread` holds the dead-letter offsets that remain to be sent.
-    pub fn of(job: &Job, mut unread: PartitionSets) -> Self {
+    pub fn new(job: &Job, mut unread: PartitionSets) -> Self {
         unread.retain(|_, set| !set.is_empty());
         Self {
-            admin: job.place.admin.clone(),
-            settings: job.place.settings.clone(),
+            admin: job.location.admin.clone(),
+            settings: job.location.settings.clone(),
             topic: job.dead_letter_topic.clone(),
-            id: job.place.dead_letter_topic,
+            id: job.location.dead_letter_topic,
             reader: None,
             was_out_of_range: false,
             unread,
             lost: PartitionSets::new(),
-            index: job.index.clone(),
+            index: job.replayed.clone(),
             replaced: job.route.replaced.clone(),
             error_headers: job.route.keep_error_headers.then(HeadersWriter::default),
             buffered: VecDeque::new(),
@@ -90,25 +90,29 @@ impl Letters {
     }
 
     /// Returns up to `count` dead letters after the first `skip`. Cancel-safe: whatever was read stays buffered.
-    pub async fn peek(&mut self, skip: usize, count: usize) -> Result<Vec<PendingLetter>, LettersError> {
+    pub async fn peek(&mut self, skip: usize, count: usize) -> Result<Vec<PendingDeadLetter>, ReadDeadLettersError> {
         self.read_ahead(skip + count).await?;
         Ok(self.buffered.iter().skip(skip).take(count).cloned().collect())
     }
 
     /// Reads until `count` dead letters are buffered or none are left.
-    pub async fn read_ahead(&mut self, count: usize) -> Result<(), LettersError> {
-        while self.read_towards(count).await? {}
+    pub async fn read_ahead(&mut self, count: usize) -> Result<(), ReadDeadLettersError> {
+        while self.read_step(count).await? {}
         Ok(())
     }
 
     /// Does one step of [`Self::read_ahead`], with at most one fetch, because millions of unselected records may come first.
     /// Returns false once there is nothing more to read.
-    pub async fn read_towards(&mut self, count: usize) -> Result<bool, LettersError> {
+    pub async fn read_step(&mut self, count: usize) -> Result<bool, ReadDeadLettersError> {
         if self.buffered.len() >= count {
             return Ok(false);
         }
         if let Some((partition, offset)) = self.next_lost() {
-            self.buffered.push_back(PendingLetter { partition, offset, found: Err(Why::LoseLetter) });
+            self.buffered.push_back(PendingDeadLetter {
+                partition,
+                offset,
+                parsed: Err(UnsendableReason::DeadLetterDeleted),
+            });
         } else if self.unread.is_empty() {
             return Ok(false);
         } else {
@@ -131,13 +135,14 @@ impl Letters {
 
     /// Removes the first `count` buffered dead letters, except for those in `unsent`, which come next.
     pub fn take_except(&mut self, count: usize, unsent: &PartitionSets) {
-        let stays =
-            |pending: &PendingLetter| unsent.get(&pending.partition).is_some_and(|set| set.contains(pending.offset));
+        let stays = |pending: &PendingDeadLetter| {
+            unsent.get(&pending.partition).is_some_and(|set| set.contains(pending.offset))
+        };
         let staying: Vec<_> = self.buffered.drain(..count.min(self.buffered.len())).filter(stays).collect();
         staying.into_iter().rev().for_each(|pending| self.buffered.push_front(pending));
     }
 
-    async fn fetch_next(&mut self) -> Result<(), LettersError> {
+    async fn fetch_next(&mut self) -> Result<(), ReadDeadLettersError> {
         let Some(reader) = &mut self.reader else { return self.open().await };
         match reader.next_batch().await {
             Some(Ok(records)) => {
@@ -146,7 +151,7 @@ impl Letters {
             }
             // Retention probably overtook the reader, and reopening finds out what is gone. A second failure means that the offset
             // is past the log end, because a leader lags briefly or the log was truncated, and is reported.
-            Some(Err(ReadError::FindOffset { .. })) if !std::mem::replace(&mut self.was_out_of_range, true) => {
+            Some(Err(ReadError::OffsetOutOfRange { .. })) if !std::mem::replace(&mut self.was_out_of_range, true) => {
                 self.reader = None
             }
             Some(Err(error)) => {
@@ -161,11 +166,12 @@ impl Letters {
     }
 
     /// Opens a reader for the unread offsets. Those below the log start offset are lost.
-    async fn open(&mut self) -> Result<(), LettersError> {
+    async fn open(&mut self) -> Result<(), ReadDeadLettersError> {
         let partitions = self.check_topic().await?;
         let starts = self.admin.offsets(&partitions, OffsetSpec::Earliest, Isolation::ReadUncommitted).await?;
         for (at, start) in starts {
-            let start = start.map_err(|refusal| LettersError::ReadStart { partition: at.clone(), refusal })?;
+            let start = start
+                .map_err(|broker_error| ReadDeadLettersError::ReadStart { partition: at.clone(), broker_error })?;
             let Some(unread) = self.unread.get_mut(&at.partition) else { continue };
             let lost = unread.within(0, start);
             unread.subtract(&lost);
@@ -179,15 +185,15 @@ impl Letters {
     }
 
     /// Returns the partitions to read. Fails if the topic ID has changed, because the offsets then hold other records.
-    async fn check_topic(&self) -> Result<BTreeSet<TopicPartition>, LettersError> {
+    async fn check_topic(&self) -> Result<BTreeSet<TopicPartition>, ReadDeadLettersError> {
         let lookup = self.admin.topics(&BTreeSet::from([self.topic.clone()])).await?.remove(&self.topic);
         match lookup {
             Some(TopicLookup::Found(topic)) if topic.id == self.id => {
                 let unread = topic.partitions.iter().filter(|partition| self.unread.contains_key(&partition.id));
                 Ok(unread.map(|partition| TopicPartition::new(&self.topic, partition.id)).collect())
             }
-            Some(TopicLookup::NotAuthorized) => Err(LettersError::SeeTopic { topic: self.topic.clone() }),
-            _ => Err(LettersError::LoseTopic { topic: self.topic.clone() }),
+            Some(TopicLookup::NotAuthorized) => Err(ReadDeadLettersError::DescribeDenied { topic: self.topic.clone() }),
+            _ => Err(ReadDeadLettersError::TopicGone { topic: self.topic.clone() }),
         }
     }
 
@@ -195,7 +201,7 @@ impl Letters {
         let Record { partition, offset, .. } = record;
         if self.mark_read(partition, offset) {
             let found = self.parse(record);
-            self.buffered.push_back(PendingLetter { partition, offset, found });
+            self.buffered.push_back(PendingDeadLetter { partition, offset, parsed: found });
         }
     }
 
@@ -208,22 +214,22 @@ impl Letters {
         was_unread
     }
 
-    fn parse(&mut self, record: Record) -> Result<Found, Why> {
-        let letter = format::read(&record).map_err(Why::InvalidDeadLetter)?;
-        let copy = letter.has_copy.then(|| fingerprint(&record));
+    fn parse(&mut self, record: Record) -> Result<ParsedDeadLetter, UnsendableReason> {
+        let letter = format::parse(&record).map_err(UnsendableReason::InvalidDeadLetter)?;
+        let copy = letter.has_payload.then(|| fingerprint(&record));
         let is_replaced = by_partition::contains(&self.replaced, letter.partition, letter.offset);
         let attempt = if is_replaced { 1 } else { self.index.attempt_of(&letter.source) + 1 };
-        let mut letter = Letter::new(letter, attempt);
+        let mut letter = SelectedDeadLetter::new(letter, attempt);
         if let Some(writer) = &mut self.error_headers {
-            if record.framed_size() > MOST_CONTEXT
-                && context_headers(&record).map(Header::framed_size).sum::<usize>() > MOST_CONTEXT
+            if record.framed_size() > MAX_CONTEXT_BYTES
+                && context_headers(&record).map(Header::framed_size).sum::<usize>() > MAX_CONTEXT_BYTES
             {
-                return Err(Why::ContextTooLarge);
+                return Err(UnsendableReason::ContextTooLarge);
             }
             context_headers(&record).for_each(|header| writer.push(header));
             letter.error_headers = writer.take();
         }
-        Ok(Found { letter: Arc::new(letter), copy })
+        Ok(ParsedDeadLetter { dead_letter: Arc::new(letter), embedded: copy })
     }
 }
 
@@ -237,9 +243,9 @@ mod tests {
     use crate::scan::samples;
     use std::collections::BTreeMap;
 
-    fn reader() -> Letters {
+    fn reader() -> DeadLetterReader {
         let settings = Settings::plaintext("nowhere:9092");
-        Letters {
+        DeadLetterReader {
             admin: Admin::connect(&settings),
             settings,
             topic: "dlq.orders".into(),
@@ -249,7 +255,7 @@ mod tests {
             unread: PartitionSets::new(),
             lost: PartitionSets::new(),
             index: samples::sent_to(7).index_of_current("orders", None, &BTreeMap::new()),
-            replaced: by_partition::of([(0, 1)]),
+            replaced: by_partition::from_pairs([(0, 1)]),
             error_headers: None,
             buffered: VecDeque::new(),
         }
@@ -262,7 +268,7 @@ mod tests {
         for (offset, attempt) in [(1, 1), (2, 2)] {
             let headers = context.iter().map(|(key, value)| Header::new(key, Some(value.as_bytes()))).collect();
             let record = Record { partition: 0, offset, timestamp: 0, key: None, value: None, headers, codec: None };
-            assert_eq!(reader().parse(record).expect("a dead letter").letter.attempt, attempt);
+            assert_eq!(reader().parse(record).expect("a dead letter").dead_letter.attempt, attempt);
         }
     }
 }

@@ -20,14 +20,14 @@ impl Run {
         let _operation = self.progress.begin_operation("reading the dead letters and the target's offsets");
         let Some(steps) = self.phase.steps_mut() else { return Ok((Intent::default(), 0)) };
         let count = at_most.min(MAX_INTENT_SIZE) as usize;
-        while steps.builder.read_towards(skip + count).await? {
+        while steps.builder.read_step(skip + count).await? {
             self.progress.note_response();
         }
         let pending = steps.builder.peek(skip, count).await?;
-        let readable = pending.iter().filter_map(|pending| pending.found.as_ref().ok());
+        let readable = pending.iter().filter_map(|pending| pending.parsed.as_ref().ok());
         // A message without a target is reported as unsendable later, when its batch is built.
         let candidates: BTreeSet<_> =
-            readable.filter_map(|read| self.job.route.candidates(&read.letter).ok()).flatten().collect();
+            readable.filter_map(|read| self.job.route.candidates(&read.dead_letter).ok()).flatten().collect();
         let partitions: BTreeSet<TopicPartition> = candidates.into_iter().map(|at| TopicPartition::clone(at)).collect();
         // When pipelining, an end offset from the previous batch is still a lower bound. Otherwise it is fetched again.
         let is_cached = |partition: &&TopicPartition| {
@@ -55,10 +55,13 @@ impl Run {
         };
         let (step, size) = steps.canary.step().map_or((0, 0), |step| (step.number, step.size));
         let uid = self.job.start.uid.clone();
-        let letters = by_partition::of(pending.iter().map(|pending| (pending.partition, pending.offset)));
+        let letters = by_partition::from_pairs(pending.iter().map(|pending| (pending.partition, pending.offset)));
         let targets = partitions.into_iter().map(target).collect();
         let (settled, disturbed) = steps.checkpoint();
-        Ok((Intent { uid, step, size, letters, targets, settled, disturbed, at: now() }, pending.len() as u64))
+        Ok((
+            Intent { uid, step, size, dlq_offsets: letters, targets, settled, invalidation: disturbed, at: now() },
+            pending.len() as u64,
+        ))
     }
 
     /// If the current batch uses up the recorded intent, builds the next one to commit with it. At high rates there is no time

@@ -6,11 +6,11 @@ use crate::ledger::Move;
 use std::collections::BTreeMap;
 
 /// One message that was sent to a target, or found there during recovery.
-pub struct Sent<'a> {
+pub struct SentRecord<'a> {
     pub letter_partition: i32,
     pub letter_offset: i64,
     pub source: &'a Coordinates,
-    pub to: &'a TopicPartition,
+    pub target: &'a TopicPartition,
     /// The offset on the target.
     pub offset: i64,
     pub attempt: u32,
@@ -18,8 +18,8 @@ pub struct Sent<'a> {
 
 /// Builds `Move`s. Within a move, records are sent in ascending order of their dead-letter offsets, so the nth dead-letter
 /// offset pairs with the nth target offset.
-pub struct Moves<'a> {
-    ids: Ids<'a>,
+pub struct MovesBuilder<'a> {
+    ids: TopicIds<'a>,
     /// Interned topic names. Keys hold an index into this list, because comparing names for every message is slow.
     topics: Vec<&'a str>,
     moves: BTreeMap<MoveKey, Move>,
@@ -30,38 +30,38 @@ type MoveKey = (i32, (usize, i32, TopicId), (usize, i32), u32);
 
 /// Resolves topic names to the topic IDs that the replay was started with.
 #[derive(Clone, Copy)]
-pub struct Ids<'a> {
+pub struct TopicIds<'a> {
     /// The IDs of the source and target topics. A deleted topic has no entry and resolves to the nil ID.
     pub topics: &'a BTreeMap<String, TopicId>,
     /// The dead letters whose source topic has been recreated since they were written.
-    pub replaced: &'a PartitionSets,
+    pub source_recreated: &'a PartitionSets,
 }
 
-impl Ids<'_> {
+impl TopicIds<'_> {
     fn topic_id(&self, topic: &str) -> TopicId {
         self.topics.get(topic).copied().unwrap_or_default()
     }
 
     /// The ID of a dead letter's source topic, or the nil ID if that topic has been recreated since.
     pub fn source_id(&self, topic: &str, letter_partition: i32, letter_offset: i64) -> TopicId {
-        let is_recreated = by_partition::contains(self.replaced, letter_partition, letter_offset);
+        let is_recreated = by_partition::contains(self.source_recreated, letter_partition, letter_offset);
         if is_recreated { TopicId::nil() } else { self.topic_id(topic) }
     }
 }
 
-impl<'a> Moves<'a> {
-    pub fn new(ids: Ids<'a>) -> Self {
+impl<'a> MovesBuilder<'a> {
+    pub fn new(ids: TopicIds<'a>) -> Self {
         Self { ids, topics: Vec::new(), moves: BTreeMap::new() }
     }
 
-    pub fn add(&mut self, sent: Sent<'a>) {
-        let Sent { letter_partition, letter_offset, source, to, offset, attempt } = sent;
+    pub fn add(&mut self, sent: SentRecord<'a>) {
+        let SentRecord { letter_partition, letter_offset, source, target: to, offset, attempt } = sent;
         let source_id = self.ids.source_id(&source.topic, letter_partition, letter_offset);
         let from = (self.intern(&source.topic), source.partition, source_id);
         let key = (letter_partition, from, (self.intern(&to.topic), to.partition), attempt);
         let moved = self.moves.entry(key).or_insert_with(|| Move {
-            letter_partition,
-            letters: OffsetSet::default(),
+            dlq_partition: letter_partition,
+            dlq_offsets: OffsetSet::default(),
             source: source.topic_partition(),
             source_id,
             source_offsets: OffsetSet::default(),
@@ -70,7 +70,7 @@ impl<'a> Moves<'a> {
             target_offsets: OffsetSet::default(),
             attempt,
         });
-        moved.letters.insert(letter_offset);
+        moved.dlq_offsets.insert(letter_offset);
         moved.source_offsets.insert(source.offset);
         moved.target_offsets.insert(offset);
     }

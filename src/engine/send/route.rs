@@ -1,6 +1,6 @@
 //! Chooses the target partition of each message, and holds the limits of the target topics.
 
-use super::moves::Ids;
+use super::moves::TopicIds;
 use crate::api::Partitioning;
 use crate::kafka::admin::{Admin, AdminError};
 use crate::kafka::offset_set::{PartitionSets, by_partition};
@@ -9,13 +9,13 @@ use crate::kafka::record::Codec;
 use crate::kafka::sender::Outgoing;
 use crate::kafka::{Coordinates, TopicId, TopicPartition};
 use crate::scan::prepare::{LimitViolation, Provenance, TargetLimits};
-use crate::scan::selected::Letter;
+use crate::scan::selected::SelectedDeadLetter;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("topic {topic} is not among the topics that were previewed")]
-pub struct FindTargetError {
+pub struct UnknownTargetError {
     topic: String,
 }
 
@@ -40,18 +40,22 @@ pub struct Route {
 }
 
 impl Route {
-    pub fn topic_ids(&self) -> Ids<'_> {
-        Ids { topics: &self.ids, replaced: &self.replaced }
+    pub fn topic_ids(&self) -> TopicIds<'_> {
+        TopicIds { topics: &self.ids, source_recreated: &self.replaced }
     }
 
     /// Whether the dead letter's source coordinates no longer refer to its message.
-    pub fn is_replaced(&self, dead_letter: &Letter) -> bool {
+    pub fn is_replaced(&self, dead_letter: &SelectedDeadLetter) -> bool {
         by_partition::contains(&self.replaced, dead_letter.partition, dead_letter.offset)
     }
 
     /// Chooses the target partition. A message without a key that cannot keep its partition number goes to that number modulo
     /// the partition count, so that messages that shared a partition still share one.
-    pub fn choose(&self, dead_letter: &Letter, key: Option<&[u8]>) -> Result<Arc<TopicPartition>, FindTargetError> {
+    pub fn choose(
+        &self,
+        dead_letter: &SelectedDeadLetter,
+        key: Option<&[u8]>,
+    ) -> Result<Arc<TopicPartition>, UnknownTargetError> {
         let partitions = self.target(dead_letter)?;
         let original = dead_letter.source.partition;
         let count = partitions.len() as i32;
@@ -66,7 +70,7 @@ impl Route {
     }
 
     /// Every partition that the message may go to, for use before its key is known.
-    pub fn candidates(&self, dead_letter: &Letter) -> Result<&[Arc<TopicPartition>], FindTargetError> {
+    pub fn candidates(&self, dead_letter: &SelectedDeadLetter) -> Result<&[Arc<TopicPartition>], UnknownTargetError> {
         let partitions = self.target(dead_letter)?;
         let original = dead_letter.source.partition;
         let keeps_number = self.keeps_number(original, partitions.len() as i32);
@@ -77,10 +81,10 @@ impl Route {
         self.partitioning == Partitioning::Source && original < partition_count
     }
 
-    fn target(&self, dead_letter: &Letter) -> Result<&[Arc<TopicPartition>], FindTargetError> {
+    fn target(&self, dead_letter: &SelectedDeadLetter) -> Result<&[Arc<TopicPartition>], UnknownTargetError> {
         let topic = self.target.as_ref().unwrap_or(&dead_letter.source.topic);
         let partitions = self.partitions.get(topic);
-        if partitions.is_empty() { Err(FindTargetError { topic: topic.clone() }) } else { Ok(partitions) }
+        if partitions.is_empty() { Err(UnknownTargetError { topic: topic.clone() }) } else { Ok(partitions) }
     }
 
     /// Whether the source partition existed when the replay started. A forged dead letter may name any partition.
@@ -111,17 +115,17 @@ impl TargetPartitions {
 
 /// The limits of the target topics, by name.
 #[derive(Clone, Debug, Default)]
-pub struct Limits(BTreeMap<String, TargetLimits>);
+pub struct LimitsByTopic(BTreeMap<String, TargetLimits>);
 
 /// Kafka's default `max.message.bytes`, used if a topic's own setting cannot be read.
-pub const BATCH_BYTES: usize = 1_048_588;
+pub const DEFAULT_MAX_MESSAGE_BYTES: usize = 1_048_588;
 
-impl Limits {
-    pub async fn ask(admin: &Admin, topics: &BTreeSet<String>) -> Result<Self, AdminError> {
+impl LimitsByTopic {
+    pub async fn fetch(admin: &Admin, topics: &BTreeSet<String>) -> Result<Self, AdminError> {
         let mut limits = BTreeMap::new();
         for (topic, configs) in admin.topic_configs(topics).await? {
             if let Ok(configs) = configs {
-                limits.insert(topic, TargetLimits::new(&configs, BATCH_BYTES));
+                limits.insert(topic, TargetLimits::new(&configs, DEFAULT_MAX_MESSAGE_BYTES));
             }
         }
         Ok(Self(limits))
@@ -129,7 +133,7 @@ impl Limits {
 
     /// The size of the largest record batch that every target accepts.
     pub fn smallest(&self) -> usize {
-        self.0.values().map(|limits| limits.max_batch_bytes).min().unwrap_or(BATCH_BYTES)
+        self.0.values().map(|limits| limits.max_batch_bytes).min().unwrap_or(DEFAULT_MAX_MESSAGE_BYTES)
     }
 
     /// Fits the record to its target's limits. If those are unknown, the broker decides.
@@ -166,8 +170,8 @@ mod tests {
     use super::*;
     use crate::ledger::dead_letter::Cause;
 
-    fn dead_letter(partition: i32) -> Letter {
-        Letter {
+    fn dead_letter(partition: i32) -> SelectedDeadLetter {
+        SelectedDeadLetter {
             partition: 0,
             offset: 0,
             timestamp: 0,
@@ -175,7 +179,7 @@ mod tests {
             cause: Cause::Rejected,
             deliveries: None,
             attempt: 1,
-            has_copy: false,
+            has_embedded_payload: false,
             error_headers: Default::default(),
         }
     }
@@ -221,7 +225,7 @@ mod tests {
     #[test]
     fn limits_apply_only_to_their_topic() {
         let small = TargetLimits { max_batch_bytes: 100, requires_key: true, keeps_compression: true };
-        let limits = Limits(BTreeMap::from([("small".into(), small)]));
+        let limits = LimitsByTopic(BTreeMap::from([("small".into(), small)]));
         let fit = |topic: &str, bytes| {
             let record = Outgoing::new(Arc::new(TopicPartition::new(topic, 0)), None, Some(vec![0; bytes].into()));
             limits.fit(record, None).map(drop)

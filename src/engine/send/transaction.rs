@@ -1,22 +1,22 @@
 //! Commits one batch and its ledger entry in a single transaction. This is the only place where messages are replayed.
 
-use super::batch::{self, Slice};
-use super::unsendable::{Unsendable, Why};
+use super::batch::{self, Batch};
+use super::unsendable::{Unsendable, UnsendableReason};
 use super::{PIPELINE_RATE, rate, routing};
 use crate::engine::accounting::target_offsets;
 use crate::engine::canary::Action;
-use crate::engine::ownership::claim::OwnError;
+use crate::engine::ownership::claim::OwnershipError;
 use crate::engine::settle::sampler::{self, WatchError};
 use crate::engine::steps::{ActiveSteps, RecordedState};
 use crate::engine::{Requests, Run, RunError};
 use crate::kafka::TopicPartition;
 use crate::kafka::admin::TopicLookup;
 use crate::kafka::offset_set::{PartitionSets, by_partition};
-use crate::kafka::sender::{Acknowledged, Refused, SendError};
+use crate::kafka::sender::{Acknowledged, Rejection, SendError};
 use crate::ledger::{Entry, Intent, Move, Outcome};
 use crate::runtime::plural::counted;
 use crate::runtime::{Millis, now};
-use crate::scan::selected::Letter;
+use crate::scan::selected::SelectedDeadLetter;
 use std::collections::BTreeSet;
 use std::sync::{Arc, OnceLock};
 
@@ -25,20 +25,20 @@ impl Run {
     /// `intent` is the next intent for them, if one was built.
     pub(super) async fn send_batch(
         &mut self,
-        batch: Slice,
+        batch: Batch,
         remaining: u64,
         intent: Option<(Intent, u64)>,
         requests: Requests,
     ) -> Result<(), RunError> {
         let handled = batch.len();
         self.account.in_doubt = batch.offsets();
-        self.publish_action(&Action::Send { at_most: batch.letters.len() as u64 });
+        self.publish_action(&Action::Send { at_most: batch.dead_letters.len() as u64 });
         let (Some(steps), Some(owner)) = (self.phase.steps_mut(), self.owner.take()) else { return Ok(()) };
         let started = steps.clock.now();
         let number = steps.next_batch;
         let skipped = batch.skipped();
         steps.rate_limiter.begin(handled as u64);
-        let Slice { letters, records, .. } = batch;
+        let Batch { dead_letters: letters, records, .. } = batch;
         let uid = self.job.start.uid.clone();
         let step = steps.canary.step().map_or(0, |step| step.number);
         let route = self.job.route.clone();
@@ -49,7 +49,7 @@ impl Run {
         let shared = committed_moves.clone();
         let entries = move |acknowledged: &[Acknowledged]| {
             let moves = shared.get_or_init(|| batch::moves(&route, &sent, acknowledged)).clone();
-            let outcome = Outcome { uid, step, slice: number, moves, skipped: left_out, at: now() };
+            let outcome = Outcome { uid, step, batch: number, moves, skipped: left_out, at: now() };
             let mut entries = vec![Entry::Outcome(outcome)];
             // The unsent part of a truncated batch still needs the previous intent, so that intent must not be replaced.
             if acknowledged.len() == sent.len() {
@@ -94,7 +94,7 @@ impl Run {
         }
         self.account.add_skipped(skipped);
         let Some(steps) = self.phase.steps_mut() else { return };
-        let sent = moves.iter().map(|moved| moved.letters.len()).sum();
+        let sent = moves.iter().map(|moved| moved.dlq_offsets.len()).sum();
         steps.intended -= handled.min(steps.intended);
         steps.send_singly -= handled.min(steps.send_singly);
         steps.next_batch += 1;
@@ -103,27 +103,29 @@ impl Run {
             steps.advance_end_offset(&partition, offsets.last());
             steps.watched.add(partition, offsets);
         }
-        steps.canary.record_slice(sent, handled - sent.min(handled), steps.clock.now());
+        steps.canary.record_batch(sent, handled - sent.min(handled), steps.clock.now());
     }
 
     /// Handles a failed send. A broker's rejection of a record is permanent, but may not identify the record. In that case the
     /// messages are retried one per batch if unsendable messages may be skipped; otherwise sending stops.
-    fn handle_send_error(&mut self, error: OwnError, letters: &[Arc<Letter>]) -> RunError {
-        let OwnError::Send(send_error @ SendError::Refuse { index, target, refusal }) = &error else {
+    fn handle_send_error(&mut self, error: OwnershipError, letters: &[Arc<SelectedDeadLetter>]) -> RunError {
+        let OwnershipError::Send(send_error @ SendError::Rejected { index, target, broker_error }) = &error else {
             return error.into();
         };
-        if send_error.refusal() != Some(Refused::Record) || target.topic == self.job.place.ledger.topic {
+        if send_error.rejection() != Some(Rejection::Record) || target.topic == self.job.location.ledger.topic {
             return error.into();
         }
         let Some(letter) = letters.get(*index) else { return error.into() };
         let target = target.clone();
-        let reason = refusal.to_string();
+        let reason = broker_error.to_string();
         let Some(steps) = self.phase.steps_mut() else { return RunError::RecordRejected };
-        match (letters.len(), self.job.skip) {
-            (1, true) => steps.builder.refuse(letter, Why::BeRefused { target, reason }),
-            (1, false) => steps.suspects = suspects(letters, Why::BeRefused { target, reason }),
+        match (letters.len(), self.job.skip_unsendable) {
+            (1, true) => steps.builder.mark_rejected(letter, UnsendableReason::Rejected { target, reason }),
+            (1, false) => steps.suspects = suspects(letters, UnsendableReason::Rejected { target, reason }),
             (size, true) => steps.send_singly = size as u64,
-            (size, false) => steps.suspects = suspects(letters, Why::BeRefusedAmong { target, of: size, reason }),
+            (size, false) => {
+                steps.suspects = suspects(letters, UnsendableReason::RejectedInBatch { target, of: size, reason })
+            }
         }
         RunError::RecordRejected
     }
@@ -131,8 +133,8 @@ impl Run {
     /// A commit succeeds even if a topic was recreated during the transaction. This verifies that the topic IDs are unchanged
     /// and that each target's end offset is past the acknowledged offsets.
     async fn verify_commit(&mut self, moves: &[Move]) -> Result<(), RunError> {
-        let admin = &self.job.place.admin;
-        let ledger = &self.job.place.ledger;
+        let admin = &self.job.location.admin;
+        let ledger = &self.job.location.ledger;
         let partitions = target_offsets(moves).map(|(partition, _)| partition).collect();
         let ledger_names = BTreeSet::from([ledger.topic.clone()]);
         let topics = self.job.topic_ids();
@@ -169,8 +171,11 @@ impl ActiveSteps {
     }
 }
 
-fn suspects(letters: &[Arc<Letter>], why: Why) -> Vec<Unsendable> {
-    let suspect =
-        |letter: &Arc<Letter>| Unsendable { partition: letter.partition, offset: letter.offset, why: why.clone() };
+fn suspects(letters: &[Arc<SelectedDeadLetter>], why: UnsendableReason) -> Vec<Unsendable> {
+    let suspect = |letter: &Arc<SelectedDeadLetter>| Unsendable {
+        partition: letter.partition,
+        offset: letter.offset,
+        why: why.clone(),
+    };
     letters.iter().map(suspect).collect()
 }

@@ -1,9 +1,9 @@
 //! Describes messages that cannot be sent, and how a user can exclude them. Pure.
 
-use super::route::FindTargetError;
+use super::route::UnknownTargetError;
 use crate::kafka::offset_set::{PartitionSets, by_partition};
 use crate::kafka::{Coordinates, TopicPartition};
-use crate::scan::format::{MOST_CONTEXT, ParseDeadLetterError};
+use crate::scan::format::{MAX_CONTEXT_BYTES, ParseDeadLetterError};
 use crate::scan::prepare::LimitViolation;
 use crate::scan::select::exclusion;
 
@@ -15,16 +15,16 @@ const MAX_OFFSET_LIST_BYTES: usize = 300;
 pub struct Unsendable {
     pub partition: i32,
     pub offset: i64,
-    pub why: Why,
+    pub why: UnsendableReason,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-pub enum Why {
+pub enum UnsendableReason {
     #[error("the dead letter itself was deleted, by retention or by a user")]
-    LoseLetter,
+    DeadLetterDeleted,
     #[error("the dead letter has changed since the preview: {0}")]
     InvalidDeadLetter(ParseDeadLetterError),
-    #[error("the dead letter has more than {MOST_CONTEXT} bytes of __dlq.errors.* headers, and may be forged")]
+    #[error("the dead letter has more than {MAX_CONTEXT_BYTES} bytes of __dlq.errors.* headers, and may be forged")]
     ContextTooLarge,
     #[error("there is no record at {original}, and the dead letter has no embedded payload")]
     OriginalMissing { original: Coordinates },
@@ -33,13 +33,13 @@ pub enum Why {
     )]
     OriginalReplaced { original: Coordinates },
     #[error(transparent)]
-    UnknownTarget(#[from] FindTargetError),
+    UnknownTarget(#[from] UnknownTargetError),
     #[error("{0}")]
     ViolatesLimits(#[from] LimitViolation),
     #[error("{target} rejected it: {reason}")]
-    BeRefused { target: TopicPartition, reason: String },
+    Rejected { target: TopicPartition, reason: String },
     #[error("{target} rejected it or another of the {of} records sent with it, without saying which: {reason}")]
-    BeRefusedAmong { target: TopicPartition, of: usize, reason: String },
+    RejectedInBatch { target: TopicPartition, of: usize, reason: String },
 }
 
 /// Describes the first unsendable message, counts the others, and gives the selection that excludes them all.
@@ -57,11 +57,11 @@ pub fn explain(unsendable: &[Unsendable]) -> String {
 }
 
 pub fn offsets_of(unsendable: &[Unsendable]) -> PartitionSets {
-    by_partition::of(unsendable.iter().map(|entry| (entry.partition, entry.offset)))
+    by_partition::from_pairs(unsendable.iter().map(|entry| (entry.partition, entry.offset)))
 }
 
 /// Formats offsets as "7-9,12 of partition 0; 3 of partition 1". A long list ends in "...".
-pub fn name_offsets(sets: &PartitionSets) -> String {
+pub fn format_offsets(sets: &PartitionSets) -> String {
     let mut bytes_left = MAX_OFFSET_LIST_BYTES;
     let mut parts = Vec::new();
     for (partition, set) in sets.iter().filter(|(_, set)| !set.is_empty()) {
@@ -86,7 +86,7 @@ mod tests {
         let missing = |partition, offset| Unsendable {
             partition,
             offset,
-            why: Why::OriginalMissing { original: original.clone() },
+            why: UnsendableReason::OriginalMissing { original: original.clone() },
         };
         let message = explain(&[missing(0, 7)]);
         assert!(message.starts_with(
@@ -101,8 +101,8 @@ mod tests {
     #[test]
     fn long_lists_are_truncated() {
         let scattered = PartitionSets::from([(0, (0..10_000).step_by(2).collect()), (1, [1].into_iter().collect())]);
-        let message = name_offsets(&scattered);
+        let message = format_offsets(&scattered);
         assert!(message.len() < 400 && message.contains("..."), "{message}");
-        assert_eq!(name_offsets(&PartitionSets::from([(3, (4..7).collect())])), "4-6 of partition 3");
+        assert_eq!(format_offsets(&PartitionSets::from([(3, (4..7).collect())])), "4-6 of partition 3");
     }
 }

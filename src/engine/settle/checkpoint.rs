@@ -1,9 +1,9 @@
 //! Restores the settlement state that earlier owners recorded in the ledger, for a resumed replay or a post-run watch.
 
 use super::offsets::{Cause, Sample};
-use super::returns::Tails;
+use super::returns::ReturnWatcher;
 use crate::engine::job::Job;
-use crate::ledger::{ReplayHistory, Settled, Start, TailStart};
+use crate::ledger::{ReplayHistory, Settled, Start, WatchStart};
 use crate::runtime::Millis;
 
 /// The batches that an earlier owner recorded as settled.
@@ -12,26 +12,26 @@ pub fn recorded_settlement(history: &ReplayHistory) -> Option<&Settled> {
 }
 
 /// Restores the return watcher at the earliest offsets where a message of the replay may have returned.
-pub fn restore_return_watcher(job: &Job, history: &ReplayHistory) -> Tails {
+pub fn restore_return_watcher(job: &Job, history: &ReplayHistory) -> ReturnWatcher {
     let starts = history.start.as_ref().map(|start| watch_starts(job, start)).unwrap_or_default();
-    let group = job.settler.as_ref().map_or(&job.group, |settler| &settler.group);
-    let mut returns = Tails::from_starts(group, starts);
-    returns.seek(recorded_settlement(history).map(|settled| settled.tails.as_slice()).unwrap_or_default());
+    let group = job.settling_group.as_ref().map_or(&job.group, |settler| &settler.group);
+    let mut returns = ReturnWatcher::from_starts(group, starts);
+    returns.seek(recorded_settlement(history).map(|settled| settled.watch_starts.as_slice()).unwrap_or_default());
     returns
 }
 
 /// The offsets from which to watch for returns. Older ledger entries have only `dead_letter_ends`, for a single topic.
-fn watch_starts(job: &Job, start: &Start) -> Vec<TailStart> {
-    if start.tails.is_empty() && !start.dead_letter_ends.is_empty() {
+fn watch_starts(job: &Job, start: &Start) -> Vec<WatchStart> {
+    if start.watch_starts.is_empty() && !start.dead_letter_ends.is_empty() {
         let topic = job.dead_letter_topic.clone();
-        let id = job.place.dead_letter_topic;
-        return vec![TailStart { topic, id, ends: start.dead_letter_ends.clone() }];
+        let id = job.location.dead_letter_topic;
+        return vec![WatchStart { topic, id, ends: start.dead_letter_ends.clone() }];
     }
-    start.tails.clone()
+    start.watch_starts.clone()
 }
 
 /// Explains why failed messages may have been lost while no owner was watching.
-pub fn find_unobserved_loss(job: &Job, returns: &Tails, sample: &Sample, since: Millis) -> Option<Cause> {
+pub fn find_unobserved_loss(job: &Job, returns: &ReturnWatcher, sample: &Sample, since: Millis) -> Option<Cause> {
     if let Some(why) = job.correction_since(since) {
         return Some(Cause::Dropped { why });
     }

@@ -6,7 +6,7 @@ use super::offsets::{Cause, Sample};
 use super::sampler::WatchError;
 use crate::engine::job::Job;
 use crate::engine::requests::DlqState;
-use crate::queue::loss::{Brokers, Loss, broker_facts, losses_under};
+use crate::queue::loss::{BrokerState, Loss, losses_with_broker_state, read_broker_state};
 use futures::FutureExt;
 use std::time::Duration;
 use tokio::time::Instant;
@@ -26,7 +26,7 @@ pub struct LossDetector {
 }
 
 struct CachedBrokers {
-    brokers: Brokers,
+    brokers: BrokerState,
     fetched_at: Instant,
     /// The group's offsets just before the brokers were queried.
     sample: Sample,
@@ -44,7 +44,7 @@ impl LossDetector {
     /// Returns a cause if a failed message may have been lost. Call this after taking a sample and before settling anything by it.
     pub async fn check(&mut self, job: &Job, dlq: DlqState, sample: &Sample) -> Result<Option<Cause>, WatchError> {
         let started = Instant::now();
-        let Some(settler) = &job.settler else { return Ok(None) };
+        let Some(settler) = &job.settling_group else { return Ok(None) };
         if !job.relies_on_dead_letters() {
             return Ok(None);
         }
@@ -55,21 +55,21 @@ impl LossDetector {
         let lost =
             self.loss.as_ref().filter(|loss| !loss.is_retried() || started - self.last_healthy > BROKER_RETRY_WINDOW);
         // The ShareGroupDLQ's controller checks at other times and may have seen a loss that this check missed.
-        let is_reported = settler.group == job.group && dlq == DlqState::Losing;
-        let why = lost.map(|loss| loss.why.as_str()).or(is_reported.then_some(REPORTED_BY_DLQ));
+        let is_reported = settler.group == job.group && dlq == DlqState::LosingDeadLetters;
+        let why = lost.map(|loss| loss.description.as_str()).or(is_reported.then_some(REPORTED_BY_DLQ));
         Ok(why.map(|why| Cause::Dropped { why: why.into() }))
     }
 
     async fn find_loss(&mut self, job: &Job, group: &str, sample: &Sample) -> Result<Option<Loss>, WatchError> {
-        let admin = &job.place.admin;
+        let admin = &job.location.admin;
         let cached = match self.cached.take() {
             Some(cached) if cached.sample == *sample && cached.fetched_at.elapsed() < CACHE_TTL => cached,
             _ => CachedBrokers {
-                brokers: broker_facts(admin).await?,
+                brokers: read_broker_state(admin).await?,
                 fetched_at: Instant::now(),
                 sample: sample.clone(),
             },
         };
-        Ok(losses_under(admin, &self.cached.insert(cached).brokers, group).await?.into_iter().next())
+        Ok(losses_with_broker_state(admin, &self.cached.insert(cached).brokers, group).await?.into_iter().next())
     }
 }

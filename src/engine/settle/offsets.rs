@@ -57,7 +57,7 @@ pub struct PartitionSample {
 
 /// The settlement state of a set of sent messages.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct Standing {
+pub struct Settlement {
     pub settled: u64,
     pub pending: u64,
     /// The messages deleted from the target before they were known to have settled.
@@ -150,13 +150,13 @@ impl WatchedMessages {
     }
 
     /// The counts as of the last call to `judge`.
-    pub fn settlement(&self) -> Standing {
-        Standing {
+    pub fn settlement(&self) -> Settlement {
+        Settlement {
             settled: self.settled,
             expired: count(&self.expired),
             pending: self.unsettled.values().map(OffsetSet::len).sum(),
             group_was_empty: self.group_was_empty,
-            ..Standing::default()
+            ..Settlement::default()
         }
     }
 
@@ -177,9 +177,9 @@ impl WatchedMessages {
     }
 
     /// Judges the unsettled messages against the two most recent samples.
-    pub fn judge(&mut self, before: &Sample, now: &Sample) -> Standing {
+    pub fn judge(&mut self, before: &Sample, now: &Sample) -> Settlement {
         let nothing_resolved = self.settled == 0 && count(&self.expired) == 0;
-        let mut settlement = Standing { none_processed: nothing_resolved, ..Standing::default() };
+        let mut settlement = Settlement { none_processed: nothing_resolved, ..Settlement::default() };
         if let Some(what) = self.baseline.group.find_change(&before.group, &now.group) {
             self.invalidate(Cause::Changed { what });
         } else if self.start_was_deleted(before, now) {
@@ -208,7 +208,7 @@ impl WatchedMessages {
             }
         }
         let group_was_empty = self.group_was_empty;
-        Standing { settled: self.settled, expired: count(&self.expired), group_was_empty, ..settlement }
+        Settlement { settled: self.settled, expired: count(&self.expired), group_was_empty, ..settlement }
     }
 
     /// Whether the group's offsets were deleted, which is possible only while the group has no members.

@@ -30,7 +30,11 @@ impl ActiveSteps {
             && let Some((cached, polled_at)) = &self.last_observation
             && polled_at.elapsed() < self.poll_interval()
         {
-            return Ok(Observation { dlq_ready: self.is_dlq_ready(context.requests), blind: false, ..cached.clone() });
+            return Ok(Observation {
+                dlq_ready: self.is_dlq_ready(context.requests),
+                extends_deadline: false,
+                ..cached.clone()
+            });
         }
         self.poll(context).await
     }
@@ -45,14 +49,14 @@ impl ActiveSteps {
             self.watched.invalidate(cause.clone());
             self.earlier.invalidate(cause);
         }
-        sampler::check_topics(&job.place.admin, &job.topic_ids()).await?;
-        if job.settler.is_some() && !partitions.is_empty() {
+        sampler::check_topics(&job.location.admin, &job.topic_ids()).await?;
+        if job.settling_group.is_some() && !partitions.is_empty() {
             let sample = sample(job, &partitions).await?;
             check_sample(job, &sample)?;
-            self.returns.follow(&job.place.admin, &sample.group.dead_letter_topic).await?;
-            let returned = self.returns.read(&job.place.admin, &job.place.settings, index, job.queue()).await?;
+            self.returns.follow(&job.location.admin, &sample.group.dead_letter_topic).await?;
+            let returned = self.returns.read(&job.location.admin, &job.location.settings, index, job.queue()).await?;
             // The group's offsets pass returned messages too, but those must not count as settled.
-            for source in returned.iter().map(|message| &message.now.source) {
+            for source in returned.iter().map(|message| &message.dead_letter.source) {
                 self.watched.forget(source);
                 self.earlier.forget(source);
             }
@@ -68,10 +72,12 @@ impl ActiveSteps {
         let extends_deadline = !std::mem::replace(&mut self.was_slow, is_slow) && is_slow;
         let observation = Observation {
             returned: account.returned(),
-            standing: self.settlement.clone(),
+            current: self.settlement.clone(),
             earlier: self.earlier_settlement.clone(),
             dlq_ready: self.is_dlq_ready(requests),
-            blind: std::mem::take(&mut self.missed_polls) || extends_deadline || self.consumer_wait.is_waiting(),
+            extends_deadline: std::mem::take(&mut self.missed_polls)
+                || extends_deadline
+                || self.consumer_wait.is_waiting(),
         };
         self.last_observation = Some((observation.clone(), Instant::now()));
         Ok(observation)
@@ -80,7 +86,7 @@ impl ActiveSteps {
     /// While no message is unsettled, dead letters that retention deleted since the last poll cannot be missed returns.
     pub async fn skip_deleted_dead_letters(&mut self, job: &Job) -> Result<(), RunError> {
         if self.watched.is_empty() && self.earlier.is_empty() {
-            self.returns.skip_deleted(&job.place.admin).await?;
+            self.returns.skip_deleted(&job.location.admin).await?;
         }
         Ok(())
     }
@@ -99,7 +105,7 @@ impl ActiveSteps {
     fn note_settled(&mut self, account: &Account) {
         let is_settled = self.watched.is_empty() && self.earlier.is_empty();
         if is_settled && self.next_batch > 0 && account.returned() == 0 && !self.has_expired() {
-            self.settled = Some(Settled { slices: self.next_batch, tails: self.returns.positions() });
+            self.settled = Some(Settled { batches: self.next_batch, watch_starts: self.returns.positions() });
         }
     }
 

@@ -5,7 +5,7 @@
 use super::checkpoint::{find_unobserved_loss, restore_return_watcher};
 use super::loss_detection::LossDetector;
 use super::offsets::{Cause, Offsets, Sample, WatchedMessages};
-use super::returns::{SentIndex, Tails};
+use super::returns::{ReturnWatcher, SentIndex};
 use super::sampler::WatchError;
 use super::targets::{self, check_sample};
 use crate::api::Kafka;
@@ -17,7 +17,7 @@ use crate::engine::outcome;
 use crate::engine::requests::DlqState;
 use crate::kafka::offset_set::PartitionSets;
 use crate::kafka::offset_set::by_partition::{self, count};
-use crate::ledger::{ReplayHistory, Replayed};
+use crate::ledger::{ReplayHistory, ReplayIndex};
 use crate::runtime::Millis;
 
 /// The key, in the counts of the ledger's `End` entry, for messages whose settlement the group's offsets could not prove.
@@ -28,13 +28,13 @@ const SETTLEMENT_UNKNOWN: &str = "retention has deleted sent messages, and it is
 pub struct Checkpoint {
     pub outstanding: Outstanding,
     /// False if the status lists are truncated or missing, in which case every sent message is judged again.
-    pub is_whole: bool,
+    pub is_complete: bool,
     pub settled: u64,
-    pub ended: Millis,
+    pub ended_at: Millis,
 }
 
 /// The result of one poll.
-pub struct Finding<'a> {
+pub struct PollResult<'a> {
     pub account: &'a Account,
     pub outstanding: Outstanding,
     pub settled: u64,
@@ -44,35 +44,35 @@ pub struct Finding<'a> {
     pub can_change: bool,
 }
 
-pub struct AfterEnd {
+pub struct PostRunWatch {
     job: Job,
     account: Account,
     index: SentIndex,
     watched: WatchedMessages,
     /// The target offsets of uncertain messages, which never settle but can return.
     uncertain: Offsets,
-    returns: Tails,
+    returns: ReturnWatcher,
     loss_detector: LossDetector,
     last_sample: Sample,
     checkpoint: Checkpoint,
 }
 
-impl AfterEnd {
+impl PostRunWatch {
     pub async fn begin(mut job: Job, history: &ReplayHistory, mut checkpoint: Checkpoint) -> Result<Self, WatchError> {
-        let (account, index) = std::mem::take(&mut job.known);
+        let (account, index) = std::mem::take(&mut job.prior_progress);
         // Only sending needs this index, and a watch may last for days.
-        job.index = Replayed::default();
+        job.replayed = ReplayIndex::default();
         let outstanding = &mut checkpoint.outstanding;
-        if !checkpoint.is_whole {
+        if !checkpoint.is_complete {
             outstanding.unsettled = account.sent.clone();
             outstanding.expired = PartitionSets::new();
-            checkpoint.ended = job.start.at;
+            checkpoint.ended_at = job.start.at;
             outstanding.doubt = outstanding.doubt.take().or_else(|| recorded_doubt(history));
         }
         let open = index.offsets_of(&outstanding.unsettled);
         let uncertain = index.offsets_of(&account.uncertain);
         let before = sample(&job, [&open, &uncertain]).await?;
-        if !checkpoint.is_whole && checkpoint.settled > 0 && is_partly_deleted(&open, &before) {
+        if !checkpoint.is_complete && checkpoint.settled > 0 && is_partly_deleted(&open, &before) {
             outstanding.doubt.get_or_insert_with(|| SETTLEMENT_UNKNOWN.into());
         }
         let mut watched = WatchedMessages::new(open, before.clone());
@@ -86,18 +86,18 @@ impl AfterEnd {
 
     /// Switches to the ShareGroupDLQ's current connection settings and credentials, provided they reach the same cluster.
     pub fn reconnect(&mut self, connection: Option<(&str, &Kafka)>) {
-        if let Some((_, kafka)) = connection.filter(|(cluster, _)| *cluster == self.job.cluster) {
-            self.job.place.source.way.turn(kafka);
+        if let Some((_, kafka)) = connection.filter(|(cluster, _)| *cluster == self.job.cluster_id) {
+            self.job.location.connector.spec.set(kafka);
         }
-        self.job.place.renew();
+        self.job.location.refresh_connection();
     }
 
     /// Reads the group's offsets first and the dead-letter topics second, because a failed record leaves the lag only after its
     /// dead letter is written.
-    pub async fn look(&mut self, reason: Reason, dlq: DlqState) -> Result<Finding<'_>, WatchError> {
+    pub async fn poll(&mut self, reason: Reason, dlq: DlqState) -> Result<PollResult<'_>, WatchError> {
         let dropped = self.loss_detector.check(&self.job, dlq, &self.last_sample).await?;
-        if let Some(cause) =
-            dropped.or_else(|| find_unobserved_loss(&self.job, &self.returns, &self.last_sample, self.checkpoint.ended))
+        if let Some(cause) = dropped
+            .or_else(|| find_unobserved_loss(&self.job, &self.returns, &self.last_sample, self.checkpoint.ended_at))
         {
             self.watched.invalidate(cause);
         }
@@ -109,7 +109,7 @@ impl AfterEnd {
             .iter()
             .any(|offsets| has_pending(offsets, &self.last_sample, &now));
         self.last_sample = now;
-        Ok(Finding {
+        Ok(PollResult {
             account: &self.account,
             settled: self.settled(&outstanding),
             revised: outcome::revise(reason, &self.job.start.settling_group, &self.account, &outstanding),
@@ -119,10 +119,10 @@ impl AfterEnd {
     }
 
     async fn read_returns(&mut self, now: &Sample) -> Result<(), WatchError> {
-        let place = &self.job.place;
+        let place = &self.job.location;
         self.returns.follow(&place.admin, &now.group.dead_letter_topic).await?;
         let returned = self.returns.read(&place.admin, &place.settings, &self.index, self.job.queue()).await?;
-        returned.iter().for_each(|message| self.watched.forget(&message.now.source));
+        returned.iter().for_each(|message| self.watched.forget(&message.dead_letter.source));
         self.account.add_returned(returned);
         Ok(())
     }
@@ -158,7 +158,7 @@ async fn sample(job: &Job, offsets: [&Offsets; 2]) -> Result<Sample, WatchError>
 }
 
 fn recorded_doubt(history: &ReplayHistory) -> Option<String> {
-    let disturbed = history.intent.as_ref().and_then(|intent| intent.disturbed.as_ref());
+    let disturbed = history.intent.as_ref().and_then(|intent| intent.invalidation.as_ref());
     let end = history.end.as_ref().filter(|end| end.counts.contains_key(DOUBTED));
     disturbed.map(|disturbed| &disturbed.cause).or(end.map(|end| &end.message)).cloned()
 }

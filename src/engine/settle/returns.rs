@@ -9,7 +9,7 @@ use crate::kafka::reader::{Order, Reader};
 use crate::kafka::settings::Settings;
 use crate::kafka::{Coordinates, Isolation, Span, TopicId, TopicPartition};
 use crate::ledger::dead_letter::DeadLetter;
-use crate::ledger::{Move, TailStart};
+use crate::ledger::{Move, WatchStart};
 use crate::scan::format;
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -40,10 +40,10 @@ impl SentIndex {
     pub fn letters_at(&self, offsets: &Offsets) -> PartitionSets {
         let requested = self.all_moves().filter_map(|moved| Some((moved, offsets.get(&moved.target)?)));
         let overlapping = requested.filter(|(moved, offsets)| !offsets.is_disjoint(&moved.target_offsets));
-        by_partition::of(overlapping.flat_map(|(moved, offsets)| {
+        by_partition::from_pairs(overlapping.flat_map(|(moved, offsets)| {
             pairs(moved)
                 .filter(|(_, offset)| offsets.contains(*offset))
-                .map(|(letter, _)| (moved.letter_partition, letter))
+                .map(|(letter, _)| (moved.dlq_partition, letter))
         }))
     }
 
@@ -52,7 +52,7 @@ impl SentIndex {
         let mut offsets = Offsets::new();
         for moved in self.all_moves() {
             let requested =
-                pairs(moved).filter(|(letter, _)| by_partition::contains(letters, moved.letter_partition, *letter));
+                pairs(moved).filter(|(letter, _)| by_partition::contains(letters, moved.dlq_partition, *letter));
             offsets.entry(moved.target.clone()).or_default().union_with(&requested.map(|(_, offset)| offset).collect());
         }
         offsets.retain(|_, offsets| !offsets.is_empty());
@@ -69,35 +69,35 @@ impl SentIndex {
         let to = self.moves.get(&target.topic_partition()).filter(|to| to.all.contains(target.offset))?;
         to.moves.iter().find_map(|moved| {
             let rank = moved.target_offsets.rank_of(target.offset)?;
-            Some((moved.letter_partition, moved.letters.nth(rank)?))
+            Some((moved.dlq_partition, moved.dlq_offsets.nth(rank)?))
         })
     }
 }
 
 /// Pairs each dead-letter offset with its target offset.
 fn pairs(moved: &Move) -> impl Iterator<Item = (i64, i64)> {
-    moved.letters.iter().zip(moved.target_offsets.iter())
+    moved.dlq_offsets.iter().zip(moved.target_offsets.iter())
 }
 
 /// A replayed message that became a dead letter again.
 #[derive(Clone, Debug)]
 pub struct Returned {
     /// The partition and offset of the dead letter that was replayed.
-    pub letter: (i32, i64),
+    pub replayed: (i32, i64),
     /// The new dead letter.
-    pub now: DeadLetter,
+    pub dead_letter: DeadLetter,
     /// Whether both dead letters belong to the same group and topic.
     pub is_in_same_queue: bool,
 }
 
 /// Reads every dead-letter topic that one group has used since the first send.
 #[derive(Debug)]
-pub struct Tails {
+pub struct ReturnWatcher {
     group: String,
     cursors: Vec<TopicCursor>,
 }
 
-impl Tails {
+impl ReturnWatcher {
     /// Starts at the current end offsets. A topic that does not exist receives no dead letters and is skipped.
     pub async fn start(admin: &Admin, group: &str, topics: &BTreeSet<String>) -> Result<Self, WatchError> {
         let mut cursors = Self::from_starts(group, Vec::new());
@@ -108,8 +108,8 @@ impl Tails {
     }
 
     /// Starts at the offsets where an earlier owner of the replay started.
-    pub fn from_starts(group: &str, starts: Vec<TailStart>) -> Self {
-        let cursor = |start: TailStart| TopicCursor { positions: start.ends.clone(), start };
+    pub fn from_starts(group: &str, starts: Vec<WatchStart>) -> Self {
+        let cursor = |start: WatchStart| TopicCursor { positions: start.ends.clone(), start };
         Self { group: group.into(), cursors: starts.into_iter().map(cursor).collect() }
     }
 
@@ -127,9 +127,9 @@ impl Tails {
     }
 
     /// Skips what an earlier owner has already read.
-    pub fn seek(&mut self, read: &[TailStart]) {
+    pub fn seek(&mut self, read: &[WatchStart]) {
         for cursor in &mut self.cursors {
-            let same = |read: &&TailStart| (&read.topic, read.id) == (&cursor.start.topic, cursor.start.id);
+            let same = |read: &&WatchStart| (&read.topic, read.id) == (&cursor.start.topic, cursor.start.id);
             if let Some(read) = read.iter().find(same) {
                 cursor.positions = read.ends.clone();
             }
@@ -152,12 +152,15 @@ impl Tails {
     }
 
     /// The current read positions, for the ledger.
-    pub fn positions(&self) -> Vec<TailStart> {
-        self.cursors.iter().map(|cursor| TailStart { ends: cursor.positions.clone(), ..cursor.start.clone() }).collect()
+    pub fn positions(&self) -> Vec<WatchStart> {
+        self.cursors
+            .iter()
+            .map(|cursor| WatchStart { ends: cursor.positions.clone(), ..cursor.start.clone() })
+            .collect()
     }
 
     /// The initial read positions, for the ledger.
-    pub fn starts(&self) -> Vec<TailStart> {
+    pub fn starts(&self) -> Vec<WatchStart> {
         self.cursors.iter().map(|cursor| cursor.start.clone()).collect()
     }
 
@@ -180,7 +183,7 @@ impl Tails {
                     if dead_letter.group == self.group
                         && let Some(letter) = sent.letter_sent_to(&dead_letter.source)
                     {
-                        returned.push(Returned { letter, now: dead_letter, is_in_same_queue });
+                        returned.push(Returned { replayed: letter, dead_letter: dead_letter, is_in_same_queue });
                     }
                 })
                 .await?;
@@ -194,13 +197,13 @@ impl Tails {
 
 #[derive(Clone, Debug)]
 struct TopicCursor {
-    start: TailStart,
+    start: WatchStart,
     positions: BTreeMap<i32, i64>,
 }
 
 impl TopicCursor {
     async fn at_end(admin: &Admin, topic: &str) -> Result<Option<Self>, WatchError> {
-        let start = TailStart { topic: topic.into(), ..TailStart::default() };
+        let start = WatchStart { topic: topic.into(), ..WatchStart::default() };
         let mut cursor = Self { start, positions: BTreeMap::new() };
         let Some(described) = describe_topic(admin, topic).await? else { return Ok(None) };
         cursor.start.id = described.id;
@@ -234,7 +237,7 @@ impl TopicCursor {
         let mut reader = Reader::open(settings, topic, spans.clone(), Isolation::ReadUncommitted, Order::ByPartition);
         while let Some(batch) = reader.next_batch().await {
             // A record that is not a dead letter cannot be a return.
-            batch?.into_iter().filter_map(|record| format::read(&record).ok()).for_each(&mut visit);
+            batch?.into_iter().filter_map(|record| format::parse(&record).ok()).for_each(&mut visit);
         }
         self.positions.extend(spans.iter().map(|span| (span.partition, span.until)));
         Ok(())
@@ -243,7 +246,7 @@ impl TopicCursor {
     async fn check_topic_id(&self, admin: &Admin) -> Result<Topic, WatchError> {
         let described =
             describe_topic(admin, &self.start.topic).await?.filter(|described| described.id == self.start.id);
-        described.ok_or_else(|| WatchError::LoseTopic { topic: self.start.topic.clone() })
+        described.ok_or_else(|| WatchError::TopicLost { topic: self.start.topic.clone() })
     }
 
     async fn unread(&self, admin: &Admin, partitions: &BTreeSet<TopicPartition>) -> Result<Vec<Span>, WatchError> {
@@ -259,7 +262,7 @@ impl TopicCursor {
             let from = self.positions.get(&partition).copied().unwrap_or(log_start);
             if log_start > from {
                 let partition = TopicPartition::new(&self.start.topic, partition);
-                return Err(WatchError::MissDeadLetters { partition, from, log_start });
+                return Err(WatchError::DeadLettersMissed { partition, from, log_start });
             }
             if until > from {
                 spans.push(Span { partition, from, until });
@@ -285,7 +288,7 @@ async fn offsets(
     let response = admin.offsets(partitions, spec, Isolation::ReadUncommitted).await?;
     let read = |(partition, offset): (TopicPartition, Result<i64, _>)| match offset {
         Ok(offset) => Ok((partition.partition, offset)),
-        Err(refusal) => Err(WatchError::OffsetsUnavailable { partition, refusal }),
+        Err(broker_error) => Err(WatchError::OffsetsUnavailable { partition, broker_error }),
     };
     response.into_iter().map(read).collect()
 }
@@ -299,8 +302,8 @@ mod tests {
     fn only_exact_coordinates_match_a_dead_letter() {
         let set = |text: &str| OffsetSet::parse(text).expect("ranges");
         let moved = |letters: &str, targets: &str| Move {
-            letter_partition: 2,
-            letters: set(letters),
+            dlq_partition: 2,
+            dlq_offsets: set(letters),
             source: TopicPartition::new("orders", 0),
             source_id: TopicId::default(),
             source_offsets: set(letters),

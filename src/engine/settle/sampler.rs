@@ -1,7 +1,7 @@
 //! Samples the offsets of the settling group and the target partitions from Kafka.
 
 use super::offsets::{GroupSample, PartitionSample, Sample};
-use crate::kafka::admin::{Admin, AdminError, OffsetSpec, Refusal, TopicLookup};
+use crate::kafka::admin::{Admin, AdminError, BrokerError, OffsetSpec, TopicLookup};
 use crate::kafka::config;
 use crate::kafka::reader::ReadError;
 use crate::kafka::share_groups::{GroupKind, ShareOffset, ShareOffsets};
@@ -12,28 +12,28 @@ use std::collections::{BTreeMap, BTreeSet};
 pub enum WatchError {
     #[error(transparent)]
     Admin(#[from] AdminError),
-    #[error("cannot read the offsets of {partition}: {refusal}")]
-    OffsetsUnavailable { partition: TopicPartition, refusal: Refusal },
+    #[error("cannot read the offsets of {partition}: {broker_error}")]
+    OffsetsUnavailable { partition: TopicPartition, broker_error: BrokerError },
     #[error("not authorized to describe topic {topic}: grant Describe on it")]
     DescribeDenied { topic: String },
     #[error("topic {topic} was deleted or recreated since the replay was previewed")]
-    LoseTopic { topic: String },
+    TopicLost { topic: String },
     #[error("cannot read the dead-letter topic: {0}")]
     DeadLettersUnreadable(#[from] ReadError),
     #[error(
         "dead letters of {partition} from offset {from} were deleted before they were read (the log now starts at {log_start}), so a returned message may have been missed"
     )]
-    MissDeadLetters { partition: TopicPartition, from: i64, log_start: i64 },
+    DeadLettersMissed { partition: TopicPartition, from: i64, log_start: i64 },
 }
 
 /// The group whose progress settles a message.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Settler {
+pub struct SettlingGroup {
     pub group: String,
     pub kind: GroupKind,
 }
 
-impl Settler {
+impl SettlingGroup {
     /// Looks up the group's type. A group that does not exist yet counts as a share group; nothing settles until it exists.
     pub async fn find(admin: &Admin, group: &str) -> Result<Self, AdminError> {
         let described = admin.share_groups(&BTreeSet::from([group.to_string()])).await?;
@@ -61,9 +61,9 @@ impl Settler {
         let (cluster, described, configs) =
             tokio::try_join!(admin.cluster(), admin.share_groups(&groups), admin.group_configs(&groups))?;
         let described = described.into_values().flatten().next();
-        let refused = |refusal| {
+        let refused = |broker_error| {
             let action = format!("describe the configs of group {}", self.group);
-            AdminError::Refused { action, refusal }
+            AdminError::Rejected { action, broker_error }
         };
         let configs = configs.into_values().next().transpose().map_err(refused)?.unwrap_or_default();
         let value = |name| configs.value(name).unwrap_or_default().to_string();
@@ -90,7 +90,7 @@ impl Settler {
 /// Samples the settling group, if there is one, and the given target partitions.
 pub async fn sample(
     admin: &Admin,
-    settler: Option<&Settler>,
+    settler: Option<&SettlingGroup>,
     partitions: &BTreeSet<TopicPartition>,
 ) -> Result<Sample, WatchError> {
     let names: BTreeSet<String> = partitions.iter().map(|partition| partition.topic.clone()).collect();
@@ -114,7 +114,7 @@ pub async fn sample(
             Some(TopicLookup::NotAuthorized) => {
                 return Err(WatchError::DescribeDenied { topic: partition.topic.clone() });
             }
-            _ => return Err(WatchError::LoseTopic { topic: partition.topic.clone() }),
+            _ => return Err(WatchError::TopicLost { topic: partition.topic.clone() }),
         };
         let share = offsets.get(partition);
         let sampled = PartitionSample {
@@ -130,15 +130,15 @@ pub async fn sample(
     Ok(Sample { group, partitions: samples })
 }
 
-type Offsets = BTreeMap<TopicPartition, Result<i64, Refusal>>;
+type Offsets = BTreeMap<TopicPartition, Result<i64, BrokerError>>;
 
 fn offset(offsets: &Offsets, partition: &TopicPartition) -> Result<i64, WatchError> {
     match offsets.get(partition) {
         Some(Ok(offset)) => Ok(*offset),
-        Some(Err(refusal)) => {
-            Err(WatchError::OffsetsUnavailable { partition: partition.clone(), refusal: refusal.clone() })
+        Some(Err(broker_error)) => {
+            Err(WatchError::OffsetsUnavailable { partition: partition.clone(), broker_error: broker_error.clone() })
         }
-        None => Err(WatchError::LoseTopic { topic: partition.topic.clone() }),
+        None => Err(WatchError::TopicLost { topic: partition.topic.clone() }),
     }
 }
 
@@ -149,7 +149,7 @@ pub async fn check_topics(admin: &Admin, expected: &BTreeMap<String, TopicId>) -
         match lookup {
             TopicLookup::Found(current) if expected.get(&topic) == Some(&current.id) => {}
             TopicLookup::NotAuthorized => return Err(WatchError::DescribeDenied { topic }),
-            _ => return Err(WatchError::LoseTopic { topic }),
+            _ => return Err(WatchError::TopicLost { topic }),
         }
     }
     Ok(())

@@ -2,7 +2,7 @@
 
 use super::{ActiveSteps, MAX_LISTED_STEPS};
 use crate::api::StepVerdict;
-use crate::engine::accounting::{Account, next_slice, target_offsets};
+use crate::engine::accounting::{Account, next_batch_number, target_offsets};
 use crate::engine::canary::{Canary, Step};
 use crate::engine::clock::Clock;
 use crate::engine::settle::checkpoint::{find_unobserved_loss, recorded_settlement, restore_return_watcher};
@@ -10,7 +10,7 @@ use crate::engine::settle::offsets::{Cause, Sample, WatchedMessages};
 use crate::engine::settle::targets::sample;
 use crate::engine::{Job, RunError};
 use crate::kafka::offset_set::by_partition::count;
-use crate::ledger::{Disturbed, Outcome, ReplayHistory, Settled};
+use crate::ledger::{Invalidation, Outcome, ReplayHistory, Settled};
 use std::collections::BTreeMap;
 
 impl ActiveSteps {
@@ -21,8 +21,8 @@ impl ActiveSteps {
         let (mut watched, mut earlier) = restore_watched(history, &current);
         let skipped = count(&job.start.skipped);
         let selected = count(&account.selected) - skipped;
-        let prior = account.already(history, skipped);
-        let mut canary = Canary::resume(job.policy, selected, job.settler.is_some(), prior, clock.now());
+        let prior = account.prior_progress(history, skipped);
+        let mut canary = Canary::resume(job.policy, selected, job.settling_group.is_some(), prior, clock.now());
         restore_invalidation(history, &mut watched, &mut earlier);
         // This must follow the sample, so that any correction made before the sample has been registered.
         if let Some(cause) = find_unobserved_loss(job, &returns, &current, job.start.at) {
@@ -34,7 +34,7 @@ impl ActiveSteps {
             canary.restore_last_step(last);
         }
         let mut active = Self::new(job, canary, current, returns, account.remaining())?;
-        active.next_batch = next_slice(history);
+        active.next_batch = next_batch_number(history);
         active.settled = recorded_settlement(history).cloned();
         active.settlement = watched.settlement();
         active.earlier_settlement = earlier.settlement();
@@ -49,7 +49,7 @@ impl ActiveSteps {
 /// An invalidation that an earlier owner recorded still applies to the messages that were unsettled then.
 fn restore_invalidation(history: &ReplayHistory, last: &mut WatchedMessages, earlier: &mut WatchedMessages) {
     let Some(intent) = &history.intent else { return };
-    let Some(Disturbed { step, cause }) = &intent.disturbed else { return };
+    let Some(Invalidation { step, cause }) = &intent.invalidation else { return };
     earlier.invalidate(Cause::Recorded(cause.clone()));
     if *step == intent.step {
         last.invalidate(Cause::Recorded(cause.clone()));
@@ -75,8 +75,8 @@ fn restore_watched(history: &ReplayHistory, current: &Sample) -> (WatchedMessage
 
 /// A settled batch stays settled. Retention may have deleted its records since, and its offsets would then look expired.
 fn watch_sent(watched: &mut WatchedMessages, outcome: &Outcome, settled: Option<&Settled>) {
-    if settled.is_some_and(|settled| outcome.slice < settled.slices) {
-        watched.add_settled(outcome.moves.iter().map(|moved| moved.letters.len()).sum());
+    if settled.is_some_and(|settled| outcome.batch < settled.batches) {
+        watched.add_settled(outcome.moves.iter().map(|moved| moved.dlq_offsets.len()).sum());
     } else {
         target_offsets(&outcome.moves).for_each(|(partition, offsets)| watched.add(partition, offsets));
     }
@@ -89,7 +89,7 @@ fn earlier_steps(history: &ReplayHistory, current: &Sample) -> Vec<Step> {
     for outcome in history.outcomes.iter().filter(|outcome| Some(outcome.step) != last) {
         let begin = || (Step::begin(outcome.step, 0, outcome.at), WatchedMessages::default());
         let (step, watched) = steps.entry(outcome.step).or_insert_with(begin);
-        step.sent += outcome.moves.iter().map(|moved| moved.letters.len()).sum::<u64>();
+        step.sent += outcome.moves.iter().map(|moved| moved.dlq_offsets.len()).sum::<u64>();
         step.left_out += count(&outcome.skipped);
         step.size = step.sent + step.left_out;
         watch_sent(watched, outcome, recorded_settlement(history));
@@ -108,7 +108,7 @@ fn earlier_steps(history: &ReplayHistory, current: &Sample) -> Vec<Step> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::engine::settle::offsets::{PartitionSample, Standing};
+    use crate::engine::settle::offsets::{PartitionSample, Settlement};
     use crate::kafka::offset_set::OffsetSet;
     use crate::kafka::{TopicId, TopicPartition};
     use crate::ledger::{Intent, Move};
@@ -117,8 +117,8 @@ mod tests {
         let partition = TopicPartition::new("orders", 0);
         let set = OffsetSet::from_iter(from..from + 10);
         let moved = Move {
-            letter_partition: 0,
-            letters: set.clone(),
+            dlq_partition: 0,
+            dlq_offsets: set.clone(),
             source: partition.clone(),
             source_id: TopicId::nil(),
             source_offsets: set.clone(),
@@ -127,12 +127,12 @@ mod tests {
             target_offsets: set,
             attempt: 1,
         };
-        Outcome { step, slice, moves: vec![moved], ..Outcome::default() }
+        Outcome { step, batch: slice, moves: vec![moved], ..Outcome::default() }
     }
 
     /// Judges three batches after retention has deleted everything below offset 130.
-    fn judged(settled_batches: u32) -> (Standing, Standing) {
-        let settled = Some(Settled { slices: settled_batches, tails: vec![] });
+    fn judged(settled_batches: u32) -> (Settlement, Settlement) {
+        let settled = Some(Settled { batches: settled_batches, watch_starts: vec![] });
         let mut history = ReplayHistory::default();
         history.intent = Some(Intent { step: 2, settled, ..Intent::default() });
         history.outcomes = vec![outcome(1, 0, 100), outcome(2, 1, 110), outcome(2, 2, 120)];
@@ -153,9 +153,9 @@ mod tests {
     #[test]
     fn recorded_invalidation_spares_later_steps() {
         for (step, last_is_invalidated) in [(2, true), (1, false)] {
-            let disturbed = Some(Disturbed { step, cause: "dropped".into() });
+            let disturbed = Some(Invalidation { step, cause: "dropped".into() });
             let mut history = ReplayHistory::default();
-            history.intent = Some(Intent { step: 2, disturbed, ..Intent::default() });
+            history.intent = Some(Intent { step: 2, invalidation: disturbed, ..Intent::default() });
             history.outcomes = vec![outcome(1, 0, 100), outcome(2, 1, 110)];
             let (mut last, mut earlier) = restore_watched(&history, &Sample::default());
             restore_invalidation(&history, &mut last, &mut earlier);
@@ -169,8 +169,9 @@ mod tests {
 
     #[test]
     fn recorded_settlement_survives_retention() {
-        let counts =
-            |(last, earlier): (Standing, Standing)| [(last.settled, last.expired), (earlier.settled, earlier.expired)];
+        let counts = |(last, earlier): (Settlement, Settlement)| {
+            [(last.settled, last.expired), (earlier.settled, earlier.expired)]
+        };
         assert_eq!(counts(judged(0)), [(0, 20), (0, 10)], "no batch is recorded as settled");
         assert_eq!(counts(judged(2)), [(10, 10), (10, 0)]);
         assert_eq!(counts(judged(3)), [(20, 0), (10, 0)]);

@@ -5,7 +5,7 @@ use crate::api::outcome::Reason;
 use crate::engine::canary::{Action, Request, Verdict};
 use crate::engine::progress::SUSPENDED_MESSAGE;
 use crate::engine::settle::poll::PollContext;
-use crate::engine::{DlqState, Figures, Run, RunError, outcome};
+use crate::engine::{DlqState, Run, RunError, StepCounts, outcome};
 use crate::kafka::offset_set::by_partition::count;
 use crate::ledger::{Entry, Intent};
 use crate::runtime::now;
@@ -51,10 +51,10 @@ impl Run {
     async fn record_watched_topics(&mut self) -> Result<(), RunError> {
         let Some(steps) = self.phase.steps() else { return Ok(()) };
         let starts = steps.returns.starts();
-        if starts.len() <= self.job.start.tails.len() {
+        if starts.len() <= self.job.start.watch_starts.len() {
             return Ok(());
         }
-        self.job.start.tails = starts;
+        self.job.start.watch_starts = starts;
         self.record(vec![Entry::Start(self.job.start.clone())]).await
     }
 
@@ -64,7 +64,7 @@ impl Run {
     async fn record_checkpoint(&mut self, is_paused: bool) -> Result<(), RunError> {
         let Some(steps) = self.phase.steps_mut() else { return Ok(()) };
         let has_new_settled =
-            steps.settled.as_ref().is_some_and(|settled| is_paused && settled.slices > steps.recorded.settled_batches);
+            steps.settled.as_ref().is_some_and(|settled| is_paused && settled.batches > steps.recorded.settled_batches);
         let is_newly_invalidated = steps.invalidation().is_some() && !steps.recorded.invalidated;
         // Messages sent after a pause must be judged and recovered from the offsets at that time, so they need a new intent.
         let has_unused_intent = is_paused && steps.intended > 0;
@@ -75,13 +75,13 @@ impl Run {
         let (step, size) = steps.canary.step().map_or((0, 0), |step| (step.number, step.size));
         let uid = self.job.start.uid.clone();
         let (settled, disturbed) = steps.checkpoint();
-        let intent = Intent { uid, step, size, settled, disturbed, at: now(), ..Intent::default() };
+        let intent = Intent { uid, step, size, settled, invalidation: disturbed, at: now(), ..Intent::default() };
         self.record(vec![Entry::Intent(intent)]).await
     }
 
     fn begin_step(&mut self, number: u32, size: u64) {
         if let Some(steps) = self.phase.steps_mut() {
-            steps.canary.record_begun(number, size, steps.clock.now());
+            steps.canary.record_step_started(number, size, steps.clock.now());
             steps.intended = 0;
         }
     }
@@ -105,7 +105,7 @@ impl Run {
     }
 
     fn throttle_note(&self) -> String {
-        self.job.place.throttle_reason().map(|reason| format!("; {reason}")).unwrap_or_default()
+        self.job.location.throttle_reason().map(|reason| format!("; {reason}")).unwrap_or_default()
     }
 
     /// Explains what keeps the group from settling the step, if that is known.
@@ -126,7 +126,7 @@ impl Run {
 
     fn hold_message(&self) -> String {
         match self.phase.steps().and_then(|steps| steps.loss_detector.loss()) {
-            Some(loss) => format!("{}, {HELD}. {}", loss.why, loss.way_out),
+            Some(loss) => format!("{}, {HELD}. {}", loss.description, loss.remedy),
             None => format!("the ShareGroupDLQ is not Ready, {HELD}"),
         }
     }
@@ -137,7 +137,7 @@ impl Run {
         self.end_with(reason, message);
     }
 
-    pub fn step_counts(&self) -> Figures {
+    pub fn step_counts(&self) -> StepCounts {
         self.phase.steps().map(ActiveSteps::counts).unwrap_or_default()
     }
 }

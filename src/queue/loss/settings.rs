@@ -1,7 +1,7 @@
 //! Reads the broker configs that affect dead letters. They can differ between brokers and change at runtime.
 
 use crate::kafka::admin::{Admin, AdminError, Configs};
-use crate::kafka::config::{self, AUTO_CREATE, LARGEST_MESSAGE, OPEN_WITHOUT_ACL, PREFIX};
+use crate::kafka::config::{self, AUTO_CREATE, BROKER_MAX_MESSAGE, OPEN_WITHOUT_ACL, PREFIX};
 use std::collections::BTreeMap;
 
 const CLEANUP: &str = "log.cleanup.policy";
@@ -39,7 +39,7 @@ pub enum BrokerPrincipal {
 
 /// Returns the settings of every live broker.
 pub async fn broker_settings(admin: &Admin) -> Result<BTreeMap<i32, BrokerSettings>, AdminError> {
-    let topic_settings = [AUTO_CREATE, PREFIX, LARGEST_MESSAGE, CLEANUP, DEFAULT_REPLICATION_FACTOR];
+    let topic_settings = [AUTO_CREATE, PREFIX, BROKER_MAX_MESSAGE, CLEANUP, DEFAULT_REPLICATION_FACTOR];
     let security_settings =
         [OPEN_WITHOUT_ACL, INTER_BROKER_LISTENER, INTER_BROKER_PROTOCOL, PROTOCOL_MAP, PRINCIPAL_BUILDER];
     let configs = admin.broker_configs(&[topic_settings, security_settings].concat()).await?;
@@ -51,7 +51,7 @@ impl From<&Configs> for BrokerSettings {
         Self {
             auto_create: configs.is_true(AUTO_CREATE),
             prefix: configs.value(PREFIX).unwrap_or("").to_owned(),
-            max_message_bytes: configs.number(LARGEST_MESSAGE),
+            max_message_bytes: configs.number(BROKER_MAX_MESSAGE),
             compacts: configs.value(CLEANUP).is_some_and(config::compacts),
             default_replication_factor: configs
                 .number(DEFAULT_REPLICATION_FACTOR)

@@ -16,20 +16,20 @@ struct Fixture {
     config: (&'static str, &'static str),
 }
 
-fn causes(change: impl FnOnce(&mut Fixture)) -> Vec<Cause> {
+fn causes(change: impl FnOnce(&mut Fixture)) -> Vec<LossCause> {
     let mut fixture = Fixture {
         share_version: 2,
         broker: BrokerSettings { prefix: "dlq.".into(), auto_create: true, ..Default::default() },
         users: BrokerAcls::default(),
         name: "dlq.orders",
         partition: Some(partition(Some(1))),
-        config: (IN_SYNC, "1"),
+        config: (MIN_IN_SYNC, "1"),
     };
     change(&mut fixture);
     let id = TopicId::nil();
     let operations = Operations::default();
     let topic = fixture.partition.map(|one| Topic { name: fixture.name.into(), id, partitions: vec![one], operations });
-    let changes = [(CONSENT, "true"), fixture.config].map(|(name, value)| ConfigChange::set(name, value));
+    let changes = [(DLQ_ENABLED, "true"), fixture.config].map(|(name, value)| ConfigChange::set(name, value));
     let configs = topic.is_some().then(|| Configs::default().after(&changes));
     let facts = LossInputs {
         share_version: fixture.share_version,
@@ -60,14 +60,14 @@ fn deny(user: &str, operation: AclOperation) -> Acl {
 #[test]
 fn detects_each_cause() {
     assert_eq!(causes(|_| {}), []);
-    assert_eq!(causes(|fixture| fixture.share_version = 1), [Cause::ShareVersionTooLow]);
-    assert_eq!(causes(|fixture| fixture.name = ""), [Cause::NoTopic]);
-    assert_eq!(causes(|fixture| fixture.name = "failures"), [Cause::PrefixMismatch]);
-    assert_eq!(causes(|fixture| fixture.config = (CONSENT, "false")), [Cause::NotDlqEnabled]);
-    assert_eq!(causes(|fixture| fixture.config = (CLEANUP, "delete,compact")), [Cause::Compacted]);
-    assert_eq!(causes(|fixture| fixture.config = (MAX_MESSAGE, "200")), [Cause::SizeLimitTooSmall]);
-    assert_eq!(causes(|fixture| fixture.config = (IN_SYNC, "2")), [Cause::BelowMinInSync]);
-    assert_eq!(causes(|fixture| fixture.partition = Some(partition(None))), [Cause::NoLeader]);
+    assert_eq!(causes(|fixture| fixture.share_version = 1), [LossCause::ShareVersionTooLow]);
+    assert_eq!(causes(|fixture| fixture.name = ""), [LossCause::NoTopic]);
+    assert_eq!(causes(|fixture| fixture.name = "failures"), [LossCause::PrefixMismatch]);
+    assert_eq!(causes(|fixture| fixture.config = (DLQ_ENABLED, "false")), [LossCause::NotDlqEnabled]);
+    assert_eq!(causes(|fixture| fixture.config = (CLEANUP, "delete,compact")), [LossCause::Compacted]);
+    assert_eq!(causes(|fixture| fixture.config = (MAX_MESSAGE, "200")), [LossCause::SizeLimitTooSmall]);
+    assert_eq!(causes(|fixture| fixture.config = (MIN_IN_SYNC, "2")), [LossCause::BelowMinInSync]);
+    assert_eq!(causes(|fixture| fixture.partition = Some(partition(None))), [LossCause::NoLeader]);
 }
 
 #[test]
@@ -83,10 +83,10 @@ fn missing_topic_is_safe_if_brokers_can_create_it() {
     }
     assert_eq!(missing(|_| {}), []);
     assert_eq!(missing(|fixture| fixture.users = writer(All)), []);
-    assert_eq!(missing(|fixture| fixture.users = writer(ClusterAction)), [Cause::TopicMissing]);
-    assert_eq!(missing(|fixture| fixture.broker.auto_create = false), [Cause::TopicMissing]);
-    assert_eq!(missing(|fixture| fixture.broker.compacts = true), [Cause::TopicMissing]);
-    assert_eq!(missing(|fixture| fixture.broker.default_replication_factor = 3), [Cause::TopicMissing]);
+    assert_eq!(missing(|fixture| fixture.users = writer(ClusterAction)), [LossCause::TopicMissing]);
+    assert_eq!(missing(|fixture| fixture.broker.auto_create = false), [LossCause::TopicMissing]);
+    assert_eq!(missing(|fixture| fixture.broker.compacts = true), [LossCause::TopicMissing]);
+    assert_eq!(missing(|fixture| fixture.broker.default_replication_factor = 3), [LossCause::TopicMissing]);
 }
 
 #[test]
@@ -105,7 +105,11 @@ fn brokers_are_denied_if_no_candidate_can_write() {
             let users =
                 BrokerAcls::new(vec![allow(BROKER, operation), allow("User:controller", operation)], on_topics.clone());
             let causes = causes(|fixture| (fixture.users, fixture.broker.may_allow_everyone) = (users, open));
-            assert_eq!(causes == [Cause::WriteDenied], expected && !(open && on_topics.is_empty()), "{on_topics:?}");
+            assert_eq!(
+                causes == [LossCause::WriteDenied],
+                expected && !(open && on_topics.is_empty()),
+                "{on_topics:?}"
+            );
         }
     }
 }
@@ -114,7 +118,7 @@ fn brokers_are_denied_if_no_candidate_can_write() {
 fn administrator_is_not_mistaken_for_broker() {
     let with_admin =
         |operation| BrokerAcls::new(vec![allow(BROKER, operation), allow(ADMIN, All)], vec![allow(ADMIN, All)]);
-    assert_eq!(causes(|fixture| fixture.users = with_admin(ClusterAction)), [Cause::WriteDenied]);
+    assert_eq!(causes(|fixture| fixture.users = with_admin(ClusterAction)), [LossCause::WriteDenied]);
     assert_eq!(with_admin(All).possibly_denied("dlq.orders", &[(1, BrokerSettings::default())].into()), [BROKER]);
     for principal in [BrokerPrincipal::Anonymous, BrokerPrincipal::SuperUser] {
         let users = BrokerAcls::new(vec![allow(ADMIN, All)], vec![]);
@@ -126,5 +130,5 @@ fn administrator_is_not_mistaken_for_broker() {
 
 #[test]
 fn names_are_shell_quoted() {
-    assert_eq!(["dlq.a-b", "a b", "O'Neil"].map(shell_word), ["dlq.a-b", "'a b'", r"'O'\''Neil'"]);
+    assert_eq!(["dlq.a-b", "a b", "O'Neil"].map(shell_quote), ["dlq.a-b", "'a b'", r"'O'\''Neil'"]);
 }

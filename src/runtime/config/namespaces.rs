@@ -1,7 +1,7 @@
 //! Validates `--namespaces`. A typo there would leave objects without a status and without an explanation.
 
 use super::Config;
-use crate::runtime::object::{self, Denial};
+use crate::runtime::object::{self, GetError};
 use k8s_openapi::api::core::v1::Namespace;
 use k8s_openapi::api::events::v1::Event;
 use kube::api::PostParams;
@@ -59,8 +59,8 @@ async fn namespace_problem(client: &Client, namespace: &str) -> Option<String> {
     match object::get(&Api::<Namespace>::all(client.clone()), namespace).await {
         Ok(Some(_)) => None,
         Ok(None) => Some(MISSING.into()),
-        Err(Denial::Trouble(reason)) => Some(format!("which could not be looked up: {reason}")),
-        Err(Denial::Forbidden(_)) => match dry_run_event_status(client, namespace).await? {
+        Err(GetError::Transient(reason)) => Some(format!("which could not be looked up: {reason}")),
+        Err(GetError::Forbidden(_)) => match dry_run_event_status(client, namespace).await? {
             404 => Some(MISSING.into()),
             403 => Some("which does not exist, or in which the operator has no Role".into()),
             _ => None,

@@ -45,7 +45,7 @@ impl TargetLimits {
     pub fn fit(&self, mut record: Outgoing, original_codec: Option<Codec>) -> Result<Outgoing, LimitViolation> {
         if self.keeps_compression && !self.fits(record.batch_bytes()) {
             let max_bytes = self.max_batch_bytes.saturating_sub(BATCH_OVERHEAD);
-            let compressed = Compressed::of(
+            let compressed = Compressed::compress(
                 record.key.as_deref(),
                 record.value.as_deref(),
                 &record.headers,

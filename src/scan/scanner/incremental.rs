@@ -2,7 +2,7 @@
 //! a preview does.
 
 use super::{
-    Candidate, Matcher, Originals, PastReplays, RecordSummary, ScanError, Scanner, Scope, SummaryOptions, TopicFacts,
+    Candidate, Matcher, Originals, PastReplays, RecordSummary, ScanError, Scanner, Scope, SummaryOptions, TopicInfo,
 };
 use crate::kafka::admin::TopicLookup;
 use crate::kafka::reader::Fetcher;
@@ -109,7 +109,7 @@ impl<'a> IncrementalScanner<'a> {
 
     /// The number of messages so far that the content filters could not be applied to.
     pub fn unsearchable(&self) -> u64 {
-        self.scanner.result.unmatched + self.scanner.result.closed.values().sum::<u64>()
+        self.scanner.result.unsearchable + self.scanner.result.read_denied.values().sum::<u64>()
     }
 
     /// Evaluates the next candidate and returns it if it is selected.
@@ -127,8 +127,8 @@ impl<'a> IncrementalScanner<'a> {
     ) -> Result<Vec<Option<ResolvedMessage<T>>>, ScanError> {
         let read = |record: Record, _: &mut BytesMut| {
             let dead_letter =
-                format::read(&record).ok().filter(|dead_letter| dead_letter.group == self.scanner.scope.group)?;
-            let embedded = dead_letter.has_copy.then(|| fingerprint(&record));
+                format::parse(&record).ok().filter(|dead_letter| dead_letter.group == self.scanner.scope.group)?;
+            let embedded = dead_letter.has_payload.then(|| fingerprint(&record));
             Some((
                 Candidate { dead_letter, embedded: None, earlier: None, context_bytes: 0 },
                 (embedded, extract(&record)),
@@ -152,7 +152,8 @@ impl<'a> IncrementalScanner<'a> {
                 PayloadSource::Embedded => Some(extracted),
                 PayloadSource::Unavailable => None,
             };
-            let is_read_denied = self.scanner.topics.get(&dead_letter.source.topic).is_some_and(TopicFacts::is_closed);
+            let is_read_denied =
+                self.scanner.topics.get(&dead_letter.source.topic).is_some_and(TopicInfo::is_read_denied);
             let earlier = self.handled_by(&dead_letter, resolution, embedded).await?;
             resolved.push(ResolvedMessage { dead_letter, resolution, record, embedded, earlier, is_read_denied });
         }
@@ -177,7 +178,8 @@ impl<'a> IncrementalScanner<'a> {
     async fn look_up_sources(&mut self, candidates: &[Candidate]) -> Result<(), ScanError> {
         for Candidate { dead_letter, .. } in candidates {
             if !self.sources.contains(&dead_letter.source.topic) {
-                let denied = TopicFacts { lookup: TopicLookup::NotAuthorized, configs: None, extents: BTreeMap::new() };
+                let denied =
+                    TopicInfo { lookup: TopicLookup::NotAuthorized, configs: None, log_ranges: BTreeMap::new() };
                 self.scanner.topics.insert(dead_letter.source.topic.clone(), denied);
             }
         }

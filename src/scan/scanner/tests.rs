@@ -17,7 +17,7 @@ const AT: i64 = 1_700_000_000_000;
 /// The input of a scan: dead letters of messages from `orders-0`, that topic, and the records that it still has.
 struct Fixture {
     dead_letters: Vec<Record>,
-    topic: TopicFacts,
+    topic: TopicInfo,
     source_records: Vec<Record>,
     history: History,
     skipped: PreviewSkips,
@@ -54,7 +54,7 @@ fn dead_letter(offset: i64, source: i64, message: &str, embedded: Option<&'stati
 }
 
 fn fixture(dead_letters: Vec<Record>) -> Fixture {
-    let topic = samples::facts("orders", 0..100, &[]);
+    let topic = samples::topic_info("orders", 0..100, &[]);
     Fixture {
         dead_letters,
         topic,
@@ -65,12 +65,12 @@ fn fixture(dead_letters: Vec<Record>) -> Fixture {
 }
 
 impl Fixture {
-    fn scan(self, selection: &Value) -> Survey {
+    fn scan(self, selection: &Value) -> ScanResult {
         self.scan_with_topics(selection).0
     }
 
     /// Returns the scan result and the topics that were looked up.
-    fn scan_with_topics(self, selection: &Value) -> (Survey, BTreeMap<String, TopicFacts>) {
+    fn scan_with_topics(self, selection: &Value) -> (ScanResult, BTreeMap<String, TopicInfo>) {
         let settings = Settings::plaintext("nowhere:9092");
         let send =
             SendOptions { replay: "shop/a", target: None, forwards_error_headers: false, may_partition_by_key: false };
@@ -112,7 +112,7 @@ impl Fixture {
     }
 }
 
-fn selected(result: &Survey) -> String {
+fn selected(result: &ScanResult) -> String {
     result.selected.get(&0).map(ToString::to_string).unwrap_or_default()
 }
 
@@ -130,22 +130,22 @@ fn unsearchable_messages_are_counted_by_reason() {
     for (selection, is_denied, expected) in rows {
         let mut fixture = fixture(dead_letters());
         if is_denied {
-            fixture.topic = samples::closed(fixture.topic);
+            fixture.topic = samples::deny_read(fixture.topic);
         }
         let result = fixture.scan(selection);
-        let denied = result.closed.get("orders").copied().unwrap_or(0);
-        assert_eq!((selected(&result).as_str(), result.unmatched, denied), expected, "{selection} {is_denied}");
+        let denied = result.read_denied.get("orders").copied().unwrap_or(0);
+        assert_eq!((selected(&result).as_str(), result.unsearchable, denied), expected, "{selection} {is_denied}");
     }
 }
 
 #[test]
 fn newer_records_are_searched_only_in_readable_compacted_source() {
-    let topic = |log| samples::facts("orders", log, &[("cleanup.policy", "compact")]);
+    let topic = |log| samples::topic_info("orders", log, &[("cleanup.policy", "compact")]);
     let rows = [
         (topic(0..100), "orders", true),
         (topic(0..100), "scratch", false),
-        (samples::facts("orders", 0..100, &[]), "orders", false),
-        (samples::closed(topic(0..100)), "orders", false),
+        (samples::topic_info("orders", 0..100, &[]), "orders", false),
+        (samples::deny_read(topic(0..100)), "orders", false),
         // The log ends before the message, so the topic has been recreated.
         (topic(0..5), "orders", false),
     ];
@@ -187,16 +187,16 @@ fn replaced_message_does_not_inherit_attempts() {
             let history = samples::sent_to(7);
             Fixture { source_records, history, ..fixture(vec![dead_letter(1, 7, REJECTED, None)]) }.scan(&selection)
         };
-        assert_eq!(scan(json!({})).samples[0].letter.attempt, attempt);
+        assert_eq!(scan(json!({})).samples[0].dead_letter.attempt, attempt);
         assert_eq!(scan(json!({"maxAttempts": 1})).messages, u64::from(attempt == 1));
     }
 }
 
 #[test]
 fn phantoms_are_recognized_until_retention_passes_them() {
-    let possible_phantoms = by_partition::of([(0, 0)]);
+    let possible_phantoms = by_partition::from_pairs([(0, 0)]);
     for (log, expected) in [(0..100, ("1", 1, PartitionSets::new())), (50..100, ("0-1", 0, possible_phantoms))] {
-        let topic = samples::facts("orders", log, &[]);
+        let topic = samples::topic_info("orders", log, &[]);
         let dead_letters = vec![dead_letter(0, 7, DELIVERY_LIMIT, None), dead_letter(1, 8, REJECTED, None)];
         let result = Fixture { topic, ..fixture(dead_letters) }.scan(&json!({}));
         assert_eq!((selected(&result).as_str(), result.phantoms, result.possible_phantoms), expected);
@@ -208,14 +208,14 @@ fn recorded_phantom_stays_skipped_after_retention() {
     let dead_letters = || vec![dead_letter(0, 7, DELIVERY_LIMIT, None), dead_letter(1, 8, REJECTED, None)];
     let preview = fixture(dead_letters()).scan(&json!({}));
     let skipped = PreviewSkips { phantoms: preview.phantom_offsets, ..PreviewSkips::default() };
-    let topic = samples::facts("orders", 50..100, &[]);
+    let topic = samples::topic_info("orders", 50..100, &[]);
     let start = Fixture { topic, skipped, ..fixture(dead_letters()) }.scan(&json!({}));
     assert_eq!((selected(&start).as_str(), &start.selected), ("1", &preview.selected));
 }
 
 #[test]
 fn dead_letter_in_doubt_at_preview_is_skipped_without_recovery() {
-    let in_doubt = by_partition::of([(0, 0)]);
+    let in_doubt = by_partition::from_pairs([(0, 0)]);
     let skipped = PreviewSkips { in_doubt: in_doubt.clone(), ..PreviewSkips::default() };
     let dead_letters = vec![dead_letter(0, 7, REJECTED, None), dead_letter(1, 8, REJECTED, None)];
     let result = Fixture { skipped, ..fixture(dead_letters) }.scan(&json!({}));

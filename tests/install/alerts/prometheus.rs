@@ -1,6 +1,6 @@
 //! Runs promtool, and a real Prometheus that scrapes one operator.
 
-use crate::support::{Operator, free, tool, until};
+use crate::support::{Operator, free_port, tool, until};
 use serde_json::{Value, json};
 use std::path::Path;
 use tempfile::TempDir;
@@ -22,7 +22,7 @@ impl Prometheus {
             "scrape_configs": [{"job_name": "redrive", "honor_labels": true, "static_configs": [{"targets": targets}]}],
         });
         let file = folder.path().join("config.json");
-        let address = format!("127.0.0.1:{}", free());
+        let address = format!("127.0.0.1:{}", free_port());
         std::fs::write(&file, config.to_string()).expect("write the config");
         let mut command = Command::new(tool("prometheus"));
         command.arg("--config.file").arg(file).args(["--web.listen-address", &address]);

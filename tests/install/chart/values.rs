@@ -168,7 +168,7 @@ async fn image_is_required_unless_release_uses_old_default() {
     let name = "chart-image";
     let cluster = Cluster::shared().await;
     let chart = chart();
-    cluster.namespace(name).await;
+    cluster.create_namespace(name).await;
     let isolated = format!("--set=crds.install=false,policies.enabled=false,replicas=0,watchNamespaces={{{name}}}");
     let install = ["upgrade", "--install", "image", &chart, "-n", name, &isolated];
     let error = cluster.helm(&install).await.expect_err("image.repository is required");

@@ -1,8 +1,8 @@
 //! Health and actions for objects in every state.
 
 use super::*;
-use crate::support::apply::{Objects, with};
-use crate::support::{Cluster, Story, free, until};
+use crate::support::apply::{Objects, merge_patch};
+use crate::support::{Cluster, Scenario, free_port, until};
 use redrive::api::outcome::{self, Reason, Stage};
 use redrive::api::{DLQReplay, ShareGroupDLQ, Time};
 
@@ -43,8 +43,8 @@ fn argo_cd_test_fixtures_pass() {
 #[tokio::test]
 async fn every_replay_reason_maps_to_a_health_status() {
     let cluster = Cluster::shared().await;
-    cluster.namespace("gitops-states").await;
-    let replays = Objects::of::<DLQReplay>(cluster.client().await, "gitops-states");
+    cluster.create_namespace("gitops-states").await;
+    let replays = Objects::new::<DLQReplay>(cluster.client().await, "gitops-states");
     let spec = json!({"dlqRef": {"name": "orders"}});
     assert_eq!(
         health_statuses(&replays.apply("r", &spec).await.expect("the API server accepts the object")),
@@ -62,19 +62,21 @@ async fn every_replay_reason_maps_to_a_health_status() {
         };
         assert_eq!(health_statuses(&stored.expect("the API server accepts the object")), expected, "{reason}");
     }
-    let changed =
-        replays.apply("r", &with(&spec, json!({"suspend": true}))).await.expect("the API server accepts the object");
+    let changed = replays
+        .apply("r", &merge_patch(&spec, json!({"suspend": true})))
+        .await
+        .expect("the API server accepts the object");
     assert_eq!(health_statuses(&changed), ["Progressing", "InProgress"]);
 }
 
 #[tokio::test]
 async fn every_queue_state_maps_to_a_health_status() {
-    let story = Story::begin("gitops-queues").await;
-    let queues = Objects::of::<ShareGroupDLQ>(story.dlqs().into_client(), &story.namespace);
-    let kafka = json!({"bootstrapServers": story.kafka.proxied()});
-    let spec = json!({"kafka": kafka, "groupId": story.name, "topic": {"create": "Always"}});
+    let scenario = Scenario::start("gitops-queues").await;
+    let queues = Objects::new::<ShareGroupDLQ>(scenario.dlqs().into_client(), &scenario.namespace);
+    let kafka = json!({"bootstrapServers": scenario.kafka.proxied()});
+    let spec = json!({"kafka": kafka, "groupId": scenario.name, "topic": {"create": "Always"}});
     let unreachable =
-        json!({"groupId": "gitops-nowhere", "kafka": {"bootstrapServers": format!("127.0.0.1:{}", free())}});
+        json!({"groupId": "gitops-nowhere", "kafka": {"bootstrapServers": format!("127.0.0.1:{}", free_port())}});
     for (name, change, expected) in [
         ("first", json!({}), ["Healthy", "Current"]),
         ("second", json!({}), ["Degraded", "Failed"]),
@@ -83,10 +85,11 @@ async fn every_queue_state_maps_to_a_health_status() {
         ("no-topic", json!({"groupId": "gitops-no-topic", "suspend": true}), ["Suspended", "InProgress"]),
         ("unreachable", unreachable, ["Progressing", "InProgress"]),
     ] {
-        let unreconciled = queues.apply(name, &with(&spec, change)).await.expect("the API server accepts the object");
+        let unreconciled =
+            queues.apply(name, &merge_patch(&spec, change)).await.expect("the API server accepts the object");
         assert_eq!(health_statuses(&unreconciled), ["Progressing", "InProgress"]);
         let is_reconciled = |queue: &Value| queue["status"]["observedGeneration"] == queue["metadata"]["generation"];
-        let queue = async || json!(story.dlqs().get(name).await.expect("the queue"));
+        let queue = async || json!(scenario.dlqs().get(name).await.expect("the queue"));
         until(&format!("{name} as {expected:?}"), queue, |queue| {
             is_reconciled(queue) && health_statuses(queue) == expected
         })
@@ -97,12 +100,13 @@ async fn every_queue_state_maps_to_a_health_status() {
 #[tokio::test]
 async fn config_patch_keeps_other_argo_cd_settings() {
     let cluster = Cluster::shared().await;
-    cluster.namespace("argocd").await;
+    cluster.create_namespace("argocd").await;
     cluster
         .kubectl(&["-n", "argocd", "create", "configmap", "argocd-cm", "--from-literal=url=x"])
         .await
         .expect("create the ConfigMap");
     let patch = ["-n", "argocd", "patch", "configmap", "argocd-cm", "--patch-file", "/dev/stdin", "-o", "json"];
-    let patched = cluster.kubectl_with(&patch, &CONFIG.to_string()).await.expect("the API server accepts the object");
-    assert_eq!(yaml(&patched)["data"], with(&CONFIG["data"], json!({"url": "x"})));
+    let patched =
+        cluster.kubectl_with_stdin(&patch, &CONFIG.to_string()).await.expect("the API server accepts the object");
+    assert_eq!(yaml(&patched)["data"], merge_patch(&CONFIG["data"], json!({"url": "x"})));
 }

@@ -1,8 +1,8 @@
 //! Sync, prune, replace and force, simulated with the requests and field manager names that Argo CD and Flux use.
 
 use super::*;
-use crate::support::apply::with;
-use crate::support::{Cluster, Story, accept, reason, until};
+use crate::support::apply::merge_patch;
+use crate::support::{Cluster, Scenario, accept, reason, until};
 use redrive::api::dlq_query::{ActivityQuestion, GroupsQuestion};
 
 const FLUX: &str = "apply --server-side --force-conflicts --field-manager=kustomize-controller";
@@ -12,7 +12,7 @@ const ARGO_REPLACE: &str = "replace --field-manager=argocd-controller";
 
 async fn kubectl(namespace: &str, command: &str, object: &Value) -> Result<String, String> {
     let arguments: Vec<_> = command.split(' ').chain(["-n", namespace, "-f", "-"]).collect();
-    Cluster::shared().await.kubectl_with(&arguments, &object.to_string()).await
+    Cluster::shared().await.kubectl_with_stdin(&arguments, &object.to_string()).await
 }
 
 /// Runs a kubectl command that writes the object, and returns the stored spec.
@@ -33,19 +33,23 @@ async fn recreate(namespace: &str, object: &Value) {
 }
 
 fn replay(name: &str, dlq: &str, overrides: Value) -> Value {
-    manifest("DLQReplay", name, with(&json!({"dlqRef": {"name": dlq}}), overrides))
+    manifest("DLQReplay", name, merge_patch(&json!({"dlqRef": {"name": dlq}}), overrides))
 }
 
 #[tokio::test]
 async fn sync_keeps_manual_changes_to_fields_not_in_git() {
     let namespace = "gitops-fields";
-    Cluster::shared().await.namespace(namespace).await;
+    Cluster::shared().await.create_namespace(namespace).await;
     let manual_change = json!({"action": "Replay", "suspend": true, "messagesPerSecond": 5});
     for (name, sync) in [("flux", FLUX), ("argo", ARGO), ("argo-server-side", ARGO_SERVER_SIDE)] {
         let in_git = |overrides| replay(name, "orders", overrides);
         let initial = write(namespace, sync, &in_git(json!({}))).await;
         patch(namespace, "redrive-cli", &in_git(json!({})), &manual_change).await;
-        assert_eq!(write(namespace, sync, &in_git(json!({}))).await, with(&initial, manual_change.clone()), "{name}");
+        assert_eq!(
+            write(namespace, sync, &in_git(json!({}))).await,
+            merge_patch(&initial, manual_change.clone()),
+            "{name}"
+        );
         assert_eq!(write(namespace, sync, &in_git(json!({"suspend": false}))).await["suspend"], false, "{name}");
         for forbidden_change in [json!({"action": "Preview"}), json!({"selection": {"limit": 1}})] {
             assert!(
@@ -65,10 +69,12 @@ async fn sync_keeps_manual_changes_to_fields_not_in_git() {
 #[tokio::test]
 async fn recreated_replay_sends_only_open_messages() {
     let name = "gitops-recreate";
-    let story = Story::with_one_partition(name, 6).await;
-    story.start_consumer(accept()).await;
+    let scenario = Scenario::with_one_partition(name, 6).await;
+    scenario.start_consumer(accept()).await;
     let in_git = |limit: i32| replay("fix", name, json!({"action": "Replay", "selection": {"limit": limit}}));
-    let outcome = async || (story.finished("fix").await.0, story.replayed(name, "fix", "read_uncommitted").await.len());
+    let outcome = async || {
+        (scenario.until_finished("fix").await.0, scenario.replayed(name, "fix", "read_uncommitted").await.len())
+    };
     write(name, FLUX, &in_git(2)).await;
     assert_eq!(outcome().await, ("AllSettled".into(), 2));
     recreate(name, &in_git(2)).await;
@@ -80,41 +86,42 @@ async fn recreated_replay_sends_only_open_messages() {
 #[tokio::test]
 async fn actions_control_a_replay_and_prune_cancels_it() {
     let name = "gitops-prune";
-    let story = Story::with_one_partition(name, 300).await;
-    story.start_consumer(accept()).await;
+    let scenario = Scenario::with_one_partition(name, 300).await;
+    scenario.start_consumer(accept()).await;
     let in_git = replay("fix", name, json!({"messagesPerSecond": 1}));
     write(name, ARGO, &in_git).await;
     let click = async |action: &str| {
-        let live = async || json!(story.replay("fix").await);
+        let live = async || json!(scenario.replay("fix").await);
         let live = until(action, live, |live| offered_actions(live)[action]["disabled"] == false).await;
         patch(name, "argocd-server", &in_git, &run_action(action, &live)["spec"]).await;
         write(name, ARGO, &in_git).await;
     };
     click("start").await;
-    story.until_sent("fix", 1).await;
+    scenario.until_sent("fix", 1).await;
     click("pause").await;
-    story.until_replay("fix", "the replay to be suspended", |status| reason(status) == "Suspended").await;
+    scenario.until_replay("fix", "the replay to be suspended", |status| reason(status) == "Suspended").await;
     click("resume").await;
-    story.until_replay("fix", "the replay to resume", |status| reason(status) != "Suspended").await;
+    scenario.until_replay("fix", "the replay to resume", |status| reason(status) != "Suspended").await;
 
     kubectl(name, "delete", &in_git).await.expect("prune the DLQReplay");
-    let activity = async || crate::query::ask::<ActivityQuestion>(&story, json!({})).await.replays.remove(0);
+    let activity = async || crate::query::run_query::<ActivityQuestion>(&scenario, json!({})).await.replays.remove(0);
     let activity =
         until("the ledger to record the end of the replay", activity, |activity| activity.end.is_some()).await;
     assert_eq!(activity.end.expect("a finished replay").reason, "Cancelled");
 
     // Recreating the ShareGroupDLQ keeps the dead letters by default.
-    let queue = story.dlqs().get(name).await.expect("the queue");
+    let queue = scenario.dlqs().get(name).await.expect("the queue");
     recreate(name, &manifest("ShareGroupDLQ", name, json!(queue.spec))).await;
-    story.until_dlq("Ready", "True").await;
-    assert_eq!(crate::query::ask::<GroupsQuestion>(&story, json!({})).await.messages, 300 - activity.sent);
+    scenario.until_dlq("Ready", "True").await;
+    assert_eq!(crate::query::run_query::<GroupsQuestion>(&scenario, json!({})).await.messages, 300 - activity.sent);
 
     // With deletionPolicy: Delete, recreating it deletes them.
-    let deleting = manifest("ShareGroupDLQ", name, with(&json!(queue.spec), json!({"deletionPolicy": "Delete"})));
+    let deleting =
+        manifest("ShareGroupDLQ", name, merge_patch(&json!(queue.spec), json!({"deletionPolicy": "Delete"})));
     write(name, FLUX, &deleting).await;
-    let finalizers = async || story.dlqs().get(name).await.expect("the queue").metadata.finalizers;
+    let finalizers = async || scenario.dlqs().get(name).await.expect("the queue").metadata.finalizers;
     until("the finalizer for deletionPolicy: Delete", finalizers, Option::is_some).await;
     recreate(name, &deleting).await;
-    story.until_dlq("Ready", "True").await;
-    assert_eq!(crate::query::ask::<GroupsQuestion>(&story, json!({})).await.messages, 0);
+    scenario.until_dlq("Ready", "True").await;
+    assert_eq!(crate::query::run_query::<GroupsQuestion>(&scenario, json!({})).await.messages, 0);
 }

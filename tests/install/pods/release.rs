@@ -107,7 +107,7 @@ impl Release {
     pub async fn evict(&self, pod: &str) -> Result<String, String> {
         let eviction = json!({"apiVersion": "policy/v1", "kind": "Eviction", "metadata": {"name": pod}});
         let path = format!("/api/v1/namespaces/{NAMESPACE}/pods/{pod}/eviction");
-        self.cluster.kubectl_with(&["create", "--raw", &path, "-f", "-"], &eviction.to_string()).await
+        self.cluster.kubectl_with_stdin(&["create", "--raw", &path, "-f", "-"], &eviction.to_string()).await
     }
 
     /// Returns the path of `cgroup.procs` in the memory cgroup of the pod's container.

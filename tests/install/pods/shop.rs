@@ -1,6 +1,8 @@
 //! A sample application for the installed operator. Its namespace, topic and share group have the same name.
 
-use crate::support::{Clients, Cluster, Kafka, Options, accept, letters, message, reason, reject, until};
+use crate::support::{
+    Clients, Cluster, Kafka, KafkaOptions, accept, dead_letter_headers, message, reason, reject, until,
+};
 use kube::Api;
 use kube::api::Patch;
 use redrive::api::{DLQReplay, DLQReplayStatus};
@@ -26,15 +28,15 @@ async fn clients() -> Clients {
         "listeners=DIRECT://{BROKER},CONTROLLER://127.0.0.1:9093\nadvertised.listeners=DIRECT://{BROKER}\n\
          controller.quorum.voters=1@127.0.0.1:9093\nbroker.session.timeout.ms=60000\n"
     );
-    KAFKA.get_or_init(|| Kafka::start(Options { properties, ..Options::default() })).await;
-    Clients::of(BROKER)
+    KAFKA.get_or_init(|| Kafka::start(KafkaOptions { properties, ..KafkaOptions::default() })).await;
+    Clients::new(BROKER)
 }
 
 impl Shop {
     /// Dead-letters every message, then switches the consumer to accepting.
     pub async fn with_dead_letters(name: &'static str) -> Self {
         let cluster = Cluster::with_nodes();
-        cluster.namespace(name).await;
+        cluster.create_namespace(name).await;
         let replays = Api::namespaced(cluster.client().await, name);
         let shop = Self { name, cluster, clients: clients().await, replays };
         shop.clients.create_topic(name, 2, json!({})).await;
@@ -61,7 +63,7 @@ impl Shop {
         let object =
             json!({"apiVersion": "redrive.dev/v1alpha1", "kind": kind, "metadata": {"name": name}, "spec": spec});
         let create = ["-n", self.name, "create", "-f", "-"];
-        self.cluster.kubectl_with(&create, &object.to_string()).await.expect("the object is accepted");
+        self.cluster.kubectl_with_stdin(&create, &object.to_string()).await.expect("the object is accepted");
     }
 
     pub async fn create_replay(&self, name: &str, mut spec: Value) {
@@ -142,7 +144,7 @@ impl Shop {
         let replays = self.replays.list(&Default::default()).await.expect("the replays");
         let sent: Vec<_> =
             replays.into_iter().filter_map(|replay| replay.status).flat_map(|status| status.sent).collect();
-        let sent = letters(&format!("dlq.{}", self.name), &[&sent]);
+        let sent = dead_letter_headers(&format!("dlq.{}", self.name), &[&sent]);
         assert_eq!(self.replayed_headers("read_committed", "redrive.dead_letter").await, sent);
     }
 

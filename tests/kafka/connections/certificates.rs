@@ -1,7 +1,7 @@
 //! Certificates as OpenSSL and corporate CAs issue them.
 
 use super::*;
-use crate::support::secured::value;
+use crate::support::secured::escape_pem;
 use redrive::kafka::admin::AdminError;
 use redrive::kafka::settings::Tls;
 
@@ -43,7 +43,7 @@ impl Files {
         String::from_utf8(self.bytes(name)).expect("text")
     }
 
-    async fn broker(&self) -> Secured {
+    async fn broker(&self) -> SecuredKafka {
         let settings = [
             ("tls.ssl.keystore.certificate.chain", "self.crt"),
             ("tls.ssl.keystore.key", "self.key"),
@@ -53,8 +53,8 @@ impl Files {
             ("mutual.ssl.keystore.key", "broker.key"),
             ("mutual.ssl.truststore.certificates", "p521.crt"),
         ];
-        let lines = settings.map(|(name, file)| format!("listener.name.{name}={}\n", value(&self.text(file))));
-        Secured::start(&lines.concat()).await
+        let lines = settings.map(|(name, file)| format!("listener.name.{name}={}\n", escape_pem(&self.text(file))));
+        SecuredKafka::start(&lines.concat()).await
     }
 }
 
@@ -113,10 +113,10 @@ async fn self_signed_certificate_needs_trust_host_and_validity() {
     ];
     for (presented, trusted, phrase) in table {
         // Any TLS server works here, because the connection fails during the handshake.
-        let address = Tokens::start(&presented).await.url("");
+        let address = TokenServer::start(&presented).await.url("");
         let tls = Some(Tls { ca: trusted.or(Some(presented.0)), ..Tls::default() });
         let error =
             Admin::connect(&Settings { tls, ..Settings::plaintext(address) }).cluster().await.expect_err(phrase);
-        assert!(matches!(&error, AdminError::TrustBroker { reason, .. } if reason.contains(phrase)), "{error}");
+        assert!(matches!(&error, AdminError::UntrustedBroker { reason, .. } if reason.contains(phrase)), "{error}");
     }
 }

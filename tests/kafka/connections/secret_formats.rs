@@ -22,7 +22,7 @@ impl World {
 #[tokio::test]
 async fn secrets_tolerate_newlines_boms_and_joined_files() {
     let world = World::begin("connections-saved").await;
-    let Secured { ca, other_ca, client: (certificate, key), .. } = &world.secured;
+    let SecuredKafka { ca, other_ca, client: (certificate, key), .. } = &world.secured;
     let servers = format!("SASL_SSL://{0},\n {0} ", world.secured.address("SCRAM"));
     let joined = other_ca.trim().to_owned() + ca;
     let ca_first = ca.clone() + certificate;
@@ -91,7 +91,7 @@ async fn credentials_without_tls_get_a_warning() {
     for (name, kafka, is_cleartext) in table {
         world.apply(name, &kafka).await;
         world.until_ready_is(name, "Ready").await;
-        let status = world.story.dlqs().get(name).await.expect("the ShareGroupDLQ").status.expect("a status");
+        let status = world.scenario.dlqs().get(name).await.expect("the ShareGroupDLQ").status.expect("a status");
         let degraded = conditions::find(&status.conditions, "Degraded").expect("the condition");
         assert_eq!(degraded.message.contains("clear text"), is_cleartext, "{name}: {degraded:?}");
     }

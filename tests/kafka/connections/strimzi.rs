@@ -21,9 +21,9 @@ impl World {
         let world = Self::begin(name).await;
         let cluster = Cluster::shared().await;
         if namespace != name {
-            cluster.namespace(namespace).await;
+            cluster.create_namespace(namespace).await;
         }
-        strimzi::kafka(cluster, namespace, "tls", true, &world.secured.address("SCRAM")).await;
+        strimzi::install_kafka(cluster, namespace, "tls", true, &world.secured.address("SCRAM")).await;
         world
     }
 }
@@ -43,13 +43,13 @@ async fn cross_namespace_cluster_requires_a_grant() {
     let world = World::begin_with_kafka(name, owner).await;
     let cluster = Cluster::shared().await;
     world.put_kafka(owner, json!({}), &[&world.secured.ca]).await;
-    strimzi::kafka_topics(cluster).await;
+    strimzi::install_kafka_topic_crd(cluster).await;
     let client = cluster.client().await;
     let _topic_operator = TopicOperator::start(&client, name, &world.secured.kafka.settings());
     let other_cluster = json!({"name": "our", "namespace": owner});
     world.apply(name, &strimzi_connection(other_cluster.clone(), "user")).await;
     let use_kafka_topic = Patch::Merge(json!({"spec": {"topic": {"provisioner": "KafkaTopic"}}}));
-    world.story.dlqs().patch(name, &PatchParams::default(), &use_kafka_topic).await.expect("the patch is accepted");
+    world.scenario.dlqs().patch(name, &PatchParams::default(), &use_kafka_topic).await.expect("the patch is accepted");
     let grant = format!("-n {owner} annotate kafka our redrive.dev/allowed-namespaces={name}");
     let message = world.until_ready_says(name, "NotAuthorized", &grant).await;
     world.apply("absent", &strimzi_connection(json!({"name": "absent", "namespace": owner}), "user")).await;
@@ -96,8 +96,8 @@ async fn listener_certificates_and_user_secrets_are_resolved() {
         world.until_ready_is(secret, "Ready").await;
     }
 
-    world.story.operator.terminate();
-    world.story.operator.ended().await;
+    world.scenario.operator.terminate();
+    world.scenario.operator.until_exited().await;
     world.put_kafka(name, own, &[&world.secured.other_ca]).await;
     let _operator = Operator::start_trusting(name, &world.secured.ca).await;
     world.apply("public", &with(strimzi_connection(our, "user"), &[("/tls", json!({}))])).await;

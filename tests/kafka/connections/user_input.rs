@@ -52,8 +52,8 @@ async fn namespace_list_allows_spaces_and_warns_of_missing() {
     let cluster = Cluster::shared().await;
     let first = "typed-first";
     let second = "typed-second";
-    cluster.namespace(first).await;
-    cluster.namespace(second).await;
+    cluster.create_namespace(first).await;
+    cluster.create_namespace(second).await;
     // Like the chart's role, this one has no permissions on namespaces.
     for command in [
         "-n typed-first create serviceaccount operator",
@@ -63,10 +63,10 @@ async fn namespace_list_allows_spaces_and_warns_of_missing() {
         cluster.kubectl(&command.split(' ').collect::<Vec<_>>()).await.expect("kubectl succeeds");
     }
     let operator = Operator::start_as(cluster, first, "operator", &["--namespaces=typed-wrong , typed-second,"]).await;
-    let story = Story::begin_with_operator(Kafka::shared().await, second, 1, operator).await;
-    story.apply_dlq(json!({})).await;
-    story.until_dlq("Ready", "True").await;
+    let scenario = Scenario::start_with_operator(Kafka::shared().await, second, 1, operator).await;
+    scenario.apply_dlq(json!({})).await;
+    scenario.until_dlq("Ready", "True").await;
     let has_warning = |log: &String| log.contains("names typed-wrong, which does not exist: create it");
-    let log = until("the warning", async || story.operator.log(), has_warning).await;
+    let log = until("the warning", async || scenario.operator.log(), has_warning).await;
     assert_eq!(log.matches("--namespaces names").count(), 1, "{log}");
 }

@@ -1,7 +1,7 @@
 //! Previews of targets that other applications' groups read.
 
 use super::{assert_contains, empty_queue, is_blocked, now_millis, preview, problem, produce, replay_expecting};
-use crate::support::{Story, accept, forged, java, message, reason, until};
+use crate::support::{Scenario, accept, forged_dead_letter, java, message, reason, until};
 use rdkafka::consumer::{BaseConsumer, CommitMode, Consumer};
 use rdkafka::{ClientConfig, Offset, TopicPartitionList};
 use redrive::api::ProblemType;
@@ -9,120 +9,120 @@ use redrive::kafka::admin::Admin;
 use serde_json::{Value, json};
 
 /// Commits an offset for a new group with a random name, like the group that a terminated pod leaves behind.
-fn create_abandoned_group(story: &Story, offset: i64) {
+fn create_abandoned_group(scenario: &Scenario, offset: i64) {
     let mut config = ClientConfig::new();
-    config.set("bootstrap.servers", story.kafka.direct()).set("group.id", format!("cache-{}", uuid::Uuid::new_v4()));
+    config.set("bootstrap.servers", scenario.kafka.direct()).set("group.id", format!("cache-{}", uuid::Uuid::new_v4()));
     let mut offsets = TopicPartitionList::new();
-    offsets.add_partition_offset(&story.name, 0, Offset::Offset(offset)).expect("an offset");
+    offsets.add_partition_offset(&scenario.name, 0, Offset::Offset(offset)).expect("an offset");
     let consumer: BaseConsumer = config.create().expect("a consumer");
     consumer.commit(&offsets, CommitMode::Sync).expect("the commit succeeds");
 }
 
-async fn until_topic_has_consumer(story: &Story, topic: &str) {
-    let admin = Admin::connect(&story.kafka.settings());
+async fn until_topic_has_consumer(scenario: &Scenario, topic: &str) {
+    let admin = Admin::connect(&scenario.kafka.settings());
     let topics = [topic.to_owned()].into();
     let has_member = async || admin.readers(&topics).await.expect("the groups").iter().any(|group| group.members > 0);
     until("a group member", has_member, |has_member| *has_member).await;
 }
 
 /// Creates a topic and a share group, both called `name`, and returns a DLQReplay spec that targets them.
-async fn create_target_group(story: &Story, name: &str, reset: &str, dlq_topic: &str) -> Value {
-    story.clients.create_topic(name, 3, json!({})).await;
-    story.clients.create_topic(dlq_topic, 1, json!({"errors.deadletterqueue.group.enable": "true"})).await;
+async fn create_target_group(scenario: &Scenario, name: &str, reset: &str, dlq_topic: &str) -> Value {
+    scenario.clients.create_topic(name, 3, json!({})).await;
+    scenario.clients.create_topic(dlq_topic, 1, json!({"errors.deadletterqueue.group.enable": "true"})).await;
     let set = json!({"share.auto.offset.reset": reset, "errors.deadletterqueue.topic.name": dlq_topic});
-    story.clients.ask("alterConfigs", json!({"resource": "GROUP", "name": name, "set": set})).await;
-    story.clients.start_share_consumer(name, name, name, accept()).await;
-    until_topic_has_consumer(story, name).await;
+    scenario.clients.request("alterConfigs", json!({"resource": "GROUP", "name": name, "set": set})).await;
+    scenario.clients.start_share_consumer(name, name, name, accept()).await;
+    until_topic_has_consumer(scenario, name).await;
     json!({"target": {"topic": name}})
 }
 
 #[tokio::test]
 async fn wildcard_allows_readers_created_after_the_preview() {
-    let story = empty_queue("groups-family").await;
-    produce(&story, json!([{"partition": 0, "timestamp": now_millis() - 2 * 86_400_000}, {"partition": 0}])).await;
-    story.reject_until(2).await;
+    let scenario = empty_queue("groups-family").await;
+    produce(&scenario, json!([{"partition": 0, "timestamp": now_millis() - 2 * 86_400_000}, {"partition": 0}])).await;
+    scenario.reject_until(2).await;
     for pod in 0..70 {
-        create_abandoned_group(&story, i64::from(pod >= 20));
+        create_abandoned_group(&scenario, i64::from(pod >= 20));
     }
-    story.start_consumer(accept()).await;
-    let plan = preview(&story, "plan", json!({"allowOtherReaders": ["audit"]})).await;
+    scenario.start_consumer(accept()).await;
+    let plan = preview(&scenario, "plan", json!({"allowOtherReaders": ["audit"]})).await;
     let text = &problem(&plan, ProblemType::OtherReaders).message;
     assert_contains(text, "cache-* (70 groups: 50 empty, 20 empty and over a day behind)");
     assert_contains(text, "spec.allowOtherReaders: [audit, cache-*]");
-    assert!(is_blocked(&preview(&story, "star", json!({"allowOtherReaders": [r"cache-\*"]})).await));
-    assert!(!is_blocked(&preview(&story, "family", json!({"allowOtherReaders": ["cache-*"]})).await));
-    create_abandoned_group(&story, 2);
-    replay_expecting(&story, "family", "AllSettled").await;
+    assert!(is_blocked(&preview(&scenario, "star", json!({"allowOtherReaders": [r"cache-\*"]})).await));
+    assert!(!is_blocked(&preview(&scenario, "family", json!({"allowOtherReaders": ["cache-*"]})).await));
+    create_abandoned_group(&scenario, 2);
+    replay_expecting(&scenario, "family", "AllSettled").await;
 }
 
 #[tokio::test]
 async fn live_consumer_group_without_commits_only_warns() {
-    let story = Story::with_dead_letters("groups-new", 14).await;
+    let scenario = Scenario::with_dead_letters("groups-new", 14).await;
     let topic = "groups-new-to";
-    story.clients.create_topic(topic, 3, json!({})).await;
-    story.clients.ask("startConsumer", json!({"name": topic, "group": topic, "topics": [topic]})).await;
-    until_topic_has_consumer(&story, topic).await;
-    let plan = preview(&story, "plan", json!({"target": {"topic": topic}})).await;
+    scenario.clients.create_topic(topic, 3, json!({})).await;
+    scenario.clients.request("startConsumer", json!({"name": topic, "group": topic, "topics": [topic]})).await;
+    until_topic_has_consumer(&scenario, topic).await;
+    let plan = preview(&scenario, "plan", json!({"target": {"topic": topic}})).await;
     assert!(!problem(&plan, ProblemType::GroupNotInitialised).blocking);
-    replay_expecting(&story, "plan", "AllSettled").await;
+    replay_expecting(&scenario, "plan", "AllSettled").await;
 }
 
 #[tokio::test]
 async fn share_group_with_by_duration_reset_does_not_block() {
-    let story = Story::with_dead_letters("groups-back", 4).await;
+    let scenario = Scenario::with_dead_letters("groups-back", 4).await;
     for (name, reset) in [("groups-back-hours", "by_duration:PT24H"), ("groups-back-days", "by_duration:P2D")] {
-        preview(&story, name, create_target_group(&story, name, reset, &format!("dlq.{name}")).await).await;
-        replay_expecting(&story, name, "AllSettled").await;
+        preview(&scenario, name, create_target_group(&scenario, name, reset, &format!("dlq.{name}")).await).await;
+        replay_expecting(&scenario, name, "AllSettled").await;
     }
 }
 
 #[tokio::test]
 async fn settling_group_that_would_lose_dead_letters_blocks() {
-    let story = Story::with_dead_letters("groups-lossy", 4).await;
+    let scenario = Scenario::with_dead_letters("groups-lossy", 4).await;
     let cases = [
         ("groups-lossy-a", "lossy-failures", "does not begin with"),
         ("groups-lossy-b", "dlq.lossy", "max.message.bytes"),
     ];
     for (name, dlq_topic, cause) in cases {
-        let spec = create_target_group(&story, name, "earliest", dlq_topic).await;
+        let spec = create_target_group(&scenario, name, "earliest", dlq_topic).await;
         let small = json!({"resource": "TOPIC", "name": dlq_topic, "set": {"max.message.bytes": "100"}});
-        story.clients.ask("alterConfigs", small).await;
+        scenario.clients.request("alterConfigs", small).await;
         assert_contains(
-            &problem(&preview(&story, name, spec).await, ProblemType::DeadLettersWouldBeLost).message,
+            &problem(&preview(&scenario, name, spec).await, ProblemType::DeadLettersWouldBeLost).message,
             cause,
         );
-        replay_expecting(&story, name, "Blocked").await;
-        assert_eq!(story.clients.read(name, "read_uncommitted").await, []);
+        replay_expecting(&scenario, name, "Blocked").await;
+        assert_eq!(scenario.clients.read(name, "read_uncommitted").await, []);
     }
 }
 
 #[tokio::test]
 async fn preview_warns_that_console_consumer_may_stall() {
     let name = "groups-console";
-    let story = Story::with_dead_letters(name, 2).await;
+    let scenario = Scenario::with_dead_letters(name, 2).await;
     let mut console = java();
     console.args(["-XX:TieredStopAtLevel=1", "org.apache.kafka.tools.consumer.ConsoleShareConsumer"]);
-    console.args(["--bootstrap-server", &story.kafka.direct(), "--group", name, "--topic", name]);
+    console.args(["--bootstrap-server", &scenario.kafka.direct(), "--group", name, "--topic", name]);
     let _console = tokio::process::Command::from(console).kill_on_drop(true).spawn().expect("java starts");
-    until_topic_has_consumer(&story, name).await;
-    let plan = preview(&story, "plan", json!({})).await;
+    until_topic_has_consumer(&scenario, name).await;
+    let plan = preview(&scenario, "plan", json!({})).await;
     assert_contains(&problem(&plan, ProblemType::ConsumerMayStall).message, "share.isolation.level: read_committed");
 }
 
 #[tokio::test]
 async fn replay_waits_for_internal_topics_the_cluster_cannot_create() {
     let name = "groups-strict-small";
-    let story = Story::begin_on(crate::queue::obstacles::strict_broker().await, name).await;
-    story.apply_dlq(json!({})).await;
-    story.until_dlq("Ready", "True").await;
-    story.clients.produce(name, 1, 1).await;
+    let scenario = Scenario::start_on(crate::queue::obstacles::strict_broker().await, name).await;
+    scenario.apply_dlq(json!({})).await;
+    scenario.until_dlq("Ready", "True").await;
+    scenario.clients.produce(name, 1, 1).await;
     // This broker cannot deliver to share consumers, so the test writes the dead letter itself.
-    let dead_letter = forged(name, name, 0, 0, json!({}));
-    story.clients.ask("produce", json!({"topic": story.dead_letter_topic(), "records": [dead_letter]})).await;
-    let plan = preview(&story, "try", json!({"action": "Replay"})).await;
+    let dead_letter = forged_dead_letter(name, name, 0, 0, json!({}));
+    scenario.clients.request("produce", json!({"topic": scenario.dead_letter_topic(), "records": [dead_letter]})).await;
+    let plan = preview(&scenario, "try", json!({"action": "Replay"})).await;
     assert!(problem(&plan, ProblemType::ClusterNotReady).blocking);
     assert_contains(&plan.summary, "transaction.state.log.replication.factor");
     assert_contains(&plan.summary, "kafka-topics.sh");
-    let waiting = story.until_replay("try", "DLQNotReady", |status| reason(status) == "DLQNotReady").await;
+    let waiting = scenario.until_replay("try", "DLQNotReady", |status| reason(status) == "DLQNotReady").await;
     assert_contains(&message(&waiting.status.expect("a status")), "replication.factor=1");
 }

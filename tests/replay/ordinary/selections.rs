@@ -2,19 +2,19 @@
 
 use super::{assert_contains, empty_queue, preview, produce, replay_expecting};
 use crate::plugin::user::User;
-use crate::support::{Cluster, Story, accept, base64, message, until};
+use crate::support::{Cluster, Scenario, accept, base64, message, until};
 use serde_json::json;
 
 #[tokio::test]
 async fn selects_by_payload_text_and_binary_key() {
-    let story = empty_queue("typed-content").await;
+    let scenario = empty_queue("typed-content").await;
     let records = json!([
         {"key": "AAAAAAAAA+g=", "value": base64("{\"name\": \"M\\u00fcller\"}")},
         {"key": base64("k"), "value": base64("{}"), "headers": [["customer", base64("MÜLLER")]]},
         {"value": base64("Meier")},
     ]);
-    produce(&story, records).await;
-    story.reject_until(3).await;
+    produce(&scenario, records).await;
+    scenario.reject_until(3).await;
     let cases = [
         (json!({"payloadContains": "müller"}), 2),
         (json!({"payloadContains": "rejected"}), 0),
@@ -25,18 +25,18 @@ async fn selects_by_payload_text_and_binary_key() {
         (json!({"offsets": [{"partition": 0, "ranges": "0 - 1, 20,\n"}]}), 2),
     ];
     for (case, (selection, expected)) in cases.into_iter().enumerate() {
-        let plan = preview(&story, &format!("case-{case}"), json!({"selection": selection})).await;
+        let plan = preview(&scenario, &format!("case-{case}"), json!({"selection": selection})).await;
         assert_eq!(plan.messages, expected, "{selection}: {}", plan.summary);
     }
-    story.create_replay("invalid", json!({"selection": {"keys": ["xyz"], "keyEncoding": "Hex"}})).await;
-    let (reason, status) = story.finished("invalid").await;
+    scenario.create_replay("invalid", json!({"selection": {"keys": ["xyz"], "keyEncoding": "Hex"}})).await;
+    let (reason, status) = scenario.until_finished("invalid").await;
     assert_eq!(reason, "Blocked");
     assert_contains(&message(&status), "spec.selection.keys[0] is not valid Hex");
 }
 
 #[tokio::test]
 async fn empty_selection_names_the_filter_that_excluded_all() {
-    let story = Story::with_dead_letters("typed-miss", 4).await;
+    let scenario = Scenario::with_dead_letters("typed-miss", 4).await;
     let cases = [
         (json!({"sourceTopics": ["Typed-Miss"]}), "selection.sourceTopics excluded 4: they came from typed-miss"),
         (
@@ -52,7 +52,7 @@ async fn empty_selection_names_the_filter_that_excluded_all() {
     ];
     for (case, (selection, expected)) in cases.into_iter().enumerate() {
         assert_contains(
-            &preview(&story, &format!("case-{case}"), json!({"selection": selection})).await.summary,
+            &preview(&scenario, &format!("case-{case}"), json!({"selection": selection})).await.summary,
             expected,
         );
     }
@@ -60,33 +60,36 @@ async fn empty_selection_names_the_filter_that_excluded_all() {
 
 #[tokio::test]
 async fn summary_and_event_show_the_effect_of_empty_fields() {
-    let story = Story::with_dead_letters("typed-empty", 3).await;
-    story.start_consumer(accept()).await;
+    let scenario = Scenario::with_dead_letters("typed-empty", 3).await;
+    scenario.start_consumer(accept()).await;
     let manifest = "{apiVersion: redrive.dev/v1alpha1, kind: DLQReplay, metadata: {name: all}, spec: {action: Replay, dlqRef: {name: typed-empty}, target: {topic: }, selection: {messageContains: }}}";
     let apply = ["apply", "-n", "typed-empty", "-f", "-"];
     let yaml = format!("---\n{manifest}");
-    Cluster::shared().await.kubectl_with(&apply, &yaml).await.expect("the manifest is accepted");
+    Cluster::shared().await.kubectl_with_stdin(&apply, &yaml).await.expect("the manifest is accepted");
     let description = "every dead letter of the group, back to typed-empty";
-    assert_contains(&story.previewed("all").await.summary, description);
-    assert_contains(&until("an Event", || story.events("Previewed"), |notes| !notes.is_empty()).await[0], description);
+    assert_contains(&scenario.until_previewed("all").await.summary, description);
+    assert_contains(
+        &until("an Event", || scenario.events("Previewed"), |notes| !notes.is_empty()).await[0],
+        description,
+    );
 }
 
 #[tokio::test]
 async fn printed_start_command_has_no_nested_quotes_and_takes_a_reason() {
-    let story = Story::with_dead_letters("typed-start", 3).await;
-    story.start_consumer(accept()).await;
-    story.clients.produce("typed-start", 3, 2).await;
-    let problems = preview(&story, "plan", json!({})).await.problems;
+    let scenario = Scenario::with_dead_letters("typed-start", 3).await;
+    scenario.start_consumer(accept()).await;
+    scenario.clients.produce("typed-start", 3, 2).await;
+    let problems = preview(&scenario, "plan", json!({})).await.problems;
     let is_no_consumers = |problem: &redrive::api::Problem| problem.type_ == redrive::api::ProblemType::NoLiveConsumers;
     assert!(problems.iter().all(is_no_consumers), "defaults and repeated keys must not warn: {problems:?}");
-    let text = message(&story.replay("plan").await.status.expect("a status"));
+    let text = message(&scenario.replay("plan").await.status.expect("a status"));
     let command = text.split_once("without the plugin: kubectl ").expect("a command").1;
     let [before, patch, ""] = command.split(['"', '\'']).collect::<Vec<_>>()[..] else { panic!("{command}") };
     let patch = patch.replace('}', ", reason: INC-77}");
     let arguments: Vec<_> = before.split_whitespace().chain([patch.as_str()]).collect();
     Cluster::shared().await.kubectl(&arguments).await.expect("the printed command succeeds");
-    assert_eq!(story.finished("plan").await.0, "AllSettled");
-    let ledger = story.clients.read(&story.ledger(), "read_committed").await;
+    assert_eq!(scenario.until_finished("plan").await.0, "AllSettled");
+    let ledger = scenario.clients.read(&scenario.ledger(), "read_committed").await;
     assert!(
         ledger.iter().flat_map(|entry| &entry.value).any(|value| String::from_utf8_lossy(value).contains("INC-77"))
     );
@@ -94,19 +97,19 @@ async fn printed_start_command_has_no_nested_quotes_and_takes_a_reason() {
 
 #[tokio::test]
 async fn returned_message_with_two_dead_letters_is_sent_once() {
-    let story = Story::with_dead_letters("typed-both", 4).await;
-    story.create_replay("first", json!({"action": "Replay"})).await;
-    story.until_sent("first", 4).await;
-    story.reject_until(8).await;
-    story.finished("first").await;
-    story.start_consumer(accept()).await;
-    let user = User::of("typed-both").await;
+    let scenario = Scenario::with_dead_letters("typed-both", 4).await;
+    scenario.create_replay("first", json!({"action": "Replay"})).await;
+    scenario.until_sent("first", 4).await;
+    scenario.reject_until(8).await;
+    scenario.until_finished("first").await;
+    scenario.start_consumer(accept()).await;
+    let user = User::in_namespace("typed-both").await;
     let older = "typed-both --include-replayed --message 0@0";
-    user.reads(&format!("preview {older}"), 0, &["select its newer dead letter instead"]).await;
-    user.reads(&format!("dismiss {older} --yes"), 0, &["stays open unless its newest dead letter"]).await;
-    preview(&story, "all", json!({"selection": {"includeReplayed": true}})).await;
-    replay_expecting(&story, "all", "AllSettled").await;
-    user.reads("show typed-both", 0, &["4 done, 4 skipped"]).await;
+    user.expect_output(&format!("preview {older}"), 0, &["select its newer dead letter instead"]).await;
+    user.expect_output(&format!("dismiss {older} --yes"), 0, &["stays open unless its newest dead letter"]).await;
+    preview(&scenario, "all", json!({"selection": {"includeReplayed": true}})).await;
+    replay_expecting(&scenario, "all", "AllSettled").await;
+    user.expect_output("show typed-both", 0, &["4 done, 4 skipped"]).await;
     let newer = [4, 5, 6, 7].map(|offset| format!("dlq.typed-both-0@{offset}"));
-    assert_eq!(story.replayed("typed-both", "all", "read_committed").await, newer);
+    assert_eq!(scenario.replayed("typed-both", "all", "read_committed").await, newer);
 }

@@ -3,78 +3,82 @@
 use crate::queue::spare_broker;
 use crate::replay::helpers::until_reason;
 use crate::support::proxy::{Gate, PRODUCE, Side};
-use crate::support::{Kafka, Operator, Options, Story, accept, message, reason, reject, until};
+use crate::support::{Kafka, KafkaOptions, Operator, Scenario, accept, message, reason, reject, until};
 use redrive::api::DLQReplayStatus;
 use serde_json::{Value, json};
 
 #[tokio::test]
 async fn next_owner_honors_suspend_and_cancel() {
-    let story = Story::with_dead_letters("takeover-paused", 60).await;
-    story.start_consumer(accept()).await;
-    story.create_replay("slow", json!({"action": "Replay", "messagesPerSecond": 5})).await;
-    story.until_sent("slow", 2).await;
-    story.patch_replay("slow", json!({"suspend": true})).await;
-    let first_owner = until_reason(&story, "slow", "Suspended").await.owner;
-    story.operator.kill();
-    story.operator.ended().await;
+    let scenario = Scenario::with_dead_letters("takeover-paused", 60).await;
+    scenario.start_consumer(accept()).await;
+    scenario.create_replay("slow", json!({"action": "Replay", "messagesPerSecond": 5})).await;
+    scenario.until_sent("slow", 2).await;
+    scenario.patch_replay("slow", json!({"suspend": true})).await;
+    let first_owner = until_reason(&scenario, "slow", "Suspended").await.owner;
+    scenario.operator.kill();
+    scenario.operator.until_exited().await;
     let second = Operator::start("takeover-paused", &[]).await;
     let taken_over = |status: &DLQReplayStatus| {
         let has_new_owner = status.owner.is_some() && status.owner != first_owner;
         has_new_owner && reason(status) == "Suspended"
     };
-    story.until_replay("slow", "Suspended under the next owner", taken_over).await;
-    let before = story.replayed("takeover-paused", "slow", "read_uncommitted").await.len();
+    scenario.until_replay("slow", "Suspended under the next owner", taken_over).await;
+    let before = scenario.replayed("takeover-paused", "slow", "read_uncommitted").await.len();
     second.kill();
-    second.ended().await;
-    story.patch_replay("slow", json!({"cancel": true})).await;
+    second.until_exited().await;
+    scenario.patch_replay("slow", json!({"cancel": true})).await;
     let _third = Operator::start("takeover-paused", &[]).await;
-    let (reason, status) = story.finished("slow").await;
+    let (reason, status) = scenario.until_finished("slow").await;
     assert_eq!(reason, "Cancelled", "{}", message(&status));
-    story.is_told_truly("slow", &status).await;
-    assert_eq!(story.replayed("takeover-paused", "slow", "read_uncommitted").await.len(), before);
+    scenario.assert_status_matches_kafka("slow", &status).await;
+    assert_eq!(scenario.replayed("takeover-paused", "slow", "read_uncommitted").await.len(), before);
 }
 
 #[tokio::test]
 async fn settled_messages_stay_settled_after_retention() {
     let name = "takeover-aged";
-    let story = Story::begin(name).await.and_dead_letters(60, json!({"copyRecords": true})).await;
-    story.start_consumer(accept()).await;
-    story.create_replay("slow", json!({"action": "Replay", "messagesPerSecond": 10, "onInterruption": "Resume"})).await;
-    story.until_sent("slow", 12).await;
-    story.patch_replay("slow", json!({"suspend": true})).await;
+    let scenario = Scenario::start(name).await.add_dead_letters(60, json!({"copyRecords": true})).await;
+    scenario.start_consumer(accept()).await;
+    scenario
+        .create_replay("slow", json!({"action": "Replay", "messagesPerSecond": 10, "onInterruption": "Resume"}))
+        .await;
+    scenario.until_sent("slow", 12).await;
+    scenario.patch_replay("slow", json!({"suspend": true})).await;
     // Everything is also settled between two steps, but only a suspended replay is sure to send no further batch.
-    until_reason(&story, "slow", "Suspended").await;
+    until_reason(&scenario, "slow", "Suspended").await;
     // Reads the numbers of sent and settled batches from the ledger.
     let ledger = || async {
-        let entries = story.clients.read(&story.ledger(), "read_committed").await;
+        let entries = scenario.clients.read(&scenario.ledger(), "read_committed").await;
         let entries: Vec<Value> =
             entries.iter().filter_map(|entry| serde_json::from_slice(entry.value.as_ref()?).ok()).collect();
         let settled = entries.iter().filter_map(|entry| entry["entry"]["settled"]["slices"].as_u64()).max();
         (entries.iter().filter(|entry| entry["kind"] == "outcome").count() as u64, settled)
     };
     until("every batch to settle in the ledger", ledger, |(batches, settled)| *settled == Some(*batches)).await;
-    story.operator.kill();
-    story.operator.ended().await;
-    let offsets = story.clients.ask("offsets", json!({"topic": name})).await;
+    scenario.operator.kill();
+    scenario.operator.until_exited().await;
+    let offsets = scenario.clients.request("offsets", json!({"topic": name})).await;
     for partition in 0..2 {
         let end = &offsets[partition.to_string()]["end"];
-        story.clients.ask("deleteRecords", json!({"topic": name, "partition": partition, "before": end})).await;
+        scenario.clients.request("deleteRecords", json!({"topic": name, "partition": partition, "before": end})).await;
     }
     let _second = Operator::start(name, &[]).await;
-    story.patch_replay("slow", json!({"suspend": false, "messagesPerSecond": 1000})).await;
-    let (reason, status) = story.finished("slow").await;
+    scenario.patch_replay("slow", json!({"suspend": false, "messagesPerSecond": 1000})).await;
+    let (reason, status) = scenario.until_finished("slow").await;
     assert_eq!(reason, "AllSettled", "{}", message(&status));
     let progress = status.progress.clone().unwrap_or_default();
     assert_eq!((progress.sent, progress.settled, progress.expired), (60, 60, 0));
 }
 
 /// Starts a resumable replay named `slow` and kills the operator after its first few messages.
-async fn kill_mid_run(story: &Story) {
-    story.start_consumer(accept()).await;
-    story.create_replay("slow", json!({"action": "Replay", "messagesPerSecond": 5, "onInterruption": "Resume"})).await;
-    story.until_sent("slow", 2).await;
-    story.operator.kill();
-    story.operator.ended().await;
+async fn kill_mid_run(scenario: &Scenario) {
+    scenario.start_consumer(accept()).await;
+    scenario
+        .create_replay("slow", json!({"action": "Replay", "messagesPerSecond": 5, "onInterruption": "Resume"}))
+        .await;
+    scenario.until_sent("slow", 2).await;
+    scenario.operator.kill();
+    scenario.operator.until_exited().await;
 }
 
 /// The group's dead-letter topic is unset while no operator runs. The next operator restores it before it reconciles the
@@ -82,18 +86,18 @@ async fn kill_mid_run(story: &Story) {
 #[tokio::test]
 async fn failures_with_dead_lettering_off_do_not_settle() {
     let name = "takeover-dropped";
-    let story = Story::with_dead_letters(name, 20).await;
-    story.start_consumer(json!({"default": "HOLD"})).await;
+    let scenario = Scenario::with_dead_letters(name, 20).await;
+    scenario.start_consumer(json!({"default": "HOLD"})).await;
     let canary = json!({"initialStepSize": 20, "stepTimeoutSeconds": 6});
     let spec = json!({"action": "Replay", "canary": canary, "messagesPerSecond": 1000, "onInterruption": "Resume"});
-    story.create_replay("all", spec).await;
-    story.until_sent("all", 20).await;
-    story.operator.kill();
-    story.operator.ended().await;
+    scenario.create_replay("all", spec).await;
+    scenario.until_sent("all", 20).await;
+    scenario.operator.kill();
+    scenario.operator.until_exited().await;
     let unset = json!({"resource": "GROUP", "name": name, "delete": ["errors.deadletterqueue.topic.name"]});
-    story.clients.ask("alterConfigs", unset).await;
-    story.clients.change_rules(name, reject()).await;
-    let offsets = || story.clients.ask("shareOffsets", json!({"group": name}));
+    scenario.clients.request("alterConfigs", unset).await;
+    scenario.clients.change_rules(name, reject()).await;
+    let offsets = || scenario.clients.request("shareOffsets", json!({"group": name}));
     let is_caught_up = |offsets: &Value| {
         offsets.as_array().is_some_and(|partitions| {
             !partitions.is_empty() && partitions.iter().all(|partition| partition["lag"] == 0)
@@ -101,24 +105,26 @@ async fn failures_with_dead_lettering_off_do_not_settle() {
     };
     until("every message to be rejected", offsets, is_caught_up).await;
     let _second = Operator::start(name, &[]).await;
-    let (reason, status) = story.finished("all").await;
+    let (reason, status) = scenario.until_finished("all").await;
     assert_eq!(reason, "Unsettled", "{}", message(&status));
     assert!(message(&status).contains("DeadLettersDropped"), "{}", message(&status));
     assert_eq!(status.progress.map(|progress| (progress.sent, progress.settled)), Some((20, 0)));
-    assert_eq!(story.dead_letters().await.len(), 20, "no message returned");
+    assert_eq!(scenario.dead_letters().await.len(), 20, "no message returned");
 }
 
 #[tokio::test]
 async fn queue_recreated_for_another_group_ends_replay() {
     let name = "takeover-other";
-    let story = Story::with_dead_letters(name, 40).await;
-    kill_mid_run(&story).await;
-    story.dlqs().delete(name, &Default::default()).await.expect("the delete is accepted");
-    let gone = || async { story.dlqs().get_opt(name).await.expect("a response").is_none() };
+    let scenario = Scenario::with_dead_letters(name, 40).await;
+    kill_mid_run(&scenario).await;
+    scenario.dlqs().delete(name, &Default::default()).await.expect("the delete is accepted");
+    let gone = || async { scenario.dlqs().get_opt(name).await.expect("a response").is_none() };
     until("the ShareGroupDLQ to be deleted", gone, |gone| *gone).await;
-    story.apply_dlq(json!({"groupId": "takeover-other-group", "topic": {"name": story.dead_letter_topic()}})).await;
+    scenario
+        .apply_dlq(json!({"groupId": "takeover-other-group", "topic": {"name": scenario.dead_letter_topic()}}))
+        .await;
     let _second = Operator::start(name, &[]).await;
-    let (reason, status) = story.finished("slow").await;
+    let (reason, status) = scenario.until_finished("slow").await;
     assert_eq!(reason, "DLQGone", "{}", message(&status));
 }
 
@@ -126,44 +132,44 @@ async fn queue_recreated_for_another_group_ends_replay() {
 async fn replay_waits_while_queue_points_at_another_cluster() {
     let name = "takeover-elsewhere";
     let other = spare_broker().await;
-    let story = Story::with_dead_letters(name, 20).await;
-    kill_mid_run(&story).await;
-    story.apply_dlq(json!({"kafka": {"bootstrapServers": other.direct()}})).await;
+    let scenario = Scenario::with_dead_letters(name, 20).await;
+    kill_mid_run(&scenario).await;
+    scenario.apply_dlq(json!({"kafka": {"bootstrapServers": other.direct()}})).await;
     let _second = Operator::start(name, &[]).await;
     let is_reported = |status: &DLQReplayStatus| message(status).contains("points at Kafka cluster");
-    let waiting = story.until_replay("slow", "the cluster mismatch to be reported", is_reported).await;
+    let waiting = scenario.until_replay("slow", "the cluster mismatch to be reported", is_reported).await;
     assert_eq!(waiting.status.and_then(|status| status.completion_time), None, "the replay has not finished");
-    story.apply_dlq(json!({})).await;
-    let (reason, status) = story.finished("slow").await;
+    scenario.apply_dlq(json!({})).await;
+    let (reason, status) = scenario.until_finished("slow").await;
     let progress = status.progress.clone().unwrap_or_default();
     assert_eq!((progress.sent + progress.uncertain, progress.remaining), (20, 0), "{reason}: {}", message(&status));
-    story.is_told_truly("slow", &status).await;
+    scenario.assert_status_matches_kafka("slow", &status).await;
 }
 
 #[tokio::test]
 async fn cancel_works_without_kafka_credentials() {
     let name = "takeover-unconnected";
-    let story = Story::with_dead_letters(name, 20).await;
-    kill_mid_run(&story).await;
-    story.apply_dlq(json!({"kafka": {"sasl": {"mechanism": "PLAIN", "secret": {"name": "gone"}}}})).await;
+    let scenario = Scenario::with_dead_letters(name, 20).await;
+    kill_mid_run(&scenario).await;
+    scenario.apply_dlq(json!({"kafka": {"sasl": {"mechanism": "PLAIN", "secret": {"name": "gone"}}}})).await;
     let _second = Operator::start(name, &[]).await;
-    until_reason(&story, "slow", "WaitingForDLQ").await;
-    story.patch_replay("slow", json!({"cancel": true})).await;
-    let (reason, status) = story.finished("slow").await;
+    until_reason(&scenario, "slow", "WaitingForDLQ").await;
+    scenario.patch_replay("slow", json!({"cancel": true})).await;
+    let (reason, status) = scenario.until_finished("slow").await;
     assert_eq!(reason, "Cancelled", "{}", message(&status));
-    story.apply_dlq(json!({})).await;
+    scenario.apply_dlq(json!({})).await;
     let is_resolved = |status: &DLQReplayStatus| status.sent_truncated.is_some();
-    story.until_replay("slow", "the list of sent messages", is_resolved).await;
+    scenario.until_replay("slow", "the list of sent messages", is_resolved).await;
 }
 
 #[tokio::test]
 async fn deleted_queue_ends_replay() {
     let name = "takeover-gone";
-    let story = Story::with_dead_letters(name, 40).await;
-    kill_mid_run(&story).await;
-    story.dlqs().delete(name, &Default::default()).await.expect("the delete is accepted");
+    let scenario = Scenario::with_dead_letters(name, 40).await;
+    kill_mid_run(&scenario).await;
+    scenario.dlqs().delete(name, &Default::default()).await.expect("the delete is accepted");
     let _second = Operator::start(name, &[]).await;
-    let (reason, status) = story.finished("slow").await;
+    let (reason, status) = scenario.until_finished("slow").await;
     assert_eq!(reason, "DLQGone", "{}", message(&status));
     assert!(status.steps.last().is_some_and(|step| step.verdict.is_some()), "{:?}", status.steps);
 }
@@ -171,26 +177,26 @@ async fn deleted_queue_ends_replay() {
 #[tokio::test]
 async fn next_owner_resolves_doubt_left_by_a_cancel() {
     let name = "takeover-doubt";
-    let kafka = Kafka::own(Options::default()).await;
-    let story = Story::with_dead_letters_on(kafka, name, 40).await;
-    story.start_consumer(accept()).await;
-    let contains = vec![story.ledger(), "redrive.dead_letter".into()];
+    let kafka = Kafka::dedicated(KafkaOptions::default()).await;
+    let scenario = Scenario::with_dead_letters_on(kafka, name, 40).await;
+    scenario.start_consumer(accept()).await;
+    let contains = vec![scenario.ledger(), "redrive.dead_letter".into()];
     let held = kafka.proxy.hold(Gate { api: PRODUCE, contains, nth: 1, side: Side::Request });
-    story.create_replay("slow", json!({"action": "Replay"})).await;
+    scenario.create_replay("slow", json!({"action": "Replay"})).await;
     held.reached().await;
     kafka.proxy.freeze();
-    story.patch_replay("slow", json!({"cancel": true})).await;
-    let (reason, status) = story.finished("slow").await;
+    scenario.patch_replay("slow", json!({"cancel": true})).await;
+    let (reason, status) = scenario.until_finished("slow").await;
     assert_eq!((reason.as_str(), status.in_doubt.is_empty()), ("Cancelled", false), "{}", message(&status));
-    story.operator.kill();
-    story.operator.ended().await;
+    scenario.operator.kill();
+    scenario.operator.until_exited().await;
     kafka.proxy.thaw();
     held.release();
     let _second = Operator::start(name, &[]).await;
-    let replay = story.until_replay("slow", "no messages in doubt", |status| status.in_doubt.is_empty()).await;
+    let replay = scenario.until_replay("slow", "no messages in doubt", |status| status.in_doubt.is_empty()).await;
     let status = replay.status.expect("a status");
     assert_eq!(crate::support::reason(&status), "Cancelled", "{}", message(&status));
-    let sent = story.replayed(name, "slow", "read_committed").await.len();
+    let sent = scenario.replayed(name, "slow", "read_committed").await.len();
     let progress = status.progress.clone().expect("progress");
     assert_eq!(progress.sent as usize, sent, "{}", message(&status));
     assert_eq!(progress.sent + progress.uncertain + progress.remaining, 40);
@@ -199,25 +205,25 @@ async fn next_owner_resolves_doubt_left_by_a_cancel() {
 #[tokio::test]
 async fn cancel_works_when_next_owner_cannot_reach_kafka() {
     let name = "takeover-silent";
-    let kafka = Kafka::own(Options::default()).await;
-    let story = Story::with_dead_letters_on(kafka, name, 40).await;
-    kill_mid_run(&story).await;
+    let kafka = Kafka::dedicated(KafkaOptions::default()).await;
+    let scenario = Scenario::with_dead_letters_on(kafka, name, 40).await;
+    kill_mid_run(&scenario).await;
     kafka.proxy.freeze();
     let second = Operator::start(name, &[]).await;
-    until("the second operator to lead", || second.leads(), |leads| *leads).await;
-    story.patch_replay("slow", json!({"cancel": true})).await;
-    let (reason, status) = story.finished("slow").await;
+    until("the second operator to lead", || second.is_leader(), |leads| *leads).await;
+    scenario.patch_replay("slow", json!({"cancel": true})).await;
+    let (reason, status) = scenario.until_finished("slow").await;
     assert_eq!(reason, "Cancelled", "{}", message(&status));
     kafka.proxy.thaw();
-    let sent = story.replayed(name, "slow", "read_uncommitted").await.len();
+    let sent = scenario.replayed(name, "slow", "read_uncommitted").await.len();
     // Records of an aborted batch count as uncertain.
     let is_resolved = |status: &DLQReplayStatus| {
         let appended = status.progress.as_ref().map_or(0, |progress| progress.sent + progress.uncertain);
         status.sent_truncated.is_some() && appended == sent as i64
     };
-    story.until_replay("slow", "the list of sent messages", is_resolved).await;
-    story.create_replay("rest", json!({"action": "Replay", "messagesPerSecond": 1000})).await;
-    let (reason, status) = story.finished("rest").await;
+    scenario.until_replay("slow", "the list of sent messages", is_resolved).await;
+    scenario.create_replay("rest", json!({"action": "Replay", "messagesPerSecond": 1000})).await;
+    let (reason, status) = scenario.until_finished("rest").await;
     assert_eq!(reason, "AllSettled", "{}", message(&status));
-    assert_eq!(story.replayed(name, "rest", "read_uncommitted").await.len(), 40 - sent, "no duplicates");
+    assert_eq!(scenario.replayed(name, "rest", "read_uncommitted").await.len(), 40 - sent, "no duplicates");
 }

@@ -1,6 +1,6 @@
 //! Replays to Kafka's console share consumer, which polls without a timeout, using the example ShareGroupDLQ's configs.
 
-use crate::support::{Setting, Story, java, message, until};
+use crate::support::{Scenario, ScenarioOptions, java, message, until};
 use serde_json::{Value, json};
 use std::collections::BTreeSet;
 
@@ -9,15 +9,15 @@ const EXAMPLE: &str = include_str!("../../../manifests/examples/sharegroupdlq.ya
 async fn replay_to_console(name: &str, partitions: usize, count: usize, replay: Value) {
     let example: Value = serde_saphyr::from_str(EXAMPLE).expect("a manifest");
     let dlq = json!({"groupConfig": example["spec"]["groupConfig"]});
-    let story = Story::with_setting(name, count, Setting { partitions, dlq }).await;
+    let scenario = Scenario::with_options(name, count, ScenarioOptions { partitions, dlq }).await;
     let output = tempfile::NamedTempFile::new().expect("a file");
     let mut console = java();
     console.args(["-Xmx256m", "-XX:TieredStopAtLevel=1", "org.apache.kafka.tools.consumer.ConsoleShareConsumer"]);
-    console.args(["--bootstrap-server", &story.kafka.direct(), "--group", name, "--topic", name]);
+    console.args(["--bootstrap-server", &scenario.kafka.direct(), "--group", name, "--topic", name]);
     console.args(["--formatter-property", "print.headers=true"]).stdout(output.reopen().expect("the file"));
     let _console = tokio::process::Command::from(console).kill_on_drop(true).spawn().expect("java starts");
-    story.create_replay("try", replay).await;
-    let (reason, status) = story.finished("try").await;
+    scenario.create_replay("try", replay).await;
+    let (reason, status) = scenario.until_finished("try").await;
     assert_eq!(reason, "AllSettled", "{}", message(&status));
     let printed = || async {
         let text = std::fs::read_to_string(output.path()).expect("the console output");

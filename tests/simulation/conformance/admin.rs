@@ -5,7 +5,7 @@ use crate::simulation::kafka::configs::{DELIVERY_COUNT_LIMIT, Resource};
 use crate::simulation::kafka::wire::text;
 use kafka_protocol::ResponseError::*;
 use kafka_protocol::messages::*;
-use redrive::kafka::config::{CONSENT, COPY, RETENTION};
+use redrive::kafka::config::{COPY_RECORD, DLQ_ENABLED, RETENTION};
 use std::collections::BTreeMap;
 
 const DRY_RUN: bool = true;
@@ -31,7 +31,8 @@ async fn topics_are_created_expanded_and_deleted_by_id() -> BrokerResult<()> {
 #[tokio::test]
 async fn configs_change_atomically_and_reset_to_defaults() -> BrokerResult<()> {
     let mut pair = Pair::new("model-configs").await;
-    for (kind, switch, number) in [(Resource::Topic, CONSENT, RETENTION), (Resource::Group, COPY, DELIVERY_COUNT_LIMIT)]
+    for (kind, switch, number) in
+        [(Resource::Topic, DLQ_ENABLED, RETENTION), (Resource::Group, COPY_RECORD, DELIVERY_COUNT_LIMIT)]
     {
         let defaults = pair.configs(kind).await?;
         assert_eq!(
@@ -52,7 +53,7 @@ async fn configs_change_atomically_and_reset_to_defaults() -> BrokerResult<()> {
 #[tokio::test]
 async fn group_without_members_is_listed_by_its_configs() -> BrokerResult<()> {
     let mut pair = Pair::new("model-listed").await;
-    pair.alter(Resource::Group, &[(COPY, Some("true"))], APPLY).await?;
+    pair.alter(Resource::Group, &[(COPY_RECORD, Some("true"))], APPLY).await?;
     let request = ListConfigResourcesRequest::default().with_resource_types(vec![Resource::Group as i8]);
     let is_listed = |side: &Side, response: ListConfigResourcesResponse| {
         response.config_resources.iter().any(|group| group.resource_name.as_str() == side.name)

@@ -3,7 +3,7 @@
 use super::begin;
 use super::pair::{BrokerResult, Pair, Side, fetched};
 use crate::simulation::kafka::SOURCE;
-use crate::support::{Kafka, Options};
+use crate::support::{Kafka, KafkaOptions};
 use kafka_protocol::ResponseError::*;
 use serde_json::json;
 
@@ -34,7 +34,8 @@ async fn new_leader_keeps_producer_state() -> BrokerResult<()> {
     // Single replicas and long timeouts prevent unplanned leader changes, however busy the machine is.
     let properties = "default.replication.factor=1\ntransaction.state.log.replication.factor=1\n\
         broker.session.timeout.ms=60000\ncontroller.quorum.fetch.timeout.ms=60000\n";
-    let real = Kafka::own(Options { nodes: 2, properties: properties.into(), ..Options::default() }).await;
+    let real =
+        Kafka::dedicated(KafkaOptions { nodes: 2, properties: properties.into(), ..KafkaOptions::default() }).await;
     let mut pair = Pair::on(real, "model-leader", json!({})).await;
     move_leader(&mut pair, 0).await?;
     let epoch = begin(&mut pair).await?;
@@ -50,7 +51,7 @@ async fn new_leader_keeps_producer_state() -> BrokerResult<()> {
 /// Moves the leader, waits until the other broker rejects fetches, and returns the new leader's offsets.
 async fn move_leader(pair: &mut Pair, to: usize) -> BrokerResult<[i64; 3]> {
     pair.model.logs(SOURCE)[0].leader = to as i32;
-    pair.real.clients().ask("reassign", json!({"topic": pair.name(), "partition": 0, "replicas": [to + 1]})).await;
+    pair.real.clients().request("reassign", json!({"topic": pair.name(), "partition": 0, "replicas": [to + 1]})).await;
     pair.broker = 1 - to;
     assert_eq!(pair.fetch(0, false).await, Err(NotLeaderOrFollower));
     pair.broker = to;

@@ -8,7 +8,7 @@ use crate::simulation::kafka::{DEAD_LETTERS, GROUP, SOURCE};
 use crate::support::until;
 use kafka_protocol::records::Record;
 use redrive::kafka::admin::Admin;
-use redrive::kafka::config::{CONSENT, TOPIC_NAME};
+use redrive::kafka::config::{DLQ_ENABLED, TOPIC_NAME};
 use serde_json::json;
 
 #[tokio::test]
@@ -38,7 +38,7 @@ async fn start_offset_lags_by_one_state_write() -> BrokerResult<()> {
     let mut pair = Pair::new("model-start").await;
     pair.write_plain().await?;
     pair.model.logs(SOURCE)[0].start = 1;
-    pair.real.clients().ask("deleteRecords", json!({"topic": pair.name(), "partition": 0, "before": 1})).await;
+    pair.real.clients().request("deleteRecords", json!({"topic": pair.name(), "partition": 0, "before": 1})).await;
     pair.set_up_group(ConsumerBehavior::Accepts, false, true).await;
     for _ in 0..3 {
         let offset = pair.write_plain().await?;
@@ -68,7 +68,7 @@ impl Pair {
     async fn set_up_group(&mut self, behavior: ConsumerBehavior, read_committed: bool, dlq_enabled: bool) {
         self.model.create_topic(DEAD_LETTERS, 1);
         self.model.enable_dead_letters(read_committed, true);
-        self.model.configure_topic(DEAD_LETTERS, CONSENT, dlq_enabled);
+        self.model.configure_topic(DEAD_LETTERS, DLQ_ENABLED, dlq_enabled);
         self.model.group.behavior = behavior;
         self.model.group.set_empty(false);
         self.configure_real_group().await;
@@ -99,7 +99,7 @@ impl Pair {
         // On a busy machine, the model's short lock would expire even for a consumer that does not hang.
         configs.retain(|config, _| config != LOCK_DURATION || self.model.group.behavior == ConsumerBehavior::Hangs);
         clients.create_topic(&configs[TOPIC_NAME], 1, json!(self.model.topics[DEAD_LETTERS].configs)).await;
-        clients.ask("alterConfigs", json!({"resource": "GROUP", "name": name, "set": configs})).await;
+        clients.request("alterConfigs", json!({"resource": "GROUP", "name": name, "set": configs})).await;
         let admin = Admin::connect(&self.real.settings());
         let groups = [name.to_owned()].into();
         let are_set = async || {

@@ -41,7 +41,7 @@ impl Resource {
         match self {
             Self::Topic => &[
                 (CLEANUP, "delete"),
-                (CONSENT, "false"),
+                (DLQ_ENABLED, "false"),
                 (MAX_MESSAGE, "1048588"),
                 (RETENTION, "604800000"),
                 (SEGMENT_BYTES, "1073741824"),
@@ -51,7 +51,7 @@ impl Resource {
                 &[(AUTO_CREATE, "false"), (PREFIX, "dlq."), ("transaction.partition.verification.enable", "true")]
             }
             Self::Group => &[
-                (COPY, "false"),
+                (COPY_RECORD, "false"),
                 (DELIVERY_COUNT_LIMIT, "5"),
                 (ISOLATION, "read_uncommitted"),
                 (LOCK_DURATION, "30000"),

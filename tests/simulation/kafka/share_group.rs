@@ -7,7 +7,7 @@ use super::{DEAD_LETTERS, GROUP, Kafka, SOURCE};
 use crate::simulation::rng::Rng;
 use crate::simulation::system::Millis;
 use bytes::Bytes;
-use redrive::kafka::config::{CONSENT, COPY, OFFSET_RESET, TOPIC_NAME};
+use redrive::kafka::config::{COPY_RECORD, DLQ_ENABLED, OFFSET_RESET, TOPIC_NAME};
 use std::collections::{BTreeMap, BTreeSet};
 use uuid::Uuid;
 
@@ -109,9 +109,9 @@ impl ShareGroup {
 impl Kafka {
     /// Configures the dead-letter topic and the group as a ShareGroupDLQ would.
     pub fn enable_dead_letters(&mut self, read_committed: bool, copy_records: bool) {
-        self.configure_topic(DEAD_LETTERS, CONSENT, true);
+        self.configure_topic(DEAD_LETTERS, DLQ_ENABLED, true);
         self.configure_group(TOPIC_NAME, DEAD_LETTERS);
-        self.configure_group(COPY, copy_records);
+        self.configure_group(COPY_RECORD, copy_records);
         self.configure_group(OFFSET_RESET, "earliest");
         self.configure_group(DELIVERY_COUNT_LIMIT, DELIVERY_LIMIT);
         self.configure_group(LOCK_DURATION, LOCK_MILLIS);
@@ -120,7 +120,7 @@ impl Kafka {
 
     fn dead_letter_topic(&self) -> Option<String> {
         let topic = self.config(Resource::Group, GROUP, TOPIC_NAME)?;
-        (self.config(Resource::Topic, topic, CONSENT)? == "true").then(|| topic.into())
+        (self.config(Resource::Topic, topic, DLQ_ENABLED)? == "true").then(|| topic.into())
     }
 
     pub(super) fn consume(&mut self) {
@@ -207,7 +207,7 @@ impl Kafka {
             ("delivery.count", deliveries.to_string()),
             ("message", message.to_owned()),
         ];
-        let copy_records = self.config(Resource::Group, GROUP, COPY) == Some("true");
+        let copy_records = self.config(Resource::Group, GROUP, COPY_RECORD) == Some("true");
         let payload = if copy_records { delivery.value.clone() } else { None };
         let mut dead_letter = record(payload, self.now);
         dead_letter

@@ -9,7 +9,7 @@ use crate::simulation::system::trace;
 use crate::simulation::world::World;
 use kube::ResourceExt;
 use redrive::api::{DeletionPolicy, ShareGroupDLQ, TopicOrigin};
-use redrive::kafka::config::{CONSENT, COPY, TOPIC_NAME};
+use redrive::kafka::config::{COPY_RECORD, DLQ_ENABLED, TOPIC_NAME};
 use redrive::kafka::topic_id_text;
 
 /// A resource type, a resource name and a config name.
@@ -192,8 +192,8 @@ fn is_ready(object: &ShareGroupDLQ) -> bool {
 fn desired_configs(object: &ShareGroupDLQ) -> Vec<(ConfigKey, String)> {
     let spec = &object.spec;
     let topic = topic_of(object);
-    let topic_configs = spec.topic.config.clone().into_iter().chain([(CONSENT.into(), "true".into())]);
-    let dlq_configs = [(TOPIC_NAME.into(), topic.clone()), (COPY.into(), spec.copy_records.to_string())];
+    let topic_configs = spec.topic.config.clone().into_iter().chain([(DLQ_ENABLED.into(), "true".into())]);
+    let dlq_configs = [(TOPIC_NAME.into(), topic.clone()), (COPY_RECORD.into(), spec.copy_records.to_string())];
     let group_configs = spec.group_config.clone().into_iter().chain(dlq_configs);
     let topic_configs = topic_configs.map(|(name, value)| ((Resource::Topic, topic.clone(), name), value));
     let group_configs = group_configs.map(|(name, value)| ((Resource::Group, spec.group_id.clone(), name), value));

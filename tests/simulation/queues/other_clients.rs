@@ -5,10 +5,11 @@ use crate::simulation::kafka::configs::{Configs, DELIVERY_COUNT_LIMIT, SEGMENT_B
 use crate::simulation::rng::Rng;
 use crate::simulation::system::{now, trace};
 use crate::simulation::world::World;
-use redrive::kafka::config::{CONSENT, COPY, RETENTION, TOPIC_NAME};
+use redrive::kafka::config::{COPY_RECORD, DLQ_ENABLED, RETENTION, TOPIC_NAME};
 
-const TOPIC_DRIFT: [(&str, &str); 2] = [(CONSENT, "false"), (RETENTION, "2419200000")];
-const GROUP_DRIFT: [(&str, &str); 3] = [(TOPIC_NAME, "dlq.elsewhere"), (COPY, "false"), (DELIVERY_COUNT_LIMIT, "9")];
+const TOPIC_DRIFT: [(&str, &str); 2] = [(DLQ_ENABLED, "false"), (RETENTION, "2419200000")];
+const GROUP_DRIFT: [(&str, &str); 3] =
+    [(TOPIC_NAME, "dlq.elsewhere"), (COPY_RECORD, "false"), (DELIVERY_COUNT_LIMIT, "9")];
 
 impl World<Queues> {
     pub(super) fn run_client_action(&mut self) {
@@ -43,7 +44,7 @@ impl World<Queues> {
         let dlq_enabled = self.rng.one_in(2);
         trace(format!("another client creates {name} with {partitions} partitions; DLQ-enabled: {dlq_enabled}"));
         self.kafka.create_topic(name, partitions);
-        self.kafka.configure_topic(name, CONSENT, dlq_enabled);
+        self.kafka.configure_topic(name, DLQ_ENABLED, dlq_enabled);
         self.kafka.configure_topic(name, SEGMENT_BYTES, 1 << 24);
     }
 }

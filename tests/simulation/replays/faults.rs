@@ -5,7 +5,7 @@ use crate::simulation::faults::Fault;
 use crate::simulation::kafka::{ARCHIVE, DEAD_LETTERS, LEDGER, SOURCE};
 use crate::simulation::system::{Millis, now, trace};
 use crate::simulation::world::World;
-use redrive::kafka::config::CONSENT;
+use redrive::kafka::config::DLQ_ENABLED;
 
 pub const ALL: &[Fault<Replays>] = &[
     ("the next commit arrives during a later transaction", |world, _| world.network.hold_next_commit()),
@@ -56,7 +56,7 @@ impl World<Replays> {
     /// The fault is permanent, because the operator cannot detect a change that is reverted between two polls. A replay
     /// would wait forever for the fix, so the user cancels it.
     fn disable_dead_letter_topic(&mut self, _: Millis) {
-        self.kafka.configure_topic(DEAD_LETTERS, CONSENT, false);
+        self.kafka.configure_topic(DEAD_LETTERS, DLQ_ENABLED, false);
         self.schedule(4000, Self::cancel_and_stop_replaying);
     }
 

@@ -34,7 +34,7 @@ pub struct Message {
     pub offset: i64,
     pub dead_lettered_at: Time,
     /// The location of the record that failed.
-    pub source: Place,
+    pub source: RecordLocation,
     pub cause: Cause,
     /// The broker's error message.
     pub error: String,
@@ -50,13 +50,13 @@ pub struct Message {
 
 /// The location of a record, displayed as `orders-1@51920`.
 #[derive(Serialize, Deserialize, Clone, Debug, PartialEq, Eq)]
-pub struct Place {
+pub struct RecordLocation {
     pub topic: String,
     pub partition: i32,
     pub offset: i64,
 }
 
-impl fmt::Display for Place {
+impl fmt::Display for RecordLocation {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "{}-{}@{}", self.topic, self.partition, self.offset)
     }
@@ -111,7 +111,7 @@ pub struct Attempt {
     pub reason: Option<String>,
     pub at: Time,
     /// `None` for a dismissal.
-    pub target: Option<Place>,
+    pub target: Option<RecordLocation>,
     /// True for the attempts that led to this dead letter. The outcome of later attempts is not looked up.
     pub came_back: bool,
     /// The transaction was aborted, so only `read_uncommitted` consumers can have received the record at `target`.

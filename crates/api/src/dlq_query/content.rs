@@ -29,7 +29,7 @@ impl Content {
         str::from_utf8(&self.bytes).ok()
     }
 
-    pub fn is_cut(&self) -> bool {
+    pub fn is_truncated(&self) -> bool {
         self.bytes.len() < self.size
     }
 }

@@ -1,7 +1,8 @@
-//! DLQQuery: a read-only query about dead letters, and one page of its answer.
+//! DLQQuery: a read-only query about dead letters, and one page of its answer. Clients use [`QueryPager`].
 
 mod answers;
 mod content;
+mod deprecated;
 mod pager;
 mod questions;
 mod seal;
@@ -9,7 +10,8 @@ mod status;
 
 pub use answers::*;
 pub use content::Content;
-pub use pager::{AskError, Asking, Question};
+pub use deprecated::*;
+pub use pager::{PagerError, QueryPager, Question};
 pub use questions::*;
 pub use seal::{AnswerKey, Recipient, SealError};
 pub use status::*;

@@ -8,7 +8,7 @@ use serde::de::DeserializeOwned;
 const MAX_GROUPS: usize = 1000;
 
 #[derive(Debug, thiserror::Error)]
-pub enum AskError {
+pub enum PagerError {
     /// `reason` is the name of a [`QueryReason`](super::QueryReason).
     #[error("{message}")]
     Refused { reason: String, message: String },
@@ -24,7 +24,7 @@ pub enum AskError {
 ///
 /// While [`Self::next_query`] returns an object, create it, wait until it has finished, pass it to [`Self::take`] and delete
 /// it. A caller can stop after any page and continue later from [`Self::cursor`].
-pub struct Asking<Q: Question> {
+pub struct QueryPager<Q: Question> {
     dlq: String,
     question: Q,
     key: AnswerKey,
@@ -38,7 +38,7 @@ pub struct Asking<Q: Question> {
     pub remaining: i64,
 }
 
-impl<Q: Question> Asking<Q> {
+impl<Q: Question> QueryPager<Q> {
     pub fn new(dlq: impl Into<String>, question: Q) -> Self {
         let key = AnswerKey::generate();
         Self { dlq: dlq.into(), question, key, answer: None, cursor: None, scanned: 0, remaining: 0 }
@@ -65,12 +65,12 @@ impl<Q: Question> Asking<Q> {
     }
 
     /// Merges the page in a finished query into [`Self::answer`].
-    pub fn take(&mut self, query: &DLQQuery) -> Result<(), AskError> {
-        let (Some(status), Some(state), true) = (&query.status, query.state(), query.is_over()) else {
-            return Err(AskError::Unanswered);
+    pub fn take(&mut self, query: &DLQQuery) -> Result<(), PagerError> {
+        let (Some(status), Some(state), true) = (&query.status, query.state(), query.is_finished()) else {
+            return Err(PagerError::Unanswered);
         };
         let Some(sealed) = &status.answer else {
-            return Err(AskError::Refused { reason: state.reason.clone(), message: state.message.clone() });
+            return Err(PagerError::Refused { reason: state.reason.clone(), message: state.message.clone() });
         };
         let page = serde_json::from_slice(&self.key.open(sealed)?)?;
         match &mut self.answer {
@@ -107,7 +107,7 @@ impl Question for MessagesQuestion {
     type Answer = MessagesAnswer;
 
     fn put(self, spec: &mut DLQQuerySpec) {
-        spec.messages = Some(Self { limit: self.limit.map(|limit| limit.min(LARGEST_LIMIT)), ..self });
+        spec.messages = Some(Self { limit: self.limit.map(|limit| limit.min(MAX_LIMIT)), ..self });
     }
 
     fn rest(self, merged: &MessagesAnswer, cursor: String) -> Option<Self> {
@@ -158,7 +158,7 @@ impl Question for ActivityQuestion {
     type Answer = ActivityAnswer;
 
     fn put(self, spec: &mut DLQQuerySpec) {
-        spec.activity = Some(Self { limit: self.limit.map(|limit| limit.min(LARGEST_LIMIT)), ..self });
+        spec.activity = Some(Self { limit: self.limit.map(|limit| limit.min(MAX_LIMIT)), ..self });
     }
 
     fn rest(self, merged: &ActivityAnswer, cursor: String) -> Option<Self> {

@@ -7,7 +7,7 @@ use serde::{Deserialize, Serialize};
 /// Number of rows that `messages` and `activity` return by default.
 pub const DEFAULT_LIMIT: i32 = 50;
 /// Maximum number of rows in one page of `messages` or `activity`.
-pub const LARGEST_LIMIT: i32 = 1000;
+pub const MAX_LIMIT: i32 = 1000;
 
 #[derive(JsonSchema, Serialize, Deserialize, Clone, Debug, Default, PartialEq)]
 #[serde(rename_all = "camelCase")]
@@ -33,7 +33,7 @@ pub struct MessagesQuestion {
 
     /// Maximum number of messages. Defaults to 50.
     #[serde(skip_serializing_if = "Option::is_none")]
-    #[schemars(range(min = 1, max = LARGEST_LIMIT))]
+    #[schemars(range(min = 1, max = MAX_LIMIT))]
     pub limit: Option<i32>,
 
     /// Maximum number of bytes to return of each value. Defaults to 200.
@@ -95,7 +95,7 @@ pub struct GroupsQuestion {
 pub struct ActivityQuestion {
     /// Maximum number of replays, newest first. Defaults to 50.
     #[serde(skip_serializing_if = "Option::is_none")]
-    #[schemars(range(min = 1, max = LARGEST_LIMIT))]
+    #[schemars(range(min = 1, max = MAX_LIMIT))]
     pub limit: Option<i32>,
 
     /// The status.cursor of the previous page.

@@ -6,7 +6,7 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 /// Maximum size of `status.answer` in bytes.
-pub const LARGEST_ANSWER: usize = 250 * 1024;
+pub const MAX_ANSWER_BYTES: usize = 250 * 1024;
 
 /// The answer, or why there is none.
 #[derive(JsonSchema, Serialize, Deserialize, Clone, Debug, Default, PartialEq)]
@@ -30,7 +30,7 @@ pub struct DLQQueryStatus {
 
     /// The answer as JSON. If spec.answerTo is set, it is compressed with gzip, encrypted with HPKE and encoded in base64.
     #[serde(skip_serializing_if = "Option::is_none")]
-    #[schemars(length(max = LARGEST_ANSWER))]
+    #[schemars(length(max = MAX_ANSWER_BYTES))]
     pub answer: Option<String>,
 
     /// Repeat the query with this cursor to get the next page. Omitted on the last page.
@@ -74,7 +74,7 @@ impl DLQQuery {
     }
 
     /// Whether the query has been answered or has failed.
-    pub fn is_over(&self) -> bool {
+    pub fn is_finished(&self) -> bool {
         self.state().is_some_and(|state| state.status != "Unknown")
     }
 }

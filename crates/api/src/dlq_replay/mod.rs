@@ -191,8 +191,8 @@ fn default_rate() -> i32 {
 
 impl DLQReplay {
     /// Whether an operator process has started the replay and it has not finished.
-    pub fn is_under_way(&self) -> bool {
-        self.status.as_ref().is_some_and(|status| status.owner.is_some() && !outcome::is_over(&status.conditions))
+    pub fn is_running(&self) -> bool {
+        self.status.as_ref().is_some_and(|status| status.owner.is_some() && !outcome::is_finished(&status.conditions))
     }
 }
 

@@ -83,12 +83,12 @@ pub enum DlqReason {
 impl DlqReason {
     /// Warnings that become the reason of Ready while it is True, so that `kubectl get` shows them. The topic and group
     /// match the spec, but the queue may still not work.
-    pub const GRAVE: [Self; 4] =
+    pub const SEVERE_WARNINGS: [Self; 4] =
         [Self::BrokersNotAuthorized, Self::InternalTopicMissing, Self::GroupNotSeen, Self::LedgerUnavailable];
 
     /// Reasons that mean a broker drops or may drop dead letters, so a message that fails is lost. `UnderReplicated` is not
     /// listed because its effect depends on the partition and the duration; a replay checks that itself.
-    pub const LOSING: [Self; 12] = [
+    pub const DATA_LOSS: [Self; 12] = [
         Self::ShareVersionTooLow,
         Self::PrefixMismatch,
         Self::InvalidTopicName,

@@ -3,7 +3,7 @@
 use kafka_protocol::messages::describe_acls_response::{AclDescription, DescribeAclsResource};
 use kafka_protocol::messages::{DescribeAclsRequest, DescribeAclsResponse};
 
-use super::{Admin, AdminError, Refusal};
+use super::{Admin, AdminError, BrokerError};
 use crate::connection::{Route, is_final_code};
 
 /// The ACL that is required to read ACLs.
@@ -78,10 +78,10 @@ impl Admin {
             .with_permission_type(ANY);
         let is_final = |response: &DescribeAclsResponse| is_final_code(response.error_code);
         let response = self.connection.request_until(Route::Any, &request, self.deadline(), is_final).await?;
-        let broker_error = Refusal::from_code(response.error_code, response.error_message.as_deref());
+        let broker_error = BrokerError::from_code(response.error_code, response.error_message.as_deref());
         match broker_error {
             Some(broker_error) if broker_error.is_not_authorized() => {
-                Err(AdminError::refused("read its ACLs", REQUIRED_ACL, broker_error))
+                Err(AdminError::rejected("read its ACLs", REQUIRED_ACL, broker_error))
             }
             Some(_) => Ok(None),
             None => Ok(Some(response.resources.iter().flat_map(read).collect())),

@@ -5,9 +5,9 @@ use kafka_protocol::messages::produce_request::{PartitionProduceData, TopicProdu
 use kafka_protocol::messages::{ProduceRequest, ProduceResponse};
 use std::collections::BTreeMap;
 
-use super::error::right_to;
+use super::error::required_acl;
 use super::offsets::{Attempts, Position, classify_leader_result};
-use super::{Admin, AdminError, Refusal};
+use super::{Admin, AdminError, BrokerError};
 use crate::connection::{Deadline, retry_pending, topic_name};
 use crate::record::{BatchWriter, Headers};
 use crate::{TopicId, TopicPartition};
@@ -44,9 +44,9 @@ impl Admin {
             let action = || format!("write to {}", record.at);
             match outcomes.as_ref().map_err(Clone::clone)?.get(&record.at) {
                 Some(Ok(_)) => Ok(()),
-                Some(Err(broker_error)) => Err(AdminError::refused(
+                Some(Err(broker_error)) => Err(AdminError::rejected(
                     action(),
-                    right_to("Write", "topic", &record.at.topic),
+                    required_acl("Write", "topic", &record.at.topic),
                     broker_error.clone(),
                 )),
                 None => Err(AdminError::IncompleteResponse { action: action(), what: record.at.to_string() }),
@@ -87,7 +87,7 @@ fn read(batches: &ByPartition<'_>, response: &ProduceResponse) -> Attempts {
                     && (tp.topic == topic.name.as_str() || records.iter().any(|record| record.id == topic.topic_id))
             };
             let Some((tp, _)) = batches.iter().find(|(tp, records)| is_match(tp, records)) else { continue };
-            let broker_error = Refusal::from_code(partition.error_code, partition.error_message.as_deref());
+            let broker_error = BrokerError::from_code(partition.error_code, partition.error_message.as_deref());
             let position = Position { offset: partition.base_offset, timestamp: -1 };
             attempts.push((tp.clone(), classify_leader_result(broker_error.map_or(Ok(position), Err))));
         }

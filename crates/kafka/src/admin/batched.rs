@@ -10,11 +10,11 @@ use std::time::Duration;
 use super::append::Append;
 use super::batcher::{Batcher, MutationBatcher};
 use super::configs::Resource;
-use super::error::right_to;
+use super::error::required_acl;
 use super::offsets::Outcome;
 use super::share_groups::{Reader, ShareGroup};
 use super::topics::Creations;
-use super::{Admin, AdminError, ConfigChange, ConfigNames, Configs, NewTopic, OffsetSpec, Refusal, TopicLookup};
+use super::{Admin, AdminError, BrokerError, ConfigChange, ConfigNames, Configs, NewTopic, OffsetSpec, TopicLookup};
 use crate::{Isolation, TopicId, TopicPartition, config};
 
 /// The wait for a leaderless partition is short, because it delays all other results in the batch.
@@ -22,7 +22,7 @@ const ELECTION_TIMEOUT: Duration = Duration::from_secs(2);
 
 const POLICY_VIOLATION: i16 = 44;
 
-type ConfigsResult = Result<Configs, Refusal>;
+type ConfigsResult = Result<Configs, BrokerError>;
 type Positions = BTreeMap<TopicPartition, Outcome>;
 type PositionsBatcher = Batcher<(BTreeSet<TopicPartition>, OffsetSpec), Result<Positions, AdminError>>;
 
@@ -46,7 +46,7 @@ pub(super) struct Batchers {
 }
 
 /// The dead-letter topic of each group.
-pub type DeadLetterTopics = Arc<BTreeMap<String, Result<Option<String>, Refusal>>>;
+pub type DeadLetterTopics = Arc<BTreeMap<String, Result<Option<String>, BrokerError>>>;
 
 /// The name of a topic or group, and the changes to its configs.
 type Change = (String, Vec<ConfigChange>);
@@ -159,7 +159,7 @@ impl Admin {
         async move {
             let created = self.create_topics(&new).await;
             let error_code =
-                |result: &Result<TopicId, AdminError>| result.as_ref().err()?.refusal().map(|error| error.code);
+                |result: &Result<TopicId, AdminError>| result.as_ref().err()?.broker_error().map(|error| error.code);
             let is_too_large =
                 new.len() > 1 && created.values().all(|result| error_code(result) == Some(POLICY_VIOLATION));
             if !is_too_large {
@@ -195,7 +195,7 @@ impl Admin {
 
     /// Deletes a topic by ID, so that a recreated topic with the same name is safe. If the topic does not exist, the
     /// error satisfies [`AdminError::is_unknown`].
-    pub async fn delete_topic_of(&self, id: TopicId) -> Result<(), AdminError> {
+    pub async fn delete_topic_by_id(&self, id: TopicId) -> Result<(), AdminError> {
         self.batched(&self.batchers.deletions, id, |admin, ids| admin.bulk_delete(ids)).await
     }
 
@@ -220,7 +220,9 @@ impl Admin {
         self.batched(&self.batchers.readers, topics.clone(), call).await
     }
 
-    async fn find_dead_letter_topics(&self) -> Result<BTreeMap<String, Result<Option<String>, Refusal>>, AdminError> {
+    async fn find_dead_letter_topics(
+        &self,
+    ) -> Result<BTreeMap<String, Result<Option<String>, BrokerError>>, AdminError> {
         let groups = self.configured_groups().await?;
         let configs = self.group_configs_named(&groups, &[config::TOPIC_NAME]).await?;
         let target = |configs: Configs| configs.value(config::TOPIC_NAME).map(str::to_owned);
@@ -238,7 +240,11 @@ impl Admin {
     }
 
     /// Validates the changes without applying them, and returns the error that [`Self::alter_group_config`] would get.
-    pub async fn try_group_config(&self, group: &str, changes: &[ConfigChange]) -> Result<Option<Refusal>, AdminError> {
+    pub async fn validate_group_config(
+        &self,
+        group: &str,
+        changes: &[ConfigChange],
+    ) -> Result<Option<BrokerError>, AdminError> {
         dry_run_result(self.alter(Resource::Group, &self.batchers.group_dry_runs, group, changes, true).await)
     }
 
@@ -299,8 +305,8 @@ impl Admin {
                 results[index] = Some(match &outcome {
                     Ok(results) => match results.get(&name) {
                         Some(result) => {
-                            let acl = || right_to("AlterConfigs", kind.label(), &name);
-                            result.clone().map_err(|broker_error| AdminError::refused(action(), acl(), broker_error))
+                            let acl = || required_acl("AlterConfigs", kind.label(), &name);
+                            result.clone().map_err(|broker_error| AdminError::rejected(action(), acl(), broker_error))
                         }
                         None => Err(AdminError::IncompleteResponse { action: action(), what: name.clone() }),
                     },
@@ -314,11 +320,11 @@ impl Admin {
 
 /// Interprets a dry run. A retriable error says nothing about the change, so it is returned as a failure of the dry
 /// run.
-fn dry_run_result(result: Result<(), AdminError>) -> Result<Option<Refusal>, AdminError> {
+fn dry_run_result(result: Result<(), AdminError>) -> Result<Option<BrokerError>, AdminError> {
     match result {
         Ok(()) => Ok(None),
-        Err(error) => match error.refusal() {
-            Some(broker_error) if !broker_error.is_passing() => Ok(Some(broker_error.clone())),
+        Err(error) => match error.broker_error() {
+            Some(broker_error) if !broker_error.is_retriable() => Ok(Some(broker_error.clone())),
             _ => Err(error),
         },
     }
@@ -349,7 +355,7 @@ mod tests {
     #[test]
     fn dry_run_ignores_retriable_errors() {
         let dry_run =
-            |code| dry_run_result(Err(AdminError::refused("change settings", "it", Refusal::new(code, None))));
+            |code| dry_run_result(Err(AdminError::rejected("change settings", "it", BrokerError::new(code, None))));
         for (code, name) in [(40, "INVALID_CONFIG"), (30, "GROUP_AUTHORIZATION_FAILED")] {
             assert_eq!(dry_run(code).unwrap().unwrap().name(), name);
         }

@@ -83,7 +83,7 @@ impl Admin {
         let omitted = || AdminError::IncompleteResponse { action: action(), what: "its configs".into() };
         let result = results.into_iter().next().ok_or_else(omitted)?;
         let (_, configs) = read_result(Resource::Broker, result);
-        Ok(Some((broker, configs.map_err(|broker_error| AdminError::refused(action(), REQUIRED_ACL, broker_error))?)))
+        Ok(Some((broker, configs.map_err(|broker_error| AdminError::rejected(action(), REQUIRED_ACL, broker_error))?)))
     }
 }
 

@@ -10,13 +10,13 @@ use kafka_protocol::messages::{
 };
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::{Admin, AdminError, Refusal};
+use super::{Admin, AdminError, BrokerError};
 use crate::connection::{Route, is_final_code, text};
 
 const SET: i8 = 0;
 const DELETE: i8 = 1;
 
-type ByName = BTreeMap<String, Result<Configs, Refusal>>;
+type ByName = BTreeMap<String, Result<Configs, BrokerError>>;
 
 /// A config resource type, with its protocol code.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -152,9 +152,9 @@ impl Admin {
         let request = ListConfigResourcesRequest::default().with_resource_types(vec![Resource::Group as i8]);
         let is_final = |response: &ListConfigResourcesResponse| is_final_code(response.error_code);
         let response = self.connection.request_until(Route::Any, &request, self.deadline(), is_final).await?;
-        match Refusal::from_code(response.error_code, None) {
+        match BrokerError::from_code(response.error_code, None) {
             None => Ok(response.config_resources.iter().map(|group| group.resource_name.to_string()).collect()),
-            Some(broker_error) => Err(AdminError::refused(
+            Some(broker_error) => Err(AdminError::rejected(
                 "list the groups that have configs",
                 "DescribeConfigs on the cluster",
                 broker_error,
@@ -188,7 +188,7 @@ impl Admin {
         kind: Resource,
         changes: &BTreeMap<String, Vec<ConfigChange>>,
         validate_only: bool,
-    ) -> Result<BTreeMap<String, Result<(), Refusal>>, AdminError> {
+    ) -> Result<BTreeMap<String, Result<(), BrokerError>>, AdminError> {
         let resource = |(name, changes): (&String, &Vec<ConfigChange>)| {
             AlterConfigsResource::default()
                 .with_resource_type(kind as i8)
@@ -205,7 +205,7 @@ impl Admin {
             })
             .await?;
         let result = |response: AlterConfigsResourceResponse| {
-            let broker_error = Refusal::from_code(response.error_code, response.error_message.as_deref());
+            let broker_error = BrokerError::from_code(response.error_code, response.error_message.as_deref());
             (response.resource_name.to_string(), broker_error.map_or(Ok(()), Err))
         };
         Ok(response.responses.into_iter().map(result).collect())
@@ -269,8 +269,8 @@ pub(super) fn all_final(response: &DescribeConfigsResponse) -> bool {
     response.results.iter().all(|result| is_final_code(result.error_code))
 }
 
-pub(super) fn read_result(kind: Resource, result: DescribeConfigsResult) -> (String, Result<Configs, Refusal>) {
-    let broker_error = Refusal::from_code(result.error_code, result.error_message.as_deref());
+pub(super) fn read_result(kind: Resource, result: DescribeConfigsResult) -> (String, Result<Configs, BrokerError>) {
+    let broker_error = BrokerError::from_code(result.error_code, result.error_message.as_deref());
     let read = || Configs(result.configs.iter().map(|config| read_entry(kind, config)).collect());
     (result.resource_name.to_string(), broker_error.map_or_else(|| Ok(read()), Err))
 }

@@ -5,7 +5,7 @@ use kafka_protocol::messages::metadata_response::{MetadataResponsePartition, Met
 use kafka_protocol::messages::{MetadataRequest, MetadataResponse};
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::{Admin, AdminError, Refusal};
+use super::{Admin, AdminError, BrokerError};
 use crate::TopicId;
 use crate::connection::{ConnectionError, Deadline, Route, is_final_code, topic_name};
 
@@ -51,7 +51,7 @@ pub struct Partition {
 
 impl Topic {
     /// Formats the numbers of the matching partitions for a message. Returns `None` if none match.
-    pub fn list(&self, predicate: impl Fn(&Partition) -> bool) -> Option<String> {
+    pub fn format_partitions(&self, predicate: impl Fn(&Partition) -> bool) -> Option<String> {
         let matching = self.partitions.iter().filter(|partition| predicate(partition));
         let numbers: Vec<_> = matching.map(|partition| partition.id.to_string()).collect();
         (!numbers.is_empty()).then(|| numbers.join(", "))
@@ -61,7 +61,7 @@ impl Topic {
 impl Partition {
     /// Whether the partition rejects `acks=all` writes, which include dead letters. Kafka caps `min.insync.replicas` at
     /// the number of replicas.
-    pub fn is_below(&self, min_in_sync: usize) -> bool {
+    pub fn is_under_min_isr(&self, min_in_sync: usize) -> bool {
         self.isr.len() < min_in_sync.min(self.replicas.len())
     }
 }
@@ -151,13 +151,15 @@ fn omitted(topic: &str) -> AdminError {
 }
 
 fn to_lookup(name: &str, topic: MetadataResponseTopic) -> Result<TopicLookup, AdminError> {
-    match Refusal::from_code(topic.error_code, None) {
+    match BrokerError::from_code(topic.error_code, None) {
         None => Ok(TopicLookup::Found(read_topic(name, topic))),
         Some(_) if has_leader_error(&topic) => Ok(TopicLookup::Found(read_topic(name, topic))),
         Some(broker_error) if broker_error.is_unknown() => Ok(TopicLookup::Missing),
         Some(broker_error) if broker_error.is_not_authorized() => Ok(TopicLookup::NotAuthorized),
         Some(broker_error) if broker_error.code == INVALID_TOPIC => Ok(TopicLookup::Invalid),
-        Some(broker_error) => Err(AdminError::refused(format!("look up topic {name}"), "Describe on it", broker_error)),
+        Some(broker_error) => {
+            Err(AdminError::rejected(format!("look up topic {name}"), "Describe on it", broker_error))
+        }
     }
 }
 

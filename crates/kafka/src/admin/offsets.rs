@@ -7,7 +7,7 @@ use kafka_protocol::messages::metadata_response::MetadataResponseTopic;
 use kafka_protocol::messages::{BrokerId, ListOffsetsRequest, ListOffsetsResponse};
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 
-use super::{Admin, AdminError, Refusal};
+use super::{Admin, AdminError, BrokerError};
 use crate::connection::{Attempt, Call, ConnectionError, Deadline, Route, all_failed, retry_pending, topic_name};
 use crate::{Isolation, TopicPartition};
 
@@ -15,7 +15,7 @@ const UNKNOWN_TOPIC_OR_PARTITION: i16 = 3;
 const LEADER_NOT_AVAILABLE: i16 = 5;
 
 /// The result for one partition.
-pub(crate) type Outcome = Result<Position, Refusal>;
+pub(crate) type Outcome = Result<Position, BrokerError>;
 pub(crate) type Attempts = Vec<(TopicPartition, Attempt<Outcome>)>;
 
 /// Selects an offset in a partition.
@@ -59,7 +59,7 @@ impl Admin {
         partitions: &BTreeSet<TopicPartition>,
         spec: OffsetSpec,
         isolation: Isolation,
-    ) -> Result<BTreeMap<TopicPartition, Result<i64, Refusal>>, AdminError> {
+    ) -> Result<BTreeMap<TopicPartition, Result<i64, BrokerError>>, AdminError> {
         let positions = self.positions(partitions, spec, isolation).await?;
         let offset = |outcome: Outcome| outcome.map(|position| position.offset);
         Ok(positions.into_iter().map(|(partition, outcome)| (partition, offset(outcome))).collect())
@@ -158,13 +158,13 @@ impl Admin {
     }
 }
 
-fn leader(topic: Option<&MetadataResponseTopic>, partition: i32) -> Result<i32, Refusal> {
-    let unknown = || Refusal::new(UNKNOWN_TOPIC_OR_PARTITION, None);
+fn leader(topic: Option<&MetadataResponseTopic>, partition: i32) -> Result<i32, BrokerError> {
+    let unknown = || BrokerError::new(UNKNOWN_TOPIC_OR_PARTITION, None);
     let topic = topic.ok_or_else(unknown)?;
     match topic.partitions.iter().find(|metadata| metadata.partition_index == partition) {
         Some(metadata) if metadata.leader_id.0 >= 0 => Ok(metadata.leader_id.0),
-        Some(_) => Err(Refusal::new(LEADER_NOT_AVAILABLE, None)),
-        None => Err(Refusal::from_code(topic.error_code, None).unwrap_or_else(unknown)),
+        Some(_) => Err(BrokerError::new(LEADER_NOT_AVAILABLE, None)),
+        None => Err(BrokerError::from_code(topic.error_code, None).unwrap_or_else(unknown)),
     }
 }
 
@@ -201,19 +201,19 @@ fn read_offsets(response: ListOffsetsResponse) -> Attempts {
 /// Also retries an unknown partition: the retry looks up the leader again, and that metadata is authoritative.
 pub(super) fn classify_leader_result(outcome: Outcome) -> Attempt<Outcome> {
     match outcome {
-        Err(broker_error) if broker_error.is_passing_at_leader() => Attempt::Retry(Err(broker_error)),
+        Err(broker_error) if broker_error.is_retriable_at_leader() => Attempt::Retry(Err(broker_error)),
         outcome => Attempt::Done(outcome),
     }
 }
 
 fn read_offset(partition: &ListOffsetsPartitionResponse) -> Outcome {
-    Refusal::from_code(partition.error_code, None)
+    BrokerError::from_code(partition.error_code, None)
         .map_or(Ok(Position { offset: partition.offset, timestamp: partition.timestamp }), Err)
 }
 
 fn classify(outcome: Outcome) -> Attempt<Outcome> {
     match outcome {
-        Err(broker_error) if broker_error.is_passing() => Attempt::Retry(Err(broker_error)),
+        Err(broker_error) if broker_error.is_retriable() => Attempt::Retry(Err(broker_error)),
         outcome => Attempt::Done(outcome),
     }
 }
@@ -247,9 +247,9 @@ mod tests {
 
     #[test]
     fn retries_election_but_not_unknown_partition() {
-        assert!(matches!(classify(Err(Refusal::new(6, None))), Attempt::Retry(_)));
-        assert!(matches!(classify(Err(Refusal::new(3, None))), Attempt::Done(_)));
-        assert!(matches!(classify_leader_result(Err(Refusal::new(3, None))), Attempt::Retry(_)));
+        assert!(matches!(classify(Err(BrokerError::new(6, None))), Attempt::Retry(_)));
+        assert!(matches!(classify(Err(BrokerError::new(3, None))), Attempt::Done(_)));
+        assert!(matches!(classify_leader_result(Err(BrokerError::new(3, None))), Attempt::Retry(_)));
         let expected = Position { offset: 7, timestamp: -1 };
         assert!(matches!(classify(Ok(expected)), Attempt::Done(Ok(position)) if position == expected));
     }

@@ -17,7 +17,7 @@ use kafka_protocol::messages::share_group_describe_response as described;
 use kafka_protocol::messages::{GroupId, ShareGroupDescribeRequest, ShareGroupDescribeResponse};
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::{Admin, AdminError, Refusal};
+use super::{Admin, AdminError, BrokerError};
 use crate::TopicPartition;
 use crate::connection::{Call, Deadline, group_id};
 
@@ -48,7 +48,7 @@ impl Admin {
         &self,
         ids: &BTreeSet<String>,
         deadline: Deadline,
-    ) -> Result<BTreeMap<String, Result<described::DescribedGroup, Refusal>>, AdminError> {
+    ) -> Result<BTreeMap<String, Result<described::DescribedGroup, BrokerError>>, AdminError> {
         let request = |ids: &[String]| {
             ShareGroupDescribeRequest::default().with_group_ids(ids.iter().map(|id| group_id(id)).collect())
         };
@@ -64,8 +64,8 @@ impl Admin {
         ids: &BTreeSet<String>,
         deadline: Deadline,
         request: impl Fn(&[String]) -> C,
-        split: impl Fn(C::Response) -> Vec<(String, Result<A, Refusal>)>,
-    ) -> Result<BTreeMap<String, Result<A, Refusal>>, AdminError> {
+        split: impl Fn(C::Response) -> Vec<(String, Result<A, BrokerError>)>,
+    ) -> Result<BTreeMap<String, Result<A, BrokerError>>, AdminError> {
         let responses = self.connection.request_coordinators(ids, deadline, request, split).await?;
         match ids.iter().find(|id| !responses.contains_key(*id)) {
             None => Ok(responses),
@@ -80,10 +80,10 @@ impl Admin {
 fn by_group<G>(
     groups: Vec<G>,
     head: impl Fn(&G) -> (&GroupId, i16, Option<&str>),
-) -> Vec<(String, Result<G, Refusal>)> {
+) -> Vec<(String, Result<G, BrokerError>)> {
     let part = |group: G| {
         let (id, code, message) = head(&group);
-        let broker_error = Refusal::from_code(code, message);
+        let broker_error = BrokerError::from_code(code, message);
         let id = id.to_string();
         (id, broker_error.map_or(Ok(group), Err))
     };
@@ -91,12 +91,12 @@ fn by_group<G>(
 }
 
 /// Returns `None` for a group that does not exist.
-fn unless_unknown<A>(group: &str, response: Result<A, Refusal>) -> Result<Option<A>, AdminError> {
+fn unless_unknown<A>(group: &str, response: Result<A, BrokerError>) -> Result<Option<A>, AdminError> {
     match response {
         Ok(response) => Ok(Some(response)),
         Err(broker_error) if broker_error.is_unknown() => Ok(None),
         Err(broker_error) => {
-            Err(AdminError::refused(format!("describe group {group}"), describe_acl(group), broker_error))
+            Err(AdminError::rejected(format!("describe group {group}"), describe_acl(group), broker_error))
         }
     }
 }

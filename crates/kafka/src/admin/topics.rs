@@ -11,8 +11,8 @@ use kafka_protocol::messages::{
 use parking_lot::Mutex;
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::error::right_to;
-use super::{Admin, AdminError, Refusal, TopicLookup};
+use super::error::required_acl;
+use super::{Admin, AdminError, BrokerError, TopicLookup};
 use crate::connection::{
     Attempt, Backoff, Deadline, Route, all_failed, is_final_code, retry_pending, text, topic_name,
 };
@@ -51,7 +51,7 @@ impl Admin {
             Ok(created) => created,
             Err(error) => return failed_creations(new.keys(), &maybe_created, &error.into()),
         };
-        let with_context = |(name, created): (String, Result<TopicId, Refusal>)| {
+        let with_context = |(name, created): (String, Result<TopicId, BrokerError>)| {
             let created = created.map_err(|broker_error| not_created(&name, broker_error));
             (name, created)
         };
@@ -61,7 +61,7 @@ impl Admin {
     }
 
     /// Validates the topic without creating it, and returns the error that creating it would cause.
-    pub async fn try_topic(&self, new: &NewTopic) -> Result<Option<AdminError>, AdminError> {
+    pub async fn validate_topic(&self, new: &NewTopic) -> Result<Option<AdminError>, AdminError> {
         let deadline = self.deadline();
         let request = CreateTopicsRequest::default()
             .with_topics(vec![creatable(new)])
@@ -73,9 +73,9 @@ impl Admin {
         let broker_error = response
             .topics
             .first()
-            .and_then(|topic| Refusal::from_code(topic.error_code, topic.error_message.as_deref()));
-        let terminal =
-            broker_error.filter(|broker_error| broker_error.code != TOPIC_ALREADY_EXISTS && !broker_error.is_passing());
+            .and_then(|topic| BrokerError::from_code(topic.error_code, topic.error_message.as_deref()));
+        let terminal = broker_error
+            .filter(|broker_error| broker_error.code != TOPIC_ALREADY_EXISTS && !broker_error.is_retriable());
         Ok(terminal.map(|broker_error| not_created(&new.name, broker_error)))
     }
 
@@ -85,7 +85,7 @@ impl Admin {
         pending: BTreeSet<String>,
         deadline: Deadline,
         maybe_created: &Mutex<BTreeSet<String>>,
-    ) -> Vec<(String, Attempt<Result<TopicId, Refusal>>)> {
+    ) -> Vec<(String, Attempt<Result<TopicId, BrokerError>>)> {
         let topics = pending.iter().filter_map(|name| new.get(name)).map(creatable).collect();
         let request = CreateTopicsRequest::default().with_topics(topics).with_timeout_ms(deadline.milliseconds());
         match self.connection.attempt(Route::Controller, &request, deadline).await {
@@ -122,7 +122,7 @@ impl Admin {
         let lookups = self.topics_within(&existing, deadline).await.unwrap_or_default();
         for topic in existing {
             let id = lookups.get(&topic).and_then(TopicLookup::found).map(|metadata| metadata.id);
-            created.insert(topic.clone(), id.ok_or(AdminError::AwaitCreation { topic }));
+            created.insert(topic.clone(), id.ok_or(AdminError::CreationUnconfirmed { topic }));
         }
         created
     }
@@ -142,7 +142,7 @@ impl Admin {
             });
             if !pending.is_empty() && !backoff.wait(deadline).await {
                 let leaderless =
-                    |(topic, id): (String, TopicId)| (topic.clone(), Err(AdminError::AwaitLeaders { topic, id }));
+                    |(topic, id): (String, TopicId)| (topic.clone(), Err(AdminError::LeadersPending { topic, id }));
                 created.extend(pending.into_iter().map(leaderless));
                 break;
             }
@@ -165,14 +165,16 @@ impl Admin {
             .await?;
         let action = || format!("grow topic {topic} to {count} partitions");
         let result = response.results.first().ok_or_else(|| omitted(action(), topic))?;
-        match Refusal::from_code(result.error_code, result.error_message.as_deref()) {
+        match BrokerError::from_code(result.error_code, result.error_message.as_deref()) {
             None => Ok(()),
             Some(broker_error)
                 if broker_error.code == INVALID_PARTITIONS && self.has_partitions(topic, count, deadline).await? =>
             {
                 Ok(())
             }
-            Some(broker_error) => Err(AdminError::refused(action(), right_to("Alter", "topic", topic), broker_error)),
+            Some(broker_error) => {
+                Err(AdminError::rejected(action(), required_acl("Alter", "topic", topic), broker_error))
+            }
         }
     }
 
@@ -190,8 +192,8 @@ impl Admin {
             let topic = topic_id_text(id);
             let action = || format!("delete topic {topic}");
             let outcome = outcomes.as_ref().map_err(Clone::clone)?.get(&id).ok_or_else(|| omitted(action(), &topic))?;
-            let acl = || right_to("Delete", "topic", &topic);
-            outcome.clone().map_err(|broker_error| AdminError::refused(action(), acl(), broker_error))
+            let acl = || required_acl("Delete", "topic", &topic);
+            outcome.clone().map_err(|broker_error| AdminError::rejected(action(), acl(), broker_error))
         };
         ids.into_iter().map(outcome).collect()
     }
@@ -200,7 +202,7 @@ impl Admin {
         &self,
         pending: BTreeSet<TopicId>,
         deadline: Deadline,
-    ) -> Vec<(TopicId, Attempt<Result<(), Refusal>>)> {
+    ) -> Vec<(TopicId, Attempt<Result<(), BrokerError>>)> {
         let topics = pending.iter().map(|id| DeleteTopicState::default().with_name(None).with_topic_id(*id)).collect();
         let request = DeleteTopicsRequest::default().with_topics(topics).with_timeout_ms(deadline.milliseconds());
         match self.connection.attempt(Route::Controller, &request, deadline).await {
@@ -225,31 +227,37 @@ fn failed_creations<'a>(
     error: &AdminError,
 ) -> Creations {
     let outcome = |topic: &String| {
-        if maybe_created.contains(topic) { AdminError::AwaitCreation { topic: topic.clone() } } else { error.clone() }
+        if maybe_created.contains(topic) {
+            AdminError::CreationUnconfirmed { topic: topic.clone() }
+        } else {
+            error.clone()
+        }
     };
     topics.map(|topic| (topic.clone(), Err(outcome(topic)))).collect()
 }
 
-fn classify(topic: &CreatableTopicResult) -> Attempt<Result<TopicId, Refusal>> {
-    match Refusal::from_code(topic.error_code, topic.error_message.as_deref()) {
+fn classify(topic: &CreatableTopicResult) -> Attempt<Result<TopicId, BrokerError>> {
+    match BrokerError::from_code(topic.error_code, topic.error_message.as_deref()) {
         None => Attempt::Done(Ok(topic.topic_id)),
         Some(broker_error) if is_final_code(topic.error_code) => Attempt::Done(Err(broker_error)),
         Some(broker_error) => Attempt::Retry(Err(broker_error)),
     }
 }
 
-fn classify_deletion(topic: &DeletableTopicResult) -> Attempt<Result<(), Refusal>> {
-    match Refusal::from_code(topic.error_code, topic.error_message.as_deref()) {
+fn classify_deletion(topic: &DeletableTopicResult) -> Attempt<Result<(), BrokerError>> {
+    match BrokerError::from_code(topic.error_code, topic.error_message.as_deref()) {
         None => Attempt::Done(Ok(())),
         Some(broker_error) if is_final_code(topic.error_code) => Attempt::Done(Err(broker_error)),
         Some(broker_error) => Attempt::Retry(Err(broker_error)),
     }
 }
 
-fn not_created(topic: &str, broker_error: Refusal) -> AdminError {
+fn not_created(topic: &str, broker_error: BrokerError) -> AdminError {
     match broker_error.code {
         TOPIC_ALREADY_EXISTS => AdminError::TopicExists { topic: topic.into() },
-        _ => AdminError::refused(format!("create topic {topic}"), right_to("Create", "topic", topic), broker_error),
+        _ => {
+            AdminError::rejected(format!("create topic {topic}"), required_acl("Create", "topic", topic), broker_error)
+        }
     }
 }
 

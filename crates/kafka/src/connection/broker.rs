@@ -246,7 +246,11 @@ async fn negotiate_versions(
             required: API_VERSIONS_VERSION.to_string(),
         });
     }
-    settings.heard.throttles.asking.record(throttle_time_of(&response, ApiKey::ApiVersions, API_VERSIONS_VERSION));
+    settings.cluster_state.throttles.admin.record(throttle_time_of(
+        &response,
+        ApiKey::ApiVersions,
+        API_VERSIONS_VERSION,
+    ));
     let response = read_response::<ApiVersionsRequest>(response, API_VERSIONS_VERSION).map_err(malformed)?;
     supported_versions(&response).map_err(malformed)
 }
@@ -284,7 +288,7 @@ async fn serve(
     let (reading, writing) = tokio::io::split(stream);
     let reason = tokio::select! {
         reason = write_requests(writing, &mut queue, &settings.client_id, &in_flight, &throttle) => reason,
-        reason = read_responses(reading, &in_flight, &throttle, &settings.heard.throttles) => reason,
+        reason = read_responses(reading, &in_flight, &throttle, &settings.cluster_state.throttles) => reason,
     };
     // Set the reason first, because callers read it as soon as their channel closes.
     if let Err(unused) = close_reason.set(reason) {

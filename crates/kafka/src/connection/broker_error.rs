@@ -5,14 +5,14 @@ use std::fmt;
 
 /// The error that a broker returned for one topic, partition, group or config in a request.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Refusal {
+pub struct BrokerError {
     /// Kafka's error code; see the protocol guide's table.
     pub code: i16,
     /// The broker's explanation, which may be empty.
     pub message: String,
 }
 
-impl Refusal {
+impl BrokerError {
     pub fn new(code: i16, message: Option<&str>) -> Self {
         Self { code, message: message.unwrap_or_default().into() }
     }
@@ -51,13 +51,13 @@ impl Refusal {
 
     /// Whether the error is retriable when it comes from a partition leader. An unknown partition counts, because the
     /// broker may be a former leader or have stale metadata.
-    pub fn is_passing_at_leader(&self) -> bool {
-        self.is_passing() || self.is_unknown()
+    pub fn is_retriable_at_leader(&self) -> bool {
+        self.is_retriable() || self.is_unknown()
     }
 
     /// Whether the error is transient, as during an election. An unknown topic does not count, because callers need
     /// that result.
-    pub fn is_passing(&self) -> bool {
+    pub fn is_retriable(&self) -> bool {
         // kafka-protocol does not count CONCURRENT_TRANSACTIONS, which only means that the previous transaction is
         // still completing.
         let retriable = |error: ResponseError| error.is_retriable() || error == ResponseError::ConcurrentTransactions;
@@ -71,10 +71,10 @@ impl Refusal {
 
 /// Whether the code is success or a non-retriable error.
 pub fn is_final_code(code: i16) -> bool {
-    !Refusal::new(code, None).is_passing()
+    !BrokerError::new(code, None).is_retriable()
 }
 
-impl fmt::Display for Refusal {
+impl fmt::Display for BrokerError {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self.message.as_str() {
             "" => write!(f, "{}", self.name()),
@@ -101,19 +101,19 @@ mod tests {
 
     #[test]
     fn names_match_kafka_documentation() {
-        let named = |code| Refusal::new(code, None).to_string();
+        let named = |code| BrokerError::new(code, None).to_string();
         assert_eq!(named(69), "GROUP_ID_NOT_FOUND");
         assert_eq!(named(36), "TOPIC_ALREADY_EXISTS");
         assert_eq!(named(4711), "error 4711");
-        assert_eq!(Refusal::new(40, Some("no such key")).to_string(), "INVALID_CONFIG (no such key)");
+        assert_eq!(BrokerError::new(40, Some("no such key")).to_string(), "INVALID_CONFIG (no such key)");
     }
 
     #[test]
     fn classifies_error_codes() {
-        assert!([29, 30, 31, 53].iter().all(|&code| Refusal::new(code, None).is_not_authorized()));
-        assert!([3, 69, 100].iter().all(|&code| Refusal::new(code, None).is_unknown()));
-        assert!([5, 6, 7, 14, 15, 16, 41, 51].iter().all(|&code| Refusal::new(code, None).is_passing()));
-        assert!([0, 3, 17, 29, 36, 40, 69, 100, 4711].iter().all(|&code| !Refusal::new(code, None).is_passing()));
-        assert_eq!(Refusal::from_code(0, None), None);
+        assert!([29, 30, 31, 53].iter().all(|&code| BrokerError::new(code, None).is_not_authorized()));
+        assert!([3, 69, 100].iter().all(|&code| BrokerError::new(code, None).is_unknown()));
+        assert!([5, 6, 7, 14, 15, 16, 41, 51].iter().all(|&code| BrokerError::new(code, None).is_retriable()));
+        assert!([0, 3, 17, 29, 36, 40, 69, 100, 4711].iter().all(|&code| !BrokerError::new(code, None).is_retriable()));
+        assert_eq!(BrokerError::from_code(0, None), None);
     }
 }

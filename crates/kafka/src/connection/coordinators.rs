@@ -6,14 +6,14 @@ use kafka_protocol::messages::find_coordinator_response::Coordinator;
 use kafka_protocol::protocol::StrBytes;
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::{Attempt, Call, Connection, ConnectionError, Deadline, Refusal, Route, all_failed, retry_pending};
+use super::{Attempt, BrokerError, Call, Connection, ConnectionError, Deadline, Route, all_failed, retry_pending};
 
 /// The FindCoordinator key type for groups.
 const GROUP_KEY_TYPE: i8 = 0;
 /// Bounds the size of a request and its response.
 const MAX_GROUPS_PER_REQUEST: usize = 500;
 
-type GroupResult<A> = Result<A, Refusal>;
+type GroupResult<A> = Result<A, BrokerError>;
 
 impl Connection {
     /// Sends bulk requests to the coordinators of `groups`. `split` breaks a response into per-group results.
@@ -58,7 +58,7 @@ impl Connection {
 
     fn classify<A>(&self, group: String, outcome: GroupResult<A>) -> (String, Attempt<GroupResult<A>>) {
         match outcome {
-            Err(broker_error) if broker_error.is_passing() => {
+            Err(broker_error) if broker_error.is_retriable() => {
                 self.invalidate_coordinators(std::slice::from_ref(&group));
                 (group, Attempt::Retry(Err(broker_error)))
             }
@@ -108,7 +108,7 @@ impl Connection {
     /// Caches the coordinator, or returns the error that the broker reported for it.
     fn cache_coordinator<A>(&self, coordinator: &Coordinator) -> Option<(String, Attempt<GroupResult<A>>)> {
         let group = coordinator.key.to_string();
-        match Refusal::from_code(coordinator.error_code, coordinator.error_message.as_deref()) {
+        match BrokerError::from_code(coordinator.error_code, coordinator.error_message.as_deref()) {
             None => {
                 self.cache().coordinators.insert(group, coordinator.node_id.0);
                 None

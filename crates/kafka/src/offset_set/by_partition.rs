@@ -7,7 +7,7 @@ use std::collections::BTreeMap;
 pub type PartitionSets = BTreeMap<i32, OffsetSet>;
 
 /// Builds the sets from `(partition, offset)` pairs.
-pub fn of(offsets: impl IntoIterator<Item = (i32, i64)>) -> PartitionSets {
+pub fn from_pairs(offsets: impl IntoIterator<Item = (i32, i64)>) -> PartitionSets {
     let mut sets = PartitionSets::new();
     for (partition, offset) in offsets {
         sets.entry(partition).or_default().insert(offset);
@@ -45,10 +45,10 @@ mod tests {
 
     #[test]
     fn subtract_drops_empty_partitions() {
-        let mut sets = of([(0, 5), (0, 6), (1, 5), (2, 1)]);
-        subtract(&mut sets, &of([(0, 5), (1, 5), (3, 1)]));
-        assert_eq!(sets, of([(0, 6), (2, 1)]));
-        add(&mut sets, &of([(0, 6), (0, 7)]));
+        let mut sets = from_pairs([(0, 5), (0, 6), (1, 5), (2, 1)]);
+        subtract(&mut sets, &from_pairs([(0, 5), (1, 5), (3, 1)]));
+        assert_eq!(sets, from_pairs([(0, 6), (2, 1)]));
+        add(&mut sets, &from_pairs([(0, 6), (0, 7)]));
         assert_eq!((count(&sets), contains(&sets, 0, 7), contains(&sets, 1, 5)), (3, true, false));
     }
 }

@@ -29,9 +29,9 @@ fn parses_ranges_in_any_order() {
 #[test]
 fn parse_error_names_bad_range() {
     for bad in ["a", "1-", "-1", "1-2-3", "+1", "99999999999999999999"] {
-        assert_eq!(OffsetSet::parse(&format!("5,{bad}")), Err(ParseOffsets::InvalidRange(bad.into())));
+        assert_eq!(OffsetSet::parse(&format!("5,{bad}")), Err(ParseOffsetsError::InvalidRange(bad.into())));
     }
-    assert_eq!(OffsetSet::parse("9-3"), Err(ParseOffsets::ReversedRange("9-3".into())));
+    assert_eq!(OffsetSet::parse("9-3"), Err(ParseOffsetsError::ReversedRange("9-3".into())));
 }
 
 #[test]

@@ -41,7 +41,7 @@ impl Fetcher {
 
     /// Creates a fetcher that sees only committed records. Offsets at or above the last stable offset wait for open
     /// transactions.
-    pub fn of_committed(settings: &Settings) -> Self {
+    pub fn read_committed(settings: &Settings) -> Self {
         Self::with_isolation(settings, Isolation::ReadCommitted)
     }
 

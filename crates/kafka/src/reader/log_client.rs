@@ -2,7 +2,7 @@
 //! the original.
 
 use super::ReadError;
-use crate::admin::{Admin, OffsetSpec, Refusal, Topic, TopicLookup};
+use crate::admin::{Admin, BrokerError, OffsetSpec, Topic, TopicLookup};
 use crate::connection::{Deadline, Route};
 use crate::settings::Settings;
 use crate::{Coordinates, Isolation, TopicId};
@@ -111,13 +111,13 @@ impl LogClient {
         let topic = match lookups.map_err(|error| FetchError::Transient(error.to_string()))?.remove(&at.topic) {
             Some(TopicLookup::Found(topic)) => Arc::new(topic),
             Some(TopicLookup::NotAuthorized) => {
-                return Err(FetchError::Terminal(ReadError::Authorize { at: at.clone() }));
+                return Err(FetchError::Terminal(ReadError::NotAuthorized { at: at.clone() }));
             }
             _ => return Err(FetchError::Missing),
         };
         let mut cache = self.cache();
         if *cache.ids.entry(at.topic.clone()).or_insert(topic.id) != topic.id {
-            return Err(FetchError::Terminal(ReadError::FindTopic { at: at.clone() }));
+            return Err(FetchError::Terminal(ReadError::TopicGone { at: at.clone() }));
         }
         cache.topics.insert(at.topic.clone(), Arc::clone(&topic));
         Ok(topic)
@@ -159,11 +159,11 @@ impl LogClient {
         self.admin.connection.invalidate_leader(&at.topic_partition());
         let list_offsets = |spec| self.admin.offsets(&partition, spec, Isolation::ReadUncommitted);
         let (start, end) = tokio::try_join!(list_offsets(OffsetSpec::Earliest), list_offsets(OffsetSpec::Latest))
-            .map_err(|source| ReadError::AskOffsets { at: at.clone(), source })?;
-        let offset = |offsets: BTreeMap<_, Result<i64, Refusal>>| match offsets.into_values().next() {
+            .map_err(|source| ReadError::OffsetLookupFailed { at: at.clone(), source })?;
+        let offset = |offsets: BTreeMap<_, Result<i64, BrokerError>>| match offsets.into_values().next() {
             Some(Ok(offset)) => Ok(offset),
             Some(Err(broker_error)) => Err(read_error(broker_error, at)),
-            None => Err(ReadError::FindTopic { at: at.clone() }),
+            None => Err(ReadError::TopicGone { at: at.clone() }),
         };
         Ok((offset(start)?, offset(end)?))
     }
@@ -174,7 +174,7 @@ impl LogClient {
 }
 
 fn partition_of(response: FetchResponse, at: &Coordinates) -> Result<PartitionData, FetchError> {
-    if let Some(broker_error) = Refusal::from_code(response.error_code, None) {
+    if let Some(broker_error) = BrokerError::from_code(response.error_code, None) {
         return Err(fetch_error(broker_error, at));
     }
     let partition = response.responses.into_iter().flat_map(|topic| topic.partitions).next();
@@ -182,26 +182,26 @@ fn partition_of(response: FetchResponse, at: &Coordinates) -> Result<PartitionDa
         1.. => FetchError::Throttled,
         _ => FetchError::Transient("the broker returned no data for the partition".into()),
     })?;
-    Refusal::from_code(partition.error_code, None)
+    BrokerError::from_code(partition.error_code, None)
         .map_or(Ok(partition), |broker_error| Err(fetch_error(broker_error, at)))
 }
 
-fn fetch_error(broker_error: Refusal, at: &Coordinates) -> FetchError {
+fn fetch_error(broker_error: BrokerError, at: &Coordinates) -> FetchError {
     match broker_error.code {
         OFFSET_OUT_OF_RANGE => FetchError::OutOfRange,
         INCONSISTENT_TOPIC_ID => FetchError::Missing,
         _ if broker_error.is_unknown() => FetchError::Missing,
-        _ if broker_error.is_passing() => FetchError::Transient(broker_error.to_string()),
+        _ if broker_error.is_retriable() => FetchError::Transient(broker_error.to_string()),
         _ => FetchError::Terminal(read_error(broker_error, at)),
     }
 }
 
-fn read_error(broker_error: Refusal, at: &Coordinates) -> ReadError {
+fn read_error(broker_error: BrokerError, at: &Coordinates) -> ReadError {
     if broker_error.is_not_authorized() {
-        ReadError::Authorize { at: at.clone() }
+        ReadError::NotAuthorized { at: at.clone() }
     } else if broker_error.is_unknown() {
-        ReadError::FindTopic { at: at.clone() }
+        ReadError::TopicGone { at: at.clone() }
     } else {
-        ReadError::ReadPartition { at: at.clone(), refusal: broker_error }
+        ReadError::Rejected { at: at.clone(), broker_error: broker_error }
     }
 }

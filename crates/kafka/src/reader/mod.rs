@@ -64,11 +64,11 @@ impl Reader {
     ///
     /// Under [`Isolation::ReadCommitted`], reaching a span's end waits for open transactions.
     pub fn open(settings: &Settings, topic: &str, spans: Vec<Span>, isolation: Isolation, order: Order) -> Self {
-        Self::open_patiently(settings, topic, spans, isolation, order, IDLE_TIMEOUT)
+        Self::open_with_timeout(settings, topic, spans, isolation, order, IDLE_TIMEOUT)
     }
 
     /// Like [`Self::open`], with a custom idle timeout.
-    pub fn open_patiently(
+    pub fn open_with_timeout(
         settings: &Settings,
         topic: &str,
         spans: Vec<Span>,

@@ -189,9 +189,9 @@ impl Stall {
     async fn wait_or_fail(&mut self, error: FetchError, at: &Coordinates) -> Result<(), ReadError> {
         match error {
             FetchError::Terminal(error) => return Err(error),
-            FetchError::OutOfRange => return Err(ReadError::FindOffset { at: at.clone() }),
+            FetchError::OutOfRange => return Err(ReadError::OffsetOutOfRange { at: at.clone() }),
             FetchError::Missing if self.since.elapsed() >= METADATA_PROPAGATION_TIMEOUT => {
-                return Err(ReadError::FindTopic { at: at.clone() });
+                return Err(ReadError::TopicGone { at: at.clone() });
             }
             FetchError::Missing => {}
             FetchError::Throttled => {
@@ -212,7 +212,7 @@ impl Stall {
         } else if self.throttled > 0 && self.cause.is_none() {
             Err(ReadError::Throttled { at })
         } else {
-            Err(ReadError::AwaitRecords { at, waited, cause: self.cause.clone() })
+            Err(ReadError::TimedOut { at, waited, cause: self.cause.clone() })
         }
     }
 }

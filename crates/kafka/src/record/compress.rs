@@ -12,7 +12,7 @@ const LEVEL: u8 = 9;
 impl Compressed {
     /// Compresses with the `original` codec, which the record's consumers can read. If the result exceeds `max_bytes`,
     /// also tries gzip, which every client supports.
-    pub fn of(
+    pub fn compress(
         key: Option<&[u8]>,
         value: Option<&[u8]>,
         headers: &Headers,
@@ -87,15 +87,15 @@ mod tests {
         let value = b"order ".repeat(30_000);
         for original in Codec::ALL.map(Some).into_iter().chain([None]) {
             let compressed =
-                Compressed::of(None, Some(&value), &Headers::default(), original, 20_000).expect("compressed");
+                Compressed::compress(None, Some(&value), &Headers::default(), original, 20_000).expect("compressed");
             assert_eq!(compressed.codec, original.unwrap_or(Codec::Gzip));
             let mut writer = BatchWriter::new(5, None, 0);
             writer.put_compressed(&compressed);
             let read = RecordBatchDecoder::decode(&mut writer.finish()).expect("a batch").records;
             assert_eq!((read.len(), read[0].timestamp, read[0].value.as_deref()), (1, 5, Some(&value[..])));
         }
-        let tight =
-            Compressed::of(None, Some(&value), &Headers::default(), Some(Codec::Snappy), 1_000).expect("compressed");
+        let tight = Compressed::compress(None, Some(&value), &Headers::default(), Some(Codec::Snappy), 1_000)
+            .expect("compressed");
         assert_eq!(tight.codec, Codec::Gzip);
     }
 }

@@ -4,7 +4,7 @@
 use super::error::RequestError;
 use super::{INITIAL_BACKOFF, TRANSACTION_TIMEOUT};
 use crate::TopicPartition;
-use crate::admin::Refusal;
+use crate::admin::BrokerError;
 use crate::connection::{Backoff, Call, Connection, ConnectionError, Deadline, Route, topic_name};
 use crate::record::Producer;
 use kafka_protocol::messages::add_partitions_to_txn_request::AddPartitionsToTxnTopic;
@@ -62,7 +62,7 @@ impl Coordinator {
             .with_producer_id(ProducerId(producer.id))
             .with_producer_epoch(producer.epoch);
         let response =
-            self.request(&request, deadline, |response| Refusal::from_code(response.error_code, None)).await?;
+            self.request(&request, deadline, |response| BrokerError::from_code(response.error_code, None)).await?;
         Ok(Producer { id: response.producer_id.0, epoch: response.producer_epoch })
     }
 
@@ -105,7 +105,7 @@ impl Coordinator {
             .with_producer_id(ProducerId(producer.id))
             .with_producer_epoch(producer.epoch)
             .with_committed(true);
-        self.request(&request, deadline, |response| Refusal::from_code(response.error_code, None)).await?;
+        self.request(&request, deadline, |response| BrokerError::from_code(response.error_code, None)).await?;
         Ok(self.has_lost_response)
     }
 
@@ -114,7 +114,7 @@ impl Coordinator {
         &mut self,
         call: &C,
         deadline: Deadline,
-        mut error_of: impl FnMut(&C::Response) -> Option<Refusal>,
+        mut error_of: impl FnMut(&C::Response) -> Option<BrokerError>,
     ) -> Result<C::Response, RequestError> {
         let mut backoff = Backoff::starting_at(INITIAL_BACKOFF);
         loop {
@@ -127,7 +127,7 @@ impl Coordinator {
             };
             let is_retriable = match &cause {
                 // An unknown topic may only mean that the coordinator's metadata is stale.
-                RequestError::Broker(broker_error) => broker_error.is_passing() || broker_error.is_unknown(),
+                RequestError::Broker(broker_error) => broker_error.is_retriable() || broker_error.is_unknown(),
                 RequestError::Connection(error) => error.is_retriable(),
             };
             if !is_retriable || !backoff.wait(deadline).await {
@@ -160,17 +160,17 @@ impl Coordinator {
         let Some(coordinator) = response.coordinators.first() else {
             return Err(RequestError::Connection(ConnectionError::UnknownBroker { id: -1 }));
         };
-        let broker_error = Refusal::from_code(coordinator.error_code, coordinator.error_message.as_deref());
+        let broker_error = BrokerError::from_code(coordinator.error_code, coordinator.error_message.as_deref());
         broker_error.map_or(Ok(coordinator.node_id.0), |broker_error| Err(RequestError::Broker(broker_error)))
     }
 }
 
 /// When one partition is rejected, the others report OPERATION_NOT_ATTEMPTED. This prefers the real error.
-fn find_partition_error(response: &AddPartitionsToTxnResponse) -> Option<(TopicPartition, Refusal)> {
+fn find_partition_error(response: &AddPartitionsToTxnResponse) -> Option<(TopicPartition, BrokerError)> {
     let errors = response.results_by_topic_v3_and_below.iter().flat_map(|topic| {
         topic.results_by_partition.iter().filter_map(|result| {
             let tp = TopicPartition::new(topic.name.as_str(), result.partition_index);
-            Some((tp, Refusal::from_code(result.partition_error_code, None)?))
+            Some((tp, BrokerError::from_code(result.partition_error_code, None)?))
         })
     });
     errors.min_by_key(|(_, broker_error)| broker_error.code == OPERATION_NOT_ATTEMPTED)

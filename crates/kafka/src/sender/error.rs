@@ -1,6 +1,6 @@
 //! Errors from sending records, and their classification.
 
-use crate::admin::Refusal;
+use crate::admin::BrokerError;
 use crate::connection::ConnectionError;
 use crate::{ErrorKind, TopicPartition};
 use std::fmt;
@@ -12,17 +12,17 @@ pub enum SendError {
     InitFailed { transactional_id: String, cause: RequestError },
     /// Also returned when the coordinator has aborted a transaction that timed out.
     #[error(
-        "another process has taken over the transactional id {transactional_id}, or the transaction took too long: {refusal}"
+        "another process has taken over the transactional id {transactional_id}, or the transaction took too long: {broker_error}"
     )]
-    Fenced { transactional_id: String, refusal: Refusal },
+    Fenced { transactional_id: String, broker_error: BrokerError },
     #[error("could not begin the transaction: {cause}")]
     BeginFailed { cause: RequestError },
     /// A record or its target was rejected, and a retry would be rejected too. Brokers reject whole record batches and
     /// do not always identify the offending record, in which case `index` is the batch's first record. Callers that
     /// need the exact record must check beforehand for records above the topic's `max.message.bytes` and for null keys
     /// in compacted topics.
-    #[error("record {index} of the transaction was rejected by {target}: {refusal}")]
-    Refuse { index: usize, target: TopicPartition, refusal: Refusal },
+    #[error("record {index} of the transaction was rejected by {target}: {broker_error}")]
+    Rejected { index: usize, target: TopicPartition, broker_error: BrokerError },
     #[error("records for {target} were not acknowledged: {cause}")]
     NotAcknowledged { target: TopicPartition, cause: RequestError },
     #[error("records for {target} were acknowledged without an offset")]
@@ -37,21 +37,21 @@ pub enum SendError {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum RequestError {
     Connection(ConnectionError),
-    Broker(Refusal),
+    Broker(BrokerError),
 }
 
 impl fmt::Display for RequestError {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::Connection(error) => error.fmt(f),
-            Self::Broker(refusal) => refusal.fmt(f),
+            Self::Broker(broker_error) => broker_error.fmt(f),
         }
     }
 }
 
 /// Why a broker permanently rejected a record.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Refused {
+pub enum Rejection {
     /// The record is too large or invalid for the topic. Other records may be accepted.
     Record,
     /// The topic or partition no longer exists.
@@ -65,30 +65,30 @@ impl SendError {
     /// Only a rejected record or target is `Terminal`. After a `Transient` error, fencing included, a new sender may
     /// succeed.
     pub fn kind(&self) -> ErrorKind {
-        if self.lacks_id().is_some() {
+        if self.denied_transactional_id().is_some() {
             return ErrorKind::Denied;
         }
-        match self.refusal() {
-            Some(Refused::Permission) => ErrorKind::Denied,
-            Some(Refused::Record | Refused::Topic | Refused::Other) => ErrorKind::Terminal,
+        match self.rejection() {
+            Some(Rejection::Permission) => ErrorKind::Denied,
+            Some(Rejection::Record | Rejection::Topic | Rejection::Other) => ErrorKind::Terminal,
             None => ErrorKind::Transient,
         }
     }
 
     /// Returns the reason if the target rejected a record permanently.
-    pub fn refusal(&self) -> Option<Refused> {
+    pub fn rejection(&self) -> Option<Rejection> {
         match self {
-            Self::Refuse { refusal, .. } => classify_rejection(refusal),
+            Self::Rejected { broker_error, .. } => classify_rejection(broker_error),
             _ => None,
         }
     }
 
     /// Returns the transactional ID if the principal is not authorized to use it.
-    pub fn lacks_id(&self) -> Option<&str> {
+    pub fn denied_transactional_id(&self) -> Option<&str> {
         const TRANSACTIONAL_ID_AUTHORIZATION_FAILED: i16 = 53;
         match self {
-            Self::InitFailed { transactional_id, cause: RequestError::Broker(refusal) }
-                if refusal.code == TRANSACTIONAL_ID_AUTHORIZATION_FAILED =>
+            Self::InitFailed { transactional_id, cause: RequestError::Broker(broker_error) }
+                if broker_error.code == TRANSACTIONAL_ID_AUTHORIZATION_FAILED =>
             {
                 Some(transactional_id)
             }
@@ -98,29 +98,29 @@ impl SendError {
 
     /// Converts any error that was caused by fencing to [`Self::Fenced`].
     pub(super) fn detect_fencing(self, transactional_id: &str) -> Self {
-        let refusal = match &self {
-            Self::Refuse { refusal, .. } => refusal,
-            Self::InitFailed { cause: RequestError::Broker(refusal), .. }
-            | Self::BeginFailed { cause: RequestError::Broker(refusal) }
-            | Self::NotAcknowledged { cause: RequestError::Broker(refusal), .. }
-            | Self::CommitUnknown { cause: RequestError::Broker(refusal) } => refusal,
+        let broker_error = match &self {
+            Self::Rejected { broker_error, .. } => broker_error,
+            Self::InitFailed { cause: RequestError::Broker(broker_error), .. }
+            | Self::BeginFailed { cause: RequestError::Broker(broker_error) }
+            | Self::NotAcknowledged { cause: RequestError::Broker(broker_error), .. }
+            | Self::CommitUnknown { cause: RequestError::Broker(broker_error) } => broker_error,
             _ => return self,
         };
-        if !is_fencing(refusal) {
+        if !is_fencing(broker_error) {
             return self;
         }
-        Self::Fenced { transactional_id: transactional_id.to_owned(), refusal: refusal.clone() }
+        Self::Fenced { transactional_id: transactional_id.to_owned(), broker_error: broker_error.clone() }
     }
 }
 
-fn is_fencing(refusal: &Refusal) -> bool {
+fn is_fencing(broker_error: &BrokerError) -> bool {
     const INVALID_PRODUCER_EPOCH: i16 = 47;
     const PRODUCER_FENCED: i16 = 90;
-    [INVALID_PRODUCER_EPOCH, PRODUCER_FENCED].contains(&refusal.code)
+    [INVALID_PRODUCER_EPOCH, PRODUCER_FENCED].contains(&broker_error.code)
 }
 
 /// Returns `None` if a later attempt or another producer may succeed.
-pub(super) fn classify_rejection(refusal: &Refusal) -> Option<Refused> {
+pub(super) fn classify_rejection(broker_error: &BrokerError) -> Option<Rejection> {
     const CORRUPT_MESSAGE: i16 = 2;
     const MESSAGE_TOO_LARGE: i16 = 10;
     const INVALID_TOPIC_EXCEPTION: i16 = 17;
@@ -128,14 +128,14 @@ pub(super) fn classify_rejection(refusal: &Refusal) -> Option<Refused> {
     const INVALID_TIMESTAMP: i16 = 32;
     const POLICY_VIOLATION: i16 = 44;
     const INVALID_RECORD: i16 = 87;
-    match refusal.code {
+    match broker_error.code {
         CORRUPT_MESSAGE | MESSAGE_TOO_LARGE | RECORD_LIST_TOO_LARGE | INVALID_TIMESTAMP | INVALID_RECORD => {
-            Some(Refused::Record)
+            Some(Rejection::Record)
         }
-        INVALID_TOPIC_EXCEPTION => Some(Refused::Topic),
-        POLICY_VIOLATION => Some(Refused::Other),
-        _ if refusal.is_unknown() => Some(Refused::Topic),
-        _ if refusal.is_not_authorized() => Some(Refused::Permission),
+        INVALID_TOPIC_EXCEPTION => Some(Rejection::Topic),
+        POLICY_VIOLATION => Some(Rejection::Other),
+        _ if broker_error.is_unknown() => Some(Rejection::Topic),
+        _ if broker_error.is_not_authorized() => Some(Rejection::Permission),
         _ => None,
     }
 }

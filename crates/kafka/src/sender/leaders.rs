@@ -6,7 +6,7 @@
 use super::INITIAL_BACKOFF;
 use super::error::RequestError;
 use super::queue::Batches;
-use crate::admin::{ACKS_ALL, Admin, Refusal};
+use crate::admin::{ACKS_ALL, Admin, BrokerError};
 use crate::connection::{
     Attempt, Backoff, Call, CheckedBuf, Deadline, Route, all_failed, retry_pending_with, topic_name,
 };
@@ -34,7 +34,7 @@ type Attempts = Vec<(TopicPartition, Attempt<Outcome>)>;
 
 #[derive(Clone, Debug)]
 pub(super) struct Rejected {
-    pub broker_error: Refusal,
+    pub broker_error: BrokerError,
     /// The offending record's index in the batch, or 0 if the leader does not report it.
     pub record: usize,
 }
@@ -115,7 +115,7 @@ impl Leaders {
             let current_id = self.clients[0].connection.topic_id_of(tp);
             current_id.is_some_and(|current_id| *ids.entry(tp.topic.clone()).or_insert(current_id) != current_id)
         };
-        let rejected = Rejected { broker_error: Refusal::new(UnknownTopicId.code(), None), record: 0 };
+        let rejected = Rejected { broker_error: BrokerError::new(UnknownTopicId.code(), None), record: 0 };
         let mut attempts = Attempts::new();
         for partitions in by_leader.values_mut() {
             attempts.extend(
@@ -174,7 +174,8 @@ fn read(response: &ProduceResponse) -> Attempts {
         for partition in &topic.partition_responses {
             let offender = partition.record_errors.first();
             let message = offender.and_then(|record| record.batch_index_error_message.as_deref());
-            let broker_error = Refusal::from_code(partition.error_code, message.or(partition.error_message.as_deref()));
+            let broker_error =
+                BrokerError::from_code(partition.error_code, message.or(partition.error_message.as_deref()));
             let record = offender.and_then(|record| usize::try_from(record.batch_index).ok()).unwrap_or(0);
             let attempt = broker_error
                 .map_or(Attempt::Done(Ok(partition.base_offset)), |broker_error| classify(broker_error, record));
@@ -184,8 +185,8 @@ fn read(response: &ProduceResponse) -> Attempts {
     attempts
 }
 
-fn classify(broker_error: Refusal, record: usize) -> Attempt<Outcome> {
-    let is_retriable = broker_error.is_passing_at_leader();
+fn classify(broker_error: BrokerError, record: usize) -> Attempt<Outcome> {
+    let is_retriable = broker_error.is_retriable_at_leader();
     let rejected = Err(Rejected { broker_error, record });
     if is_retriable { Attempt::Retry(rejected) } else { Attempt::Done(rejected) }
 }

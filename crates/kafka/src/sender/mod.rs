@@ -14,7 +14,7 @@ mod error;
 mod leaders;
 mod queue;
 
-pub use error::{Refused, RequestError, SendError};
+pub use error::{Rejection, RequestError, SendError};
 
 use self::coordinator::Coordinator;
 use self::error::classify_rejection;
@@ -68,7 +68,7 @@ impl Outgoing {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Acknowledged {
     /// The record's index in the list that was sent.
-    pub place: usize,
+    pub index: usize,
     pub to: Arc<TopicPartition>,
     pub offset: i64,
 }
@@ -115,8 +115,11 @@ impl Sender {
     ///
     /// # Errors
     /// Fails if the coordinator rejects the request or does not respond within 15 s.
-    pub async fn own(settings: &Settings, transactional_id: &str) -> Result<Self, SendError> {
-        Ok(Self { throttles: None, ..Self::own_for(settings, transactional_id, DEFAULT_BATCH_BYTES).await? })
+    pub async fn take_over(settings: &Settings, transactional_id: &str) -> Result<Self, SendError> {
+        Ok(Self {
+            throttles: None,
+            ..Self::take_over_with_limit(settings, transactional_id, DEFAULT_BATCH_BYTES).await?
+        })
     }
 
     /// Takes over the transactional ID for topics with a known size limit. Brokers reject a record batch as a whole, so
@@ -125,7 +128,7 @@ impl Sender {
     /// This sender cuts a transaction short when brokers throttle it or are slow, and commits the leading records of
     /// each partition that are already written. The rest are neither sent nor acknowledged. The caller must wait out
     /// the throttle time.
-    pub async fn own_for(
+    pub async fn take_over_with_limit(
         settings: &Settings,
         transactional_id: &str,
         max_batch_bytes: usize,
@@ -148,7 +151,7 @@ impl Sender {
             transactional_id,
             has_stray_commit: false,
             closing_partitions: Partitions::new(),
-            throttles: Some(settings.heard.throttles.clone()),
+            throttles: Some(settings.cluster_state.throttles.clone()),
         })
     }
 
@@ -192,7 +195,7 @@ impl Sender {
         }
         let throttles = self.throttles.clone();
         let is_delayed =
-            |throttles: &Throttles| !throttles.writing.remaining().is_zero() || deadline.remaining() < CUT_SHORT_MARGIN;
+            |throttles: &Throttles| !throttles.produce.remaining().is_zero() || deadline.remaining() < CUT_SHORT_MARGIN;
         let sent =
             self.send(records, &mut registered, deadline, || throttles.as_deref().is_some_and(is_delayed)).await?;
         let closed = self.send(&closing(&sent), &mut registered, deadline, || false).await?;
@@ -252,7 +255,7 @@ fn now() -> i64 {
 fn add_partitions_failed(queue: &Queue<'_>, tp: Option<TopicPartition>, cause: RequestError) -> SendError {
     match (tp, cause) {
         (Some(target), RequestError::Broker(broker_error)) if classify_rejection(&broker_error).is_some() => {
-            SendError::Refuse { index: queue.first_index_of(&target), target, refusal: broker_error }
+            SendError::Rejected { index: queue.first_index_of(&target), target, broker_error: broker_error }
         }
         (_, cause) => SendError::BeginFailed { cause },
     }
@@ -274,7 +277,11 @@ fn record_outcomes(
             Some(Ok(offset)) if offset >= 0 => queue.acknowledge(tp, batch, offset),
             Some(Err(Rejected { broker_error, record })) if classify_rejection(&broker_error).is_some() => {
                 let index = queue.index_of(tp, batch, record);
-                return Err(SendError::Refuse { index, target: TopicPartition::clone(tp), refusal: broker_error });
+                return Err(SendError::Rejected {
+                    index,
+                    target: TopicPartition::clone(tp),
+                    broker_error: broker_error,
+                });
             }
             Some(Err(Rejected { broker_error, .. })) => {
                 return Err(not_acknowledged(tp, RequestError::Broker(broker_error)));

@@ -166,7 +166,7 @@ impl<'r> Queue<'r> {
     pub(super) fn finish(self) -> Vec<Acknowledged> {
         let written = self.offsets.into_iter().enumerate().filter(|(_, offset)| *offset >= 0);
         written
-            .map(|(index, offset)| Acknowledged { place: index, to: self.records[index].to.clone(), offset })
+            .map(|(index, offset)| Acknowledged { index: index, to: self.records[index].to.clone(), offset })
             .collect()
     }
 }
@@ -234,7 +234,7 @@ mod tests {
         assert_eq!((read(&last[&tp]), none.len()), ((vec![50], written as i32), 0));
         queue.acknowledge(&tp, &first[&tp], 0);
         queue.acknowledge(&tp, &last[&tp], 500);
-        assert!(queue.finish().iter().map(|ack| ack.place).eq(0..=written));
+        assert!(queue.finish().iter().map(|ack| ack.index).eq(0..=written));
     }
 
     #[test]

@@ -23,9 +23,9 @@ const ALGORITHMS: &str = "RSA from 2048 bits, ECDSA on P-256, P-384 or P-521, or
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum TlsError {
     #[error("contains no PEM certificate: {0}")]
-    FindCertificate(&'static str),
+    NoCertificate(&'static str),
     #[error("contains a damaged or truncated certificate; copy it again")]
-    ReadCertificate,
+    InvalidCertificate,
     #[error("contains no PEM private key: {0}")]
     NoKey(&'static str),
     #[error("contains an unsupported private key{0}; it must be {ALGORITHMS}")]
@@ -159,7 +159,7 @@ pub fn rustls_error(error: &io::Error) -> Option<&rustls::Error> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::secret::Hidden;
+    use crate::secret::Redacted;
     use std::time::Duration;
 
     #[test]
@@ -182,10 +182,10 @@ mod tests {
 
     #[test]
     fn invalid_certificates_are_rejected() {
-        assert!(matches!(check_ca("my password"), Err(TlsError::FindCertificate(_))));
+        assert!(matches!(check_ca("my password"), Err(TlsError::NoCertificate(_))));
         let broken = "-----BEGIN CERTIFICATE-----\nAAAA\n-----END CERTIFICATE-----\n";
-        assert_eq!(check_ca(broken), Err(TlsError::ReadCertificate));
-        let identity = Identity { certificates: "none".into(), key: Hidden::new("none") };
-        assert!(matches!(check_identity(&identity), Err(TlsError::FindCertificate(_))));
+        assert_eq!(check_ca(broken), Err(TlsError::InvalidCertificate));
+        let identity = Identity { certificates: "none".into(), key: Redacted::new("none") };
+        assert!(matches!(check_identity(&identity), Err(TlsError::NoCertificate(_))));
     }
 }

@@ -5,7 +5,7 @@ use crate::failure::{Failure, FailureKind};
 use kube::ResourceExt;
 use kube::api::DeleteParams;
 use redrive_api::DLQQuery;
-use redrive_api::dlq_query::{AskError, Asking, Question};
+use redrive_api::dlq_query::{PagerError, QueryPager, Question};
 use std::time::{Duration, Instant};
 
 /// How long a query may stay queued after the operator has observed it.
@@ -18,8 +18,8 @@ impl Cluster {
     }
 
     /// Like [`Self::query`], but also returns the cursor, which is set if the limit truncated the result.
-    pub async fn query_pages<Q: Question>(&self, queue: &str, question: Q) -> Result<Asking<Q>, Failure> {
-        let mut asking = Asking::new(queue, question);
+    pub async fn query_pages<Q: Question>(&self, queue: &str, question: Q) -> Result<QueryPager<Q>, Failure> {
+        let mut asking = QueryPager::new(queue, question);
         while self.query_page(&mut asking, |_| ()).await? {}
         Ok(asking)
     }
@@ -28,7 +28,7 @@ impl Cluster {
     /// queued.
     pub async fn query_page<Q: Question>(
         &self,
-        asking: &mut Asking<Q>,
+        asking: &mut QueryPager<Q>,
         on_wait: impl FnMut(&str),
     ) -> Result<bool, Failure> {
         let Some(query) = asking.next_query() else { return Ok(false) };
@@ -45,7 +45,7 @@ impl Cluster {
 
     async fn wait_for_result(&self, mut query: DLQQuery, mut on_wait: impl FnMut(&str)) -> Result<DLQQuery, Failure> {
         let started = Instant::now();
-        while !query.is_over() {
+        while !query.is_finished() {
             let timeout_after = if query.state().is_some() { QUEUED_TIMEOUT } else { OPERATOR_TIMEOUT };
             if started.elapsed() > timeout_after {
                 return Err(self.operator_timeout());
@@ -59,9 +59,9 @@ impl Cluster {
     }
 }
 
-impl From<AskError> for Failure {
-    fn from(error: AskError) -> Self {
-        let is_missing = matches!(&error, AskError::Refused { reason, .. } if reason.ends_with("NotFound"));
+impl From<PagerError> for Failure {
+    fn from(error: PagerError) -> Self {
+        let is_missing = matches!(&error, PagerError::Refused { reason, .. } if reason.ends_with("NotFound"));
         let kind = if is_missing { FailureKind::NotFound } else { FailureKind::Rejected };
         kind.with_message(format!("{}: {error}", if is_missing { "Not found" } else { "Query failed" }))
     }

@@ -21,7 +21,7 @@ pub fn message(replay: &DLQReplay) -> &str {
 }
 
 pub fn is_finished(replay: &DLQReplay) -> bool {
-    outcome::is_over(conditions(replay))
+    outcome::is_finished(conditions(replay))
 }
 
 /// Returns whether the replay has started and not finished. It may be paused or waiting.

@@ -9,7 +9,7 @@ use crate::format::terminal::{Column::*, Page, Stream, Table, Tone};
 use crate::format::text::{ago, sanitize};
 use jiff::Timestamp;
 use redrive_api::Cause;
-use redrive_api::dlq_query::{Attempt, Message, MessageAnswer, MessageQuestion, MessageState, Origin, Place};
+use redrive_api::dlq_query::{Attempt, Message, MessageAnswer, MessageQuestion, MessageState, Origin, RecordLocation};
 use serde_json::json;
 
 pub async fn show(session: &Session, args: &MessageArgs) -> Result<Exit, Failure> {
@@ -67,7 +67,7 @@ fn page(answer: &MessageAnswer, as_hex: bool) -> Page {
 }
 
 fn describe_failure(message: &Message, now: Timestamp) -> String {
-    let Place { topic, partition, offset } = &message.source;
+    let RecordLocation { topic, partition, offset } = &message.source;
     let cause = match message.cause {
         Cause::Rejected => "Rejected".into(),
         Cause::DeliveryLimit => "Reached the delivery limit".into(),

@@ -10,7 +10,7 @@ use crate::format::{payload, uncertain};
 use jiff::Timestamp;
 use redrive_api::Selection;
 use redrive_api::dlq_query::{
-    Asking, Content, GroupsQuestion, Message, MessageState, MessagesQuestion, Origin, Uncertain,
+    Content, GroupsQuestion, Message, MessageState, MessagesQuestion, Origin, QueryPager, Uncertain,
 };
 use serde_json::json;
 
@@ -81,7 +81,7 @@ pub fn warn_about_uncertain(page: &mut Page, cluster: &Cluster, queue: &str, unc
 
 /// Counts the matches if one query page is enough. Listing twenty messages should not wait for a scan of a million.
 async fn count(session: &Session, queue: &str, selection: Option<Selection>) -> Result<Option<u64>, Failure> {
-    let mut asking = Asking::new(queue, GroupsQuestion { selection, ..GroupsQuestion::default() });
+    let mut asking = QueryPager::new(queue, GroupsQuestion { selection, ..GroupsQuestion::default() });
     let has_more = session.cluster.query_page(&mut asking, |_| ()).await?;
     if has_more {
         return Ok(None);
@@ -114,7 +114,7 @@ pub fn name(message: &Message) -> String {
 pub fn line(content: Option<&Content>, origin: Origin) -> String {
     match (content, origin) {
         (Some(content), _) if content.size == 0 => "(empty)".into(),
-        (Some(content), _) => payload::line(&content.bytes, content.is_cut()),
+        (Some(content), _) => payload::line(&content.bytes, content.is_truncated()),
         (None, Origin::Source | Origin::Copy) => "(null)".into(),
         (None, Origin::Gone) => "(gone)".into(),
         (None, Origin::Forbidden) => "(unreadable)".into(),

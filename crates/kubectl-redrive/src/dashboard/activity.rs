@@ -12,7 +12,7 @@ use askama::Template;
 use futures::{StreamExt, stream};
 use jiff::Timestamp;
 use kube::ResourceExt;
-use redrive_api::dlq_query::{Activity, ActivityQuestion, LARGEST_LIMIT};
+use redrive_api::dlq_query::{Activity, ActivityQuestion, MAX_LIMIT};
 use redrive_api::{Action, DLQReplay};
 use std::cmp::Reverse;
 use std::collections::HashSet;
@@ -78,7 +78,7 @@ pub async fn fragment(context: RequestContext) -> Fragment {
         ));
     }
     queues.sort_by_key(|queue| Reverse(queue.newest_time()));
-    let limit = if queues.len() == 1 { LARGEST_LIMIT } else { ENTRIES_PER_LEDGER };
+    let limit = if queues.len() == 1 { MAX_LIMIT } else { ENTRIES_PER_LEDGER };
     // A queue that never reached Kafka has no ledger.
     let with_ledger = queues.iter().filter(|queue| queue.topic().is_some());
     let queries: Vec<_> = with_ledger

@@ -10,7 +10,7 @@ use http::request::Parts;
 use k8s_openapi::api::core::v1::Namespace;
 use kube::{Api, ResourceExt, api::ListParams};
 use redrive_api::DLQReplay;
-use redrive_api::dlq_query::{Asking, Question};
+use redrive_api::dlq_query::{QueryPager, Question};
 use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
@@ -73,8 +73,8 @@ impl RequestContext {
     }
 
     /// Runs a query for about [`SEARCH_TIMEOUT`] and returns the possibly partial result.
-    pub async fn search<Q: Question>(&self, queue: &str, question: Q) -> Result<Asking<Q>, Failure> {
-        let mut asking = Asking::new(queue, question);
+    pub async fn search<Q: Question>(&self, queue: &str, question: Q) -> Result<QueryPager<Q>, Failure> {
+        let mut asking = QueryPager::new(queue, question);
         let started = Instant::now();
         while self.cluster.query_page(&mut asking, |_| ()).await?
             && (started.elapsed() < SEARCH_TIMEOUT || asking.remaining <= FINISH_SEARCH_BELOW)

@@ -10,7 +10,7 @@ use crate::format::{payload, text};
 use askama::Template;
 use axum::response::{IntoResponse, Response};
 use redrive_api::clip;
-use redrive_api::dlq_query::{Asking, Attempt, Content, MessageAnswer, MessageQuestion, MessageState, Origin};
+use redrive_api::dlq_query::{Attempt, Content, MessageAnswer, MessageQuestion, MessageState, Origin, QueryPager};
 
 /// Longer values are truncated on the page.
 const MAX_VALUE_BYTES: usize = 16 * 1024;
@@ -39,7 +39,7 @@ fn question(context: &RequestContext) -> Result<MessageQuestion, Failure> {
 pub async fn fragment(context: RequestContext) -> Fragment {
     let RequestContext { cluster, name, params, .. } = &context;
     // One query page is enough, because the first chunk of a large message exceeds what is shown.
-    let mut asking = Asking::new(name, question(&context)?);
+    let mut asking = QueryPager::new(name, question(&context)?);
     cluster.query_page(&mut asking, |_| ()).await?;
     let answer = asking.answer.ok_or_else(|| cluster.operator_timeout())?;
     let message = &answer.message;

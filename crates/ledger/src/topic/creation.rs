@@ -3,7 +3,7 @@
 use super::{Ledger, LedgerSpec, MAX_ENTRY_BYTES, unsafe_settings};
 use crate::LedgerError;
 use redrive_kafka::admin::{Admin, AdminError, ConfigNames, Configs, NewTopic, TopicLookup};
-use redrive_kafka::config::{CLEANUP, IN_SYNC, LARGEST_MESSAGE, MAX_MESSAGE, UNCLEAN_ELECTION};
+use redrive_kafka::config::{BROKER_MAX_MESSAGE, CLEANUP, MAX_MESSAGE, MIN_IN_SYNC, UNCLEAN_ELECTION};
 use std::collections::BTreeMap;
 
 const MAX_BATCH_BYTES: usize = MAX_ENTRY_BYTES + (1 << 20);
@@ -11,7 +11,7 @@ const LOG_SEGMENT: &str = "log.segment.bytes";
 
 impl Ledger {
     /// Explains why Kafka would not create the ledger, or why the existing one is unsafe, with a remedy.
-    pub async fn obstacle(admin: &Admin, spec: &LedgerSpec) -> Result<Option<String>, AdminError> {
+    pub async fn preflight(admin: &Admin, spec: &LedgerSpec) -> Result<Option<String>, AdminError> {
         match admin.topic(&spec.topic).await? {
             TopicLookup::Found(topic) => {
                 let configs = admin.topic_config(&spec.topic, ConfigNames::only([CLEANUP, UNCLEAN_ELECTION])).await?;
@@ -22,9 +22,9 @@ impl Ledger {
             }
             TopicLookup::Missing => {
                 let new = new_topic(admin, spec).await?;
-                Ok(admin.try_topic(&new).await?.map(|error| manual_creation_hint(&new, &error)))
+                Ok(admin.validate_topic(&new).await?.map(|error| manual_creation_hint(&new, &error)))
             }
-            TopicLookup::Invalid => Ok(Some(LedgerError::NameTopic { topic: spec.topic.clone() }.to_string())),
+            TopicLookup::Invalid => Ok(Some(LedgerError::InvalidName { topic: spec.topic.clone() }.to_string())),
             // Missing ACLs are reported when the ledger is read.
             TopicLookup::NotAuthorized => Ok(None),
         }
@@ -35,12 +35,12 @@ pub(super) async fn create(admin: &Admin, spec: &LedgerSpec) -> Result<(), Ledge
     match async { admin.create_topic(&new_topic(admin, spec).await?).await }.await {
         // If the topic exists, another operator created it first.
         Ok(_) | Err(AdminError::TopicExists { .. }) => Ok(()),
-        Err(source) => Err(LedgerError::CreateTopic { topic: spec.topic.clone(), source }),
+        Err(source) => Err(LedgerError::CreateFailed { topic: spec.topic.clone(), source }),
     }
 }
 
 async fn new_topic(admin: &Admin, spec: &LedgerSpec) -> Result<NewTopic, AdminError> {
-    let brokers = match admin.broker_configs(&[UNCLEAN_ELECTION, LARGEST_MESSAGE, LOG_SEGMENT, IN_SYNC]).await {
+    let brokers = match admin.broker_configs(&[UNCLEAN_ELECTION, BROKER_MAX_MESSAGE, LOG_SEGMENT, MIN_IN_SYNC]).await {
         Err(error) if error.is_not_authorized() => BTreeMap::new(),
         brokers => brokers?,
     };
@@ -57,13 +57,13 @@ fn configs(replication_factor: Option<i16>, brokers: &BTreeMap<i32, Configs>) ->
     // Each tuple holds the topic config, the matching broker config and the value.
     let mut wanted = vec![
         (UNCLEAN_ELECTION, UNCLEAN_ELECTION, "false".to_owned()),
-        (MAX_MESSAGE, LARGEST_MESSAGE, MAX_BATCH_BYTES.to_string()),
+        (MAX_MESSAGE, BROKER_MAX_MESSAGE, MAX_BATCH_BYTES.to_string()),
         // Only closed segments are compacted; the default of 1 GiB would keep superseded entries for very long.
         ("segment.bytes", LOG_SEGMENT, (64 << 20).to_string()),
     ];
     // With three replicas, losing one broker neither loses an entry nor blocks writes.
     let in_sync = replication_factor.map(|replicas| if replicas >= 3 { 2 } else { 1 });
-    wanted.extend(in_sync.map(|replicas| (IN_SYNC, IN_SYNC, replicas.to_string())));
+    wanted.extend(in_sync.map(|replicas| (MIN_IN_SYNC, MIN_IN_SYNC, replicas.to_string())));
     wanted.retain(|(_, name, value)| {
         brokers.is_empty() || brokers.values().any(|broker| broker.value(name) != Some(value))
     });

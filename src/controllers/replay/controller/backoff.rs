@@ -13,14 +13,14 @@ pub struct Backoff {
 
 impl Backoff {
     /// Records a failure and returns the delay before the next attempt.
-    pub fn failed(&self, uid: &str) -> Duration {
+    pub fn next_delay(&self, uid: &str) -> Duration {
         let mut failures = self.failures.lock();
         let count = failures.entry(uid.to_owned()).or_default();
         *count += 1;
         backoff(*count)
     }
 
-    pub fn succeeded(&self, uid: &str) {
+    pub fn reset(&self, uid: &str) {
         self.failures.lock().remove(uid);
     }
 }
@@ -32,9 +32,9 @@ mod tests {
     #[test]
     fn backoff_is_per_object_and_resets_on_success() {
         let backoff = Backoff::default();
-        let delays = ["a", "a", "a", "b"].map(|uid| backoff.failed(uid).as_secs());
+        let delays = ["a", "a", "a", "b"].map(|uid| backoff.next_delay(uid).as_secs());
         assert_eq!(delays, [1, 2, 4, 1]);
-        backoff.succeeded("a");
-        assert_eq!(backoff.failed("a").as_secs(), 1);
+        backoff.reset("a");
+        assert_eq!(backoff.next_delay("a").as_secs(), 1);
     }
 }

@@ -1,7 +1,7 @@
 //! Handles the cancellation or deletion of a DLQReplay that has no running task, even if Kafka is unreachable or the
 //! ShareGroupDLQ is not ready. A running task handles its own cancellation.
 
-use super::{Controller, Guarded, ReconcileError, SOON};
+use super::{Controller, Guarded, ReconcileError, SHORT_REQUEUE};
 use crate::api::DLQReplay;
 use crate::api::outcome::Reason;
 use crate::controllers::replay::start;
@@ -54,7 +54,9 @@ impl Controller {
         let deadline = self.cancels.first_seen(object) + CANCEL_TIMEOUT;
         match timeout_at(deadline, work).await {
             // No task has taken the replay over yet, so retry until the deadline.
-            Ok(Ok(_)) if !self.runs.is_running(object) && Instant::now() < deadline => Ok(Action::requeue(SOON)),
+            Ok(Ok(_)) if !self.runs.is_running(object) && Instant::now() < deadline => {
+                Ok(Action::requeue(SHORT_REQUEUE))
+            }
             Ok(result) if result.is_err() || self.runs.is_running(object) => result,
             // If the replay has finished in the meantime, this write fails with a conflict.
             _ => {
@@ -70,7 +72,7 @@ impl Controller {
 
     async fn until_cancelled(&self, object: &DLQReplay) {
         let uid = object.uid().unwrap_or_default();
-        let name = start::name_of(object);
+        let name = start::qualified_name(object);
         let is_cancelled = |guarded: Arc<Guarded>| guarded.0.as_ref().is_ok_and(|guarded| guarded.spec.cancel);
         let mut interval = tokio::time::interval(POLL_INTERVAL);
         while !self.find(&uid, &name).is_none_or(is_cancelled) {
@@ -80,7 +82,7 @@ impl Controller {
 
     /// Forwards spec changes to running replays independently of reconciles, which may be blocked. A deletion counts as a
     /// cancel. It is detected here because it need not trigger a reconcile, and a paused replay writes no status that could fail.
-    pub(super) async fn follow_users(&self) -> Infallible {
+    pub(super) async fn forward_spec_changes(&self) -> Infallible {
         let mut interval = tokio::time::interval(POLL_INTERVAL);
         loop {
             interval.tick().await;

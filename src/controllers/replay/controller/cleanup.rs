@@ -1,6 +1,6 @@
 //! Handles a finished replay: resolves the outcome of its last transaction, and deletes the object when its TTL expires.
 
-use super::{Controller, LOOK_AFTER, ReconcileError};
+use super::{Controller, RUNNING_REQUEUE, ReconcileError};
 use crate::api::outcome::Reason;
 use crate::api::{self, DLQReplay, ShareGroupDLQ};
 use crate::controllers::replay::preview::quote;
@@ -18,7 +18,7 @@ impl Controller {
     /// Deletes a finished replay or an unused preview once its TTL has expired.
     pub(super) async fn clean_up(&self, object: &DLQReplay) -> Result<Action, ReconcileError> {
         self.cancels.forget(object);
-        match time_left(object) {
+        match ttl_remaining(object) {
             Some(left) if left.is_zero() => self.delete(object).await,
             Some(left) => Ok(Action::requeue(left)),
             None => Ok(Action::await_change()),
@@ -26,17 +26,21 @@ impl Controller {
     }
 
     /// Resolves the last transaction of a replay that a previous owner reported as cancelled without knowing its outcome.
-    pub(super) async fn find_out(&self, object: &DLQReplay, dlq: &ShareGroupDLQ) -> Result<Action, ReconcileError> {
-        let _permit = self.limits.at(dlq).await;
-        let retry = || Ok(Action::requeue(self.backoff.failed(&object.uid().unwrap_or_default())));
+    pub(super) async fn resolve_in_doubt(
+        &self,
+        object: &DLQReplay,
+        dlq: &ShareGroupDLQ,
+    ) -> Result<Action, ReconcileError> {
+        let _permit = self.limits.acquire(dlq).await;
+        let retry = || Ok(Action::requeue(self.backoff.next_delay(&object.uid().unwrap_or_default())));
         let Some(queue) = self.queue(dlq).or_else(|| self.queue_without_topic(dlq)) else { return retry() };
-        let slot = self.runs.claim(object, &queue.cluster, &queue.dead_letter_topic, &queue.group);
-        let (Ok(slot), Ok(quoted)) = (slot, quote::quoted(&self.stores, object, true)) else { return retry() };
-        let error = match start::unfinished(&self.context, &queue, object, &quoted).await {
+        let slot = self.runs.claim(object, &queue.cluster_id, &queue.dead_letter_topic, &queue.group);
+        let (Ok(slot), Ok(quoted)) = (slot, quote::preview_to_run(&self.stores, object, true)) else { return retry() };
+        let error = match start::unfinished_job(&self.context, &queue, object, &quoted).await {
             Ok(Some(job)) => {
-                let requests = requests::of(&object.spec, requests::state(Some(dlq)));
+                let requests = requests::from_spec(&object.spec, requests::dlq_state(Some(dlq)));
                 self.runs.start(self.context.clone(), object.clone(), slot, job, requests);
-                return Ok(Action::requeue(LOOK_AFTER));
+                return Ok(Action::requeue(RUNNING_REQUEUE));
             }
             Ok(None) => match start::may_have_sent(&self.context, &queue, object).await {
                 Ok(may_have_sent) => return self.finish_without_ledger_entry(object, may_have_sent).await,
@@ -79,7 +83,7 @@ fn if_unchanged(object: &DLQReplay) -> DeleteParams {
 }
 
 /// Returns the time until the TTL expires, if one applies. It counts from completion, or from when an unused preview was taken.
-pub(super) fn time_left(object: &DLQReplay) -> Option<Duration> {
+pub(super) fn ttl_remaining(object: &DLQReplay) -> Option<Duration> {
     let ttl = object.spec.ttl_seconds_after_finished?;
     let status = object.status.as_ref()?;
     let since = match &status.completion_time {
@@ -109,7 +113,7 @@ mod tests {
             "token": "pv1-", "takenAt": long_ago, "evaluationTime": long_ago, "summary": "", "messages": 1, "entries": 1,
         });
         let previewed = json!({"preview": preview});
-        let left = |action, status: &Value| time_left(&object(action, status.clone()));
+        let left = |action, status: &Value| ttl_remaining(&object(action, status.clone()));
         assert_eq!(left("Preview", &previewed), Some(Duration::ZERO));
         assert_eq!(left("Replay", &previewed), None, "it is running or about to run");
         assert_eq!(left("Replay", &json!({"completionTime": long_ago})), Some(Duration::ZERO));

@@ -8,11 +8,11 @@ pub enum ReconcileError {
     #[error("a request to the API server failed: {0}")]
     ApiRequestFailed(#[source] Box<kube::Error>),
     #[error("the API server rejected the status: {0}")]
-    WriteStatus(String),
+    StatusRejected(String),
     #[error("the leader lease was lost")]
-    KeepLease,
+    LeaseLost,
     #[error("the reconcile task panicked or was aborted")]
-    FinishReconcile,
+    TaskFailed,
 }
 
 impl From<kube::Error> for ReconcileError {
@@ -22,9 +22,9 @@ impl From<kube::Error> for ReconcileError {
 }
 
 impl ReconcileError {
-    pub fn of_status(error: kube::Error) -> Self {
+    pub fn from_status_write(error: kube::Error) -> Self {
         match error {
-            kube::Error::Api(response) if writer::is_rejection(response.code) => Self::WriteStatus(response.message),
+            kube::Error::Api(response) if writer::is_rejection(response.code) => Self::StatusRejected(response.message),
             error => error.into(),
         }
     }
@@ -39,9 +39,9 @@ impl ReconcileError {
     pub fn kind(&self) -> &'static str {
         match self {
             Self::ApiRequestFailed(_) => "AskApiServer",
-            Self::WriteStatus(_) => "StatusRefused",
-            Self::KeepLease => "KeepLease",
-            Self::FinishReconcile => "FinishReconcile",
+            Self::StatusRejected(_) => "StatusRefused",
+            Self::LeaseLost => "KeepLease",
+            Self::TaskFailed => "FinishReconcile",
         }
     }
 }
@@ -60,7 +60,7 @@ mod tests {
         ];
         for (code, reason, kind, is_outdated) in table {
             let response = Status::failure("why", reason).with_code(code);
-            let error = ReconcileError::of_status(kube::Error::Api(response.boxed()));
+            let error = ReconcileError::from_status_write(kube::Error::Api(response.boxed()));
             assert_eq!((error.kind(), error.is_outdated()), (kind, is_outdated), "{code}");
         }
     }

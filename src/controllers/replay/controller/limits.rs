@@ -14,7 +14,7 @@ pub struct ClusterLimits(Mutex<HashMap<String, Arc<Semaphore>>>);
 
 impl ClusterLimits {
     /// Waits for a permit for the ShareGroupDLQ's cluster.
-    pub async fn at(&self, dlq: &ShareGroupDLQ) -> Option<OwnedSemaphorePermit> {
+    pub async fn acquire(&self, dlq: &ShareGroupDLQ) -> Option<OwnedSemaphorePermit> {
         let broker = dlq.status.as_ref().and_then(|status| status.broker.as_ref());
         let cluster = broker.and_then(|broker| broker.cluster_id.clone()).unwrap_or_default();
         let semaphore = self
@@ -45,7 +45,7 @@ mod tests {
     #[test]
     fn busy_cluster_does_not_block_others() {
         let limits = ClusterLimits::default();
-        let acquire = |cluster| limits.at(&dlq(cluster)).now_or_never();
+        let acquire = |cluster| limits.acquire(&dlq(cluster)).now_or_never();
         let mut permits: Vec<_> = (0..MAX_CONCURRENT_PER_CLUSTER).map(|_| acquire("dead").expect("a permit")).collect();
         assert!(acquire("dead").is_none(), "the cluster is at its limit");
         assert!(acquire("alive").is_some());

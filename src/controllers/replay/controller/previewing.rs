@@ -5,10 +5,10 @@ use crate::api::outcome::Reason;
 use crate::api::{Action as ReplayAction, DLQReplay, DLQReplaySpec, Preview, Progress};
 use crate::controllers::replay::CONTROLLER;
 use crate::controllers::replay::preview::observe::Observed;
-use crate::controllers::replay::preview::plan::Planned;
+use crate::controllers::replay::preview::plan::PreviewPlan;
 use crate::controllers::replay::preview::quote;
 use crate::controllers::replay::start::{self, PreviewScan, Purpose, StartError};
-use crate::controllers::replay::status::next::{how_to_start, next};
+use crate::controllers::replay::status::next::{after_preview, start_instructions};
 use crate::controllers::replay::status::report;
 use crate::queue::Queue;
 use crate::scan::scope::ScanError;
@@ -45,8 +45,8 @@ impl Controller {
         };
         let quotes = quoted.as_ref().and_then(|quoted| quoted.name.clone());
         let preview = Preview { quotes, ..planned.preview };
-        let running = self.runs.under_way(&queue.cluster, &queue.dead_letter_topic);
-        let all_in_doubt = preview.messages == 0 && observed.survey.in_doubt > 0;
+        let running = self.runs.running_on(&queue.cluster_id, &queue.dead_letter_topic);
+        let all_in_doubt = preview.messages == 0 && observed.scan.in_doubt > 0;
         if object.spec.action != ReplayAction::Preview
             && all_in_doubt
             && let Some(other) = running
@@ -59,14 +59,14 @@ impl Controller {
             Some(quoted_preview) => {
                 (Reason::SelectionChanged, start::explain_change(quoted_preview, &preview, &observed))
             }
-            None => next(object, &preview),
+            None => after_preview(object, &preview),
         };
         let mut status = object.status.clone().unwrap_or_default();
         let selected = preview.messages;
         status.progress = Some(Progress { selected, remaining: selected, ..Default::default() });
         let description = if selected > 0 { preview.selection.clone() } else { None };
         status.preview = Some(preview);
-        report::tell_preview(&mut status, object.metadata.generation);
+        report::refresh_previewed(&mut status, object.metadata.generation);
         self.write(object, status, reason, &message).await?;
         if let Some(description) = description {
             self.context.events.normal(
@@ -76,7 +76,7 @@ impl Controller {
                 format!("{selected} selected: {description}"),
             );
         }
-        self.backoff.succeeded(&object.uid().unwrap_or_default());
+        self.backoff.reset(&object.uid().unwrap_or_default());
         Ok(if reason == Reason::Previewing { Action::requeue(Duration::ZERO) } else { Action::await_change() })
     }
 
@@ -88,15 +88,15 @@ impl Controller {
         queue: &Queue,
         spec: &DLQReplaySpec,
         purpose: Purpose<'_>,
-    ) -> Result<(Observed, Planned), StartError> {
-        let replay = &start::name_of(object);
-        let running = self.runs.under_way(&queue.cluster, &queue.dead_letter_topic);
+    ) -> Result<(Observed, PreviewPlan), StartError> {
+        let replay = &start::qualified_name(object);
+        let running = self.runs.running_on(&queue.cluster_id, &queue.dead_letter_topic);
         let scan =
             PreviewScan { context: &self.context, queue, replay, spec, purpose, running_replay: running.as_deref() };
         let is_starting = spec.action != ReplayAction::Preview && !spec.suspend && !self.runs.is_stopping();
         // The slot is held until the scan ends.
         if is_starting
-            && let Ok(_slot) = self.runs.claim(object, &queue.cluster, &queue.dead_letter_topic, &queue.group)
+            && let Ok(_slot) = self.runs.claim(object, &queue.cluster_id, &queue.dead_letter_topic, &queue.group)
         {
             return scan.with_recovery().await;
         }
@@ -108,14 +108,14 @@ impl Controller {
         let message = format!("cannot take the preview: {error}. Retrying automatically");
         self.context.metrics.failed(CONTROLLER, &reason.to_string());
         let mut status = object.status.clone().unwrap_or_default();
-        report::tell_previewed(&mut status, false, reason, &message, object.metadata.generation);
+        report::set_previewed(&mut status, false, reason, &message, object.metadata.generation);
         self.write(object, status, reason, &message).await?;
-        Ok(Action::requeue(self.backoff.failed(&object.uid().unwrap_or_default())))
+        Ok(Action::requeue(self.backoff.next_delay(&object.uid().unwrap_or_default())))
     }
 
     pub(super) async fn await_replay(&self, object: &DLQReplay, preview: &Preview) -> Result<Action, ReconcileError> {
         let status = object.status.clone().unwrap_or_default();
-        let message = how_to_start(object, preview);
+        let message = start_instructions(object, preview);
         let object = self.write(object, status, Reason::AwaitingReplay, &message).await?;
         self.clean_up(&object).await
     }

@@ -3,10 +3,10 @@
 use crate::api::{DLQReplay, Kafka};
 use crate::controllers::context::Context;
 use crate::controllers::replay::Guarded;
-use crate::controllers::replay::status::writer::{StatusWriter, WriterExit, tell_turn};
+use crate::controllers::replay::status::writer::{StatusWriter, WriterExit, emit_transition};
 use crate::engine::requests;
 use crate::engine::{self, DlqState, Job, Requests, Snapshot};
-use crate::queue::location::Way;
+use crate::queue::location::SharedKafkaSpec;
 use futures::FutureExt;
 use kube::ResourceExt;
 use parking_lot::Mutex;
@@ -35,7 +35,7 @@ struct Entry {
 struct RunHandle {
     requests: watch::Sender<Requests>,
     generation: Arc<AtomicI64>,
-    kafka: Way,
+    kafka: SharedKafkaSpec,
 }
 
 impl RunHandle {
@@ -52,7 +52,7 @@ impl RunHandle {
         self.update_requests(|current| Requests {
             cancel: current.cancel || object.spec.cancel,
             release: current.release,
-            ..requests::of(&object.spec, current.dlq)
+            ..requests::from_spec(&object.spec, current.dlq)
         });
     }
 }
@@ -92,7 +92,7 @@ pub struct Runs {
 
 impl Runs {
     /// Passes the state of the ShareGroupDLQ to the replay. Returns false if the replay is not running in this process.
-    pub fn tell_dlq(&self, object: &DLQReplay, dlq: DlqState) -> bool {
+    pub fn set_dlq_state(&self, object: &DLQReplay, dlq: DlqState) -> bool {
         let entries = self.entries.lock();
         let entry = object.uid().and_then(|uid| entries.get(&uid));
         let Some(running) = entry.and_then(|entry| entry.running.as_ref()) else { return false };
@@ -101,7 +101,7 @@ impl Runs {
     }
 
     /// Switches a running replay to new connection settings, provided that they lead to the same cluster.
-    pub fn redirect(&self, object: &DLQReplay, cluster: &str, kafka: &Kafka) {
+    pub fn update_connection(&self, object: &DLQReplay, cluster: &str, kafka: &Kafka) {
         let entries = self.entries.lock();
         let Some(entry) = object.uid().and_then(|uid| entries.get(&uid)) else { return };
         let is_same_cluster = entry
@@ -109,7 +109,7 @@ impl Runs {
             .iter()
             .any(|claim| matches!(claim, Claim::Group { cluster: claimed, .. } if claimed == cluster));
         if is_same_cluster && let Some(running) = &entry.running {
-            running.kafka.turn(kafka);
+            running.kafka.set(kafka);
         }
     }
 
@@ -131,7 +131,7 @@ impl Runs {
     }
 
     /// Returns the name of the replay that is sending or dismissing the topic's dead letters.
-    pub fn under_way(&self, cluster: &str, topic: &str) -> Option<String> {
+    pub fn running_on(&self, cluster: &str, topic: &str) -> Option<String> {
         let claim = Claim::DeadLetterTopic { cluster: cluster.into(), topic: topic.into() };
         let entries = self.entries.lock();
         let entry = entries.values().find(|entry| entry.running.is_some() && entry.claims.contains(&claim))?;
@@ -159,7 +159,7 @@ impl Runs {
         let (requests_tx, requests_rx) = watch::channel(requests);
         let (snapshots_tx, snapshots_rx) = watch::channel(None);
         let generation = Arc::new(AtomicI64::new(object.metadata.generation.unwrap_or_default()));
-        let kafka = job.place.source.way.clone();
+        let kafka = job.location.connector.spec.clone();
         self.register(&slot, RunHandle { requests: requests_tx, generation: generation.clone(), kafka });
         let writer = StatusWriter { context, object, generation };
         let mut tasks = self.tasks.lock();
@@ -195,7 +195,7 @@ impl Runs {
     }
 
     /// Waits until all replays have finished or handed over.
-    pub async fn ended(&self) {
+    pub async fn join_all(&self) {
         let mut tasks = std::mem::take(&mut *self.tasks.lock());
         while tasks.join_next().await.is_some() {}
     }
@@ -228,7 +228,7 @@ async fn run_and_report(
     if writer_exit == WriterExit::ObjectDeleted
         && let Some(snapshot) = last_snapshot.borrow().as_ref()
     {
-        tell_turn(&context, &object, snapshot.reason, &snapshot.message);
+        emit_transition(&context, &object, snapshot.reason, &snapshot.message);
     }
     tracing::info!(replay = name, ?stop, "replay task finished");
     drop(slot);
@@ -255,7 +255,7 @@ mod tests {
 
     fn running() -> (RunHandle, watch::Receiver<Requests>) {
         let (requests, received) = watch::channel(Requests::default());
-        (RunHandle { requests, generation: Arc::default(), kafka: Way::default() }, received)
+        (RunHandle { requests, generation: Arc::default(), kafka: SharedKafkaSpec::default() }, received)
     }
 
     #[test]
@@ -267,9 +267,9 @@ mod tests {
             if release_first {
                 runs.release();
             }
-            assert_eq!(runs.under_way("c", "dlq"), None, "not before it runs");
+            assert_eq!(runs.running_on("c", "dlq"), None, "not before it runs");
             runs.register(&slot, running);
-            assert_eq!(runs.under_way("c", "dlq"), Some("/a".into()));
+            assert_eq!(runs.running_on("c", "dlq"), Some("/a".into()));
             if !release_first {
                 runs.release();
             }
@@ -283,12 +283,12 @@ mod tests {
     fn spec_change_keeps_dlq_state_and_cancel() {
         let runs = Runs::default();
         let slot = runs.claim(&object("a"), "c", "dlq", "g").expect("a free slot");
-        assert!(!runs.tell_dlq(&object("a"), DlqState::Losing), "it does not run yet");
+        assert!(!runs.set_dlq_state(&object("a"), DlqState::LosingDeadLetters), "it does not run yet");
         let (running, received) = running();
         runs.register(&slot, running);
-        assert!(runs.tell_dlq(&object("a"), DlqState::Losing));
+        assert!(runs.set_dlq_state(&object("a"), DlqState::LosingDeadLetters));
         runs.apply_spec(|_, _| updated(|spec| spec.messages_per_second = 7));
-        let requests = Requests { per_second: 7, dlq: DlqState::Losing, ..Requests::default() };
+        let requests = Requests { per_second: 7, dlq: DlqState::LosingDeadLetters, ..Requests::default() };
         assert_eq!(*received.borrow(), requests);
         runs.apply_spec(|uid, name| {
             assert_eq!((uid, name), ("uid of a", "/a"));

@@ -1,13 +1,13 @@
 //! Starts the run of a DLQReplay when it is its turn, or reports what it is waiting for.
 
 use super::runs::Slot;
-use super::{Controller, LOOK_AFTER, ReconcileError, referring_to};
+use super::{Controller, RUNNING_REQUEUE, ReconcileError, referring_to};
 use crate::api::outcome::Reason;
 use crate::api::{DLQReplay, Preview, ShareGroupDLQ};
 use crate::controllers::replay::CONTROLLER;
 use crate::controllers::replay::preview::quote::{self, QuotedPreview};
 use crate::controllers::replay::start::{self, Decision, StartError};
-use crate::controllers::replay::status::next::{find_wait, was_begun};
+use crate::controllers::replay::status::next::{has_started, wait_reason};
 use crate::controllers::replay::status::report;
 use crate::engine::{self, requests};
 use crate::queue::Queue;
@@ -26,17 +26,17 @@ impl Controller {
         if self.runs.is_stopping() {
             return Ok(Action::await_change());
         }
-        let started = was_begun(object);
-        let quoted = match quote::quoted(&self.stores, object, started) {
+        let started = has_started(object);
+        let quoted = match quote::preview_to_run(&self.stores, object, started) {
             Ok(quoted) => quoted,
             Err(message) => return self.finish(object, Reason::TokenUnknown, &message).await,
         };
-        if !started && let Some((reason, message)) = find_wait(object, dlq) {
+        if !started && let Some((reason, message)) = wait_reason(object, dlq) {
             return self.wait(object, reason, &message).await;
         }
         // A replay that an earlier process started goes first. Otherwise both would send its remaining messages.
         let unfinished = if started { None } else { self.find_unfinished(object) };
-        let claim = || self.runs.claim(object, &queue.cluster, &queue.dead_letter_topic, &queue.group);
+        let claim = || self.runs.claim(object, &queue.cluster_id, &queue.dead_letter_topic, &queue.group);
         let slot = match unfinished.map_or_else(claim, Err) {
             Ok(slot) => slot,
             Err(other) => {
@@ -61,7 +61,7 @@ impl Controller {
         let (reason, message) =
             if object.spec.suspend { (Reason::Suspended, format!("suspended; {message}")) } else { (reason, message) };
         self.report_wait(object, reason, &message).await?;
-        Ok(Action::requeue(self.backoff.failed(&object.uid().unwrap_or_default())))
+        Ok(Action::requeue(self.backoff.next_delay(&object.uid().unwrap_or_default())))
     }
 
     async fn launch(
@@ -79,23 +79,23 @@ impl Controller {
         }
         let since = crate::api::Time(report::whole_second(Timestamp::now()));
         status.owner = Some(crate::api::Owner { identity: self.context.leadership.identity().into(), since });
-        let (reason, message) = if was_begun(object) {
-            (Reason::Recovering, engine::RECOVERING)
+        let (reason, message) = if has_started(object) {
+            (Reason::Recovering, engine::RECOVERING_MESSAGE)
         } else if job.start.dismisses {
-            (Reason::Dismissing, engine::DISMISSING)
+            (Reason::Dismissing, engine::DISMISSING_MESSAGE)
         } else {
-            (Reason::Sending, engine::BEGINNING)
+            (Reason::Sending, engine::STARTING_MESSAGE)
         };
         let object = self.write(object, status, reason, message).await?;
-        self.backoff.succeeded(&object.uid().unwrap_or_default());
-        let requests = requests::of(&object.spec, requests::state(Some(dlq)));
+        self.backoff.reset(&object.uid().unwrap_or_default());
+        let requests = requests::from_spec(&object.spec, requests::dlq_state(Some(dlq)));
         self.runs.start(self.context.clone(), object, slot, job, requests);
-        Ok(Action::requeue(LOOK_AFTER))
+        Ok(Action::requeue(RUNNING_REQUEUE))
     }
 
     /// Finds another DLQReplay of the same ShareGroupDLQ that has started and not finished.
     fn find_unfinished(&self, object: &DLQReplay) -> Option<String> {
-        let unfinished = |other: &DLQReplay| other.uid() != object.uid() && other.is_under_way();
+        let unfinished = |other: &DLQReplay| other.uid() != object.uid() && other.is_running();
         let dlq_key = || (object.namespace(), object.spec.dlq_ref.name.as_str());
         let other = self.stores.iter().find_map(|store| referring_to(dlq_key(), store, unfinished).pop())?;
         Some(format!("{}/{}", other.namespace().unwrap_or_default(), other.name_any()))

@@ -1,6 +1,6 @@
 //! Polls a finished replay while some of its messages can still settle or return.
 
-use super::cleanup::time_left;
+use super::cleanup::ttl_remaining;
 use super::{Controller, ReconcileError};
 use crate::api::outcome::Reason;
 use crate::api::{DLQReplay, DLQReplayStatus, ShareGroupDLQ};
@@ -8,7 +8,7 @@ use crate::controllers::replay::preview::quote;
 use crate::controllers::replay::start::{self, StartError};
 use crate::controllers::replay::status::{advice, watch, writer};
 use crate::engine::requests;
-use crate::engine::settle::post_run::AfterEnd;
+use crate::engine::settle::post_run::PostRunWatch;
 use crate::engine::settle::sampler::WatchError;
 use futures::FutureExt;
 use kube::ResourceExt;
@@ -48,7 +48,7 @@ impl PollError {
             self,
             Self::LedgerEntryMissing
                 | Self::NoSettlingGroup
-                | Self::Watch(WatchError::LoseTopic { .. } | WatchError::MissDeadLetters { .. })
+                | Self::Watch(WatchError::TopicLost { .. } | WatchError::DeadLettersMissed { .. })
         )
     }
 }
@@ -60,7 +60,7 @@ pub struct Watches(Mutex<HashMap<String, WatchState>>);
 struct WatchState {
     name: String,
     next_poll: Instant,
-    watcher: Option<AfterEnd>,
+    watcher: Option<PostRunWatch>,
 }
 
 impl Watches {
@@ -75,7 +75,7 @@ impl Watches {
 }
 
 impl Controller {
-    pub(super) async fn watch_on(
+    pub(super) async fn continue_watch(
         &self,
         object: &DLQReplay,
         dlq: Option<&ShareGroupDLQ>,
@@ -90,7 +90,7 @@ impl Controller {
         let mut status = object.status.clone().unwrap_or_default();
         let result = self.poll_watch(object, dlq, &mut watcher, &mut status).boxed().await;
         let interval = poll_interval(&status, started.elapsed());
-        let state = WatchState { name: start::name_of(object), next_poll: Instant::now() + interval, watcher };
+        let state = WatchState { name: start::qualified_name(object), next_poll: Instant::now() + interval, watcher };
         self.watches.0.lock().insert(uid, state);
         let (reason, message) = match result {
             Ok(outcome) => outcome,
@@ -98,14 +98,14 @@ impl Controller {
             Err(error) => watch::stale_outcome(&status, &error.to_string()),
         };
         self.write_watch_status(object, status, reason, &message).await?;
-        Ok(Action::requeue(time_left(object).map_or(interval, |left| left.min(interval))))
+        Ok(Action::requeue(ttl_remaining(object).map_or(interval, |left| left.min(interval))))
     }
 
     async fn poll_watch(
         &self,
         object: &DLQReplay,
         dlq: Option<&ShareGroupDLQ>,
-        watcher: &mut Option<AfterEnd>,
+        watcher: &mut Option<PostRunWatch>,
         status: &mut DLQReplayStatus,
     ) -> Result<(Reason, String), PollError> {
         let dlq = dlq.ok_or(PollError::NoConnection)?;
@@ -113,9 +113,9 @@ impl Controller {
             Some(watcher) => watcher,
             None => watcher.insert(self.begin_watch(object, dlq, status).boxed().await?),
         };
-        watcher.reconnect(requests::way(dlq));
+        watcher.reconnect(requests::verified_connection(dlq));
         let stopped = watch::stop_outcome(status);
-        let finding = watcher.look(stopped.0, requests::state(Some(dlq))).await?;
+        let finding = watcher.poll(stopped.0, requests::dlq_state(Some(dlq))).await?;
         watch::apply_poll(status, &finding);
         Ok(finding.revised.unwrap_or(stopped))
     }
@@ -125,18 +125,19 @@ impl Controller {
         object: &DLQReplay,
         dlq: &ShareGroupDLQ,
         status: &DLQReplayStatus,
-    ) -> Result<AfterEnd, PollError> {
-        let _permit = self.limits.at(dlq).await;
+    ) -> Result<PostRunWatch, PollError> {
+        let _permit = self.limits.acquire(dlq).await;
         let queue = self.queue_without_topic(dlq).ok_or(PollError::NoConnection)?;
-        let quoted = quote::quoted(&self.stores, object, true).map_err(PollError::PreviewNotFound)?;
-        let job =
-            start::unfinished(&self.context, &queue, object, &quoted).await?.ok_or(PollError::LedgerEntryMissing)?;
-        if job.settler.is_none() {
+        let quoted = quote::preview_to_run(&self.stores, object, true).map_err(PollError::PreviewNotFound)?;
+        let job = start::unfinished_job(&self.context, &queue, object, &quoted)
+            .await?
+            .ok_or(PollError::LedgerEntryMissing)?;
+        if job.settling_group.is_none() {
             return Err(PollError::NoSettlingGroup);
         }
-        let history = job.place.history().await.map_err(StartError::from)?;
+        let history = job.location.history().await.map_err(StartError::from)?;
         let replay = history.replays.get(&job.start.uid).ok_or(PollError::LedgerEntryMissing)?;
-        Ok(AfterEnd::begin(job, replay, watch::checkpoint(status)).await?)
+        Ok(PostRunWatch::begin(job, replay, watch::checkpoint(status)).await?)
     }
 
     async fn write_watch_status(

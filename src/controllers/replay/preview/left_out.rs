@@ -2,7 +2,7 @@
 
 use crate::api::{LeftOut, PartitionRanges};
 use crate::kafka::offset_set::{OffsetSet, PartitionSets};
-use crate::scan::result::Survey;
+use crate::scan::result::ScanResult;
 use crate::scan::scope::PreviewSkips;
 
 /// These limits apply to each of the two lists and keep the status small.
@@ -10,7 +10,7 @@ const MAX_PARTITIONS: usize = 256;
 const MAX_RANGE_BYTES: usize = 8 << 10;
 
 /// Returns `None` if the scan skipped nothing, or more than fits in a status.
-pub fn record(scan: &Survey) -> Option<LeftOut> {
+pub fn record(scan: &ScanResult) -> Option<LeftOut> {
     let left_out =
         LeftOut { in_doubt: encode(&scan.in_doubt_offsets)?, without_record: encode(&scan.phantom_offsets)? };
     (left_out != LeftOut::default()).then_some(left_out)
@@ -44,8 +44,8 @@ mod tests {
     use super::*;
     use crate::kafka::offset_set::by_partition;
 
-    fn scan(skips: &PreviewSkips) -> Survey {
-        let mut scan = Survey::default();
+    fn scan(skips: &PreviewSkips) -> ScanResult {
+        let mut scan = ScanResult::default();
         scan.in_doubt_offsets = skips.in_doubt.clone();
         scan.phantom_offsets = skips.phantoms.clone();
         scan
@@ -53,15 +53,17 @@ mod tests {
 
     #[test]
     fn skips_survive_a_round_trip() {
-        let skips =
-            PreviewSkips { in_doubt: by_partition::of([(0, 1), (0, 2), (3, 9)]), phantoms: by_partition::of([(0, 7)]) };
+        let skips = PreviewSkips {
+            in_doubt: by_partition::from_pairs([(0, 1), (0, 2), (3, 9)]),
+            phantoms: by_partition::from_pairs([(0, 7)]),
+        };
         assert_eq!(record(&scan(&skips)).as_ref().and_then(restore), Some(skips));
     }
 
     #[test]
     fn empty_or_oversized_skips_are_not_recorded() {
-        let scattered = by_partition::of((0..10_000).map(|index| (0, 2 * index)));
-        let many_partitions = by_partition::of((0..300).map(|partition| (partition, 0)));
+        let scattered = by_partition::from_pairs((0..10_000).map(|index| (0, 2 * index)));
+        let many_partitions = by_partition::from_pairs((0..300).map(|partition| (partition, 0)));
         for phantoms in [PartitionSets::new(), scattered, many_partitions] {
             assert_eq!(record(&scan(&PreviewSkips { phantoms, ..PreviewSkips::default() })), None);
         }

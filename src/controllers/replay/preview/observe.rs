@@ -4,21 +4,21 @@ mod dormant;
 #[cfg(test)]
 pub mod samples;
 
-use crate::kafka::admin::{Admin, AdminError, Configs, Refusal, Topic};
+use crate::kafka::admin::{Admin, AdminError, BrokerError, Configs, Topic};
 use crate::kafka::config;
 use crate::kafka::offset_set::by_partition;
 use crate::kafka::share_groups::{GroupKind, Reader as GroupReader, ShareGroup};
 use crate::kafka::{Span, TopicPartition};
-use crate::ledger::{Histories, History, Ledger, LedgerSpec};
-use crate::queue::internal_topics::{Obstacle, replay_obstacles};
-use crate::queue::loss::{Brokers, Loss, broker_facts, losses_under};
+use crate::ledger::{History, HistoryCache, Ledger, LedgerSpec};
+use crate::queue::internal_topics::{UncreatableTopic, uncreatable_topics};
+use crate::queue::loss::{BrokerState, Loss, losses_with_broker_state, read_broker_state};
 use crate::scan::classify::PastReplays;
 use crate::scan::newer_records;
-use crate::scan::result::Survey;
+use crate::scan::result::ScanResult;
 use crate::scan::scanner::Scanner;
 use crate::scan::scope::{ScanError, Scope};
 use crate::scan::select::Matcher;
-use crate::scan::topics::{LogRange, TopicFacts, find_dead_letter_topic, full_spans, log_ranges, look_up};
+use crate::scan::topics::{LogRange, TopicInfo, find_dead_letter_topic, full_spans, log_ranges, look_up};
 use jiff::{SignedDuration, SpanRelativeTo};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -41,28 +41,28 @@ pub struct Observed {
     pub bounds: Vec<Span>,
     pub ledger: Option<Ledger>,
     pub history: Arc<History>,
-    pub survey: Survey,
+    pub scan: ScanResult,
     /// The number of selected keys that have newer records, or `None` if there was too much to search.
     pub newer_keys: Option<u64>,
     /// The topics that dead letters name, and the target.
-    pub topics: BTreeMap<String, TopicFacts>,
+    pub topics: BTreeMap<String, TopicInfo>,
     /// The groups that read the targets.
     pub readers: Vec<GroupReader>,
     /// The readers that seem abandoned.
     pub dormant: BTreeSet<String>,
     /// The queue's own group and the candidates for settling.
-    pub groups: BTreeMap<String, GroupFacts>,
+    pub groups: BTreeMap<String, GroupInfo>,
     /// The dead-letter topics of those groups.
-    pub failure_topics: BTreeMap<String, TopicFacts>,
+    pub dead_letter_topics: BTreeMap<String, TopicInfo>,
     /// Brokers on which a fenced producer could still write.
-    pub unverifying_brokers: Vec<i32>,
+    pub brokers_without_verification: Vec<i32>,
     /// Topics that a replay needs and that the cluster would refuse to create.
-    pub obstacles: Vec<Obstacle>,
+    pub obstacles: Vec<UncreatableTopic>,
 }
 
 /// A group that may settle messages.
 #[derive(Default)]
-pub struct GroupFacts {
+pub struct GroupInfo {
     /// `None` if the group does not exist yet.
     pub kind: Option<GroupKind>,
     pub configs: Configs,
@@ -75,9 +75,9 @@ pub struct GroupFacts {
     pub offsets: BTreeMap<TopicPartition, Option<i64>>,
 }
 
-impl GroupFacts {
+impl GroupInfo {
     /// Whether the group tracks progress with committed offsets, as a consumer group does.
-    pub fn commits(&self) -> bool {
+    pub fn commits_offsets(&self) -> bool {
         matches!(self.kind, Some(GroupKind::Consumer | GroupKind::Classic))
     }
 
@@ -93,7 +93,7 @@ impl GroupFacts {
 /// `new_ledger` describes the ledger that would be created if there is none.
 pub async fn observe(
     request: Request<'_>,
-    histories: &Histories,
+    histories: &HistoryCache,
     new_ledger: &LedgerSpec,
 ) -> Result<Observed, ScanError> {
     let Request { mut scope, matcher, bounds, settling_group, ledger_topic } = request;
@@ -125,15 +125,15 @@ pub async fn observe(
     Ok(Observed {
         cluster_id: cluster.id,
         dormant: dormant::find(admin, &readers, &partitions).await?,
-        unverifying_brokers: brokers_without_verification(admin).await?,
-        failure_topics: look_up(admin, &failure_topics).await?,
-        obstacles: replay_obstacles(admin, new_ledger).await?,
+        brokers_without_verification: brokers_without_verification(admin).await?,
+        dead_letter_topics: look_up(admin, &failure_topics).await?,
+        obstacles: uncreatable_topics(admin, new_ledger).await?,
         groups,
         dead_letter_topic,
         bounds,
         ledger,
         history,
-        survey,
+        scan: survey,
         newer_keys,
         topics,
         readers,
@@ -153,7 +153,7 @@ fn keep_unsent_skips(scope: &mut Scope<'_>, history: &History) {
 }
 
 /// The dead-letter topic that a share group is configured with, if any.
-pub fn dead_letter_topic_of(group: &GroupFacts) -> Option<&str> {
+pub fn dead_letter_topic_of(group: &GroupInfo) -> Option<&str> {
     group.configs.value(config::TOPIC_NAME).filter(|name| !name.is_empty())
 }
 
@@ -167,23 +167,23 @@ fn clip(bounds: &[Span], log: &BTreeMap<i32, LogRange>) -> Vec<Span> {
 }
 
 fn require_configs(
-    configs: BTreeMap<String, Result<Configs, Refusal>>,
+    configs: BTreeMap<String, Result<Configs, BrokerError>>,
 ) -> Result<BTreeMap<String, Configs>, ScanError> {
-    let require_configs = |(group, configs): (String, Result<Configs, Refusal>)| match configs {
+    let require_configs = |(group, configs): (String, Result<Configs, BrokerError>)| match configs {
         Ok(configs) => Ok((group, configs)),
         Err(error) => Err(ScanError::ReadConfigs { group, error }),
     };
     configs.into_iter().map(require_configs).collect()
 }
 
-fn targets(scope: &Scope<'_>, survey: &Survey) -> BTreeSet<String> {
+fn targets(scope: &Scope<'_>, survey: &ScanResult) -> BTreeSet<String> {
     match scope.target() {
         Some(target) => BTreeSet::from([target.to_string()]),
-        None => survey.letters.keys().map(|partition| partition.topic.clone()).collect(),
+        None => survey.selected_by_source.keys().map(|partition| partition.topic.clone()).collect(),
     }
 }
 
-fn partitions(topics: &BTreeMap<String, TopicFacts>, names: &BTreeSet<String>) -> BTreeSet<TopicPartition> {
+fn partitions(topics: &BTreeMap<String, TopicInfo>, names: &BTreeSet<String>) -> BTreeSet<TopicPartition> {
     let existing = names.iter().filter_map(|topic| topics.get(topic)?.found());
     let partitions =
         |topic: &Topic| topic.partitions.iter().map(|p| TopicPartition::new(&topic.name, p.id)).collect::<Vec<_>>();
@@ -197,7 +197,7 @@ async fn groups(
     settling_group: Option<&str>,
     readers: &[GroupReader],
     partitions: &BTreeSet<TopicPartition>,
-) -> Result<BTreeMap<String, GroupFacts>, ScanError> {
+) -> Result<BTreeMap<String, GroupInfo>, ScanError> {
     let admin = scope.admin;
     let mut names = BTreeSet::from([scope.group.to_string()]);
     if let Some(group) = settling_group {
@@ -212,10 +212,10 @@ async fn groups(
         names.iter().filter(|name| kind(name).is_none_or(|kind| kind == GroupKind::Share)).cloned().collect();
     let (mut described, configs) = tokio::try_join!(admin.share_groups(&share), admin.group_configs(&share))?;
     let mut configs = require_configs(configs)?;
-    let brokers = broker_facts(admin).await?;
+    let brokers = read_broker_state(admin).await?;
     let mut groups = BTreeMap::new();
     for name in names {
-        let mut group = GroupFacts { kind: kind(&name), ..GroupFacts::default() };
+        let mut group = GroupInfo { kind: kind(&name), ..GroupInfo::default() };
         if share.contains(&name) {
             group.configs = configs.remove(&name).unwrap_or_default();
             group.losses = losses(admin, &brokers, &name).await?;
@@ -223,7 +223,7 @@ async fn groups(
             let only = if name == scope.group { None } else { Some(partitions) };
             let offsets = admin.share_group_offsets(&name, only).await?;
             group.offsets = offsets.into_iter().map(|(partition, offset)| (partition, offset.start)).collect();
-        } else if group.commits() {
+        } else if group.commits_offsets() {
             let offsets = admin.consumer_group_offsets(&name).await?;
             group.offsets = offsets.into_iter().map(|(partition, offset)| (partition, Some(offset))).collect();
         }
@@ -232,8 +232,8 @@ async fn groups(
     Ok(groups)
 }
 
-async fn losses(admin: &Admin, brokers: &Brokers, group: &str) -> Result<Vec<Loss>, AdminError> {
-    match losses_under(admin, brokers, group).await {
+async fn losses(admin: &Admin, brokers: &BrokerState, group: &str) -> Result<Vec<Loss>, AdminError> {
+    match losses_with_broker_state(admin, brokers, group).await {
         // The plan detects the missing ACL from the topic's own metadata and reports it where it matters.
         Err(error) if error.is_not_authorized() => Ok(Vec::new()),
         result => result,

@@ -9,11 +9,11 @@ mod targets;
 mod tests;
 mod truncate;
 
-pub use input::{Asked, key_hash, target};
-pub use problems::unwritable;
+pub use input::{PreviewRequest, key_hash, target_topic};
+pub use problems::ledger_unwritable_message;
 
 use super::observe::Observed;
-use super::token::{self, Previewed};
+use super::token::{self, TokenInput};
 use crate::api::{self, Preview, Problem, Time};
 use crate::engine::canary::Policy;
 use crate::kafka::admin::Configs;
@@ -21,7 +21,7 @@ use crate::kafka::offset_set::PartitionSets;
 use crate::kafka::offset_set::by_partition::count;
 use crate::kafka::{Span, TopicId};
 use crate::runtime::signed;
-use crate::scan::result::{Sample, Survey};
+use crate::scan::result::{Sample, ScanResult};
 use crate::scan::select;
 use serde_json::json;
 use std::collections::BTreeMap;
@@ -30,7 +30,7 @@ use std::collections::BTreeMap;
 const DEFAULT_RECORD_LOCKS: i64 = 2000;
 
 /// A preview, and the additional data needed to run it.
-pub struct Planned {
+pub struct PreviewPlan {
     pub preview: Preview,
     /// The group whose progress shows that a message has settled, if there is one.
     pub settling_group: Option<String>,
@@ -41,15 +41,15 @@ pub struct Planned {
 
 #[derive(Debug, thiserror::Error)]
 #[error("failed to compute the preview token: {0}")]
-pub struct MakeTokenError(#[from] serde_json::Error);
+pub struct TokenError(#[from] serde_json::Error);
 
-pub fn plan(request: &Asked<'_>, observed: &Observed) -> Result<Planned, MakeTokenError> {
+pub fn plan(request: &PreviewRequest<'_>, observed: &Observed) -> Result<PreviewPlan, TokenError> {
     let settling_group = targets::settling_group(request, observed);
     let settling = settling_group.as_ref().and_then(|group| observed.groups.get(group));
     let mut policy = policy(request.spec, settling.map(|group| &group.configs));
     let targets = targets::targets(request, observed, settling_group.as_deref());
     if settling_group.is_none() && !targets::has_share_group(&targets) {
-        policy.most_in_partition = None;
+        policy.max_per_partition = None;
     }
     let problems::Evaluation { problems, skipped, sendable } = problems::find(&problems::RuleInput {
         request,
@@ -59,7 +59,7 @@ pub fn plan(request: &Asked<'_>, observed: &Observed) -> Result<Planned, MakeTok
         settling_group: settling_group.as_deref(),
     });
     let problems = truncate::problems(problems);
-    let selection = describe::selection(request.spec, &observed.survey, &targets);
+    let selection = describe::selection(request.spec, &observed.scan, &targets);
     let includes_ledger = observed.ledger.is_some() && request.token_includes_ledger();
     let preview = Preview {
         token: token(request, observed)?,
@@ -69,19 +69,19 @@ pub fn plan(request: &Asked<'_>, observed: &Observed) -> Result<Planned, MakeTok
         ledger_as_of: includes_ledger.then_some(Time(request.now)),
         bounds: observed.bounds.iter().map(bounds).collect(),
         left_out: None,
-        summary: summary::summary(&observed.survey, &problems, &selection, &skipped, sendable, request.under_way),
+        summary: summary::summary(&observed.scan, &problems, &selection, &skipped, sendable, request.running_replay),
         selection: Some(selection),
         destination: describe::destination(&targets),
-        messages: signed(observed.survey.messages),
-        entries: signed(observed.survey.entries),
-        breakdown: breakdown(&observed.survey),
-        already_replayed: already_replayed(&observed.survey),
-        payload: Some(payload(&observed.survey)),
-        sample: observed.survey.samples.iter().map(|sample| sample_message(request, sample)).collect(),
+        messages: signed(observed.scan.messages),
+        entries: signed(observed.scan.entries),
+        breakdown: breakdown(&observed.scan),
+        already_replayed: already_replayed(&observed.scan),
+        payload: Some(payload(&observed.scan)),
+        sample: observed.scan.samples.iter().map(|sample| sample_message(request, sample)).collect(),
         problems,
         targets: truncate::targets(targets),
     };
-    Ok(Planned { preview, settling_group, policy, skipped })
+    Ok(PreviewPlan { preview, settling_group, policy, skipped })
 }
 
 /// Returns the blocking problems whose type was not already blocking in an earlier preview.
@@ -102,7 +102,7 @@ pub fn policy(spec: &api::DLQReplaySpec, configs: Option<&Configs>) -> Policy {
         step_timeout: i64::from(spec.canary.step_timeout_seconds) * 1000,
         redelivery_time: redelivery,
         all_at_once: spec.strategy == api::Strategy::AllAtOnce,
-        most_in_partition: Some(max_batch_per_partition(number(
+        max_per_partition: Some(max_batch_per_partition(number(
             "share.partition.max.record.locks",
             DEFAULT_RECORD_LOCKS,
         ))),
@@ -116,18 +116,19 @@ fn max_batch_per_partition(record_locks: i64) -> usize {
     (record_locks.clamp(3, DEFAULT_RECORD_LOCKS) * 9 / 20) as usize
 }
 
-fn token(request: &Asked<'_>, observed: &Observed) -> Result<String, serde_json::Error> {
+fn token(request: &PreviewRequest<'_>, observed: &Observed) -> Result<String, serde_json::Error> {
     let id = |name: &String| {
         if request.was_missing(name) {
             return None;
         }
         Some(observed.topics.get(name)?.found()?.id)
     };
-    let names = observed.survey.letters.keys().map(|partition| &partition.topic).chain(target(request.spec));
+    let names =
+        observed.scan.selected_by_source.keys().map(|partition| &partition.topic).chain(target_topic(request.spec));
     let source_topics: BTreeMap<String, Option<TopicId>> = names.map(|name| (name.clone(), id(name))).collect();
     let includes_replayed = request.spec.selection.as_ref().is_some_and(|selection| selection.include_replayed);
     let ledger = if request.token_includes_ledger() { observed.ledger.as_ref().map(|ledger| ledger.id) } else { None };
-    token::token(&Previewed {
+    token::token(&TokenInput {
         cluster_id: &observed.cluster_id,
         group: request.group,
         ledger,
@@ -136,8 +137,8 @@ fn token(request: &Asked<'_>, observed: &Observed) -> Result<String, serde_json:
         selection: &json!(request.spec.selection),
         target: &json!(request.spec.target),
         bounds: &observed.bounds,
-        offsets: &observed.survey.selected,
-        replayed: includes_replayed.then_some(&observed.survey.replayed_by),
+        offsets: &observed.scan.selected,
+        replayed: includes_replayed.then_some(&observed.scan.replayed_by),
     })
 }
 
@@ -149,8 +150,8 @@ fn bounds(span: &Span) -> api::Bounds {
     api::Bounds { partition: span.partition, from: span.from, until: span.until }
 }
 
-fn breakdown(survey: &Survey) -> Vec<api::BreakdownRow> {
-    let row = |(group, count): (crate::scan::result::Group, u64)| api::BreakdownRow {
+fn breakdown(survey: &ScanResult) -> Vec<api::BreakdownRow> {
+    let row = |(group, count): (crate::scan::result::BreakdownGroup, u64)| api::BreakdownRow {
         source_topic: group.source_topic,
         cause: select::cause(group.cause),
         hour: time(group.hour),
@@ -159,7 +160,7 @@ fn breakdown(survey: &Survey) -> Vec<api::BreakdownRow> {
     survey.breakdown(api::KEPT_PREVIEW_ROWS).into_iter().map(row).collect()
 }
 
-fn already_replayed(survey: &Survey) -> Option<api::AlreadyReplayed> {
+fn already_replayed(survey: &ScanResult) -> Option<api::AlreadyReplayed> {
     let last = survey.last_replay.as_ref()?;
     Some(api::AlreadyReplayed {
         messages: signed(survey.selected_again()),
@@ -168,23 +169,23 @@ fn already_replayed(survey: &Survey) -> Option<api::AlreadyReplayed> {
     })
 }
 
-fn payload(survey: &Survey) -> api::Payload {
+fn payload(survey: &ScanResult) -> api::Payload {
     api::Payload {
         original: signed(survey.original),
-        copy_only: signed(survey.copy_only),
+        copy_only: signed(survey.embedded_only),
         unavailable: signed(count(&survey.unavailable) + count(&survey.replaced)),
     }
 }
 
-fn sample_message(request: &Asked<'_>, sample: &Sample) -> api::SampleMessage {
-    let dead_letter = &sample.letter;
+fn sample_message(request: &PreviewRequest<'_>, sample: &Sample) -> api::SampleMessage {
+    let dead_letter = &sample.dead_letter;
     api::SampleMessage {
         partition: dead_letter.partition,
         offset: dead_letter.offset,
         source: Some(dead_letter.source.to_string()),
-        target: target(request.spec).unwrap_or(&dead_letter.source.topic).clone(),
+        target: target_topic(request.spec).unwrap_or(&dead_letter.source.topic).clone(),
         cause: select::cause(dead_letter.cause),
-        message: api::clip(&sample.message, api::CLIPPED_MESSAGE),
+        message: api::clip(&sample.message, api::MAX_QUOTED_CHARS),
         deliveries: dead_letter.deliveries,
         attempt: i32::try_from(dead_letter.attempt).unwrap_or(i32::MAX),
         dead_lettered_at: time(dead_letter.timestamp),

@@ -20,7 +20,7 @@ pub fn preview_of(object: &DLQReplay) -> Option<&Preview> {
 
 /// The preview that this object runs. An error is a message for the user. Once the replay has `started`, the ledger
 /// holds the selection, so the quoted object may be gone.
-pub fn quoted(stores: &[Store<Guarded>], object: &DLQReplay, started: bool) -> Result<QuotedPreview, String> {
+pub fn preview_to_run(stores: &[Store<Guarded>], object: &DLQReplay, started: bool) -> Result<QuotedPreview, String> {
     match quoted_from_other(stores, object) {
         Ok(Some(quoted)) => return Ok(quoted),
         Err(message) if !started => return Err(message),

@@ -16,7 +16,7 @@ const HASH_BYTES: usize = 16;
 
 /// The token's input. Its field names and order are hashed, so changing them invalidates stored tokens.
 #[derive(Serialize)]
-pub struct Previewed<'a> {
+pub struct TokenInput<'a> {
     pub cluster_id: &'a str,
     pub group: &'a str,
     /// `None` if there is no ledger yet. The cluster's first replay creates it at the latest.
@@ -36,7 +36,7 @@ pub struct Previewed<'a> {
 }
 
 /// Returns `pv1-` followed by 32 hexadecimal digits.
-pub fn token(previewed: &Previewed<'_>) -> Result<String, serde_json::Error> {
+pub fn token(previewed: &TokenInput<'_>) -> Result<String, serde_json::Error> {
     let hash = Sha256::digest(serde_json::to_vec(previewed)?);
     Ok(format!("{VERSION_PREFIX}{}", hex::encode(&hash[..HASH_BYTES])))
 }
@@ -74,7 +74,7 @@ mod tests {
     }
 
     fn token_of(case: &Case) -> String {
-        let previewed = Previewed {
+        let previewed = TokenInput {
             cluster_id: "c",
             group: case.group,
             ledger: case.ledger,

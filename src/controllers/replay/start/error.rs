@@ -1,8 +1,8 @@
 //! Why a preview cannot be taken or a replay cannot start.
 
 use crate::api::outcome::Reason;
-use crate::controllers::replay::preview::plan::MakeTokenError;
-use crate::engine::ownership::claim::OwnError;
+use crate::controllers::replay::preview::plan::TokenError;
+use crate::engine::ownership::claim::OwnershipError;
 use crate::kafka::admin::AdminError;
 use crate::ledger::LedgerError;
 use crate::scan::scope::ScanError;
@@ -16,9 +16,9 @@ pub enum StartError {
     #[error(transparent)]
     ReadLedger(#[from] LedgerError),
     #[error(transparent)]
-    Token(#[from] MakeTokenError),
+    Token(#[from] TokenError),
     #[error(transparent)]
-    Recovery(#[from] OwnError),
+    Recovery(#[from] OwnershipError),
     #[error("{0}")]
     ClusterNotReady(String),
     #[error(

@@ -5,22 +5,22 @@ use crate::api::outcome::Reason;
 use crate::api::{Action, DLQReplay, DLQReplaySpec, OnInterruption, OnUnsendable, Partitioning};
 use crate::controllers::context::Context;
 use crate::controllers::replay::preview::observe::Observed;
-use crate::controllers::replay::preview::plan::{self, Planned};
-use crate::controllers::replay::status::next::{reason_of, was_begun};
+use crate::controllers::replay::preview::plan::{self, PreviewPlan};
+use crate::controllers::replay::status::next::{has_started, reason_of};
 use crate::engine::accounting::Account;
 use crate::engine::canary::Policy;
 use crate::engine::canary::consumer_wait::ConsumerWait;
 use crate::engine::settle::returns::SentIndex;
-use crate::engine::settle::sampler::Settler;
+use crate::engine::settle::sampler::SettlingGroup;
 use crate::engine::{Job, Route, TargetPartitions};
 use crate::kafka::TopicId;
 use crate::kafka::admin::AdminError;
 use crate::kafka::offset_set::{PartitionSets, by_partition};
 use crate::ledger::{Destination, History, Ledger, Start};
 use crate::queue::Queue;
-use crate::queue::location::Place;
+use crate::queue::location::QueueHandle;
 use crate::scan::prepare::Provenance;
-use crate::scan::result::Survey;
+use crate::scan::result::ScanResult;
 use kube::ResourceExt;
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -32,9 +32,9 @@ pub async fn new_job(
     start: Start,
     ledger: Ledger,
     observed: &Observed,
-    planned: Planned,
+    planned: PreviewPlan,
 ) -> Result<Job, StartError> {
-    let is_source = |topic: &String| observed.survey.letters.keys().any(|partition| partition.topic == *topic);
+    let is_source = |topic: &String| observed.scan.selected_by_source.keys().any(|partition| partition.topic == *topic);
     let target = start.destination.topic.clone();
     let mut ids = BTreeMap::new();
     let mut partitions = BTreeMap::new();
@@ -53,10 +53,10 @@ pub async fn new_job(
     let includes_replayed = spec.selection.as_ref().is_some_and(|selection| selection.include_replayed);
     let closes_redundant = target.is_none() && (!includes_replayed || is_dismissal);
     let start = Start {
-        selected: observed.survey.selected.clone(),
+        selected: observed.scan.selected.clone(),
         skipped: planned.skipped,
-        replaced: replaced(&observed.survey),
-        redundant: if closes_redundant { observed.survey.redundant.clone() } else { PartitionSets::new() },
+        replaced: replaced(&observed.scan),
+        redundant: if closes_redundant { observed.scan.redundant.clone() } else { PartitionSets::new() },
         topics: ids.clone(),
         destination: Destination {
             is_elsewhere: target.is_some_and(|target| !is_source(&target)),
@@ -80,8 +80,8 @@ pub async fn resumed_job(
     uid: &str,
 ) -> Result<Option<Job>, StartError> {
     let cluster = queue.admin.cluster_id().await?;
-    if was_begun(object) && !queue.cluster.is_empty() && cluster != queue.cluster {
-        return Err(StartError::ClusterChanged { original: queue.cluster.clone(), current: cluster });
+    if has_started(object) && !queue.cluster_id.is_empty() && cluster != queue.cluster_id {
+        return Err(StartError::ClusterChanged { original: queue.cluster_id.clone(), current: cluster });
     }
     let Some(ledger) = Ledger::find(&queue.admin, &context.config.ledger_topic).await? else { return Ok(None) };
     let Some(bound) = find_start(queue, ledger, uid).await? else { return Ok(None) };
@@ -96,7 +96,7 @@ pub async fn resumed_job(
 }
 
 /// Finds the dead-letter topic on which the replay started. The current one is tried first, as its history is needed anyway.
-async fn find_start(queue: &Queue, ledger: Ledger, uid: &str) -> Result<Option<Place>, StartError> {
+async fn find_start(queue: &Queue, ledger: Ledger, uid: &str) -> Result<Option<QueueHandle>, StartError> {
     if !queue.dead_letter_topic.is_empty()
         && let Some(topic) = queue.admin.topic(&queue.dead_letter_topic).await?.found()
     {
@@ -132,7 +132,7 @@ async fn resumed_inputs(queue: &Queue, object: &DLQReplay, start: &Start) -> Res
 struct JobInputs {
     ids: BTreeMap<String, TopicId>,
     partitions: BTreeMap<String, i32>,
-    settler: Option<Settler>,
+    settler: Option<SettlingGroup>,
     policy: Policy,
     is_resumed: bool,
     is_cancelled: bool,
@@ -142,7 +142,7 @@ fn job(
     context: &Context,
     queue: &Queue,
     spec: &DLQReplaySpec,
-    bound: Place,
+    bound: QueueHandle,
     start: Start,
     history: &History,
     inputs: JobInputs,
@@ -165,25 +165,25 @@ fn job(
         replaced: start.replaced.clone(),
     };
     Job {
-        known: recorded_progress(history, &start),
-        place: bound,
+        prior_progress: recorded_progress(history, &start),
+        location: bound,
         leadership: context.leadership.clone(),
         corrections: context.corrections.clone(),
         ownerships: context.ownerships.clone(),
-        cluster: queue.cluster.clone(),
+        cluster_id: queue.cluster_id.clone(),
         dead_letter_topic,
         group: queue.group.clone(),
-        settler: inputs.settler,
+        settling_group: inputs.settler,
         route,
         policy: inputs.policy,
-        consumer_wait: ConsumerWait::of(&spec.canary),
-        index: history.index_of_current(&start.group, start.destination.topic.as_deref(), &start.topics),
+        consumer_wait: ConsumerWait::from_spec(&spec.canary),
+        replayed: history.index_of_current(&start.group, start.destination.topic.as_deref(), &start.topics),
         start,
-        begun: inputs.is_resumed,
+        is_started: inputs.is_resumed,
         is_cancelled: inputs.is_cancelled,
-        skip: spec.on_unsendable == OnUnsendable::Skip,
-        resume: spec.on_interruption == OnInterruption::Resume,
-        quotes_token: spec.preview_token.is_some(),
+        skip_unsendable: spec.on_unsendable == OnUnsendable::Skip,
+        resume_on_interruption: spec.on_interruption == OnInterruption::Resume,
+        has_preview_token: spec.preview_token.is_some(),
         include_replayed: spec.selection.as_ref().is_some_and(|selection| selection.include_replayed),
     }
 }
@@ -193,24 +193,24 @@ fn recorded_progress(history: &History, start: &Start) -> (Account, SentIndex) {
     let mut account = Account::new(start.selected.clone(), start.skipped.clone());
     let mut index = SentIndex::default();
     if let Some(replay) = history.replays.get(&start.uid) {
-        account.learn(replay, &mut index);
-        if history.is_open(replay) {
-            account.in_doubt = replay.open_letters();
+        account.update_from_ledger(replay, &mut index);
+        if history.needs_recovery(replay) {
+            account.in_doubt = replay.unresolved();
         }
     }
     (account, index)
 }
 
 /// The dead letters whose source coordinates no longer refer to their message.
-fn replaced(survey: &Survey) -> PartitionSets {
+fn replaced(survey: &ScanResult) -> PartitionSets {
     let mut all = survey.replaced.clone();
-    by_partition::add(&mut all, &survey.replaced_with_copy);
+    by_partition::add(&mut all, &survey.replaced_with_embedded);
     all
 }
 
-async fn settler(queue: &Queue, group: Option<&str>) -> Result<Option<Settler>, AdminError> {
+async fn settler(queue: &Queue, group: Option<&str>) -> Result<Option<SettlingGroup>, AdminError> {
     match group.filter(|group| !group.is_empty()) {
-        Some(group) => Ok(Some(Settler::find(&queue.admin, group).await?)),
+        Some(group) => Ok(Some(SettlingGroup::find(&queue.admin, group).await?)),
         None => Ok(None),
     }
 }

@@ -5,9 +5,9 @@ use crate::api::{self, DLQReplaySpec, Preview};
 use crate::controllers::context::Context;
 use crate::controllers::replay::preview::left_out;
 use crate::controllers::replay::preview::observe::{self, Observed};
-use crate::controllers::replay::preview::plan::{self, Asked, Planned};
+use crate::controllers::replay::preview::plan::{self, PreviewPlan, PreviewRequest};
 use crate::controllers::replay::status::report::whole_second;
-use crate::engine::BATCH_BYTES;
+use crate::engine::DEFAULT_MAX_MESSAGE_BYTES;
 use crate::engine::ownership::claim::Owner;
 use crate::kafka::Span;
 use crate::kafka::offset_set::PartitionSets;
@@ -39,13 +39,13 @@ pub struct PreviewScan<'a> {
 
 impl PreviewScan<'_> {
     /// Scans without changing anything in Kafka.
-    pub async fn read_only(&self) -> Result<(Observed, Planned), StartError> {
+    pub async fn read_only(&self) -> Result<(Observed, PreviewPlan), StartError> {
         self.scan(PreviewSkips::default()).await
     }
 
     /// Scans, first resolving any batches that earlier owners left in doubt. That fences those owners, so it must not be
     /// called while another replay may be running.
-    pub async fn with_recovery(&self) -> Result<(Observed, Planned), StartError> {
+    pub async fn with_recovery(&self) -> Result<(Observed, PreviewPlan), StartError> {
         let expected = match self.purpose {
             Purpose::Verify(preview) => Some(preview),
             Purpose::FirstPreview | Purpose::Refresh(_) => None,
@@ -53,11 +53,12 @@ impl PreviewScan<'_> {
         let recorded = expected.and_then(|preview| preview.left_out.as_ref()).and_then(left_out::restore);
         let skips = || recorded.clone().unwrap_or_default();
         let (mut observed, mut planned) = self.scan(skips()).await?;
-        if observed.survey.needs_recovery
+        if observed.scan.needs_recovery
             && let Some(ledger) = &observed.ledger
         {
             let queue = self.queue.bind(ledger.clone(), observed.dead_letter_topic.id);
-            Owner::take(&queue, &self.context.leadership, &self.context.ownerships, BATCH_BYTES).await?;
+            Owner::acquire(&queue, &self.context.leadership, &self.context.ownerships, DEFAULT_MAX_MESSAGE_BYTES)
+                .await?;
             (observed, planned) = self.scan(skips()).await?;
         }
         if let Some(expected) = expected
@@ -76,9 +77,9 @@ impl PreviewScan<'_> {
         &self,
         observed: &Observed,
         token: &str,
-    ) -> Result<Option<(Observed, Planned)>, StartError> {
+    ) -> Result<Option<(Observed, PreviewPlan)>, StartError> {
         let unsent = observed.history.unsent(&self.queue.group);
-        for skips in guess_skips(unsent, observed.survey.possible_phantoms.clone()) {
+        for skips in guess_skips(unsent, observed.scan.possible_phantoms.clone()) {
             let (observed, planned) = self.scan(skips).await?;
             if planned.preview.token == token {
                 return Ok(Some((observed, planned)));
@@ -87,7 +88,7 @@ impl PreviewScan<'_> {
         Ok(None)
     }
 
-    async fn scan(&self, skipped: PreviewSkips) -> Result<(Observed, Planned), StartError> {
+    async fn scan(&self, skipped: PreviewSkips) -> Result<(Observed, PreviewPlan), StartError> {
         let Self { context, queue, spec, .. } = *self;
         let earlier = match self.purpose {
             Purpose::FirstPreview => None,
@@ -95,7 +96,7 @@ impl PreviewScan<'_> {
         };
         let send = SendOptions {
             replay: self.replay,
-            target: plan::target(spec).map(String::as_str),
+            target: plan::target_topic(spec).map(String::as_str),
             forwards_error_headers: spec.target.as_ref().is_some_and(|target| target.keeps_error_headers()),
             may_partition_by_key: spec.target.is_some(),
         };
@@ -108,16 +109,16 @@ impl PreviewScan<'_> {
             ledger_topic: &context.config.ledger_topic,
         };
         let observed = observe::observe(request, &context.histories, &context.config.ledger()).await?;
-        let input = Asked {
+        let input = PreviewRequest {
             spec,
             group: &queue.group,
             now: whole_second(Timestamp::now()),
             earlier,
-            renews: matches!(self.purpose, Purpose::Refresh(_)),
-            under_way: self.running_replay,
+            replaces_earlier: matches!(self.purpose, Purpose::Refresh(_)),
+            running_replay: self.running_replay,
         };
         let mut planned = plan::plan(&input, &observed)?;
-        planned.preview.left_out = left_out::record(&observed.survey);
+        planned.preview.left_out = left_out::record(&observed.scan);
         Ok((observed, planned))
     }
 }
@@ -144,7 +145,7 @@ mod tests {
 
     #[test]
     fn guesses_each_nonempty_combination() {
-        let some = || by_partition::of([(0, 1)]);
+        let some = || by_partition::from_pairs([(0, 1)]);
         let none = PartitionSets::new;
         let guesses = |in_doubt, phantoms| -> Vec<_> {
             guess_skips(in_doubt, phantoms).iter().map(|skips| (skips.in_doubt.len(), skips.phantoms.len())).collect()

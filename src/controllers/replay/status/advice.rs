@@ -4,8 +4,8 @@
 //! specific offsets, and never for messages that a consumer may still receive.
 
 use crate::api::outcome::Reason;
-use crate::api::{AS_CLI, Action, DLQReplay, DLQReplayStatus, Progress, Watch, clip, conditions};
-use crate::runtime::plural::agreeing;
+use crate::api::{Action, DLQReplay, DLQReplayStatus, FIELD_MANAGER_FLAG, Progress, Watch, clip, conditions};
+use crate::runtime::plural::pluralize;
 use kube::ResourceExt;
 
 const STALLED: &str = "Check that the group's consumers are running. If one is running but receives nothing, restart it, and set share.isolation.level: read_committed in groupConfig so that it does not stall again. A group that already has this setting may be stuck on aborted records: see docs/reference/replay-states.md";
@@ -25,7 +25,7 @@ pub fn append_to(message: &str, reason: Reason, status: &DLQReplayStatus, object
 pub fn resume(object: &DLQReplay) -> String {
     let name = kubectl_args(object);
     format!(
-        "To resume: kubectl redrive resume {name}, or kubectl patch dlqreplay {name} {AS_CLI} --type merge -p \"spec: {{suspend: false}}\""
+        "To resume: kubectl redrive resume {name}, or kubectl patch dlqreplay {name} {FIELD_MANAGER_FLAG} --type merge -p \"spec: {{suspend: false}}\""
     )
 }
 
@@ -67,12 +67,12 @@ fn unsettled(progress: &Progress, watch: &Watch) -> Option<String> {
             resend_unprocessed("unsettled")
         ),
     };
-    Some(agreeing(count.unsigned_abs(), &advice))
+    Some(pluralize(count.unsigned_abs(), &advice))
 }
 
 fn returned(progress: &Progress) -> String {
     let count = progress.returned;
-    agreeing(
+    pluralize(
         count.unsigned_abs(),
         &format!("{count} <message was|messages were> dead-lettered again (status.returned)"),
     )

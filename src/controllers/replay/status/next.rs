@@ -2,7 +2,8 @@
 
 use crate::api::outcome::{self, Reason};
 use crate::api::{
-    AS_CLI, Action, DLQReplay, DLQReplayStatus, DlqReason, Preview, ProblemType, ShareGroupDLQ, clip, conditions,
+    Action, DLQReplay, DLQReplayStatus, DlqReason, FIELD_MANAGER_FLAG, Preview, ProblemType, ShareGroupDLQ, clip,
+    conditions,
 };
 use kube::ResourceExt;
 
@@ -18,16 +19,16 @@ pub fn is_newer(object: &DLQReplay) -> bool {
 /// Whether the replay was reported as cancelled before the outcome of its last transaction was known.
 pub fn is_in_doubt(object: &DLQReplay) -> bool {
     let has_doubt = |status: &DLQReplayStatus| !status.in_doubt.is_empty() || status.sent_truncated.is_none();
-    let is_cancelled = was_begun(object) && reason_of(object) == Some(Reason::Cancelled);
+    let is_cancelled = has_started(object) && reason_of(object) == Some(Reason::Cancelled);
     is_cancelled && object.status.as_ref().is_some_and(has_doubt)
 }
 
 /// Whether an operator process has claimed the replay. Only the ledger shows whether it sent anything.
-pub fn was_begun(object: &DLQReplay) -> bool {
+pub fn has_started(object: &DLQReplay) -> bool {
     object.status.as_ref().is_some_and(|status| status.owner.is_some())
 }
 
-pub fn readiness(dlq: &ShareGroupDLQ) -> String {
+pub fn describe_readiness(dlq: &ShareGroupDLQ) -> String {
     match conditions::find(dlq.conditions(), conditions::READY) {
         Some(ready) => format!("{}: {}", ready.reason, ready.message),
         None => "it has not been reconciled yet".into(),
@@ -35,7 +36,7 @@ pub fn readiness(dlq: &ShareGroupDLQ) -> String {
 }
 
 /// Returns the reason and message if a replay that has not started must wait.
-pub fn find_wait(object: &DLQReplay, dlq: &ShareGroupDLQ) -> Option<(Reason, String)> {
+pub fn wait_reason(object: &DLQReplay, dlq: &ShareGroupDLQ) -> Option<(Reason, String)> {
     if object.spec.suspend {
         let message = format!("suspended before anything was sent. {}", super::advice::resume(object));
         return Some((Reason::Suspended, message));
@@ -53,11 +54,11 @@ pub fn find_wait(object: &DLQReplay, dlq: &ShareGroupDLQ) -> Option<(Reason, Str
     if object.spec.action == Action::Dismiss && !has_conflict {
         return None;
     }
-    Some((Reason::WaitingForDLQ, format!("ShareGroupDLQ {} is not Ready: {}", dlq.name_any(), readiness(dlq))))
+    Some((Reason::WaitingForDLQ, format!("ShareGroupDLQ {} is not Ready: {}", dlq.name_any(), describe_readiness(dlq))))
 }
 
 /// Whether the spec has changed since the status was written.
-pub fn is_spec_new(object: &DLQReplay) -> bool {
+pub fn has_unobserved_spec(object: &DLQReplay) -> bool {
     let observed = object.status.as_ref().and_then(|status| status.observed_generation);
     object.metadata.generation.is_some() && observed != object.metadata.generation
 }
@@ -72,24 +73,25 @@ pub fn is_previewed(object: &DLQReplay) -> bool {
 }
 
 /// Returns the reason and message that follow a preview.
-pub fn next(object: &DLQReplay, preview: &Preview) -> (Reason, String) {
+pub fn after_preview(object: &DLQReplay, preview: &Preview) -> (Reason, String) {
     let is_blocked = preview.problems.iter().any(|problem| problem.blocking);
     match (preview.messages, object.spec.action) {
         // A missing ACL may be hiding matches. Granting it changes the selection, so this replay cannot continue.
         (0, _) if is_blocked => (Reason::Blocked, preview.summary.clone()),
         (0, _) => (Reason::NothingSelected, preview.summary.clone()),
-        (_, Action::Preview) => (Reason::AwaitingReplay, how_to_start(object, preview)),
+        (_, Action::Preview) => (Reason::AwaitingReplay, start_instructions(object, preview)),
         _ => (Reason::Previewing, preview.summary.clone()),
     }
 }
 
-pub fn how_to_start(object: &DLQReplay, preview: &Preview) -> String {
+pub fn start_instructions(object: &DLQReplay, preview: &Preview) -> String {
     let namespace = object.namespace().unwrap_or_default();
     let name = object.name_any();
     let token = &preview.token;
     // The patch is YAML because JSON needs inner quotes, which Windows shells strip.
     let patch = format!("spec: {{action: Replay, previewToken: {token}}}");
-    let command = format!("kubectl -n {namespace} patch dlqreplay {name} {AS_CLI} --type merge -p \"{patch}\"");
+    let command =
+        format!("kubectl -n {namespace} patch dlqreplay {name} {FIELD_MANAGER_FLAG} --type merge -p \"{patch}\"");
     let plugin_command = format!("kubectl redrive start {name} -n {namespace} --token {token}");
     let start = format!("To replay exactly these messages, run `{plugin_command}` or, without the plugin: {command}");
     let blocking = preview.problems.iter().filter(|problem| problem.blocking);
@@ -138,7 +140,7 @@ mod tests {
             (ProblemType::PayloadUnavailable, blocked),
         ];
         for (type_, before) in rows {
-            let (reason, message) = next(&object, &preview(vec![Problem::new(type_, 2, "gone")]));
+            let (reason, message) = after_preview(&object, &preview(vec![Problem::new(type_, 2, "gone")]));
             assert!(
                 reason == Reason::AwaitingReplay && message.contains(before) && message.contains(start),
                 "{message}"
@@ -146,7 +148,7 @@ mod tests {
         }
         // The target is immutable, so no command can fix this problem.
         let message =
-            how_to_start(&object, &preview(vec![Problem::new(ProblemType::TargetIsDeadLetterTopic, 5, "round")]));
+            start_instructions(&object, &preview(vec![Problem::new(ProblemType::TargetIsDeadLetterTopic, 5, "round")]));
         assert!(message.ends_with("Create a new DLQReplay with another target"), "{message}");
     }
 
@@ -155,7 +157,7 @@ mod tests {
         let object = DLQReplay::new("first", DLQReplaySpec::preview_of("orders"));
         let hidden = Problem::new(ProblemType::NotAuthorized, 4, "not authorized");
         for (problems, expected) in [(vec![], Reason::NothingSelected), (vec![hidden], Reason::Blocked)] {
-            assert_eq!(next(&object, &Preview { messages: 0, ..preview(problems) }).0, expected);
+            assert_eq!(after_preview(&object, &Preview { messages: 0, ..preview(problems) }).0, expected);
         }
     }
 
@@ -163,7 +165,7 @@ mod tests {
     fn start_command_survives_truncation() {
         let object = DLQReplay::new("first", DLQReplaySpec::preview_of("orders"));
         for problems in [vec![], vec![Problem::new(ProblemType::TargetMissing, 2, "gone")]] {
-            let message = how_to_start(&object, &Preview { summary: "ä".repeat(4096), ..preview(problems) });
+            let message = start_instructions(&object, &Preview { summary: "ä".repeat(4096), ..preview(problems) });
             assert_eq!(message.chars().count(), conditions::MAX_MESSAGE_CHARS);
             assert!(message.contains("…. ") && message.ends_with("previewToken: pv1-0000000000000000}\""), "{message}");
         }

@@ -5,7 +5,7 @@ use crate::api::{self, DLQReplayStatus, PartitionRanges, Progress, StepVerdict, 
 use crate::engine::accounting::Account;
 use crate::engine::canary::Step;
 use crate::engine::settle::returns::Returned;
-use crate::engine::{Figures, Outstanding, Snapshot};
+use crate::engine::{Outstanding, Snapshot, StepCounts};
 use crate::kafka::offset_set::PartitionSets;
 use crate::kafka::offset_set::by_partition::count;
 use crate::runtime::signed;
@@ -24,7 +24,13 @@ const PARTITION_OVERHEAD_BYTES: usize = 40;
 const MAX_PARTITIONS: usize = 1000;
 
 /// Sets `Succeeded` and its derived conditions, and `completionTime` the first time the reason is final.
-pub fn tell(status: &mut DLQReplayStatus, reason: Reason, message: &str, generation: Option<i64>, now: Timestamp) {
+pub fn set_outcome(
+    status: &mut DLQReplayStatus,
+    reason: Reason,
+    message: &str,
+    generation: Option<i64>,
+    now: Timestamp,
+) {
     let now = whole_second(now);
     status.observed_generation = generation;
     outcome::set(&mut status.conditions, reason, message, generation, &Time(now));
@@ -33,8 +39,8 @@ pub fn tell(status: &mut DLQReplayStatus, reason: Reason, message: &str, generat
     }
 }
 
-/// Sets the `Previewed` condition.
-pub fn tell_previewed(
+/// Sets the `TokenInput` condition.
+pub fn set_previewed(
     status: &mut DLQReplayStatus,
     previewed: bool,
     reason: impl Display,
@@ -47,9 +53,9 @@ pub fn tell_previewed(
 
 /// Marks the existing preview, if any, as current for `generation`. `kubectl wait` ignores conditions with a stale
 /// `observedGeneration`, so this is needed for spec changes that do not trigger a new preview.
-pub fn tell_preview(status: &mut DLQReplayStatus, generation: Option<i64>) {
+pub fn refresh_previewed(status: &mut DLQReplayStatus, generation: Option<i64>) {
     let Some(summary) = status.preview.as_ref().map(|preview| preview.summary.clone()) else { return };
-    tell_previewed(status, true, "Previewed", &summary, generation);
+    set_previewed(status, true, "Previewed", &summary, generation);
 }
 
 /// Marks the current step as stopped, for a replay that no process will continue.
@@ -68,9 +74,9 @@ pub fn with_snapshot(
     generation: Option<i64>,
     now: Timestamp,
 ) -> DLQReplayStatus {
-    let Snapshot { reason, message, account, figures, .. } = snapshot;
-    tell(&mut status, *reason, message, generation, now);
-    tell_preview(&mut status, generation);
+    let Snapshot { reason, message, account, step_counts: figures, .. } = snapshot;
+    set_outcome(&mut status, *reason, message, generation, now);
+    refresh_previewed(&mut status, generation);
     status.start_time.get_or_insert(Time(whole_second(now)));
     let previous = status.progress.take().unwrap_or_default();
     status.progress = Some(progress(account, figures.as_ref(), &previous));
@@ -101,7 +107,7 @@ pub fn fill_lists(status: &mut DLQReplayStatus, account: &Account, outstanding: 
     status.uncertain = ranges(&account.uncertain, list_bytes).0;
     status.in_doubt = ranges(&account.in_doubt, list_bytes).0;
     let mut bytes_left = list_bytes;
-    for entry in account.told.iter().take(api::KEPT_RETURNED).map(returned) {
+    for entry in account.listed_returns.iter().take(api::KEPT_RETURNED).map(returned) {
         let size = json_size(&entry);
         if size > bytes_left {
             break;
@@ -121,8 +127,8 @@ pub fn whole_second(time: Timestamp) -> Timestamp {
 }
 
 /// Builds the progress counts. A count that is not available now keeps its `previous` value.
-pub fn progress(account: &Account, figures: Option<&Figures>, previous: &Progress) -> Progress {
-    let final_count = |name: &str| account.at_end.get(name).copied();
+pub fn progress(account: &Account, figures: Option<&StepCounts>, previous: &Progress) -> Progress {
+    let final_count = |name: &str| account.final_counts.get(name).copied();
     let settled = figures.map(|counts| counts.settled).or_else(|| final_count("settled"));
     let expired = figures.map(|counts| counts.expired).or_else(|| final_count("expired"));
     let dismissed = signed(count(&account.dismissed));
@@ -142,7 +148,7 @@ pub fn progress(account: &Account, figures: Option<&Figures>, previous: &Progres
 }
 
 /// Returns the latest steps. For a step that had already ended, the entry in `previous` is the more accurate one and wins.
-fn steps(previous: Vec<api::Step>, figures: &Figures) -> Vec<api::Step> {
+fn steps(previous: Vec<api::Step>, figures: &StepCounts) -> Vec<api::Step> {
     let last = figures.step.as_ref().map_or(i32::MAX, |last| step(last).number);
     let current = figures.steps.iter().map(step);
     let previous = previous.into_iter().filter(|step| step.number < last && step.verdict.is_some());
@@ -167,14 +173,14 @@ fn step(step: &Step) -> api::Step {
 
 fn returned(returned: &Returned) -> api::Returned {
     api::Returned {
-        partition: returned.letter.0,
-        offset: returned.letter.1,
-        dead_letter_partition: returned.now.partition,
-        dead_letter_offset: returned.now.offset,
+        partition: returned.replayed.0,
+        offset: returned.replayed.1,
+        dead_letter_partition: returned.dead_letter.partition,
+        dead_letter_offset: returned.dead_letter.offset,
         in_same_queue: Some(returned.is_in_same_queue),
-        cause: select::cause(returned.now.cause),
-        message: api::clip(&returned.now.message, api::CLIPPED_MESSAGE),
-        deliveries: returned.now.deliveries,
+        cause: select::cause(returned.dead_letter.cause),
+        message: api::clip(&returned.dead_letter.message, api::MAX_QUOTED_CHARS),
+        deliveries: returned.dead_letter.deliveries,
     }
 }
 
@@ -207,7 +213,7 @@ mod tests {
             reason: Reason::Sending,
             message: "step 1".into(),
             account,
-            figures: Some(Figures::default()),
+            step_counts: Some(StepCounts::default()),
             is_checked: true,
             outstanding: None,
             is_unconfirmed: false,
@@ -258,7 +264,7 @@ mod tests {
             cause: dead_letter::Cause::Other,
             message: message.to_owned().into(),
             deliveries: Some(5),
-            has_copy: false,
+            has_payload: false,
         }
     }
 
@@ -268,7 +274,8 @@ mod tests {
         let scattered = || PartitionSets::from_iter((0..9).map(|p| (p, (0..200_000).step_by(2).collect())));
         let mut account = Account::new(scattered(), PartitionSets::new());
         (account.sent, account.uncertain, account.in_doubt) = (scattered(), scattered(), scattered());
-        let returned = |i| Returned { letter: (0, i), now: dead_letter_at(i, &message), is_in_same_queue: true };
+        let returned =
+            |i| Returned { replayed: (0, i), dead_letter: dead_letter_at(i, &message), is_in_same_queue: true };
         account.add_returned((0..9_000).map(returned).collect());
         let last_step = Step {
             number: 10_000,
@@ -283,8 +290,8 @@ mod tests {
             group_was_empty: false,
         };
         let steps: Vec<_> = (9_981..=10_000).map(|number| Step { number, ..last_step.clone() }).collect();
-        let figures = Figures { step: Some(last_step), steps, ..Figures::default() };
-        let snapshot = Snapshot { message: "m".repeat(4096), figures: Some(figures), ..snapshot(account) };
+        let figures = StepCounts { step: Some(last_step), steps, ..StepCounts::default() };
+        let snapshot = Snapshot { message: "m".repeat(4096), step_counts: Some(figures), ..snapshot(account) };
         let preview = serde_json::json!({
             "token": "pv1-", "takenAt": "2026-01-01T00:00:00Z", "evaluationTime": "2026-01-01T00:00:00Z",
             "summary": "s".repeat(4096), "messages": 9_000, "entries": 9_000,
@@ -307,7 +314,7 @@ mod tests {
         });
         let mut status: DLQReplayStatus =
             serde_json::from_value(serde_json::json!({"preview": preview})).expect("a status");
-        tell_previewed(&mut status, false, Reason::KafkaUnreachable, "retrying", Some(2));
+        set_previewed(&mut status, false, Reason::KafkaUnreachable, "retrying", Some(2));
         let account = Account::new(PartitionSets::new(), PartitionSets::new());
         let status = with_snapshot(status, &snapshot(account), Some(3), Timestamp::UNIX_EPOCH);
         let previewed = conditions::find(&status.conditions, conditions::PREVIEWED).expect("Previewed");
@@ -330,8 +337,9 @@ mod tests {
     #[test]
     fn final_counts_fall_back_to_ledger() {
         let mut account = Account::new(PartitionSets::from([(0, (0..9).collect())]), PartitionSets::new());
-        account.at_end = [("settled", 4), ("expired", 3), ("returned", 2)].map(|(name, n)| (name.to_owned(), n)).into();
-        let snapshot = Snapshot { figures: None, ..snapshot(account) };
+        account.final_counts =
+            [("settled", 4), ("expired", 3), ("returned", 2)].map(|(name, n)| (name.to_owned(), n)).into();
+        let snapshot = Snapshot { step_counts: None, ..snapshot(account) };
         let status = with_snapshot(DLQReplayStatus::default(), &snapshot, Some(1), Timestamp::UNIX_EPOCH);
         let progress = status.progress.unwrap_or_default();
         assert_eq!((progress.settled, progress.expired, progress.returned), (4, 3, 2));
@@ -353,12 +361,12 @@ mod tests {
             group_was_empty: false,
         };
         let previous: Vec<_> = (1..=3).map(|number| step(&ended(number))).collect();
-        let figures = Figures { step: Some(ended(3)), steps: vec![ended(3)], ..Figures::default() };
+        let figures = StepCounts { step: Some(ended(3)), steps: vec![ended(3)], ..StepCounts::default() };
         assert_eq!(number(&steps(previous.clone(), &figures)), [1, 2, 3]);
-        let open = Figures { step: Some(Step { end: None, ..ended(4) }), ..Figures::default() };
+        let open = StepCounts { step: Some(Step { end: None, ..ended(4) }), ..StepCounts::default() };
         assert_eq!(number(&steps(previous, &open)), [1, 2, 3]);
         let many: Vec<_> = (1..=25).map(ended).collect();
-        let all = Figures { step: Some(ended(25)), steps: many, ..Figures::default() };
+        let all = StepCounts { step: Some(ended(25)), steps: many, ..StepCounts::default() };
         assert_eq!(number(&steps(vec![], &all)), (6..=25).collect::<Vec<_>>());
     }
 
@@ -380,10 +388,10 @@ mod tests {
     fn completion_time_is_set_once() {
         let mut status = DLQReplayStatus::default();
         let at = |second| Timestamp::from_second(second).unwrap_or_default();
-        tell(&mut status, Reason::Settling, "", Some(1), at(1));
+        set_outcome(&mut status, Reason::Settling, "", Some(1), at(1));
         assert_eq!(status.completion_time, None);
-        tell(&mut status, Reason::AllSettled, "", Some(1), at(2));
-        tell(&mut status, Reason::AllSettled, "", Some(1), at(3));
+        set_outcome(&mut status, Reason::AllSettled, "", Some(1), at(2));
+        set_outcome(&mut status, Reason::AllSettled, "", Some(1), at(3));
         assert_eq!(status.completion_time, Some(Time(at(2))));
     }
 }

@@ -4,7 +4,7 @@
 use super::report;
 use crate::api::outcome::{self, Reason};
 use crate::api::{DLQReplay, DLQReplayStatus, PartitionRanges, Watch, clip, conditions};
-use crate::engine::settle::post_run::{Checkpoint, Finding};
+use crate::engine::settle::post_run::{Checkpoint, PollResult};
 use crate::engine::{Outstanding, Snapshot};
 use crate::kafka::offset_set::by_partition::count;
 use crate::kafka::offset_set::{OffsetSet, PartitionSets};
@@ -23,7 +23,7 @@ pub fn begin(status: &mut DLQReplayStatus, last_snapshot: &Snapshot) {
         return;
     }
     let Some(outstanding) = &last_snapshot.outstanding else {
-        return begin_unseen(status, last_snapshot.reason, &last_snapshot.message);
+        return begin_from_counts(status, last_snapshot.reason, &last_snapshot.message);
     };
     let has_pending = count(&outstanding.unsettled) + count(&last_snapshot.account.uncertain) > 0;
     if has_pending || outstanding.group_was_empty {
@@ -34,7 +34,7 @@ pub fn begin(status: &mut DLQReplayStatus, last_snapshot: &Snapshot) {
 }
 
 /// Starts the watch from the counts alone, when it is unknown which messages are still pending.
-pub fn begin_unseen(status: &mut DLQReplayStatus, reason: Reason, message: &str) {
+pub fn begin_from_counts(status: &mut DLQReplayStatus, reason: Reason, message: &str) {
     let progress = status.progress.as_ref();
     if progress.is_some_and(|progress| progress.sent + progress.uncertain > progress.settled + progress.returned) {
         status.watch = Some(new_watch(true, reason, message));
@@ -48,7 +48,7 @@ fn new_watch(has_pending: bool, reason: Reason, message: &str) -> Watch {
 }
 
 /// Applies the result of a poll to the status.
-pub fn apply_poll(status: &mut DLQReplayStatus, finding: &Finding<'_>) {
+pub fn apply_poll(status: &mut DLQReplayStatus, finding: &PollResult<'_>) {
     let mut progress = report::progress(finding.account, None, &status.progress.take().unwrap_or_default());
     progress.settled = signed(finding.settled);
     progress.expired = signed(count(&finding.outstanding.expired));
@@ -96,10 +96,11 @@ pub fn checkpoint(status: &DLQReplayStatus) -> Checkpoint {
     let unsettled = parse_offsets(&status.unsettled);
     let expired = parse_offsets(&status.expired);
     Checkpoint {
-        is_whole: progress.unsettled == Some(signed(count(&unsettled))) && progress.expired == signed(count(&expired)),
+        is_complete: progress.unsettled == Some(signed(count(&unsettled)))
+            && progress.expired == signed(count(&expired)),
         outstanding: Outstanding { unsettled, expired, doubt: watch.doubt, group_was_empty: watch.group_was_empty },
         settled: progress.settled.unsigned_abs(),
-        ended: completion_millis(status),
+        ended_at: completion_millis(status),
     }
 }
 
@@ -118,7 +119,7 @@ mod tests {
         let is_whole = |unsettled| {
             let progress = Some(Progress { unsettled, ..Progress::default() });
             let unsettled = vec![PartitionRanges { partition: 0, ranges: "0-9".into() }];
-            checkpoint(&DLQReplayStatus { progress, unsettled, ..DLQReplayStatus::default() }).is_whole
+            checkpoint(&DLQReplayStatus { progress, unsettled, ..DLQReplayStatus::default() }).is_complete
         };
         assert_eq!([Some(10), Some(11), None].map(is_whole), [true, false, false]);
     }

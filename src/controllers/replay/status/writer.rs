@@ -121,7 +121,7 @@ impl StatusWriter {
                 }
                 Err(kube::Error::Api(response)) if is_rejection(response.code) => {
                     self.context.metrics.failed(crate::controllers::replay::CONTROLLER, "StatusRefused");
-                    tell_refused(&self.context, &self.object, &response.message);
+                    report_rejected_status(&self.context, &self.object, &response.message);
                     // Alternate between the reduced and the full status, because the full one may be accepted later.
                     if rejection.take().is_none() {
                         rejection = Some(response.message.clone());
@@ -154,7 +154,7 @@ impl StatusWriter {
                 watch::begin(&mut status, snapshot);
             }
             let message = advice::append_to(&snapshot.message, snapshot.reason, &status, &self.object);
-            report::tell(&mut status, snapshot.reason, &message, generation, now);
+            report::set_outcome(&mut status, snapshot.reason, &message, generation, now);
             return status;
         };
         let mut status = before.clone();
@@ -167,7 +167,7 @@ impl StatusWriter {
             "{} (the counts are out of date, because the API server rejects the full status: {rejection})",
             snapshot.message
         );
-        report::tell(&mut status, snapshot.reason, &message, generation, now);
+        report::set_outcome(&mut status, snapshot.reason, &message, generation, now);
         status
     }
 
@@ -184,9 +184,9 @@ impl StatusWriter {
     /// Updates the metrics, and emits an Event if the reason changed.
     fn record_change(&self, before: &DLQReplayStatus, after: &DLQReplayStatus, snapshot: &Snapshot) {
         record_progress(&self.context, before, after);
-        if is_turn(outcome::reason_of(&before.conditions), snapshot.reason) {
+        if is_transition(outcome::reason_of(&before.conditions), snapshot.reason) {
             let message = advice::append_to(&snapshot.message, snapshot.reason, after, &self.object);
-            tell_turn(&self.context, &self.object, snapshot.reason, &message);
+            emit_transition(&self.context, &self.object, snapshot.reason, &message);
         }
     }
 }
@@ -202,7 +202,7 @@ pub fn record_progress(context: &Context, before: &DLQReplayStatus, after: &DLQR
 }
 
 /// Reports a rejected status in an Event and the log, since the status itself cannot show it.
-pub fn tell_refused(context: &Context, object: &impl Resource<DynamicType = ()>, cause: &str) {
+pub fn report_rejected_status(context: &Context, object: &impl Resource<DynamicType = ()>, cause: &str) {
     tracing::error!(replay = %object.name_any(), cause, "the API server rejected the status");
     let note = format!(
         "the API server rejected the status, so it is missing or out of date: {cause}. A running replay continues, and the ledger records what it sends. Check that the CRDs match the operator's version and that no admission policy blocks the update"
@@ -211,12 +211,12 @@ pub fn tell_refused(context: &Context, object: &impl Resource<DynamicType = ()>,
 }
 
 /// Whether a change of reason is worth reporting. Starting the next step is not, because a large replay has many steps.
-pub fn is_turn(previous: Option<Reason>, current: Reason) -> bool {
+pub fn is_transition(previous: Option<Reason>, current: Reason) -> bool {
     previous != Some(current) && (previous, current) != (Some(Reason::Settling), Reason::Sending)
 }
 
 /// Emits an Event for the transitions that matter to users: the start, pauses, errors and the end.
-pub fn tell_turn(context: &Context, object: &DLQReplay, reason: Reason, message: &str) {
+pub fn emit_transition(context: &Context, object: &DLQReplay, reason: Reason, message: &str) {
     use crate::api::outcome::Stage;
     let reference = object.object_ref(&());
     let event_reason = reason.to_string();
@@ -225,7 +225,7 @@ pub fn tell_turn(context: &Context, object: &DLQReplay, reason: Reason, message:
         (Reason::Settling | Reason::Previewing | Reason::Recovering, _) => {}
         // These messages contain times and counts, so they differ on every retry.
         (Reason::KafkaUnreachable | Reason::DLQNotReady, _) => {
-            context.events.trouble(&reference, &event_reason, action, message)
+            context.events.recurring_warning(&reference, &event_reason, action, message)
         }
         (Reason::WaitingForDLQ, _) | (_, Stage::Failed) => {
             context.events.warning(&reference, &event_reason, action, message)
@@ -249,7 +249,7 @@ mod tests {
             (Some(Reason::Settling), Reason::AllSettled, true),
         ];
         for (previous, current, expected) in table {
-            assert_eq!(is_turn(previous, current), expected, "{previous:?} to {current}");
+            assert_eq!(is_transition(previous, current), expected, "{previous:?} to {current}");
         }
     }
 }

@@ -18,7 +18,7 @@ impl ApplyError {
     /// Classifies the error of a `CreateTopic` action.
     pub fn creation_outcome(&self) -> CreationOutcome {
         match self {
-            Self::Kafka(AdminError::AwaitCreation { .. }) => CreationOutcome::Unconfirmed,
+            Self::Kafka(AdminError::CreationUnconfirmed { .. }) => CreationOutcome::Unconfirmed,
             Self::Kafka(AdminError::TopicExists { .. }) => CreationOutcome::Inconclusive,
             Self::Kafka(error) if error.is_unreachable() => CreationOutcome::Inconclusive,
             _ => CreationOutcome::Rejected,
@@ -28,7 +28,7 @@ impl ApplyError {
     /// Returns the ID of the topic if it was created despite the error.
     pub fn created(&self) -> Option<TopicId> {
         match self {
-            Self::Kafka(AdminError::AwaitLeaders { id, .. }) => Some(*id),
+            Self::Kafka(AdminError::LeadersPending { id, .. }) => Some(*id),
             _ => None,
         }
     }

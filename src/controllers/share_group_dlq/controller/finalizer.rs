@@ -81,7 +81,7 @@ impl Controller {
     ) -> Result<Action, ReconcileError> {
         if object.meta().deletion_timestamp.is_none() || !has_finalizer(object) {
             // Only an edit can fix the object, so report it once per change.
-            self.context.tell_broken(CONTROLLER, object, error);
+            self.context.report_invalid_object(CONTROLLER, object, error);
             return Ok(Action::await_change());
         }
         if is_orphaned(object) || self.should_give_up(object).await {
@@ -193,7 +193,7 @@ impl Controller {
             .await
             .map_err(|error| ReconcileError::ReplayListFailed(Box::new(error)))?;
         let name = object.name_any();
-        let is_running = |replay: &DLQReplay| replay.spec.dlq_ref.name == name && replay.is_under_way();
+        let is_running = |replay: &DLQReplay| replay.spec.dlq_ref.name == name && replay.is_running();
         let running = all.items.into_iter().filter_map(|replay| replay.0.ok()).filter(is_running);
         Ok(running.map(|replay| replay.name_any()).collect())
     }
@@ -246,7 +246,7 @@ fn has_finalizer(object: &impl Finalizable) -> bool {
 
 fn is_deletion_disabled(error: &ApplyError) -> bool {
     let ApplyError::Kafka(error) = error else { return false };
-    error.refusal().is_some_and(|refusal| refusal.code == TOPIC_DELETION_DISABLED)
+    error.broker_error().is_some_and(|broker_error| broker_error.code == TOPIC_DELETION_DISABLED)
 }
 
 fn describe_removals(actions: &[Change]) -> String {

@@ -177,7 +177,7 @@ fn with_jitter(wait: Duration, object: &ShareGroupDLQ, round: u32) -> Duration {
 mod tests {
     use super::*;
     use crate::controllers::share_group_dlq::plan::{fixtures, plan};
-    use crate::kafka::admin::{AdminError, Refusal};
+    use crate::kafka::admin::{AdminError, BrokerError};
 
     #[test]
     fn written_status_is_used_until_watch_catches_up() {
@@ -204,10 +204,10 @@ mod tests {
         let topic = "dlq.orders".to_owned();
         let plan = plan(&object, &fixtures::without_topic());
         let create = plan.actions[0].clone();
-        let unconfirmed = AdminError::AwaitCreation { topic: topic.clone() };
+        let unconfirmed = AdminError::CreationUnconfirmed { topic: topic.clone() };
         let exists = AdminError::TopicExists { topic: topic.clone() };
-        let refusal = Refusal { code: 29, message: String::new() };
-        let refused = AdminError::Refused { action: "create it".into(), refusal };
+        let broker_error = BrokerError { code: 29, message: String::new() };
+        let refused = AdminError::Rejected { action: "create it".into(), broker_error };
         for (error, is_kept) in [(exists.clone(), false), (unconfirmed, true), (exists, true), (refused, false)] {
             let failure = Some((create.clone(), error.into()));
             states.record_applied(&object, &plan, &Applied { failure, ..Applied::default() });

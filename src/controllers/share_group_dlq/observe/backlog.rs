@@ -3,7 +3,7 @@
 use super::snapshot::BacklogStats;
 use crate::controllers::share_group_dlq::CONTROLLER;
 use crate::controllers::share_group_dlq::plan;
-use crate::kafka::admin::{Admin, AdminError, Configs, OffsetSpec, Position, Refusal, Topic};
+use crate::kafka::admin::{Admin, AdminError, BrokerError, Configs, OffsetSpec, Position, Topic};
 use crate::kafka::{Span, TopicPartition};
 use crate::runtime::Metrics;
 use std::collections::{BTreeMap, BTreeSet};
@@ -83,7 +83,7 @@ fn count(spans: &[Span]) -> i64 {
     spans.iter().map(|span| span.until - span.from).sum()
 }
 
-type Positions = BTreeMap<TopicPartition, Result<Position, Refusal>>;
+type Positions = BTreeMap<TopicPartition, Result<Position, BrokerError>>;
 
 /// Returns `None` if the lookup failed for any partition.
 fn by_partition(positions: Positions) -> Option<Vec<(i32, Position)>> {

@@ -6,9 +6,9 @@ use crate::kafka::admin::{Admin, AdminError, TopicLookup};
 use crate::kafka::settings::Settings;
 use crate::kafka::share_groups::GroupKind;
 use crate::ledger::LedgerSpec;
-use crate::queue::internal_topics::{Obstacle, replay_obstacles};
+use crate::queue::internal_topics::{UncreatableTopic, uncreatable_topics};
 use crate::queue::loss::{BrokerAcls, BrokerSettings, broker_settings};
-use crate::runtime::InUse;
+use crate::runtime::IdleCache;
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
@@ -46,7 +46,7 @@ pub struct ClusterInventory {
     pub routes: Arc<Vec<Route>>,
     /// The share groups that have no dead-letter topic.
     pub without_dlq: Arc<BTreeSet<String>>,
-    pub uncreatable_topics: Vec<Obstacle>,
+    pub uncreatable_topics: Vec<UncreatableTopic>,
     pub broker_acls: Arc<BrokerAcls>,
 }
 
@@ -64,9 +64,9 @@ struct CacheEntry {
 /// Caches [`ClusterInfo`] for every cluster in use. Clones share the cache.
 #[derive(Clone, Default)]
 pub struct ClusterCache {
-    slots: InUse<Settings, Slot>,
+    slots: IdleCache<Settings, Slot>,
     /// Cluster IDs are kept outside the slots so that they stay available during a refresh or an outage.
-    ids: InUse<Settings, String>,
+    ids: IdleCache<Settings, String>,
 }
 
 impl ClusterCache {
@@ -82,7 +82,7 @@ impl ClusterCache {
         let started_at = Instant::now();
         let result = Box::pin(read(settings, admin, ledger, &mut slot.inventory)).await.map(Arc::new).map_err(Arc::new);
         if let Ok(info) = &result {
-            self.ids.put(settings.clone(), info.id.clone());
+            self.ids.insert(settings.clone(), info.id.clone());
         }
         slot.info = Some((Instant::now() + ttl(&result, started_at.elapsed()), result.clone()));
         result
@@ -105,7 +105,7 @@ impl ClusterCache {
     }
 
     fn slot(&self, settings: &Settings) -> Slot {
-        self.slots.get_or_put(settings.clone(), Slot::default)
+        self.slots.get_or_insert_with(settings.clone(), Slot::default)
     }
 }
 
@@ -141,7 +141,7 @@ async fn read(
         groups,
         ledger,
         hidden_ledger,
-        cleartext_warning: settings.exposure(),
+        cleartext_warning: settings.cleartext_warning(),
         inventory,
     })
 }
@@ -156,7 +156,7 @@ async fn read_inventory(
     let previous_acls = || previous.map(|previous| previous.broker_acls.clone()).unwrap_or_default();
     let broker_acls = BrokerAcls::read(admin).await.map_or_else(previous_acls, Arc::new);
     let uncreatable_topics =
-        replay_obstacles(&admin.with_timeout(INTERNAL_TOPICS_TIMEOUT), ledger).await.unwrap_or_else(|error| {
+        uncreatable_topics(&admin.with_timeout(INTERNAL_TOPICS_TIMEOUT), ledger).await.unwrap_or_else(|error| {
             tracing::warn!(%error, "cannot check whether Kafka can create the topics that replays need");
             previous.map(|previous| previous.uncreatable_topics.clone()).unwrap_or_default()
         });
@@ -187,7 +187,7 @@ mod tests {
     async fn cluster_id_is_available_during_refresh() {
         let cache = ClusterCache::default();
         let settings = Settings::plaintext("kafka:9092");
-        cache.ids.put(settings.clone(), "c1".into());
+        cache.ids.insert(settings.clone(), "c1".into());
         let slot = cache.slot(&settings);
         let _guard = slot.lock().await;
         assert_eq!(cache.cluster_id(&settings).as_deref(), Some("c1"));

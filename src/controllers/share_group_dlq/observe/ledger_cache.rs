@@ -6,8 +6,8 @@ use crate::kafka::admin::Admin;
 use crate::kafka::offset_set::OffsetSet;
 use crate::kafka::settings::Settings;
 use crate::kafka::{Span, TopicId};
-use crate::ledger::{Done, Entry, Ledger, LedgerError, LedgerSpec, Owned};
-use crate::runtime::InUse;
+use crate::ledger::{Entry, Ledger, LedgerError, LedgerSpec, LedgerSummary, Owned};
+use crate::runtime::IdleCache;
 use std::sync::Arc;
 use tokio::time::{Duration, Instant};
 
@@ -32,7 +32,7 @@ pub struct LedgerView {
 #[derive(Default)]
 struct CacheEntry {
     ledger: Option<Ledger>,
-    done: Done,
+    done: LedgerSummary,
     last_refresh: Option<Refresh>,
     /// No write is attempted before this time.
     retry_after: Option<Instant>,
@@ -57,7 +57,7 @@ type Slot = Arc<tokio::sync::Mutex<CacheEntry>>;
 /// The cached ledgers of all clusters. Clones share the cache.
 #[derive(Clone, Default)]
 pub struct LedgerCache {
-    slots: InUse<Settings, Slot>,
+    slots: IdleCache<Settings, Slot>,
 }
 
 impl LedgerCache {
@@ -103,7 +103,7 @@ impl LedgerCache {
     }
 
     fn slot(&self, settings: &Settings) -> Slot {
-        self.slots.get_or_put(settings.clone(), Slot::default)
+        self.slots.get_or_insert_with(settings.clone(), Slot::default)
     }
 }
 
@@ -118,7 +118,7 @@ async fn write(
     let ledger = slot.lock().await.ensure(admin, spec).await?;
     let now = owned.at;
     let written = admin.append(Entry::Owned(owned).append(&ledger, dlq, now)).await;
-    written.map_err(|source| LedgerError::WriteEntry { topic: ledger.topic, source })?;
+    written.map_err(|source| LedgerError::WriteFailed { topic: ledger.topic, source })?;
     Ok(ledger.id)
 }
 
@@ -167,7 +167,7 @@ impl CacheEntry {
     }
 
     fn done_within(&self, dlq: TopicId, span: &Span) -> OffsetSet {
-        let offsets = self.done.of(dlq).and_then(|partitions| partitions.get(&span.partition));
+        let offsets = self.done.closed(dlq).and_then(|partitions| partitions.get(&span.partition));
         offsets.map(|offsets| offsets.within(span.from, span.until)).unwrap_or_default()
     }
 

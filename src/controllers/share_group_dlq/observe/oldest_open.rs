@@ -4,7 +4,7 @@ use crate::kafka::admin::Topic;
 use crate::kafka::reader::{Fetcher, ReadError};
 use crate::kafka::settings::Settings;
 use crate::kafka::{Coordinates, TopicId};
-use crate::runtime::InUse;
+use crate::runtime::IdleCache;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use tokio::sync::Semaphore;
@@ -18,13 +18,13 @@ pub type FirstOpen = BTreeMap<i32, i64>;
 /// Clones share the cache.
 #[derive(Clone)]
 pub struct OldestOpenCache {
-    cache: InUse<TopicId, (FirstOpen, Option<i64>)>,
+    cache: IdleCache<TopicId, (FirstOpen, Option<i64>)>,
     readers: Arc<Semaphore>,
 }
 
 impl Default for OldestOpenCache {
     fn default() -> Self {
-        Self { cache: InUse::default(), readers: Arc::new(Semaphore::new(MAX_READERS)) }
+        Self { cache: IdleCache::default(), readers: Arc::new(Semaphore::new(MAX_READERS)) }
     }
 }
 
@@ -44,7 +44,7 @@ impl OldestOpenCache {
             first.iter().map(|(partition, offset)| Coordinates::new(&topic.name, *partition, *offset)).collect();
         let times = Fetcher::new(settings).fetch_as(&wanted, |record, _| record.timestamp).await?;
         let time = times.iter().map(|(_, time)| *time).filter(|time| *time >= 0).min();
-        self.cache.put(topic.id, (first.clone(), time));
+        self.cache.insert(topic.id, (first.clone(), time));
         Ok(time)
     }
 }

@@ -2,7 +2,7 @@
 
 use super::cluster::ClusterCache;
 use crate::api::{DeletionPolicy, DlqReason, ORPHAN, ShareGroupDLQ, TopicOrigin, conditions};
-use crate::connect::Connections;
+use crate::connect::ConnectionResolver;
 use crate::kafka::{TopicId, parse_topic_id};
 use kube::{Resource, ResourceExt};
 
@@ -22,7 +22,7 @@ pub enum Relation {
 
 /// Returns how each of `others` relates to `object`, omitting unrelated ones. The topic is the one just observed for `object`.
 pub fn find(
-    lookup: (&ClusterCache, &Connections),
+    lookup: (&ClusterCache, &ConnectionResolver),
     object: &ShareGroupDLQ,
     cluster_id: &str,
     (topic, topic_id): (&str, Option<TopicId>),
@@ -39,7 +39,7 @@ pub fn find(
 }
 
 fn relation_to(
-    lookup: (&ClusterCache, &Connections),
+    lookup: (&ClusterCache, &ConnectionResolver),
     object: &ShareGroupDLQ,
     cluster_id: &str,
     (topic, topic_id): (&str, Option<TopicId>),
@@ -116,8 +116,8 @@ fn age(object: &ShareGroupDLQ) -> Age {
 }
 
 /// Returns the object's cluster ID. Addresses cannot be compared, because one cluster has many.
-fn cluster_of((clusters, connections): (&ClusterCache, &Connections), object: &ShareGroupDLQ) -> Option<String> {
-    let settings = connections.known(&object.namespace().unwrap_or_default(), &object.spec.kafka);
+fn cluster_of((clusters, connections): (&ClusterCache, &ConnectionResolver), object: &ShareGroupDLQ) -> Option<String> {
+    let settings = connections.last_resolved(&object.namespace().unwrap_or_default(), &object.spec.kafka);
     let cached = settings.and_then(|settings| clusters.cluster_id(&settings));
     let reported = || object.status.as_ref()?.broker.as_ref()?.cluster_id.clone();
     cached.or_else(reported)
@@ -160,7 +160,7 @@ mod tests {
 
     fn takes_precedence(other: &ShareGroupDLQ, object: &ShareGroupDLQ) -> Option<bool> {
         let clusters = ClusterCache::default();
-        let connections = Connections::default();
+        let connections = ConnectionResolver::default();
         let related = find((&clusters, &connections), object, "c1", ("dlq.orders", Some(TOPIC_ID)), &[other]);
         related.into_iter().next().map(|relation| match relation {
             Relation::SameGroup { is_older, .. } => is_older,
@@ -174,7 +174,7 @@ mod tests {
         let new = created_at(2, "orders", |object| object.status = None);
         let relations_of = |object: &ShareGroupDLQ| {
             let clusters = ClusterCache::default();
-            let connections = Connections::default();
+            let connections = ConnectionResolver::default();
             find((&clusters, &connections), object, "c1", ("dlq.orders", Some(TOPIC_ID)), &[&new])
         };
         assert_eq!(relations_of(&created_at(1, "orders", |_| {})), []);

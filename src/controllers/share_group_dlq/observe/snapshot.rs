@@ -4,7 +4,7 @@ use super::cluster::ClusterInfo;
 use super::related_objects::Relation;
 use crate::connect::ConnectError;
 use crate::controllers::share_group_dlq::strimzi::client::{KafkaTopicError, KafkaTopicLookup};
-use crate::kafka::admin::{AdminError, Configs, Refusal, TopicLookup};
+use crate::kafka::admin::{AdminError, BrokerError, Configs, TopicLookup};
 use crate::kafka::{Span, TopicId};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -60,13 +60,13 @@ pub struct KafkaState {
     pub kafka_topic: Option<Result<KafkaTopicLookup, KafkaTopicError>>,
     /// The KafkaTopic that manages the topic. Looked up only when Redrive is about to alter the topic directly.
     pub managed_by: Option<String>,
-    pub topic_configs: Option<Result<Configs, Refusal>>,
+    pub topic_configs: Option<Result<Configs, BrokerError>>,
     pub ownership: Ownership,
     /// Looked up only if the topic may have to be deleted.
     pub topic_users: Option<TopicUsers>,
-    pub group_configs: Result<Configs, Refusal>,
+    pub group_configs: Result<Configs, BrokerError>,
     /// The error from a dry run of `spec.groupConfig`.
-    pub group_config_error: Option<Refusal>,
+    pub group_config_error: Option<BrokerError>,
     /// The topics for which the group has offsets or assigned members.
     pub sources: BTreeSet<String>,
     /// The authorization error, if ACLs hide the source topics.

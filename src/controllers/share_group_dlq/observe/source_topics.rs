@@ -43,7 +43,7 @@ impl SourceTopicCache {
         {
             return Ok(entry.topics.clone());
         }
-        let topics = Box::pin(admin.share_group_places(id)).await?;
+        let topics = Box::pin(admin.share_group_offset_topics(id)).await?;
         let mut entries = self.entries();
         entries.retain(|_, entry| entry.fetched_at.elapsed() < 2 * ttl);
         entries.insert(key, CacheEntry { epoch: group.epoch, fetched_at: Instant::now(), topics: topics.clone() });

@@ -19,12 +19,14 @@ pub fn is_pending(reason: Reason) -> bool {
 
 fn reason_for(error: &AdminError) -> Reason {
     match error {
-        AdminError::Unreachable { .. } | AdminError::UseConnection(_) => Reason::KafkaUnreachable,
-        AdminError::Authenticate { .. } | AdminError::GetToken(TokenError::BeTrusted { .. }) => Reason::KafkaAuthFailed,
-        AdminError::TrustBroker { .. } | AdminError::GetToken(TokenError::TrustEndpoint { .. }) => {
+        AdminError::Unreachable { .. } | AdminError::Connection(_) => Reason::KafkaUnreachable,
+        AdminError::AuthenticationFailed { .. } | AdminError::Token(TokenError::ClientRejected { .. }) => {
+            Reason::KafkaAuthFailed
+        }
+        AdminError::UntrustedBroker { .. } | AdminError::Token(TokenError::UntrustedEndpoint { .. }) => {
             Reason::SecretInvalid
         }
-        AdminError::GetToken(_) => Reason::KafkaUnreachable,
+        AdminError::Token(_) => Reason::KafkaUnreachable,
         AdminError::NotAuthorized { .. } => Reason::NotAuthorized,
         _ => Reason::KafkaRefused,
     }
@@ -32,30 +34,30 @@ fn reason_for(error: &AdminError) -> Reason {
 
 fn remedy(error: &AdminError) -> &'static str {
     match error {
-        AdminError::Unreachable { .. } | AdminError::UseConnection(_) => {
+        AdminError::Unreachable { .. } | AdminError::Connection(_) => {
             " Check that spec.kafka.bootstrapServers lists brokers of the cluster, that the operator can reach them and their advertised addresses, and that spec.kafka.tls and spec.kafka.sasl match the listener."
         }
-        AdminError::Authenticate { .. } => {
+        AdminError::AuthenticationFailed { .. } => {
             " Check that the Secrets in spec.kafka.sasl and spec.kafka.tls.clientSecret hold valid credentials for this user."
         }
-        AdminError::TrustBroker { .. } => {
+        AdminError::UntrustedBroker { .. } => {
             " To trust another CA, put its certificate in a Secret and reference it in spec.kafka.tls.caSecret."
         }
-        AdminError::GetToken(error) => token_remedy(error),
+        AdminError::Token(error) => token_remedy(error),
         _ => "",
     }
 }
 
 fn token_remedy(error: &TokenError) -> &'static str {
     match error {
-        TokenError::ReachEndpoint { .. } => " Check that the operator can reach spec.kafka.sasl.oauth.tokenEndpoint.",
-        TokenError::TrustEndpoint { .. } => {
+        TokenError::Unreachable { .. } => " Check that the operator can reach spec.kafka.sasl.oauth.tokenEndpoint.",
+        TokenError::UntrustedEndpoint { .. } => {
             " Check that spec.kafka.sasl.oauth.caSecret holds the CA that signed the server's certificate, and that the certificate covers the endpoint's host."
         }
-        TokenError::BeTrusted { .. } => {
+        TokenError::ClientRejected { .. } => {
             " Check that spec.kafka.sasl.secret holds the client ID and secret, and that the client may use the client credentials grant with spec.kafka.sasl.oauth.scope and audience, if set."
         }
-        TokenError::ReadToken { .. } => {
+        TokenError::InvalidResponse { .. } => {
             " Check that spec.kafka.sasl.oauth.tokenEndpoint is the authorization server's token endpoint."
         }
     }
@@ -97,16 +99,16 @@ impl Check {
     /// Describes connection settings that could not be resolved. This is retried, because a Secret may be created later.
     pub fn connect_error(error: &ConnectError) -> Self {
         let reason = match error {
-            ConnectError::FindSecret { .. } | ConnectError::FindKey { .. } => Reason::SecretMissing,
-            ConnectError::GetLeave { .. } => Reason::NotAuthorized,
-            ConnectError::AskApiServer { .. } => Reason::ApiServerUnavailable,
-            ConnectError::UseValue { .. } | ConnectError::UseTls { .. } => Reason::SecretInvalid,
-            ConnectError::FindCluster { .. }
-            | ConnectError::FindListener { .. }
-            | ConnectError::AwaitAddress { .. }
-            | ConnectError::ParseEndpoint { .. }
-            | ConnectError::FindOauth
-            | ConnectError::FindConnection => Reason::KafkaUnreachable,
+            ConnectError::SecretNotFound { .. } | ConnectError::KeyNotFound { .. } => Reason::SecretMissing,
+            ConnectError::Forbidden { .. } => Reason::NotAuthorized,
+            ConnectError::ApiServerUnavailable { .. } => Reason::ApiServerUnavailable,
+            ConnectError::InvalidValue { .. } | ConnectError::InvalidTls { .. } => Reason::SecretInvalid,
+            ConnectError::ClusterNotFound { .. }
+            | ConnectError::ListenerNotFound { .. }
+            | ConnectError::ListenerNotReady { .. }
+            | ConnectError::InvalidEndpoint { .. }
+            | ConnectError::OauthMissing
+            | ConnectError::NoConnection => Reason::KafkaUnreachable,
         };
         Self::progressing(reason, format!("{error}. Redrive will retry"))
     }
@@ -182,8 +184,8 @@ impl Checks {
     fn after_kafka_error(mut self, action: &Action, error: &AdminError) -> Self {
         let reason = match (reason_for(error), error) {
             // The topic exists or soon will, and the next reconcile will see it.
-            (_, AdminError::TopicExists { .. } | AdminError::AwaitLeaders { .. }) => return self,
-            (_, AdminError::AwaitCreation { .. }) => {
+            (_, AdminError::TopicExists { .. } | AdminError::LeadersPending { .. }) => return self,
+            (_, AdminError::CreationUnconfirmed { .. }) => {
                 let message = format!("{error}. Redrive will check whether the topic appears");
                 return Self { topic: Check::progressing(Reason::Creating, message), ..self };
             }
@@ -193,11 +195,11 @@ impl Checks {
             (Reason::KafkaRefused, _) => Reason::InvalidConfig,
             (reason, _) => reason,
         };
-        let failed = match error.refusal() {
-            Some(refusal) if refusal.is_passing() => {
+        let failed = match error.broker_error() {
+            Some(broker_error) if broker_error.is_retriable() => {
                 Check::progressing(Reason::KafkaRefused, format!("{error}. Redrive will retry"))
             }
-            Some(refusal) if refusal.code == INVALID_TOPIC => Check::stalled(
+            Some(broker_error) if broker_error.code == INVALID_TOPIC => Check::stalled(
                 Reason::InvalidTopicName,
                 format!("{error}. Delete this ShareGroupDLQ and create one with another spec.topic.name"),
             ),
@@ -230,7 +232,7 @@ impl Checks {
     }
 
     fn ready_when_passing(&self) -> Check {
-        match self.warnings.iter().find(|warning| Reason::GRAVE.contains(&warning.reason)) {
+        match self.warnings.iter().find(|warning| Reason::SEVERE_WARNINGS.contains(&warning.reason)) {
             Some(severe) => Check::passed(severe.reason, severe.message.clone()),
             None => Check::passed(Reason::Ready, self.summary.clone()),
         }

@@ -5,7 +5,7 @@ use crate::api::ShareGroupDLQ;
 use crate::controllers::share_group_dlq::observe::snapshot::KafkaState;
 use crate::kafka::admin::ConfigChange;
 use crate::kafka::config;
-use crate::queue::loss::Cause;
+use crate::queue::loss::LossCause;
 use std::collections::BTreeMap;
 
 /// Returns a failed check that names the offending entry of `spec.topic.config`.
@@ -13,9 +13,9 @@ pub fn check_topic_configs(object: &ShareGroupDLQ, kafka: &KafkaState) -> Option
     let configs = &object.spec.topic.config;
     let changes: Vec<_> = configs.iter().map(|(name, value)| ConfigChange::set(name, value)).collect();
     let lossy = losses::after_changes(&changes, object, kafka).into_iter().find_map(|loss| match loss.cause {
-        Cause::Compacted => Some(compacted(configs.get(config::CLEANUP)?)),
-        Cause::NotDlqEnabled => Some(dlq_disabled(configs.get(config::CONSENT)?)),
-        Cause::SizeLimitTooSmall => Some(too_small(configs.get(config::MAX_MESSAGE)?)),
+        LossCause::Compacted => Some(compacted(configs.get(config::CLEANUP)?)),
+        LossCause::NotDlqEnabled => Some(dlq_disabled(configs.get(config::DLQ_ENABLED)?)),
+        LossCause::SizeLimitTooSmall => Some(too_small(configs.get(config::MAX_MESSAGE)?)),
         _ => None,
     });
     lossy.or_else(|| check_syntax("spec.topic.config", configs))
@@ -23,7 +23,7 @@ pub fn check_topic_configs(object: &ShareGroupDLQ, kafka: &KafkaState) -> Option
 
 /// Reports the first malformed entry of `field`. The DLQ-enable config is exempt, because setting it is harmless.
 pub fn check_syntax(field: &str, configs: &BTreeMap<String, String>) -> Option<Check> {
-    let mut configs = configs.iter().filter(|(name, _)| *name != config::CONSENT);
+    let mut configs = configs.iter().filter(|(name, _)| *name != config::DLQ_ENABLED);
     let (name, why) = configs.find_map(|(name, value)| Some((name, config_values::syntax_error(name, value)?)))?;
     Some(Check::stalled(Reason::InvalidConfig, format!("{field} has {name:.128}: {why}. Correct or remove it")))
 }
@@ -41,7 +41,7 @@ fn dlq_disabled(value: &str) -> Check {
     let message = format!(
         "spec.topic.config has {dlq_enable}: {value}, but a topic accepts dead letters only if this is true. Remove it; Redrive \
          sets it automatically",
-        dlq_enable = config::CONSENT
+        dlq_enable = config::DLQ_ENABLED
     );
     Check::stalled(Reason::NotEnabledForGroups, message)
 }
@@ -66,9 +66,9 @@ mod tests {
             (config::CLEANUP, "compact", Some(Reason::CompactedTopic)),
             (config::CLEANUP, "delete, Compact", Some(Reason::CompactedTopic)),
             (config::CLEANUP, "delete", None),
-            (config::CONSENT, "false", Some(Reason::NotEnabledForGroups)),
-            (config::CONSENT, "", Some(Reason::NotEnabledForGroups)),
-            (config::CONSENT, "TRUE", None),
+            (config::DLQ_ENABLED, "false", Some(Reason::NotEnabledForGroups)),
+            (config::DLQ_ENABLED, "", Some(Reason::NotEnabledForGroups)),
+            (config::DLQ_ENABLED, "TRUE", None),
             ("retention.ms", "1", None),
             (config::MAX_MESSAGE, "200", Some(Reason::MessageSizeTooSmall)),
             // The minimum is 234 bytes plus the names of the group and its source topic.

@@ -1,7 +1,7 @@
 //! Decides what happens to the topic and group when an object with `deletionPolicy: Delete` is deleted.
 
 use super::{Action, Check, Health, Plan, Reason, StatusUpdate, Warning, check_cluster_id, group, topic};
-use crate::api::{AS_CLI, DeletionPolicy, ORPHAN, ShareGroupDLQ, TopicOrigin, conditions};
+use crate::api::{DeletionPolicy, FIELD_MANAGER_FLAG, ORPHAN, ShareGroupDLQ, TopicOrigin, conditions};
 use crate::controllers::share_group_dlq::observe::related_objects::Relation;
 use crate::controllers::share_group_dlq::observe::snapshot::{KafkaObservation, KafkaState, Observed};
 use crate::controllers::share_group_dlq::strimzi::client::KafkaTopicLookup;
@@ -133,7 +133,7 @@ pub fn orphan_hint(object: &impl ResourceExt) -> String {
         object.annotations().get(ORPHAN).map(|value| format!(" ({ORPHAN} is \"{value:.40}\", not true)"));
     let invalid_value = invalid_value.unwrap_or_default();
     format!(
-        ", or leave the topic and group unchanged{invalid_value}: kubectl -n {namespace} annotate sharegroupdlq {name} --overwrite {AS_CLI} {ORPHAN}=true"
+        ", or leave the topic and group unchanged{invalid_value}: kubectl -n {namespace} annotate sharegroupdlq {name} --overwrite {FIELD_MANAGER_FLAG} {ORPHAN}=true"
     )
 }
 
@@ -297,7 +297,7 @@ fn reset_group(object: &ShareGroupDLQ, kafka: &KafkaState) -> Option<Action> {
     let uses_topic = configs.value(config::TOPIC_NAME) == Some(&kafka.topic_name);
     let mut names: BTreeSet<_> = group::owned_configs(object, configs).collect();
     if uses_topic {
-        names.extend([config::TOPIC_NAME, config::COPY]);
+        names.extend([config::TOPIC_NAME, config::COPY_RECORD]);
     }
     let changes: Vec<_> = names.into_iter().filter(|name| configs.is_set(name)).map(ConfigChange::delete).collect();
     (!changes.is_empty()).then(|| Action::AlterGroup { group: group.clone(), changes, drift: false })

@@ -73,10 +73,10 @@ pub fn kafka() -> KafkaState {
         topic: TopicLookup::Found(topic()),
         kafka_topic: None,
         managed_by: None,
-        topic_configs: Some(Ok(configs(&[(config::CONSENT, "true"), (config::CLEANUP, "delete")]))),
+        topic_configs: Some(Ok(configs(&[(config::DLQ_ENABLED, "true"), (config::CLEANUP, "delete")]))),
         ownership: Ownership::Unknown,
         topic_users: None,
-        group_configs: Ok(configs(&[(config::TOPIC_NAME, "dlq.orders"), (config::COPY, "false")])),
+        group_configs: Ok(configs(&[(config::TOPIC_NAME, "dlq.orders"), (config::COPY_RECORD, "false")])),
         group_config_error: None,
         sources: ["orders".to_owned()].into(),
         hidden_sources: None,
@@ -117,7 +117,7 @@ pub fn without_topic() -> Observed {
     kafka.topic = TopicLookup::Missing;
     kafka.topic_configs = None;
     kafka.backlog = None;
-    kafka.group_configs = Ok(configs(&[(config::TOPIC_NAME, ""), (config::COPY, "false")]));
+    kafka.group_configs = Ok(configs(&[(config::TOPIC_NAME, ""), (config::COPY_RECORD, "false")]));
     let cluster = Arc::make_mut(&mut kafka.cluster);
     cluster.brokers.values_mut().for_each(|broker| broker.auto_create = true);
     observed(kafka)

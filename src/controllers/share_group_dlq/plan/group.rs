@@ -5,7 +5,7 @@ use super::topic::was_in_sync;
 use super::{Action, Check, Hold, Reason, config_validation};
 use crate::api::{Condition, ShareGroupDLQ, conditions};
 use crate::controllers::share_group_dlq::observe::snapshot::{KafkaState, Observed};
-use crate::kafka::admin::{ConfigChange, Configs, Refusal};
+use crate::kafka::admin::{BrokerError, ConfigChange, Configs};
 use crate::kafka::config;
 use crate::kafka::share_groups::GroupKind;
 use std::collections::BTreeSet;
@@ -28,8 +28,8 @@ pub fn plan(
     if let Some(invalid) = config_validation::check_syntax("spec.groupConfig", &object.spec.group_config) {
         return (invalid, vec![]);
     }
-    if let Some(refusal) = &kafka.group_config_error {
-        return (rejected(group, refusal), vec![]);
+    if let Some(broker_error) = &kafka.group_config_error {
+        return (rejected(group, broker_error), vec![]);
     }
     let mut diff = changes(configs, desired_configs(object, &kafka.topic_name));
     diff.extend(stale_configs(object, configs).map(ConfigChange::delete));
@@ -53,7 +53,7 @@ pub fn plan(
 
 fn desired_configs<'a>(object: &'a ShareGroupDLQ, topic: &'a str) -> impl Iterator<Item = (&'a str, &'a str)> {
     let copy = if object.spec.copy_records { "true" } else { "false" };
-    spec_configs(object).chain([(config::TOPIC_NAME, topic), (config::COPY, copy)])
+    spec_configs(object).chain([(config::TOPIC_NAME, topic), (config::COPY_RECORD, copy)])
 }
 
 /// Returns the valid entries of `spec.groupConfig`. Invalid ones never reach Kafka, as some could redirect dead letters.
@@ -104,7 +104,7 @@ pub fn configs_to_track(
 pub fn group_keys(object: &ShareGroupDLQ) -> BTreeSet<&str> {
     let spec_configs =
         spec_configs(object).map(|(name, _)| name).chain(tracked_configs(object).iter().map(String::as_str));
-    spec_configs.chain([config::TOPIC_NAME, config::COPY]).collect()
+    spec_configs.chain([config::TOPIC_NAME, config::COPY_RECORD]).collect()
 }
 
 /// Returns the pending changes from `spec.groupConfig`. Kafka validates them in a dry run before anything is created.
@@ -112,15 +112,15 @@ pub fn changes_to_validate(object: &ShareGroupDLQ, configs: &Configs) -> Vec<Con
     changes(configs, spec_configs(object))
 }
 
-fn rejected(group: &str, refusal: &Refusal) -> Check {
-    if refusal.is_not_authorized() {
+fn rejected(group: &str, broker_error: &BrokerError) -> Check {
+    if broker_error.is_not_authorized() {
         let message = format!(
             "the operator is not allowed to change the configs of group {group}. Grant it AlterConfigs on the group"
         );
         return Check::stalled(Reason::NotAuthorized, message);
     }
     let message =
-        format!("Kafka rejected spec.groupConfig for group {group}: {refusal}. Correct or remove that config");
+        format!("Kafka rejected spec.groupConfig for group {group}: {broker_error}. Correct or remove that config");
     Check::stalled(Reason::InvalidConfig, message)
 }
 

@@ -5,10 +5,10 @@ use crate::api::ShareGroupDLQ;
 use crate::controllers::share_group_dlq::observe::snapshot::KafkaState;
 use crate::kafka::admin::ConfigChange;
 use crate::kafka::config;
-use crate::queue::loss::{self, Cause, Loss, LossInputs};
+use crate::queue::loss::{self, Loss, LossCause, LossInputs};
 
 /// Returns the loss with this cause, given the topic's current configs.
-pub fn with_cause(cause: Cause, object: &ShareGroupDLQ, kafka: &KafkaState) -> Option<Loss> {
+pub fn with_cause(cause: LossCause, object: &ShareGroupDLQ, kafka: &KafkaState) -> Option<Loss> {
     after_changes(&[], object, kafka).into_iter().find(|loss| loss.cause == cause)
 }
 
@@ -30,8 +30,8 @@ pub fn after_changes(changes: &[ConfigChange], object: &ShareGroupDLQ, kafka: &K
 /// If the spec can fix the loss, returns the name of the config and the failed check.
 pub fn fixable_in_spec(loss: &Loss) -> Option<(&'static str, Check)> {
     let (name, reason) = match loss.cause {
-        Cause::Compacted => (config::CLEANUP, Reason::CompactedTopic),
-        Cause::SizeLimitTooSmall => (config::MAX_MESSAGE, Reason::MessageSizeTooSmall),
+        LossCause::Compacted => (config::CLEANUP, Reason::CompactedTopic),
+        LossCause::SizeLimitTooSmall => (config::MAX_MESSAGE, Reason::MessageSizeTooSmall),
         _ => return None,
     };
     let by_spec =
@@ -42,7 +42,9 @@ pub fn fixable_in_spec(loss: &Loss) -> Option<(&'static str, Check)> {
 /// Checks for losses on a topic that matches the spec. Losses inferred from ACLs are uncertain, so they are only warnings.
 pub fn remaining(object: &ShareGroupDLQ, kafka: &KafkaState) -> Option<Check> {
     after_changes(&[], object, kafka).iter().find_map(|loss| match loss.cause {
-        Cause::BelowMinInSync | Cause::NoLeader => Some(Check::progressing(Reason::UnderReplicated, loss.to_string())),
+        LossCause::BelowMinInSync | LossCause::NoLeader => {
+            Some(Check::progressing(Reason::UnderReplicated, loss.to_string()))
+        }
         _ => fixable_in_spec(loss).map(|(_, check)| check),
     })
 }

@@ -74,7 +74,7 @@ fn prioritize_dlq_enable(blocker: Check, differing: &[ConfigChange]) -> Check {
     }
     let message = format!(
         "the topic does not accept dead letters: {} is not true. Redrive will set it once this is fixed: {}",
-        config::CONSENT,
+        config::DLQ_ENABLED,
         blocker.message
     );
     Check { reason: Reason::NotEnabledForGroups, message, ..blocker }
@@ -308,10 +308,10 @@ impl Planner<'_> {
         if let Some(owner) = controlling_object(self.observed) {
             return controlled_by_other(owner, &existing.topic, &desired.changes);
         }
-        let needs_dlq_enable = self.missing_configs(existing).iter().any(|change| change.name == config::CONSENT);
+        let needs_dlq_enable = self.missing_configs(existing).iter().any(|change| change.name == config::DLQ_ENABLED);
         let reason = if needs_dlq_enable { Reason::NotEnabledForGroups } else { Reason::AdoptionNotAllowed };
         let alternative = if needs_dlq_enable {
-            format!("or set {}: true in its spec.config", config::CONSENT)
+            format!("or set {}: true in its spec.config", config::DLQ_ENABLED)
         } else {
             "or remove those settings from spec.topic".to_owned()
         };

@@ -13,7 +13,7 @@ use crate::controllers::share_group_dlq::apply::error::ApplyError;
 use crate::controllers::share_group_dlq::observe::snapshot::{Ownership, RecentActivity};
 use crate::controllers::share_group_dlq::strimzi::client::KafkaTopicError;
 use crate::kafka::TopicId;
-use crate::kafka::admin::{AdminError, Partition, Refusal, Topic};
+use crate::kafka::admin::{AdminError, BrokerError, Partition, Topic};
 use crate::kafka::config;
 use crate::kafka::share_groups::GroupKind;
 use std::sync::Arc;
@@ -73,8 +73,8 @@ fn enable_auto_create(kafka: &mut KafkaState) {
     Arc::make_mut(&mut kafka.cluster).brokers.values_mut().for_each(|broker| broker.auto_create = true);
 }
 
-fn refusal() -> Refusal {
-    Refusal { code: 29, message: String::new() }
+fn broker_error() -> BrokerError {
+    BrokerError { code: 29, message: String::new() }
 }
 
 /// Records in the status that Redrive created the topic.
@@ -106,7 +106,7 @@ fn with_degraded_partition(kafka: &mut KafkaState, degrade: fn(&mut Partition), 
     let mut degraded = topic();
     degrade(&mut degraded.partitions[1]);
     kafka.topic = TopicLookup::Found(degraded);
-    kafka.topic_configs = Some(Ok(configs(&[(config::CONSENT, "true"), (config::IN_SYNC, min_isr)])));
+    kafka.topic_configs = Some(Ok(configs(&[(config::DLQ_ENABLED, "true"), (config::MIN_IN_SYNC, min_isr)])));
 }
 
 /// Replaces Redrive's topic with a recreated one that lacks a config from the spec.
@@ -119,11 +119,11 @@ fn replaced(object: &mut ShareGroupDLQ, kafka: &mut KafkaState, set: &[(&str, &s
 }
 
 fn disable_dlq(kafka: &mut KafkaState) {
-    kafka.topic_configs = Some(Ok(configs(&[(config::CONSENT, "false")])));
+    kafka.topic_configs = Some(Ok(configs(&[(config::DLQ_ENABLED, "false")])));
 }
 
 fn drifted(kafka: &mut KafkaState) {
-    kafka.group_configs = Ok(configs(&[(config::TOPIC_NAME, ""), (config::COPY, "false")]));
+    kafka.group_configs = Ok(configs(&[(config::TOPIC_NAME, ""), (config::COPY_RECORD, "false")]));
 }
 
 #[test]
@@ -258,7 +258,7 @@ fn new_topic_matches_spec_and_is_dlq_enabled() {
     object.spec.topic.config.insert("retention.ms".into(), "1000".into());
     let plan = plan(&object, &without_topic());
     let [Action::CreateTopic(new)] = plan.actions.as_slice() else { panic!("{:?}", plan.actions) };
-    let configs = [(config::CONSENT, "true"), ("retention.ms", "1000")];
+    let configs = [(config::DLQ_ENABLED, "true"), ("retention.ms", "1000")];
     let configs = configs.map(|(name, value)| (name.to_owned(), value.to_owned()));
     assert_eq!((new.partitions, new.replication_factor, &new.configs), (Some(6), Some(3), &configs.into()));
     assert_eq!((plan.requeue, plan.topic), (Requeue::Soon, StatusUpdate::Clear));
@@ -379,7 +379,8 @@ fn removed_group_configs_are_reset() {
     let (mut object, observed) = scenario(|object, kafka| {
         object.spec.group_config = [("a.kept".to_owned(), "1".to_owned())].into();
         object.status.get_or_insert_default().group_configs = ["a.gone", "a.kept", "a.reset"].map(Into::into).into();
-        let set = [(config::TOPIC_NAME, "dlq.orders"), (config::COPY, "false"), ("a.kept", "1"), ("a.gone", "2")];
+        let set =
+            [(config::TOPIC_NAME, "dlq.orders"), (config::COPY_RECORD, "false"), ("a.kept", "1"), ("a.gone", "2")];
         let mut configs = configs(&[&set[..], &[("a.of-others", "3")]].concat());
         let default = crate::kafka::admin::ConfigSource::Default;
         let entry = crate::kafka::admin::ConfigEntry { value: Some("4".into()), is_default: true, source: default };
@@ -479,7 +480,8 @@ fn unreachable_kafka_sets_unknown_and_backs_off() {
 
 #[test]
 fn failed_action_updates_matching_condition() {
-    let refused = |code| AdminError::Refused { action: "x".into(), refusal: Refusal { code, message: "m".into() } };
+    let refused =
+        |code| AdminError::Rejected { action: "x".into(), broker_error: BrokerError { code, message: "m".into() } };
     let alter = Action::AlterGroup { group: "orders".into(), changes: vec![], drift: false };
     let create = Action::GrowPartitions { topic: "dlq.orders".into(), count: 3 };
     let checks = plan(&object(), &in_sync()).checks;
@@ -488,7 +490,7 @@ fn failed_action_updates_matching_condition() {
     assert_eq!(after(&create, &refused(40)).topic.reason, Reason::InvalidConfig);
     let collision = after(&create, &refused(17)).topic;
     assert!(collision.reason == Reason::InvalidTopicName && collision.message.contains("another spec.topic.name"));
-    let denied = AdminError::NotAuthorized { action: "x".into(), right: "Create".into(), refusal: refusal() };
+    let denied = AdminError::NotAuthorized { action: "x".into(), acl: "Create".into(), broker_error: broker_error() };
     assert_eq!(after(&alter, &denied).group.reason, Reason::NotAuthorized);
     let unreachable = AdminError::Unreachable { address: "a:1".into(), reason: "r".into() };
     assert_eq!(after(&create, &unreachable).ready().reason, Reason::KafkaUnreachable);
@@ -563,7 +565,7 @@ fn removed_topic_config_is_reset_if_topic_is_owned() {
     mark_created(&mut object);
     let recorded = object.status.as_mut().and_then(|status| status.topic.as_mut()).expect("a topic");
     recorded.configs = ["retention.ms", "segment.ms"].map(Into::into).into();
-    kafka.topic_configs = Some(Ok(configs(&[(config::CONSENT, "true"), ("retention.ms", "5000")])));
+    kafka.topic_configs = Some(Ok(configs(&[(config::DLQ_ENABLED, "true"), ("retention.ms", "5000")])));
     let first = plan(&object, &observed(kafka.clone()));
     let changes = vec![ConfigChange::delete("retention.ms")];
     assert_eq!(first.actions.first(), Some(&Action::AlterTopic { topic: "dlq.orders".into(), changes, drift: false }));

@@ -9,22 +9,22 @@ use crate::api::{CreatePolicy, Provisioner, ShareGroupDLQ, TopicOrigin, TopicSta
 use crate::controllers::share_group_dlq::observe::related_objects::Relation;
 use crate::controllers::share_group_dlq::observe::snapshot::{KafkaState, Observed, Ownership};
 use crate::controllers::share_group_dlq::strimzi::client::KafkaTopicLookup;
-use crate::kafka::admin::shell_word;
+use crate::kafka::admin::shell_quote;
 use crate::kafka::admin::{ConfigChange, ConfigNames, NewTopic, Topic, TopicLookup};
 use crate::kafka::config;
 use crate::kafka::{parse_topic_id, topic_id_text};
-use crate::queue::loss::{Cause, create_command, format_brokers};
+use crate::queue::loss::{LossCause, create_command, format_brokers};
 use std::collections::BTreeSet;
 
 /// The only configs that a broker sets when it auto-creates a dead-letter topic.
-const SET_BY_BROKERS: [&str; 2] = [config::CONSENT, "message.timestamp.type"];
+const SET_BY_BROKERS: [&str; 2] = [config::DLQ_ENABLED, "message.timestamp.type"];
 
 /// Brokers drop dead letters for a topic that lacks their prefix. If they have none, the operator's prefix applies.
 pub fn check_prefix(object: &ShareGroupDLQ, observed: &Observed, kafka: &KafkaState) -> Option<Check> {
     let name = &kafka.topic_name;
     let prefix = topic_name::prefix(&kafka.cluster.brokers, &observed.required_prefix);
     let replace = "replace this ShareGroupDLQ with one that has another spec.topic.name";
-    let message = match losses::with_cause(Cause::PrefixMismatch, object, kafka) {
+    let message = match losses::with_cause(LossCause::PrefixMismatch, object, kafka) {
         Some(loss) => format!("{loss}: {replace}. If the brokers' prefix was changed by mistake, restore it instead"),
         None if name.starts_with(prefix) => return None,
         None => format!(
@@ -38,7 +38,7 @@ pub fn check_prefix(object: &ShareGroupDLQ, observed: &Observed, kafka: &KafkaSt
 /// A group that reads its own dead-letter topic would produce dead letters forever.
 pub fn check_not_a_source(object: &ShareGroupDLQ, kafka: &KafkaState) -> Option<Check> {
     let name = &kafka.topic_name;
-    let group = shell_word(&object.spec.group_id);
+    let group = shell_quote(&object.spec.group_id);
     // While ACLs hide the group's source topics, the previous result stands.
     let condition = conditions::find(object.conditions(), conditions::TOPIC_READY);
     let was_source = condition.is_some_and(|condition| condition.reason == Reason::SameAsSource.to_string());
@@ -113,7 +113,7 @@ fn new_topic(object: &ShareGroupDLQ, kafka: &KafkaState) -> NewTopic {
 
 /// Returns the configs that the topic must have: those in the spec, plus the one that enables it for dead letters.
 pub fn desired_configs(object: &ShareGroupDLQ) -> impl Iterator<Item = (&str, &str)> {
-    config_values::valid_entries(&object.spec.topic.config).chain([(config::CONSENT, "true")])
+    config_values::valid_entries(&object.spec.topic.config).chain([(config::DLQ_ENABLED, "true")])
 }
 
 /// Returns the names of the topic configs to read: those in the spec and those that can cause dead letters to be lost.
@@ -122,7 +122,7 @@ pub fn topic_keys(object: &ShareGroupDLQ, topic: &Topic) -> ConfigNames {
         // All overrides are needed to copy them to a KafkaTopic, or to recognize an auto-created topic.
         return ConfigNames::All;
     }
-    let loss_configs = [config::CLEANUP, config::MAX_MESSAGE, config::RETENTION, config::IN_SYNC];
+    let loss_configs = [config::CLEANUP, config::MAX_MESSAGE, config::RETENTION, config::MIN_IN_SYNC];
     ConfigNames::only(desired_configs(object).map(|(name, _)| name).chain(loss_configs).chain(removed_configs(object)))
 }
 
@@ -158,7 +158,7 @@ fn configs_to_track(
         return recorded(object, topic).map_or(vec![], |recorded| recorded.configs.clone());
     }
     let mut all: BTreeSet<_> =
-        desired_configs(object).map(|(name, _)| name).filter(|name| *name != config::CONSENT).collect();
+        desired_configs(object).map(|(name, _)| name).filter(|name| *name != config::DLQ_ENABLED).collect();
     if !changed {
         all.extend(stale_configs(object, kafka));
     }
@@ -231,7 +231,7 @@ fn is_owned_or_adopted(object: &ShareGroupDLQ, observed: &Observed, kafka: &Kafk
 }
 
 pub fn enables_dlq(change: &ConfigChange) -> bool {
-    change.name == config::CONSENT
+    change.name == config::DLQ_ENABLED
 }
 
 /// Returns the other object that controls the shared topic's configuration.
@@ -266,7 +266,7 @@ pub fn not_adopted(observed: &Observed, name: &str, diff: &[ConfigChange], growt
         let message = format!(
             "topic {name} does not accept dead letters: {dlq_enable} is not true. Set spec.topic.adopt to true, or run \
              kafka-configs.sh --bootstrap-server ... --alter --topic {name} --add-config {dlq_enable}=true",
-            dlq_enable = config::CONSENT
+            dlq_enable = config::DLQ_ENABLED
         );
         return Some(Check::stalled(Reason::NotEnabledForGroups, message));
     }
@@ -334,7 +334,7 @@ fn is_auto_created(kafka: &KafkaState) -> bool {
     let has_other_overrides =
         configs.0.keys().any(|name| configs.is_set(name) && !SET_BY_BROKERS.contains(&name.as_str()));
     kafka.cluster.brokers.values().any(|broker| broker.auto_create)
-        && configs.is_true(config::CONSENT)
+        && configs.is_true(config::DLQ_ENABLED)
         && !has_other_overrides
 }
 

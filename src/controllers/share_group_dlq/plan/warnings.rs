@@ -1,13 +1,13 @@
 //! Collects warnings: problems that leave the object Ready but may lose dead letters or surprise a user.
 
 use super::{Reason, Warning, cycle, limits, losses, replicas, unlisted_group};
-use crate::api::{ACCEPT_LEDGER, AS_CLI, ShareGroupDLQ};
+use crate::api::{ACCEPT_LEDGER, FIELD_MANAGER_FLAG, ShareGroupDLQ};
 use crate::controllers::share_group_dlq::observe::related_objects::Relation;
 use crate::controllers::share_group_dlq::observe::snapshot::{KafkaState, Observed};
 use crate::kafka::config;
 use crate::kafka::topic_id_text;
 use crate::queue::internal_topics::RequiredTopic;
-use crate::queue::loss::{Cause, grant_command};
+use crate::queue::loss::{LossCause, grant_command};
 use kube::ResourceExt;
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -91,7 +91,7 @@ fn ledger_lost(object: &ShareGroupDLQ, kafka: &KafkaState) -> Option<Warning> {
     let accepted = current.map_or_else(|| super::none_after(previous), topic_id_text);
     let previous = topic_id_text(previous);
     let remedy = format!(
-        "To accept the loss: kubectl -n {} annotate sharegroupdlq {} --overwrite {AS_CLI} {ACCEPT_LEDGER}={accepted}",
+        "To accept the loss: kubectl -n {} annotate sharegroupdlq {} --overwrite {FIELD_MANAGER_FLAG} {ACCEPT_LEDGER}={accepted}",
         object.namespace().unwrap_or_default(),
         object.name_any()
     );
@@ -105,7 +105,7 @@ fn ledger_lost(object: &ShareGroupDLQ, kafka: &KafkaState) -> Option<Warning> {
 }
 
 fn brokers_denied(object: &ShareGroupDLQ, kafka: &KafkaState) -> Option<Warning> {
-    let loss = losses::with_cause(Cause::WriteDenied, object, kafka)?;
+    let loss = losses::with_cause(LossCause::WriteDenied, object, kafka)?;
     Some(Warning { reason: Reason::BrokersNotAuthorized, message: loss.to_string() })
 }
 

@@ -22,7 +22,7 @@ pub fn publish_ready(
     if is_healthy {
         context.events.normal(&object, reason, "Reconcile", message);
     } else if is_retry {
-        context.events.trouble(&object, reason, "Reconcile", message);
+        context.events.recurring_warning(&object, reason, "Reconcile", message);
     } else {
         context.events.warning(&object, reason, "Reconcile", message);
     }

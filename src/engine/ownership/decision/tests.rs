@@ -11,7 +11,7 @@ fn start(uid: &str, name: &str) -> Start {
 }
 
 fn dismissed(uid: &str, number: u32, range: Range<i64>) -> Entry {
-    Entry::Dismissed(Dismissed { uid: uid.into(), number, letters: vec![], gone: offsets(range), at: 0 })
+    Entry::Dismissed(Dismissed { uid: uid.into(), number, dismissals: vec![], gone: offsets(range), at: 0 })
 }
 
 /// Decides for a replay that selected offsets 0 to 9 and has 5 to 9 left, and summarizes the decision.
@@ -105,7 +105,7 @@ fn recreated_replay_is_not_done_if_messages_remain() {
     let outcome = |skipped: PartitionSets, dismissed: PartitionSets| {
         let start = Start { selected: offsets(0..10), skipped, ..Start::default() };
         let mut replay = ReplayHistory::default();
-        replay.dismissed = vec![Dismissed { uid: "a".into(), number: 0, letters: vec![], gone: dismissed, at: 0 }];
+        replay.dismissed = vec![Dismissed { uid: "a".into(), number: 0, dismissals: vec![], gone: dismissed, at: 0 }];
         replay.start = Some(start.clone());
         recreated_replay_outcome(&replay, &start)
     };

@@ -25,7 +25,7 @@ fn watched(base: &Sample, offsets: std::ops::RangeInclusive<i64>) -> WatchedMess
     watched
 }
 
-fn judge(base: &Sample, before: &Sample, now: &Sample) -> Standing {
+fn judge(base: &Sample, before: &Sample, now: &Sample) -> Settlement {
     watched(base, 100..=109).judge(before, now)
 }
 

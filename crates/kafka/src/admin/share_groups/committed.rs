@@ -7,7 +7,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use super::describe_acl;
 use crate::TopicPartition;
-use crate::admin::{Admin, AdminError, Refusal};
+use crate::admin::{Admin, AdminError, BrokerError};
 use crate::connection::{Deadline, group_id};
 
 /// The member epoch of a request that does not come from a group member.
@@ -38,11 +38,12 @@ impl Admin {
     ) -> Result<BTreeMap<String, Result<Committed, AdminError>>, AdminError> {
         let split = |response: OffsetFetchResponse| response.groups.into_iter().map(read_group).collect();
         let responses = self.request_groups(groups, deadline, request, split).await?;
-        let existing = responses.into_iter().filter(|(_, response)| !response.as_ref().is_err_and(Refusal::is_unknown));
+        let existing =
+            responses.into_iter().filter(|(_, response)| !response.as_ref().is_err_and(BrokerError::is_unknown));
         let results = existing.map(|(group, response)| {
             let action = || format!("read the offsets of group {group}");
             let committed =
-                response.map_err(|broker_error| AdminError::refused(action(), describe_acl(&group), broker_error));
+                response.map_err(|broker_error| AdminError::rejected(action(), describe_acl(&group), broker_error));
             (group, committed)
         });
         Ok(results.collect())
@@ -57,9 +58,9 @@ fn request(groups: &[String]) -> OffsetFetchRequest {
     OffsetFetchRequest::default().with_groups(groups.iter().map(group).collect())
 }
 
-fn read_group(group: OffsetFetchResponseGroup) -> (String, Result<Committed, Refusal>) {
+fn read_group(group: OffsetFetchResponseGroup) -> (String, Result<Committed, BrokerError>) {
     let id = group.group_id.to_string();
-    if let Some(broker_error) = Refusal::from_code(group.error_code, None) {
+    if let Some(broker_error) = BrokerError::from_code(group.error_code, None) {
         return (id, Err(broker_error));
     }
     let mut committed = Committed::new();

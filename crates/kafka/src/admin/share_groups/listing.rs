@@ -6,7 +6,7 @@ use kafka_protocol::messages::{ListGroupsRequest, ListGroupsResponse};
 use std::collections::BTreeMap;
 
 use crate::admin::cluster::unless_broker_left;
-use crate::admin::{Admin, AdminError, Refusal};
+use crate::admin::{Admin, AdminError, BrokerError};
 use crate::connection::{Deadline, Route, is_final_code};
 
 /// A group's type (KIP-848, KIP-932, KIP-1071).
@@ -60,9 +60,9 @@ impl Admin {
         let request = ListGroupsRequest::default();
         let response = self.connection.request_until(Route::Broker(broker), &request, deadline, is_final).await;
         let Some(response) = unless_broker_left(response)? else { return Ok(Vec::new()) };
-        match Refusal::from_code(response.error_code, None) {
+        match BrokerError::from_code(response.error_code, None) {
             None => Ok(response.groups.iter().map(read_listed).collect()),
-            Some(broker_error) => Err(AdminError::refused(
+            Some(broker_error) => Err(AdminError::rejected(
                 format!("list the groups of broker {broker}"),
                 "Describe on the cluster",
                 broker_error,

@@ -10,7 +10,7 @@ use kafka_protocol::messages::{
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::{GroupKind, by_group, unless_unknown};
-use crate::admin::{Admin, AdminError, Refusal};
+use crate::admin::{Admin, AdminError, BrokerError};
 use crate::connection::{CheckedBuf, Deadline, FieldError, FieldReader, group_id};
 
 /// The protocol type of classic consumer groups. Other types, such as Kafka Connect's, do not assign partitions.
@@ -87,7 +87,7 @@ impl Admin {
     }
 }
 
-fn existing_groups<G>(described: BTreeMap<String, Result<G, Refusal>>, read: impl Fn(G) -> Members) -> ByGroup {
+fn existing_groups<G>(described: BTreeMap<String, Result<G, BrokerError>>, read: impl Fn(G) -> Members) -> ByGroup {
     let members = |(id, group): (String, _)| {
         let group = unless_unknown(&id, group).transpose()?;
         Some((id, group.map(&read)))

@@ -12,7 +12,7 @@ use std::time::Duration;
 
 use super::describe_acl;
 use crate::TopicPartition;
-use crate::admin::{Admin, AdminError, Refusal};
+use crate::admin::{Admin, AdminError, BrokerError};
 use crate::connection::{Call, CheckedBuf, Deadline, FieldError, FieldReader, group_id, topic_name};
 
 /// The version that adds lag (KIP-1226).
@@ -49,7 +49,7 @@ impl Admin {
         let action = || format!("read the offsets of share group {group}");
         match offsets.remove(group) {
             Some(offsets) => {
-                offsets.map_err(|broker_error| AdminError::refused(action(), describe_acl(group), broker_error))
+                offsets.map_err(|broker_error| AdminError::rejected(action(), describe_acl(group), broker_error))
             }
             None => Err(AdminError::IncompleteResponse { action: action(), what: "the group".into() }),
         }
@@ -61,7 +61,7 @@ impl Admin {
         &self,
         groups: &BTreeSet<String>,
         timeout: Duration,
-    ) -> Result<BTreeMap<String, Result<BTreeSet<String>, Refusal>>, AdminError> {
+    ) -> Result<BTreeMap<String, Result<BTreeSet<String>, BrokerError>>, AdminError> {
         let mut topics = BTreeMap::new();
         for group in groups {
             let requested = RequestedPartitions::from([(group.clone(), None)]);
@@ -82,14 +82,14 @@ struct DescribeOffsets(DescribeShareGroupOffsetsRequest);
 struct GroupOffsets {
     group: String,
     partitions: Vec<PartitionOffset>,
-    broker_error: Option<Refusal>,
+    broker_error: Option<BrokerError>,
 }
 
 #[derive(Debug, PartialEq, Eq)]
 struct PartitionOffset {
     partition: TopicPartition,
     offset: ShareOffset,
-    broker_error: Option<Refusal>,
+    broker_error: Option<BrokerError>,
 }
 
 impl DescribeOffsets {
@@ -169,15 +169,15 @@ fn read_partition(fields: &mut FieldReader, topic: &str, version: i16) -> Result
     })
 }
 
-fn read_error(fields: &mut FieldReader) -> Result<Option<Refusal>, FieldError> {
+fn read_error(fields: &mut FieldReader) -> Result<Option<BrokerError>, FieldError> {
     let code = fields.i16()?;
     let message = fields.compact_nullable_string()?;
-    Ok(Refusal::from_code(code, message.as_deref()))
+    Ok(BrokerError::from_code(code, message.as_deref()))
 }
 
 impl GroupOffsets {
     /// An error for one partition fails the whole group, unless the partition does not exist.
-    fn read(self) -> (String, Result<ShareOffsets, Refusal>) {
+    fn read(self) -> (String, Result<ShareOffsets, BrokerError>) {
         let offsets = match self.broker_error {
             Some(broker_error) if broker_error.is_unknown() => Ok(ShareOffsets::new()),
             Some(broker_error) => Err(broker_error),
@@ -186,8 +186,8 @@ impl GroupOffsets {
         (self.group, offsets)
     }
 
-    fn topics(self) -> (String, Result<BTreeSet<String>, Refusal>) {
-        let exists = |entry: &PartitionOffset| !entry.broker_error.as_ref().is_some_and(Refusal::is_unknown);
+    fn topics(self) -> (String, Result<BTreeSet<String>, BrokerError>) {
+        let exists = |entry: &PartitionOffset| !entry.broker_error.as_ref().is_some_and(BrokerError::is_unknown);
         let topics = match self.broker_error {
             Some(broker_error) if broker_error.is_unknown() => Ok(BTreeSet::new()),
             Some(broker_error) => Err(broker_error),
@@ -198,7 +198,7 @@ impl GroupOffsets {
 }
 
 impl PartitionOffset {
-    fn read(self) -> Option<Result<(TopicPartition, ShareOffset), Refusal>> {
+    fn read(self) -> Option<Result<(TopicPartition, ShareOffset), BrokerError>> {
         match self.broker_error {
             None => Some(Ok((self.partition, self.offset))),
             Some(broker_error) if broker_error.is_unknown() => None,
@@ -242,7 +242,7 @@ mod tests {
         read
     }
 
-    fn only(groups: Vec<GroupOffsets>) -> Result<ShareOffsets, Refusal> {
+    fn only(groups: Vec<GroupOffsets>) -> Result<ShareOffsets, BrokerError> {
         groups.into_iter().next().unwrap().read().1
     }
 

@@ -58,7 +58,7 @@ impl Admin {
 
     /// Returns the topics in which a share group has offsets, even unreadable ones. A group that does not exist has
     /// none.
-    pub async fn share_group_places(&self, group: &str) -> Result<BTreeSet<String>, AdminError> {
+    pub async fn share_group_offset_topics(&self, group: &str) -> Result<BTreeSet<String>, AdminError> {
         let mut offset_topics = self.share_offset_topics(&BTreeSet::from([group.into()])).await?;
         offset_topics.remove(group).unwrap_or_else(|| Ok(BTreeSet::new()))
     }
@@ -71,7 +71,7 @@ impl Admin {
         let to_topics = |(group, topics): (String, Result<_, _>)| {
             let action = || format!("read the offsets of share group {group}");
             let topics =
-                topics.map_err(|broker_error| AdminError::refused(action(), describe_acl(&group), broker_error));
+                topics.map_err(|broker_error| AdminError::rejected(action(), describe_acl(&group), broker_error));
             (group, topics)
         };
         Ok(results.into_iter().map(to_topics).collect())
@@ -128,7 +128,7 @@ fn select(
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::admin::Refusal;
+    use crate::admin::BrokerError;
 
     fn set(names: &[&str]) -> BTreeSet<String> {
         names.iter().map(|name| name.to_string()).collect()
@@ -140,7 +140,8 @@ mod tests {
 
     #[test]
     fn omits_denied_groups_and_reports_other_errors() {
-        let refused = |code| Err(AdminError::refused("describe group b", describe_acl("b"), Refusal::new(code, None)));
+        let refused =
+            |code| Err(AdminError::rejected("describe group b", describe_acl("b"), BrokerError::new(code, None)));
         let seen = |code| visible([("a".to_owned(), Ok(1)), ("b".to_owned(), refused(code))].into_iter());
         for not_authorized in [29, 30] {
             assert_eq!(seen(not_authorized).unwrap(), BTreeMap::from([("a".into(), 1)]));

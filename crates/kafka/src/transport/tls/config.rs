@@ -1,6 +1,6 @@
 //! TLS settings.
 
-use crate::secret::Hidden;
+use crate::secret::Redacted;
 
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
 pub struct Tls {
@@ -16,5 +16,5 @@ pub struct Tls {
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct Identity {
     pub certificates: String,
-    pub key: Hidden,
+    pub key: Redacted,
 }

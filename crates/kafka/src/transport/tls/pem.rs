@@ -21,9 +21,9 @@ const HINTS: [(&str, &str); 6] = [
 pub fn certificates(text: &str) -> Result<Vec<CertificateDer<'static>>, TlsError> {
     let text = normalize(text);
     let parsed: Result<Vec<_>, _> = CertificateDer::pem_slice_iter(text.as_bytes()).collect();
-    let parsed = parsed.map_err(|_| TlsError::ReadCertificate)?;
+    let parsed = parsed.map_err(|_| TlsError::InvalidCertificate)?;
     if parsed.is_empty() {
-        return Err(TlsError::FindCertificate(hint(&text).unwrap_or("it has no line -----BEGIN CERTIFICATE-----")));
+        return Err(TlsError::NoCertificate(hint(&text).unwrap_or("it has no line -----BEGIN CERTIFICATE-----")));
     }
     Ok(parsed)
 }

@@ -21,7 +21,7 @@ impl Verifier {
         let trusted = tls.ca.as_deref().map(pem::certificates).transpose()?.unwrap_or_default();
         let mut roots = RootCertStore::empty();
         for certificate in &trusted {
-            roots.add(certificate.clone()).map_err(|_| TlsError::ReadCertificate)?;
+            roots.add(certificate.clone()).map_err(|_| TlsError::InvalidCertificate)?;
         }
         if tls.ca.is_none() || tls.with_system_roots {
             roots.add_parsable_certificates(rustls_native_certs::load_native_certs().certs);

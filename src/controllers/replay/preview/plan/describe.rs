@@ -2,16 +2,16 @@
 //! text is how a user confirms what was understood.
 
 use crate::api::{Action, DLQReplaySpec, PreviewTarget, Selection, clip};
-use crate::scan::result::Survey;
+use crate::scan::result::ScanResult;
 use std::fmt::Display;
 
 /// The limit for each half of the description.
 const MAX_CHARS: usize = 500;
 
 /// Returns text such as "every dead letter of the group, back to orders". The dashboard splits it at ", back to ".
-pub fn selection(spec: &DLQReplaySpec, survey: &Survey, targets: &[PreviewTarget]) -> String {
+pub fn selection(spec: &DLQReplaySpec, survey: &ScanResult, targets: &[PreviewTarget]) -> String {
     let mut filters = describe_filters(&spec.selection.clone().unwrap_or_default());
-    if survey.left_out_before() > 0 {
+    if survey.already_handled() > 0 {
         filters = filters.replacen("every ", "every remaining ", 1);
     }
     let target =
@@ -62,9 +62,9 @@ fn any_of(phrase: &str, values: &[impl Display]) -> Option<String> {
 }
 
 /// For a target other than the source topic, also lists the groups that read it, because the messages are new to them.
-fn describe_target(survey: &Survey, targets: &[PreviewTarget]) -> String {
+fn describe_target(survey: &ScanResult, targets: &[PreviewTarget]) -> String {
     match targets {
-        [target] if survey.letters.keys().any(|source| source.topic != target.topic) => {
+        [target] if survey.selected_by_source.keys().any(|source| source.topic != target.topic) => {
             let readers = target.groups.iter().filter(|group| group.will_receive).map(|group| group.group_id.as_str());
             let readers = readers.collect::<Vec<_>>().join(", ");
             if readers.is_empty() {
@@ -85,8 +85,8 @@ mod tests {
 
     #[test]
     fn readers_are_listed_only_for_another_topic() {
-        let mut survey = Survey::default();
-        survey.letters.insert(TopicPartition::new("orders", 0), [].into());
+        let mut survey = ScanResult::default();
+        survey.selected_by_source.insert(TopicPartition::new("orders", 0), [].into());
         let to = |topic: &str| {
             let group = json!({"groupId": "billing", "type": "Share", "members": 1, "willReceive": true});
             let target = json!({

@@ -4,7 +4,7 @@ use crate::api::{self, Preview};
 use crate::kafka::partitioner::KeyHash;
 use jiff::Timestamp;
 
-pub struct Asked<'a> {
+pub struct PreviewRequest<'a> {
     pub spec: &'a api::DLQReplaySpec,
     /// The share group that the dead letters belong to.
     pub group: &'a str,
@@ -12,12 +12,12 @@ pub struct Asked<'a> {
     /// The preview that is being re-evaluated, if any.
     pub earlier: Option<&'a Preview>,
     /// True if the new preview replaces the earlier one, false if it verifies the earlier one before a replay.
-    pub renews: bool,
+    pub replaces_earlier: bool,
     /// The replay that is running on the same dead-letter topic, if any.
-    pub under_way: Option<&'a str>,
+    pub running_replay: Option<&'a str>,
 }
 
-impl Asked<'_> {
+impl PreviewRequest<'_> {
     /// Whether the token includes the ledger's ID. It does not if the earlier preview was taken before the ledger existed.
     pub(super) fn token_includes_ledger(&self) -> bool {
         self.earlier.is_none_or(|preview| preview.ledger_as_of.is_some())
@@ -26,7 +26,7 @@ impl Asked<'_> {
     /// Whether the preview being verified reported the topic as missing. That preview told the user to create the topic, so
     /// doing so must not invalidate its token. A replacement preview does include the new topic.
     pub(super) fn was_missing(&self, topic: &str) -> bool {
-        if self.renews {
+        if self.replaces_earlier {
             return false;
         }
         self.earlier.is_some_and(|preview| preview.targets.iter().any(|target| target.topic == topic && !target.exists))
@@ -34,7 +34,7 @@ impl Asked<'_> {
 }
 
 /// Returns `spec.target.topic`. `None` means that each message goes back to its source topic.
-pub fn target(spec: &api::DLQReplaySpec) -> Option<&String> {
+pub fn target_topic(spec: &api::DLQReplaySpec) -> Option<&String> {
     spec.target.as_ref().and_then(|target| target.topic.as_ref())
 }
 

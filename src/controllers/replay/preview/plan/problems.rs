@@ -9,7 +9,7 @@ mod safety;
 mod warnings;
 
 pub use rule::RuleInput;
-pub use safety::unwritable;
+pub use safety::ledger_unwritable_message;
 
 use crate::api::{Action, OnUnsendable, Problem};
 use crate::kafka::offset_set::by_partition::count;
@@ -65,7 +65,7 @@ const REPLAY_RULES: [fn(&RuleInput<'_>) -> Vec<Problem>; 23] = [
 ];
 
 pub fn find(input: &RuleInput<'_>) -> Evaluation {
-    let messages = input.observed.survey.messages;
+    let messages = input.observed.scan.messages;
     let spec = input.request.spec;
     let mut message_problems: Vec<MessageProblem> = MESSAGE_RULES.iter().flat_map(|rule| rule(input)).collect();
     let mut replay_problems = Vec::new();
@@ -74,7 +74,7 @@ pub fn find(input: &RuleInput<'_>) -> Evaluation {
     }
     let mut always_skipped = PartitionSets::new();
     if spec.action != Action::Dismiss {
-        by_partition::add(&mut always_skipped, &input.observed.survey.superseded);
+        by_partition::add(&mut always_skipped, &input.observed.scan.compacted_away);
         by_partition::add(&mut always_skipped, &warnings::older_dead_letters(input));
     }
     let mut unsendable = always_skipped.clone();

@@ -3,8 +3,8 @@
 use crate::api::{Problem, clip};
 use crate::kafka::offset_set::PartitionSets;
 use crate::kafka::offset_set::by_partition::count;
-use crate::runtime::plural::{agreeing, counted};
-use crate::scan::result::Survey;
+use crate::runtime::plural::{counted, pluralize};
+use crate::scan::result::ScanResult;
 
 /// The schema's limit for `status.preview.summary`.
 const MAX_SUMMARY_CHARS: usize = 4096;
@@ -12,7 +12,7 @@ const MAX_SUMMARY_CHARS: usize = 4096;
 /// Builds the summary. `sendable` is the number of messages that `onUnsendable: Skip` would send, and `running_replay` is the
 /// replay that is currently sending from the same topic.
 pub fn summary(
-    survey: &Survey,
+    survey: &ScanResult,
     problems: &[Problem],
     selection: &str,
     skipped: &PartitionSets,
@@ -31,11 +31,11 @@ pub fn summary(
         (0, _) => "no other dead letter matches".into(),
         (_, 0) => format!("{total}: {selection}"),
         (messages, skipped) => {
-            let are = agreeing(skipped, "<is|are>");
+            let are = pluralize(skipped, "<is|are>");
             format!("{} of {total}: {selection}; the other {skipped} {are} skipped", messages - skipped)
         }
     });
-    if survey.messages + survey.left_out_before() == 0 {
+    if survey.messages + survey.already_handled() == 0 {
         parts.extend(survey.misses.explain());
     }
     if let Some(count) = sendable {
@@ -46,7 +46,7 @@ pub fn summary(
 }
 
 /// Describes the records that were scanned but not selected, for reasons other than the user's filters.
-fn exclusions(survey: &Survey, running_replay: Option<&str>) -> Vec<String> {
+fn exclusions(survey: &ScanResult, running_replay: Option<&str>) -> Vec<String> {
     let in_doubt = match running_replay {
         Some(replay) => format!("dead letter<|s> that the running replay {replay} is about to send"),
         None => "dead letter<|s> that an operator process was sending when it stopped, with an unknown outcome: the next DLQReplay with action Replay or Dismiss resolves <it|them> first".into(),
@@ -59,15 +59,15 @@ fn exclusions(survey: &Survey, running_replay: Option<&str>) -> Vec<String> {
         ),
         (survey.dismissed_before, "dead letter<|s> that <was|were> dismissed"),
         (survey.in_doubt, in_doubt.as_str()),
-        (survey.unmatched, "dead letter<|s> whose original <record is|records are> gone and cannot be searched"),
+        (survey.unsearchable, "dead letter<|s> whose original <record is|records are> gone and cannot be searched"),
         (survey.phantoms, "dead letter<|s> for <an offset that holds|offsets that hold> no record"),
-        (survey.of_other_groups, "dead letter<|s> of <another group|other groups>"),
+        (survey.from_other_groups, "dead letter<|s> of <another group|other groups>"),
         (survey.unreadable, "record<|s> that <is not a dead letter|are not dead letters>"),
     ];
     exclusions
         .into_iter()
         .filter(|(count, _)| *count > 0)
-        .map(|(count, description)| format!("skipped {count} {}", agreeing(count, description)))
+        .map(|(count, description)| format!("skipped {count} {}", pluralize(count, description)))
         .collect()
 }
 
@@ -77,7 +77,7 @@ mod tests {
 
     #[test]
     fn in_doubt_messages_are_attributed_to_running_replay() {
-        let mut survey = Survey::default();
+        let mut survey = ScanResult::default();
         survey.in_doubt = 7;
         let text = |running_replay| summary(&survey, &[], "", &PartitionSets::new(), None, running_replay);
         assert!(

@@ -1,24 +1,24 @@
 //! Determines the target topics and the groups that would receive the messages.
 
-use super::input::{Asked, target};
+use super::input::{PreviewRequest, target_topic};
 use crate::api::{GroupType, PreviewTarget, TargetGroup};
-use crate::controllers::replay::preview::observe::{GroupFacts, Observed};
+use crate::controllers::replay::preview::observe::{GroupInfo, Observed};
 use crate::kafka::TopicPartition;
 use crate::kafka::offset_set::by_partition::count;
 use crate::kafka::share_groups::{GroupKind, Reader};
 use crate::runtime::signed;
-use crate::scan::topics::TopicFacts;
+use crate::scan::topics::TopicInfo;
 use std::collections::BTreeMap;
 
 /// Chooses the group whose progress shows that a message has settled. `spec.target.groupId` takes precedence. Otherwise a
 /// source topic uses the ShareGroupDLQ's group, even if it is named as the target. Another topic uses its only active share
 /// group or, if it has none, its only active consumer group.
-pub fn settling_group(request: &Asked<'_>, observed: &Observed) -> Option<String> {
+pub fn settling_group(request: &PreviewRequest<'_>, observed: &Observed) -> Option<String> {
     let explicit = request.spec.target.as_ref().and_then(|target| target.settling_group());
-    match (explicit, target(request.spec)) {
+    match (explicit, target_topic(request.spec)) {
         (Some(explicit), _) => Some(explicit.into()),
         (None, None) => Some(request.group.into()),
-        (None, Some(topic)) if observed.survey.letters.keys().any(|source| source.topic == *topic) => {
+        (None, Some(topic)) if observed.scan.selected_by_source.keys().any(|source| source.topic == *topic) => {
             Some(request.group.into())
         }
         (None, Some(topic)) => {
@@ -44,10 +44,10 @@ fn sole_group(readers: &[&Reader]) -> Option<String> {
     }
 }
 
-pub fn targets(request: &Asked<'_>, observed: &Observed, settling_group: Option<&str>) -> Vec<PreviewTarget> {
+pub fn targets(request: &PreviewRequest<'_>, observed: &Observed, settling_group: Option<&str>) -> Vec<PreviewTarget> {
     let mut messages: BTreeMap<&str, u64> = BTreeMap::new();
-    for (source, dead_letters) in &observed.survey.letters {
-        *messages.entry(target(request.spec).unwrap_or(&source.topic)).or_default() += count(dead_letters);
+    for (source, dead_letters) in &observed.scan.selected_by_source {
+        *messages.entry(target_topic(request.spec).unwrap_or(&source.topic)).or_default() += count(dead_letters);
     }
     messages.into_iter().map(|(topic, count)| preview_target(observed, settling_group, topic, count)).collect()
 }
@@ -57,7 +57,7 @@ pub fn has_share_group(targets: &[PreviewTarget]) -> bool {
 }
 
 fn preview_target(observed: &Observed, settling_group: Option<&str>, topic: &str, messages: u64) -> PreviewTarget {
-    let metadata = observed.topics.get(topic).and_then(TopicFacts::found);
+    let metadata = observed.topics.get(topic).and_then(TopicInfo::found);
     let readers = observed.readers.iter().filter(|reader| reader.topics.contains(topic));
     PreviewTarget {
         topic: topic.into(),
@@ -90,9 +90,9 @@ fn live_consumers(observed: &Observed, group: &str, topic: &str) -> i32 {
 
 /// An empty group with offsets on the topic receives the messages when its consumers return. Without offsets, it starts at the
 /// latest offset and misses them, unless its reset policy reaches back.
-fn will_receive(reader: &Reader, facts: Option<&GroupFacts>, topic: &str) -> bool {
+fn will_receive(reader: &Reader, facts: Option<&GroupInfo>, topic: &str) -> bool {
     // The position of other kinds of group is unknown, so assume that they receive the messages.
-    let Some(facts) = facts.filter(|facts| facts.commits() || facts.kind == Some(GroupKind::Share)) else {
+    let Some(facts) = facts.filter(|facts| facts.commits_offsets() || facts.kind == Some(GroupKind::Share)) else {
         return true;
     };
     let has_offset = facts.offsets.iter().any(|(partition, offset)| partition.topic == topic && offset.is_some());
@@ -124,7 +124,7 @@ mod tests {
         let facts = |kind, offset| {
             let offsets =
                 BTreeMap::from([(TopicPartition::new("orders", 0), offset), (TopicPartition::new("x", 0), Some(1))]);
-            GroupFacts { kind: Some(kind), offsets, ..GroupFacts::default() }
+            GroupInfo { kind: Some(kind), offsets, ..GroupInfo::default() }
         };
         let rows = [
             (1, GroupKind::Share, None, true),

@@ -1,25 +1,26 @@
 use super::*;
 use crate::api::ProblemType;
-use crate::controllers::replay::preview::observe::{GroupFacts, samples};
+use crate::controllers::replay::preview::observe::{GroupInfo, samples};
 use crate::kafka::admin::TopicLookup;
 use crate::kafka::config;
 use crate::kafka::share_groups::{GroupKind, Reader};
-use crate::scan::topics::TopicFacts;
+use crate::scan::topics::TopicInfo;
 use jiff::Timestamp;
 use serde_json::Value;
 
 /// Plans a preview for a minimal spec with the given fields added.
-fn planned(overrides: &Value, observed: &Observed) -> Planned {
+fn planned(overrides: &Value, observed: &Observed) -> PreviewPlan {
     let mut spec = json!({"dlqRef": {"name": "orders"}});
     overrides.as_object().into_iter().flatten().for_each(|(name, value)| spec[name] = value.clone());
     let spec: api::DLQReplaySpec = serde_json::from_value(spec).expect("a spec");
     let group = "orders";
     let now = Timestamp::UNIX_EPOCH;
-    let request = Asked { spec: &spec, group, now, earlier: None, renews: false, under_way: None };
+    let request =
+        PreviewRequest { spec: &spec, group, now, earlier: None, replaces_earlier: false, running_replay: None };
     plan(&request, observed).expect("a plan")
 }
 
-fn problem(planned: &Planned, type_: ProblemType) -> Option<&Problem> {
+fn problem(planned: &PreviewPlan, type_: ProblemType) -> Option<&Problem> {
     planned.preview.problems.iter().find(|problem| problem.type_ == type_)
 }
 
@@ -32,8 +33,8 @@ fn unreadable_keys_block_even_without_matches() {
     let rows = [(0, "Fail", true), (0, "Skip", true), (3, "Fail", true), (3, "Skip", false)];
     for (others, unsendable, blocks) in rows {
         let mut observed = samples::observed(&[("orders", 0..others)]);
-        observed.topics.insert("closed".into(), samples::closed(samples::facts("closed", 0..100, &[])));
-        observed.survey.closed.insert("closed".into(), 4);
+        observed.topics.insert("closed".into(), samples::deny_read(samples::topic_info("closed", 0..100, &[])));
+        observed.scan.read_denied.insert("closed".into(), 4);
         let planned = planned(&json!({"onUnsendable": unsendable}), &observed);
         let reported = problem(&planned, ProblemType::NotAuthorized).expect("a missing ACL");
         assert_eq!((reported.blocking, reported.messages), (blocks, 4), "{others} others, {unsendable}");
@@ -46,8 +47,8 @@ fn unreadable_keys_block_even_without_matches() {
 fn unsendable_messages_are_skipped_by_replay_but_not_dismissal() {
     let mut observed = samples::observed(&[("orders", 0..5)]);
     // The same messages are unsendable for two reasons, and must be counted once.
-    observed.survey.too_large = sets(0..3);
-    observed.survey.keyless = sets(0..3);
+    observed.scan.too_large = sets(0..3);
+    observed.scan.keyless = sets(0..3);
     let rows = [
         ("Replay", "Skip", sets(0..3), false),
         ("Dismiss", "Skip", PartitionSets::new(), false),
@@ -59,10 +60,10 @@ fn unsendable_messages_are_skipped_by_replay_but_not_dismissal() {
         let offer = "set spec.onUnsendable: Skip to replay the 2 that can be sent";
         assert_eq!(planned.preview.summary.contains(offer), is_offered, "{}", planned.preview.summary);
     }
-    observed.survey.too_large = sets(0..5);
+    observed.scan.too_large = sets(0..5);
     assert!(!planned(&json!({}), &observed).preview.summary.contains("Skip"), "nothing would be left");
-    observed.survey.too_large = sets(0..3);
-    observed.unverifying_brokers = vec![1];
+    observed.scan.too_large = sets(0..3);
+    observed.brokers_without_verification = vec![1];
     assert!(!planned(&json!({}), &observed).preview.summary.contains("Skip"), "it would not be enough");
 }
 
@@ -81,7 +82,7 @@ fn other_readers_counts_only_topics_they_read() {
 fn unknown_source_is_allowed_with_explicit_source_and_target() {
     let mut observed = samples::observed(&[("orders", 0..5)]);
     observed.groups.values_mut().for_each(|group| group.offsets.clear());
-    observed.topics.insert("scratch".into(), samples::facts("scratch", 0..100, &[]));
+    observed.topics.insert("scratch".into(), samples::topic_info("scratch", 0..100, &[]));
     let target = json!({"topic": "scratch"});
     let selection = json!({"sourceTopics": ["orders"]});
     let rows = [
@@ -97,22 +98,22 @@ fn unknown_source_is_allowed_with_explicit_source_and_target() {
 
 #[test]
 fn missing_acl_on_other_dead_letter_topic_is_not_authorized() {
-    let facts = || samples::facts("dlq.testers", 0..100, &[(config::CONSENT, "true")]);
-    let hidden = TopicFacts { lookup: TopicLookup::NotAuthorized, configs: None, extents: BTreeMap::new() };
+    let facts = || samples::topic_info("dlq.testers", 0..100, &[(config::DLQ_ENABLED, "true")]);
+    let hidden = TopicInfo { lookup: TopicLookup::NotAuthorized, configs: None, log_ranges: BTreeMap::new() };
     let rows = [
         (facts(), "Canary", None),
         (hidden, "Canary", Some("grant Describe, DescribeConfigs and Read on topic dlq.testers")),
-        (samples::closed(facts()), "AllAtOnce", Some("grant Read on topic dlq.testers")),
-        (TopicFacts { configs: None, ..facts() }, "Canary", Some("grant DescribeConfigs on topic dlq.testers")),
-        (TopicFacts { configs: None, ..facts() }, "AllAtOnce", None),
+        (samples::deny_read(facts()), "AllAtOnce", Some("grant Read on topic dlq.testers")),
+        (TopicInfo { configs: None, ..facts() }, "Canary", Some("grant DescribeConfigs on topic dlq.testers")),
+        (TopicInfo { configs: None, ..facts() }, "AllAtOnce", None),
     ];
     for (topic, strategy, expected) in rows {
         let mut observed = samples::observed(&[("orders", 0..5)]);
-        observed.topics.insert("scratch".into(), samples::facts("scratch", 0..100, &[]));
+        observed.topics.insert("scratch".into(), samples::topic_info("scratch", 0..100, &[]));
         let configs = samples::configs(&[(config::TOPIC_NAME, "dlq.testers"), (config::OFFSET_RESET, "earliest")]);
-        let testers = GroupFacts { kind: Some(GroupKind::Share), configs, ..GroupFacts::default() };
+        let testers = GroupInfo { kind: Some(GroupKind::Share), configs, ..GroupInfo::default() };
         observed.groups.insert("testers".into(), testers);
-        observed.failure_topics.insert("dlq.testers".into(), topic);
+        observed.dead_letter_topics.insert("dlq.testers".into(), topic);
         let target = json!({"topic": "scratch", "groupId": "testers"});
         let planned = planned(&json!({"strategy": strategy, "target": target}), &observed);
         let reported = problem(&planned, ProblemType::NotAuthorized).map(|problem| problem.message.as_str());
@@ -124,7 +125,7 @@ fn missing_acl_on_other_dead_letter_topic_is_not_authorized() {
 
 #[test]
 fn batch_limit_applies_if_any_share_group_reads_target() {
-    let batch_limit = |spec: &Value, observed: &Observed| planned(spec, observed).policy.most_in_partition;
+    let batch_limit = |spec: &Value, observed: &Observed| planned(spec, observed).policy.max_per_partition;
     let mut observed = samples::observed(&[("orders", 0..3)]);
     let elsewhere = json!({"target": {"topic": "scratch"}});
     assert_eq!((batch_limit(&json!({}), &observed), batch_limit(&elsewhere, &observed)), (Some(900), None));

@@ -142,7 +142,7 @@ const CASES: [(&str, Change, &str); 19] = [
         "the group was pointed elsewhere",
         |object, observed| {
             object.spec.group_config.insert("never.set".into(), "1".into());
-            let set = [(config::TOPIC_NAME, "dlq.b"), (config::COPY, "true"), ("never.set", "2")];
+            let set = [(config::TOPIC_NAME, "dlq.b"), (config::COPY_RECORD, "true"), ("never.set", "2")];
             kafka(observed).group_configs = Ok(fixtures::configs(&set));
         },
         "delete dlq.orders, ",

@@ -124,7 +124,7 @@ pub(super) const ROWS: &[Row] = &[
     },
     Row {
         name: "topic configs may not be read",
-        change: |_, kafka| kafka.topic_configs = Some(Err(refusal())),
+        change: |_, kafka| kafka.topic_configs = Some(Err(broker_error())),
         reason: Reason::NotAuthorized,
         actions: &[],
         stalled: true,
@@ -175,7 +175,7 @@ pub(super) const ROWS: &[Row] = &[
     },
     Row {
         name: "owned topic recreated by a broker",
-        change: |object, kafka| replaced(object, kafka, &[(config::CONSENT, "true")]),
+        change: |object, kafka| replaced(object, kafka, &[(config::DLQ_ENABLED, "true")]),
         reason: Reason::Changing,
         actions: &["topic"],
         stalled: false,
@@ -183,7 +183,7 @@ pub(super) const ROWS: &[Row] = &[
     },
     Row {
         name: "owned topic recreated with extra overrides",
-        change: |object, kafka| replaced(object, kafka, &[(config::CONSENT, "true"), ("segment.ms", "1000")]),
+        change: |object, kafka| replaced(object, kafka, &[(config::DLQ_ENABLED, "true"), ("segment.ms", "1000")]),
         reason: Reason::AdoptionNotAllowed,
         actions: &[],
         stalled: true,
@@ -334,7 +334,7 @@ pub(super) const ROWS: &[Row] = &[
         name: "compacted, another config and no adoption",
         change: |object, kafka| {
             object.spec.topic.config.insert(config::CLEANUP.into(), "delete".into());
-            kafka.topic_configs = Some(Ok(configs(&[(config::CONSENT, "true"), (config::CLEANUP, "compact")])));
+            kafka.topic_configs = Some(Ok(configs(&[(config::DLQ_ENABLED, "true"), (config::CLEANUP, "compact")])));
         },
         reason: Reason::CompactedTopic,
         actions: &[],
@@ -356,7 +356,7 @@ pub(super) const ROWS: &[Row] = &[
     Row {
         name: "size limit too small for any dead letter",
         change: |_, kafka| {
-            kafka.topic_configs = Some(Ok(configs(&[(config::CONSENT, "true"), (config::MAX_MESSAGE, "100")])));
+            kafka.topic_configs = Some(Ok(configs(&[(config::DLQ_ENABLED, "true"), (config::MAX_MESSAGE, "100")])));
         },
         reason: Reason::MessageSizeTooSmall,
         actions: &[],
@@ -366,7 +366,8 @@ pub(super) const ROWS: &[Row] = &[
     Row {
         name: "compacted",
         change: |_, kafka| {
-            kafka.topic_configs = Some(Ok(configs(&[(config::CONSENT, "true"), (config::CLEANUP, "compact,delete")])));
+            kafka.topic_configs =
+                Some(Ok(configs(&[(config::DLQ_ENABLED, "true"), (config::CLEANUP, "compact,delete")])));
         },
         reason: Reason::CompactedTopic,
         actions: &[],
@@ -378,7 +379,7 @@ pub(super) const ROWS: &[Row] = &[
         change: |object, kafka| {
             mark_created(object);
             object.spec.topic.config.insert(config::CLEANUP.into(), "delete".into());
-            kafka.topic_configs = Some(Ok(configs(&[(config::CONSENT, "true"), (config::CLEANUP, "compact")])));
+            kafka.topic_configs = Some(Ok(configs(&[(config::DLQ_ENABLED, "true"), (config::CLEANUP, "compact")])));
         },
         reason: Reason::Changing,
         actions: &["topic"],
@@ -413,7 +414,7 @@ pub(super) const ROWS: &[Row] = &[
         change: |object, kafka| {
             missing(kafka);
             object.spec.topic.create = CreatePolicy::Always;
-            object.spec.topic.config.insert(config::CONSENT.into(), "false".into());
+            object.spec.topic.config.insert(config::DLQ_ENABLED.into(), "false".into());
         },
         reason: Reason::NotEnabledForGroups,
         actions: &[],
@@ -424,7 +425,7 @@ pub(super) const ROWS: &[Row] = &[
         name: "group configs that Kafka rejects",
         change: |_, kafka| {
             drifted(kafka);
-            kafka.group_config_error = Some(Refusal { code: 40, message: "Unknown group config name: x.y".into() });
+            kafka.group_config_error = Some(BrokerError { code: 40, message: "Unknown group config name: x.y".into() });
         },
         reason: Reason::InvalidConfig,
         actions: &[],
@@ -435,7 +436,7 @@ pub(super) const ROWS: &[Row] = &[
         name: "group configs that may not be changed",
         change: |_, kafka| {
             drifted(kafka);
-            kafka.group_config_error = Some(Refusal { code: 30, message: String::new() });
+            kafka.group_config_error = Some(BrokerError { code: 30, message: String::new() });
         },
         reason: Reason::NotAuthorized,
         actions: &[],
@@ -513,7 +514,7 @@ pub(super) const ROWS: &[Row] = &[
     },
     Row {
         name: "group configs may not be read",
-        change: |_, kafka| kafka.group_configs = Err(refusal()),
+        change: |_, kafka| kafka.group_configs = Err(broker_error()),
         reason: Reason::NotAuthorized,
         actions: &[],
         stalled: true,

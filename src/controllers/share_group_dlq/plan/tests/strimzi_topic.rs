@@ -18,7 +18,7 @@ fn use_strimzi(object: &mut ShareGroupDLQ, kafka: &mut KafkaState) {
 /// Adds a ready KafkaTopic that Redrive created.
 fn with_owned_kafka_topic(object: &mut ShareGroupDLQ, kafka: &mut KafkaState) {
     use_strimzi(object, kafka);
-    let config = [(config::CONSENT.to_owned(), "true".to_owned())];
+    let config = [(config::DLQ_ENABLED.to_owned(), "true".to_owned())];
     let topic = KafkaTopic {
         name: "dlq.orders".into(),
         uid: "k1".into(),
@@ -264,7 +264,7 @@ pub(super) const ROWS: &[Row] = &[
         |object, kafka| {
             with_owned_kafka_topic(object, kafka);
             was_ready(object);
-            kafka_topic(kafka).config.insert(config::CONSENT.into(), "false".into());
+            kafka_topic(kafka).config.insert(config::DLQ_ENABLED.into(), "false".into());
         },
         Reason::Changing,
         &["KafkaTopic drift"],
@@ -419,7 +419,7 @@ fn kafka_topic_matches_spec_and_keeps_overrides() {
     };
     let first = declared(&object, &observed);
     let text = |(name, value): (&str, &str)| (name.to_owned(), value.to_owned());
-    let config = [(config::CONSENT, "true"), ("retention.ms", "1000")].map(text);
+    let config = [(config::DLQ_ENABLED, "true"), ("retention.ms", "1000")].map(text);
     assert_eq!((first.partitions, first.replicas, &first.config), (Some(6), Some(3), &config.into()));
     assert_eq!((first.is_owned, first.uid, first.cluster.as_str()), (true, None, "our"));
 
@@ -427,8 +427,8 @@ fn kafka_topic_matches_spec_and_keeps_overrides() {
     (object.spec.topic.partitions, object.spec.topic.replication_factor) = (None, None);
     let KafkaObservation::Reached(kafka) = &mut observed.kafka else { panic!("expected Kafka to be reachable") };
     kafka.topic = TopicLookup::Found(topic());
-    kafka.topic_configs = Some(Ok(configs(&[(config::CONSENT, "false"), ("segment.bytes", "5")])));
+    kafka.topic_configs = Some(Ok(configs(&[(config::DLQ_ENABLED, "false"), ("segment.bytes", "5")])));
     let kept = declared(&object, &observed).config;
     assert_eq!(kept.get("segment.bytes").map(String::as_str), Some("5"));
-    assert_eq!(kept.get(config::CONSENT).map(String::as_str), Some("true"));
+    assert_eq!(kept.get(config::DLQ_ENABLED).map(String::as_str), Some("true"));
 }

@@ -26,7 +26,7 @@ fn warnings_set_degraded_and_keep_ready() {
 type WarningRow = (&'static str, fn(&mut ShareGroupDLQ, &mut KafkaState), Option<(Reason, &'static str)>);
 
 fn set_config(kafka: &mut KafkaState, name: &str, value: &str) {
-    let defaults = [(config::CONSENT, "true"), (config::CLEANUP, "delete"), (name, value)];
+    let defaults = [(config::DLQ_ENABLED, "true"), (config::CLEANUP, "delete"), (name, value)];
     kafka.topic_configs = Some(Ok(configs(&defaults)));
 }
 

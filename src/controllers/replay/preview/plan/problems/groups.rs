@@ -3,9 +3,9 @@
 use super::rule::{RuleInput, problem};
 use crate::api::{Partitioning, PreviewTarget, Problem, ProblemType, Strategy, Target, clip};
 use crate::controllers::replay::preview::observe::dead_letter_topic_of;
-use crate::controllers::replay::preview::plan::input::target;
+use crate::controllers::replay::preview::plan::input::target_topic;
 use crate::kafka::TopicPartition;
-use crate::queue::loss::Cause;
+use crate::queue::loss::LossCause;
 use crate::runtime::plural::counted;
 use jiff::SignedDuration;
 use std::collections::BTreeSet;
@@ -15,7 +15,7 @@ use std::collections::BTreeSet;
 pub(super) fn dead_letters_would_be_lost(input: &RuleInput<'_>) -> Vec<Problem> {
     let Some(group) = input.settling_group else { return Vec::new() };
     let is_own_group = group == input.request.group;
-    let commits = input.observed.groups.get(group).is_some_and(|facts| facts.commits());
+    let commits = input.observed.groups.get(group).is_some_and(|facts| facts.commits_offsets());
     let needs_dead_letters = is_own_group || input.request.spec.strategy == Strategy::Canary;
     if let Some(problem) = missing_dead_letter_acls(input, group, needs_dead_letters) {
         return vec![problem];
@@ -25,7 +25,7 @@ pub(super) fn dead_letters_would_be_lost(input: &RuleInput<'_>) -> Vec<Problem> 
     }
     let Some((cause, remedy, blocking)) = loss_cause(input, group, is_own_group) else { return Vec::new() };
     let message = format!("{cause}, so messages that fail again would be lost. {remedy}");
-    vec![Problem { blocking, ..problem(ProblemType::DeadLettersWouldBeLost, input.observed.survey.messages, message) }]
+    vec![Problem { blocking, ..problem(ProblemType::DeadLettersWouldBeLost, input.observed.scan.messages, message) }]
 }
 
 /// Checks the ACLs on the group's dead-letter topic, without which a replay would stall partway through.
@@ -35,10 +35,10 @@ fn missing_dead_letter_acls(input: &RuleInput<'_>, group: &str, needs_configs: b
     if group == input.request.group && topic != input.observed.dead_letter_topic.name {
         return None;
     }
-    let facts = input.observed.failure_topics.get(topic)?;
-    let acls = if facts.is_hidden() {
+    let facts = input.observed.dead_letter_topics.get(topic)?;
+    let acls = if facts.is_describe_denied() {
         "Describe, DescribeConfigs and Read"
-    } else if facts.is_closed() {
+    } else if facts.is_read_denied() {
         "Read"
     } else if needs_configs && facts.found().is_some() && facts.configs.is_none() {
         "DescribeConfigs"
@@ -48,7 +48,7 @@ fn missing_dead_letter_acls(input: &RuleInput<'_>, group: &str, needs_configs: b
     let message = format!(
         "not authorized to watch {topic}, the dead-letter topic of group {group}, for returned messages; grant {acls} on topic {topic} to the ShareGroupDLQ's Kafka user"
     );
-    Some(problem(ProblemType::NotAuthorized, input.observed.survey.messages, message))
+    Some(problem(ProblemType::NotAuthorized, input.observed.scan.messages, message))
 }
 
 /// Returns why dead letters would be lost, the remedy, and whether it blocks. A replay waits out unavailable brokers instead.
@@ -68,7 +68,11 @@ fn loss_cause<'c>(input: &RuleInput<'c>, group: &str, is_own_group: bool) -> Opt
             true,
         )),
         Some(_) => facts.losses.first().map(|loss| {
-            (loss.why.clone(), loss.way_out.as_str(), !matches!(loss.cause, Cause::BelowMinInSync | Cause::NoLeader))
+            (
+                loss.description.clone(),
+                loss.remedy.as_str(),
+                !matches!(loss.cause, LossCause::BelowMinInSync | LossCause::NoLeader),
+            )
         }),
     }
 }
@@ -84,7 +88,7 @@ pub(super) fn consumer_may_stall(input: &RuleInput<'_>) -> Vec<Problem> {
         return Vec::new();
     }
     let message = "Kafka's console share consumer is in the group, and would stall after the first step; first set share.isolation.level: read_committed in spec.groupConfig of the ShareGroupDLQ";
-    vec![problem(ProblemType::ConsumerMayStall, input.observed.survey.messages, message.into())]
+    vec![problem(ProblemType::ConsumerMayStall, input.observed.scan.messages, message.into())]
 }
 
 /// A group that starts at the latest offset skips messages sent before its first fetch.
@@ -98,12 +102,12 @@ pub(super) fn group_not_initialized(input: &RuleInput<'_>) -> Vec<Problem> {
     }
     let partitions = clip(&missing.iter().map(ToString::to_string).collect::<Vec<_>>().join(", "), 300);
     // A running consumer has a position, even though many clients commit nothing before their first record.
-    let is_consuming = facts.commits() && input.targets.iter().all(|target| target.live_consumers > 0);
+    let is_consuming = facts.commits_offsets() && input.targets.iter().all(|target| target.live_consumers > 0);
     let message = if is_consuming {
         format!(
             "group {group} has no committed offset on {partitions}. Its running consumers will receive the messages, but one that restarts during the replay may skip them unless its auto.offset.reset is earliest"
         )
-    } else if facts.commits() {
+    } else if facts.commits_offsets() {
         format!(
             "group {group} has no committed offset on {partitions} and no members, so it may skip the replayed messages; start its consumers first"
         )
@@ -115,7 +119,7 @@ pub(super) fn group_not_initialized(input: &RuleInput<'_>) -> Vec<Problem> {
     };
     vec![Problem {
         blocking: !is_consuming,
-        ..problem(ProblemType::GroupNotInitialised, input.observed.survey.messages, message)
+        ..problem(ProblemType::GroupNotInitialised, input.observed.scan.messages, message)
     }]
 }
 
@@ -124,14 +128,14 @@ pub(super) fn age_when_sent(input: &RuleInput<'_>) -> SignedDuration {
     if !input.request.spec.target.as_ref().is_some_and(Target::keeps_time) {
         return SignedDuration::ZERO;
     }
-    let oldest = input.observed.survey.oldest;
+    let oldest = input.observed.scan.oldest;
     SignedDuration::from_millis(oldest.map_or(0, |time| (input.request.now.as_millisecond() - time).max(0)))
 }
 
 /// Suggests `earliest` only for empty partitions, because it makes the group consume everything they already hold.
 fn safe_offset_reset(input: &RuleInput<'_>, partitions: &[TopicPartition]) -> String {
     let extent =
-        |partition: &TopicPartition| input.observed.topics.get(&partition.topic)?.extents.get(&partition.partition);
+        |partition: &TopicPartition| input.observed.topics.get(&partition.topic)?.log_ranges.get(&partition.partition);
     match partitions.iter().filter_map(extent).map(|extent| extent.end - extent.start).sum::<i64>() {
         0 => "earliest".into(),
         older => {
@@ -150,8 +154,8 @@ fn target_partitions(input: &RuleInput<'_>) -> BTreeSet<TopicPartition> {
         topic.partitions.iter().map(|partition| TopicPartition::new(&topic.name, partition.id)).collect()
     };
     let by_key = input.request.spec.target.as_ref().is_some_and(|target| target.partitioning == Partitioning::Key);
-    let sources = input.observed.survey.letters.keys();
-    match target(input.request.spec) {
+    let sources = input.observed.scan.selected_by_source.keys();
+    match target_topic(input.request.spec) {
         Some(topic) => partitions(topic).into_iter().collect(),
         None if by_key => sources.flat_map(|source| partitions(&source.topic)).collect(),
         None => sources.filter(|source| partitions(&source.topic).contains(source)).cloned().collect(),
@@ -163,7 +167,7 @@ pub(super) fn no_settling_group(input: &RuleInput<'_>) -> Vec<Problem> {
     if input.request.spec.strategy != Strategy::Canary || input.settling_group.is_some() {
         return Vec::new();
     }
-    let Some(topic) = target(input.request.spec) else { return Vec::new() };
+    let Some(topic) = target_topic(input.request.spec) else { return Vec::new() };
     let active = input.observed.readers.iter().filter(|reader| reader.members > 0);
     let cause = match active.count() {
         0 => format!(
@@ -172,7 +176,7 @@ pub(super) fn no_settling_group(input: &RuleInput<'_>) -> Vec<Problem> {
         count => format!("{count} active groups read {topic}; choose the one to wait for with spec.target.groupId"),
     };
     let message = format!("{cause}, or send without that check by setting strategy: AllAtOnce");
-    vec![problem(ProblemType::NoSettlingGroup, input.observed.survey.messages, message)]
+    vec![problem(ProblemType::NoSettlingGroup, input.observed.scan.messages, message)]
 }
 
 pub(super) fn no_live_consumers(input: &RuleInput<'_>) -> Vec<Problem> {

@@ -2,16 +2,16 @@
 
 use super::rule::{MessageProblem, RuleInput, problem};
 use crate::api::{PreviewTarget, ProblemType};
-use crate::controllers::replay::preview::plan::input::target;
+use crate::controllers::replay::preview::plan::input::target_topic;
 use crate::kafka::TopicPartition;
 use crate::kafka::offset_set::PartitionSets;
 use crate::kafka::offset_set::by_partition::{self, count};
-use crate::runtime::plural::{agreeing, counted};
-use crate::scan::format::MOST_CONTEXT;
-use crate::scan::result::Suspects;
+use crate::runtime::plural::{counted, pluralize};
+use crate::scan::format::MAX_CONTEXT_BYTES;
+use crate::scan::result::SuspectedReplacements;
 use crate::scan::select::exclusion;
 use crate::scan::select::misses::time;
-use crate::scan::topics::TopicFacts;
+use crate::scan::topics::TopicInfo;
 use std::collections::BTreeSet;
 
 pub(super) fn target_missing(input: &RuleInput<'_>) -> Vec<MessageProblem> {
@@ -45,9 +45,10 @@ pub(super) fn not_authorized(input: &RuleInput<'_>) -> Vec<MessageProblem> {
         let message = format!(
             "not authorized to read the original record<|s> of {count} message<|s>; grant {acls} on topic {topic} to the ShareGroupDLQ's Kafka user"
         );
-        MessageProblem { problem: problem(ProblemType::NotAuthorized, count, agreeing(count, &message)), dead_letters }
+        MessageProblem { problem: problem(ProblemType::NotAuthorized, count, pluralize(count, &message)), dead_letters }
     };
-    let sources: BTreeSet<&String> = input.observed.survey.letters.keys().map(|source| &source.topic).collect();
+    let sources: BTreeSet<&String> =
+        input.observed.scan.selected_by_source.keys().map(|source| &source.topic).collect();
     let unreadable = sources.into_iter().filter(|topic| is_closed(input, topic));
     input.targets.iter().filter_map(write).chain(unreadable.map(read)).collect()
 }
@@ -61,11 +62,11 @@ pub(super) fn content_hidden(input: &RuleInput<'_>) -> Vec<MessageProblem> {
             "not authorized to read the original record<|s> of {count} dead letter<|s>, which the selection needs in order to match keys or headers; grant {acls} on topic {topic} to the ShareGroupDLQ's Kafka user, then create a new DLQReplay"
         );
         MessageProblem {
-            problem: problem(ProblemType::NotAuthorized, *count, agreeing(*count, &message)),
+            problem: problem(ProblemType::NotAuthorized, *count, pluralize(*count, &message)),
             dead_letters: PartitionSets::new(),
         }
     };
-    input.observed.survey.closed.iter().map(hidden).collect()
+    input.observed.scan.read_denied.iter().map(hidden).collect()
 }
 
 fn missing_read_acls(input: &RuleInput<'_>, topic: &str) -> &'static str {
@@ -76,10 +77,10 @@ fn missing_read_acls(input: &RuleInput<'_>, topic: &str) -> &'static str {
 fn missing_target_acls(input: &RuleInput<'_>, target: &PreviewTarget) -> Option<(&'static str, &'static str)> {
     let facts = input.observed.topics.get(&target.topic)?;
     match facts.found() {
-        None => facts.is_hidden().then_some(("describe", "Describe, DescribeConfigs and Write")),
+        None => facts.is_describe_denied().then_some(("describe", "Describe, DescribeConfigs and Write")),
         Some(_) if !target.authorized => Some(("write to", "Write")),
         // A missing Read ACL on a source topic is reported separately.
-        Some(_) if self::target(input.request.spec).is_some() && !facts.is_readable() => {
+        Some(_) if self::target_topic(input.request.spec).is_some() && !facts.is_readable() => {
             Some(("check, after an interruption, what was sent to", "Read"))
         }
         // Without the configs, it is unknown whether the topic would accept the messages.
@@ -88,16 +89,16 @@ fn missing_target_acls(input: &RuleInput<'_>, target: &PreviewTarget) -> Option<
 }
 
 fn is_hidden(input: &RuleInput<'_>, topic: &str) -> bool {
-    input.observed.topics.get(topic).is_some_and(TopicFacts::is_hidden)
+    input.observed.topics.get(topic).is_some_and(TopicInfo::is_describe_denied)
 }
 
 fn is_closed(input: &RuleInput<'_>, topic: &str) -> bool {
-    input.observed.topics.get(topic).is_some_and(TopicFacts::is_closed)
+    input.observed.topics.get(topic).is_some_and(TopicInfo::is_read_denied)
 }
 
 pub(super) fn payload_unavailable(input: &RuleInput<'_>) -> Vec<MessageProblem> {
     let unreadable = dead_letters_from(input, |source| is_closed(input, &source.topic));
-    let gone = without(&input.observed.survey.unavailable, [&unreadable, &input.observed.survey.superseded]);
+    let gone = without(&input.observed.scan.unavailable, [&unreadable, &input.observed.scan.compacted_away]);
     for_dead_letters(ProblemType::PayloadUnavailable, &gone, |count, exclude| {
         format!(
             "{count} <message is|messages are> no longer in <its|their> source topic, and <its dead letter has|their dead letters have> no embedded payload; exclude <it|them> with {exclude}, and set copyRecords: true for future dead letters"
@@ -106,7 +107,7 @@ pub(super) fn payload_unavailable(input: &RuleInput<'_>) -> Vec<MessageProblem> 
 }
 
 pub(super) fn too_large(input: &RuleInput<'_>) -> Vec<MessageProblem> {
-    for_dead_letters(ProblemType::TooLarge, &input.observed.survey.too_large, |count, exclude| {
+    for_dead_letters(ProblemType::TooLarge, &input.observed.scan.too_large, |count, exclude| {
         format!(
             "{count} <message exceeds|messages exceed> max.message.bytes of <its|their> target once the replay headers are added, even when compressed; increase that limit, or leave <it|them> in the queue with {exclude}"
         )
@@ -114,15 +115,15 @@ pub(super) fn too_large(input: &RuleInput<'_>) -> Vec<MessageProblem> {
 }
 
 pub(super) fn huge_context(input: &RuleInput<'_>) -> Vec<MessageProblem> {
-    for_dead_letters(ProblemType::TooLarge, &input.observed.survey.huge_context, |count, exclude| {
+    for_dead_letters(ProblemType::TooLarge, &input.observed.scan.huge_context, |count, exclude| {
         format!(
-            "{count} <dead letter has|dead letters have> more than {MOST_CONTEXT} bytes of __dlq.errors.* headers and may be forged; exclude <it|them> with {exclude}, or drop those headers with target.errorHeaders: Drop"
+            "{count} <dead letter has|dead letters have> more than {MAX_CONTEXT_BYTES} bytes of __dlq.errors.* headers and may be forged; exclude <it|them> with {exclude}, or drop those headers with target.errorHeaders: Drop"
         )
     })
 }
 
 pub(super) fn key_required(input: &RuleInput<'_>) -> Vec<MessageProblem> {
-    for_dead_letters(ProblemType::KeyRequired, &input.observed.survey.keyless, |count, exclude| {
+    for_dead_letters(ProblemType::KeyRequired, &input.observed.scan.keyless, |count, exclude| {
         format!(
             "{count} <message has|messages have> no key, but <its|their> target is compacted and requires one; choose another target, or exclude <it|them> with {exclude}"
         )
@@ -130,8 +131,8 @@ pub(super) fn key_required(input: &RuleInput<'_>) -> Vec<MessageProblem> {
 }
 
 pub(super) fn source_recreated(input: &RuleInput<'_>) -> Vec<MessageProblem> {
-    let survey = &input.observed.survey;
-    let certain = without(&survey.replaced, survey.suspects.values().map(|suspects| &suspects.letters));
+    let survey = &input.observed.scan;
+    let certain = without(&survey.replaced, survey.suspects.values().map(|suspects| &suspects.dead_letters));
     let certain = for_dead_letters(ProblemType::SourceRecreated, &certain, |count, exclude| {
         format!(
             "{count} dead <letter points|letters point> to a source offset that now holds a different record or none: the topic was recreated, and <it has|they have> no embedded payload; leave <it|them> in the queue with {exclude}"
@@ -140,12 +141,12 @@ pub(super) fn source_recreated(input: &RuleInput<'_>) -> Vec<MessageProblem> {
     certain.into_iter().chain(survey.suspects.iter().flat_map(maybe_recreated)).collect()
 }
 
-fn maybe_recreated((topic, suspects): (&String, &Suspects)) -> Vec<MessageProblem> {
-    for_dead_letters(ProblemType::SourceRecreated, &suspects.letters, |count, exclude| {
+fn maybe_recreated((topic, suspects): (&String, &SuspectedReplacements)) -> Vec<MessageProblem> {
+    for_dead_letters(ProblemType::SourceRecreated, &suspects.dead_letters, |count, exclude| {
         format!(
             "topic {topic} may have been recreated: {count} <record is|records are> newer than <its|their> dead letter<|s> (for example, a record from {} with a dead letter from {}). This also happens when a producer's clock or event time is ahead. If the topic was not recreated, set spec.trustSources: [{topic}]. If it was, <this is an unrelated record|these are unrelated records>: leave <it|them> in the queue with {exclude}",
             time(suspects.record_time),
-            time(suspects.letter_time)
+            time(suspects.dead_letter_time)
         )
     })
 }
@@ -162,7 +163,8 @@ pub(super) fn unknown_source(input: &RuleInput<'_>) -> Vec<MessageProblem> {
     let observed = input.observed;
     // A missing source topic is already reported as a missing target.
     let is_reported_missing = |topic: &str| {
-        target(input.request.spec).is_none() && observed.topics.get(topic).is_none_or(|facts| facts.found().is_none())
+        target_topic(input.request.spec).is_none()
+            && observed.topics.get(topic).is_none_or(|facts| facts.found().is_none())
     };
     let has_offsets = |source: &TopicPartition| {
         observed.groups.get(input.request.group).is_some_and(|group| group.offsets.contains_key(source))
@@ -171,8 +173,14 @@ pub(super) fn unknown_source(input: &RuleInput<'_>) -> Vec<MessageProblem> {
         !has_offsets(source) && !is_reported_missing(&source.topic) && !is_confirmed_by_user(input, &source.topic)
     };
     let dead_letters = dead_letters_from(input, is_unknown);
-    let partitions: Vec<String> =
-        observed.survey.letters.keys().filter(|source| is_unknown(source)).take(10).map(ToString::to_string).collect();
+    let partitions: Vec<String> = observed
+        .scan
+        .selected_by_source
+        .keys()
+        .filter(|source| is_unknown(source))
+        .take(10)
+        .map(ToString::to_string)
+        .collect();
     for_dead_letters(ProblemType::UnknownSource, &dead_letters, |count, exclude| {
         format!(
             "{count} dead <letter points|letters point> to {}, where group {} has no offsets. The group may not have read the topic since it was recreated (start its consumers), the Kafka user may lack Describe on it (grant that), or <the dead letter|the dead letters> may be forged by a client with write access to the dead-letter topic (exclude <it|them> with {exclude}). To send <it|them> to another topic, list the source topics in spec.selection.sourceTopics",
@@ -188,12 +196,12 @@ fn is_confirmed_by_user(input: &RuleInput<'_>, topic: &str) -> bool {
     let spec = input.request.spec;
     let is_listed =
         spec.selection.as_ref().is_some_and(|selection| selection.source_topics.iter().any(|name| name == topic));
-    is_listed && target(spec).is_some()
+    is_listed && target_topic(spec).is_some()
 }
 
 fn for_target(input: &RuleInput<'_>, type_: ProblemType, target: &PreviewTarget, message: String) -> MessageProblem {
-    let dead_letters = match self::target(input.request.spec) {
-        Some(_) => input.observed.survey.selected.clone(),
+    let dead_letters = match self::target_topic(input.request.spec) {
+        Some(_) => input.observed.scan.selected.clone(),
         None => dead_letters_from(input, |source| source.topic == target.topic),
     };
     MessageProblem { problem: problem(type_, count(&dead_letters), message), dead_letters }
@@ -201,7 +209,7 @@ fn for_target(input: &RuleInput<'_>, type_: ProblemType, target: &PreviewTarget,
 
 fn dead_letters_from(input: &RuleInput<'_>, matches: impl Fn(&TopicPartition) -> bool) -> PartitionSets {
     let mut dead_letters = PartitionSets::new();
-    for (source, offsets) in &input.observed.survey.letters {
+    for (source, offsets) in &input.observed.scan.selected_by_source {
         if matches(source) {
             by_partition::add(&mut dead_letters, offsets);
         }
@@ -219,6 +227,6 @@ fn for_dead_letters(
     if count == 0 {
         return Vec::new();
     }
-    let problem = problem(type_, count, agreeing(count, &message(count, &exclusion(dead_letters))));
+    let problem = problem(type_, count, pluralize(count, &message(count, &exclusion(dead_letters))));
     vec![MessageProblem { problem, dead_letters: dead_letters.clone() }]
 }

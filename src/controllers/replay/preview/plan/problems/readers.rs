@@ -2,7 +2,7 @@
 
 use super::rule::{RuleInput, problem};
 use crate::api::{PreviewTarget, Problem, ProblemType, TargetGroup};
-use crate::controllers::replay::preview::plan::input::target;
+use crate::controllers::replay::preview::plan::input::target_topic;
 use crate::runtime::plural::counted;
 use std::collections::BTreeMap;
 
@@ -39,7 +39,7 @@ pub(super) fn other_readers(input: &RuleInput<'_>) -> Vec<Problem> {
 
 fn is_allowed(input: &RuleInput<'_>, group: &str) -> bool {
     // If another group settles the messages, the queue's own group counts as another reader.
-    let is_own = group == input.request.group && target(input.request.spec).is_none();
+    let is_own = group == input.request.group && target_topic(input.request.spec).is_none();
     input.settling_group.map_or(is_own, |settling| settling == group)
         || input.request.spec.allow_other_readers.iter().any(|entry| covers(entry, group))
 }

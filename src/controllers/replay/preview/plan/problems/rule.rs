@@ -2,13 +2,13 @@
 
 use crate::api::{PreviewTarget, Problem, ProblemType};
 use crate::controllers::replay::preview::observe::Observed;
-use crate::controllers::replay::preview::plan::input::Asked;
+use crate::controllers::replay::preview::plan::input::PreviewRequest;
 use crate::engine::canary::Policy;
 use crate::kafka::offset_set::PartitionSets;
 use crate::runtime::signed;
 
 pub struct RuleInput<'a> {
-    pub request: &'a Asked<'a>,
+    pub request: &'a PreviewRequest<'a>,
     pub observed: &'a Observed,
     pub targets: &'a [PreviewTarget],
     pub policy: Policy,

@@ -2,35 +2,35 @@
 
 use super::rule::{RuleInput, problem};
 use crate::api::{Problem, ProblemType};
-use crate::controllers::replay::preview::plan::input::target;
+use crate::controllers::replay::preview::plan::input::target_topic;
 use crate::ledger::Ledger;
-use crate::queue::internal_topics::Obstacle;
+use crate::queue::internal_topics::UncreatableTopic;
 
 /// Consumers of a dead-letter topic would mistake replayed records for dead letters written by the broker.
 pub(super) fn target_is_dead_letter_topic(input: &RuleInput<'_>) -> Vec<Problem> {
-    let Some(topic) = target(input.request.spec) else { return Vec::new() };
-    let is_dlq_enabled = input.observed.topics.get(topic).is_some_and(|facts| facts.takes_dead_letters());
+    let Some(topic) = target_topic(input.request.spec) else { return Vec::new() };
+    let is_dlq_enabled = input.observed.topics.get(topic).is_some_and(|facts| facts.is_dlq_enabled());
     if !is_dlq_enabled && *topic != input.observed.dead_letter_topic.name {
         return Vec::new();
     }
     let message = format!(
         "{topic} is a dead-letter topic, so messages sent there would count as replayed without reaching their consumers; remove spec.target.topic, or choose another topic"
     );
-    vec![problem(ProblemType::TargetIsDeadLetterTopic, input.observed.survey.messages, message)]
+    vec![problem(ProblemType::TargetIsDeadLetterTopic, input.observed.scan.messages, message)]
 }
 
 /// Redrive sends nothing that it cannot record in the ledger.
 pub(super) fn ledger_unwritable(input: &RuleInput<'_>) -> Vec<Problem> {
     match &input.observed.ledger {
         Some(ledger) if !ledger.is_writable() => {
-            vec![problem(ProblemType::NotAuthorized, input.observed.survey.messages, unwritable(ledger))]
+            vec![problem(ProblemType::NotAuthorized, input.observed.scan.messages, ledger_unwritable_message(ledger))]
         }
         _ => Vec::new(),
     }
 }
 
 /// Returns the message for a missing Write ACL on the ledger.
-pub fn unwritable(ledger: &Ledger) -> String {
+pub fn ledger_unwritable_message(ledger: &Ledger) -> String {
     format!(
         "not authorized to write to the ledger topic {}, which must record every message that is sent or dismissed; grant Write on it to the ShareGroupDLQ's Kafka user",
         ledger.topic
@@ -38,15 +38,15 @@ pub fn unwritable(ledger: &Ledger) -> String {
 }
 
 pub(super) fn cluster_not_ready(input: &RuleInput<'_>) -> Vec<Problem> {
-    let to_problem = |obstacle: &Obstacle| Problem {
+    let to_problem = |obstacle: &UncreatableTopic| Problem {
         blocking: obstacle.is_certain,
-        ..problem(ProblemType::ClusterNotReady, input.observed.survey.messages, obstacle.message.clone())
+        ..problem(ProblemType::ClusterNotReady, input.observed.scan.messages, obstacle.message.clone())
     };
     input.observed.obstacles.iter().map(to_problem).collect()
 }
 
 pub(super) fn not_fenceable(input: &RuleInput<'_>) -> Vec<Problem> {
-    let brokers = &input.observed.unverifying_brokers;
+    let brokers = &input.observed.brokers_without_verification;
     if brokers.is_empty() {
         return Vec::new();
     }
@@ -55,5 +55,5 @@ pub(super) fn not_fenceable(input: &RuleInput<'_>) -> Vec<Problem> {
         "transaction.partition.verification.enable is off on broker {}, so a delayed write from a stopped operator could duplicate messages; set it to true",
         brokers.join(", ")
     );
-    vec![problem(ProblemType::NotFenceable, input.observed.survey.messages, message)]
+    vec![problem(ProblemType::NotFenceable, input.observed.scan.messages, message)]
 }

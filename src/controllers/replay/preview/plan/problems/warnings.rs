@@ -3,16 +3,16 @@
 use super::groups::age_when_sent;
 use super::rule::{RuleInput, if_any, problem};
 use crate::api::{Canary, Partitioning, Problem, ProblemType, Target};
-use crate::controllers::replay::preview::plan::input::{key_hash, target};
+use crate::controllers::replay::preview::plan::input::{key_hash, target_topic};
 use crate::engine::canary::Policy;
 use crate::kafka::offset_set::by_partition::{self, count};
 use crate::kafka::offset_set::{PartitionSets, parse_ranges};
 use crate::kafka::partitioner::KeyHash;
-use crate::runtime::plural::agreeing;
-use crate::scan::topics::TopicFacts;
+use crate::runtime::plural::pluralize;
+use crate::scan::topics::TopicInfo;
 
 pub(super) fn already_replayed(input: &RuleInput<'_>) -> Vec<Problem> {
-    let survey = &input.observed.survey;
+    let survey = &input.observed.scan;
     let older = older_dead_letters(input);
     let mut uncertain = survey.uncertain.clone();
     by_partition::subtract(&mut uncertain, &older);
@@ -29,11 +29,11 @@ pub(super) fn already_replayed(input: &RuleInput<'_>) -> Vec<Problem> {
                 "in an aborted transaction: consumers with read_committed did not receive <it|them>, but others may get a duplicate",
             ),
             (older, "also selected through an older dead letter, which is skipped"),
-            (survey.taken_up, "already dismissed"),
-            (survey.came_back, "already replayed and dead-lettered again; check that the cause is fixed"),
+            (survey.previously_dismissed, "already dismissed"),
+            (survey.returned, "already replayed and dead-lettered again; check that the cause is fixed"),
         ];
         let parts = categories.iter().filter(|(count, _)| *count > 0).map(|(count, description)| {
-            agreeing(*count, &format!("{count} <message was|messages were> {description}"))
+            pluralize(*count, &format!("{count} <message was|messages were> {description}"))
         });
         problem(ProblemType::AlreadyReplayed, count, parts.collect::<Vec<_>>().join("; "))
     })
@@ -42,7 +42,7 @@ pub(super) fn already_replayed(input: &RuleInput<'_>) -> Vec<Problem> {
 /// Returns the selected dead letters whose message was replayed, returned, and is also selected through its newer dead letter.
 pub(super) fn older_dead_letters(input: &RuleInput<'_>) -> PartitionSets {
     let observed = input.observed;
-    let survey = &observed.survey;
+    let survey = &observed.scan;
     if survey.repeated == 0 {
         return PartitionSets::new();
     }
@@ -54,11 +54,11 @@ pub(super) fn older_dead_letters(input: &RuleInput<'_>) -> PartitionSets {
                 continue;
             }
             let Some(returns) = survey.returns.get(&sent.target) else { continue };
-            for (offset, target_offset) in sent.letters.iter().zip(sent.target_offsets.iter()) {
+            for (offset, target_offset) in sent.dlq_offsets.iter().zip(sent.target_offsets.iter()) {
                 if returns.contains(target_offset)
-                    && by_partition::contains(&survey.selected, sent.letter_partition, offset)
+                    && by_partition::contains(&survey.selected, sent.dlq_partition, offset)
                 {
-                    older.entry(sent.letter_partition).or_default().insert(offset);
+                    older.entry(sent.dlq_partition).or_default().insert(offset);
                 }
             }
         }
@@ -89,34 +89,34 @@ pub(super) fn exclusion_unused(input: &RuleInput<'_>) -> Vec<Problem> {
 }
 
 pub(super) fn headers_lost(input: &RuleInput<'_>) -> Vec<Problem> {
-    let survey = &input.observed.survey;
-    if_any(survey.copy_only, |embedded| {
-        let replaced = match count(&survey.replaced_with_copy) {
+    let survey = &input.observed.scan;
+    if_any(survey.embedded_only, |embedded| {
+        let replaced = match count(&survey.replaced_with_embedded) {
             0 => String::new(),
             replaced => format!("; for {replaced} of them, the topic was recreated"),
         };
         let message = format!(
             "{embedded} <message is|messages are> no longer in <its|their> source topic and would be sent from the payload embedded in the dead letter, without <its|their> headers{replaced}"
         );
-        problem(ProblemType::HeadersLost, embedded, agreeing(embedded, &message))
+        problem(ProblemType::HeadersLost, embedded, pluralize(embedded, &message))
     })
 }
 
 pub(super) fn payload_expires_soon(input: &RuleInput<'_>) -> Vec<Problem> {
-    if_any(input.observed.survey.expires_soon, |count| {
+    if_any(input.observed.scan.expires_soon, |count| {
         let message = format!(
             "{count} <message is|messages are> in the last tenth of <its|their> source topic's retention; replay <it|them> soon, or increase the topic's retention.ms"
         );
-        problem(ProblemType::PayloadExpiresSoon, count, agreeing(count, &message))
+        problem(ProblemType::PayloadExpiresSoon, count, pluralize(count, &message))
     })
 }
 
 pub(super) fn duplicate_entries(input: &RuleInput<'_>) -> Vec<Problem> {
-    let survey = &input.observed.survey;
+    let survey = &input.observed.scan;
     if_any(survey.entries - survey.messages, |count| {
         let message =
             format!("{count} dead <letter is a duplicate|letters are duplicates>; each message is sent only once");
-        problem(ProblemType::DuplicateEntries, count, agreeing(count, &message))
+        problem(ProblemType::DuplicateEntries, count, pluralize(count, &message))
     })
 }
 
@@ -124,10 +124,12 @@ pub(super) fn duplicate_entries(input: &RuleInput<'_>) -> Vec<Problem> {
 /// crashed or hung.
 pub(super) fn step_timeout_short(input: &RuleInput<'_>) -> Vec<Problem> {
     let Policy { step_timeout, redelivery_time, .. } = input.policy;
-    let commits =
-        input.settling_group.and_then(|group| input.observed.groups.get(group)).is_some_and(|group| group.commits());
+    let commits = input
+        .settling_group
+        .and_then(|group| input.observed.groups.get(group))
+        .is_some_and(|group| group.commits_offsets());
     let is_shortened = input.request.spec.canary.step_timeout_seconds < Canary::default().step_timeout_seconds;
-    let matters = is_shortened && input.observed.survey.over_limit > 0;
+    let matters = is_shortened && input.observed.scan.over_limit > 0;
     if !matters || step_timeout >= redelivery_time || commits || input.settling_group.is_none() {
         return Vec::new();
     }
@@ -136,22 +138,23 @@ pub(super) fn step_timeout_short(input: &RuleInput<'_>) -> Vec<Problem> {
         redelivery_time / 1000,
         step_timeout / 1000
     );
-    vec![problem(ProblemType::StepTimeoutShort, input.observed.survey.messages, message)]
+    vec![problem(ProblemType::StepTimeoutShort, input.observed.scan.messages, message)]
 }
 
 /// Messages keep their partition number if the target has it. The others are partitioned by key, which can reorder them.
 pub(super) fn partitions_differ(input: &RuleInput<'_>) -> Vec<Problem> {
-    let Some(name) = target(input.request.spec) else { return Vec::new() };
+    let Some(name) = target_topic(input.request.spec) else { return Vec::new() };
     let Some(topic) = input.observed.topics.get(name).and_then(|facts| facts.found()) else { return Vec::new() };
     let by_key = input.request.spec.target.as_ref().is_some_and(|target| target.partitioning == Partitioning::Key);
     let partitions = topic.partitions.len();
-    let unmapped = input.observed.survey.letters.iter().filter(|(source, _)| source.partition as usize >= partitions);
+    let unmapped =
+        input.observed.scan.selected_by_source.iter().filter(|(source, _)| source.partition as usize >= partitions);
     let messages = if by_key { 0 } else { unmapped.map(|(_, dead_letters)| count(dead_letters)).sum() };
     if_any(messages, |messages| {
         let message = format!(
             "{messages} <message is from a partition|messages are from partitions> that {name} does not have (it has {partitions}) and will be partitioned by key, so <its|their> order may change"
         );
-        problem(ProblemType::PartitionsDiffer, messages, agreeing(messages, &message))
+        problem(ProblemType::PartitionsDiffer, messages, pluralize(messages, &message))
     })
 }
 
@@ -161,7 +164,7 @@ pub(super) fn key_hash_differs(input: &RuleInput<'_>) -> Vec<Problem> {
         return Vec::new();
     }
     let chosen = key_hash(input.request.spec).unwrap_or_default();
-    let mismatches = |hash: KeyHash| input.observed.survey.off_hash[hash as usize];
+    let mismatches = |hash: KeyHash| input.observed.scan.hash_mismatches[hash as usize];
     if_any(mismatches(chosen), |count| {
         let message = match KeyHash::ALL.into_iter().find(|hash| mismatches(*hash) == 0) {
             Some(hash) => format!(
@@ -190,17 +193,17 @@ pub(super) fn original_timestamps(input: &RuleInput<'_>) -> Vec<Problem> {
                 .push(Problem { blocking, ..Problem::new(ProblemType::OriginalTimestamps, target.messages, message) });
         }
     }
-    problems.extend(if_any(input.observed.survey.copy_only, |count| {
+    problems.extend(if_any(input.observed.scan.embedded_only, |count| {
         let message = format!(
             "{count} <message gets|messages get> the current time, because an embedded payload lacks the original timestamp"
         );
-        problem(ProblemType::OriginalTimestamps, count, agreeing(count, &message))
+        problem(ProblemType::OriginalTimestamps, count, pluralize(count, &message))
     }));
     problems
 }
 
 /// Describes what the topic does with records of the given age, and returns whether that blocks the replay.
-fn old_records_problem(topic: &str, facts: &TopicFacts, age_millis: i64) -> Option<(bool, String)> {
+fn old_records_problem(topic: &str, facts: &TopicInfo, age_millis: i64) -> Option<(bool, String)> {
     const MAX_AGE_CONFIG: &str = "message.timestamp.before.max.ms";
     const REMEDY: &str = "increase that config, or create a DLQReplay without target.timestamp";
     const CENTURY_MILLIS: i64 = 100 * 365 * 86_400_000;
@@ -226,20 +229,20 @@ fn old_records_problem(topic: &str, facts: &TopicFacts, age_millis: i64) -> Opti
 }
 
 pub(super) fn superseded(input: &RuleInput<'_>) -> Vec<Problem> {
-    if_any(count(&input.observed.survey.superseded), |count| {
+    if_any(count(&input.observed.scan.compacted_away), |count| {
         let message = format!(
             "{count} <message is|messages are> superseded: compaction removed <it|them> because <a newer record has the same key|newer records have the same keys>. <It is|They are> skipped, and stay<s|> open until you dismiss <it|them>"
         );
-        problem(ProblemType::Superseded, count, agreeing(count, &message))
+        problem(ProblemType::Superseded, count, pluralize(count, &message))
     })
 }
 
 pub(super) fn timestamps_implausible(input: &RuleInput<'_>) -> Vec<Problem> {
-    if_any(input.observed.survey.implausible, |count| {
+    if_any(input.observed.scan.implausible, |count| {
         let message = format!(
             "{count} <message or its dead letter has|messages or their dead letters have> implausible timestamps (in the future, or decades ago), so a recreated source topic could go undetected; ignore this if the topic was not recreated"
         );
-        problem(ProblemType::TimestampsImplausible, count, agreeing(count, &message))
+        problem(ProblemType::TimestampsImplausible, count, pluralize(count, &message))
     })
 }
 
@@ -253,10 +256,10 @@ pub(super) fn newer_record_same_key(input: &RuleInput<'_>) -> Vec<Problem> {
 }
 
 pub(super) fn aborted_original(input: &RuleInput<'_>) -> Vec<Problem> {
-    if_any(input.observed.survey.aborted, |count| {
+    if_any(input.observed.scan.aborted, |count| {
         let message = format!(
             "{count} <message is from an aborted transaction|messages are from aborted transactions>, so consumers with read_committed were never meant to see <it|them>; exclude <it|them> unless you are sure"
         );
-        problem(ProblemType::AbortedOriginal, count, agreeing(count, &message))
+        problem(ProblemType::AbortedOriginal, count, pluralize(count, &message))
     })
 }
