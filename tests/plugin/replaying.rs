@@ -162,27 +162,27 @@ async fn nothing_is_sent_without_confirmation_or_the_matching_token() {
 
 #[tokio::test]
 async fn replay_survives_ctrl_c_and_is_controlled_by_queue_name() {
-    let (scenario, user) = set_up("kr-steer", 30).await;
-    let mut terminal = user.run_on_terminal("replay kr-steer --yes --step-timeout 10m");
-    terminal.wait_for("10 of 30 sent, 0 done, none returned. Group kr-steer has no consumer").await;
+    let (scenario, user) = set_up("kr-control", 30).await;
+    let mut terminal = user.run_on_terminal("replay kr-control --yes --step-timeout 10m");
+    terminal.wait_for("10 of 30 sent, 0 done, none returned. Group kr-control has no consumer").await;
     terminal.press(CTRL_C);
     let screen = terminal.wait_for_exit(3).await;
     let piped = user.run(&format!("{} --timeout 1s", suggested_command(&screen, "status")), 3).await;
     assert!(screen.contains('░') && !piped.contains(['░', '\x1b']));
     assert_contains(&piped, &["Still running."]);
-    user.expect_output("pause kr-steer", 0, &["is paused: 10 of 30 sent"]).await;
-    assert_eq!(user.json("rate kr-steer 7", 0).await["spec"]["messagesPerSecond"], 7);
-    assert_eq!(user.json("pace kr-steer 8", 0).await["spec"]["messagesPerSecond"], 8, "pace is an alias of rate");
-    user.run(suggested_command(&user.run("status kr-steer --watch", 4).await, "resume"), 0).await;
+    user.expect_output("pause kr-control", 0, &["is paused: 10 of 30 sent"]).await;
+    assert_eq!(user.json("rate kr-control 7", 0).await["spec"]["messagesPerSecond"], 7);
+    assert_eq!(user.json("pace kr-control 8", 0).await["spec"]["messagesPerSecond"], 8, "pace is an alias of rate");
+    user.run(suggested_command(&user.run("status kr-control --watch", 4).await, "resume"), 0).await;
     let name = replay_names(&scenario).await.remove(0);
     assert_eq!(user.run("__complete cancel ''", 0).await, format!("{name}\n:4\n"));
 
     scenario.create_replay("second", json!({"action": "Replay", "suspend": true})).await;
-    user.expect_output("cancel kr-steer", 1, &["Specify one", "second", &name]).await;
+    user.expect_output("cancel kr-control", 1, &["Specify one", "second", &name]).await;
     assert_eq!(user.json("cancel second", 0).await["spec"]["cancel"], true);
     user.expect_output("pause second", 1, &["has already ended"]).await;
 
-    let mut terminal = user.run_on_terminal("status kr-steer -w");
+    let mut terminal = user.run_on_terminal("status kr-control -w");
     terminal.wait_for("Ctrl-C leaves it running.").await;
     user.shell(&format!("kubectl delete dlqreplay {name}"), 0).await;
     assert_contains(&terminal.wait_for_exit(5).await, &["was deleted"]);

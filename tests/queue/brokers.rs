@@ -94,8 +94,8 @@ async fn kafka_outage_emits_one_event_and_recovers() {
 
 #[tokio::test]
 async fn topic_recreated_by_broker_is_adopted_and_repaired() {
-    let name = "dlq-remade";
-    let topic = "dlq.dlq-remade";
+    let name = "dlq-recreated";
+    let topic = "dlq.dlq-recreated";
     let properties = "errors.deadletterqueue.auto.create.topics.enable=true\n".into();
     let kafka = Kafka::dedicated(KafkaOptions { properties, ..KafkaOptions::default() }).await;
     let scenario = Scenario::start_on(kafka, name).await;

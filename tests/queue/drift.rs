@@ -64,25 +64,25 @@ async fn idle_object_is_not_written() {
 #[tokio::test]
 async fn older_object_wins_conflict_until_deleted() {
     let kafka = Kafka::shared().await;
-    let world = World::new("dlq-rivals").await;
+    let world = World::new("dlq-conflicting").await;
     let _operator = world.operator("a").await;
     let clients = kafka.clients();
-    let spec = json!({"groupId": "rivals", "topic": {"create": "Always"}});
+    let spec = json!({"groupId": "conflicting", "topic": {"create": "Always"}});
     world.apply("first", &kafka.direct(), spec.clone()).await;
     world.reaches("first", "Ready").await;
-    let topic = clients.topic("dlq.rivals").await.map(|topic| topic["id"].clone());
+    let topic = clients.topic("dlq.conflicting").await.map(|topic| topic["id"].clone());
 
     // Creation timestamps have one-second resolution, and the second object must be younger.
     tokio::time::sleep(Duration::from_millis(1100)).await;
     // The conflict is detected even through a different address of the same cluster.
     world.apply("second", &kafka.direct().replace("127.0.0.1", "localhost"), spec).await;
     let second = world.reaches("second", "ResourceConflict").await;
-    assert!(ready(&second).is_some_and(|(_, message)| message.starts_with("dlq-rivals/first is older")));
+    assert!(ready(&second).is_some_and(|(_, message)| message.starts_with("dlq-conflicting/first is older")));
 
     world.objects().delete("first", &Default::default()).await.expect("the delete succeeds");
     world.reaches("second", "Ready").await;
-    assert_eq!(clients.topic("dlq.rivals").await.map(|topic| topic["id"].clone()), topic);
-    assert_eq!(clients.config("GROUP", "rivals", TOPIC_NAME).await.as_deref(), Some("dlq.rivals"));
+    assert_eq!(clients.topic("dlq.conflicting").await.map(|topic| topic["id"].clone()), topic);
+    assert_eq!(clients.config("GROUP", "conflicting", TOPIC_NAME).await.as_deref(), Some("dlq.conflicting"));
 }
 
 #[tokio::test]

@@ -59,8 +59,8 @@ async fn broker_with_acls() -> &'static Kafka {
 
 #[tokio::test]
 async fn missing_write_acl_blocks_replay() {
-    let name = "replay-rights";
-    let topics = [name, "replay-rights-b", "replay-rights-c"];
+    let name = "replay-acls";
+    let topics = [name, "replay-acls-b", "replay-acls-c"];
     let scenario = Scenario::start_on(broker_with_acls().await, name).await;
     scenario.apply_dlq(json!({})).await;
     scenario.until_dlq("Ready", "True").await;
@@ -72,9 +72,9 @@ async fn missing_write_acl_blocks_replay() {
     }
     let consumer = json!({"name": name, "group": name, "topics": topics, "rules": reject()});
     scenario.clients.request("startShareConsumer", consumer).await;
-    until("the dead letters", || scenario.dead_letters(), |letters| letters.len() == 9).await;
+    until("the dead letters", || scenario.dead_letters(), |records| records.len() == 9).await;
     scenario.clients.change_rules(name, accept()).await;
-    let topic_acl = |operation: &str| json!({"resource": "TOPIC", "name": "replay-rights-b", "operation": operation});
+    let topic_acl = |operation: &str| json!({"resource": "TOPIC", "name": "replay-acls-b", "operation": operation});
     scenario.clients.request("allow", topic_acl("ALL")).await;
     scenario.clients.request("deny", topic_acl("WRITE")).await;
 
@@ -84,7 +84,7 @@ async fn missing_write_acl_blocks_replay() {
     let problems = status.preview.clone().map(|preview| preview.problems).unwrap_or_default();
     let problem = problems.iter().find(|problem| problem.type_ == ProblemType::NotAuthorized).expect("NotAuthorized");
     assert_eq!((problem.blocking, problem.messages), (true, 3));
-    assert!(problem.message.contains("replay-rights-b"), "{}", problem.message);
+    assert!(problem.message.contains("replay-acls-b"), "{}", problem.message);
     for topic in topics {
         assert!(scenario.replayed(topic, "all", "read_uncommitted").await.is_empty(), "{topic} gets nothing");
     }
@@ -132,8 +132,8 @@ async fn rejected_record_does_not_count_as_sent() {
     scenario.start_consumer(accept()).await;
     let (reason, status) = scenario.until_finished("try").await;
     assert_eq!((reason.as_str(), sent_count(&status)), ("Failed", 10), "{}", message(&status));
-    let letters = dead_letter_headers(&scenario.dead_letter_topic(), &[&status.sent]);
-    assert!(!letters.contains(&format!("dlq.{name}-0@15")), "{letters:?}");
+    let records = dead_letter_headers(&scenario.dead_letter_topic(), &[&status.sent]);
+    assert!(!records.contains(&format!("dlq.{name}-0@15")), "{letters:?}");
     scenario.assert_status_matches_kafka("try", &status).await;
 
     scenario.clients.request("alterConfigs", limit("1000000")).await;

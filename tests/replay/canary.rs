@@ -25,8 +25,8 @@ async fn rejecting_consumer_stops_replay_after_first_step() {
         message(&status).contains("10 sent messages returned")
             && message(&status).contains("Offset rejected by client.")
     );
-    let letters = until("the returned messages", || scenario.dead_letters(), |letters| letters.len() >= 70).await;
-    assert_eq!(letters.len(), 70, "only the first step returns to the dead-letter topic");
+    let records = until("the returned messages", || scenario.dead_letters(), |records| records.len() >= 70).await;
+    assert_eq!(records.len(), 70, "only the first step returns to the dead-letter topic");
 }
 
 #[tokio::test]
@@ -51,7 +51,7 @@ async fn second_replay_succeeds_after_consumer_is_fixed() {
     scenario.start_consumer(reject()).await;
     scenario.create_replay("before", json!({"action": "Replay"})).await;
     assert_eq!(scenario.until_finished("before").await.0, "MessagesReturned");
-    until("the returned messages", || scenario.dead_letters(), |letters| letters.len() == 40).await;
+    until("the returned messages", || scenario.dead_letters(), |records| records.len() == 40).await;
     scenario.clients.change_rules("canary-fixed", accept()).await;
     scenario.create_replay("after", json!({"action": "Replay"})).await;
     let (reason, status) = scenario.until_finished("after").await;
@@ -65,11 +65,11 @@ async fn second_replay_succeeds_after_consumer_is_fixed() {
 
 #[tokio::test]
 async fn missing_consumer_stops_replay_after_first_step() {
-    let scenario = Scenario::with_dead_letters("canary-nobody", 30).await;
+    let scenario = Scenario::with_dead_letters("canary-no-consumer", 30).await;
     scenario.create_replay("try", json!({"action": "Replay", "canary": {"stepTimeoutSeconds": 3}})).await;
     let (reason, status) = scenario.until_finished("try").await;
     assert_eq!(reason, "NoneSettled", "{}", message(&status));
-    assert_eq!(scenario.replayed("canary-nobody", "try", "read_uncommitted").await.len(), 10);
+    assert_eq!(scenario.replayed("canary-no-consumer", "try", "read_uncommitted").await.len(), 10);
 }
 
 #[tokio::test]
@@ -96,9 +96,9 @@ async fn original_is_sent_with_or_without_embedded_payload() {
         scenario.until_dlq("Ready", "True").await;
         scenario.clients.produce(name, 10, 2).await;
         scenario.reject_until(10).await;
-        let letters = scenario.dead_letters().await;
+        let records = scenario.dead_letters().await;
         assert!(
-            letters.iter().all(|letter| letter.value.is_some() == copy_records && letter.header("app.id").is_none())
+            records.iter().all(|record| record.value.is_some() == copy_records && record.header("app.id").is_none())
         );
         scenario.start_consumer(accept()).await;
         scenario.create_replay("try", json!({"action": "Replay"})).await;

@@ -52,10 +52,10 @@ async fn dead_letter_of_transaction_marker_is_skipped() {
         crashing.until_crashed().await;
     }
     // The topic holds ten records, plus transaction markers at offsets 5 and 11.
-    let letters = until("the dead letters", || scenario.dead_letters(), |letters| letters.len() >= 11).await;
-    let source_offset = |letter: &ConsumedRecord| letter.header("__dlq.errors.offset").unwrap_or_default();
+    let records = until("the dead letters", || scenario.dead_letters(), |records| records.len() >= 11).await;
+    let source_offset = |record: &ConsumedRecord| record.header("__dlq.errors.offset").unwrap_or_default();
     assert!(
-        letters.iter().any(|letter| source_offset(letter) == "5"),
+        records.iter().any(|record| source_offset(record) == "5"),
         "this Kafka version no longer dead-letters transaction markers: {letters:?}"
     );
     scenario.start_consumer(accept()).await;

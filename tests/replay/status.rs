@@ -105,7 +105,7 @@ async fn write_conflict_is_retried_without_resending() {
 
 #[tokio::test]
 async fn final_status_is_written_once_rbac_is_restored() {
-    let name = "control-rights";
+    let name = "control-acls";
     let cluster = Cluster::shared().await;
     let kafka = Kafka::shared().await;
     cluster.create_namespace(name).await;

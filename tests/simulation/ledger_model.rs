@@ -72,7 +72,7 @@ fn tick() -> impl Strategy<Value = Tick> {
 /// A record on the target.
 #[derive(Clone, Copy, Debug)]
 struct TargetRecord {
-    letter: i64,
+    dlq_offset: i64,
     committed: bool,
 }
 
@@ -98,12 +98,12 @@ struct World {
     returned: u64,
 }
 
-fn sets(letters: impl IntoIterator<Item = i64>) -> PartitionSets {
-    let set: OffsetSet = letters.into_iter().collect();
+fn sets(dlq_offsets: impl IntoIterator<Item = i64>) -> PartitionSets {
+    let set: OffsetSet = dlq_offsets.into_iter().collect();
     if set.is_empty() { PartitionSets::new() } else { PartitionSets::from([(0, set)]) }
 }
 
-fn letters(sets: &PartitionSets) -> Vec<i64> {
+fn dlq_offsets(sets: &PartitionSets) -> Vec<i64> {
     sets.values().flat_map(OffsetSet::iter).collect()
 }
 
@@ -114,10 +114,10 @@ fn moves(appended: &[(i64, i64)]) -> Vec<Move> {
     let partition = || TopicPartition::new("orders", 0);
     vec![Move {
         dlq_partition: 0,
-        dlq_offsets: appended.iter().map(|(letter, _)| *letter).collect(),
+        dlq_offsets: appended.iter().map(|(dlq_offset, _)| *dlq_offset).collect(),
         source: partition(),
         source_id: TopicId::default(),
-        source_offsets: appended.iter().map(|(letter, _)| *letter).collect(),
+        source_offsets: appended.iter().map(|(dlq_offset, _)| *dlq_offset).collect(),
         target: partition(),
         target_id: TopicId::default(),
         target_offsets: appended.iter().map(|(_, offset)| *offset).collect(),
@@ -147,9 +147,10 @@ impl World {
         let history = self.history();
         let Some(replay) = history.replays.get(UID) else { return };
         let open = replay.unresolved();
-        let is_open = |letter: i64| open.values().any(|set| set.contains(letter));
-        let aborted = self.target.iter().enumerate().filter(|(_, record)| !record.committed && is_open(record.letter));
-        let moves = moves(&aborted.map(|(offset, record)| (record.letter, offset as i64)).collect::<Vec<_>>());
+        let is_open = |dlq_offset: i64| open.values().any(|set| set.contains(dlq_offset));
+        let aborted =
+            self.target.iter().enumerate().filter(|(_, record)| !record.committed && is_open(record.dlq_offset));
+        let moves = moves(&aborted.map(|(offset, record)| (record.dlq_offset, offset as i64)).collect::<Vec<_>>());
         if !moves.is_empty() {
             let step = replay.intent.as_ref().map_or(0, |intent| intent.step);
             let number = replay.uncertain.len() as u32;
@@ -216,10 +217,10 @@ impl World {
         self.returned += u64::from(tick.returns && count(&self.owner.account.sent) > 0);
         // The consumers settle everything immediately, because this model is about sending.
         let sent = self.owner.canary.step().filter(|step| step.end.is_none()).map_or(0, |step| step.sent);
-        let standing = Settlement { settled: sent, ..Settlement::default() };
+        let settlement = Settlement { settled: sent, ..Settlement::default() };
         let observation = Observation {
             returned: self.returned,
-            current: standing,
+            current: settlement,
             earlier: Settlement::default(),
             dlq_ready: true,
             extends_deadline: false,
@@ -238,11 +239,14 @@ impl World {
 
     /// Covers only part of a step, so that a step has several intents.
     fn next_intent(&self, skip: usize, at_most: u64) -> (Vec<i64>, Intent) {
-        let pending: Vec<i64> =
-            letters(&self.owner.account.remaining()).into_iter().skip(skip).take(at_most.min(20) as usize).collect();
+        let pending: Vec<i64> = dlq_offsets(&self.owner.account.remaining())
+            .into_iter()
+            .skip(skip)
+            .take(at_most.min(20) as usize)
+            .collect();
         let (step, size) = self.owner.canary.step().map_or((0, 0), |step| (step.number, step.size));
-        let letters = sets(pending.clone());
-        (pending, Intent { uid: UID.into(), step, size, dlq_offsets: letters, ..Intent::default() })
+        let dlq_offsets = sets(pending.clone());
+        (pending, Intent { uid: UID.into(), step, size, dlq_offsets: dlq_offsets, ..Intent::default() })
     }
 
     fn intend(&mut self) {
@@ -255,7 +259,8 @@ impl World {
     fn send(&mut self, at_most: u64, tick: &Tick) {
         let size = tick.batch_size.min(at_most).min(self.owner.intended.len() as u64) as usize;
         let batch: Vec<i64> = self.owner.intended.iter().take(size).copied().collect();
-        let (skipped, sendable): (Vec<i64>, Vec<i64>) = batch.iter().partition(|letter| *letter % UNSENDABLE == 0);
+        let (skipped, sendable): (Vec<i64>, Vec<i64>) =
+            batch.iter().partition(|dlq_offset| *dlq_offset % UNSENDABLE == 0);
         let left = at_most - size as u64;
         let runs_out = size == self.owner.intended.len() && tick.pipelined && left > 0;
         let pipelined = runs_out.then(|| self.next_intent(size, left));
@@ -268,10 +273,13 @@ impl World {
         let first = self.target.len();
         let committed =
             matches!(tick.scenario, Scenario::Commits | Scenario::ResponseLost | Scenario::OwnerDiesCommitting);
-        let appended =
-            sendable.iter().take(append_count as usize).map(|letter| TargetRecord { letter: *letter, committed });
+        let appended = sendable
+            .iter()
+            .take(append_count as usize)
+            .map(|dlq_offset| TargetRecord { dlq_offset: *dlq_offset, committed });
         self.target.extend(appended);
-        let placements: Vec<_> = sendable.iter().enumerate().map(|(i, letter)| (*letter, (first + i) as i64)).collect();
+        let placements: Vec<_> =
+            sendable.iter().enumerate().map(|(i, dlq_offset)| (*dlq_offset, (first + i) as i64)).collect();
         if committed {
             self.ledger.push(Entry::Outcome(Outcome {
                 uid: UID.into(),
@@ -307,19 +315,19 @@ impl World {
     fn check(&self) -> Result<(), TestCaseError> {
         let mut seen = BTreeMap::<i64, u32>::new();
         for record in &self.target {
-            *seen.entry(record.letter).or_default() += 1;
+            *seen.entry(record.dlq_offset).or_default() += 1;
         }
         let twice: Vec<_> = seen.iter().filter(|(_, times)| **times > 1).collect();
         prop_assert!(twice.is_empty(), "on the target more than once: {twice:?}");
         let history = self.history();
         let Some(replay) = history.replays.get(UID) else { return Ok(()) };
-        let committed = sets(self.target.iter().filter(|record| record.committed).map(|record| record.letter));
+        let committed = sets(self.target.iter().filter(|record| record.committed).map(|record| record.dlq_offset));
         prop_assert_eq!(replay.sent(), committed, "the ledger lists exactly what was committed");
         let account = &self.owner.account;
         let parts = [&account.sent, &account.uncertain, &account.skipped, &account.remaining()].map(count);
         prop_assert_eq!(parts.iter().sum::<u64>(), count(&account.selected), "sums add up: {:?}", parts);
         if self.finished {
-            let appended = sets(self.target.iter().filter(|record| !record.committed).map(|record| record.letter));
+            let appended = sets(self.target.iter().filter(|record| !record.committed).map(|record| record.dlq_offset));
             prop_assert_eq!(&replay.uncertain_offsets(), &appended, "exactly the aborted records are uncertain");
         }
         Ok(())

@@ -72,7 +72,7 @@ async fn finish_the_rest(scenario: &Scenario, interrupted: &DLQReplayStatus) {
     let dlq = scenario.dead_letter_topic();
     let mut all = dead_letter_headers(&dlq, &[&interrupted.sent, &interrupted.uncertain, &status.sent]);
     let expected: Vec<_> = (0..60).map(|offset| format!("{dlq}-0@{offset}")).collect();
-    all.sort_by_key(|letter| letter.rsplit('@').next().and_then(|offset| offset.parse::<i64>().ok()));
+    all.sort_by_key(|record| record.rsplit('@').next().and_then(|offset| offset.parse::<i64>().ok()));
     assert_eq!(all, expected, "each message is in exactly one replay");
     let rest = scenario.replayed(&scenario.name, "rest", "read_uncommitted").await;
     assert_eq!(rest, dead_letter_headers(&dlq, &[&status.sent]));
