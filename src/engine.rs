@@ -85,13 +85,13 @@ pub enum StopReason {
 /// Runs a replay until it finishes, is handed over, or the lease is lost.
 pub async fn run(job: Job, requests: Receiver<Requests>, snapshots: Sender<Option<Snapshot>>) -> StopReason {
     let progress = StatusReporter::new(snapshots, job.is_cancelled);
-    let place = job.location.clone();
+    let queue = job.location.clone();
     let targets = job.targets();
     let mut run = Run::new(job, requests.clone(), progress.clone());
     tokio::select! {
         stop = run.drive() => stop,
         never = progress::acknowledge_cancel(requests.clone(), &progress) => match never {},
-        never = progress::report_stalls(requests, &progress, place, &targets) => match never {},
+        never = progress::report_stalls(requests, &progress, queue, &targets) => match never {},
     }
 }
 

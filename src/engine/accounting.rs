@@ -40,26 +40,28 @@ impl Account {
     /// Updates the account from the ledger and returns the committed moves that it did not have yet.
     pub fn update_from_ledger<'h>(&mut self, history: &'h ReplayHistory, index: &mut SentIndex) -> Vec<&'h Move> {
         self.in_doubt.clear();
-        let contains = |sets: &PartitionSets, moved: &Move| {
-            moved.dlq_offsets.iter().all(|letter| by_partition::contains(sets, moved.dlq_partition, letter))
+        let contains = |sets: &PartitionSets, sent_move: &Move| {
+            sent_move.dlq_offsets.iter().all(|offset| by_partition::contains(sets, sent_move.dlq_partition, offset))
         };
         let moves = history.outcomes.iter().flat_map(|outcome| &outcome.moves);
-        let new_moves: Vec<_> = moves.filter(|moved| !contains(&self.sent, moved)).collect();
-        for moved in &new_moves {
-            self.add_sent(moved);
-            index.add(moved);
+        let new_moves: Vec<_> = moves.filter(|sent_move| !contains(&self.sent, sent_move)).collect();
+        for sent_move in &new_moves {
+            self.add_sent(sent_move);
+            index.add(sent_move);
         }
         // An uncertain message never settles, but it can return.
         let previously_uncertain = std::mem::replace(&mut self.uncertain, history.uncertain_offsets());
         let uncertain = history.uncertain.iter().flat_map(|uncertain| &uncertain.moves);
-        uncertain.filter(|moved| !contains(&previously_uncertain, moved)).for_each(|moved| index.add(moved));
+        uncertain
+            .filter(|sent_move| !contains(&previously_uncertain, sent_move))
+            .for_each(|sent_move| index.add(sent_move));
         by_partition::add(&mut self.skipped, &history.skipped());
         self.dismissed = history.dismissed();
         new_moves
     }
 
-    pub fn add_sent(&mut self, moved: &Move) {
-        self.sent.entry(moved.dlq_partition).or_default().union_with(&moved.dlq_offsets);
+    pub fn add_sent(&mut self, sent_move: &Move) {
+        self.sent.entry(sent_move.dlq_partition).or_default().union_with(&sent_move.dlq_offsets);
     }
 
     pub fn add_skipped(&mut self, skipped: &PartitionSets) {
@@ -81,9 +83,9 @@ impl Account {
 
     /// The sent messages that have not returned.
     pub fn not_returned(&self) -> PartitionSets {
-        let mut letters = self.sent.clone();
-        by_partition::subtract(&mut letters, &by_partition::from_pairs(self.returned.iter().copied()));
-        letters
+        let mut offsets = self.sent.clone();
+        by_partition::subtract(&mut offsets, &by_partition::from_pairs(self.returned.iter().copied()));
+        offsets
     }
 
     /// The messages that still have to be sent or dismissed.
@@ -96,16 +98,16 @@ impl Account {
 
     /// The progress of earlier owners. `skipped_at_start` counts the messages already known to be unsendable at the start.
     pub fn prior_progress(&self, history: &ReplayHistory, skipped_at_start: u64) -> PriorProgress {
-        let in_step = history.intent.as_ref().map_or(0, |intent| {
+        let sent_in_last_step = history.intent.as_ref().map_or(0, |intent| {
             let outcomes = history.outcomes.iter().filter(|outcome| outcome.step == intent.step);
-            outcomes.flat_map(|outcome| &outcome.moves).map(|moved| moved.dlq_offsets.len()).sum()
+            outcomes.flat_map(|outcome| &outcome.moves).map(|sent_move| sent_move.dlq_offsets.len()).sum()
         });
         PriorProgress {
             sent: count(&self.sent),
             left_out: count(&self.uncertain) + count(&self.skipped).saturating_sub(skipped_at_start),
             returned: self.returned(),
             last_step: history.intent.as_ref().map(|intent| (intent.step, intent.size)),
-            sent_in_last_step: in_step,
+            sent_in_last_step,
         }
     }
 }
@@ -114,7 +116,7 @@ impl Account {
 pub fn target_offsets<'m>(
     moves: impl IntoIterator<Item = &'m Move>,
 ) -> impl Iterator<Item = (TopicPartition, &'m OffsetSet)> {
-    moves.into_iter().map(|moved| (moved.target.clone(), &moved.target_offsets))
+    moves.into_iter().map(|sent_move| (sent_move.target.clone(), &sent_move.target_offsets))
 }
 
 /// The first unused batch number. An outcome that reused a number would replace the earlier one in the ledger, and that

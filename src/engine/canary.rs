@@ -159,12 +159,12 @@ pub struct Canary {
 }
 
 impl Canary {
-    pub fn new(policy: Policy, selected: u64, checked: bool) -> Self {
+    pub fn new(policy: Policy, selected: u64, has_settling_group: bool) -> Self {
         let phase = if selected == 0 { Phase::Finished(Verdict::AllSettled) } else { Phase::BetweenSteps };
         Self {
             policy,
             selected,
-            has_settling_group: checked,
+            has_settling_group,
             phase,
             step: None,
             sent: 0,
@@ -176,8 +176,8 @@ impl Canary {
 
     /// Continues where another owner stopped. The unsent messages of its last step go to later steps, so that no step exceeds
     /// its allowed size. `AllAtOnce` has only one step, which continues.
-    pub fn resume(policy: Policy, selected: u64, checked: bool, prior: PriorProgress, now: Millis) -> Self {
-        let mut canary = Self::new(policy, selected, checked);
+    pub fn resume(policy: Policy, selected: u64, has_settling_group: bool, prior: PriorProgress, now: Millis) -> Self {
+        let mut canary = Self::new(policy, selected, has_settling_group);
         canary.sent = prior.sent;
         canary.left_out = prior.left_out;
         canary.returned_before = prior.returned;
@@ -269,12 +269,12 @@ impl Canary {
     }
 
     /// Ends the current step with the given verdict and settled count, because the replay stops early.
-    pub fn abort_step(&mut self, settled: u64, end: StepVerdict) {
+    pub fn abort_step(&mut self, settled: u64, step_verdict: StepVerdict) {
         if let Some(step) = self.step.as_mut().filter(|step| step.end.is_none()) {
             step.settled = settled.min(step.sent);
             step.deadline = None;
         }
-        self.end_step(end);
+        self.end_step(step_verdict);
     }
 
     fn update_step(&mut self, observation: &Observation) {
@@ -352,10 +352,13 @@ impl Canary {
     }
 
     fn timed_out(&mut self, observation: &Observation, request: Request, deadline: Millis, now: Millis) -> Action {
-        let standing = &observation.current;
-        if standing.settled == 0 {
-            let verdict =
-                if standing.none_processed { Verdict::NoneSettled } else { Verdict::Unsettled(standing.cause.clone()) };
+        let settlement = &observation.current;
+        if settlement.settled == 0 {
+            let verdict = if settlement.none_processed {
+                Verdict::NoneSettled
+            } else {
+                Verdict::Unsettled(settlement.cause.clone())
+            };
             return self.finish(verdict, Some(StepVerdict::NoneSettled));
         }
         let trusted_at = deadline - self.policy.step_timeout + self.policy.redelivery_time;
@@ -368,7 +371,7 @@ impl Canary {
             return action;
         }
         if self.remaining() == 0 {
-            return self.finish(Verdict::Unsettled(standing.cause.clone()), Some(StepVerdict::PartlySettled));
+            return self.finish(Verdict::Unsettled(settlement.cause.clone()), Some(StepVerdict::PartlySettled));
         }
         self.close_step(StepVerdict::PartlySettled, observation, request)
     }
@@ -381,21 +384,21 @@ impl Canary {
         action
     }
 
-    fn close_step(&mut self, end: StepVerdict, observation: &Observation, request: Request) -> Action {
-        self.end_step(end);
+    fn close_step(&mut self, step_verdict: StepVerdict, observation: &Observation, request: Request) -> Action {
+        self.end_step(step_verdict);
         self.phase = Phase::BetweenSteps;
         self.between_steps(observation, request)
     }
 
-    fn end_step(&mut self, end: StepVerdict) {
+    fn end_step(&mut self, step_verdict: StepVerdict) {
         if let Some(step) = self.step.as_mut().filter(|step| step.end.is_none()) {
-            step.end = Some(end);
+            step.end = Some(step_verdict);
         }
     }
 
     fn finish(&mut self, verdict: Verdict, step_end: Option<StepVerdict>) -> Action {
-        if let Some(end) = step_end {
-            self.end_step(end);
+        if let Some(step_verdict) = step_end {
+            self.end_step(step_verdict);
         }
         self.phase = Phase::Finished(verdict.clone());
         Action::Finish(verdict)

@@ -18,7 +18,7 @@ const MAX_PER_ENTRY: usize = 20_000;
 
 /// A running dismissal.
 pub(super) struct ActiveDismissal {
-    pub letters: DeadLetterReader,
+    pub reader: DeadLetterReader,
     /// The number of the next ledger entry.
     pub next_entry: u32,
 }
@@ -27,47 +27,47 @@ impl Run {
     /// Dismisses the next dead letters, unless the replay is cancelled or suspended.
     pub(super) async fn dismiss_next(&mut self) -> Result<(), RunError> {
         let requests = *self.requests.borrow_and_update();
-        let done = count(&self.account.dismissed);
+        let dismissed = count(&self.account.dismissed);
         let selected = count(&self.account.selected);
         if requests.cancel {
             let message = format!(
-                "cancelled: {done} of {selected} marked as handled; the others are untouched. Dismissed messages stay dismissed"
+                "cancelled: {dismissed} of {selected} marked as handled; the others are untouched. Dismissed messages stay dismissed"
             );
             self.end_with(Reason::Cancelled, message);
             return Ok(());
         }
         if requests.suspend {
-            let message = format!("suspended: {done} of {selected} marked as handled");
+            let message = format!("suspended: {dismissed} of {selected} marked as handled");
             self.publish(Reason::Suspended, message);
             self.sleep(POLL_INTERVAL).await;
             return Ok(());
         }
-        self.publish(Reason::Dismissing, format!("{done} of {selected} marked as handled; nothing is sent"));
+        self.publish(Reason::Dismissing, format!("{dismissed} of {selected} marked as handled; nothing is sent"));
         let Some(dismissing) = self.phase.dismissal_mut() else { return Ok(()) };
         let operation = self.progress.begin_operation("reading the dead letters");
-        while dismissing.letters.read_step(MAX_PER_ENTRY).await? {
+        while dismissing.reader.read_step(MAX_PER_ENTRY).await? {
             self.progress.note_response();
         }
-        let pending = dismissing.letters.peek(0, MAX_PER_ENTRY).await?;
+        let pending = dismissing.reader.peek(0, MAX_PER_ENTRY).await?;
         drop(operation);
         if self.requests.has_changed().unwrap_or(true) {
             return Ok(());
         }
         if pending.is_empty() {
             let message = format!(
-                "{done} <message is|messages are> marked as handled: nothing is sent, and later previews skip <it|them> unless selection.includeReplayed is set"
+                "{dismissed} <message is|messages are> marked as handled: nothing is sent, and later previews skip <it|them> unless selection.includeReplayed is set"
             );
-            self.end_with(Reason::Dismissed, pluralize(done, &message));
+            self.end_with(Reason::Dismissed, pluralize(dismissed, &message));
             return Ok(());
         }
         let number = dismissing.next_entry;
         let entry = dismissal_entry(&self.job.start.uid, number, &pending, self.job.route.topic_ids());
         let marked = entry.dlq_offsets();
-        let letters = pending.len();
+        let handled = pending.len();
         self.record(vec![Entry::Dismissed(entry)]).await?;
         by_partition::add(&mut self.account.dismissed, &marked);
         if let Some(dismissing) = self.phase.dismissal_mut() {
-            dismissing.letters.take(letters);
+            dismissing.reader.take(handled);
             dismissing.next_entry += 1;
         }
         Ok(())
@@ -77,12 +77,12 @@ impl Run {
 fn dismissal_entry(uid: &str, number: u32, pending: &[PendingDeadLetter], ids: TopicIds<'_>) -> Dismissed {
     let mut by_source = BTreeMap::new();
     let mut gone = PartitionSets::new();
-    for PendingDeadLetter { partition, offset, parsed: found } in pending {
-        let Ok(found) = found else {
+    for PendingDeadLetter { partition, offset, parsed } in pending {
+        let Ok(parsed) = parsed else {
             gone.entry(*partition).or_default().insert(*offset);
             continue;
         };
-        let source = found.dead_letter.source.topic_partition();
+        let source = parsed.dead_letter.source.topic_partition();
         let source_id = ids.source_id(&source.topic, *partition, *offset);
         let dismissal = by_source.entry((*partition, source.clone(), source_id)).or_insert_with(|| Dismissal {
             dlq_partition: *partition,
@@ -92,7 +92,7 @@ fn dismissal_entry(uid: &str, number: u32, pending: &[PendingDeadLetter], ids: T
             source_offsets: OffsetSet::default(),
         });
         dismissal.dlq_offsets.insert(*offset);
-        dismissal.source_offsets.insert(found.dead_letter.source.offset);
+        dismissal.source_offsets.insert(parsed.dead_letter.source.offset);
     }
     Dismissed { uid: uid.into(), number, dismissals: by_source.into_values().collect(), gone, at: now() }
 }
@@ -108,29 +108,34 @@ mod tests {
     use std::sync::Arc;
 
     fn pending(offset: i64, source: Option<(i32, i64)>) -> PendingDeadLetter {
-        let found = source.map(|(partition, at)| {
-            let letter = SelectedDeadLetter {
+        let parsed = source.map(|(partition, source_offset)| {
+            let dead_letter = SelectedDeadLetter {
                 partition: 0,
                 offset,
                 timestamp: 0,
-                source: Coordinates::new("orders", partition, at),
+                source: Coordinates::new("orders", partition, source_offset),
                 cause: Cause::Rejected,
                 deliveries: None,
                 attempt: 1,
                 has_embedded_payload: false,
                 error_headers: Default::default(),
             };
-            ParsedDeadLetter { dead_letter: Arc::new(letter), embedded: None }
+            ParsedDeadLetter { dead_letter: Arc::new(dead_letter), embedded: None }
         });
-        PendingDeadLetter { partition: 0, offset, parsed: found.ok_or(UnsendableReason::DeadLetterDeleted) }
+        PendingDeadLetter { partition: 0, offset, parsed: parsed.ok_or(UnsendableReason::DeadLetterDeleted) }
     }
 
     #[test]
     fn entry_groups_dead_letters_by_source() {
         let topics = BTreeMap::from([("orders".to_string(), TopicId::from_u128(4))]);
-        let all = [pending(0, Some((1, 30))), pending(1, Some((2, 7))), pending(2, Some((1, 9))), pending(3, None)];
-        let entry =
-            dismissal_entry("u", 5, &all, TopicIds { topics: &topics, source_recreated: &PartitionSets::new() });
+        let dead_letters =
+            [pending(0, Some((1, 30))), pending(1, Some((2, 7))), pending(2, Some((1, 9))), pending(3, None)];
+        let entry = dismissal_entry(
+            "u",
+            5,
+            &dead_letters,
+            TopicIds { topics: &topics, source_recreated: &PartitionSets::new() },
+        );
         assert_eq!((entry.number, entry.dismissals.len()), (5, 2));
         let first = &entry.dismissals[0];
         assert_eq!((&first.source, first.source_id), (&TopicPartition::new("orders", 1), TopicId::from_u128(4)));

@@ -51,7 +51,7 @@ pub struct Job {
 
 impl Job {
     /// The group and the dead-letter topic that the messages come from.
-    pub(super) fn queue(&self) -> (&str, TopicId) {
+    pub(super) fn group_and_topic_id(&self) -> (&str, TopicId) {
         (&self.group, self.location.dead_letter_topic)
     }
 
@@ -65,16 +65,16 @@ impl Job {
     /// Whether the replay relies on failed messages returning as dead letters. `AllAtOnce` does not require that of a share
     /// group other than the one that produced the dead letters.
     pub(super) fn relies_on_dead_letters(&self) -> bool {
-        let Some(settler) = &self.settling_group else { return false };
-        settler.is_share() && (settler.group == self.group || !self.policy.all_at_once)
+        let Some(settling_group) = &self.settling_group else { return false };
+        settling_group.is_share() && (settling_group.group == self.group || !self.policy.all_at_once)
     }
 
     /// Describes a misconfiguration that this process has corrected after `since`. Until the correction, the brokers may have
     /// dropped dead letters unnoticed.
     pub(super) fn correction_since(&self, since: Millis) -> Option<String> {
         if self.relies_on_dead_letters()
-            && let Some(settler) = &self.settling_group
-            && let Some(correction) = self.corrections.since(&self.cluster_id, &settler.group, since)
+            && let Some(settling_group) = &self.settling_group
+            && let Some(correction) = self.corrections.since(&self.cluster_id, &settling_group.group, since)
         {
             return Some(correction);
         }

@@ -52,26 +52,26 @@ impl<'a> Tally<'a> {
 pub fn explain(verdict: &Verdict, group: &str, account: &Account, counts: &StepCounts) -> (Reason, String) {
     let tally = Tally::new(account);
     let Tally { sent, selected, .. } = tally;
-    let rest = tally.unsent_clauses();
+    let unsent = tally.unsent_clauses();
     match verdict {
         Verdict::AllSettled => all_settled(&tally),
         Verdict::SentWithoutCheck => sent_without_check(&tally),
         Verdict::Returned => (Reason::MessagesReturned, returned(&tally)),
         Verdict::NoneSettled => (
             Reason::NoneSettled,
-            format!("group {group} settled none of the step's messages in time ({sent} sent in total{rest})"),
+            format!("group {group} settled none of the step's messages in time ({sent} sent in total{unsent})"),
         ),
         Verdict::Unsettled(cause) => {
-            (Reason::Unsettled, format!("not all messages settled in time: {cause} ({sent} sent in total{rest})"))
+            (Reason::Unsettled, format!("not all messages settled in time: {cause} ({sent} sent in total{unsent})"))
         }
         Verdict::Expired => {
             let phrase = "sent <message was|messages were> deleted from the target before <it was|they were> confirmed as settled";
             (
                 Reason::Expired,
-                format!("{} {}, possibly unread{rest}", counts.expired, pluralize(counts.expired, phrase)),
+                format!("{} {}, possibly unread{unsent}", counts.expired, pluralize(counts.expired, phrase)),
             )
         }
-        Verdict::Cancelled => (Reason::Cancelled, format!("cancelled: {sent} of {selected} sent{rest}")),
+        Verdict::Cancelled => (Reason::Cancelled, format!("cancelled: {sent} of {selected} sent{unsent}")),
     }
 }
 
@@ -167,12 +167,12 @@ pub fn error_message(reason: Reason, error: &RunError, account: &Account, dead_l
 }
 
 /// The final message of a replay whose remaining messages another replay handled while this one was stopped.
-pub fn superseded_message(by: &Start, account: &Account) -> String {
+pub fn superseded_message(superseding: &Start, account: &Account) -> String {
     let tally = Tally { unsent_state: "not sent by this one", ..Tally::new(account) };
     format!(
         "{}/{} has replayed or dismissed some of the remaining messages since this replay started: {} of {} sent{}",
-        by.namespace,
-        by.name,
+        superseding.namespace,
+        superseding.name,
         tally.sent,
         tally.selected,
         tally.unsent_clauses()
@@ -247,13 +247,18 @@ mod tests {
         let one = || PartitionSets::from([(0, (0..1).collect())]);
         let mut fully_sent = account();
         fully_sent.selected = fully_sent.sent.clone();
-        let done = Outstanding::default;
+        let nothing_outstanding = Outstanding::default;
         let rows = [
-            (Reason::NoneSettled, account(), Outstanding { unsettled: one(), ..done() }, None),
-            (Reason::NoneSettled, account(), done(), Some(Reason::SettledLate)),
-            (Reason::Unsettled, fully_sent.clone(), Outstanding { expired: one(), ..done() }, Some(Reason::Expired)),
-            (Reason::Unsettled, fully_sent.clone(), done(), Some(Reason::AllSettled)),
-            (Reason::Cancelled, fully_sent, done(), None),
+            (Reason::NoneSettled, account(), Outstanding { unsettled: one(), ..nothing_outstanding() }, None),
+            (Reason::NoneSettled, account(), nothing_outstanding(), Some(Reason::SettledLate)),
+            (
+                Reason::Unsettled,
+                fully_sent.clone(),
+                Outstanding { expired: one(), ..nothing_outstanding() },
+                Some(Reason::Expired),
+            ),
+            (Reason::Unsettled, fully_sent.clone(), nothing_outstanding(), Some(Reason::AllSettled)),
+            (Reason::Cancelled, fully_sent, nothing_outstanding(), None),
         ];
         for (reason, account, outstanding, expected) in rows {
             assert_eq!(

@@ -8,7 +8,7 @@ use crate::kafka::admin::{Admin, TopicLookup};
 use crate::kafka::offset_set::by_partition::count;
 use crate::queue::location::QueueHandle;
 use jiff::Timestamp;
-use parking_lot::{Mutex, MutexGuard};
+use parking_lot::Mutex;
 use std::collections::BTreeSet;
 use std::convert::Infallible;
 use std::sync::Arc;
@@ -72,7 +72,7 @@ pub struct OperationGuard(Arc<StatusReporter>);
 
 impl Drop for OperationGuard {
     fn drop(&mut self) {
-        let operation = self.0.lock().take();
+        let operation = self.0.operation.lock().take();
         let was_slow = operation.is_some_and(|operation| operation.last_response.elapsed() >= REPEATED_STALL_TIMEOUT);
         self.0.was_slow.store(was_slow, Ordering::Relaxed);
     }
@@ -98,7 +98,7 @@ impl StatusReporter {
     pub fn begin_operation(self: &Arc<Self>, description: impl Into<String>) -> OperationGuard {
         let stall_timeout = if self.was_slow.load(Ordering::Relaxed) { REPEATED_STALL_TIMEOUT } else { STALL_TIMEOUT };
         let since = Instant::now();
-        *self.lock() = Some(Operation {
+        *self.operation.lock() = Some(Operation {
             description: description.into(),
             since,
             last_response: since,
@@ -110,7 +110,7 @@ impl StatusReporter {
 
     /// Restarts the stall timer, because Kafka has responded to part of a long operation.
     pub fn note_response(&self) {
-        if let Some(operation) = self.lock().as_mut() {
+        if let Some(operation) = self.operation.lock().as_mut() {
             operation.last_response = Instant::now();
             operation.last_response_time = Timestamp::now();
         }
@@ -129,10 +129,6 @@ impl StatusReporter {
     /// Notes that a Kafka error was published, so that stalls during the retries do not replace it.
     pub fn note_error_reported(&self) {
         self.error_reported.store(true, Ordering::Relaxed);
-    }
-
-    fn lock(&self) -> MutexGuard<'_, Option<Operation>> {
-        self.operation.lock()
     }
 
     /// Replaces the published reason and message but keeps the counts. A final status is never replaced.
@@ -154,7 +150,7 @@ impl StatusReporter {
     }
 
     fn is_blocked_for(&self, at_least: Duration) -> bool {
-        self.lock().as_ref().is_some_and(|operation| operation.since.elapsed() >= at_least)
+        self.operation.lock().as_ref().is_some_and(|operation| operation.since.elapsed() >= at_least)
     }
 
     /// The current operation, if it has stalled and no Kafka error is being reported.
@@ -162,7 +158,7 @@ impl StatusReporter {
         if self.error_reported.load(Ordering::Relaxed) {
             return None;
         }
-        self.lock().clone().filter(|operation| operation.last_response.elapsed() >= operation.stall_timeout)
+        self.operation.lock().clone().filter(|operation| operation.last_response.elapsed() >= operation.stall_timeout)
     }
 }
 
@@ -184,7 +180,7 @@ pub async fn acknowledge_cancel(mut requests: Receiver<Requests>, progress: &Sta
 pub async fn report_stalls(
     requests: Receiver<Requests>,
     progress: &StatusReporter,
-    mut place: QueueHandle,
+    mut queue: QueueHandle,
     topics: &BTreeSet<String>,
 ) -> Infallible {
     let mut ticks = tokio::time::interval(STALL_CHECK_INTERVAL);
@@ -192,12 +188,12 @@ pub async fn report_stalls(
         ticks.tick().await;
         let suspend = requests.borrow().suspend;
         if let Some(operation) = progress.unreported_stall() {
-            place.refresh_connection();
-            let cause = if place.throttle_reason().is_some() { None } else { diagnose(&place.admin, topics).await };
+            queue.refresh_connection();
+            let cause = if queue.throttle_reason().is_some() { None } else { diagnose(&queue.admin, topics).await };
             // Kafka may have responded during the diagnosis.
             if progress.unreported_stall().is_some() {
                 let suspend = requests.borrow().suspend;
-                let (reason, message) = if let Some(quota) = place.throttle_reason() {
+                let (reason, message) = if let Some(quota) = queue.throttle_reason() {
                     progress.note_response();
                     delayed_status(&operation, suspend, progress.reported_reason(), quota)
                 } else if cause.is_none()

@@ -41,10 +41,10 @@ impl Run {
         if steps.intended == 0 {
             steps.skip_deleted_dead_letters(&self.job).await?;
             let seconds = steps.poll_interval().as_secs().max(INTENT_SECONDS);
-            let (intent, letters) = self.build_intent(0, at_most.min(requests.per_second * seconds)).await?;
+            let (intent, intended) = self.build_intent(0, at_most.min(requests.per_second * seconds)).await?;
             self.record(vec![Entry::Intent(intent)]).await?;
             if let Some(steps) = self.phase.steps_mut() {
-                steps.intended = letters;
+                steps.intended = intended;
             }
             return Ok(());
         }

@@ -87,32 +87,26 @@ impl ActiveSteps {
     pub async fn begin(job: &Job) -> Result<Self, RunError> {
         let baseline = sample(job, &BTreeSet::new()).await?;
         let returns = match &job.settling_group {
-            Some(settler) => {
+            Some(settling_group) => {
                 let mut topics = BTreeSet::new();
-                if settler.group == job.group {
+                if settling_group.group == job.group {
                     topics.insert(job.dead_letter_topic.clone());
                 }
                 if !baseline.group.dead_letter_topic.is_empty() {
                     topics.insert(baseline.group.dead_letter_topic.clone());
                 }
-                ReturnWatcher::start(&job.location.admin, &settler.group, &topics).await?
+                ReturnWatcher::start(&job.location.admin, &settling_group.group, &topics).await?
             }
             None => ReturnWatcher::from_starts(&job.group, Vec::new()),
         };
         let remaining = Account::new(job.start.selected.clone(), job.start.skipped.clone()).remaining();
         let canary = Canary::new(job.policy, count(&remaining), job.settling_group.is_some());
-        Self::new(job, canary, baseline, returns, remaining)
+        Ok(Self::new(job, canary, baseline, returns, remaining))
     }
 
-    fn new(
-        job: &Job,
-        canary: Canary,
-        last_sample: Sample,
-        returns: ReturnWatcher,
-        remaining: PartitionSets,
-    ) -> Result<Self, RunError> {
+    fn new(job: &Job, canary: Canary, last_sample: Sample, returns: ReturnWatcher, remaining: PartitionSets) -> Self {
         let builder = BatchBuilder::new(&job.location.settings, DeadLetterReader::new(job, remaining));
-        Ok(Self {
+        Self {
             canary,
             clock: Clock::start(),
             watched: WatchedMessages::default(),
@@ -136,7 +130,7 @@ impl ActiveSteps {
             missed_polls: false,
             was_slow: false,
             last_observation: None,
-        })
+        }
     }
 
     /// Continues after a producer failure during which no other process owned the topic. `sent` holds the moves that committed
@@ -145,7 +139,7 @@ impl ActiveSteps {
         for (partition, offsets) in target_offsets(sent.iter().copied()) {
             self.watched.add(partition, offsets);
         }
-        let count = sent.iter().map(|moved| moved.dlq_offsets.len()).sum();
+        let count = sent.iter().map(|sent_move| sent_move.dlq_offsets.len()).sum();
         self.canary.record_batch(count, left_out, self.clock.now());
         self.intended = 0;
         self.recorded = RecordedState::default();
@@ -186,18 +180,18 @@ impl ActiveSteps {
 
     /// Returns `None` if the ledger lists sent messages that these steps never watched.
     pub fn outstanding(&self, account: &Account, index: &SentIndex) -> Option<Outstanding> {
-        let mut all = self.earlier.clone();
-        all.merge(self.watched.clone());
+        let mut watched = self.earlier.clone();
+        watched.merge(self.watched.clone());
         let causes = [&self.settlement.cause, &self.earlier_settlement.cause];
-        let doubt = all.invalidation().or(causes.into_iter().find(|cause| cause.invalidates_offsets()));
+        let doubt = watched.invalidation().or(causes.into_iter().find(|cause| cause.invalidates_offsets()));
         if self.canary.sent() != count(&account.sent) {
             return None;
         }
         Some(Outstanding {
-            unsettled: index.letters_at(all.unsettled()),
-            expired: index.letters_at(all.expired()),
+            unsettled: index.dead_letters_at(watched.unsettled()),
+            expired: index.dead_letters_at(watched.expired()),
             doubt: doubt.map(Cause::to_string),
-            group_was_empty: all.settlement().group_was_empty,
+            group_was_empty: watched.settlement().group_was_empty,
         })
     }
 
@@ -215,10 +209,10 @@ impl ActiveSteps {
     /// Returns the settlement state for the next intent and marks it as recorded.
     pub fn checkpoint(&mut self) -> (Option<Settled>, Option<Invalidation>) {
         let settled = self.settled.clone();
-        let disturbed = self.invalidation();
+        let invalidation = self.invalidation();
         let batches = settled.as_ref().map_or(0, |settled| settled.batches);
-        self.recorded = RecordedState { settled_batches: batches, invalidated: disturbed.is_some() };
-        (settled, disturbed)
+        self.recorded = RecordedState { settled_batches: batches, invalidated: invalidation.is_some() };
+        (settled, invalidation)
     }
 
     /// If the step has just ended, adds it to the finished steps and its messages to those of earlier steps.

@@ -66,14 +66,14 @@ pub async fn uncreatable_topics(admin: &Admin, ledger: &LedgerSpec) -> Result<Ve
         Box::pin(Ledger::preflight(admin, ledger))
     )?;
     let internal =
-        INTERNAL_TOPICS.iter().filter_map(|internal| internal.obstacle(&brokers, topics.get(internal.topic)?));
+        INTERNAL_TOPICS.iter().filter_map(|internal| internal.check_creatable(&brokers, topics.get(internal.topic)?));
     let ledger_problem =
         ledger_problem.map(|message| UncreatableTopic { kind: RequiredTopic::Ledger, is_certain: true, message });
     Ok(internal.chain(ledger_problem).collect())
 }
 
 impl InternalTopic {
-    fn obstacle(&self, brokers: &BTreeMap<i32, Configs>, lookup: &TopicLookup) -> Option<UncreatableTopic> {
+    fn check_creatable(&self, brokers: &BTreeMap<i32, Configs>, lookup: &TopicLookup) -> Option<UncreatableTopic> {
         let Self { kind, topic, replication_config, min_isr_config, impact } = self;
         let required = brokers.values().filter_map(|configs| configs.number(replication_config)).min()?;
         let live = brokers.len();
@@ -85,7 +85,7 @@ impl InternalTopic {
         if !is_certain && live > 1 {
             return None;
         }
-        let unless = if is_certain {
+        let caveat = if is_certain {
             ""
         } else {
             ", unless the topic already exists (the operator is not allowed to describe it)"
@@ -93,7 +93,7 @@ impl InternalTopic {
         let min_isr = min_isr_config.map(|name| format!(" and {name}=1")).unwrap_or_default();
         let message = format!(
             "{replication_config} is {required}, more than the number of live brokers ({live}), so Kafka cannot create {topic} and \
-             {impact}{unless}. Start the missing brokers. If there are no more, set {replication_config}={live}{min_isr} on the brokers and \
+             {impact}{caveat}. Start the missing brokers. If there are no more, set {replication_config}={live}{min_isr} on the brokers and \
              restart them"
         );
         Some(UncreatableTopic { kind: *kind, is_certain, message })

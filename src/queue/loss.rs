@@ -28,6 +28,7 @@ const MIN_DEAD_LETTER_BYTES: usize = 234;
 pub struct LossInputs<'a> {
     pub share_version: i16,
     pub brokers: &'a BTreeMap<i32, BrokerSettings>,
+    /// The ACLs of the principals that the brokers may be using.
     pub users: &'a BrokerAcls,
     pub group: &'a str,
     /// The topics that the group reads, as far as they are known.
@@ -112,8 +113,8 @@ impl LossInputs<'_> {
     }
 
     fn no_topic(&self) -> Loss {
-        let why = format!("group {} has no dead-letter topic", self.group);
-        Loss { cause: LossCause::NoTopic, description: why, remedy: "Create a ShareGroupDLQ for the group".into() }
+        let description = format!("group {} has no dead-letter topic", self.group);
+        Loss { cause: LossCause::NoTopic, description, remedy: "Create a ShareGroupDLQ for the group".into() }
     }
 
     fn invalid_name(&self) -> Option<Loss> {
@@ -143,12 +144,12 @@ impl LossInputs<'_> {
         let name = self.topic_name;
         Some(Loss {
             cause: LossCause::TopicMissing,
-            description: format!("the dead-letter topic {name} is missing, and {}", self.why_not_created()?),
+            description: format!("the dead-letter topic {name} is missing, and {}", self.auto_create_problem()?),
             remedy: format!("Create it: {}", create_command(name)),
         })
     }
 
-    fn why_not_created(&self) -> Option<String> {
+    fn auto_create_problem(&self) -> Option<String> {
         if let Some(brokers) = format_brokers(self.brokers, |broker| !broker.auto_create) {
             return Some(format!("{AUTO_CREATE} is off on {brokers}"));
         }
@@ -158,8 +159,8 @@ impl LossInputs<'_> {
         if self.brokers.values().any(|broker| broker.default_replication_factor > self.brokers.len()) {
             return Some("there are fewer brokers than default.replication.factor".into());
         }
-        let users = self.users.denied_principals(AclOperation::Create, self.topic_name, self.brokers)?;
-        Some(format!("the brokers ({}) are not allowed to create it", users.join(" or ")))
+        let principals = self.users.denied_principals(AclOperation::Create, self.topic_name, self.brokers)?;
+        Some(format!("the brokers ({}) are not allowed to create it", principals.join(" or ")))
     }
 
     fn not_dlq_enabled(&self) -> Option<Loss> {
@@ -196,14 +197,14 @@ impl LossInputs<'_> {
 
     fn write_denied(&self) -> Option<Loss> {
         let name = self.topic_name;
-        let users = self.users.denied_principals(AclOperation::Write, name, self.brokers)?;
+        let principals = self.users.denied_principals(AclOperation::Write, name, self.brokers)?;
         Some(Loss {
             cause: LossCause::WriteDenied,
             description: format!(
                 "the brokers are not allowed to write to {name} if they authenticate as {} (as the cluster's ACLs suggest) and are not super users",
-                users.join(" or ")
+                principals.join(" or ")
             ),
-            remedy: format!("Grant Write, and check that no ACL denies it: {}", grant_command(&users, name)),
+            remedy: format!("Grant Write, and check that no ACL denies it: {}", grant_command(&principals, name)),
         })
     }
 
@@ -220,8 +221,8 @@ impl LossInputs<'_> {
     }
 
     fn broker_outage(&self, cause: LossCause, partitions: &str, problem: &str) -> Loss {
-        let why = format!("partitions {partitions} of {} have {problem}", self.topic_name);
-        Loss { cause, description: why, remedy: "Restore the missing brokers".into() }
+        let description = format!("partitions {partitions} of {} have {problem}", self.topic_name);
+        Loss { cause, description, remedy: "Restore the missing brokers".into() }
     }
 
     fn alter_command(&self, name: &str, value: &str) -> String {
@@ -240,11 +241,12 @@ pub fn create_command(topic: &str) -> String {
 }
 
 /// Returns the command that allows these principals to write to the topic.
-pub fn grant_command(users: &[&str], topic: &str) -> String {
-    let users: Vec<_> = users.iter().map(|user| format!("--allow-principal {}", shell_quote(user))).collect();
+pub fn grant_command(principals: &[&str], topic: &str) -> String {
+    let principals: Vec<_> =
+        principals.iter().map(|principal| format!("--allow-principal {}", shell_quote(principal))).collect();
     format!(
         "kafka-acls.sh --bootstrap-server ... --add {} --operation Write --topic {}",
-        users.join(" "),
+        principals.join(" "),
         shell_quote(topic)
     )
 }

@@ -60,7 +60,7 @@ impl PastReplays {
 
     /// The replay that sent this dead letter to the target or dismissed it, even if its source topic was recreated since.
     pub fn handled_by(&self, dead_letter: &DeadLetter) -> Option<EarlierReplay> {
-        let (partition, offset) = (dead_letter.partition, dead_letter.offset);
+        let DeadLetter { partition, offset, .. } = *dead_letter;
         let dismissal = || self.index.dead_letter_dismissed_by(partition, offset).map(dismissed);
         let Some(sent) = self.index.dead_letter_sent_by(partition, offset).map(earlier) else { return dismissal() };
         if by_partition::contains(self.interrupted(), partition, offset)
@@ -92,19 +92,20 @@ impl PastReplays {
 
     /// The replay that sent or dismissed a message whose source topic has since been recreated.
     ///
-    /// `has_message` answers from fingerprints whether a replay handled the message. If it cannot tell, only a replay that
+    /// `has_message` answers from fingerprints whether a replay handled the message. If that is unknown, only a replay that
     /// ran after the dead letter was written counts.
     pub fn replaced_message_handled_by(
         &self,
         dead_letter: &DeadLetter,
         has_message: impl Fn(&Candidate<'_>) -> Option<bool>,
     ) -> Option<EarlierReplay> {
-        let counts = |taken: &Candidate<'_>| has_message(taken).unwrap_or(taken.by.at >= dead_letter.timestamp);
+        let is_match =
+            |candidate: &Candidate<'_>| has_message(candidate).unwrap_or(candidate.replay.at >= dead_letter.timestamp);
         let last = self
             .handled_before_recreation(dead_letter)
-            .filter(counts)
-            .max_by_key(|taken| (!taken.dismissed, taken.by.at))?;
-        Some(EarlierReplay { dismissed: last.dismissed, ..earlier(last.by.clone()) })
+            .filter(is_match)
+            .max_by_key(|candidate| (!candidate.dismissed, candidate.replay.at))?;
+        Some(EarlierReplay { dismissed: last.dismissed, ..earlier(last.replay.clone()) })
     }
 
     /// The replays that handled a message at the same coordinates in an earlier topic of that name.
@@ -139,8 +140,8 @@ impl PastReplays {
 
     /// Whether the dead letter names an offset that the replay wrote, even in a topic that has since been recreated.
     pub fn may_have_returned_from(&self, dead_letter: &DeadLetter, uid: &str) -> bool {
-        self.returned_from(dead_letter).is_some_and(|from| from.uid == uid)
-            || self.index.writers_before_recreation(dead_letter).any(|by| *by.uid == *uid)
+        self.returned_from(dead_letter).is_some_and(|earlier| earlier.uid == uid)
+            || self.index.writers_before_recreation(dead_letter).any(|writer| *writer.uid == *uid)
     }
 
     /// How many times the message was replayed and returned.
@@ -186,6 +187,6 @@ fn dismissed(replay: ReplayRef) -> EarlierReplay {
     EarlierReplay { dismissed: true, ..earlier(replay) }
 }
 
-fn uncertain(prior: EarlierReplay) -> EarlierReplay {
-    EarlierReplay { uncertain: true, ..prior }
+fn uncertain(replay: EarlierReplay) -> EarlierReplay {
+    EarlierReplay { uncertain: true, ..replay }
 }

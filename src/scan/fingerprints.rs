@@ -32,19 +32,19 @@ struct ReplayFingerprints {
 
 impl HandledFingerprints {
     /// Reads the dead letters that a replay sent or dismissed, unless they were read before.
-    pub async fn read(&mut self, scope: &Scope<'_>, taken: Candidate<'_>) -> Result<(), ScanError> {
-        if !self.0.contains_key(&taken.by.uid) {
-            self.0.insert(taken.by.uid.clone(), read_fingerprints(scope, taken.dlq_offsets).await?);
+    pub async fn read(&mut self, scope: &Scope<'_>, candidate: Candidate<'_>) -> Result<(), ScanError> {
+        if !self.0.contains_key(&candidate.replay.uid) {
+            self.0.insert(candidate.replay.uid.clone(), read_fingerprints(scope, candidate.dlq_offsets).await?);
         }
         Ok(())
     }
 
     /// Whether the replay handled this message, or `None` if that cannot be determined.
-    pub fn contains(&self, taken: &Candidate<'_>, source: &Coordinates, fingerprint: &Fingerprint) -> Option<bool> {
-        let ReplayFingerprints { messages, is_incomplete } = self.0.get(&taken.by.uid)?;
+    pub fn contains(&self, candidate: &Candidate<'_>, source: &Coordinates, fingerprint: &Fingerprint) -> Option<bool> {
+        let ReplayFingerprints { messages, is_incomplete } = self.0.get(&candidate.replay.uid)?;
         let is_present = messages.contains(source, PayloadSource::Embedded, Some(fingerprint));
-        let may_be_hidden = *is_incomplete || messages.contains(source, PayloadSource::Unavailable, None);
-        (is_present || !may_be_hidden).then_some(is_present)
+        let may_be_missing = *is_incomplete || messages.contains(source, PayloadSource::Unavailable, None);
+        (is_present || !may_be_missing).then_some(is_present)
     }
 }
 

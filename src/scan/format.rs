@@ -193,7 +193,7 @@ mod tests {
 
     #[test]
     fn parses_all_headers() {
-        let read = parse(&dead_letter()).unwrap();
+        let parsed = parse(&dead_letter()).unwrap();
         let expected = DeadLetter {
             partition: 1,
             offset: 7,
@@ -205,7 +205,7 @@ mod tests {
             deliveries: Some(5),
             has_payload: false,
         };
-        assert_eq!(read, expected);
+        assert_eq!(parsed, expected);
     }
 
     #[test]
@@ -223,8 +223,8 @@ mod tests {
         let record = add(record, EXCEPTION_CLASS, Some(b"a.B"));
         assert_eq!(parse(&record).unwrap().message, "a.B");
         let record = add(record, EXCEPTION_MESSAGE, Some(b"broken"));
-        let read = parse(&record).unwrap();
-        assert_eq!((&*read.message, read.cause), ("broken", Cause::Other));
+        let parsed = parse(&record).unwrap();
+        assert_eq!((&*parsed.message, parsed.cause), ("broken", Cause::Other));
     }
 
     #[test]

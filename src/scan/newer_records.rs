@@ -15,7 +15,7 @@ use std::collections::{BTreeMap, BTreeSet};
 const MAX_RECORDS: i64 = 200_000;
 
 /// Counts the selected keys that have a newer, unselected record in their source partition. Returns `None` if there were
-/// too many records or keys to tell. Only messages that go back to their source topic count; `targets` lists all target topics.
+/// too many records or keys to check. Only messages that go back to their source topic count; `targets` lists all target topics.
 pub async fn count(
     settings: &Settings,
     topics: &BTreeMap<String, TopicInfo>,
@@ -32,7 +32,7 @@ pub async fn count(
         while let Some(batch) = reader.next_batch().await {
             for record in batch? {
                 let partition = TopicPartition::new(&topic, record.partition);
-                let Some(key) = KeyDigest::of(&record) else { continue };
+                let Some(key) = KeyDigest::from_record(&record) else { continue };
                 let older = scan.keys.in_partition(&partition).and_then(|keys| keys.get(&key));
                 if older.is_some_and(|offset| *offset < record.offset) {
                     newer.insert((partition, key));
@@ -50,12 +50,12 @@ pub async fn count(
 /// old message cannot hide the newer records of the others.
 fn within_budget(spans: BTreeMap<String, Vec<Span>>) -> (BTreeMap<String, Vec<Span>>, bool) {
     let length = |span: &Span| span.until - span.from;
-    let mut all: Vec<_> =
+    let mut by_length: Vec<_> =
         spans.into_iter().flat_map(|(topic, spans)| spans.into_iter().map(move |span| (topic.clone(), span))).collect();
-    all.sort_by_key(|(_, span)| length(span));
+    by_length.sort_by_key(|(_, span)| length(span));
     let mut kept = BTreeMap::<_, Vec<_>>::new();
     let mut records = 0;
-    for (topic, span) in all {
+    for (topic, span) in by_length {
         records += length(&span);
         if records > MAX_RECORDS {
             return (kept, false);

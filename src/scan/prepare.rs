@@ -155,7 +155,7 @@ mod tests {
 
     fn text(outgoing: &Outgoing) -> Vec<(String, Option<String>)> {
         let text = |bytes: &[u8]| String::from_utf8_lossy(bytes).into_owned();
-        outgoing.headers.iter().map(|h| (text(h.key), h.value.map(text))).collect()
+        outgoing.headers.iter().map(|header| (text(header.key), header.value.map(text))).collect()
     }
 
     #[test]
@@ -164,7 +164,7 @@ mod tests {
             Header::new("a", Some(b"1")),
             Header::new("a", None),
             Header::new("redrive.attempt", Some(b"1")),
-            Header::new("__dlq.errors.topic", Some(b"somebody else's")),
+            Header::new("__dlq.errors.topic", Some(b"from the producer")),
             Header::new("b", Some(&[0xff])),
         ];
         let sent = RecordBuilder::new(&provenance()).build_from_original(
@@ -190,11 +190,11 @@ mod tests {
 
     #[test]
     fn embedded_payload_drops_context_headers() {
-        let copied = record(vec![
+        let embedded = record(vec![
             Header::new("__dlq.errors.topic", Some(b"orders")),
             Header::new("__dlq.errors.offset", Some(b"77")),
         ]);
-        let sent = RecordBuilder::new(&provenance()).build_from_embedded(&dead_letter(), copied, to("orders"));
+        let sent = RecordBuilder::new(&provenance()).build_from_embedded(&dead_letter(), embedded, to("orders"));
         let keys: Vec<_> = text(&sent).into_iter().map(|(key, _)| key).collect();
         assert_eq!(keys, [REPLAYED_FROM, DEAD_LETTER, REPLAY, ATTEMPT], "the original timestamp is unknown");
     }
@@ -204,7 +204,7 @@ mod tests {
         let mut dead_letter = dead_letter();
         dead_letter.error_headers = [Header::new("__dlq.errors.topic", Some(b"orders"))].into_iter().collect();
         let original_headers =
-            vec![Header::new("__dlq.errors.topic", Some(b"somebody else's")), Header::new("a", None)];
+            vec![Header::new("__dlq.errors.topic", Some(b"from the producer")), Header::new("a", None)];
         let sent = RecordBuilder::new(&provenance()).build_from_original(
             &dead_letter,
             record(original_headers),

@@ -8,7 +8,7 @@ use crate::kafka::record::{Compressed, Record};
 
 #[derive(Clone, Copy)]
 pub struct RecordSummary {
-    pub facts: RecordInfo,
+    pub info: RecordInfo,
     /// The first content filter that the record does not match.
     pub miss: Option<Filter>,
     /// The key's hashes in the order of [`KeyHash::ALL`], if they were requested.
@@ -29,21 +29,21 @@ pub struct SummaryOptions {
 
 impl RecordSummary {
     pub fn new(record: &Record, miss: Option<Filter>, options: SummaryOptions) -> Self {
-        let facts = RecordInfo::new(record, options.fingerprint);
+        let info = RecordInfo::new(record, options.fingerprint);
         let hashes = match &record.key {
             Some(key) if options.hashes => Some(KeyHash::ALL.map(|hash| hash.hash_key(key))),
             _ => None,
         };
-        let may_not_fit = facts.size > options.max_bytes && miss.is_none();
+        let may_not_fit = info.size > options.max_bytes && miss.is_none();
         let compressed = if may_not_fit { compressed_size(record, options.max_bytes) } else { None };
-        Self { facts, miss, hashes, compressed }
+        Self { info, miss, hashes, compressed }
     }
 
     /// Whether the target accepts the record after a replay has added `overhead` bytes.
     pub fn fits(&self, target: &TargetLimits, overhead: usize) -> bool {
         let size = match self.compressed {
-            Some(compressed) if target.keeps_compression => compressed.min(self.facts.size),
-            _ => self.facts.size,
+            Some(compressed) if target.keeps_compression => compressed.min(self.info.size),
+            _ => self.info.size,
         };
         target.fits(size + overhead)
     }

@@ -34,7 +34,7 @@ pub struct RecordInfo {
     /// The record's size in a record batch.
     pub size: usize,
     /// `None` if there is no embedded payload to compare it with.
-    pub content: Option<Fingerprint>,
+    pub fingerprint: Option<Fingerprint>,
     pub key: Option<KeyDigest>,
 }
 
@@ -43,7 +43,7 @@ pub struct RecordInfo {
 pub struct KeyDigest(u64);
 
 impl KeyDigest {
-    pub fn of(record: &Record) -> Option<Self> {
+    pub fn from_record(record: &Record) -> Option<Self> {
         let hash = |key| {
             let mut hasher = DefaultHasher::new();
             Hash::hash(key, &mut hasher);
@@ -58,8 +58,8 @@ impl RecordInfo {
         Self {
             timestamp: record.timestamp,
             size: record.framed_size(),
-            content: with_fingerprint.then(|| fingerprint(record)),
-            key: KeyDigest::of(record),
+            fingerprint: with_fingerprint.then(|| fingerprint(record)),
+            key: KeyDigest::from_record(record),
         }
     }
 }
@@ -124,7 +124,7 @@ pub fn resolve(dead_letter: Evidence, record: Option<&RecordInfo>, now: Millis) 
     let needs_timestamps = dead_letter.embedded.is_none() && !dead_letter.source_unchanged;
     let is_too_new =
         needs_timestamps && record.is_some_and(|record| is_newer(record.timestamp, dead_letter.timestamp, now));
-    let source = record.map_or(SourceRecord::Missing, |record| SourceRecord::Present(record.content));
+    let source = record.map_or(SourceRecord::Missing, |record| SourceRecord::Present(record.fingerprint));
     choose_payload(dead_letter.embedded, source, dead_letter.source_recreated || is_too_new)
 }
 
@@ -168,7 +168,7 @@ mod tests {
     fn dead_letter(embedded: Option<&str>) -> Evidence {
         Evidence {
             timestamp: START + 500_000,
-            embedded: embedded.and_then(|value| record(0, value).content),
+            embedded: embedded.and_then(|value| record(0, value).fingerprint),
             source_recreated: false,
             source_unchanged: false,
         }
@@ -204,7 +204,7 @@ mod tests {
 
     #[test]
     fn known_replacement_overrides_matching_content() {
-        let content = record(0, "a").content;
+        let content = record(0, "a").fingerprint;
         let choose = |embedded, replaced| choose_payload(embedded, SourceRecord::Present(content), replaced).payload;
         assert_eq!([choose(content, false), choose(None, false)], [PayloadSource::Original; 2]);
         assert_eq!([choose(content, true), choose(None, true)], [PayloadSource::Embedded, PayloadSource::Unavailable]);

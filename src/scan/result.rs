@@ -208,15 +208,17 @@ pub struct ScanResult {
 impl ScanResult {
     /// Counts a dead letter that matches the selection. Returns whether it is selected, which it is unless its message
     /// is excluded or already selected.
-    pub fn add(&mut self, dead_letter: SelectedDeadLetter, entry: Findings<'_>) -> bool {
-        if self.is_excluded(&dead_letter, &entry) {
+    pub fn add(&mut self, dead_letter: SelectedDeadLetter, findings: Findings<'_>) -> bool {
+        if self.is_excluded(&dead_letter, &findings) {
             return false;
         }
         self.entries += 1;
         let source = dead_letter.source.topic_partition();
-        let is_duplicate = entry.origin.is_some_and(|origin| self.is_covered(origin));
-        let can_be_sent = entry.resolution.payload != PayloadSource::Unavailable;
-        if is_duplicate || !self.seen.insert(&dead_letter.source, entry.resolution.payload, entry.embedded.as_ref()) {
+        let is_duplicate = findings.origin.is_some_and(|origin| self.is_covered(origin));
+        let can_be_sent = findings.resolution.payload != PayloadSource::Unavailable;
+        if is_duplicate
+            || !self.seen.insert(&dead_letter.source, findings.resolution.payload, findings.embedded.as_ref())
+        {
             if is_duplicate || can_be_sent {
                 insert(&mut self.duplicates, &dead_letter);
             }
@@ -224,36 +226,32 @@ impl ScanResult {
             return false;
         }
         // The message may have returned more than once.
-        if can_be_sent && let Some((partition, offset)) = entry.origin {
+        if can_be_sent && let Some((partition, offset)) = findings.origin {
             self.duplicates.entry(partition).or_default().insert(offset);
         }
         self.messages += 1;
-        self.count_payload(&dead_letter, &entry);
-        self.track_last_replay(entry.earlier.as_ref());
-        if let Some(prior) = &entry.earlier {
-            if prior.uncertain {
+        self.count_payload(&dead_letter, &findings);
+        self.track_last_replay(findings.earlier.as_ref());
+        if let Some(earlier) = &findings.earlier {
+            if earlier.uncertain {
                 insert(&mut self.uncertain, &dead_letter);
             }
-            if prior.dismissed && !prior.uncertain {
+            if earlier.dismissed && !earlier.uncertain {
                 self.previously_dismissed += 1;
-            } else if prior.returned {
+            } else if earlier.returned {
                 self.returned += 1;
             } else {
                 self.repeated += 1;
             }
-            insert(self.replayed_by.entry(prior.uid.clone()).or_default(), &dead_letter);
+            insert(self.replayed_by.entry(earlier.uid.clone()).or_default(), &dead_letter);
         }
-        self.count_details(&dead_letter, &entry);
+        self.count_details(&dead_letter, &findings);
         insert(&mut self.selected, &dead_letter);
         insert(self.selected_by_source.entry(source).or_default(), &dead_letter);
-        self.keys.insert(&dead_letter.source, entry.key);
+        self.keys.insert(&dead_letter.source, findings.key);
         self.count_group(&dead_letter);
         if self.samples.len() < MAX_SAMPLES {
-            self.samples.push(Sample {
-                dead_letter: dead_letter,
-                message: entry.message.into(),
-                earlier: entry.earlier,
-            });
+            self.samples.push(Sample { dead_letter, message: findings.message.into(), earlier: findings.earlier });
         }
         true
     }
@@ -275,10 +273,10 @@ impl ScanResult {
         }
     }
 
-    fn is_excluded(&self, dead_letter: &SelectedDeadLetter, entry: &Findings<'_>) -> bool {
-        let mut offsets = entry.origin.into_iter().chain([(dead_letter.partition, dead_letter.offset)]);
+    fn is_excluded(&self, dead_letter: &SelectedDeadLetter, findings: &Findings<'_>) -> bool {
+        let mut offsets = findings.origin.into_iter().chain([(dead_letter.partition, dead_letter.offset)]);
         offsets.any(|(partition, offset)| by_partition::contains(&self.excluded_offsets, partition, offset))
-            || self.excluded.contains(&dead_letter.source, entry.resolution.payload, entry.embedded.as_ref())
+            || self.excluded.contains(&dead_letter.source, findings.resolution.payload, findings.embedded.as_ref())
     }
 
     /// Whether the message of that dead letter is already going to be sent, through it or through another one.
@@ -294,15 +292,15 @@ impl ScanResult {
     }
 
     /// Counts a matching dead letter whose message was already replayed or dismissed.
-    pub fn skip_replayed(&mut self, prior: &EarlierReplay) {
-        if prior.dismissed {
+    pub fn skip_replayed(&mut self, earlier: &EarlierReplay) {
+        if earlier.dismissed {
             self.dismissed_before += 1;
-        } else if prior.uncertain {
+        } else if earlier.uncertain {
             self.uncertain_before += 1;
         } else {
             self.replayed_before += 1;
         }
-        self.track_last_replay(Some(prior));
+        self.track_last_replay(Some(earlier));
     }
 
     pub fn already_handled(&self) -> u64 {
@@ -338,24 +336,24 @@ impl ScanResult {
     /// Returns the most frequent groups first.
     pub fn breakdown(&self, max_rows: usize) -> Vec<(BreakdownGroup, u64)> {
         let mut groups: Vec<_> = self.groups.iter().map(|(group, count)| (group.clone(), *count)).collect();
-        groups.sort_by(|(a, m), (b, n)| n.cmp(m).then_with(|| a.cmp(b)));
+        groups.sort_by(|(a, a_count), (b, b_count)| b_count.cmp(a_count).then_with(|| a.cmp(b)));
         groups.truncate(max_rows);
         groups
     }
 
-    fn count_details(&mut self, dead_letter: &SelectedDeadLetter, entry: &Findings<'_>) {
-        if dead_letter.attempt > 1 && entry.resolution.payload != PayloadSource::Unavailable {
+    fn count_details(&mut self, dead_letter: &SelectedDeadLetter, findings: &Findings<'_>) {
+        if dead_letter.attempt > 1 && findings.resolution.payload != PayloadSource::Unavailable {
             self.returns.entry(dead_letter.source.topic_partition()).or_default().insert(dead_letter.source.offset);
         }
-        self.aborted += u64::from(entry.aborted);
-        self.implausible += u64::from(entry.implausible);
-        self.expires_soon += u64::from(entry.expires_soon);
+        self.aborted += u64::from(findings.aborted);
+        self.implausible += u64::from(findings.implausible);
+        self.expires_soon += u64::from(findings.expires_soon);
         self.over_limit += u64::from(dead_letter.cause == Cause::DeliveryLimit);
-        self.oldest = entry.original_timestamp.filter(|time| *time >= 0).into_iter().chain(self.oldest).min();
-        for (mismatches, matches) in self.hash_mismatches.iter_mut().zip(entry.hash_matches.into_iter().flatten()) {
+        self.oldest = findings.original_timestamp.filter(|time| *time >= 0).into_iter().chain(self.oldest).min();
+        for (mismatches, matches) in self.hash_mismatches.iter_mut().zip(findings.hash_matches.into_iter().flatten()) {
             *mismatches += u64::from(!matches);
         }
-        if let Some(record_time) = entry.newer_timestamp {
+        if let Some(record_time) = findings.newer_timestamp {
             let first = SuspectedReplacements {
                 dead_letters: PartitionSets::new(),
                 dead_letter_time: dead_letter.timestamp,
@@ -368,8 +366,8 @@ impl ScanResult {
         }
     }
 
-    fn count_payload(&mut self, dead_letter: &SelectedDeadLetter, entry: &Findings<'_>) {
-        match (entry.resolution.payload, entry.resolution.replaced) {
+    fn count_payload(&mut self, dead_letter: &SelectedDeadLetter, findings: &Findings<'_>) {
+        match (findings.resolution.payload, findings.resolution.replaced) {
             (PayloadSource::Original, _) => self.original += 1,
             (PayloadSource::Embedded, replaced) => {
                 self.embedded_only += 1;
@@ -380,7 +378,7 @@ impl ScanResult {
             (PayloadSource::Unavailable, true) => insert(&mut self.replaced, dead_letter),
             (PayloadSource::Unavailable, false) => {
                 insert(&mut self.unavailable, dead_letter);
-                if entry.compacted_away {
+                if findings.compacted_away {
                     insert(&mut self.compacted_away, dead_letter);
                 }
                 if dead_letter.cause == Cause::DeliveryLimit {
@@ -388,21 +386,21 @@ impl ScanResult {
                 }
             }
         }
-        if entry.huge_context {
+        if findings.huge_context {
             insert(&mut self.huge_context, dead_letter);
         }
-        if entry.too_large {
+        if findings.too_large {
             insert(&mut self.too_large, dead_letter);
         }
-        if entry.keyless {
+        if findings.keyless {
             insert(&mut self.keyless, dead_letter);
         }
     }
 
-    fn track_last_replay(&mut self, prior: Option<&EarlierReplay>) {
+    fn track_last_replay(&mut self, earlier: Option<&EarlierReplay>) {
         let latest = self.last_replay.as_ref().map_or(i64::MIN, |last| last.at);
-        if let Some(prior) = prior.filter(|prior| prior.at > latest) {
-            self.last_replay = Some(prior.clone());
+        if let Some(earlier) = earlier.filter(|earlier| earlier.at > latest) {
+            self.last_replay = Some(earlier.clone());
         }
     }
 
@@ -471,7 +469,7 @@ mod tests {
         }
     }
 
-    fn entry(payload: PayloadSource, earlier: Option<EarlierReplay>) -> Findings<'static> {
+    fn findings(payload: PayloadSource, earlier: Option<EarlierReplay>) -> Findings<'static> {
         Findings { earlier, ..Findings::new(Resolution { payload, replaced: false }) }
     }
 
@@ -479,7 +477,7 @@ mod tests {
     fn duplicate_dead_letters_count_as_one_message() {
         let mut scan = ScanResult::default();
         for (offset, source) in [(0, 7), (1, 8), (2, 7)] {
-            scan.add(dead_letter(offset, source), entry(PayloadSource::Original, None));
+            scan.add(dead_letter(offset, source), findings(PayloadSource::Original, None));
         }
         assert_eq!((scan.entries, scan.messages), (3, 2));
         assert_eq!(scan.selected, BTreeMap::from([(0, [0, 1].into_iter().collect())]));
@@ -490,9 +488,9 @@ mod tests {
     #[test]
     fn returned_message_is_selected_once() {
         let mut scan = ScanResult::default();
-        let returned_from = |origin| Findings { origin: Some((0, origin)), ..entry(PayloadSource::Original, None) };
-        scan.add(dead_letter(0, 7), entry(PayloadSource::Original, None));
-        scan.add(dead_letter(1, 8), entry(PayloadSource::Unavailable, None));
+        let returned_from = |origin| Findings { origin: Some((0, origin)), ..findings(PayloadSource::Original, None) };
+        scan.add(dead_letter(0, 7), findings(PayloadSource::Original, None));
+        scan.add(dead_letter(1, 8), findings(PayloadSource::Unavailable, None));
         scan.add(dead_letter(2, 40), returned_from(0));
         scan.add(dead_letter(3, 50), returned_from(2));
         scan.add(dead_letter(4, 41), returned_from(1));
@@ -505,14 +503,15 @@ mod tests {
     #[test]
     fn same_offset_in_recreated_topic_is_another_message() {
         let mut scan = ScanResult::default();
-        let embedded = |content: u8| Findings { embedded: Some([content; 32]), ..entry(PayloadSource::Embedded, None) };
+        let embedded =
+            |content: u8| Findings { embedded: Some([content; 32]), ..findings(PayloadSource::Embedded, None) };
         scan.add(dead_letter(0, 7), embedded(1));
-        scan.add(dead_letter(1, 7), entry(PayloadSource::Original, None));
+        scan.add(dead_letter(1, 7), findings(PayloadSource::Original, None));
         scan.add(dead_letter(2, 7), embedded(2));
-        scan.add(dead_letter(3, 7), entry(PayloadSource::Unavailable, None));
+        scan.add(dead_letter(3, 7), findings(PayloadSource::Unavailable, None));
         assert_eq!((scan.entries, scan.messages), (4, 4));
         scan.add(dead_letter(4, 7), embedded(1));
-        scan.add(dead_letter(5, 7), entry(PayloadSource::Original, None));
+        scan.add(dead_letter(5, 7), findings(PayloadSource::Original, None));
         assert_eq!((scan.entries, scan.messages, scan.selected[&0].len()), (6, 4, 4));
     }
 
@@ -529,7 +528,7 @@ mod tests {
         };
         scan.skip_replayed(&earlier(5, "shop/a"));
         scan.skip_replayed(&earlier(9, "shop/b"));
-        scan.add(dead_letter(0, 1), entry(PayloadSource::Embedded, Some(earlier(7, "shop/c"))));
+        scan.add(dead_letter(0, 1), findings(PayloadSource::Embedded, Some(earlier(7, "shop/c"))));
         assert_eq!(scan.last_replay, Some(earlier(9, "shop/b")));
         assert_eq!((scan.replayed_before, scan.repeated, scan.embedded_only), (2, 1, 1));
         scan.skip_replayed(&EarlierReplay { dismissed: true, uncertain: true, ..earlier(3, "shop/d") });
@@ -540,10 +539,10 @@ mod tests {
     #[test]
     fn unsendable_offsets_are_grouped_by_cause() {
         let mut scan = ScanResult::default();
-        scan.add(dead_letter(4, 1), entry(PayloadSource::Unavailable, None));
+        scan.add(dead_letter(4, 1), findings(PayloadSource::Unavailable, None));
         let replaced = Resolution { payload: PayloadSource::Unavailable, replaced: true };
-        scan.add(dead_letter(5, 2), Findings { resolution: replaced, ..entry(PayloadSource::Unavailable, None) });
-        scan.add(dead_letter(6, 3), Findings { too_large: true, ..entry(PayloadSource::Original, None) });
+        scan.add(dead_letter(5, 2), Findings { resolution: replaced, ..findings(PayloadSource::Unavailable, None) });
+        scan.add(dead_letter(6, 3), Findings { too_large: true, ..findings(PayloadSource::Original, None) });
         let only =
             |offset: i64| BTreeMap::from([(0, [offset].into_iter().collect::<crate::kafka::offset_set::OffsetSet>())]);
         assert_eq!((scan.unavailable, scan.replaced, scan.too_large), (only(4), only(5), only(6)));
@@ -570,8 +569,8 @@ mod tests {
         };
         let mut scan = ScanResult::default();
         for (offset, key) in [(1, "a"), (5, "a"), (3, "b")] {
-            let key = KeyDigest::of(&record(key));
-            scan.add(dead_letter(offset, offset), Findings { key, ..entry(PayloadSource::Original, None) });
+            let key = KeyDigest::from_record(&record(key));
+            scan.add(dead_letter(offset, offset), Findings { key, ..findings(PayloadSource::Original, None) });
         }
         let keys = scan.keys.in_partition(&TopicPartition::new("orders", 0)).expect("keys of the partition");
         let mut offsets: Vec<_> = keys.values().collect();

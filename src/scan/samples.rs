@@ -24,20 +24,20 @@ pub fn topic(name: &str) -> Topic {
 
 /// A topic of one partition whose log has these offsets.
 pub fn topic_info(name: &str, log: Range<i64>, settings: &[(&str, &str)]) -> TopicInfo {
-    let extent = LogRange { start: log.start, end: log.end, stable: log.end };
+    let range = LogRange { start: log.start, end: log.end, stable: log.end };
     TopicInfo {
         lookup: TopicLookup::Found(topic(name)),
         configs: Some(configs(settings)),
-        log_ranges: BTreeMap::from([(0, extent)]),
+        log_ranges: BTreeMap::from([(0, range)]),
     }
 }
 
 /// Removes the Read permission from a topic.
-pub fn deny_read(mut facts: TopicInfo) -> TopicInfo {
-    if let TopicLookup::Found(topic) = &mut facts.lookup {
+pub fn deny_read(mut info: TopicInfo) -> TopicInfo {
+    if let TopicLookup::Found(topic) = &mut info.lookup {
         topic.operations.read = false;
     }
-    facts
+    info
 }
 
 /// A history in which group `orders` replayed one message to that offset of `orders-0`.

@@ -35,14 +35,14 @@ const MAX_SOURCE_PARTITIONS: usize = 50_000;
 pub struct Scanner<'a> {
     scope: &'a Scope<'a>,
     matcher: Matcher,
-    past: &'a PastReplays,
+    past_replays: &'a PastReplays,
     committed: Fetcher,
     uncommitted: Fetcher,
     handled_fingerprints: HandledFingerprints,
     now: i64,
     /// Dead letters skipped because their message was already sent through an earlier dead letter.
     sent_through_origin: PartitionSets,
-    /// A header name that the user may have meant by one that no record has.
+    /// A header name that closely resembles one that the selection asks for, to suggest if nothing matches.
     similar_header: OnceLock<String>,
     pub result: ScanResult,
     pub topics: BTreeMap<String, TopicInfo>,
@@ -74,11 +74,11 @@ impl Originals {
 }
 
 impl<'a> Scanner<'a> {
-    pub fn new(scope: &'a Scope<'a>, matcher: Matcher, past: &'a PastReplays) -> Self {
+    pub fn new(scope: &'a Scope<'a>, matcher: Matcher, past_replays: &'a PastReplays) -> Self {
         Self {
             scope,
             matcher,
-            past,
+            past_replays,
             committed: Fetcher::read_committed(scope.settings),
             uncommitted: Fetcher::new(scope.settings),
             handled_fingerprints: HandledFingerprints::default(),
@@ -93,7 +93,7 @@ impl<'a> Scanner<'a> {
     pub async fn scan(&mut self, spans: Vec<Span>) -> Result<(), ScanError> {
         self.scan_excluded(self.matcher.excluded(&spans)).await?;
         // A limit selects the oldest messages. Time order also puts an origin before the dead letter that returned from it.
-        let by_time = self.matcher.limit().is_some() || self.past.has_origins();
+        let by_time = self.matcher.limit().is_some() || self.past_replays.has_origins();
         let order = if by_time { Order::ByTime } else { Order::ByPartition };
         let mut reader =
             Reader::open(self.scope.settings, self.scope.dead_letter_topic, spans, Isolation::ReadUncommitted, order);
@@ -152,6 +152,7 @@ impl<'a> Scanner<'a> {
         batch.into_iter().filter_map(|record| self.prefilter(&record)).collect()
     }
 
+    /// Applies the filters that need only the context headers and the ledger, and counts what they reject.
     fn prefilter(&mut self, record: &Record) -> Option<Candidate> {
         let dead_letter = match format::parse(record) {
             Ok(dead_letter) if dead_letter.group == self.scope.group => dead_letter,
@@ -168,7 +169,7 @@ impl<'a> Scanner<'a> {
             self.result.misses.add(filter, &dead_letter);
             return None;
         }
-        let is_in_doubt = self.past.is_in_doubt(&dead_letter);
+        let is_in_doubt = self.past_replays.is_in_doubt(&dead_letter);
         if is_in_doubt
             || by_partition::contains(&self.scope.skipped.in_doubt, dead_letter.partition, dead_letter.offset)
         {
@@ -176,7 +177,7 @@ impl<'a> Scanner<'a> {
             self.result.skip_in_doubt(&dead_letter);
             return None;
         }
-        let earlier = self.past.handled_by(&dead_letter);
+        let earlier = self.past_replays.handled_by(&dead_letter);
         if !self.matcher.includes_replayed()
             && let Some(earlier) = &earlier
         {
@@ -202,8 +203,8 @@ impl<'a> Scanner<'a> {
 
     async fn look_up_sources(&mut self, candidates: &[Candidate]) -> Result<(), ScanError> {
         let names = candidates.iter().map(|candidate| &candidate.dead_letter.source.topic);
-        let new = names.filter(|name| !self.topics.contains_key(*name)).cloned().collect();
-        self.topics.extend(look_up(self.scope.admin, &new).await?);
+        let new_topics = names.filter(|name| !self.topics.contains_key(*name)).cloned().collect();
+        self.topics.extend(look_up(self.scope.admin, &new_topics).await?);
         Ok(())
     }
 
@@ -212,7 +213,7 @@ impl<'a> Scanner<'a> {
         let originals = self.fetch_originals(candidates).await?;
         for Candidate { dead_letter, embedded, earlier, .. } in candidates {
             let (Some(embedded), None) = (embedded, earlier) else { continue };
-            let is_ambiguous = self.past.handled_before_recreation(dead_letter).next().is_some();
+            let is_ambiguous = self.past_replays.handled_before_recreation(dead_letter).next().is_some();
             if is_ambiguous
                 && self
                     .resolve(dead_letter, Some(resolve::fingerprint(embedded)), originals.get(&dead_letter.source))
@@ -225,8 +226,8 @@ impl<'a> Scanner<'a> {
     }
 
     async fn read_handled_fingerprints(&mut self, dead_letter: &DeadLetter) -> Result<(), ScanError> {
-        for taken in self.past.handled_before_recreation(dead_letter).collect::<Vec<_>>() {
-            self.handled_fingerprints.read(self.scope, taken).await?;
+        for candidate in self.past_replays.handled_before_recreation(dead_letter).collect::<Vec<_>>() {
+            self.handled_fingerprints.read(self.scope, candidate).await?;
         }
         Ok(())
     }
@@ -234,13 +235,14 @@ impl<'a> Scanner<'a> {
     /// Fetches the records at the candidates' source coordinates. An offset within the log may still hold no record:
     /// compaction removes records, and a lock that times out on a transaction marker produces a dead letter for the marker.
     async fn fetch_originals(&self, candidates: &[Candidate]) -> Result<Originals, ScanError> {
-        let sources =
-            || candidates.iter().map(|candidate| &candidate.dead_letter.source).filter(|at| self.can_be_read(at));
+        let sources = || {
+            candidates.iter().map(|candidate| &candidate.dead_letter.source).filter(|source| self.can_be_read(source))
+        };
         let options = self.summary_options(candidates);
         let summarize = |record: Record, _: &mut BytesMut| self.summarize(&record, options);
-        let committed = self.committed.fetch_as(sources().filter(|at| self.is_stable(at)), summarize).await?;
+        let committed = self.committed.fetch_as(sources().filter(|source| self.is_stable(source)), summarize).await?;
         let uncommitted =
-            self.uncommitted.fetch_as(sources().filter(|at| committed.get(at).is_none()), summarize).await?;
+            self.uncommitted.fetch_as(sources().filter(|source| committed.get(source).is_none()), summarize).await?;
         Ok(Originals { committed, uncommitted, options })
     }
 
@@ -296,7 +298,7 @@ impl<'a> Scanner<'a> {
         let fingerprint = candidate.embedded.as_ref().map(resolve::fingerprint);
         let resolution = self.resolve(dead_letter, fingerprint, source_record);
         // In a recreated topic, the same coordinates may hold the replayed record of a different message.
-        let attempts = if resolution.replaced { 0 } else { self.past.attempts(dead_letter) };
+        let attempts = if resolution.replaced { 0 } else { self.past_replays.attempts(dead_letter) };
         if !self.matcher.matches_attempts(attempts) {
             self.result.misses.add(Filter::MaxAttempts, dead_letter);
             return false;
@@ -325,12 +327,12 @@ impl<'a> Scanner<'a> {
             }
         }
         if earlier.is_none() && !resolution.replaced {
-            earlier = self.past.returned_from(dead_letter);
+            earlier = self.past_replays.returned_from(dead_letter);
         }
         let message = dead_letter.message.clone();
-        let entry =
+        let findings =
             Findings { message: &message, earlier, origin, ..self.examine(&candidate, resolution, record, originals) };
-        self.result.add(SelectedDeadLetter::new(candidate.dead_letter, attempts + 1), entry)
+        self.result.add(SelectedDeadLetter::new(candidate.dead_letter, attempts + 1), findings)
     }
 
     /// Counts a dead letter without a source record as a phantom, if it is one or the preview found it to be one.
@@ -346,7 +348,7 @@ impl<'a> Scanner<'a> {
 
     /// Origins are looked up by source coordinates, so a replaced message has none.
     fn origin(&self, dead_letter: &DeadLetter, resolution: Resolution) -> Option<(i32, i64)> {
-        if resolution.replaced { None } else { self.past.origin(dead_letter) }
+        if resolution.replaced { None } else { self.past_replays.origin(dead_letter) }
     }
 
     /// The replay that sent or dismissed the message through another of its dead letters.
@@ -357,10 +359,10 @@ impl<'a> Scanner<'a> {
         fingerprint: Option<Fingerprint>,
     ) -> Option<EarlierReplay> {
         if !resolution.replaced {
-            return self.past.message_handled_by(dead_letter);
+            return self.past_replays.message_handled_by(dead_letter);
         }
-        self.past.replaced_message_handled_by(dead_letter, |taken| {
-            self.handled_fingerprints.contains(taken, &dead_letter.source, &fingerprint?)
+        self.past_replays.replaced_message_handled_by(dead_letter, |candidate| {
+            self.handled_fingerprints.contains(candidate, &dead_letter.source, &fingerprint?)
         })
     }
 
@@ -375,36 +377,36 @@ impl<'a> Scanner<'a> {
         let dead_letter = &candidate.dead_letter;
         let source = &dead_letter.source;
         let source_record = originals.get(source);
-        let mut entry = Findings::new(resolution);
-        entry.huge_context = candidate.context_bytes > format::MAX_CONTEXT_BYTES;
-        entry.implausible =
+        let mut findings = Findings::new(resolution);
+        findings.huge_context = candidate.context_bytes > format::MAX_CONTEXT_BYTES;
+        findings.implausible =
             resolve::is_implausible(dead_letter.timestamp, self.now) || resolve::is_too_early(dead_letter.timestamp);
-        entry.compacted_away = source_record.is_none() && self.is_gap(dead_letter) && self.is_compacted(source);
+        findings.compacted_away = source_record.is_none() && self.is_gap(dead_letter) && self.is_compacted(source);
         let Some(record) = record else {
-            if resolution.replaced && !self.past.is_source_recreated(dead_letter) {
-                entry.newer_timestamp = source_record.map(|record| record.facts.timestamp);
+            if resolution.replaced && !self.past_replays.is_source_recreated(dead_letter) {
+                findings.newer_timestamp = source_record.map(|record| record.info.timestamp);
             }
-            return entry;
+            return findings;
         };
         if resolution.payload == PayloadSource::Original {
-            let timestamp = record.facts.timestamp;
-            entry.original_timestamp = Some(timestamp);
-            entry.aborted = originals.committed.get(source).is_none() && self.is_stable(source);
-            entry.implausible |= resolve::is_implausible(timestamp, self.now);
-            entry.expires_soon = self.expires_soon(dead_letter, timestamp);
+            let timestamp = record.info.timestamp;
+            findings.original_timestamp = Some(timestamp);
+            findings.aborted = originals.committed.get(source).is_none() && self.is_stable(source);
+            findings.implausible |= resolve::is_implausible(timestamp, self.now);
+            findings.expires_soon = self.expires_soon(dead_letter, timestamp);
         } else {
-            entry.embedded = record.facts.content;
+            findings.embedded = record.info.fingerprint;
         }
         if !resolution.replaced {
-            entry.key = record.facts.key;
+            findings.key = record.info.key;
         }
-        entry.hash_matches = record.hashes.and_then(|hashes| self.match_hashes(source, hashes));
+        findings.hash_matches = record.hashes.and_then(|hashes| self.match_hashes(source, hashes));
         if let Some(target) = self.target_limits(dead_letter) {
-            let context = if entry.huge_context { 0 } else { candidate.context_bytes };
-            entry.too_large = !record.fits(&target, self.overhead(source.topic.len()) + context);
-            entry.keyless = target.requires_key && record.facts.key.is_none();
+            let context = if findings.huge_context { 0 } else { candidate.context_bytes };
+            findings.too_large = !record.fits(&target, self.overhead(source.topic.len()) + context);
+            findings.keyless = target.requires_key && record.info.key.is_none();
         }
-        entry
+        findings
     }
 
     /// For each hash, whether it maps the key to the message's source partition.
@@ -439,7 +441,7 @@ impl<'a> Scanner<'a> {
 
     /// Skips the dead letter if its message was already sent to the target through its origin.
     fn skip_if_sent_through_origin(&mut self, dead_letter: &DeadLetter, origin: (i32, i64)) -> bool {
-        let earlier = self.past.origin_sent_by(origin);
+        let earlier = self.past_replays.origin_sent_by(origin);
         let was_sent = earlier.is_some() || by_partition::contains(&self.sent_through_origin, origin.0, origin.1);
         if let Some(earlier) = &earlier {
             self.result.skip_replayed(earlier);
@@ -461,10 +463,10 @@ impl<'a> Scanner<'a> {
         let evidence = Evidence {
             timestamp: dead_letter.timestamp,
             embedded: fingerprint,
-            source_recreated: is_past_end || self.past.is_source_recreated(dead_letter),
-            source_unchanged: self.past.is_source_unchanged(dead_letter),
+            source_recreated: is_past_end || self.past_replays.is_source_recreated(dead_letter),
+            source_unchanged: self.past_replays.is_source_unchanged(dead_letter),
         };
-        resolve::resolve(evidence, source_record.map(|record| &record.facts), self.now)
+        resolve::resolve(evidence, source_record.map(|record| &record.info), self.now)
     }
 
     /// `None` if the scan is not for a replay, or if the target's configs are unknown.

@@ -144,14 +144,14 @@ impl Matcher {
 
     /// The first key, header or payload filter that rejects the record.
     pub fn content_miss(&self, record: &Record) -> Option<Filter> {
-        let has_header = |wanted: &api::HeaderMatch, name_only: bool| {
-            let mut named = record.headers.iter().filter(|header| header.key == wanted.name.as_bytes());
-            named.any(|header| name_only || header.value == Some(wanted.value.as_bytes()))
+        let has_header = |expected: &api::HeaderMatch, name_only: bool| {
+            let mut named = record.headers.iter().filter(|header| header.key == expected.name.as_bytes());
+            named.any(|header| name_only || header.value == Some(expected.value.as_bytes()))
         };
         first_miss([
             (Filter::Keys, self.matches_key(record)),
-            (Filter::HeaderNames, self.selection.headers.iter().all(|wanted| has_header(wanted, true))),
-            (Filter::HeaderValues, self.selection.headers.iter().all(|wanted| has_header(wanted, false))),
+            (Filter::HeaderNames, self.selection.headers.iter().all(|expected| has_header(expected, true))),
+            (Filter::HeaderValues, self.selection.headers.iter().all(|expected| has_header(expected, false))),
             (Filter::PayloadContains, self.matches_text(record)),
         ])
     }
@@ -159,14 +159,14 @@ impl Matcher {
     /// A header name of the record that differs from a requested one only by case or a typo.
     pub fn similar_header(&self, record: &Record) -> Option<String> {
         let requested = || self.selection.headers.iter().map(|header| header.name.as_str());
-        let is_near = |name: &&str| {
-            let resembles = |wanted: &str| {
-                wanted.len().abs_diff(name.len()) <= 4
-                    && strsim::osa_distance(&wanted.to_lowercase(), &name.to_lowercase()) <= 2
+        let is_similar = |name: &&str| {
+            let resembles = |expected: &str| {
+                expected.len().abs_diff(name.len()) <= 4
+                    && strsim::osa_distance(&expected.to_lowercase(), &name.to_lowercase()) <= 2
             };
-            requested().all(|wanted| wanted != *name) && requested().any(resembles)
+            requested().all(|expected| expected != *name) && requested().any(resembles)
         };
-        record.headers.iter().filter_map(|header| str::from_utf8(header.key).ok()).find(is_near).map(str::to_owned)
+        record.headers.iter().filter_map(|header| str::from_utf8(header.key).ok()).find(is_similar).map(str::to_owned)
     }
 
     /// Whether the embedded payload matches. The broker embeds no headers, so with a header filter the result is either
@@ -317,7 +317,7 @@ mod tests {
 
     fn matches(selection: Value) -> bool {
         let selection: api::Selection = serde_json::from_value(selection).expect("a selection");
-        let matcher = Matcher::new(Some(&selection)).expect("ranges that can be read");
+        let matcher = Matcher::new(Some(&selection)).expect("a valid selection");
         matcher.miss(&dead_letter()).is_none() && matcher.matches_attempts(1)
     }
 
@@ -387,7 +387,7 @@ mod tests {
         ];
         for (selection, by_original, by_embedded) in table {
             let selection: api::Selection = serde_json::from_value(selection).expect("a selection");
-            let matcher = Matcher::new(Some(&selection)).expect("ranges that can be read");
+            let matcher = Matcher::new(Some(&selection)).expect("a valid selection");
             let matches = (matcher.content_miss(&original).is_none(), matcher.matches_embedded(&original));
             assert_eq!(matches, (by_original, by_embedded), "{selection:?}");
         }
@@ -399,7 +399,7 @@ mod tests {
             json!([{"partition": 0, "ranges": "0-3,8,20-9223372036854775807"}, {"partition": 7, "ranges": "1"}]);
         let selection: api::Selection =
             serde_json::from_value(json!({"excludeOffsets": excluded})).expect("a selection");
-        let matcher = Matcher::new(Some(&selection)).expect("ranges that can be read");
+        let matcher = Matcher::new(Some(&selection)).expect("a valid selection");
         let span = |(partition, from, until)| Span { partition, from, until };
         let actual = matcher.excluded(&[(0, 2, 30), (1, 0, 30)].map(span));
         assert_eq!(actual, [(0, 2, 4), (0, 8, 9), (0, 20, 30)].map(span));

@@ -24,8 +24,7 @@ pub struct SelectedDeadLetter {
 
 impl SelectedDeadLetter {
     pub fn new(dead_letter: DeadLetter, attempt: u32) -> Self {
-        let DeadLetter { partition, offset, timestamp, source, cause, deliveries, has_payload: has_copy, .. } =
-            dead_letter;
+        let DeadLetter { partition, offset, timestamp, source, cause, deliveries, has_payload, .. } = dead_letter;
         Self {
             partition,
             offset,
@@ -34,7 +33,7 @@ impl SelectedDeadLetter {
             cause,
             deliveries,
             attempt,
-            has_embedded_payload: has_copy,
+            has_embedded_payload: has_payload,
             error_headers: Headers::default(),
         }
     }

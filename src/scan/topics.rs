@@ -95,18 +95,18 @@ pub async fn look_up(admin: &Admin, names: &BTreeSet<String>) -> Result<BTreeMap
     let (topics, mut configs) = tokio::try_join!(admin.topics(names), admin.topic_configs(names))?;
     let mut infos = BTreeMap::new();
     for (name, lookup) in topics {
-        let extents = match &lookup {
+        let ranges = match &lookup {
             TopicLookup::Found(topic) => log_ranges(admin, topic).await?,
             _ => BTreeMap::new(),
         };
         let configs = configs.remove(&name).and_then(Result::ok);
-        infos.insert(name, TopicInfo { lookup, configs, log_ranges: extents });
+        infos.insert(name, TopicInfo { lookup, configs, log_ranges: ranges });
     }
     Ok(infos)
 }
 
 pub async fn log_ranges(admin: &Admin, topic: &Topic) -> Result<BTreeMap<i32, LogRange>, ScanError> {
-    let partitions = topic.partitions.iter().map(|p| TopicPartition::new(&topic.name, p.id)).collect();
+    let partitions = topic.partitions.iter().map(|partition| TopicPartition::new(&topic.name, partition.id)).collect();
     let (starts, ends, stable) = tokio::try_join!(
         admin.offsets(&partitions, OffsetSpec::Earliest, Isolation::ReadUncommitted),
         admin.offsets(&partitions, OffsetSpec::Latest, Isolation::ReadUncommitted),

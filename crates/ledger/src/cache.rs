@@ -94,8 +94,8 @@ impl CachedHistory {
         let mut reader = ledger.open(settings, spans.iter().map(|span| self.unread(*span)).collect());
         while let Some(batch) = reader.next_batch().await {
             for record in batch? {
-                let at = || Coordinates::new(&ledger.topic, record.partition, record.offset);
-                self.add(dlq, &record).map_err(|source| LedgerError::DecodeFailed { at: at(), source })?;
+                let position = || Coordinates::new(&ledger.topic, record.partition, record.offset);
+                self.add(dlq, &record).map_err(|source| LedgerError::DecodeFailed { at: position(), source })?;
             }
         }
         self.read.extend(spans.into_iter().map(|span| (span.partition, span)));

@@ -27,7 +27,7 @@ pub enum DecodeError {
 }
 
 #[derive(Deserialize)]
-struct Head {
+struct VersionAndKind {
     v: u32,
     kind: String,
 }
@@ -62,8 +62,8 @@ pub fn encode(entry: &Entry) -> Vec<u8> {
 }
 
 fn envelope<T: Serialize>(kind: &str, entry: &T) -> Vec<u8> {
-    let written = serde_json::to_vec(&Envelope { v: VERSION, kind, entry });
-    written.expect("every entry can be serialized as JSON")
+    let json = serde_json::to_vec(&Envelope { v: VERSION, kind, entry });
+    json.expect("every entry can be serialized as JSON")
 }
 
 /// Returns the dead-letter topic if `key` belongs to the start entry of the replay with this UID.
@@ -77,34 +77,38 @@ pub fn start_of(uid: &str, key: &[u8]) -> Option<TopicId> {
 
 /// Returns `None` if the record is about another dead-letter topic.
 pub fn decode(dlq: TopicId, key: Option<&[u8]>, value: Option<&[u8]>) -> Result<Option<Entry>, DecodeError> {
-    let (topic, text) = read_key(key)?;
+    let (topic, key_text) = read_key(key)?;
     if topic != dlq {
         return Ok(None);
     }
-    decode_entry(dlq, text, value).map(Some)
+    decode_entry(dlq, key_text, value).map(Some)
 }
 
 /// Decodes only the kinds of entry that close dead letters or record topic ownership, for any dead-letter topic.
 pub fn decode_for_summary(key: Option<&[u8]>, value: Option<&[u8]>) -> Result<Option<(TopicId, Entry)>, DecodeError> {
-    let (topic, text) = read_key(key)?;
-    match text.split('/').nth(1) {
-        Some("start" | "outcome" | "dismissed" | "owned") => Ok(Some((topic, decode_entry(topic, text, value)?))),
+    let (topic, key_text) = read_key(key)?;
+    match key_text.split('/').nth(1) {
+        Some("start" | "outcome" | "dismissed" | "owned") => Ok(Some((topic, decode_entry(topic, key_text, value)?))),
         _ => Ok(None),
     }
 }
 
 fn read_key(key: Option<&[u8]>) -> Result<(TopicId, &str), DecodeError> {
     let key = key.unwrap_or_default();
-    let unreadable = || DecodeError::InvalidKey(String::from_utf8_lossy(key).into_owned());
-    let text = str::from_utf8(key).map_err(|_| unreadable())?;
-    let topic = text.split('/').next().and_then(|id| TopicId::try_parse(id).ok()).ok_or_else(unreadable)?;
-    Ok((topic, text))
+    let invalid_key = || DecodeError::InvalidKey(String::from_utf8_lossy(key).into_owned());
+    let key_text = str::from_utf8(key).map_err(|_| invalid_key())?;
+    let topic = key_text.split('/').next().and_then(|id| TopicId::try_parse(id).ok()).ok_or_else(invalid_key)?;
+    Ok((topic, key_text))
 }
 
-fn decode_entry(dlq: TopicId, text: &str, value: Option<&[u8]>) -> Result<Entry, DecodeError> {
+fn decode_entry(dlq: TopicId, key_text: &str, value: Option<&[u8]>) -> Result<Entry, DecodeError> {
     let entry = decode_value(value.ok_or(DecodeError::MissingValue)?)?;
     let expected = entry.key(dlq);
-    if text == expected { Ok(entry) } else { Err(DecodeError::KeyMismatch { key: text.to_owned(), value: expected }) }
+    if key_text == expected {
+        Ok(entry)
+    } else {
+        Err(DecodeError::KeyMismatch { key: key_text.to_owned(), value: expected })
+    }
 }
 
 /// Reads the kind from a value that starts exactly as [`encode`] writes it, which saves parsing the JSON twice.
@@ -121,11 +125,11 @@ fn decode_value(value: &[u8]) -> Result<Entry, DecodeError> {
     if let Some(kind) = peek_kind(value) {
         return decode_kind(kind, value);
     }
-    let head: Head = serde_json::from_slice(value)?;
-    if head.v != VERSION {
-        return Err(DecodeError::UnsupportedVersion { found: head.v });
+    let header: VersionAndKind = serde_json::from_slice(value)?;
+    if header.v != VERSION {
+        return Err(DecodeError::UnsupportedVersion { found: header.v });
     }
-    decode_kind(&head.kind, value)
+    decode_kind(&header.kind, value)
 }
 
 fn decode_kind(kind: &str, value: &[u8]) -> Result<Entry, DecodeError> {

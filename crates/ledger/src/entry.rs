@@ -228,15 +228,15 @@ impl Move {
             && self.source == later.source
             && self.target == later.target;
         let ascends = |first: &OffsetSet, second: &OffsetSet| first.last() < second.first();
-        let fits = same_route
+        let can_merge = same_route
             && ascends(&self.dlq_offsets, &later.dlq_offsets)
             && ascends(&self.target_offsets, &later.target_offsets);
-        if fits {
+        if can_merge {
             self.dlq_offsets.union_with(&later.dlq_offsets);
             self.source_offsets.union_with(&later.source_offsets);
             self.target_offsets.union_with(&later.target_offsets);
         }
-        fits
+        can_merge
     }
 }
 
@@ -270,11 +270,11 @@ pub struct Dismissed {
 
 impl Dismissed {
     pub fn dlq_offsets(&self) -> PartitionSets {
-        let mut all = self.gone.clone();
+        let mut offsets = self.gone.clone();
         for dismissal in &self.dismissals {
-            all.entry(dismissal.dlq_partition).or_default().union_with(&dismissal.dlq_offsets);
+            offsets.entry(dismissal.dlq_partition).or_default().union_with(&dismissal.dlq_offsets);
         }
-        all
+        offsets
     }
 }
 

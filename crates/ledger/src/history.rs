@@ -74,8 +74,8 @@ impl History {
 
     fn unresolved(&self, group: &str, include: impl Fn(&ReplayHistory) -> bool) -> PartitionSets {
         let replays = self.replays.values().filter(|replay| replay.is_for_group(group) && include(replay));
-        let open: Vec<_> = replays.map(ReplayHistory::unresolved).collect();
-        merged(open.iter())
+        let unresolved: Vec<_> = replays.map(ReplayHistory::unresolved).collect();
+        merged(unresolved.iter())
     }
 
     /// Returns the source and target topics of all replays.
@@ -137,8 +137,8 @@ impl ReplayHistory {
     fn add_outcome(&mut self, outcome: Outcome, position: usize) {
         self.released = false;
         self.last_action_position = position;
-        let at = |other: &Outcome| (other.step, other.batch).cmp(&(outcome.step, outcome.batch));
-        match self.outcomes.binary_search_by(at) {
+        let compare = |other: &Outcome| (other.step, other.batch).cmp(&(outcome.step, outcome.batch));
+        match self.outcomes.binary_search_by(compare) {
             Ok(index) => self.outcomes[index] = outcome,
             Err(index) => self.outcomes.insert(index, outcome),
         }
@@ -192,26 +192,26 @@ impl ReplayHistory {
     /// Returns the dead letters whose records were committed.
     pub fn sent(&self) -> PartitionSets {
         let mut sent = PartitionSets::new();
-        self.sent_moves().for_each(|(sent_move, ..)| add(&mut sent, sent_move));
+        self.sent_moves().for_each(|(sent_move, ..)| add_move(&mut sent, sent_move));
         sent
     }
 
     /// Returns the dead letters whose records only `read_uncommitted` consumers may have seen.
     pub fn uncertain_offsets(&self) -> PartitionSets {
         let mut uncertain = merged(self.uncertain.iter().map(|entry| &entry.unlocated));
-        self.uncertain_moves().for_each(|(sent_move, ..)| add(&mut uncertain, sent_move));
+        self.uncertain_moves().for_each(|(sent_move, ..)| add_move(&mut uncertain, sent_move));
         uncertain
     }
 
     /// Returns the dead letters that were sent to `topic` or are uncertain there. `None` means their source topics.
     pub fn sent_or_uncertain_to(&self, topic: Option<&str>) -> PartitionSets {
         let mut handled = PartitionSets::new();
-        if self.start.as_ref().is_none_or(|start| may_be_to(start, topic)) {
+        if self.start.as_ref().is_none_or(|start| may_have_sent_to(start, topic)) {
             handled = merged(self.uncertain.iter().map(|entry| &entry.unlocated));
         }
         for (sent_move, ..) in self.sent_moves().chain(self.uncertain_moves()) {
             if sent_move.is_to(topic) {
-                add(&mut handled, sent_move);
+                add_move(&mut handled, sent_move);
             }
         }
         handled
@@ -232,11 +232,11 @@ impl ReplayHistory {
 
     /// Returns the dead letters of the last intent that have no outcome. A new owner searches the targets for them.
     pub fn unresolved(&self) -> PartitionSets {
-        let mut open = self.intent.as_ref().map(|intent| intent.dlq_offsets.clone()).unwrap_or_default();
+        let mut unresolved = self.intent.as_ref().map(|intent| intent.dlq_offsets.clone()).unwrap_or_default();
         for resolved in [self.sent(), self.uncertain_offsets(), self.skipped()] {
-            by_partition::subtract(&mut open, &resolved);
+            by_partition::subtract(&mut unresolved, &resolved);
         }
-        open
+        unresolved
     }
 }
 
@@ -249,20 +249,20 @@ fn winning_claim(current: Option<Claim>, new: Claim) -> Claim {
 
 fn merged<'s>(sets: impl Iterator<Item = &'s PartitionSets>) -> PartitionSets {
     let mut merged = PartitionSets::new();
-    sets.for_each(|more| by_partition::add(&mut merged, more));
+    sets.for_each(|set| by_partition::add(&mut merged, set));
     merged
 }
 
-fn add(sets: &mut PartitionSets, sent_move: &Move) {
+fn add_move(sets: &mut PartitionSets, sent_move: &Move) {
     sets.entry(sent_move.dlq_partition).or_default().union_with(&sent_move.dlq_offsets);
 }
 
 /// Returns whether a replay's unlocated records may have gone to `topic`. `None` means their source topics.
-pub(super) fn may_be_to(start: &Start, topic: Option<&str>) -> bool {
+pub(super) fn may_have_sent_to(start: &Start, topic: Option<&str>) -> bool {
     match (start.destination.topic.as_deref(), topic) {
-        (Some(named), Some(topic)) => named == topic,
+        (Some(destination), Some(topic)) => destination == topic,
         (None, None) => true,
-        (None, Some(named)) => start.topics.contains_key(named),
+        (None, Some(topic)) => start.topics.contains_key(topic),
         (Some(_), None) => !start.destination.is_elsewhere,
     }
 }

@@ -2,9 +2,9 @@
 
 use super::dead_letter::DeadLetter;
 use super::entry::{Dismissed, Move, Start};
-use super::history::{History, ReplayHistory, may_be_to};
+use super::history::{History, ReplayHistory, may_have_sent_to};
 use super::recreated::{Candidate, HandledRange, RecreatedSources};
-use super::replay_ref::{ReplayRef, ReplaysByPartition, latest, record, replays_at_source};
+use super::replay_ref::{ReplayRef, ReplaysByPartition, add_offsets, latest, replays_at_source};
 use redrive_kafka::offset_set::{OffsetSet, PartitionSets, by_partition};
 use redrive_kafka::{Coordinates, TopicId, TopicPartition};
 use std::collections::{BTreeMap, HashMap};
@@ -49,28 +49,35 @@ struct Origin {
 type ReplaysByDlqPartition = HashMap<i32, Vec<(OffsetSet, ReplayRef)>>;
 
 impl History {
-    /// Indexes the replays of `group` to the target `to`, where `None` means the source topics.
+    /// Indexes the replays of `group` to `target_topic`, where `None` means the source topics.
     ///
     /// `current` holds the current topic IDs. Offsets in a topic that was recreated are indexed separately, because it restarted at 0.
     /// A topic that is missing from `current` was deleted or is not authorized, so nothing new can have come from it. Its entries
     /// still count, or a message with two dead letters could be sent twice.
-    pub fn index_of_current(&self, group: &str, to: Option<&str>, current: &BTreeMap<String, TopicId>) -> ReplayIndex {
-        ReplayIndex::build(self, group, to, |(topic, id)| current.get(topic).is_none_or(|now| *now == id))
+    pub fn index_of_current(
+        &self,
+        group: &str,
+        target_topic: Option<&str>,
+        current: &BTreeMap<String, TopicId>,
+    ) -> ReplayIndex {
+        ReplayIndex::build(self, group, target_topic, |(topic, id)| {
+            current.get(topic).is_none_or(|current_id| *current_id == id)
+        })
     }
 
     /// Returns the dead letters that only `read_uncommitted` consumers of the target can have received.
-    fn interrupted(&self, group: &str, to: Option<&str>) -> PartitionSets {
+    fn interrupted(&self, group: &str, target_topic: Option<&str>) -> PartitionSets {
         let replays = || self.replays.values().filter(|replay| replay.is_for_group(group));
-        let mut letters = PartitionSets::new();
+        let mut dlq_offsets = PartitionSets::new();
         for replay in replays().filter(|replay| !replay.uncertain.is_empty()) {
-            by_partition::add(&mut letters, &replay.sent_or_uncertain_to(to));
+            by_partition::add(&mut dlq_offsets, &replay.sent_or_uncertain_to(target_topic));
         }
         for (sent_move, ..) in
-            replays().flat_map(ReplayHistory::sent_moves).filter(|(sent_move, ..)| sent_move.is_to(to))
+            replays().flat_map(ReplayHistory::sent_moves).filter(|(sent_move, ..)| sent_move.is_to(target_topic))
         {
-            letters.entry(sent_move.dlq_partition).and_modify(|set| set.subtract(&sent_move.dlq_offsets));
+            dlq_offsets.entry(sent_move.dlq_partition).and_modify(|set| set.subtract(&sent_move.dlq_offsets));
         }
-        letters
+        dlq_offsets
     }
 }
 
@@ -78,57 +85,79 @@ impl ReplayIndex {
     pub(super) fn build(
         history: &History,
         group: &str,
-        to: Option<&str>,
+        target_topic: Option<&str>,
         is_current_topic: impl Fn((&str, TopicId)) -> bool,
     ) -> Self {
-        let mut index =
-            Self { in_doubt: history.in_doubt(group), interrupted: history.interrupted(group, to), ..Self::default() };
+        let mut index = Self {
+            in_doubt: history.in_doubt(group),
+            interrupted: history.interrupted(group, target_topic),
+            ..Self::default()
+        };
         for replay in history.replays.values().filter(|replay| replay.is_for_group(group)) {
-            index.add(replay, to, &is_current_topic);
+            index.add(replay, target_topic, &is_current_topic);
         }
         index
     }
 
-    fn add(&mut self, replay: &ReplayHistory, to: Option<&str>, is_current_topic: &impl Fn((&str, TopicId)) -> bool) {
+    fn add(
+        &mut self,
+        replay: &ReplayHistory,
+        target_topic: Option<&str>,
+        is_current_topic: &impl Fn((&str, TopicId)) -> bool,
+    ) {
         let Some(start) = &replay.start else { return };
-        let by = ReplayRef { at: 0, replay: format!("{}/{}", start.namespace, start.name).into(), uid: uid(start) };
-        self.ends_before.insert(by.uid.clone(), start.dead_letter_ends.clone());
-        let sent = || replay.sent_moves().filter(|(sent_move, ..)| sent_move.is_to(to));
-        let uncertain = || replay.uncertain_moves().filter(|(sent_move, ..)| sent_move.is_to(to));
+        let replay_ref = ReplayRef {
+            at: 0,
+            replay: format!("{}/{}", start.namespace, start.name).into(),
+            uid: start.uid.as_str().into(),
+        };
+        self.ends_before.insert(replay_ref.uid.clone(), start.dead_letter_ends.clone());
+        let sent = || replay.sent_moves().filter(|(sent_move, ..)| sent_move.is_to(target_topic));
+        let uncertain = || replay.uncertain_moves().filter(|(sent_move, ..)| sent_move.is_to(target_topic));
         for (sent_move, _, at) in sent().chain(uncertain()) {
-            record(&mut self.sent_dead_letters, (&sent_move.dlq_partition, &sent_move.dlq_offsets), at, &by);
+            add_offsets(
+                &mut self.sent_dead_letters,
+                (&sent_move.dlq_partition, &sent_move.dlq_offsets),
+                at,
+                &replay_ref,
+            );
         }
-        if may_be_to(start, to) {
+        if may_have_sent_to(start, target_topic) {
             for entry in &replay.uncertain {
                 for unlocated in &entry.unlocated {
-                    record(&mut self.sent_dead_letters, unlocated, entry.at, &by);
+                    add_offsets(&mut self.sent_dead_letters, unlocated, entry.at, &replay_ref);
                 }
             }
         }
         let is_current = |sent_move: &Move| is_current_topic((&sent_move.source.topic, sent_move.source_id));
         for (sent_move, _, at) in sent().filter(|(sent_move, ..)| is_current(sent_move)) {
-            record(&mut self.sent, (&sent_move.source, &sent_move.source_offsets), at, &by);
+            add_offsets(&mut self.sent, (&sent_move.source, &sent_move.source_offsets), at, &replay_ref);
         }
         for (sent_move, _, at) in uncertain().filter(|(sent_move, ..)| is_current(sent_move)) {
-            record(&mut self.uncertain, (&sent_move.source, &sent_move.source_offsets), at, &by);
+            add_offsets(&mut self.uncertain, (&sent_move.source, &sent_move.source_offsets), at, &replay_ref);
         }
         for (sent_move, _, at) in sent().chain(uncertain()).filter(|(sent_move, ..)| !is_current(sent_move)) {
-            let letters = (sent_move.dlq_partition, &sent_move.dlq_offsets);
+            let dlq_offsets = (sent_move.dlq_partition, &sent_move.dlq_offsets);
             let source = (&sent_move.source, &sent_move.source_offsets);
             self.recreated.add(
                 start,
-                HandledRange { dlq_offsets: letters, source, source_id: sent_move.source_id },
+                HandledRange { dlq_offsets, source, source_id: sent_move.source_id },
                 at,
-                &by,
+                &replay_ref,
             );
         }
-        replay.dismissed.iter().for_each(|entry| self.add_dismissed(start, entry, &by, is_current_topic));
+        replay.dismissed.iter().for_each(|entry| self.add_dismissed(start, entry, &replay_ref, is_current_topic));
         for (sent_move, _, at) in replay.sent_moves().chain(replay.uncertain_moves()) {
             if is_current_topic((&sent_move.target.topic, sent_move.target_id)) {
                 let attempts = self.attempts.entry(sent_move.target.clone()).or_default();
                 attempts.entry(sent_move.attempt).or_default().union_with(&sent_move.target_offsets);
-                record(&mut self.replayed_records, (&sent_move.target, &sent_move.target_offsets), at, &by);
-                if to.is_some_and(|to| to != sent_move.target.topic) {
+                add_offsets(
+                    &mut self.replayed_records,
+                    (&sent_move.target, &sent_move.target_offsets),
+                    at,
+                    &replay_ref,
+                );
+                if target_topic.is_some_and(|target_topic| target_topic != sent_move.target.topic) {
                     let origin = Origin {
                         replayed_records: sent_move.target_offsets.clone(),
                         partition: sent_move.dlq_partition,
@@ -137,7 +166,7 @@ impl ReplayIndex {
                     self.origins.entry(sent_move.target.clone()).or_default().push(origin);
                 }
             } else {
-                record(&mut self.lost_records, (&sent_move.target, &sent_move.target_offsets), at, &by);
+                add_offsets(&mut self.lost_records, (&sent_move.target, &sent_move.target_offsets), at, &replay_ref);
             }
         }
     }
@@ -146,22 +175,27 @@ impl ReplayIndex {
         &mut self,
         start: &Start,
         entry: &Dismissed,
-        by: &ReplayRef,
+        replay_ref: &ReplayRef,
         is_current_topic: &impl Fn((&str, TopicId)) -> bool,
     ) {
-        entry.gone.iter().for_each(|gone| record(&mut self.dismissed_dead_letters, gone, entry.at, by));
+        entry.gone.iter().for_each(|gone| add_offsets(&mut self.dismissed_dead_letters, gone, entry.at, replay_ref));
         for dismissal in &entry.dismissals {
-            let letters = (dismissal.dlq_partition, &dismissal.dlq_offsets);
+            let dlq_offsets = (dismissal.dlq_partition, &dismissal.dlq_offsets);
             let source = (&dismissal.source, &dismissal.source_offsets);
-            record(&mut self.dismissed_dead_letters, (&dismissal.dlq_partition, &dismissal.dlq_offsets), entry.at, by);
+            add_offsets(
+                &mut self.dismissed_dead_letters,
+                (&dismissal.dlq_partition, &dismissal.dlq_offsets),
+                entry.at,
+                replay_ref,
+            );
             if is_current_topic((&dismissal.source.topic, dismissal.source_id)) {
-                record(&mut self.dismissed, source, entry.at, by);
+                add_offsets(&mut self.dismissed, source, entry.at, replay_ref);
             } else {
                 self.recreated.add(
                     start,
-                    HandledRange { dlq_offsets: letters, source, source_id: dismissal.source_id },
+                    HandledRange { dlq_offsets, source, source_id: dismissal.source_id },
                     entry.at,
-                    by,
+                    replay_ref,
                 );
             }
         }
@@ -195,12 +229,13 @@ impl ReplayIndex {
     /// If the source topic was recreated, returns the replays that may have handled this message through another dead letter.
     pub fn recreated_source_candidates(&self, dead_letter: &DeadLetter) -> impl Iterator<Item = Candidate<'_>> {
         // A returned record has the same payload as the message that was once at its offset. Only a later replay can have handled it.
-        let follows_replayed_records = |by: &ReplayRef| {
-            self.writers_before_recreation(dead_letter).all(|sender| sender.uid != by.uid && sender.at < by.at)
+        let follows_replayed_records = |replay_ref: &ReplayRef| {
+            self.writers_before_recreation(dead_letter)
+                .all(|writer| writer.uid != replay_ref.uid && writer.at < replay_ref.at)
         };
-        self.recreated
-            .candidates(dead_letter)
-            .filter(move |taken| taken.by.at >= dead_letter.timestamp || follows_replayed_records(taken.by))
+        self.recreated.candidates(dead_letter).filter(move |candidate| {
+            candidate.replay.at >= dead_letter.timestamp || follows_replayed_records(candidate.replay)
+        })
     }
 
     /// Returns the latest replay that dismissed the message at `source`.
@@ -225,15 +260,18 @@ impl ReplayIndex {
         if self.attempt_of(&dead_letter.source) == 0 {
             return false;
         }
-        self.written_by(&dead_letter.source).is_some_and(|by| self.is_before(dead_letter, &by.uid))
+        self.written_by(&dead_letter.source)
+            .is_some_and(|replay_ref| self.predates_replay(dead_letter, &replay_ref.uid))
     }
 
     /// Returns the replays that wrote a record at the dead letter's source before it was written, in a topic that was later recreated.
     pub fn writers_before_recreation(&self, dead_letter: &DeadLetter) -> impl Iterator<Item = &ReplayRef> {
-        replays_at_source(&self.lost_records, dead_letter).filter(|by| !self.is_before(dead_letter, &by.uid))
+        replays_at_source(&self.lost_records, dead_letter)
+            .filter(|replay_ref| !self.predates_replay(dead_letter, &replay_ref.uid))
     }
 
-    fn is_before(&self, dead_letter: &DeadLetter, uid: &str) -> bool {
+    /// Returns whether the dead letter was written before the first send of the replay with this UID.
+    fn predates_replay(&self, dead_letter: &DeadLetter, uid: &str) -> bool {
         self.ends_before
             .get(uid)
             .and_then(|ends| ends.get(&dead_letter.partition))
@@ -263,8 +301,4 @@ impl ReplayIndex {
         let latest = attempts.iter().rev().find(|(_, offsets)| offsets.contains(target.offset));
         latest.map_or(0, |(attempt, _)| *attempt)
     }
-}
-
-fn uid(start: &Start) -> Arc<str> {
-    start.uid.as_str().into()
 }

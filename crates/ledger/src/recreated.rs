@@ -3,7 +3,7 @@
 
 use super::dead_letter::DeadLetter;
 use super::entry::Start;
-use super::replay_ref::{ReplayRef, ReplaysByPartition, record, replays_at_source};
+use super::replay_ref::{ReplayRef, ReplaysByPartition, add_offsets, replays_at_source};
 use redrive_kafka::offset_set::{OffsetSet, PartitionSets, by_partition};
 use redrive_kafka::{TopicId, TopicPartition};
 use std::collections::HashMap;
@@ -12,9 +12,9 @@ use std::sync::Arc;
 #[derive(Clone, Debug, Default)]
 pub(super) struct RecreatedSources {
     /// Handled while the original topic still existed.
-    before: ReplaysByPartition,
+    before_recreation: ReplaysByPartition,
     /// Handled after the topic had been recreated.
-    after: ReplaysByPartition,
+    after_recreation: ReplaysByPartition,
     /// Keyed by replay UID.
     replays: HashMap<Arc<str>, HandledByReplay>,
 }
@@ -22,14 +22,14 @@ pub(super) struct RecreatedSources {
 #[derive(Clone, Debug)]
 struct HandledByReplay {
     selected: PartitionSets,
-    handled: PartitionSets,
+    dlq_offsets: PartitionSets,
     is_dismissal: bool,
 }
 
 /// A replay that sent, may have sent or dismissed a message at the source position that a dead letter names.
 #[derive(Clone, Copy, Debug)]
 pub struct Candidate<'a> {
-    pub by: &'a ReplayRef,
+    pub replay: &'a ReplayRef,
     pub dismissed: bool,
     /// All dead letters of recreated topics that the replay handled. Their embedded payloads identify the messages.
     pub dlq_offsets: &'a PartitionSets,
@@ -43,31 +43,32 @@ pub(super) struct HandledRange<'a> {
 }
 
 impl RecreatedSources {
-    pub fn add(&mut self, start: &Start, range: HandledRange<'_>, at: i64, by: &ReplayRef) {
-        let by_source = if range.source_id.is_nil() { &mut self.after } else { &mut self.before };
-        record(by_source, range.source, at, by);
+    pub fn add(&mut self, start: &Start, range: HandledRange<'_>, at: i64, replay_ref: &ReplayRef) {
+        let by_source = if range.source_id.is_nil() { &mut self.after_recreation } else { &mut self.before_recreation };
+        add_offsets(by_source, range.source, at, replay_ref);
         let new_entry = || HandledByReplay {
             selected: start.selected.clone(),
-            handled: PartitionSets::new(),
+            dlq_offsets: PartitionSets::new(),
             is_dismissal: start.dismisses,
         };
-        let replay = self.replays.entry(by.uid.clone()).or_insert_with(new_entry);
-        let (partition, letters) = range.dlq_offsets;
-        replay.handled.entry(partition).or_default().union_with(letters);
+        let replay = self.replays.entry(replay_ref.uid.clone()).or_insert_with(new_entry);
+        let (partition, dlq_offsets) = range.dlq_offsets;
+        replay.dlq_offsets.entry(partition).or_default().union_with(dlq_offsets);
     }
 
     /// Leaves out replays that certainly handled another message. A topic that was already deleted can't produce a later dead
     /// letter, and a replay that also selected this dead letter has already compared the payloads.
     pub fn candidates(&self, dead_letter: &DeadLetter) -> impl Iterator<Item = Candidate<'_>> {
-        let after = replays_at_source(&self.after, dead_letter).filter(|by| by.at >= dead_letter.timestamp);
-        replays_at_source(&self.before, dead_letter).chain(after).filter_map(|by| {
-            let replay = self.replays.get(&by.uid)?;
+        let after_recreation = replays_at_source(&self.after_recreation, dead_letter)
+            .filter(|replay_ref| replay_ref.at >= dead_letter.timestamp);
+        replays_at_source(&self.before_recreation, dead_letter).chain(after_recreation).filter_map(|replay_ref| {
+            let handled = self.replays.get(&replay_ref.uid)?;
             let was_distinguished = dead_letter.has_payload
-                && by_partition::contains(&replay.selected, dead_letter.partition, dead_letter.offset);
+                && by_partition::contains(&handled.selected, dead_letter.partition, dead_letter.offset);
             (!was_distinguished).then_some(Candidate {
-                by,
-                dismissed: replay.is_dismissal,
-                dlq_offsets: &replay.handled,
+                replay: replay_ref,
+                dismissed: handled.is_dismissal,
+                dlq_offsets: &handled.dlq_offsets,
             })
         })
     }

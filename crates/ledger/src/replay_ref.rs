@@ -20,20 +20,20 @@ pub struct ReplayRef {
 /// For each topic partition, the offsets that each replay handled.
 pub(super) type ReplaysByPartition = HashMap<TopicPartition, Vec<(OffsetSet, ReplayRef)>>;
 
-/// A replay's moves are added consecutively, so if it already has a set, that is the last one.
-pub(super) fn record<P: Clone + Eq + Hash>(
+/// Adds offsets to a replay's set. A replay's moves are added consecutively, so if it already has a set, that is the last one.
+pub(super) fn add_offsets<P: Clone + Eq + Hash>(
     replays: &mut HashMap<P, Vec<(OffsetSet, ReplayRef)>>,
-    (partition, new): (&P, &OffsetSet),
+    (partition, new_offsets): (&P, &OffsetSet),
     at: i64,
-    by: &ReplayRef,
+    handled_by: &ReplayRef,
 ) {
     let sets = replays.entry(partition.clone()).or_default();
     match sets.last_mut() {
-        Some((offsets, replay)) if replay.uid == by.uid => {
-            offsets.union_with(new);
+        Some((offsets, replay)) if replay.uid == handled_by.uid => {
+            offsets.union_with(new_offsets);
             replay.at = replay.at.max(at);
         }
-        _ => sets.push((new.clone(), ReplayRef { at, ..by.clone() })),
+        _ => sets.push((new_offsets.clone(), ReplayRef { at, ..handled_by.clone() })),
     }
 }
 
@@ -49,5 +49,5 @@ pub(super) fn replays_at_source<'s>(
     dead_letter: &DeadLetter,
 ) -> impl Iterator<Item = &'s ReplayRef> {
     let sets = by_source.get(&dead_letter.source.topic_partition()).into_iter().flatten();
-    sets.filter(|(offsets, _)| offsets.contains(dead_letter.source.offset)).map(|(_, by)| by)
+    sets.filter(|(offsets, _)| offsets.contains(dead_letter.source.offset)).map(|(_, replay)| replay)
 }

@@ -30,14 +30,14 @@ impl LedgerSummary {
         settings: &Settings,
     ) -> Result<usize, LedgerError> {
         let spans = ledger.committed_since(admin, &self.read_until).await?;
-        let mut read = 0;
+        let mut record_count = 0;
         if !spans.is_empty() {
             let until: Vec<_> = spans.iter().map(|span| (span.partition, span.until)).collect();
-            read = self.read(ledger, settings, spans).await?;
+            record_count = self.read(ledger, settings, spans).await?;
             ledger.check_not_recreated(admin).await?;
             self.read_until.extend(until);
         }
-        Ok(read)
+        Ok(record_count)
     }
 
     /// Returns the closed offsets of a dead-letter topic.
@@ -82,17 +82,19 @@ impl LedgerSummary {
 
     async fn read(&mut self, ledger: &Ledger, settings: &Settings, spans: Vec<Span>) -> Result<usize, LedgerError> {
         let mut reader = Reader::open(settings, &ledger.topic, spans, Isolation::ReadCommitted, Order::ByPartition);
-        let mut read = 0;
+        let mut record_count = 0;
         while let Some(batch) = reader.next_batch().await {
             for record in batch? {
-                read += 1;
-                let at = || Coordinates::new(&ledger.topic, record.partition, record.offset);
+                record_count += 1;
+                let position = || Coordinates::new(&ledger.topic, record.partition, record.offset);
                 let entry = codec::decode_for_summary(record.key.as_deref(), record.value.as_deref());
-                if let Some((dlq, entry)) = entry.map_err(|source| LedgerError::DecodeFailed { at: at(), source })? {
+                if let Some((dlq, entry)) =
+                    entry.map_err(|source| LedgerError::DecodeFailed { at: position(), source })?
+                {
                     self.add(dlq, entry);
                 }
             }
         }
-        Ok(read)
+        Ok(record_count)
     }
 }

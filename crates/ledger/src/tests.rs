@@ -36,16 +36,16 @@ fn start(uid: &str, group: &str) -> Start {
     }
 }
 
-fn intent(uid: &str, step: u32, letters: &str) -> Intent {
-    let letters = sets(0, letters);
-    Intent { uid: uid.into(), step, size: letters[&0].len(), dlq_offsets: letters, at: 1, ..Intent::default() }
+fn intent(uid: &str, step: u32, dlq_offsets: &str) -> Intent {
+    let dlq_offsets = sets(0, dlq_offsets);
+    Intent { uid: uid.into(), step, size: dlq_offsets[&0].len(), dlq_offsets, at: 1, ..Intent::default() }
 }
 
 /// Builds a move from dead-letter partition 0 and source `orders-3` back to `orders-3`.
-fn sent(letters: &str, sources: &str, targets: &str, attempt: u32) -> Move {
+fn sent(dlq_offsets: &str, sources: &str, targets: &str, attempt: u32) -> Move {
     Move {
         dlq_partition: 0,
-        dlq_offsets: offsets(letters),
+        dlq_offsets: offsets(dlq_offsets),
         source: TopicPartition::new("orders", 3),
         source_id: TopicId::from_u128(1),
         source_offsets: offsets(sources),
@@ -56,19 +56,25 @@ fn sent(letters: &str, sources: &str, targets: &str, attempt: u32) -> Move {
     }
 }
 
-fn outcome(uid: &str, step: u32, slice: u32, moves: Vec<Move>) -> Outcome {
-    Outcome { uid: uid.into(), step, batch: slice, moves, at: i64::from(100 * step + slice), ..Outcome::default() }
+fn outcome(uid: &str, step: u32, batch: u32, moves: Vec<Move>) -> Outcome {
+    Outcome { uid: uid.into(), step, batch, moves, at: i64::from(100 * step + batch), ..Outcome::default() }
 }
 
-fn dismissed(uid: &str, number: u32, letters: &str, sources: &str) -> Entry {
-    let one = Dismissal {
+fn dismissed(uid: &str, number: u32, dlq_offsets: &str, sources: &str) -> Entry {
+    let dismissal = Dismissal {
         dlq_partition: 0,
-        dlq_offsets: offsets(letters),
+        dlq_offsets: offsets(dlq_offsets),
         source: TopicPartition::new("orders", 3),
         source_id: TopicId::from_u128(1),
         source_offsets: offsets(sources),
     };
-    Entry::Dismissed(Dismissed { uid: uid.into(), number, dismissals: vec![one], gone: PartitionSets::new(), at: 400 })
+    Entry::Dismissed(Dismissed {
+        uid: uid.into(),
+        number,
+        dismissals: vec![dismissal],
+        gone: PartitionSets::new(),
+        at: 400,
+    })
 }
 
 fn history(entries: Vec<Entry>) -> History {
@@ -88,12 +94,12 @@ fn owned() -> Entry {
 #[test]
 fn ownership_entry_is_not_a_send() {
     assert!(history(vec![owned()]).is_empty());
-    let read = codec::decode(DLQ, Some(owned().key(DLQ).as_bytes()), Some(&codec::encode(&owned())));
-    assert_eq!(read.unwrap(), Some(owned()));
-    let mut done = LedgerSummary::default();
-    done.add(DLQ, owned());
-    assert_eq!(done.owned(DLQ).map(|owned| owned.topic.as_str()), Some("dlq.orders"));
-    assert_eq!((done.owned(TopicId::from_u128(8)), done.closed(DLQ)), (None, None));
+    let decoded = codec::decode(DLQ, Some(owned().key(DLQ).as_bytes()), Some(&codec::encode(&owned())));
+    assert_eq!(decoded.unwrap(), Some(owned()));
+    let mut summary = LedgerSummary::default();
+    summary.add(DLQ, owned());
+    assert_eq!(summary.owned(DLQ).map(|owned| owned.topic.as_str()), Some("dlq.orders"));
+    assert_eq!((summary.owned(TopicId::from_u128(8)), summary.closed(DLQ)), (None, None));
 }
 
 #[test]
@@ -123,8 +129,8 @@ fn default_fields_are_omitted() {
     for entry in [Entry::Start(plain.clone()), Entry::Intent(intent)] {
         let text = String::from_utf8(codec::encode(&entry)).unwrap();
         assert!(!text.contains("destination") && !text.contains("settled\""), "{text}");
-        let read = codec::decode(DLQ, Some(entry.key(DLQ).as_bytes()), Some(text.as_bytes())).unwrap();
-        assert_eq!(read, Some(entry));
+        let decoded = codec::decode(DLQ, Some(entry.key(DLQ).as_bytes()), Some(text.as_bytes())).unwrap();
+        assert_eq!(decoded, Some(entry));
     }
     let destination = Destination { topic: Some("scratch".into()), error_headers: true, ..Destination::default() };
     let text = String::from_utf8(codec::encode(&Entry::Start(Start { destination, ..plain }))).unwrap();
@@ -135,18 +141,18 @@ fn default_fields_are_omitted() {
 fn invalid_record_names_the_cause() {
     let key = claim("a", 1).key(DLQ);
     let decode = |key: &str, value: &str| codec::decode(DLQ, Some(key.as_bytes()), Some(value.as_bytes()));
-    let good = String::from_utf8(codec::encode(&claim("a", 1))).unwrap();
-    assert!(decode(&key, &good).unwrap().is_some());
+    let valid = String::from_utf8(codec::encode(&claim("a", 1))).unwrap();
+    assert!(decode(&key, &valid).unwrap().is_some());
     assert!(decode(&key.replace(&DLQ.to_string(), &TopicId::nil().to_string()), "anything").unwrap().is_none());
 
-    assert!(matches!(decode("claim", &good), Err(DecodeError::InvalidKey(_))));
+    assert!(matches!(decode("claim", &valid), Err(DecodeError::InvalidKey(_))));
     assert!(matches!(codec::decode(DLQ, None, Some(b"{}")), Err(DecodeError::InvalidKey(_))));
     assert!(matches!(codec::decode(DLQ, Some(key.as_bytes()), None), Err(DecodeError::MissingValue)));
-    assert!(matches!(decode(&format!("{DLQ}/start/u"), &good), Err(DecodeError::KeyMismatch { .. })));
-    let newer = good.replace("\"v\":1", "\"v\":2");
+    assert!(matches!(decode(&format!("{DLQ}/start/u"), &valid), Err(DecodeError::KeyMismatch { .. })));
+    let newer = valid.replace("\"v\":1", "\"v\":2");
     assert!(matches!(decode(&key, &newer), Err(DecodeError::UnsupportedVersion { found: 2 })));
-    let other = good.replace("\"claim\",", "\"oath\",");
-    assert!(matches!(decode(&key, &other), Err(DecodeError::UnknownKind(kind)) if kind == "oath"));
+    let other = valid.replace("\"claim\",", "\"future\",");
+    assert!(matches!(decode(&key, &other), Err(DecodeError::UnknownKind(kind)) if kind == "future"));
     assert!(matches!(decode(&key, "{\"v\":1,\"kind\":\"claim\",\"entry\":{}}"), Err(DecodeError::InvalidValue(_))));
     assert!(matches!(decode(&key, ""), Err(DecodeError::InvalidValue(_))));
 }
@@ -169,11 +175,12 @@ fn terms_of_different_installations_are_not_compared() {
 
 #[test]
 fn step_can_be_interrupted_twice() {
-    let cut = |number, offsets: &str| {
+    let uncertain = |number, offsets: &str| {
         let unlocated = sets(0, offsets);
         Entry::Uncertain(Uncertain { uid: "u".into(), step: 1, number, moves: vec![], unlocated, at: 0 })
     };
-    let history = history(vec![Entry::Start(start("u", "g")), cut(1, "5"), cut(0, "2-3"), cut(1, "6")]);
+    let history =
+        history(vec![Entry::Start(start("u", "g")), uncertain(1, "5"), uncertain(0, "2-3"), uncertain(1, "6")]);
     assert_eq!(history.replays["u"].uncertain_offsets(), sets(0, "2-3,6"));
 }
 
@@ -199,16 +206,16 @@ fn intent_is_unresolved_until_sent_or_uncertain() {
 
 #[test]
 fn unlocated_records_count_for_every_possible_target() {
-    let cut = Uncertain { uid: "u".into(), step: 1, number: 0, moves: vec![], unlocated: sets(0, "5"), at: 0 };
+    let uncertain = Uncertain { uid: "u".into(), step: 1, number: 0, moves: vec![], unlocated: sets(0, "5"), at: 0 };
     let to = |topic: Option<&str>, is_elsewhere| {
         let destination = Destination { topic: topic.map(str::to_owned), is_elsewhere, ..Destination::default() };
         let start = Start { destination, ..start("u", "g") };
-        let history = history(vec![Entry::Start(start), Entry::Uncertain(cut.clone())]);
+        let history = history(vec![Entry::Start(start), Entry::Uncertain(uncertain.clone())]);
         [None, Some("scratch"), Some("other")].map(|topic| {
             let index = history.index_of_current("g", topic, &BTreeMap::new());
-            let taken = !history.replays["u"].sent_or_uncertain_to(topic).is_empty();
-            assert_eq!(taken, index.dead_letter_sent_by(0, 5).is_some(), "the preview and the start see the same");
-            taken
+            let is_handled = !history.replays["u"].sent_or_uncertain_to(topic).is_empty();
+            assert_eq!(is_handled, index.dead_letter_sent_by(0, 5).is_some(), "the preview and the start see the same");
+            is_handled
         })
     };
     assert_eq!(to(None, false), [true, false, false]);
@@ -218,11 +225,11 @@ fn unlocated_records_count_for_every_possible_target() {
 
 #[test]
 fn skipped_dead_letters_are_resolved_but_not_sent() {
-    let of_slice = Outcome { skipped: sets(0, "3-4"), ..outcome("u", 1, 0, vec![sent("0-2", "0-2", "100-102", 1)]) };
+    let with_skips = Outcome { skipped: sets(0, "3-4"), ..outcome("u", 1, 0, vec![sent("0-2", "0-2", "100-102", 1)]) };
     let entries = vec![
         Entry::Start(Start { skipped: sets(0, "50"), ..start("u", "g") }),
         Entry::Intent(intent("u", 1, "0-9")),
-        Entry::Outcome(of_slice),
+        Entry::Outcome(with_skips),
     ];
     let replay = history(entries).replays.remove("u").unwrap();
     assert_eq!((replay.sent(), replay.skipped()), (sets(0, "0-2"), sets(0, "3-4,50")));
@@ -242,11 +249,12 @@ fn dismissals_are_indexed_by_source() {
     let both = PartitionSets::from([(0, offsets("0-1")), (1, offsets("7"))]);
     assert_eq!(history.replays["u"].dismissed(), both);
     let index = history.index_of_current("g", None, &BTreeMap::new());
-    let by = |offset| index.dismissed_by(&Coordinates::new("orders", 3, offset)).map(|seen| seen.replay.to_string());
+    let by =
+        |offset| index.dismissed_by(&Coordinates::new("orders", 3, offset)).map(|replay| replay.replay.to_string());
     assert_eq!((by(12), by(11)), (Some("shop/replay-u".into()), None));
     assert_eq!(index.sent_by(&Coordinates::new("orders", 3, 12)), None);
-    let others = history.index_of_current("h", None, &BTreeMap::new());
-    assert!(others.dismissed_by(&Coordinates::new("orders", 3, 12)).is_none());
+    let other_group = history.index_of_current("h", None, &BTreeMap::new());
+    assert!(other_group.dismissed_by(&Coordinates::new("orders", 3, 12)).is_none());
 }
 
 #[test]
@@ -262,8 +270,8 @@ fn older_entries_decode() {
     let (key, text) = (Entry::Start(start("u", "g")).key(DLQ), codec::encode(&Entry::Start(start("u", "g"))));
     let text = String::from_utf8(text).unwrap();
     assert!(!["dismisses", "skipped", "tails", "dead_letter_topic"].iter().any(|field| text.contains(field)), "{text}");
-    let read = codec::decode(DLQ, Some(key.as_bytes()), Some(text.as_bytes())).unwrap();
-    assert_eq!(read, Some(Entry::Start(start("u", "g"))));
+    let decoded = codec::decode(DLQ, Some(key.as_bytes()), Some(text.as_bytes())).unwrap();
+    assert_eq!(decoded, Some(Entry::Start(start("u", "g"))));
 }
 
 #[test]
@@ -279,30 +287,30 @@ fn release_lasts_until_the_next_send() {
 fn finished_replay_merges_its_outcomes() {
     let end =
         End { uid: "u".into(), reason: "AllSettled".into(), message: String::new(), counts: BTreeMap::new(), at: 9 };
-    let other_way = Move { dlq_partition: 1, ..sent("5", "50", "104", 1) };
+    let other_partition = Move { dlq_partition: 1, ..sent("5", "50", "104", 1) };
     let mut entries = vec![
         Entry::Start(start("u", "g")),
         Entry::Outcome(outcome("u", 1, 0, vec![sent("1,3", "60-61", "100,102", 1)])),
-        Entry::Outcome(outcome("u", 2, 1, vec![sent("4", "58", "107", 1), other_way.clone()])),
+        Entry::Outcome(outcome("u", 2, 1, vec![sent("4", "58", "107", 1), other_partition.clone()])),
         // It would not pair up by rank.
         Entry::Outcome(outcome("u", 2, 2, vec![sent("2", "59", "108", 1)])),
     ];
     let running = history(entries.clone());
     entries.push(Entry::End(end));
-    let over = history(entries);
-    let [whole] = over.replays["u"].outcomes.as_slice() else { panic!("{:?}", over.replays["u"].outcomes) };
-    assert_eq!(whole.moves, [sent("1,3-4", "58,60-61", "100,102,107", 1), other_way, sent("2", "59", "108", 1)]);
-    assert_eq!(over.replays["u"].sent(), running.replays["u"].sent());
+    let finished = history(entries);
+    let [merged] = finished.replays["u"].outcomes.as_slice() else { panic!("{:?}", finished.replays["u"].outcomes) };
+    assert_eq!(merged.moves, [sent("1,3-4", "58,60-61", "100,102,107", 1), other_partition, sent("2", "59", "108", 1)]);
+    assert_eq!(finished.replays["u"].sent(), running.replays["u"].sent());
 }
 
 #[test]
 fn index_reports_sender_and_attempt() {
-    let again = Move { source_offsets: offsets("100"), ..sent("40", "100", "200", 2) };
+    let second_attempt = Move { source_offsets: offsets("100"), ..sent("40", "100", "200", 2) };
     let history = history(vec![
         Entry::Start(start("one", "g")),
         Entry::Outcome(outcome("one", 1, 0, vec![sent("0-1", "10,12", "100-101", 1)])),
         Entry::Start(start("two", "g")),
-        Entry::Outcome(outcome("two", 3, 0, vec![again])),
+        Entry::Outcome(outcome("two", 3, 0, vec![second_attempt])),
         Entry::Uncertain(Uncertain {
             uid: "two".into(),
             step: 3,
@@ -316,16 +324,17 @@ fn index_reports_sender_and_attempt() {
     ]);
     let at = |offset| Coordinates::new("orders", 3, offset);
     let index = history.index_of_current("g", None, &BTreeMap::new());
-    let seen = index.sent_by(&at(10)).unwrap();
-    assert_eq!((seen.at, &*seen.replay, &*seen.uid), (100, "shop/replay-one", "one"));
-    assert_eq!(index.sent_by(&at(100)).map(|seen| seen.uid.to_string()), Some("two".into()));
+    let replay = index.sent_by(&at(10)).unwrap();
+    assert_eq!((replay.at, &*replay.replay, &*replay.uid), (100, "shop/replay-one", "one"));
+    assert_eq!(index.sent_by(&at(100)).map(|replay| replay.uid.to_string()), Some("two".into()));
     assert_eq!((index.sent_by(&at(11)), index.sent_by(&at(77))), (None, None));
-    assert_eq!(index.left_uncertain_by(&at(12)).map(|seen| seen.uid.to_string()), Some("two".into()));
+    assert_eq!(index.left_uncertain_by(&at(12)).map(|replay| replay.uid.to_string()), Some("two".into()));
     assert_eq!(index.left_uncertain_by(&at(10)), None);
-    let back = index.written_by(&at(101)).map(|seen| seen.uid.to_string());
-    assert_eq!((back, index.written_by(&at(10))), (Some("one".into()), None));
+    let writer = index.written_by(&at(101)).map(|replay| replay.uid.to_string());
+    assert_eq!((writer, index.written_by(&at(10))), (Some("one".into()), None));
     let elsewhere = history.index_of_current("g", Some("elsewhere"), &BTreeMap::new());
-    let origins = [100, 101, 200, 203, 10].map(|offset| elsewhere.origin_of(&at(offset)).map(|(_, letter)| letter));
+    let origins =
+        [100, 101, 200, 203, 10].map(|offset| elsewhere.origin_of(&at(offset)).map(|(_, dlq_offset)| dlq_offset));
     assert_eq!(origins, [Some(0), Some(1), Some(40), Some(41), None]);
     assert_eq!(index.origin_of(&at(100)), None, "on its own topic, the record is replayed separately");
     let attempts = [100, 101, 200, 203, 10, 500].map(|offset| index.attempt_of(&at(offset)));
@@ -366,7 +375,7 @@ fn any_entry() -> impl Strategy<Value = Entry> {
     let start =
         (text(), text(), option::of(text()), any_sets(), any::<i64>()).prop_map(|(uid, name, reason, selected, at)| {
             let ends = BTreeMap::from([(3, at)]);
-            let tails = vec![WatchStart { topic: name.clone(), id: TopicId::from_u128(3), ends }];
+            let watch_starts = vec![WatchStart { topic: name.clone(), id: TopicId::from_u128(3), ends }];
             let (skipped, dead_letter_topic, dismisses) = (selected.clone(), name.clone(), at % 2 == 0);
             let destination = Destination {
                 topic: reason.clone(),
@@ -375,29 +384,19 @@ fn any_entry() -> impl Strategy<Value = Entry> {
                 is_elsewhere: at % 5 == 0,
                 ..Destination::default()
             };
-            let start =
-                Start { skipped, dead_letter_topic, dismisses, destination, watch_starts: tails, ..start(&uid, "g") };
+            let start = Start { skipped, dead_letter_topic, dismisses, destination, watch_starts, ..start(&uid, "g") };
             Entry::Start(Start { name, requested_by: reason.clone(), reason, selected, at, ..start })
         });
     let target = (text(), any::<u128>(), 0..9i32, any::<i64>()).prop_map(|(topic, id, partition, end_offset)| {
         IntentTarget { topic, id: TopicId::from_u128(id), partition, end_offset }
     });
-    let intent = (text(), any::<u32>(), any_sets(), vec(target, 0..3)).prop_map(|(uid, step, letters, targets)| {
+    let intent = (text(), any::<u32>(), any_sets(), vec(target, 0..3)).prop_map(|(uid, step, dlq_offsets, targets)| {
         let settled = (step % 2 == 0).then(|| Settled { batches: step, watch_starts: vec![WatchStart::default()] });
-        let disturbed = (step % 3 == 0).then(|| Invalidation { step, cause: "something changed".into() });
-        Entry::Intent(Intent {
-            uid,
-            step,
-            size: 9,
-            dlq_offsets: letters,
-            targets,
-            settled,
-            invalidation: disturbed,
-            at: 3,
-        })
+        let invalidation = (step % 3 == 0).then(|| Invalidation { step, cause: "something changed".into() });
+        Entry::Intent(Intent { uid, step, size: 9, dlq_offsets, targets, settled, invalidation, at: 3 })
     });
     let outcome = (text(), any::<u32>(), any::<u32>(), vec(any_move(), 0..3), any_sets()).prop_map(
-        |(uid, step, slice, moves, skipped)| Entry::Outcome(Outcome { uid, step, batch: slice, moves, skipped, at: 3 }),
+        |(uid, step, batch, moves, skipped)| Entry::Outcome(Outcome { uid, step, batch, moves, skipped, at: 3 }),
     );
     let dismissed = (text(), any::<u32>(), vec(any_move(), 0..3), any_sets()).prop_map(|(uid, number, moves, gone)| {
         let dismissal = |sent_move: Move| Dismissal {
@@ -430,20 +429,20 @@ proptest! {
     /// However a step is split into batches, each dead letter is either sent or unresolved.
     #[test]
     fn sent_and_unresolved_add_up_to_the_intent(batch_sizes in vec(1..9i64, 1..8), committed in 0..8usize) {
-        let letters: i64 = batch_sizes.iter().sum();
-        let mut entries = vec![Entry::Start(start("u", "g")), Entry::Intent(intent("u", 1, &format!("0-{}", letters - 1)))];
+        let total: i64 = batch_sizes.iter().sum();
+        let mut entries = vec![Entry::Start(start("u", "g")), Entry::Intent(intent("u", 1, &format!("0-{}", total - 1)))];
         let (mut offset, mut target) = (0, 1000);
-        for (slice, size) in batch_sizes.iter().enumerate().take(committed) {
+        for (batch, size) in batch_sizes.iter().enumerate().take(committed) {
             let range = format!("{offset}-{}", offset + size - 1);
             let moves = vec![sent(&range, &range, &format!("{target}-{}", target + size - 1), 1)];
-            entries.push(Entry::Outcome(outcome("u", 1, slice as u32, moves)));
+            entries.push(Entry::Outcome(outcome("u", 1, batch as u32, moves)));
             // A transaction marker follows each batch.
             (offset, target) = (offset + size, target + size + 1);
         }
         let history = history(entries);
         let replay = &history.replays["u"];
         let sent: u64 = replay.sent().values().map(OffsetSet::len).sum();
-        let open: u64 = replay.unresolved().values().map(OffsetSet::len).sum();
-        prop_assert_eq!((sent, sent + open), (offset as u64, letters as u64));
+        let unresolved: u64 = replay.unresolved().values().map(OffsetSet::len).sum();
+        prop_assert_eq!((sent, sent + unresolved), (offset as u64, total as u64));
     }
 }

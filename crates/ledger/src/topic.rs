@@ -106,13 +106,13 @@ impl Ledger {
         uid: &str,
     ) -> Result<Option<TopicId>, LedgerError> {
         let mut reader = self.open(settings, self.spans(admin).await?);
-        let mut found = None;
+        let mut dlq = None;
         while let Some(batch) = reader.next_batch().await {
             let keys = batch?.into_iter().filter_map(|record| record.key);
-            found = found.or(keys.filter_map(|key| codec::start_of(uid, &key)).next());
+            dlq = dlq.or(keys.filter_map(|key| codec::start_of(uid, &key)).next());
         }
         self.check_not_recreated(admin).await?;
-        Ok(found)
+        Ok(dlq)
     }
 
     pub(super) fn open(&self, settings: &Settings, spans: Vec<Span>) -> Reader {
@@ -208,9 +208,9 @@ async fn look_up(admin: &Admin, name: &str) -> Result<Option<Topic>, LedgerError
 /// Polls until every partition has a leader. A broker may still list a deleted topic, so a topic that was found may be missing on the
 /// next poll.
 async fn find_or_create(admin: &Admin, spec: &LedgerSpec) -> Result<Topic, LedgerError> {
-    let since = Instant::now();
+    let started = Instant::now();
     let mut ticks = tokio::time::interval(POLL_INTERVAL);
-    while since.elapsed() < LEADER_TIMEOUT {
+    while started.elapsed() < LEADER_TIMEOUT {
         ticks.tick().await;
         match look_up(admin, &spec.topic).await? {
             Some(topic) if has_leaders(&topic) => return Ok(topic),
@@ -218,7 +218,7 @@ async fn find_or_create(admin: &Admin, spec: &LedgerSpec) -> Result<Topic, Ledge
             None => creation::create(admin, spec).await?,
         }
     }
-    Err(LedgerError::NoLeader { topic: spec.topic.clone(), waited: since.elapsed() })
+    Err(LedgerError::NoLeader { topic: spec.topic.clone(), waited: started.elapsed() })
 }
 
 fn has_leaders(topic: &Topic) -> bool {
@@ -247,11 +247,11 @@ fn unsafe_settings(spec: &LedgerSpec, topic: &Topic, configs: &Configs) -> Optio
 }
 
 fn config_problem(configs: &Configs) -> Option<String> {
-    let needed = [
+    let required = [
         (config::CLEANUP, "compact", "retention would delete entries"),
         (config::UNCLEAN_ELECTION, "false", "an out-of-sync replica could become the leader"),
     ];
-    needed.into_iter().find_map(|(name, value, risk)| {
+    required.into_iter().find_map(|(name, value, risk)| {
         let actual = configs.value(name).unwrap_or_default();
         (actual != value).then(|| {
             format!("its {name} is \"{actual}\" instead of \"{value}\", so {risk}. Set it with kafka-configs.sh")

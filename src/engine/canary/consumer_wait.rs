@@ -48,9 +48,11 @@ mod tests {
     #[test]
     fn flapping_consumer_does_not_extend_the_wait() {
         let mut wait = ConsumerWait::from_spec(&Canary::default());
-        for (lacks, now, waits) in [(true, 0, true), (false, 9, false), (true, 299_999, true), (true, 300_000, false)] {
-            wait.update(lacks, now);
-            assert_eq!(wait.is_waiting(), waits, "at {now}");
+        for (lacks_consumer, now, is_waiting) in
+            [(true, 0, true), (false, 9, false), (true, 299_999, true), (true, 300_000, false)]
+        {
+            wait.update(lacks_consumer, now);
+            assert_eq!(wait.is_waiting(), is_waiting, "at {now}");
         }
         wait.end_step();
         wait.update(true, 300_001);

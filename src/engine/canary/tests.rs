@@ -11,10 +11,10 @@ const POLICY: Policy = Policy {
 };
 
 fn observation(settled: u64, pending: u64) -> Observation {
-    let standing = Settlement { settled, pending, ..Settlement::default() };
+    let settlement = Settlement { settled, pending, ..Settlement::default() };
     Observation {
         returned: 0,
-        current: standing,
+        current: settlement,
         earlier: Settlement::default(),
         dlq_ready: true,
         extends_deadline: false,
@@ -47,7 +47,7 @@ fn steps_double_up_to_the_cap() {
     let mut canary = Canary::new(POLICY, 120, true);
     let mut sizes = Vec::new();
     while let Action::BeginStep { number, size } =
-        canary.next(&observation(canary.step().map_or(0, |s| s.size), 0), no_request(), 0)
+        canary.next(&observation(canary.step().map_or(0, |step| step.size), 0), no_request(), 0)
     {
         canary.record_step_started(number, size, 0);
         canary.record_batch(size, 0, 0);
@@ -70,13 +70,13 @@ fn return_stops_even_while_suspended() {
 
 #[test]
 fn unsettled_step_stops_at_the_timeout() {
-    let none = Observation {
+    let none_processed = Observation {
         current: Settlement { none_processed: true, pending: 10, ..Settlement::default() },
         ..observation(0, 10)
     };
     let mut canary = after_first_step();
-    assert_eq!(canary.next(&none, no_request(), 59_999), Action::Watch);
-    assert_eq!(poll_twice(&mut canary, &none, no_request(), 60_000), Action::Finish(Verdict::NoneSettled));
+    assert_eq!(canary.next(&none_processed, no_request(), 59_999), Action::Watch);
+    assert_eq!(poll_twice(&mut canary, &none_processed, no_request(), 60_000), Action::Finish(Verdict::NoneSettled));
     let mut undecided = after_first_step();
     let end = poll_twice(&mut undecided, &observation(0, 10), no_request(), 60_000);
     assert_eq!(end, Action::Finish(Verdict::Unsettled(Cause::Waiting)));
@@ -169,7 +169,7 @@ fn all_at_once_uses_one_step() {
     assert_eq!(
         poll_twice(&mut slow, &observation(400, 95), no_request(), 60_010),
         Action::Watch,
-        "as every other step"
+        "it waits for redelivery like any other step"
     );
     assert_eq!(slow.next(&observation(400, 95), no_request(), 150_010), unsettled);
     assert_eq!(canary.next(&observation(495, 0), no_request(), 60_010), Action::Finish(Verdict::AllSettled));
@@ -214,9 +214,9 @@ fn last_step_always_gets_a_verdict() {
 #[test]
 fn empty_group_prevents_step_growth() {
     let mut canary = after_first_step();
-    let standing = Settlement { settled: 10, group_was_empty: true, ..Settlement::default() };
+    let settlement = Settlement { settled: 10, group_was_empty: true, ..Settlement::default() };
     assert_eq!(
-        canary.next(&Observation { current: standing, ..observation(0, 0) }, no_request(), 1),
+        canary.next(&Observation { current: settlement, ..observation(0, 0) }, no_request(), 1),
         Action::BeginStep { number: 2, size: 10 }
     );
     canary.record_step_started(2, 10, 1);
@@ -230,10 +230,10 @@ fn empty_group_prevents_step_growth() {
 
 #[test]
 fn unobserved_time_extends_the_deadline() {
-    let blind = Observation { extends_deadline: true, ..observation(0, 10) };
+    let unobserved = Observation { extends_deadline: true, ..observation(0, 10) };
     let mut canary = after_first_step();
     assert_eq!(canary.next(&observation(0, 10), no_request(), 10_000), Action::Watch);
-    assert_eq!(canary.next(&blind, no_request(), 70_000), Action::Watch);
+    assert_eq!(canary.next(&unobserved, no_request(), 70_000), Action::Watch);
     assert_eq!(canary.next(&observation(0, 10), no_request(), 119_999), Action::Watch);
     assert!(matches!(poll_twice(&mut canary, &observation(0, 10), no_request(), 120_000), Action::Finish(_)));
 }
@@ -276,7 +276,7 @@ struct Tick {
     elapsed: Millis,
     request: Request,
     ready: bool,
-    blind: bool,
+    unobserved: bool,
     group_was_empty: bool,
     batch: u64,
     /// The percentage of a batch that is unsendable or becomes uncertain.
@@ -298,7 +298,7 @@ fn tick() -> impl Strategy<Value = Tick> {
             ready,
             batch,
             left_out,
-            (returns, expires, blind, group_was_empty, taken_over),
+            (returns, expires, unobserved, group_was_empty, taken_over),
         )| {
             Tick {
                 settles,
@@ -307,7 +307,7 @@ fn tick() -> impl Strategy<Value = Tick> {
                 elapsed,
                 request,
                 ready,
-                blind,
+                unobserved,
                 group_was_empty,
                 batch,
                 left_out: if left_out < 80 { 0 } else { left_out },
@@ -318,7 +318,7 @@ fn tick() -> impl Strategy<Value = Tick> {
 }
 
 /// Drives a canary and keeps independent counts to check its actions against.
-struct World {
+struct Model {
     policy: Policy,
     selected: u64,
     canary: Canary,
@@ -326,7 +326,7 @@ struct World {
     sent: u64,
     left_out: u64,
     /// The number and size of the last step.
-    begun: Option<(u32, u64)>,
+    last_step: Option<(u32, u64)>,
     sent_in_step: u64,
     settled_in_step: u64,
     settled_before: u64,
@@ -335,7 +335,7 @@ struct World {
     verdict: Option<Verdict>,
 }
 
-impl World {
+impl Model {
     fn new(policy: Policy, selected: u64) -> Self {
         Self {
             policy,
@@ -344,7 +344,7 @@ impl World {
             now: 0,
             sent: 0,
             left_out: 0,
-            begun: None,
+            last_step: None,
             sent_in_step: 0,
             settled_in_step: 0,
             settled_before: 0,
@@ -360,29 +360,29 @@ impl World {
             sent: self.sent,
             left_out: self.left_out,
             returned: self.returned,
-            last_step: self.begun,
+            last_step: self.last_step,
             sent_in_last_step: self.sent_in_step,
         };
         self.canary = Canary::resume(self.policy, self.selected, true, prior, self.now);
     }
 
     fn observation(&self, tick: &Tick) -> Observation {
-        let before = self.sent - self.sent_in_step;
-        let standing = Settlement {
+        let sent_before = self.sent - self.sent_in_step;
+        let settlement = Settlement {
             settled: self.settled_in_step,
             pending: self.sent_in_step - self.settled_in_step,
             expired: self.expired,
             group_was_empty: tick.group_was_empty,
             ..Settlement::default()
         };
-        let pending = before - self.settled_before;
+        let pending = sent_before - self.settled_before;
         let earlier = Settlement { settled: self.settled_before, pending, ..Settlement::default() };
         Observation {
             returned: self.returned,
-            current: standing,
+            current: settlement,
             earlier,
             dlq_ready: tick.ready,
-            extends_deadline: tick.blind,
+            extends_deadline: tick.unobserved,
         }
     }
 
@@ -401,7 +401,7 @@ impl World {
             Action::BeginStep { number, size } => {
                 self.settled_before += self.settled_in_step;
                 (self.sent_in_step, self.settled_in_step) = (0, 0);
-                self.begun = Some((number, size));
+                self.last_step = Some((number, size));
                 self.canary.record_step_started(number, size, self.now);
             }
             Action::Send { at_most } => {
@@ -446,11 +446,11 @@ impl World {
 
 fn policy() -> impl Strategy<Value = Policy> {
     (any::<bool>(), 1u64..50, 0u64..100, 1i64..200_000).prop_map(
-        |(all_at_once, initial_step, more, redelivery_time)| Policy {
+        |(all_at_once, initial_step, headroom, redelivery_time)| Policy {
             max_per_partition: None,
             all_at_once,
             initial_step,
-            max_step: initial_step + more,
+            max_step: initial_step + headroom,
             redelivery_time,
             ..POLICY
         },
@@ -470,35 +470,35 @@ proptest! {
         ticks in prop::collection::vec(tick(), 1..150),
         settles_in_the_end in any::<bool>(),
     ) {
-        let mut world = World::new(policy, selected);
+        let mut model = Model::new(policy, selected);
         for tick in &ticks {
-            world.advance(tick)?;
+            model.advance(tick)?;
         }
-        let quiet = Tick {
+        let fault_free = Tick {
             settles: if settles_in_the_end { u64::MAX / 2 } else { 0 },
             returns: false,
             expires: false,
             elapsed: 1_000,
             request: Request::default(),
             ready: true,
-            blind: false,
+            unobserved: false,
             group_was_empty: false,
             batch: 1_000,
             left_out: 0,
             taken_over: false,
         };
         for _ in 0..5_000 {
-            world.advance(&quiet)?;
+            model.advance(&fault_free)?;
         }
-        prop_assert!(world.verdict.is_some(), "it ends: {:?}", world.canary);
+        prop_assert!(model.verdict.is_some(), "it ends: {:?}", model.canary);
     }
 
     #[test]
     fn healthy_consumer_settles_everything(policy in policy(), selected in 0u64..2_000) {
         let mut canary = Canary::new(policy, selected, true);
         for _ in 0..5_000 {
-            let open = canary.step().filter(|step| step.end.is_none()).map_or(0, |step| step.sent);
-            match canary.next(&observation(open, 0), Request::default(), 0) {
+            let sent_in_step = canary.step().filter(|step| step.end.is_none()).map_or(0, |step| step.sent);
+            match canary.next(&observation(sent_in_step, 0), Request::default(), 0) {
                 Action::BeginStep { number, size } => canary.record_step_started(number, size, 0),
                 Action::Send { at_most } => canary.record_batch(at_most, 0, 0),
                 _ => break,

@@ -39,7 +39,7 @@ pub enum OwnershipError {
 
 /// The producer of one dead-letter topic while this process owns it.
 pub struct Owner {
-    location: QueueHandle,
+    queue: QueueHandle,
     leadership: Leadership,
     sender: Sender,
 }
@@ -49,39 +49,39 @@ impl Owner {
     ///
     /// Also returns the ledger history and the previous claim. `max_record_batch_bytes` is the size that all targets accept.
     pub async fn acquire(
-        place: &QueueHandle,
+        queue: &QueueHandle,
         leadership: &Leadership,
         ownerships: &Ownerships,
         max_record_batch_bytes: usize,
     ) -> Result<(Owner, Arc<History>, Option<Claim>), OwnershipError> {
         require_lease(leadership)?;
-        let id = format!("redrive.{}.{}", place.ledger.topic, place.dead_letter_topic);
-        let sender = Sender::take_over_with_limit(&place.settings, &id, max_record_batch_bytes).await?;
-        let (predecessor, unresolved) = {
-            let history = place.history().await?;
+        let transactional_id = format!("redrive.{}.{}", queue.ledger.topic, queue.dead_letter_topic);
+        let sender = Sender::take_over_with_limit(&queue.settings, &transactional_id, max_record_batch_bytes).await?;
+        let (previous_claim, unresolved) = {
+            let history = queue.history().await?;
             (history.claim.clone(), recovery::find_unresolved(&history))
         };
-        check_claim(predecessor.as_ref(), leadership)?;
+        check_claim(previous_claim.as_ref(), leadership)?;
         // This must precede the claim. If the commit's response is lost, a retry finds its own claim instead of the previous one.
-        ownerships.note_claim(place.dead_letter_topic, predecessor.as_ref(), leadership.identity());
-        let mut owner = Owner { location: place.clone(), leadership: leadership.clone(), sender };
+        ownerships.note_claim(queue.dead_letter_topic, previous_claim.as_ref(), leadership.identity());
+        let mut owner = Owner { queue: queue.clone(), leadership: leadership.clone(), sender };
         let mut entries = vec![owner.claim()];
         if !unresolved.is_empty() {
-            entries.extend(recovery::resolve(&owner.location, unresolved).await?);
+            entries.extend(recovery::resolve(&owner.queue, unresolved).await?);
         }
         owner = owner.record(entries).await?;
         // The ledger is read again instead of merging the new entries, so that only what it really holds is reported.
-        let history = place.history().await?;
+        let history = queue.history().await?;
         // A history without the new claim came from an isolated broker and may be missing other entries too.
-        if history.claim == predecessor {
+        if history.claim == previous_claim {
             return Err(OwnershipError::ClaimNotVisible);
         }
-        Ok((owner, history, predecessor))
+        Ok((owner, history, previous_claim))
     }
 
     /// Fails if the ledger has a claim with a higher lease term. Unlike acquiring ownership, this fences no producer.
-    pub async fn check_term(place: &QueueHandle, leadership: &Leadership) -> Result<(), OwnershipError> {
-        let history = place.history().await?;
+    pub async fn check_term(queue: &QueueHandle, leadership: &Leadership) -> Result<(), OwnershipError> {
+        let history = queue.history().await?;
         check_claim(history.claim.as_ref(), leadership)
     }
 
@@ -98,15 +98,15 @@ impl Owner {
         entries: impl FnOnce(&[Acknowledged]) -> Vec<Entry> + Send + 'static,
     ) -> Result<(Owner, Vec<Acknowledged>), OwnershipError> {
         require_lease(&self.leadership)?;
-        let Owner { location: place, leadership, sender } = self;
-        let ledger = place.ledger.clone();
-        let topic = place.dead_letter_topic;
+        let Owner { queue, leadership, sender } = self;
+        let ledger = queue.ledger.clone();
+        let topic = queue.dead_letter_topic;
         let ledger_records = move |acknowledged: &[Acknowledged]| {
             entries(acknowledged).iter().map(|entry| entry.outgoing(&ledger, topic)).collect()
         };
         let sent = sender.transact(records, ledger_records).await;
-        let (sender, acknowledged, _) = sent.map_err(|error| classify_send_error(&place.ledger, error))?;
-        Ok((Owner { location: place, leadership, sender }, acknowledged))
+        let (sender, acknowledged, _) = sent.map_err(|error| classify_send_error(&queue.ledger, error))?;
+        Ok((Owner { queue, leadership, sender }, acknowledged))
     }
 
     fn claim(&self) -> Entry {

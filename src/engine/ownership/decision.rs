@@ -144,10 +144,10 @@ fn started_replays(history: &History) -> impl Iterator<Item = (&ReplayHistory, &
     history.replays.values().filter_map(|replay| Some((replay, replay.start.as_ref()?)))
 }
 
-/// Whether `other` has dismissed any of `letters`, or sent any of them to the destination of `start`.
-fn has_handled_any(other: &ReplayHistory, start: &Start, letters: &PartitionSets) -> bool {
+/// Whether `other` has dismissed any of `dlq_offsets`, or sent any of them to the destination of `start`.
+fn has_handled_any(other: &ReplayHistory, start: &Start, dlq_offsets: &PartitionSets) -> bool {
     let handled = [other.sent_or_uncertain_to(start.destination.topic.as_deref()), other.dismissed()];
-    handled.iter().any(|handled| overlaps(letters, handled))
+    handled.iter().any(|handled| overlaps(dlq_offsets, handled))
 }
 
 fn overlaps(a: &PartitionSets, b: &PartitionSets) -> bool {

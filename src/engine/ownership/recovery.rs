@@ -33,7 +33,7 @@ pub enum RecoveryError {
 pub struct UnresolvedIntent {
     uid: String,
     intent: Intent,
-    letters: PartitionSets,
+    dlq_offsets: PartitionSets,
     /// The dead letters whose source topic was recreated before the replay started.
     source_recreated: PartitionSets,
     /// How many `Uncertain` entries the replay already has, which numbers the next one.
@@ -46,14 +46,14 @@ pub fn find_unresolved(history: &History) -> Vec<UnresolvedIntent> {
     let mut unresolved = Vec::new();
     for (uid, replay) in history.replays.iter().filter(|(_, replay)| history.needs_recovery(replay)) {
         let Some(intent) = &replay.intent else { continue };
-        let letters = replay.unresolved();
-        if letters.values().all(|offsets| offsets.is_empty()) {
+        let dlq_offsets = replay.unresolved();
+        if dlq_offsets.values().all(|offsets| offsets.is_empty()) {
             continue;
         }
         unresolved.push(UnresolvedIntent {
             uid: uid.clone(),
             intent: intent.clone(),
-            letters,
+            dlq_offsets,
             source_recreated: replay.start.as_ref().map(|start| start.replaced.clone()).unwrap_or_default(),
             earlier_entries: replay.uncertain.len() as u32,
         });
@@ -63,35 +63,35 @@ pub fn find_unresolved(history: &History) -> Vec<UnresolvedIntent> {
 
 /// Returns the ledger entries that resolve the intents. This must run after fencing, because only then can the previous owner
 /// append nothing past the current end of the log.
-pub async fn resolve(place: &QueueHandle, unresolved: Vec<UnresolvedIntent>) -> Result<Vec<Entry>, RecoveryError> {
+pub async fn resolve(queue: &QueueHandle, unresolved: Vec<UnresolvedIntent>) -> Result<Vec<Entry>, RecoveryError> {
     let mut entries = Vec::new();
     for intent in unresolved {
-        if let Some(uncertain) = resolve_one(place, intent).await? {
+        if let Some(uncertain) = resolve_one(queue, intent).await? {
             entries.push(Entry::Uncertain(uncertain));
         }
     }
     Ok(entries)
 }
 
-async fn resolve_one(place: &QueueHandle, unresolved: UnresolvedIntent) -> Result<Option<Uncertain>, RecoveryError> {
+async fn resolve_one(queue: &QueueHandle, unresolved: UnresolvedIntent) -> Result<Option<Uncertain>, RecoveryError> {
     let names: BTreeSet<String> = unresolved.intent.targets.iter().map(|target| target.topic.clone()).collect();
-    let topics = place.admin.topics(&names).await?;
-    let compacted = find_compacted(place, &names).await?;
+    let topics = queue.admin.topics(&names).await?;
+    let compacted = find_compacted(queue, &names).await?;
     let mut search = TargetSearch::new(&unresolved);
     for name in &names {
         let targets = unresolved.intent.targets.iter().filter(|target| &target.topic == name);
         let spans = match topics.get(name) {
-            Some(TopicLookup::Found(topic)) if !compacted.contains(name) => spans(place, topic, targets).await?,
+            Some(TopicLookup::Found(topic)) if !compacted.contains(name) => spans(queue, topic, targets).await?,
             Some(TopicLookup::NotAuthorized) => return Err(RecoveryError::DescribeDenied { topic: name.clone() }),
             _ => None,
         };
         match spans {
-            Some(spans) => scan(place, name, spans, &mut search).await?,
+            Some(spans) => scan(queue, name, spans, &mut search).await?,
             None => search.log_is_incomplete = true,
         }
     }
     let sources = search.records.iter().map(|record| record.source.topic.clone());
-    let ids = place.admin.topic_ids(&sources.chain(names).collect()).await?;
+    let ids = queue.admin.topic_ids(&sources.chain(names).collect()).await?;
     // Requests address topics by name, so a target that was recreated during the scan would look as if nothing was sent.
     search.log_is_incomplete |=
         unresolved.intent.targets.iter().any(|target| ids.get(&target.topic) != Some(&target.id));
@@ -99,8 +99,8 @@ async fn resolve_one(place: &QueueHandle, unresolved: UnresolvedIntent) -> Resul
 }
 
 /// The topics that are or may be compacted, and so may no longer hold the records.
-async fn find_compacted(place: &QueueHandle, names: &BTreeSet<String>) -> Result<BTreeSet<String>, RecoveryError> {
-    let configs = place.admin.topic_configs(names).await?;
+async fn find_compacted(queue: &QueueHandle, names: &BTreeSet<String>) -> Result<BTreeSet<String>, RecoveryError> {
+    let configs = queue.admin.topic_configs(names).await?;
     let may_be_compacted = |name: &&String| match configs.get(*name) {
         Some(Ok(configs)) => configs.value(config::CLEANUP).is_none_or(|policy| policy.contains("compact")),
         _ => true,
@@ -110,14 +110,14 @@ async fn find_compacted(place: &QueueHandle, names: &BTreeSet<String>) -> Result
 
 /// The offset ranges of a target that may hold the intent's records, or `None` if any part of them has been deleted.
 async fn spans(
-    place: &QueueHandle,
+    queue: &QueueHandle,
     topic: &Topic,
     targets: impl Iterator<Item = &IntentTarget>,
 ) -> Result<Option<Vec<Span>>, RecoveryError> {
     let targets: Vec<_> = targets.collect();
     let partitions = targets.iter().map(|target| TopicPartition::new(&target.topic, target.partition)).collect();
-    let starts = place.admin.offsets(&partitions, OffsetSpec::Earliest, Isolation::ReadUncommitted).await?;
-    let ends = place.admin.offsets(&partitions, OffsetSpec::Latest, Isolation::ReadUncommitted).await?;
+    let starts = queue.admin.offsets(&partitions, OffsetSpec::Earliest, Isolation::ReadUncommitted).await?;
+    let ends = queue.admin.offsets(&partitions, OffsetSpec::Latest, Isolation::ReadUncommitted).await?;
     let mut spans = Vec::new();
     for target in targets {
         let partition = TopicPartition::new(&target.topic, target.partition);
@@ -133,12 +133,12 @@ async fn spans(
 }
 
 async fn scan(
-    place: &QueueHandle,
+    queue: &QueueHandle,
     topic: &str,
     spans: Vec<Span>,
     search: &mut TargetSearch,
 ) -> Result<(), RecoveryError> {
-    let mut reader = Reader::open(&place.settings, topic, spans, Isolation::ReadUncommitted, Order::ByPartition);
+    let mut reader = Reader::open(&queue.settings, topic, spans, Isolation::ReadUncommitted, Order::ByPartition);
     while let Some(batch) = reader.next_batch().await {
         for record in batch? {
             search.inspect(topic, &record);
@@ -149,7 +149,7 @@ async fn scan(
 
 /// A record of the interrupted replay that was found on a target.
 struct AbortedRecord {
-    letter: Coordinates,
+    dead_letter: Coordinates,
     source: Coordinates,
     attempt: u32,
     target: TopicPartition,
@@ -158,7 +158,7 @@ struct AbortedRecord {
 
 struct TargetSearch {
     uid_suffix: String,
-    wanted: PartitionSets,
+    unresolved: PartitionSets,
     records: Vec<AbortedRecord>,
     log_is_incomplete: bool,
 }
@@ -166,22 +166,22 @@ struct TargetSearch {
 impl TargetSearch {
     fn new(unresolved: &UnresolvedIntent) -> Self {
         let uid_suffix = format!("/{}", unresolved.uid);
-        Self { uid_suffix, wanted: unresolved.letters.clone(), records: Vec::new(), log_is_incomplete: false }
+        Self { uid_suffix, unresolved: unresolved.dlq_offsets.clone(), records: Vec::new(), log_is_incomplete: false }
     }
 
     /// Collects the record if it has no outcome. The step's committed batches are already in the ledger.
     fn inspect(&mut self, topic: &str, record: &Record) {
         let text = |key| record.header(key).and_then(|value| std::str::from_utf8(value).ok());
         let is_from_replay = text(REPLAY).is_some_and(|replay| replay.ends_with(&self.uid_suffix));
-        let letter = text(DEAD_LETTER).and_then(Coordinates::parse);
+        let dead_letter = text(DEAD_LETTER).and_then(Coordinates::parse);
         let source = text(REPLAYED_FROM).and_then(Coordinates::parse);
-        let (true, Some(letter), Some(source)) = (is_from_replay, letter, source) else { return };
-        if !by_partition::contains(&self.wanted, letter.partition, letter.offset) {
+        let (Some(dead_letter), Some(source)) = (dead_letter, source) else { return };
+        if !is_from_replay || !by_partition::contains(&self.unresolved, dead_letter.partition, dead_letter.offset) {
             return;
         }
         let attempt = text(ATTEMPT).and_then(|attempt| attempt.parse().ok()).unwrap_or(1);
         self.records.push(AbortedRecord {
-            letter,
+            dead_letter,
             source,
             attempt,
             target: TopicPartition::new(topic, record.partition),
@@ -195,8 +195,8 @@ impl TargetSearch {
         let mut moves = MovesBuilder::new(TopicIds { topics: &ids, source_recreated: &unresolved.source_recreated });
         for record in &self.records {
             moves.add(SentRecord {
-                letter_partition: record.letter.partition,
-                letter_offset: record.letter.offset,
+                dlq_partition: record.dead_letter.partition,
+                dlq_offset: record.dead_letter.offset,
                 source: &record.source,
                 target: &record.target,
                 offset: record.offset,
@@ -204,8 +204,8 @@ impl TargetSearch {
             });
         }
         let moves = moves.finish();
-        let mut unlocated = if self.log_is_incomplete { unresolved.letters } else { PartitionSets::new() };
-        let located = self.records.iter().map(|record| (record.letter.partition, record.letter.offset));
+        let mut unlocated = if self.log_is_incomplete { unresolved.dlq_offsets } else { PartitionSets::new() };
+        let located = self.records.iter().map(|record| (record.dead_letter.partition, record.dead_letter.offset));
         by_partition::subtract(&mut unlocated, &by_partition::from_pairs(located));
         if moves.is_empty() && unlocated.is_empty() {
             return None;

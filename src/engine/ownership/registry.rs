@@ -3,7 +3,7 @@
 
 use crate::kafka::TopicId;
 use crate::ledger::Claim;
-use parking_lot::{Mutex, MutexGuard};
+use parking_lot::Mutex;
 use std::collections::{HashMap, HashSet};
 use std::sync::Arc;
 
@@ -23,27 +23,23 @@ impl Ownerships {
     /// Must be called whenever the process named `identity` claims a topic, with the claim that it replaces.
     pub fn note_claim(&self, topic: TopicId, previous: Option<&Claim>, identity: &str) {
         if let Some(claim) = previous.filter(|claim| claim.operator != identity) {
-            self.lock().insert(topic, Ownership { previous_claim: Some(claim.clone()), replays: HashSet::new() });
+            self.0.lock().insert(topic, Ownership { previous_claim: Some(claim.clone()), replays: HashSet::new() });
         }
     }
 
     /// Registers that this process now runs the replay.
     pub fn register_replay(&self, topic: TopicId, uid: &str) {
-        self.lock().entry(topic).or_default().replays.insert(uid.to_owned());
+        self.0.lock().entry(topic).or_default().replays.insert(uid.to_owned());
     }
 
     /// Whether this process has run the replay and no other process has owned the topic since.
     pub fn has_run(&self, topic: TopicId, uid: &str) -> bool {
-        self.lock().get(&topic).is_some_and(|ownership| ownership.replays.contains(uid))
+        self.0.lock().get(&topic).is_some_and(|ownership| ownership.replays.contains(uid))
     }
 
     /// The claim of the last other process that owned the topic.
     pub fn previous_claim(&self, topic: TopicId) -> Option<Claim> {
-        self.lock().get(&topic).and_then(|ownership| ownership.previous_claim.clone())
-    }
-
-    fn lock(&self) -> MutexGuard<'_, HashMap<TopicId, Ownership>> {
-        self.0.lock()
+        self.0.lock().get(&topic).and_then(|ownership| ownership.previous_claim.clone())
     }
 }
 

@@ -19,18 +19,18 @@ impl Run {
     /// Fences earlier owners, then starts, continues or ends the replay according to the ledger.
     pub(crate) async fn become_owner(&mut self) -> Result<(), RunError> {
         let _operation = self.progress.begin_operation("determining what was already sent");
-        let place = &self.job.location;
+        let queue = &self.job.location;
         let leadership = &self.job.leadership;
         if self.has_stale_term {
-            Owner::check_term(place, leadership).await?;
+            Owner::check_term(queue, leadership).await?;
         }
         self.limits =
-            LimitsByTopic::fetch(&place.admin, &self.job.targets()).await.map_err(sampler::WatchError::from)?;
-        let (owner, history, predecessor) =
-            Owner::acquire(place, leadership, &self.job.ownerships, self.limits.smallest()).await?;
+            LimitsByTopic::fetch(&queue.admin, &self.job.targets()).await.map_err(sampler::WatchError::from)?;
+        let (owner, history, previous_claim) =
+            Owner::acquire(queue, leadership, &self.job.ownerships, self.limits.smallest()).await?;
         self.owner = Some(owner);
         let replay = history.replays.get(&self.job.start.uid).filter(|replay| replay.start.is_some());
-        if let Err(conflict) = self.count_foreign_claim(predecessor.as_ref())
+        if let Err(conflict) = self.count_foreign_claim(previous_claim.as_ref())
             && replay.is_none_or(|replay| replay.end.is_none())
         {
             // The final status must include what the other installation sent.
@@ -48,8 +48,8 @@ impl Run {
     }
 
     /// Two installations that share a ledger would fence each other forever, so the one that notices it stops.
-    fn count_foreign_claim(&mut self, predecessor: Option<&Claim>) -> Result<(), OwnershipError> {
-        let Some(claim) = predecessor else { return Ok(()) };
+    fn count_foreign_claim(&mut self, previous_claim: Option<&Claim>) -> Result<(), OwnershipError> {
+        let Some(claim) = previous_claim else { return Ok(()) };
         if self.is_foreign(claim) {
             self.foreign_claims += 1;
         }
@@ -116,8 +116,8 @@ impl Run {
         }
         let steps = ActiveSteps::begin(&self.job).await?;
         let starts = steps.returns.starts();
-        let own_topic = starts.iter().find(|start| start.topic == self.job.dead_letter_topic);
-        self.job.start.dead_letter_ends = own_topic.map(|start| start.ends.clone()).unwrap_or_default();
+        let dlq_start = starts.iter().find(|start| start.topic == self.job.dead_letter_topic);
+        self.job.start.dead_letter_ends = dlq_start.map(|start| start.ends.clone()).unwrap_or_default();
         self.job.start.watch_starts = starts;
         // This must precede the entry. If the commit's response is lost, this run still knows that it started the replay.
         self.start_sending(steps);
@@ -128,14 +128,14 @@ impl Run {
     async fn restore(&mut self, replay: &ReplayHistory, may_resume: bool, cancel: bool) -> Result<(), RunError> {
         let rebuilt = self.rebuild_steps(replay).await;
         let Some(steps) = self.unless_cancelled(rebuilt, cancel)? else { return Ok(()) };
-        let predecessor = self.job.ownerships.previous_claim(self.job.location.dead_letter_topic);
+        let previous_claim = self.job.ownerships.previous_claim(self.job.location.dead_letter_topic);
         // A running replay that another installation fenced continues, until `count_foreign_claim` stops it.
         let was_fenced_by_other_installation =
-            self.phase.steps().is_some() && predecessor.as_ref().is_some_and(|claim| self.is_foreign(claim));
+            self.phase.steps().is_some() && previous_claim.as_ref().is_some_and(|claim| self.is_foreign(claim));
         if may_resume || was_fenced_by_other_installation {
             self.start_sending(steps);
         } else {
-            self.interrupt(steps, predecessor.as_ref()).await;
+            self.interrupt(steps, previous_claim.as_ref()).await;
         }
         Ok(())
     }
@@ -146,8 +146,8 @@ impl Run {
     }
 
     /// Ends the replay without sending more. Two polls find out how much of what was sent has settled.
-    async fn interrupt(&mut self, mut steps: ActiveSteps, predecessor: Option<&Claim>) {
-        let message = outcome::interrupted_message(predecessor, &self.account);
+    async fn interrupt(&mut self, mut steps: ActiveSteps, previous_claim: Option<&Claim>) {
+        let message = outcome::interrupted_message(previous_claim, &self.account);
         self.end_with(Reason::Interrupted, message);
         for _ in 0..2 {
             let requests = *self.requests.borrow();
@@ -168,8 +168,8 @@ impl Run {
     }
 
     fn start_dismissing(&mut self, next_entry: u32) {
-        let letters = DeadLetterReader::new(&self.job, self.account.remaining());
-        self.phase = Phase::Dismissing(Box::new(ActiveDismissal { letters, next_entry }));
+        let reader = DeadLetterReader::new(&self.job, self.account.remaining());
+        self.phase = Phase::Dismissing(Box::new(ActiveDismissal { reader, next_entry }));
     }
 
     fn is_foreign(&self, claim: &Claim) -> bool {

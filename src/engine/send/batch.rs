@@ -94,9 +94,9 @@ pub struct BatchBuilder {
 }
 
 impl BatchBuilder {
-    pub fn new(settings: &Settings, letters: DeadLetterReader) -> Self {
+    pub fn new(settings: &Settings, reader: DeadLetterReader) -> Self {
         Self {
-            reader: letters,
+            reader,
             fetcher: Fetcher::new(settings),
             ahead: None,
             message_bytes: INITIAL_MESSAGE_BYTES,
@@ -105,8 +105,8 @@ impl BatchBuilder {
     }
 
     /// Starts over with the remaining dead letters.
-    pub fn restart(&mut self, settings: &Settings, letters: DeadLetterReader) {
-        self.reader = letters;
+    pub fn restart(&mut self, settings: &Settings, reader: DeadLetterReader) {
+        self.reader = reader;
         self.ahead = None;
         self.fetcher.reopen(settings);
     }
@@ -121,8 +121,8 @@ impl BatchBuilder {
     }
 
     /// Marks the dead letter as unsendable from now on.
-    pub fn mark_rejected(&mut self, dead_letter: &SelectedDeadLetter, why: UnsendableReason) {
-        self.rejected.insert((dead_letter.partition, dead_letter.offset), why);
+    pub fn mark_rejected(&mut self, dead_letter: &SelectedDeadLetter, reason: UnsendableReason) {
+        self.rejected.insert((dead_letter.partition, dead_letter.offset), reason);
     }
 
     /// Returns the next batch, of at most `size` dead letters.
@@ -144,8 +144,8 @@ impl BatchBuilder {
         self.ahead = Some(batch);
     }
 
-    /// Marks the first `count` dead letters as done, except for the `unsent` ones.
-    pub fn done(&mut self, count: usize, unsent: &PartitionSets) {
+    /// Removes the first `count` dead letters from the buffer, except for the `unsent` ones.
+    pub fn consume(&mut self, count: usize, unsent: &PartitionSets) {
         self.reader.take_except(count, unsent);
         if !unsent.is_empty() {
             // The prepared batch would overtake the unsent messages.
@@ -185,10 +185,10 @@ impl BatchBuilder {
         batch: &mut Batch,
     ) {
         let mut builder = RecordBuilder::new(&routing.route.provenance);
-        for PendingDeadLetter { partition, offset, parsed: found } in pending {
+        for PendingDeadLetter { partition, offset, parsed } in pending {
             let parsed = match self.rejected.get(&(partition, offset)) {
-                Some(why) => Err(why.clone()),
-                None => found,
+                Some(reason) => Err(reason.clone()),
+                None => parsed,
             };
             let built = parsed.and_then(|parsed| {
                 let record = build_record(routing, &mut builder, &parsed.dead_letter, payloads.take(&parsed)?)?;
@@ -200,7 +200,7 @@ impl BatchBuilder {
                     batch.dead_letters.push(dead_letter);
                     batch.records.push(record);
                 }
-                Err(why) => batch.unsendable.push(Unsendable { partition, offset, why }),
+                Err(reason) => batch.unsendable.push(Unsendable { partition, offset, reason }),
             }
         }
     }
@@ -212,13 +212,15 @@ impl BatchBuilder {
         route: &'r Route,
         pending: &[PendingDeadLetter],
     ) -> Result<Option<Payloads<'r>>, BuildBatchError> {
-        let max = if pending.len() > 1 { MAX_FETCH_BYTES } else { usize::MAX };
+        let max_bytes = if pending.len() > 1 { MAX_FETCH_BYTES } else { usize::MAX };
         let parsed = || pending.iter().filter_map(|pending| pending.parsed.as_ref().ok());
         let sources = parsed().map(|parsed| &parsed.dead_letter.source).filter(|source| route.knows_source(source));
-        let Some(originals) = self.fetcher.fetch_within(sources, max).await? else { return Ok(None) };
+        let Some(originals) = self.fetcher.fetch_within(sources, max_bytes).await? else { return Ok(None) };
         let mut payloads = Payloads::new(originals, route);
         parsed().for_each(|dead_letter| payloads.resolve(dead_letter));
-        let Some(embedded) = self.fetcher.fetch_within(&payloads.needs_embedded, max).await? else { return Ok(None) };
+        let Some(embedded) = self.fetcher.fetch_within(&payloads.needs_embedded, max_bytes).await? else {
+            return Ok(None);
+        };
         payloads.embedded = embedded;
         Ok(Some(payloads))
     }
@@ -271,25 +273,25 @@ impl<'r> Payloads<'r> {
             }
             PayloadSource::Unavailable => {
                 let original = dead_letter.source.clone();
-                let why = match source {
+                let reason = match source {
                     SourceRecord::Missing => UnsendableReason::OriginalMissing { original },
                     SourceRecord::Present(_) => UnsendableReason::OriginalReplaced { original },
                 };
-                self.unavailable.insert((dead_letter.partition, dead_letter.offset), why);
+                self.unavailable.insert((dead_letter.partition, dead_letter.offset), reason);
             }
         }
     }
 
     fn take(&mut self, parsed: &ParsedDeadLetter) -> Result<Content, UnsendableReason> {
         let dead_letter = &parsed.dead_letter;
-        if let Some(why) = self.unavailable.remove(&(dead_letter.partition, dead_letter.offset)) {
-            return Err(why);
+        if let Some(reason) = self.unavailable.remove(&(dead_letter.partition, dead_letter.offset)) {
+            return Err(reason);
         }
         if let Some(expected) = parsed.embedded {
-            let at = self.coordinates(dead_letter);
-            if self.needs_embedded.contains(&at) {
+            let position = self.coordinates(dead_letter);
+            if self.needs_embedded.contains(&position) {
                 // The record must be the same dead letter that was read from this offset before.
-                let embedded = self.embedded.take(&at).filter(|record| fingerprint(record) == expected);
+                let embedded = self.embedded.take(&position).filter(|record| fingerprint(record) == expected);
                 return embedded.map(Content::Embedded).ok_or(UnsendableReason::DeadLetterDeleted);
             }
         }
@@ -317,21 +319,21 @@ fn build_record(
     Ok(routing.limits.fit(record, codec)?)
 }
 
-/// The dead letters of a batch that was cut short that were not acknowledged.
-pub fn unsent(letters: &[Arc<SelectedDeadLetter>], acknowledged: &[Acknowledged]) -> PartitionSets {
+/// The unacknowledged dead letters of a truncated batch.
+pub fn unsent(dead_letters: &[Arc<SelectedDeadLetter>], acknowledged: &[Acknowledged]) -> PartitionSets {
     let mut sent = acknowledged.iter().map(|ack| ack.index).peekable();
-    let unsent = letters.iter().enumerate().filter(|(index, _)| sent.next_if_eq(index).is_none());
+    let unsent = dead_letters.iter().enumerate().filter(|(index, _)| sent.next_if_eq(index).is_none());
     by_partition::from_pairs(unsent.map(|(_, dead_letter)| (dead_letter.partition, dead_letter.offset)))
 }
 
 /// Builds the ledger entries of a batch: which dead letters were acknowledged, and at which target offsets.
-pub fn moves(route: &Route, letters: &[Arc<SelectedDeadLetter>], acknowledged: &[Acknowledged]) -> Vec<Move> {
+pub fn moves(route: &Route, dead_letters: &[Arc<SelectedDeadLetter>], acknowledged: &[Acknowledged]) -> Vec<Move> {
     let mut moves = MovesBuilder::new(route.topic_ids());
     for acknowledged in acknowledged {
-        let dead_letter = &letters[acknowledged.index];
+        let dead_letter = &dead_letters[acknowledged.index];
         moves.add(SentRecord {
-            letter_partition: dead_letter.partition,
-            letter_offset: dead_letter.offset,
+            dlq_partition: dead_letter.partition,
+            dlq_offset: dead_letter.offset,
             source: &dead_letter.source,
             target: &acknowledged.to,
             offset: acknowledged.offset,
@@ -374,9 +376,13 @@ mod tests {
         }
     }
 
-    /// Returns what is sent (`O` for the original, `C` for the embedded payload) or why nothing is. `reread` is the value
-    /// found when the dead letter is fetched again.
-    fn chosen(original: Option<&str>, embedded: Option<&str>, reread: Option<&str>, is_replaced: bool) -> String {
+    /// Returns which payload is sent, or why none is. `reread` is the value found when the dead letter is fetched again.
+    fn payload_choice(
+        original: Option<&str>,
+        embedded: Option<&str>,
+        reread: Option<&str>,
+        is_replaced: bool,
+    ) -> String {
         let mut route = samples::route();
         if is_replaced {
             route.replaced.insert(1, [9].into_iter().collect());
@@ -388,11 +394,11 @@ mod tests {
         let fetched = payloads.needs_embedded.iter().filter_map(|at| Some((at.clone(), record(reread?))));
         payloads.embedded = fetched.collect();
         match payloads.take(&parsed) {
-            Ok(Content::Original(_)) => "O".into(),
-            Ok(Content::Embedded(_)) => "C".into(),
+            Ok(Content::Original(_)) => "original".into(),
+            Ok(Content::Embedded(_)) => "embedded".into(),
             Err(UnsendableReason::OriginalMissing { .. }) => "missing".into(),
-            Err(UnsendableReason::OriginalReplaced { .. }) => "other".into(),
-            Err(UnsendableReason::DeadLetterDeleted) => "lost".into(),
+            Err(UnsendableReason::OriginalReplaced { .. }) => "replaced".into(),
+            Err(UnsendableReason::DeadLetterDeleted) => "deleted".into(),
             Err(other) => other.to_string(),
         }
     }
@@ -400,19 +406,19 @@ mod tests {
     #[test]
     fn sends_original_or_verified_embedded_payload() {
         let table = [
-            (Some("a"), None, None, false, "O"),
-            (Some("a"), None, None, true, "other"),
+            (Some("a"), None, None, false, "original"),
+            (Some("a"), None, None, true, "replaced"),
             (None, None, None, false, "missing"),
-            (None, Some("a"), Some("a"), false, "C"),
-            (Some("a"), Some("a"), Some("a"), false, "O"),
-            (Some("a"), Some("a"), Some("a"), true, "C"),
-            (Some("b"), Some("a"), Some("a"), false, "C"),
-            (Some("b"), Some("a"), None, false, "lost"),
-            (Some("b"), Some("a"), Some("other"), false, "lost"),
+            (None, Some("a"), Some("a"), false, "embedded"),
+            (Some("a"), Some("a"), Some("a"), false, "original"),
+            (Some("a"), Some("a"), Some("a"), true, "embedded"),
+            (Some("b"), Some("a"), Some("a"), false, "embedded"),
+            (Some("b"), Some("a"), None, false, "deleted"),
+            (Some("b"), Some("a"), Some("other"), false, "deleted"),
         ];
         for (original, embedded, reread, is_replaced, expected) in table {
             assert_eq!(
-                chosen(original, embedded, reread, is_replaced),
+                payload_choice(original, embedded, reread, is_replaced),
                 expected,
                 "{original:?} {embedded:?} {is_replaced}"
             );

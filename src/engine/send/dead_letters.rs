@@ -52,7 +52,7 @@ pub struct DeadLetterReader {
     admin: Admin,
     settings: Settings,
     topic: String,
-    id: TopicId,
+    topic_id: TopicId,
     /// `None` until the first read, and after an error.
     reader: Option<Reader>,
     /// The previous reader failed with an offset out of range.
@@ -60,7 +60,7 @@ pub struct DeadLetterReader {
     /// The offsets that have not been read yet.
     unread: PartitionSets,
     /// The offsets that are no longer in the log.
-    lost: PartitionSets,
+    deleted: PartitionSets,
     index: ReplayIndex,
     /// The dead letters whose source topic was recreated. Their coordinates may now hold other replayed records.
     replaced: PartitionSets,
@@ -77,11 +77,11 @@ impl DeadLetterReader {
             admin: job.location.admin.clone(),
             settings: job.location.settings.clone(),
             topic: job.dead_letter_topic.clone(),
-            id: job.location.dead_letter_topic,
+            topic_id: job.location.dead_letter_topic,
             reader: None,
             was_out_of_range: false,
             unread,
-            lost: PartitionSets::new(),
+            deleted: PartitionSets::new(),
             index: job.replayed.clone(),
             replaced: job.route.replaced.clone(),
             error_headers: job.route.keep_error_headers.then(HeadersWriter::default),
@@ -107,7 +107,7 @@ impl DeadLetterReader {
         if self.buffered.len() >= count {
             return Ok(false);
         }
-        if let Some((partition, offset)) = self.next_lost() {
+        if let Some((partition, offset)) = self.next_deleted() {
             self.buffered.push_back(PendingDeadLetter {
                 partition,
                 offset,
@@ -121,8 +121,8 @@ impl DeadLetterReader {
         Ok(true)
     }
 
-    fn next_lost(&mut self) -> Option<(i32, i64)> {
-        let (partition, set) = self.lost.iter_mut().find(|(_, set)| !set.is_empty())?;
+    fn next_deleted(&mut self) -> Option<(i32, i64)> {
+        let (partition, set) = self.deleted.iter_mut().find(|(_, set)| !set.is_empty())?;
         let offset = set.first()?;
         set.remove(offset);
         Some((*partition, offset))
@@ -135,11 +135,11 @@ impl DeadLetterReader {
 
     /// Removes the first `count` buffered dead letters, except for those in `unsent`, which come next.
     pub fn take_except(&mut self, count: usize, unsent: &PartitionSets) {
-        let stays = |pending: &PendingDeadLetter| {
+        let is_unsent = |pending: &PendingDeadLetter| {
             unsent.get(&pending.partition).is_some_and(|set| set.contains(pending.offset))
         };
-        let staying: Vec<_> = self.buffered.drain(..count.min(self.buffered.len())).filter(stays).collect();
-        staying.into_iter().rev().for_each(|pending| self.buffered.push_front(pending));
+        let kept: Vec<_> = self.buffered.drain(..count.min(self.buffered.len())).filter(is_unsent).collect();
+        kept.into_iter().rev().for_each(|pending| self.buffered.push_front(pending));
     }
 
     async fn fetch_next(&mut self) -> Result<(), ReadDeadLettersError> {
@@ -160,22 +160,24 @@ impl DeadLetterReader {
                 return Err(error.into());
             }
             // The reader is at its end, so compaction or deletion has removed the remaining offsets from within the log.
-            None => self.lost = std::mem::take(&mut self.unread),
+            None => self.deleted = std::mem::take(&mut self.unread),
         }
         Ok(())
     }
 
-    /// Opens a reader for the unread offsets. Those below the log start offset are lost.
+    /// Opens a reader for the unread offsets. Those below the log start offset have been deleted.
     async fn open(&mut self) -> Result<(), ReadDeadLettersError> {
         let partitions = self.check_topic().await?;
         let starts = self.admin.offsets(&partitions, OffsetSpec::Earliest, Isolation::ReadUncommitted).await?;
-        for (at, start) in starts {
-            let start = start
-                .map_err(|broker_error| ReadDeadLettersError::ReadStart { partition: at.clone(), broker_error })?;
-            let Some(unread) = self.unread.get_mut(&at.partition) else { continue };
-            let lost = unread.within(0, start);
-            unread.subtract(&lost);
-            self.lost.entry(at.partition).or_default().union_with(&lost);
+        for (partition, start) in starts {
+            let start = start.map_err(|broker_error| ReadDeadLettersError::ReadStart {
+                partition: partition.clone(),
+                broker_error,
+            })?;
+            let Some(unread) = self.unread.get_mut(&partition.partition) else { continue };
+            let deleted = unread.within(0, start);
+            unread.subtract(&deleted);
+            self.deleted.entry(partition.partition).or_default().union_with(&deleted);
         }
         self.unread.retain(|_, set| !set.is_empty());
         let spans = self.unread.iter().filter_map(|(partition, set)| span(*partition, set)).collect();
@@ -188,7 +190,7 @@ impl DeadLetterReader {
     async fn check_topic(&self) -> Result<BTreeSet<TopicPartition>, ReadDeadLettersError> {
         let lookup = self.admin.topics(&BTreeSet::from([self.topic.clone()])).await?.remove(&self.topic);
         match lookup {
-            Some(TopicLookup::Found(topic)) if topic.id == self.id => {
+            Some(TopicLookup::Found(topic)) if topic.id == self.topic_id => {
                 let unread = topic.partitions.iter().filter(|partition| self.unread.contains_key(&partition.id));
                 Ok(unread.map(|partition| TopicPartition::new(&self.topic, partition.id)).collect())
             }
@@ -200,8 +202,8 @@ impl DeadLetterReader {
     fn buffer(&mut self, record: Record) {
         let Record { partition, offset, .. } = record;
         if self.mark_read(partition, offset) {
-            let found = self.parse(record);
-            self.buffered.push_back(PendingDeadLetter { partition, offset, parsed: found });
+            let parsed = self.parse(record);
+            self.buffered.push_back(PendingDeadLetter { partition, offset, parsed });
         }
     }
 
@@ -215,11 +217,11 @@ impl DeadLetterReader {
     }
 
     fn parse(&mut self, record: Record) -> Result<ParsedDeadLetter, UnsendableReason> {
-        let letter = format::parse(&record).map_err(UnsendableReason::InvalidDeadLetter)?;
-        let copy = letter.has_payload.then(|| fingerprint(&record));
-        let is_replaced = by_partition::contains(&self.replaced, letter.partition, letter.offset);
-        let attempt = if is_replaced { 1 } else { self.index.attempt_of(&letter.source) + 1 };
-        let mut letter = SelectedDeadLetter::new(letter, attempt);
+        let dead_letter = format::parse(&record).map_err(UnsendableReason::InvalidDeadLetter)?;
+        let embedded = dead_letter.has_payload.then(|| fingerprint(&record));
+        let is_replaced = by_partition::contains(&self.replaced, dead_letter.partition, dead_letter.offset);
+        let attempt = if is_replaced { 1 } else { self.index.attempt_of(&dead_letter.source) + 1 };
+        let mut dead_letter = SelectedDeadLetter::new(dead_letter, attempt);
         if let Some(writer) = &mut self.error_headers {
             if record.framed_size() > MAX_CONTEXT_BYTES
                 && context_headers(&record).map(Header::framed_size).sum::<usize>() > MAX_CONTEXT_BYTES
@@ -227,9 +229,9 @@ impl DeadLetterReader {
                 return Err(UnsendableReason::ContextTooLarge);
             }
             context_headers(&record).for_each(|header| writer.push(header));
-            letter.error_headers = writer.take();
+            dead_letter.error_headers = writer.take();
         }
-        Ok(ParsedDeadLetter { dead_letter: Arc::new(letter), embedded: copy })
+        Ok(ParsedDeadLetter { dead_letter: Arc::new(dead_letter), embedded })
     }
 }
 
@@ -249,11 +251,11 @@ mod tests {
             admin: Admin::connect(&settings),
             settings,
             topic: "dlq.orders".into(),
-            id: TopicId::nil(),
+            topic_id: TopicId::nil(),
             reader: None,
             was_out_of_range: false,
             unread: PartitionSets::new(),
-            lost: PartitionSets::new(),
+            deleted: PartitionSets::new(),
             index: samples::sent_to(7).index_of_current("orders", None, &BTreeMap::new()),
             replaced: by_partition::from_pairs([(0, 1)]),
             error_headers: None,

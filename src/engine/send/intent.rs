@@ -27,8 +27,9 @@ impl Run {
         let readable = pending.iter().filter_map(|pending| pending.parsed.as_ref().ok());
         // A message without a target is reported as unsendable later, when its batch is built.
         let candidates: BTreeSet<_> =
-            readable.filter_map(|read| self.job.route.candidates(&read.dead_letter).ok()).flatten().collect();
-        let partitions: BTreeSet<TopicPartition> = candidates.into_iter().map(|at| TopicPartition::clone(at)).collect();
+            readable.filter_map(|parsed| self.job.route.candidates(&parsed.dead_letter).ok()).flatten().collect();
+        let partitions: BTreeSet<TopicPartition> =
+            candidates.into_iter().map(|partition| TopicPartition::clone(partition)).collect();
         // When pipelining, an end offset from the previous batch is still a lower bound. Otherwise it is fetched again.
         let is_cached = |partition: &&TopicPartition| {
             skip > 0 && steps.watched.has_baseline(partition) && steps.target_ends.contains_key(*partition)
@@ -55,13 +56,10 @@ impl Run {
         };
         let (step, size) = steps.canary.step().map_or((0, 0), |step| (step.number, step.size));
         let uid = self.job.start.uid.clone();
-        let letters = by_partition::from_pairs(pending.iter().map(|pending| (pending.partition, pending.offset)));
+        let dlq_offsets = by_partition::from_pairs(pending.iter().map(|pending| (pending.partition, pending.offset)));
         let targets = partitions.into_iter().map(target).collect();
-        let (settled, disturbed) = steps.checkpoint();
-        Ok((
-            Intent { uid, step, size, dlq_offsets: letters, targets, settled, invalidation: disturbed, at: now() },
-            pending.len() as u64,
-        ))
+        let (settled, invalidation) = steps.checkpoint();
+        Ok((Intent { uid, step, size, dlq_offsets, targets, settled, invalidation, at: now() }, pending.len() as u64))
     }
 
     /// If the current batch uses up the recorded intent, builds the next one to commit with it. At high rates there is no time

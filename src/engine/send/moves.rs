@@ -7,8 +7,8 @@ use std::collections::BTreeMap;
 
 /// One message that was sent to a target, or found there during recovery.
 pub struct SentRecord<'a> {
-    pub letter_partition: i32,
-    pub letter_offset: i64,
+    pub dlq_partition: i32,
+    pub dlq_offset: i64,
     pub source: &'a Coordinates,
     pub target: &'a TopicPartition,
     /// The offset on the target.
@@ -43,8 +43,8 @@ impl TopicIds<'_> {
     }
 
     /// The ID of a dead letter's source topic, or the nil ID if that topic has been recreated since.
-    pub fn source_id(&self, topic: &str, letter_partition: i32, letter_offset: i64) -> TopicId {
-        let is_recreated = by_partition::contains(self.source_recreated, letter_partition, letter_offset);
+    pub fn source_id(&self, topic: &str, dlq_partition: i32, dlq_offset: i64) -> TopicId {
+        let is_recreated = by_partition::contains(self.source_recreated, dlq_partition, dlq_offset);
         if is_recreated { TopicId::nil() } else { self.topic_id(topic) }
     }
 }
@@ -55,24 +55,24 @@ impl<'a> MovesBuilder<'a> {
     }
 
     pub fn add(&mut self, sent: SentRecord<'a>) {
-        let SentRecord { letter_partition, letter_offset, source, target: to, offset, attempt } = sent;
-        let source_id = self.ids.source_id(&source.topic, letter_partition, letter_offset);
-        let from = (self.intern(&source.topic), source.partition, source_id);
-        let key = (letter_partition, from, (self.intern(&to.topic), to.partition), attempt);
-        let moved = self.moves.entry(key).or_insert_with(|| Move {
-            dlq_partition: letter_partition,
+        let SentRecord { dlq_partition, dlq_offset, source, target, offset, attempt } = sent;
+        let source_id = self.ids.source_id(&source.topic, dlq_partition, dlq_offset);
+        let source_key = (self.intern(&source.topic), source.partition, source_id);
+        let key = (dlq_partition, source_key, (self.intern(&target.topic), target.partition), attempt);
+        let sent_move = self.moves.entry(key).or_insert_with(|| Move {
+            dlq_partition,
             dlq_offsets: OffsetSet::default(),
             source: source.topic_partition(),
             source_id,
             source_offsets: OffsetSet::default(),
-            target: to.clone(),
-            target_id: self.ids.topic_id(&to.topic),
+            target: target.clone(),
+            target_id: self.ids.topic_id(&target.topic),
             target_offsets: OffsetSet::default(),
             attempt,
         });
-        moved.dlq_offsets.insert(letter_offset);
-        moved.source_offsets.insert(source.offset);
-        moved.target_offsets.insert(offset);
+        sent_move.dlq_offsets.insert(dlq_offset);
+        sent_move.source_offsets.insert(source.offset);
+        sent_move.target_offsets.insert(offset);
     }
 
     fn intern(&mut self, topic: &'a str) -> usize {

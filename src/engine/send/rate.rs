@@ -89,25 +89,25 @@ mod tests {
 
     #[test]
     fn batches_shrink_after_failure_and_grow_after_success() {
-        let mut pacer = RateLimiter::default();
-        pacer.back_off();
-        assert_eq!(pacer.batch_size(100), 50, "no batch has been attempted");
+        let mut limiter = RateLimiter::default();
+        limiter.back_off();
+        assert_eq!(limiter.batch_size(100), 50, "no batch has been attempted");
         let mut sizes = vec![];
         for succeeds in [false, false, true, true, true] {
-            let size = pacer.batch_size(100);
+            let size = limiter.batch_size(100);
             sizes.push(size);
-            pacer.begin(size);
-            if succeeds { pacer.record(size, 0) } else { pacer.back_off() }
+            limiter.begin(size);
+            if succeeds { limiter.record(size, 0) } else { limiter.back_off() }
         }
         assert_eq!(sizes, [50, 25, 12, 24, 48]);
     }
 
     #[test]
     fn rate_change_applies_immediately() {
-        let mut pacer = RateLimiter::default();
-        pacer.record(50, 1_000);
-        assert_eq!(pacer.next_batch_at(100), 1_500);
-        assert_eq!(pacer.next_batch_at(10), 1_500, "a batch sent at the old rate does not cause a five-second wait");
-        assert_eq!(pacer.next_batch_at(1_000_000), 1_000);
+        let mut limiter = RateLimiter::default();
+        limiter.record(50, 1_000);
+        assert_eq!(limiter.next_batch_at(100), 1_500);
+        assert_eq!(limiter.next_batch_at(10), 1_500, "a batch sent at the old rate does not cause a five-second wait");
+        assert_eq!(limiter.next_batch_at(1_000_000), 1_000);
     }
 }

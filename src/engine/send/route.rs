@@ -59,7 +59,7 @@ impl Route {
         let partitions = self.target(dead_letter)?;
         let original = dead_letter.source.partition;
         let count = partitions.len() as i32;
-        let partition = if self.keeps_number(original, count) {
+        let partition = if self.keeps_partition(original, count) {
             original
         } else if let Some(key) = key {
             self.key_hash.partition(key, count)
@@ -73,11 +73,11 @@ impl Route {
     pub fn candidates(&self, dead_letter: &SelectedDeadLetter) -> Result<&[Arc<TopicPartition>], UnknownTargetError> {
         let partitions = self.target(dead_letter)?;
         let original = dead_letter.source.partition;
-        let keeps_number = self.keeps_number(original, partitions.len() as i32);
-        Ok(if keeps_number { &partitions[original as usize..][..1] } else { partitions })
+        let keeps_partition = self.keeps_partition(original, partitions.len() as i32);
+        Ok(if keeps_partition { &partitions[original as usize..][..1] } else { partitions })
     }
 
-    fn keeps_number(&self, original: i32, partition_count: i32) -> bool {
+    fn keeps_partition(&self, original: i32, partition_count: i32) -> bool {
         self.partitioning == Partitioning::Source && original < partition_count
     }
 
@@ -101,8 +101,8 @@ impl TargetPartitions {
     /// `counts` holds the number of partitions of each topic.
     pub fn new(counts: BTreeMap<String, i32>) -> Self {
         let partitions = |(topic, count): (String, i32)| {
-            let all = (0..count).map(|partition| Arc::new(TopicPartition::new(&topic, partition))).collect();
-            (topic, all)
+            let partitions = (0..count).map(|partition| Arc::new(TopicPartition::new(&topic, partition))).collect();
+            (topic, partitions)
         };
         Self(counts.into_iter().map(partitions).collect())
     }

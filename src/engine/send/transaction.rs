@@ -35,29 +35,30 @@ impl Run {
         self.publish_action(&Action::Send { at_most: batch.dead_letters.len() as u64 });
         let (Some(steps), Some(owner)) = (self.phase.steps_mut(), self.owner.take()) else { return Ok(()) };
         let started = steps.clock.now();
-        let number = steps.next_batch;
+        let batch_number = steps.next_batch;
         let skipped = batch.skipped();
         steps.rate_limiter.begin(handled as u64);
-        let Batch { dead_letters: letters, records, .. } = batch;
+        let Batch { dead_letters, records, .. } = batch;
         let uid = self.job.start.uid.clone();
         let step = steps.canary.step().map_or(0, |step| step.number);
         let route = self.job.route.clone();
-        let sent = letters.clone();
-        let left_out = skipped.clone();
+        let sent_dead_letters = dead_letters.clone();
+        let skipped_offsets = skipped.clone();
         let (intent, intended) = intent.unzip();
         let committed_moves = Arc::new(OnceLock::new());
-        let shared = committed_moves.clone();
+        let shared_moves = committed_moves.clone();
         let entries = move |acknowledged: &[Acknowledged]| {
-            let moves = shared.get_or_init(|| batch::moves(&route, &sent, acknowledged)).clone();
-            let outcome = Outcome { uid, step, batch: number, moves, skipped: left_out, at: now() };
+            let moves = shared_moves.get_or_init(|| batch::moves(&route, &sent_dead_letters, acknowledged)).clone();
+            let outcome = Outcome { uid, step, batch: batch_number, moves, skipped: skipped_offsets, at: now() };
             let mut entries = vec![Entry::Outcome(outcome)];
             // The unsent part of a truncated batch still needs the previous intent, so that intent must not be replaced.
-            if acknowledged.len() == sent.len() {
+            if acknowledged.len() == sent_dead_letters.len() {
                 entries.extend(intent.map(Entry::Intent));
             }
             entries
         };
-        let _operation = self.progress.begin_operation(format!("sending {}", counted(letters.len() as u64, "message")));
+        let _operation =
+            self.progress.begin_operation(format!("sending {}", counted(dead_letters.len() as u64, "message")));
         let routing = routing(&self.job, &self.limits);
         let next_size =
             rate::avoid_full_fetch_size(steps.rate_limiter.batch_size(requests.per_second).min(remaining)) as usize;
@@ -70,13 +71,13 @@ impl Run {
         let (sent, prepared): (_, Result<(), RunError>) = tokio::join!(owner.send(records, entries), prepare);
         let (owner, acknowledged) = match sent {
             Ok(sent) => sent,
-            Err(error) => return Err(self.handle_send_error(error, &letters)),
+            Err(error) => return Err(self.handle_send_error(error, &dead_letters)),
         };
         self.owner = Some(owner);
         self.account.in_doubt.clear();
-        let moves = committed_moves.get_or_init(|| batch::moves(&self.job.route, &letters, &acknowledged));
-        let unsent = batch::unsent(&letters, &acknowledged);
-        steps.builder.done(handled, &unsent);
+        let moves = committed_moves.get_or_init(|| batch::moves(&self.job.route, &dead_letters, &acknowledged));
+        let unsent = batch::unsent(&dead_letters, &acknowledged);
+        steps.builder.consume(handled, &unsent);
         self.note_sent(moves, &skipped, handled as u64 - by_partition::count(&unsent), started);
         match self.phase.steps_mut() {
             Some(steps) if !unsent.is_empty() => steps.note_truncated(acknowledged.len() as u64),
@@ -88,13 +89,13 @@ impl Run {
     }
 
     fn note_sent(&mut self, moves: &[Move], skipped: &PartitionSets, handled: u64, started: Millis) {
-        for moved in moves {
-            self.account.add_sent(moved);
-            self.index.add(moved);
+        for sent_move in moves {
+            self.account.add_sent(sent_move);
+            self.index.add(sent_move);
         }
         self.account.add_skipped(skipped);
         let Some(steps) = self.phase.steps_mut() else { return };
-        let sent = moves.iter().map(|moved| moved.dlq_offsets.len()).sum();
+        let sent = moves.iter().map(|sent_move| sent_move.dlq_offsets.len()).sum();
         steps.intended -= handled.min(steps.intended);
         steps.send_singly -= handled.min(steps.send_singly);
         steps.next_batch += 1;
@@ -108,23 +109,24 @@ impl Run {
 
     /// Handles a failed send. A broker's rejection of a record is permanent, but may not identify the record. In that case the
     /// messages are retried one per batch if unsendable messages may be skipped; otherwise sending stops.
-    fn handle_send_error(&mut self, error: OwnershipError, letters: &[Arc<SelectedDeadLetter>]) -> RunError {
+    fn handle_send_error(&mut self, error: OwnershipError, dead_letters: &[Arc<SelectedDeadLetter>]) -> RunError {
         let OwnershipError::Send(send_error @ SendError::Rejected { index, target, broker_error }) = &error else {
             return error.into();
         };
         if send_error.rejection() != Some(Rejection::Record) || target.topic == self.job.location.ledger.topic {
             return error.into();
         }
-        let Some(letter) = letters.get(*index) else { return error.into() };
+        let Some(dead_letter) = dead_letters.get(*index) else { return error.into() };
         let target = target.clone();
         let reason = broker_error.to_string();
         let Some(steps) = self.phase.steps_mut() else { return RunError::RecordRejected };
-        match (letters.len(), self.job.skip_unsendable) {
-            (1, true) => steps.builder.mark_rejected(letter, UnsendableReason::Rejected { target, reason }),
-            (1, false) => steps.suspects = suspects(letters, UnsendableReason::Rejected { target, reason }),
+        match (dead_letters.len(), self.job.skip_unsendable) {
+            (1, true) => steps.builder.mark_rejected(dead_letter, UnsendableReason::Rejected { target, reason }),
+            (1, false) => steps.suspects = suspects(dead_letters, UnsendableReason::Rejected { target, reason }),
             (size, true) => steps.send_singly = size as u64,
             (size, false) => {
-                steps.suspects = suspects(letters, UnsendableReason::RejectedInBatch { target, of: size, reason })
+                steps.suspects =
+                    suspects(dead_letters, UnsendableReason::RejectedInBatch { target, batch_size: size, reason })
             }
         }
         RunError::RecordRejected
@@ -142,10 +144,10 @@ impl Run {
         let ((), ledger_lookup) = tokio::try_join!(sampler::check_topics(admin, &topics), lookup)?;
         // The lookups above refresh the partition leaders and must come first: an isolated former leader reports a stale end.
         let ends = sampler::end_offsets(admin, &partitions).await?;
-        for moved in moves {
-            let end = ends.get(&moved.target).copied().unwrap_or(0);
-            if moved.target_offsets.last().is_some_and(|last| last >= end) {
-                return Err(RunError::RecordsLost { topic: moved.target.topic.clone() });
+        for sent_move in moves {
+            let end = ends.get(&sent_move.target).copied().unwrap_or(0);
+            if sent_move.target_offsets.last().is_some_and(|last| last >= end) {
+                return Err(RunError::RecordsLost { topic: sent_move.target.topic.clone() });
             }
         }
         match ledger_lookup.get(&ledger.topic) {
@@ -171,11 +173,11 @@ impl ActiveSteps {
     }
 }
 
-fn suspects(letters: &[Arc<SelectedDeadLetter>], why: UnsendableReason) -> Vec<Unsendable> {
-    let suspect = |letter: &Arc<SelectedDeadLetter>| Unsendable {
-        partition: letter.partition,
-        offset: letter.offset,
-        why: why.clone(),
+fn suspects(dead_letters: &[Arc<SelectedDeadLetter>], reason: UnsendableReason) -> Vec<Unsendable> {
+    let suspect = |dead_letter: &Arc<SelectedDeadLetter>| Unsendable {
+        partition: dead_letter.partition,
+        offset: dead_letter.offset,
+        reason: reason.clone(),
     };
-    letters.iter().map(suspect).collect()
+    dead_letters.iter().map(suspect).collect()
 }

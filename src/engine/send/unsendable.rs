@@ -15,7 +15,7 @@ const MAX_OFFSET_LIST_BYTES: usize = 300;
 pub struct Unsendable {
     pub partition: i32,
     pub offset: i64,
-    pub why: UnsendableReason,
+    pub reason: UnsendableReason,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
@@ -38,8 +38,8 @@ pub enum UnsendableReason {
     ViolatesLimits(#[from] LimitViolation),
     #[error("{target} rejected it: {reason}")]
     Rejected { target: TopicPartition, reason: String },
-    #[error("{target} rejected it or another of the {of} records sent with it, without saying which: {reason}")]
-    RejectedInBatch { target: TopicPartition, of: usize, reason: String },
+    #[error("{target} rejected it or another of the {batch_size} records sent with it, without saying which: {reason}")]
+    RejectedInBatch { target: TopicPartition, batch_size: usize, reason: String },
 }
 
 /// Describes the first unsendable message, counts the others, and gives the selection that excludes them all.
@@ -49,9 +49,9 @@ pub fn explain(unsendable: &[Unsendable]) -> String {
         0 => String::new(),
         more => format!(" (and {more} more)"),
     };
-    let Unsendable { partition, offset, why } = first;
+    let Unsendable { partition, offset, reason } = first;
     format!(
-        "the message of dead letter {offset} of partition {partition} cannot be sent{more}: {why}. Exclude it with {}, or send the others with onUnsendable: Skip",
+        "the message of dead letter {offset} of partition {partition} cannot be sent{more}: {reason}. Exclude it with {}, or send the others with onUnsendable: Skip",
         exclusion(&offsets_of(unsendable))
     )
 }
@@ -86,7 +86,7 @@ mod tests {
         let missing = |partition, offset| Unsendable {
             partition,
             offset,
-            why: UnsendableReason::OriginalMissing { original: original.clone() },
+            reason: UnsendableReason::OriginalMissing { original: original.clone() },
         };
         let message = explain(&[missing(0, 7)]);
         assert!(message.starts_with(

@@ -14,7 +14,7 @@ pub fn recorded_settlement(history: &ReplayHistory) -> Option<&Settled> {
 /// Restores the return watcher at the earliest offsets where a message of the replay may have returned.
 pub fn restore_return_watcher(job: &Job, history: &ReplayHistory) -> ReturnWatcher {
     let starts = history.start.as_ref().map(|start| watch_starts(job, start)).unwrap_or_default();
-    let group = job.settling_group.as_ref().map_or(&job.group, |settler| &settler.group);
+    let group = job.settling_group.as_ref().map_or(&job.group, |settling_group| &settling_group.group);
     let mut returns = ReturnWatcher::from_starts(group, starts);
     returns.seek(recorded_settlement(history).map(|settled| settled.watch_starts.as_slice()).unwrap_or_default());
     returns
@@ -32,8 +32,8 @@ fn watch_starts(job: &Job, start: &Start) -> Vec<WatchStart> {
 
 /// Explains why failed messages may have been lost while no owner was watching.
 pub fn find_unobserved_loss(job: &Job, returns: &ReturnWatcher, sample: &Sample, since: Millis) -> Option<Cause> {
-    if let Some(why) = job.correction_since(since) {
-        return Some(Cause::Dropped { why });
+    if let Some(description) = job.correction_since(since) {
+        return Some(Cause::Dropped { description });
     }
     let topic = &sample.group.dead_letter_topic;
     let watched = returns.starts();
@@ -43,7 +43,7 @@ pub fn find_unobserved_loss(job: &Job, returns: &ReturnWatcher, sample: &Sample,
         return None;
     }
     if topic.is_empty() {
-        return Some(Cause::Dropped { why: "the group had no dead-letter topic".to_owned() });
+        return Some(Cause::Dropped { description: "the group had no dead-letter topic".to_owned() });
     }
-    Some(Cause::Changed { what: "group's dead-letter topic" })
+    Some(Cause::Changed { subject: "group's dead-letter topic" })
 }

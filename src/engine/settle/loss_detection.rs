@@ -44,20 +44,21 @@ impl LossDetector {
     /// Returns a cause if a failed message may have been lost. Call this after taking a sample and before settling anything by it.
     pub async fn check(&mut self, job: &Job, dlq: DlqState, sample: &Sample) -> Result<Option<Cause>, WatchError> {
         let started = Instant::now();
-        let Some(settler) = &job.settling_group else { return Ok(None) };
+        let Some(settling_group) = &job.settling_group else { return Ok(None) };
         if !job.relies_on_dead_letters() {
             return Ok(None);
         }
-        self.loss = self.find_loss(job, &settler.group, sample).boxed().await?;
+        self.loss = self.find_loss(job, &settling_group.group, sample).boxed().await?;
         if self.loss.is_none() {
             self.last_healthy = started;
         }
-        let lost =
+        let confirmed_loss =
             self.loss.as_ref().filter(|loss| !loss.is_retried() || started - self.last_healthy > BROKER_RETRY_WINDOW);
         // The ShareGroupDLQ's controller checks at other times and may have seen a loss that this check missed.
-        let is_reported = settler.group == job.group && dlq == DlqState::LosingDeadLetters;
-        let why = lost.map(|loss| loss.description.as_str()).or(is_reported.then_some(REPORTED_BY_DLQ));
-        Ok(why.map(|why| Cause::Dropped { why: why.into() }))
+        let is_reported = settling_group.group == job.group && dlq == DlqState::LosingDeadLetters;
+        let description =
+            confirmed_loss.map(|loss| loss.description.as_str()).or(is_reported.then_some(REPORTED_BY_DLQ));
+        Ok(description.map(|description| Cause::Dropped { description: description.into() }))
     }
 
     async fn find_loss(&mut self, job: &Job, group: &str, sample: &Sample) -> Result<Option<Loss>, WatchError> {

@@ -88,9 +88,9 @@ pub struct WatchedMessages {
 }
 
 impl WatchedMessages {
-    /// Watches `open`, with `base` as the baseline.
-    pub fn new(open: Offsets, base: Sample) -> Self {
-        Self { baseline: base, unsettled: open, ..Self::default() }
+    /// Starts watching the `unsettled` offsets.
+    pub fn new(unsettled: Offsets, baseline: Sample) -> Self {
+        Self { baseline, unsettled, ..Self::default() }
     }
 
     /// Sets the baseline for the messages about to be sent. While earlier messages are unsettled, their baseline is kept.
@@ -114,9 +114,9 @@ impl WatchedMessages {
     }
 
     /// Stops watching a message that returned.
-    pub fn forget(&mut self, at: &Coordinates) {
-        if let Some(open) = self.unsettled.get_mut(&at.topic_partition()) {
-            open.remove(at.offset);
+    pub fn forget(&mut self, target: &Coordinates) {
+        if let Some(unsettled) = self.unsettled.get_mut(&target.topic_partition()) {
+            unsettled.remove(target.offset);
         }
     }
 
@@ -177,33 +177,34 @@ impl WatchedMessages {
     }
 
     /// Judges the unsettled messages against the two most recent samples.
-    pub fn judge(&mut self, before: &Sample, now: &Sample) -> Settlement {
+    pub fn judge(&mut self, before: &Sample, current: &Sample) -> Settlement {
         let nothing_resolved = self.settled == 0 && count(&self.expired) == 0;
         let mut settlement = Settlement { none_processed: nothing_resolved, ..Settlement::default() };
-        if let Some(what) = self.baseline.group.find_change(&before.group, &now.group) {
-            self.invalidate(Cause::Changed { what });
-        } else if self.start_was_deleted(before, now) {
-            self.invalidate(Cause::Changed { what: START_OFFSET_DELETED });
+        if let Some(subject) = self.baseline.group.find_change(&before.group, &current.group) {
+            self.invalidate(Cause::Changed { subject });
+        } else if self.start_was_deleted(before, current) {
+            self.invalidate(Cause::Changed { subject: START_OFFSET_DELETED });
         }
         let invalidation = self.invalidation.clone();
-        for (partition, open) in self.unsettled.iter_mut().filter(|(_, open)| !open.is_empty()) {
-            let samples = [&self.baseline, before, now].map(|sample| sample.partitions.get(partition));
-            let had_members = !before.group.empty && !now.group.empty;
-            self.group_was_empty |= !had_members && start_passes(samples[1].or(samples[0]), samples[2], open);
-            let judgment = match (&invalidation, samples) {
-                (None, [Some(base), Some(before), Some(current)]) => {
-                    judge_partition(partition, [base, before, current], open, &now.group)
+        for (partition, unsettled) in self.unsettled.iter_mut().filter(|(_, unsettled)| !unsettled.is_empty()) {
+            let [baseline, previous, latest] =
+                [&self.baseline, before, current].map(|sample| sample.partitions.get(partition));
+            let had_members = !before.group.empty && !current.group.empty;
+            self.group_was_empty |= !had_members && start_passes(previous.or(baseline), latest, unsettled);
+            let judgment = match (&invalidation, [baseline, previous, latest]) {
+                (None, [Some(baseline), Some(previous), Some(latest)]) => {
+                    judge_partition(partition, [baseline, previous, latest], unsettled, &current.group)
                 }
                 (Some(cause), _) => Judgment::undecided(cause.clone()),
                 (None, _) => Judgment::undecided(Cause::Waiting),
             };
             self.settled += judgment.settled.len();
             self.expired.entry(partition.clone()).or_default().union_with(&judgment.expired);
-            open.subtract(&judgment.settled);
-            open.subtract(&judgment.expired);
-            settlement.pending += open.len();
+            unsettled.subtract(&judgment.settled);
+            unsettled.subtract(&judgment.expired);
+            settlement.pending += unsettled.len();
             settlement.none_processed &= judgment.none_processed;
-            if (settlement.cause == Cause::Waiting || judgment.cause.invalidates_offsets()) && !open.is_empty() {
+            if (settlement.cause == Cause::Waiting || judgment.cause.invalidates_offsets()) && !unsettled.is_empty() {
                 settlement.cause = judgment.cause;
             }
         }
@@ -212,26 +213,26 @@ impl WatchedMessages {
     }
 
     /// Whether the group's offsets were deleted, which is possible only while the group has no members.
-    fn start_was_deleted(&self, before: &Sample, now: &Sample) -> bool {
-        let had_members = !before.group.empty && !now.group.empty && before.group.epoch == now.group.epoch;
+    fn start_was_deleted(&self, before: &Sample, current: &Sample) -> bool {
+        let had_members = !before.group.empty && !current.group.empty && before.group.epoch == current.group.epoch;
         if had_members {
             return false;
         }
         let has_start =
             |sample: &Sample, partition| sample.partitions.get(partition).map(|sampled| sampled.start.is_some());
-        let mut open = self.unsettled.iter().filter(|(_, open)| !open.is_empty());
-        open.any(|(partition, _)| {
-            has_start(now, partition) == Some(false)
+        let mut unsettled = self.unsettled.iter().filter(|(_, unsettled)| !unsettled.is_empty());
+        unsettled.any(|(partition, _)| {
+            has_start(current, partition) == Some(false)
                 && [&self.baseline, before].iter().any(|earlier| has_start(earlier, partition) == Some(true))
         })
     }
 }
 
-/// Whether the start offset moved past any of the `open` offsets between the two samples.
-fn start_passes(before: Option<&PartitionSample>, now: Option<&PartitionSample>, open: &OffsetSet) -> bool {
-    let (Some(before), Some(now)) = (before, now) else { return false };
-    let Some(start) = now.start else { return false };
-    !open.within(before.start.unwrap_or(0), start).is_empty()
+/// Whether the start offset moved past any of the `unsettled` offsets between the two samples.
+fn start_passes(before: Option<&PartitionSample>, current: Option<&PartitionSample>, unsettled: &OffsetSet) -> bool {
+    let (Some(before), Some(current)) = (before, current) else { return false };
+    let Some(start) = current.start else { return false };
+    !unsettled.within(before.start.unwrap_or(0), start).is_empty()
 }
 
 struct Judgment {
@@ -249,8 +250,8 @@ impl Judgment {
 
 impl GroupSample {
     /// Names a relevant group or cluster setting that differs from this baseline in either sample.
-    fn find_change(&self, before: &Self, now: &Self) -> Option<&'static str> {
-        let differs = |differ: fn(&Self, &Self) -> bool| differ(self, before) || differ(self, now);
+    fn find_change(&self, before: &Self, current: &Self) -> Option<&'static str> {
+        let differs = |differ: fn(&Self, &Self) -> bool| differ(self, before) || differ(self, current);
         let changes = [
             (differs(|baseline, sample| baseline.isolation != sample.isolation), "group's share.isolation.level"),
             (
@@ -259,9 +260,9 @@ impl GroupSample {
             ),
             (differs(|baseline, sample| baseline.share_version != sample.share_version), "cluster's share.version"),
             // A group's epoch only grows, but a coordinator that has just started may report an older one once.
-            (self.epoch > before.epoch.max(now.epoch), "group (recreated)"),
+            (self.epoch > before.epoch.max(current.epoch), "group (recreated)"),
         ];
-        changes.into_iter().find_map(|(has_changed, what)| has_changed.then_some(what))
+        changes.into_iter().find_map(|(has_changed, subject)| has_changed.then_some(subject))
     }
 
     /// Whether an open transaction blocks the group. A consumer group's isolation level is unknown, so it is assumed to.
@@ -272,74 +273,86 @@ impl GroupSample {
 
 fn judge_partition(
     partition: &TopicPartition,
-    [base, before, now]: [&PartitionSample; 3],
-    open: &OffsetSet,
+    [baseline, before, current]: [&PartitionSample; 3],
+    unsettled: &OffsetSet,
     group: &GroupSample,
 ) -> Judgment {
-    if base.topic_id != now.topic_id {
-        return Judgment::undecided(Cause::Changed { what: "topic (recreated)" });
+    if baseline.topic_id != current.topic_id {
+        return Judgment::undecided(Cause::Changed { subject: "topic (recreated)" });
     }
-    let cause = pending_cause(partition, now, open, group);
-    let (Some(start_before), Some(start)) = (before.start, now.start) else {
-        return match (base.start, now.start) {
-            (Some(_), None) => Judgment::undecided(Cause::Changed { what: START_OFFSET_DELETED }),
+    let cause = pending_cause(partition, current, unsettled, group);
+    let (Some(previous_start), Some(start)) = (before.start, current.start) else {
+        return match (baseline.start, current.start) {
+            (Some(_), None) => Judgment::undecided(Cause::Changed { subject: START_OFFSET_DELETED }),
             (_, start) => Judgment { none_processed: start.is_none(), ..Judgment::undecided(cause) },
         };
     };
-    if start < start_before || base.start.is_some_and(|first| start < first) {
-        return Judgment::undecided(Cause::Changed { what: "group's start offset (moved back)" });
+    if start < previous_start || baseline.start.is_some_and(|first| start < first) {
+        return Judgment::undecided(Cause::Changed { subject: "group's start offset (moved back)" });
     }
-    if let Some(offset) = beyond_end(base, start_before, now, open) {
+    if let Some(offset) = beyond_end(baseline, previous_start, current, unsettled) {
         return Judgment::undecided(Cause::BeyondEnd { partition: partition.clone(), offset });
     }
     // The broker advances the start offset along with the log start offset. A record was therefore processed, rather than
     // deleted, only if the earlier sample saw it below the start offset and still in the log.
-    let in_order = open.within(before.log_start, start_before);
-    let settled = if all_processed(before, now, open) { open.clone() } else { in_order };
-    let mut expired = open.within(0, now.log_start);
+    let in_order = unsettled.within(before.log_start, previous_start);
+    let settled = if all_processed(before, current, unsettled) { unsettled.clone() } else { in_order };
+    let mut expired = unsettled.within(0, current.log_start);
     expired.subtract(&settled);
     let is_blocked = group.isolation == "read_committed" && matches!(cause, Cause::OpenTransaction { .. });
-    let surely_none =
-        settled.is_empty() && !is_blocked && nothing_processed(base, now, start, open, group.is_consumer_group);
-    Judgment { settled, expired, none_processed: surely_none, cause }
+    let none_processed = settled.is_empty()
+        && !is_blocked
+        && nothing_processed(baseline, current, start, unsettled, group.is_consumer_group);
+    Judgment { settled, expired, none_processed, cause }
 }
 
 /// Returns the start offset if it is past the end of the log, or was before the messages were sent. The end comes from the
 /// later sample, because a consumer can advance while a single sample is being taken.
-fn beyond_end(base: &PartitionSample, before: i64, now: &PartitionSample, open: &OffsetSet) -> Option<i64> {
-    let first = open.first()?;
-    let skipped = |start: &i64| base.high_watermark <= first && first < *start;
-    base.start.filter(skipped).or(Some(before).filter(|start| *start > now.high_watermark))
+fn beyond_end(
+    baseline: &PartitionSample,
+    previous_start: i64,
+    current: &PartitionSample,
+    unsettled: &OffsetSet,
+) -> Option<i64> {
+    let first = unsettled.first()?;
+    let skipped = |start: &i64| baseline.high_watermark <= first && first < *start;
+    baseline.start.filter(skipped).or(Some(previous_start).filter(|start| *start > current.high_watermark))
 }
 
 /// Whether two identical samples show lag 0, the log extends past the last sent offset, and no sent record was deleted.
-fn all_processed(before: &PartitionSample, now: &PartitionSample, open: &OffsetSet) -> bool {
-    let (Some(first), Some(last)) = (open.first(), open.last()) else { return true };
-    before == now && now.lag == Some(0) && now.high_watermark > last && now.log_start <= first
+fn all_processed(before: &PartitionSample, current: &PartitionSample, unsettled: &OffsetSet) -> bool {
+    let (Some(first), Some(last)) = (unsettled.first(), unsettled.last()) else { return true };
+    before == current && current.lag == Some(0) && current.high_watermark > last && current.log_start <= first
 }
 
 /// Whether the start offset has not reached the sent messages and no later record was processed out of order. The high
 /// watermark minus the lag counts the processed records. It must equal the start offset or, because the start offset trails
 /// by one write, be unchanged since the first send. For a consumer group, only committed work counts.
 fn nothing_processed(
-    base: &PartitionSample,
-    now: &PartitionSample,
+    baseline: &PartitionSample,
+    current: &PartitionSample,
     start: i64,
-    open: &OffsetSet,
+    unsettled: &OffsetSet,
     is_consumer_group: bool,
 ) -> bool {
     let processed = |sample: &PartitionSample| Some(sample.high_watermark - sample.lag?);
-    let not_reached = open.first().is_some_and(|first| start <= first);
-    let none_out_of_order = || processed(now).is_some_and(|count| count == start || processed(base) == Some(count));
+    let not_reached = unsettled.first().is_some_and(|first| start <= first);
+    let none_out_of_order =
+        || processed(current).is_some_and(|count| count == start || processed(baseline) == Some(count));
     not_reached && (is_consumer_group || none_out_of_order())
 }
 
-fn pending_cause(partition: &TopicPartition, now: &PartitionSample, open: &OffsetSet, group: &GroupSample) -> Cause {
+fn pending_cause(
+    partition: &TopicPartition,
+    current: &PartitionSample,
+    unsettled: &OffsetSet,
+    group: &GroupSample,
+) -> Cause {
     let partition = partition.clone();
-    let (Some(start), Some(first)) = (now.start, open.first()) else { return Cause::Waiting };
-    if now.log_start > start {
+    let (Some(start), Some(first)) = (current.start, unsettled.first()) else { return Cause::Waiting };
+    if current.log_start > start {
         Cause::LagUnreliable { partition }
-    } else if now.last_stable < now.high_watermark && group.awaits_transactions() {
+    } else if current.last_stable < current.high_watermark && group.awaits_transactions() {
         Cause::OpenTransaction { partition }
     } else if start < first {
         Cause::BlockedAt { partition, offset: start }

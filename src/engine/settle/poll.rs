@@ -54,7 +54,8 @@ impl ActiveSteps {
             let sample = sample(job, &partitions).await?;
             check_sample(job, &sample)?;
             self.returns.follow(&job.location.admin, &sample.group.dead_letter_topic).await?;
-            let returned = self.returns.read(&job.location.admin, &job.location.settings, index, job.queue()).await?;
+            let returned =
+                self.returns.read(&job.location.admin, &job.location.settings, index, job.group_and_topic_id()).await?;
             // The group's offsets pass returned messages too, but those must not count as settled.
             for source in returned.iter().map(|message| &message.dead_letter.source) {
                 self.watched.forget(source);
@@ -69,14 +70,14 @@ impl ActiveSteps {
         self.consumer_wait.update(self.lacks_consumer(), self.clock.now());
         let is_slow = started.elapsed() > SLOW_POLL;
         // Only the first slow poll extends the deadline; otherwise a slow cluster would never time out.
-        let extends_deadline = !std::mem::replace(&mut self.was_slow, is_slow) && is_slow;
+        let is_first_slow_poll = !std::mem::replace(&mut self.was_slow, is_slow) && is_slow;
         let observation = Observation {
             returned: account.returned(),
             current: self.settlement.clone(),
             earlier: self.earlier_settlement.clone(),
             dlq_ready: self.is_dlq_ready(requests),
             extends_deadline: std::mem::take(&mut self.missed_polls)
-                || extends_deadline
+                || is_first_slow_poll
                 || self.consumer_wait.is_waiting(),
         };
         self.last_observation = Some((observation.clone(), Instant::now()));

@@ -69,19 +69,19 @@ impl PostRunWatch {
             checkpoint.ended_at = job.start.at;
             outstanding.doubt = outstanding.doubt.take().or_else(|| recorded_doubt(history));
         }
-        let open = index.offsets_of(&outstanding.unsettled);
+        let unsettled = index.offsets_of(&outstanding.unsettled);
         let uncertain = index.offsets_of(&account.uncertain);
-        let before = sample(&job, [&open, &uncertain]).await?;
-        if !checkpoint.is_complete && checkpoint.settled > 0 && is_partly_deleted(&open, &before) {
+        let baseline = sample(&job, [&unsettled, &uncertain]).await?;
+        if !checkpoint.is_complete && checkpoint.settled > 0 && is_partly_deleted(&unsettled, &baseline) {
             outstanding.doubt.get_or_insert_with(|| SETTLEMENT_UNKNOWN.into());
         }
-        let mut watched = WatchedMessages::new(open, before.clone());
+        let mut watched = WatchedMessages::new(unsettled, baseline.clone());
         if let Some(doubt) = outstanding.doubt.take() {
             watched.invalidate(Cause::Recorded(doubt));
         }
         let returns = restore_return_watcher(&job, history);
         let loss_detector = LossDetector::new();
-        Ok(Self { job, account, index, watched, uncertain, returns, loss_detector, last_sample: before, checkpoint })
+        Ok(Self { job, account, index, watched, uncertain, returns, loss_detector, last_sample: baseline, checkpoint })
     }
 
     /// Switches to the ShareGroupDLQ's current connection settings and credentials, provided they reach the same cluster.
@@ -101,14 +101,14 @@ impl PostRunWatch {
         {
             self.watched.invalidate(cause);
         }
-        let now = sample(&self.job, [self.watched.unsettled(), &self.uncertain]).await?;
-        self.read_returns(&now).await?;
-        let outstanding = self.judge(&now);
+        let current = sample(&self.job, [self.watched.unsettled(), &self.uncertain]).await?;
+        self.read_returns(&current).await?;
+        let outstanding = self.judge(&current);
         let can_settle = outstanding.doubt.is_none() && !self.watched.is_empty();
         let can_return = [self.watched.unsettled(), &self.uncertain]
             .iter()
-            .any(|offsets| has_pending(offsets, &self.last_sample, &now));
-        self.last_sample = now;
+            .any(|offsets| has_pending(offsets, &self.last_sample, &current));
+        self.last_sample = current;
         Ok(PollResult {
             account: &self.account,
             settled: self.settled(&outstanding),
@@ -118,21 +118,22 @@ impl PostRunWatch {
         })
     }
 
-    async fn read_returns(&mut self, now: &Sample) -> Result<(), WatchError> {
-        let place = &self.job.location;
-        self.returns.follow(&place.admin, &now.group.dead_letter_topic).await?;
-        let returned = self.returns.read(&place.admin, &place.settings, &self.index, self.job.queue()).await?;
+    async fn read_returns(&mut self, current: &Sample) -> Result<(), WatchError> {
+        let queue = &self.job.location;
+        self.returns.follow(&queue.admin, &current.group.dead_letter_topic).await?;
+        let returned =
+            self.returns.read(&queue.admin, &queue.settings, &self.index, self.job.group_and_topic_id()).await?;
         returned.iter().for_each(|message| self.watched.forget(&message.dead_letter.source));
         self.account.add_returned(returned);
         Ok(())
     }
 
-    fn judge(&mut self, now: &Sample) -> Outstanding {
-        let settlement = self.watched.judge(&self.last_sample, now);
-        let mut expired = self.index.letters_at(self.watched.expired());
+    fn judge(&mut self, current: &Sample) -> Outstanding {
+        let settlement = self.watched.judge(&self.last_sample, current);
+        let mut expired = self.index.dead_letters_at(self.watched.expired());
         by_partition::add(&mut expired, &self.checkpoint.outstanding.expired);
         Outstanding {
-            unsettled: self.index.letters_at(self.watched.unsettled()),
+            unsettled: self.index.dead_letters_at(self.watched.unsettled()),
             expired,
             doubt: settlement.cause.invalidates_offsets().then(|| settlement.cause.to_string()),
             group_was_empty: settlement.group_was_empty || self.checkpoint.outstanding.group_was_empty,
@@ -148,8 +149,8 @@ impl PostRunWatch {
 }
 
 async fn sample(job: &Job, offsets: [&Offsets; 2]) -> Result<Sample, WatchError> {
-    let open = offsets.into_iter().flatten().filter(|(_, offsets)| !offsets.is_empty());
-    let mut sample = targets::sample(job, &open.map(|(partition, _)| partition.clone()).collect()).await?;
+    let non_empty = offsets.into_iter().flatten().filter(|(_, offsets)| !offsets.is_empty());
+    let mut sample = targets::sample(job, &non_empty.map(|(partition, _)| partition.clone()).collect()).await?;
     check_sample(job, &sample)?;
     // The isolation level no longer matters, because everything that can settle is committed. Users may change it to unblock
     // a stalled consumer.
@@ -158,17 +159,20 @@ async fn sample(job: &Job, offsets: [&Offsets; 2]) -> Result<Sample, WatchError>
 }
 
 fn recorded_doubt(history: &ReplayHistory) -> Option<String> {
-    let disturbed = history.intent.as_ref().and_then(|intent| intent.invalidation.as_ref());
+    let invalidation = history.intent.as_ref().and_then(|intent| intent.invalidation.as_ref());
     let end = history.end.as_ref().filter(|end| end.counts.contains_key(DOUBTED));
-    disturbed.map(|disturbed| &disturbed.cause).or(end.map(|end| &end.message)).cloned()
+    invalidation.map(|invalidation| &invalidation.cause).or(end.map(|end| &end.message)).cloned()
 }
 
 /// Whether the group has yet to pass some of these offsets, regardless of whether passing them would prove settlement.
-fn has_pending(offsets: &Offsets, before: &Sample, now: &Sample) -> bool {
-    WatchedMessages::new(offsets.clone(), before.clone()).judge(before, now).pending > 0
+fn has_pending(offsets: &Offsets, before: &Sample, current: &Sample) -> bool {
+    WatchedMessages::new(offsets.clone(), before.clone()).judge(before, current).pending > 0
 }
 
-fn is_partly_deleted(offsets: &Offsets, now: &Sample) -> bool {
+fn is_partly_deleted(offsets: &Offsets, current: &Sample) -> bool {
     let first = |partition| offsets.get(partition)?.first();
-    now.partitions.iter().any(|(partition, sampled)| first(partition).is_some_and(|first| first < sampled.log_start))
+    current
+        .partitions
+        .iter()
+        .any(|(partition, sampled)| first(partition).is_some_and(|first| first < sampled.log_start))
 }

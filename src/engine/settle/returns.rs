@@ -28,55 +28,61 @@ struct PartitionMoves {
 
 impl SentIndex {
     /// Merges a move that continues an earlier one, so that memory does not grow with the number of batches.
-    pub fn add(&mut self, moved: &Move) {
-        let to = self.moves.entry(moved.target.clone()).or_default();
-        to.all.union_with(&moved.target_offsets);
-        if !to.moves.iter_mut().any(|existing| existing.extend(moved)) {
-            to.moves.push(moved.clone());
+    pub fn add(&mut self, sent_move: &Move) {
+        let target_moves = self.moves.entry(sent_move.target.clone()).or_default();
+        target_moves.all.union_with(&sent_move.target_offsets);
+        if !target_moves.moves.iter_mut().any(|existing| existing.extend(sent_move)) {
+            target_moves.moves.push(sent_move.clone());
         }
     }
 
     /// The dead letters that were sent to these offsets.
-    pub fn letters_at(&self, offsets: &Offsets) -> PartitionSets {
-        let requested = self.all_moves().filter_map(|moved| Some((moved, offsets.get(&moved.target)?)));
-        let overlapping = requested.filter(|(moved, offsets)| !offsets.is_disjoint(&moved.target_offsets));
-        by_partition::from_pairs(overlapping.flat_map(|(moved, offsets)| {
-            pairs(moved)
+    pub fn dead_letters_at(&self, offsets: &Offsets) -> PartitionSets {
+        let requested = self.all_moves().filter_map(|sent_move| Some((sent_move, offsets.get(&sent_move.target)?)));
+        let overlapping = requested.filter(|(sent_move, offsets)| !offsets.is_disjoint(&sent_move.target_offsets));
+        by_partition::from_pairs(overlapping.flat_map(|(sent_move, offsets)| {
+            pairs(sent_move)
                 .filter(|(_, offset)| offsets.contains(*offset))
-                .map(|(letter, _)| (moved.dlq_partition, letter))
+                .map(|(dlq_offset, _)| (sent_move.dlq_partition, dlq_offset))
         }))
     }
 
     /// The offsets that these dead letters were sent to.
-    pub fn offsets_of(&self, letters: &PartitionSets) -> Offsets {
+    pub fn offsets_of(&self, dlq_offsets: &PartitionSets) -> Offsets {
         let mut offsets = Offsets::new();
-        for moved in self.all_moves() {
-            let requested =
-                pairs(moved).filter(|(letter, _)| by_partition::contains(letters, moved.dlq_partition, *letter));
-            offsets.entry(moved.target.clone()).or_default().union_with(&requested.map(|(_, offset)| offset).collect());
+        for sent_move in self.all_moves() {
+            let requested = pairs(sent_move)
+                .filter(|(dlq_offset, _)| by_partition::contains(dlq_offsets, sent_move.dlq_partition, *dlq_offset));
+            offsets
+                .entry(sent_move.target.clone())
+                .or_default()
+                .union_with(&requested.map(|(_, offset)| offset).collect());
         }
         offsets.retain(|_, offsets| !offsets.is_empty());
         offsets
     }
 
     fn all_moves(&self) -> impl Iterator<Item = &Move> {
-        self.moves.values().flat_map(|to| &to.moves)
+        self.moves.values().flat_map(|target_moves| &target_moves.moves)
     }
 
     /// The partition and offset of the dead letter that was sent to exactly these coordinates. Ranges cannot be used, because
     /// transaction markers lie between the records, and the phantom dead letters that they cause must not match.
-    pub fn letter_sent_to(&self, target: &Coordinates) -> Option<(i32, i64)> {
-        let to = self.moves.get(&target.topic_partition()).filter(|to| to.all.contains(target.offset))?;
-        to.moves.iter().find_map(|moved| {
-            let rank = moved.target_offsets.rank_of(target.offset)?;
-            Some((moved.dlq_partition, moved.dlq_offsets.nth(rank)?))
+    pub fn dead_letter_sent_to(&self, target: &Coordinates) -> Option<(i32, i64)> {
+        let target_moves = self
+            .moves
+            .get(&target.topic_partition())
+            .filter(|target_moves| target_moves.all.contains(target.offset))?;
+        target_moves.moves.iter().find_map(|sent_move| {
+            let rank = sent_move.target_offsets.rank_of(target.offset)?;
+            Some((sent_move.dlq_partition, sent_move.dlq_offsets.nth(rank)?))
         })
     }
 }
 
 /// Pairs each dead-letter offset with its target offset.
-fn pairs(moved: &Move) -> impl Iterator<Item = (i64, i64)> {
-    moved.dlq_offsets.iter().zip(moved.target_offsets.iter())
+fn pairs(sent_move: &Move) -> impl Iterator<Item = (i64, i64)> {
+    sent_move.dlq_offsets.iter().zip(sent_move.target_offsets.iter())
 }
 
 /// A replayed message that became a dead letter again.
@@ -100,11 +106,11 @@ pub struct ReturnWatcher {
 impl ReturnWatcher {
     /// Starts at the current end offsets. A topic that does not exist receives no dead letters and is skipped.
     pub async fn start(admin: &Admin, group: &str, topics: &BTreeSet<String>) -> Result<Self, WatchError> {
-        let mut cursors = Self::from_starts(group, Vec::new());
+        let mut watcher = Self::from_starts(group, Vec::new());
         for topic in topics {
-            cursors.cursors.extend(TopicCursor::at_end(admin, topic).await?);
+            watcher.cursors.extend(TopicCursor::at_end(admin, topic).await?);
         }
-        Ok(cursors)
+        Ok(watcher)
     }
 
     /// Starts at the offsets where an earlier owner of the replay started.
@@ -127,11 +133,12 @@ impl ReturnWatcher {
     }
 
     /// Skips what an earlier owner has already read.
-    pub fn seek(&mut self, read: &[WatchStart]) {
+    pub fn seek(&mut self, positions: &[WatchStart]) {
         for cursor in &mut self.cursors {
-            let same = |read: &&WatchStart| (&read.topic, read.id) == (&cursor.start.topic, cursor.start.id);
-            if let Some(read) = read.iter().find(same) {
-                cursor.positions = read.ends.clone();
+            let is_same_topic =
+                |position: &&WatchStart| (&position.topic, position.id) == (&cursor.start.topic, cursor.start.id);
+            if let Some(position) = positions.iter().find(is_same_topic) {
+                cursor.positions = position.ends.clone();
             }
         }
     }
@@ -181,9 +188,9 @@ impl ReturnWatcher {
             cursor
                 .read(admin, settings, |dead_letter| {
                     if dead_letter.group == self.group
-                        && let Some(letter) = sent.letter_sent_to(&dead_letter.source)
+                        && let Some(replayed) = sent.dead_letter_sent_to(&dead_letter.source)
                     {
-                        returned.push(Returned { replayed: letter, dead_letter: dead_letter, is_in_same_queue });
+                        returned.push(Returned { replayed, dead_letter, is_in_same_queue });
                     }
                 })
                 .await?;
@@ -301,28 +308,28 @@ mod tests {
     #[test]
     fn only_exact_coordinates_match_a_dead_letter() {
         let set = |text: &str| OffsetSet::parse(text).expect("ranges");
-        let moved = |letters: &str, targets: &str| Move {
+        let sent_move = |dlq_offsets: &str, targets: &str| Move {
             dlq_partition: 2,
-            dlq_offsets: set(letters),
+            dlq_offsets: set(dlq_offsets),
             source: TopicPartition::new("orders", 0),
             source_id: TopicId::default(),
-            source_offsets: set(letters),
+            source_offsets: set(dlq_offsets),
             target: TopicPartition::new("orders", 0),
             target_id: TopicId::default(),
             target_offsets: set(targets),
             attempt: 1,
         };
         let mut index = SentIndex::default();
-        index.add(&moved("7,9", "100,101"));
-        index.add(&moved("8", "103"));
-        index.add(&moved("11-12", "105,107"));
-        let find = |offset| index.letter_sent_to(&Coordinates::new("orders", 0, offset));
+        index.add(&sent_move("7,9", "100,101"));
+        index.add(&sent_move("8", "103"));
+        index.add(&sent_move("11-12", "105,107"));
+        let find = |offset| index.dead_letter_sent_to(&Coordinates::new("orders", 0, offset));
         assert_eq!([100, 101, 102, 103].map(find), [Some((2, 7)), Some((2, 9)), None, Some((2, 8))]);
         assert_eq!([105, 106, 107].map(find), [Some((2, 11)), None, Some((2, 12))]);
-        let letters = PartitionSets::from([(2, set("8-9,12"))]);
+        let dlq_offsets = PartitionSets::from([(2, set("8-9,12"))]);
         let offsets = Offsets::from([(TopicPartition::new("orders", 0), set("101,103,107"))]);
-        assert_eq!((index.offsets_of(&letters), index.letters_at(&offsets)), (offsets, letters));
+        assert_eq!((index.offsets_of(&dlq_offsets), index.dead_letters_at(&offsets)), (offsets, dlq_offsets));
         assert_eq!(index.moves[&TopicPartition::new("orders", 0)].moves.len(), 2, "consecutive moves are merged");
-        assert_eq!(index.letter_sent_to(&Coordinates::new("orders", 1, 100)), None);
+        assert_eq!(index.dead_letter_sent_to(&Coordinates::new("orders", 1, 100)), None);
     }
 }

@@ -61,11 +61,11 @@ impl SettlingGroup {
         let (cluster, described, configs) =
             tokio::try_join!(admin.cluster(), admin.share_groups(&groups), admin.group_configs(&groups))?;
         let described = described.into_values().flatten().next();
-        let refused = |broker_error| {
+        let rejected = |broker_error| {
             let action = format!("describe the configs of group {}", self.group);
             AdminError::Rejected { action, broker_error }
         };
-        let configs = configs.into_values().next().transpose().map_err(refused)?.unwrap_or_default();
+        let configs = configs.into_values().next().transpose().map_err(rejected)?.unwrap_or_default();
         let value = |name| configs.value(name).unwrap_or_default().to_string();
         Ok(GroupSample {
             is_consumer_group: false,
@@ -90,13 +90,15 @@ impl SettlingGroup {
 /// Samples the settling group, if there is one, and the given target partitions.
 pub async fn sample(
     admin: &Admin,
-    settler: Option<&SettlingGroup>,
+    settling_group: Option<&SettlingGroup>,
     partitions: &BTreeSet<TopicPartition>,
 ) -> Result<Sample, WatchError> {
     let names: BTreeSet<String> = partitions.iter().map(|partition| partition.topic.clone()).collect();
     let group = async {
-        match settler {
-            Some(settler) => tokio::try_join!(settler.sample_group(admin), settler.offsets(admin, partitions)),
+        match settling_group {
+            Some(settling_group) => {
+                tokio::try_join!(settling_group.sample_group(admin), settling_group.offsets(admin, partitions))
+            }
             None => Ok(Default::default()),
         }
     };

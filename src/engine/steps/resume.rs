@@ -17,7 +17,8 @@ impl ActiveSteps {
     pub async fn resume(job: &Job, account: &Account, history: &ReplayHistory) -> Result<Self, RunError> {
         let returns = restore_return_watcher(job, history);
         let clock = Clock::start();
-        let current = sample(job, &history.sent_moves().map(|(moved, ..)| moved.target.clone()).collect()).await?;
+        let current =
+            sample(job, &history.sent_moves().map(|(sent_move, ..)| sent_move.target.clone()).collect()).await?;
         let (mut watched, mut earlier) = restore_watched(history, &current);
         let skipped = count(&job.start.skipped);
         let selected = count(&account.selected) - skipped;
@@ -33,7 +34,7 @@ impl ActiveSteps {
         if let Some(last) = steps.last() {
             canary.restore_last_step(last);
         }
-        let mut active = Self::new(job, canary, current, returns, account.remaining())?;
+        let mut active = Self::new(job, canary, current, returns, account.remaining());
         active.next_batch = next_batch_number(history);
         active.settled = recorded_settlement(history).cloned();
         active.settlement = watched.settlement();
@@ -59,13 +60,13 @@ fn restore_invalidation(history: &ReplayHistory, last: &mut WatchedMessages, ear
 /// The messages that the ledger lists as sent: those of the last step, and those of earlier steps.
 fn restore_watched(history: &ReplayHistory, current: &Sample) -> (WatchedMessages, WatchedMessages) {
     let last = history.intent.as_ref().map(|intent| intent.step);
-    let mut base = current.clone();
+    let mut baseline = current.clone();
     // The group may have processed some messages already, so this lag cannot serve as proof that it processed none.
-    base.partitions.values_mut().for_each(|partition| partition.lag = None);
+    baseline.partitions.values_mut().for_each(|partition| partition.lag = None);
     let mut last_step = WatchedMessages::default();
     let mut earlier = WatchedMessages::default();
-    earlier.set_baseline(base.clone());
-    last_step.set_baseline(base);
+    earlier.set_baseline(baseline.clone());
+    last_step.set_baseline(baseline);
     for outcome in &history.outcomes {
         let watched = if Some(outcome.step) == last { &mut last_step } else { &mut earlier };
         watch_sent(watched, outcome, recorded_settlement(history));
@@ -76,7 +77,7 @@ fn restore_watched(history: &ReplayHistory, current: &Sample) -> (WatchedMessage
 /// A settled batch stays settled. Retention may have deleted its records since, and its offsets would then look expired.
 fn watch_sent(watched: &mut WatchedMessages, outcome: &Outcome, settled: Option<&Settled>) {
     if settled.is_some_and(|settled| outcome.batch < settled.batches) {
-        watched.add_settled(outcome.moves.iter().map(|moved| moved.dlq_offsets.len()).sum());
+        watched.add_settled(outcome.moves.iter().map(|sent_move| sent_move.dlq_offsets.len()).sum());
     } else {
         target_offsets(&outcome.moves).for_each(|(partition, offsets)| watched.add(partition, offsets));
     }
@@ -89,7 +90,7 @@ fn earlier_steps(history: &ReplayHistory, current: &Sample) -> Vec<Step> {
     for outcome in history.outcomes.iter().filter(|outcome| Some(outcome.step) != last) {
         let begin = || (Step::begin(outcome.step, 0, outcome.at), WatchedMessages::default());
         let (step, watched) = steps.entry(outcome.step).or_insert_with(begin);
-        step.sent += outcome.moves.iter().map(|moved| moved.dlq_offsets.len()).sum::<u64>();
+        step.sent += outcome.moves.iter().map(|sent_move| sent_move.dlq_offsets.len()).sum::<u64>();
         step.left_out += count(&outcome.skipped);
         step.size = step.sent + step.left_out;
         watch_sent(watched, outcome, recorded_settlement(history));
@@ -113,10 +114,10 @@ mod tests {
     use crate::kafka::{TopicId, TopicPartition};
     use crate::ledger::{Intent, Move};
 
-    fn outcome(step: u32, slice: u32, from: i64) -> Outcome {
+    fn outcome(step: u32, batch: u32, from: i64) -> Outcome {
         let partition = TopicPartition::new("orders", 0);
         let set = OffsetSet::from_iter(from..from + 10);
-        let moved = Move {
+        let sent_move = Move {
             dlq_partition: 0,
             dlq_offsets: set.clone(),
             source: partition.clone(),
@@ -127,7 +128,7 @@ mod tests {
             target_offsets: set,
             attempt: 1,
         };
-        Outcome { step, batch: slice, moves: vec![moved], ..Outcome::default() }
+        Outcome { step, batch, moves: vec![sent_move], ..Outcome::default() }
     }
 
     /// Judges three batches after retention has deleted everything below offset 130.
@@ -153,9 +154,9 @@ mod tests {
     #[test]
     fn recorded_invalidation_spares_later_steps() {
         for (step, last_is_invalidated) in [(2, true), (1, false)] {
-            let disturbed = Some(Invalidation { step, cause: "dropped".into() });
+            let invalidation = Some(Invalidation { step, cause: "dropped".into() });
             let mut history = ReplayHistory::default();
-            history.intent = Some(Intent { step: 2, invalidation: disturbed, ..Intent::default() });
+            history.intent = Some(Intent { step: 2, invalidation, ..Intent::default() });
             history.outcomes = vec![outcome(1, 0, 100), outcome(2, 1, 110)];
             let (mut last, mut earlier) = restore_watched(&history, &Sample::default());
             restore_invalidation(&history, &mut last, &mut earlier);

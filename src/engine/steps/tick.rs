@@ -12,7 +12,7 @@ use crate::runtime::now;
 use futures::FutureExt;
 
 const SETTLING: &str = "the step is fully sent; waiting for the group to settle it";
-const HELD: &str = "so a failed message could be lost. Sending continues once that is fixed";
+const HOLD_SUFFIX: &str = "so a failed message could be lost. Sending continues once that is fixed";
 const GROUP_WAS_EMPTY: &str =
     ". GroupWasEmpty: the group's start offset moved while it had no members, so the step size does not grow for now";
 
@@ -74,8 +74,8 @@ impl Run {
         steps.intended = 0;
         let (step, size) = steps.canary.step().map_or((0, 0), |step| (step.number, step.size));
         let uid = self.job.start.uid.clone();
-        let (settled, disturbed) = steps.checkpoint();
-        let intent = Intent { uid, step, size, settled, invalidation: disturbed, at: now(), ..Intent::default() };
+        let (settled, invalidation) = steps.checkpoint();
+        let intent = Intent { uid, step, size, settled, invalidation, at: now(), ..Intent::default() };
         self.record(vec![Entry::Intent(intent)]).await
     }
 
@@ -126,8 +126,8 @@ impl Run {
 
     fn hold_message(&self) -> String {
         match self.phase.steps().and_then(|steps| steps.loss_detector.loss()) {
-            Some(loss) => format!("{}, {HELD}. {}", loss.description, loss.remedy),
-            None => format!("the ShareGroupDLQ is not Ready, {HELD}"),
+            Some(loss) => format!("{}, {HOLD_SUFFIX}. {}", loss.description, loss.remedy),
+            None => format!("the ShareGroupDLQ is not Ready, {HOLD_SUFFIX}"),
         }
     }
 

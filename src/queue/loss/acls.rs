@@ -15,7 +15,7 @@ const ANONYMOUS: &str = "User:ANONYMOUS";
 /// Some Kafka-compatible services do not answer ACL requests, and other reads must not wait for them.
 const ACL_TIMEOUT: Duration = Duration::from_secs(2);
 
-type Settings = BTreeMap<i32, BrokerSettings>;
+type SettingsByBroker = BTreeMap<i32, BrokerSettings>;
 
 /// The principals that the brokers may be using, and their topic ACLs.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -32,12 +32,11 @@ pub struct BrokerAcls {
 impl BrokerAcls {
     /// Returns `None` if the cluster does not respond. Most clusters have no such ACLs, which takes one small request to see.
     pub async fn read(admin: &Admin) -> Option<Self> {
-        let users = Self::try_read(&admin.with_timeout(ACL_TIMEOUT)).await;
-        users
-            .inspect_err(
-                |error| tracing::debug!(%error, "cannot check whether brokers are allowed to write dead letters"),
-            )
-            .ok()
+        let acls = Self::try_read(&admin.with_timeout(ACL_TIMEOUT)).await;
+        acls.inspect_err(
+            |error| tracing::debug!(%error, "cannot check whether brokers are allowed to write dead letters"),
+        )
+        .ok()
     }
 
     /// Fails if the cluster does not respond, because a replay must not mistake that for permission. A cluster that rejects
@@ -77,41 +76,41 @@ impl BrokerAcls {
         &self,
         operation: AclOperation,
         topic: &str,
-        brokers: &Settings,
+        brokers: &SettingsByBroker,
     ) -> Option<Vec<&str>> {
-        let mut likeliest_first = [ClusterAction, All].into_iter().map(|operation| self.holders(operation, brokers));
+        let mut likeliest_first = [ClusterAction, All].into_iter().map(|operation| self.grantees(operation, brokers));
         let users = likeliest_first.find(|users| !users.is_empty())?;
-        users.iter().all(|user| !self.can(user, operation, topic, brokers)).then_some(users)
+        users.iter().all(|user| !self.is_authorized(user, operation, topic, brokers)).then_some(users)
     }
 
     /// Returns the candidates that cannot write to the topic, if brokers cannot be distinguished from administrators.
-    pub fn possibly_denied(&self, topic: &str, brokers: &Settings) -> Vec<&str> {
+    pub fn possibly_denied(&self, topic: &str, brokers: &SettingsByBroker) -> Vec<&str> {
         let mut users =
-            if self.holders(ClusterAction, brokers).is_empty() { self.holders(All, brokers) } else { vec![] };
-        users.retain(|user| !self.can(user, Write, topic, brokers));
+            if self.grantees(ClusterAction, brokers).is_empty() { self.grantees(All, brokers) } else { vec![] };
+        users.retain(|user| !self.is_authorized(user, Write, topic, brokers));
         users
     }
 
     /// Returns the principals that were granted exactly this operation on the cluster and could be brokers.
-    fn holders(&self, operation: AclOperation, brokers: &Settings) -> Vec<&str> {
+    fn grantees(&self, operation: AclOperation, brokers: &SettingsByBroker) -> Vec<&str> {
         let granted = self.on_cluster.iter().filter(|acl| acl.allows && acl.operation == Some(operation));
         let users: BTreeSet<_> = granted.map(|acl| acl.principal.as_str()).collect();
-        let can_be_broker = |user: &str| brokers.values().any(|broker| can_be(broker.principal, user));
+        let can_be_broker = |user: &str| brokers.values().any(|broker| may_be_principal(broker.principal, user));
         users
             .into_iter()
             .filter(|user| can_be_broker(user) && is_allowed(self.on_cluster.iter(), user, ClusterAction))
             .collect()
     }
 
-    fn can(&self, user: &str, operation: AclOperation, topic: &str, brokers: &Settings) -> bool {
-        let may_be_open = brokers.values().any(|broker| broker.may_allow_everyone);
-        (may_be_open && !self.patterns_with_acls.iter().any(|pattern| pattern.covers(topic)))
+    fn is_authorized(&self, user: &str, operation: AclOperation, topic: &str, brokers: &SettingsByBroker) -> bool {
+        let may_allow_everyone = brokers.values().any(|broker| broker.may_allow_everyone);
+        (may_allow_everyone && !self.patterns_with_acls.iter().any(|pattern| pattern.covers(topic)))
             || is_allowed(self.on_topics.iter().filter(|acl| acl.pattern.covers(topic)), user, operation)
             || (operation == Create && is_allowed(self.on_cluster.iter(), user, Create))
     }
 }
 
-fn can_be(principal: BrokerPrincipal, user: &str) -> bool {
+fn may_be_principal(principal: BrokerPrincipal, user: &str) -> bool {
     match principal {
         BrokerPrincipal::Unknown => user != WILDCARD,
         BrokerPrincipal::Anonymous => user == ANONYMOUS,

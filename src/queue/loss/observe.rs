@@ -13,7 +13,7 @@ const TOPIC_AUTHORIZATION_FAILED: i16 = 29;
 pub struct BrokerState {
     share_version: i16,
     settings: BTreeMap<i32, BrokerSettings>,
-    users: BrokerAcls,
+    acls: BrokerAcls,
 }
 
 /// Returns every reason that brokers currently drop the group's dead letters. If an ACL is missing, the error names it.
@@ -23,8 +23,8 @@ pub async fn dead_letter_losses(admin: &Admin, group: &str) -> Result<Vec<Loss>,
 
 /// Reads the broker state. This queries every broker, so callers that check often should reuse the result.
 pub async fn read_broker_state(admin: &Admin) -> Result<BrokerState, AdminError> {
-    let (cluster, settings, users) = tokio::join!(admin.cluster(), broker_settings(admin), BrokerAcls::try_read(admin));
-    Ok(BrokerState { share_version: cluster?.share_version, settings: settings?, users: users? })
+    let (cluster, settings, acls) = tokio::join!(admin.cluster(), broker_settings(admin), BrokerAcls::try_read(admin));
+    Ok(BrokerState { share_version: cluster?.share_version, settings: settings?, acls: acls? })
 }
 
 /// Works like [`dead_letter_losses`], with broker state that was read earlier.
@@ -41,7 +41,7 @@ pub async fn losses_with_broker_state(
     Ok(losses(&LossInputs {
         share_version: brokers.share_version,
         brokers: &brokers.settings,
-        users: &brokers.users,
+        users: &brokers.acls,
         group,
         sources: &BTreeSet::new(),
         topic_name,

@@ -82,9 +82,9 @@ fn protocol(configs: &Configs) -> Option<&str> {
 
 /// Formats the matching brokers for a message, such as "brokers 1, 2". Returns `None` if none match.
 pub fn format_brokers(
-    all: &BTreeMap<i32, BrokerSettings>,
+    brokers: &BTreeMap<i32, BrokerSettings>,
     matches: impl Fn(&BrokerSettings) -> bool,
 ) -> Option<String> {
-    let ids: Vec<_> = all.iter().filter(|(_, broker)| matches(broker)).map(|(id, _)| id.to_string()).collect();
+    let ids: Vec<_> = brokers.iter().filter(|(_, broker)| matches(broker)).map(|(id, _)| id.to_string()).collect();
     (!ids.is_empty()).then(|| format!("{} {}", if ids.len() == 1 { "broker" } else { "brokers" }, ids.join(", ")))
 }

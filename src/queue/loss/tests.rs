@@ -28,10 +28,15 @@ fn causes(change: impl FnOnce(&mut Fixture)) -> Vec<LossCause> {
     change(&mut fixture);
     let id = TopicId::nil();
     let operations = Operations::default();
-    let topic = fixture.partition.map(|one| Topic { name: fixture.name.into(), id, partitions: vec![one], operations });
+    let topic = fixture.partition.map(|partition| Topic {
+        name: fixture.name.into(),
+        id,
+        partitions: vec![partition],
+        operations,
+    });
     let changes = [(DLQ_ENABLED, "true"), fixture.config].map(|(name, value)| ConfigChange::set(name, value));
     let configs = topic.is_some().then(|| Configs::default().after(&changes));
-    let facts = LossInputs {
+    let inputs = LossInputs {
         share_version: fixture.share_version,
         brokers: &[(1, fixture.broker)].into(),
         users: &fixture.users,
@@ -41,7 +46,7 @@ fn causes(change: impl FnOnce(&mut Fixture)) -> Vec<LossCause> {
         topic: &topic.map_or(TopicLookup::Missing, TopicLookup::Found),
         configs: configs.as_ref(),
     };
-    losses(&facts).iter().map(|loss| loss.cause).collect()
+    losses(&inputs).iter().map(|loss| loss.cause).collect()
 }
 
 fn partition(leader: Option<i32>) -> Partition {
@@ -101,13 +106,14 @@ fn brokers_are_denied_if_no_candidate_can_write() {
         (vec![allow(BROKER, Write), deny(ADMIN, Write)], false),
     ];
     for (on_topics, expected) in table {
-        for (operation, open) in [(ClusterAction, false), (ClusterAction, true), (All, false)] {
+        for (operation, allows_everyone) in [(ClusterAction, false), (ClusterAction, true), (All, false)] {
             let users =
                 BrokerAcls::new(vec![allow(BROKER, operation), allow("User:controller", operation)], on_topics.clone());
-            let causes = causes(|fixture| (fixture.users, fixture.broker.may_allow_everyone) = (users, open));
+            let causes =
+                causes(|fixture| (fixture.users, fixture.broker.may_allow_everyone) = (users, allows_everyone));
             assert_eq!(
                 causes == [LossCause::WriteDenied],
-                expected && !(open && on_topics.is_empty()),
+                expected && !(allows_everyone && on_topics.is_empty()),
                 "{on_topics:?}"
             );
         }

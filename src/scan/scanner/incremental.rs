@@ -63,8 +63,13 @@ impl Slot {
 }
 
 impl<'a> IncrementalScanner<'a> {
-    pub fn new(scope: &'a Scope<'a>, matcher: Matcher, past: &'a PastReplays, sources: &'a BTreeSet<String>) -> Self {
-        Self { scanner: Scanner::new(scope, matcher, past), fetcher: Fetcher::new(scope.settings), sources }
+    pub fn new(
+        scope: &'a Scope<'a>,
+        matcher: Matcher,
+        past_replays: &'a PastReplays,
+        sources: &'a BTreeSet<String>,
+    ) -> Self {
+        Self { scanner: Scanner::new(scope, matcher, past_replays), fetcher: Fetcher::new(scope.settings), sources }
     }
 
     /// Determines which messages are excluded. Call it before anything else.
@@ -167,7 +172,7 @@ impl<'a> IncrementalScanner<'a> {
         resolution: Resolution,
         embedded: Option<Fingerprint>,
     ) -> Result<Option<EarlierReplay>, ScanError> {
-        let direct = self.scanner.past.handled_by(dead_letter);
+        let direct = self.scanner.past_replays.handled_by(dead_letter);
         if direct.is_none() && resolution.replaced && embedded.is_some() {
             self.scanner.read_handled_fingerprints(dead_letter).await?;
         }

@@ -12,7 +12,7 @@ const REJECTED: &str = "Offset rejected by client.";
 const DELIVERY_LIMIT: &str = "Offset delivery count exceeded the threshold.";
 
 /// When the dead letters were written.
-const AT: i64 = 1_700_000_000_000;
+const WRITTEN_AT: i64 = 1_700_000_000_000;
 
 /// The input of a scan: dead letters of messages from `orders-0`, that topic, and the records that it still has.
 struct Fixture {
@@ -49,7 +49,7 @@ fn dead_letter(offset: i64, source: i64, message: &str, embedded: Option<&'stati
     let context = context.map(|(name, value)| (format!("__dlq.errors.{name}"), value));
     Record {
         headers: context.iter().map(|(key, value)| Header::new(key, Some(value.as_bytes()))).collect(),
-        ..record(offset, AT, embedded)
+        ..record(offset, WRITTEN_AT, embedded)
     }
 }
 
@@ -84,19 +84,19 @@ impl Fixture {
             send: Some(send),
             skipped: self.skipped,
         };
-        let past = PastReplays::new(&scope, &self.history, &BTreeMap::new());
+        let past_replays = PastReplays::new(&scope, &self.history, &BTreeMap::new());
         let selection: api::Selection = serde_json::from_value(selection.clone()).expect("a selection");
-        let matcher = Matcher::new(Some(&selection)).expect("ranges that can be read");
+        let matcher = Matcher::new(Some(&selection)).expect("a valid selection");
         let options = SummaryOptions { fingerprint: true, hashes: false, max_bytes: usize::MAX };
-        let record_facts = |record: &Record| {
+        let summarize = |record: &Record| {
             (
                 Coordinates::new("orders", 0, record.offset),
                 RecordSummary::new(record, matcher.content_miss(record), options),
             )
         };
-        let committed = self.source_records.iter().map(record_facts).collect();
+        let committed = self.source_records.iter().map(summarize).collect();
         let originals = Originals { committed, uncommitted: Fetched::default(), options };
-        let mut scanner = Scanner::new(&scope, matcher, &past);
+        let mut scanner = Scanner::new(&scope, matcher, &past_replays);
         scanner.topics.insert("orders".into(), self.topic);
         let excluded = scanner.matcher.excluded(&[Span { partition: 0, from: 0, until: 100 }]);
         let is_excluded =
@@ -171,7 +171,7 @@ fn exclusion_covers_all_dead_letters_of_the_message() {
         ]
     };
     for (excluded, expected) in [("3", "1-2"), ("1", "0,2"), ("2", "0-1")] {
-        let source_records = vec![record(7, AT, Some("new")), record(8, AT, Some("other"))];
+        let source_records = vec![record(7, WRITTEN_AT, Some("new")), record(8, WRITTEN_AT, Some("other"))];
         let selection = json!({"excludeOffsets": [{"partition": 0, "ranges": excluded}]});
         let result = Fixture { source_records, ..fixture(dead_letters()) }.scan(&selection);
         assert_eq!(selected(&result), expected, "without {excluded}");
@@ -181,7 +181,7 @@ fn exclusion_covers_all_dead_letters_of_the_message() {
 #[test]
 fn replaced_message_does_not_inherit_attempts() {
     // Either the record replayed to offset 7 returned, or it was written long after the dead letter.
-    for (written, attempt) in [(AT, 2), (AT + 60_000, 1)] {
+    for (written, attempt) in [(WRITTEN_AT, 2), (WRITTEN_AT + 60_000, 1)] {
         let scan = |selection: Value| {
             let source_records = vec![record(7, written, Some("k"))];
             let history = samples::sent_to(7);

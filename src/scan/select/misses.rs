@@ -54,7 +54,7 @@ impl Misses {
                 ": it searches the broker's error text{case}, which is {examples}. To search the message, use payloadContains"
             )
         };
-        let near = self.similar_header.as_ref().map(|name| format!("; some have {name:?}")).unwrap_or_default();
+        let similar = self.similar_header.as_ref().map(|name| format!("; some have {name:?}")).unwrap_or_default();
         match filter {
             Filter::Offsets => ("offsets", format!(", such as {examples} (partition@offset in the dead-letter topic)")),
             Filter::ExcludeOffsets => ("excludeOffsets", String::new()),
@@ -67,7 +67,7 @@ impl Misses {
             Filter::DeadLettered => ("deadLettered", format!(": they are from {} to {}", time(first), time(last))),
             Filter::MaxAttempts => ("maxAttempts", ": they have reached that many attempts".into()),
             Filter::Keys => ("keys", ": a key must match exactly. For binary keys, set selection.keyEncoding".into()),
-            Filter::HeaderNames => ("headers", format!(": they have no header of that name{near}")),
+            Filter::HeaderNames => ("headers", format!(": they have no header of that name{similar}")),
             Filter::HeaderValues => {
                 ("headers", ": they have the header with a different value (case-sensitive)".into())
             }

@@ -19,10 +19,10 @@ impl Search {
     pub fn new(text: &str) -> Result<Self, regex::Error> {
         let any_of = |patterns: &[String]| RegexBuilder::new(&patterns.join("|")).unicode(false).build();
         let in_text = any_of(&[vec![pattern(text, escaped)], in_base64(text)].concat())?;
-        let wide = |order: fn(u16) -> [u8; 2]| {
+        let utf16 = |order: fn(u16) -> [u8; 2]| {
             pattern(text, |character| vec![literal(utf16_units(character).flat_map(order))])
         };
-        let in_binary = any_of(&[pattern(text, latin1), wide(u16::to_le_bytes), wide(u16::to_be_bytes)])?;
+        let in_binary = any_of(&[pattern(text, latin1), utf16(u16::to_le_bytes), utf16(u16::to_be_bytes)])?;
         Ok(Self { in_text, in_binary })
     }
 
@@ -47,13 +47,13 @@ fn cases(character: char) -> BTreeSet<char> {
 fn escaped(character: char) -> Vec<String> {
     let plain = character.to_string();
     let json = utf16_units(character).map(|unit| format!(r"\\+u(?i:{unit:04x})")).collect::<Vec<_>>().concat();
-    let mut all = vec![literal(plain.bytes()), json];
+    let mut spellings = vec![literal(plain.bytes()), json];
     if !character.is_ascii_alphanumeric() {
-        all.push(plain.bytes().map(|byte| format!("%(?i:{byte:02x})")).collect::<Vec<_>>().concat());
-        all.push(format!("&#0*{0};|(?i:&#x0*{0:x};)", u32::from(character)));
-        all.extend(short_escapes(character).map(str::to_owned));
+        spellings.push(plain.bytes().map(|byte| format!("%(?i:{byte:02x})")).collect::<Vec<_>>().concat());
+        spellings.push(format!("&#0*{0};|(?i:&#x0*{0:x};)", u32::from(character)));
+        spellings.extend(short_escapes(character).map(str::to_owned));
     }
-    all
+    spellings
 }
 
 fn short_escapes(character: char) -> Option<&'static str> {
@@ -81,7 +81,7 @@ fn latin1(character: char) -> Vec<String> {
 fn in_base64(text: &str) -> Vec<String> {
     let texts = [text.to_owned(), text.to_lowercase(), text.to_uppercase()];
     let long = texts.iter().filter(|text| text.len() >= MIN_BASE64_TEXT_BYTES);
-    long.flat_map(|text| (0..3).map(|before| base64_after(before, text.as_bytes()))).collect()
+    long.flat_map(|text| (0..3).map(|prefix_len| base64_after(prefix_len, text.as_bytes()))).collect()
 }
 
 /// The pattern for `text` after `prefix_len` bytes. Its first and last digit share bits with the unknown neighboring bytes.
@@ -140,7 +140,7 @@ mod tests {
     }
 
     #[test]
-    fn the_longest_text_can_be_looked_for() {
+    fn longest_allowed_text_matches() {
         let text = "𐐀".repeat(256);
         assert!(Search::new(&text).expect("a search").is_match(text.to_lowercase().as_bytes()));
     }
@@ -149,10 +149,10 @@ mod tests {
         #![proptest_config(ProptestConfig { cases: 48, rng_seed: RngSeed::Fixed(1), ..ProptestConfig::default() })]
 
         #[test]
-        fn a_text_is_found_between_any_neighbours(before in "\\PC{0,4}", text in "\\PC{6,12}", after in "\\PC{0,4}") {
+        fn matches_inside_any_text(before in "\\PC{0,4}", text in "\\PC{6,12}", after in "\\PC{0,4}") {
             let (search, whole) = (Search::new(&text).expect("a search"), format!("{before}{text}{after}"));
-            for written in [serde_json::json!(whole).to_string(), BASE64_STANDARD_NO_PAD.encode(&whole), whole] {
-                prop_assert!(search.is_match(written.as_bytes()), "{written}");
+            for encoded in [serde_json::json!(whole).to_string(), BASE64_STANDARD_NO_PAD.encode(&whole), whole] {
+                prop_assert!(search.is_match(encoded.as_bytes()), "{encoded}");
             }
         }
     }

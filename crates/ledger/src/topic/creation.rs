@@ -21,8 +21,8 @@ impl Ledger {
                     .map(|error| error.to_string()))
             }
             TopicLookup::Missing => {
-                let new = new_topic(admin, spec).await?;
-                Ok(admin.validate_topic(&new).await?.map(|error| manual_creation_hint(&new, &error)))
+                let topic = new_topic(admin, spec).await?;
+                Ok(admin.validate_topic(&topic).await?.map(|error| manual_creation_hint(&topic, &error)))
             }
             TopicLookup::Invalid => Ok(Some(LedgerError::InvalidName { topic: spec.topic.clone() }.to_string())),
             // Missing ACLs are reported when the ledger is read.
@@ -55,31 +55,31 @@ async fn new_topic(admin: &Admin, spec: &LedgerSpec) -> Result<NewTopic, AdminEr
 /// Omits values that the topic inherits anyway, because a topic policy may reject a config by its name alone.
 fn configs(replication_factor: Option<i16>, brokers: &BTreeMap<i32, Configs>) -> BTreeMap<String, String> {
     // Each tuple holds the topic config, the matching broker config and the value.
-    let mut wanted = vec![
+    let mut overrides = vec![
         (UNCLEAN_ELECTION, UNCLEAN_ELECTION, "false".to_owned()),
         (MAX_MESSAGE, BROKER_MAX_MESSAGE, MAX_BATCH_BYTES.to_string()),
         // Only closed segments are compacted; the default of 1 GiB would keep superseded entries for very long.
         ("segment.bytes", LOG_SEGMENT, (64 << 20).to_string()),
     ];
     // With three replicas, losing one broker neither loses an entry nor blocks writes.
-    let in_sync = replication_factor.map(|replicas| if replicas >= 3 { 2 } else { 1 });
-    wanted.extend(in_sync.map(|replicas| (MIN_IN_SYNC, MIN_IN_SYNC, replicas.to_string())));
-    wanted.retain(|(_, name, value)| {
+    let min_in_sync = replication_factor.map(|replicas| if replicas >= 3 { 2 } else { 1 });
+    overrides.extend(min_in_sync.map(|replicas| (MIN_IN_SYNC, MIN_IN_SYNC, replicas.to_string())));
+    overrides.retain(|(_, name, value)| {
         brokers.is_empty() || brokers.values().any(|broker| broker.value(name) != Some(value))
     });
-    let wanted = wanted.into_iter().map(|(name, _, value)| (name.to_owned(), value));
-    wanted.chain([(CLEANUP.into(), "compact".into())]).collect()
+    let overrides = overrides.into_iter().map(|(name, _, value)| (name.to_owned(), value));
+    overrides.chain([(CLEANUP.into(), "compact".into())]).collect()
 }
 
 /// The suggested command sets only the configs that the ledger requires.
-fn manual_creation_hint(new: &NewTopic, error: &AdminError) -> String {
-    let replicas = new.replication_factor.map(|count| format!(" --replication-factor {count}")).unwrap_or_default();
-    let config = |name: &str| Some(format!(" --config {name}={}", new.configs.get(name)?));
+fn manual_creation_hint(topic: &NewTopic, error: &AdminError) -> String {
+    let replicas = topic.replication_factor.map(|count| format!(" --replication-factor {count}")).unwrap_or_default();
+    let config = |name: &str| Some(format!(" --config {name}={}", topic.configs.get(name)?));
     let configs: String = [CLEANUP, UNCLEAN_ELECTION].into_iter().filter_map(config).collect();
     format!(
         "no replay can start without the ledger, which records what was sent. {error}. You can create it manually (for very large \
          replays, raise its {MAX_MESSAGE} as far as allowed, up to {MAX_BATCH_BYTES}): kafka-topics.sh --bootstrap-server ... --create \
          --topic {}{replicas}{configs}",
-        new.name
+        topic.name
     )
 }

@@ -17,9 +17,9 @@ pub enum Cause {
     /// An open transaction blocks read_committed consumers.
     OpenTransaction { partition: TopicPartition },
     /// A change during the step invalidated the group's offsets.
-    Changed { what: &'static str },
+    Changed { subject: &'static str },
     /// The brokers dropped dead letters for a while, so a failed message looks like a processed one.
-    Dropped { why: String },
+    Dropped { description: String },
     /// The message that an earlier owner recorded.
     Recorded(String),
 }
@@ -50,13 +50,16 @@ impl fmt::Display for Cause {
             Self::OpenTransaction { partition } => {
                 write!(f, "OpenTransaction: an open transaction on {partition} is blocking the group")
             }
-            Self::Changed { what } => {
-                write!(f, "the {what} changed during the step, so the group's offsets do not show what was processed")
+            Self::Changed { subject } => {
+                write!(
+                    f,
+                    "the {subject} changed during the step, so the group's offsets do not show what was processed"
+                )
             }
             Self::Recorded(cause) => f.write_str(cause),
-            Self::Dropped { why } => write!(
+            Self::Dropped { description } => write!(
                 f,
-                "DeadLettersDropped: the brokers dropped dead letters for a while ({why}), so a message that failed then may have been lost rather than processed"
+                "DeadLettersDropped: the brokers dropped dead letters for a while ({description}), so a message that failed then may have been lost rather than processed"
             ),
         }
     }

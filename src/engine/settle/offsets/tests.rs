@@ -18,24 +18,24 @@ fn sample(log_start: i64, start: Option<i64>, lag: i64, high_watermark: i64) -> 
     Sample { group: GroupSample::default(), partitions: BTreeMap::from([(partition(), sampled)]) }
 }
 
-fn watched(base: &Sample, offsets: std::ops::RangeInclusive<i64>) -> WatchedMessages {
+fn watched(baseline: &Sample, offsets: std::ops::RangeInclusive<i64>) -> WatchedMessages {
     let mut watched = WatchedMessages::default();
-    watched.set_baseline(base.clone());
+    watched.set_baseline(baseline.clone());
     watched.add(partition(), &offsets.collect());
     watched
 }
 
-fn judge(base: &Sample, before: &Sample, now: &Sample) -> Settlement {
-    watched(base, 100..=109).judge(before, now)
+fn judge(baseline: &Sample, before: &Sample, now: &Sample) -> Settlement {
+    watched(baseline, 100..=109).judge(before, now)
 }
 
 #[test]
 fn lag_zero_twice_settles_despite_trailing_start_offset() {
-    let base = sample(0, Some(95), 5, 100);
+    let baseline = sample(0, Some(95), 5, 100);
     let done = sample(0, Some(105), 0, 111);
-    assert_eq!(judge(&base, &done, &done).settled, 10);
+    assert_eq!(judge(&baseline, &done, &done).settled, 10);
     assert_eq!(
-        judge(&base, &base, &done).settled,
+        judge(&baseline, &baseline, &done).settled,
         0,
         "one sample is not enough, because its numbers are not read atomically"
     );
@@ -43,27 +43,27 @@ fn lag_zero_twice_settles_despite_trailing_start_offset() {
 
 #[test]
 fn start_offset_settles_under_live_traffic() {
-    let base = sample(0, Some(100), 0, 100);
-    let settlement = judge(&base, &sample(0, Some(104), 50, 154), &sample(0, Some(120), 60, 180));
+    let baseline = sample(0, Some(100), 0, 100);
+    let settlement = judge(&baseline, &sample(0, Some(104), 50, 154), &sample(0, Some(120), 60, 180));
     assert_eq!((settlement.settled, settlement.pending), (4, 6));
-    assert_eq!(judge(&base, &sample(0, Some(110), 50, 160), &sample(0, Some(120), 60, 180)).pending, 0);
+    assert_eq!(judge(&baseline, &sample(0, Some(110), 50, 160), &sample(0, Some(120), 60, 180)).pending, 0);
 }
 
 #[test]
 fn deleted_records_expire() {
-    let base = sample(0, Some(100), 0, 100);
+    let baseline = sample(0, Some(100), 0, 100);
     let sent = sample(0, Some(100), 11, 111);
     let truncated = sample(111, Some(111), 0, 111);
-    let settlement = judge(&base, &sent, &truncated);
+    let settlement = judge(&baseline, &sent, &truncated);
     assert_eq!((settlement.settled, settlement.expired, settlement.pending), (0, 10, 0));
-    assert_eq!(judge(&base, &truncated, &truncated).settled, 0, "both samples show the deletion");
+    assert_eq!(judge(&baseline, &truncated, &truncated).settled, 0, "both samples show the deletion");
 }
 
 #[test]
 fn settlement_survives_retention() {
-    let base = sample(0, Some(100), 0, 100);
+    let baseline = sample(0, Some(100), 0, 100);
     let done = sample(0, Some(110), 0, 111);
-    let mut watched = watched(&base, 100..=109);
+    let mut watched = watched(&baseline, 100..=109);
     assert_eq!(watched.judge(&done, &done).settled, 10);
     let settlement = watched.judge(&sample(111, Some(111), 0, 111), &sample(111, Some(111), 0, 111));
     assert_eq!((settlement.settled, settlement.expired), (10, 0));
@@ -71,52 +71,52 @@ fn settlement_survives_retention() {
 
 #[test]
 fn none_processed_differs_from_undecided() {
-    let base = sample(0, Some(100), 0, 100);
+    let baseline = sample(0, Some(100), 0, 100);
     let untouched = sample(0, Some(100), 11, 111);
-    assert!(judge(&base, &untouched, &untouched).none_processed);
+    assert!(judge(&baseline, &untouched, &untouched).none_processed);
     let some_out_of_order = sample(0, Some(100), 8, 111);
-    assert!(!judge(&base, &some_out_of_order, &some_out_of_order).none_processed);
+    assert!(!judge(&baseline, &some_out_of_order, &some_out_of_order).none_processed);
 }
 
 #[test]
 fn none_processed_is_detected_despite_trailing_start_offset() {
-    let base = sample(0, Some(90), 0, 100);
+    let baseline = sample(0, Some(90), 0, 100);
     let untouched = sample(0, Some(90), 11, 111);
-    assert!(judge(&base, &untouched, &untouched).none_processed);
+    assert!(judge(&baseline, &untouched, &untouched).none_processed);
     let one_done = sample(0, Some(90), 10, 111);
-    assert!(!judge(&base, &one_done, &one_done).none_processed);
+    assert!(!judge(&baseline, &one_done, &one_done).none_processed);
 }
 
 #[test]
 fn blocking_record_is_reported() {
-    let base = sample(0, Some(97), 1, 100);
+    let baseline = sample(0, Some(97), 1, 100);
     let held = sample(0, Some(97), 1, 111);
-    let settlement = judge(&base, &held, &held);
+    let settlement = judge(&baseline, &held, &held);
     assert_eq!(settlement.cause, Cause::BlockedAt { partition: partition(), offset: 97 });
     assert!(!settlement.none_processed);
 }
 
 #[test]
 fn lag_inflated_by_deletion_is_reported() {
-    let base = sample(0, Some(2), 98, 100);
+    let baseline = sample(0, Some(2), 98, 100);
     let truncated = sample(50, Some(2), 45, 111);
-    assert!(matches!(judge(&base, &truncated, &truncated).cause, Cause::LagUnreliable { .. }));
+    assert!(matches!(judge(&baseline, &truncated, &truncated).cause, Cause::LagUnreliable { .. }));
 }
 
 #[test]
 fn start_offset_past_the_end_settles_nothing() {
-    let far = |high_watermark| sample(0, Some(500), 0, high_watermark);
+    let past_end = |high_watermark| sample(0, Some(500), 0, high_watermark);
     // With an end offset of 600, other producers have filled the log past the start offset.
     for end in [111, 600] {
-        let settlement = judge(&far(100), &far(end), &far(end));
+        let settlement = judge(&past_end(100), &past_end(end), &past_end(end));
         assert_eq!((settlement.settled, settlement.pending, settlement.none_processed), (0, 10, false), "{end}");
         assert_eq!(settlement.cause, Cause::BeyondEnd { partition: partition(), offset: 500 });
     }
-    let base = sample(0, Some(100), 0, 100);
-    assert_eq!(judge(&base, &far(111), &far(111)).settled, 0, "the offset was altered during the step");
+    let baseline = sample(0, Some(100), 0, 100);
+    assert_eq!(judge(&baseline, &past_end(111), &past_end(111)).settled, 0, "the offset was altered during the step");
     let ahead = sample(0, Some(160), 0, 155);
     assert_eq!(
-        judge(&base, &sample(0, Some(150), 4, 154), &ahead).settled,
+        judge(&baseline, &sample(0, Some(150), 4, 154), &ahead).settled,
         10,
         "the consumer advanced during the sample"
     );
@@ -127,7 +127,7 @@ fn open_transaction_is_reported() {
     let with_isolation = |isolation: &str, lag, end, stable| {
         let mut sample = sample(0, Some(100), lag, end);
         sample.group.isolation = isolation.into();
-        sample.partitions.values_mut().for_each(|p| p.last_stable = stable);
+        sample.partitions.values_mut().for_each(|sampled| sampled.last_stable = stable);
         sample
     };
     let judged = |isolation| {
@@ -145,18 +145,18 @@ fn open_transaction_is_reported() {
 
 #[test]
 fn deleted_start_offset_invalidates() {
-    let base = sample(0, Some(100), 0, 100);
-    let (mut gone, reinitialized) = (sample(0, None, -1, 111), sample(0, Some(111), 0, 111));
-    let judged = |gone: &Sample| {
-        let mut watched = watched(&base, 100..=109);
-        watched.judge(&base, gone);
+    let baseline = sample(0, Some(100), 0, 100);
+    let (mut deleted, reinitialized) = (sample(0, None, -1, 111), sample(0, Some(111), 0, 111));
+    let judged = |deleted: &Sample| {
+        let mut watched = watched(&baseline, 100..=109);
+        watched.judge(&baseline, deleted);
         watched.judge(&reinitialized, &reinitialized)
     };
-    assert_eq!(judged(&gone).settled, 10, "the offsets of a group with members cannot have been deleted");
-    gone.group.epoch = 1;
-    assert_eq!(judged(&gone).settled, 0, "the members may have left and rejoined");
-    (gone.group.epoch, gone.group.empty) = (0, true);
-    let settlement = judged(&gone);
+    assert_eq!(judged(&deleted).settled, 10, "the offsets of a group with members cannot have been deleted");
+    deleted.group.epoch = 1;
+    assert_eq!(judged(&deleted).settled, 0, "the members may have left and rejoined");
+    (deleted.group.epoch, deleted.group.empty) = (0, true);
+    let settlement = judged(&deleted);
     assert_eq!((settlement.settled, settlement.pending, settlement.none_processed), (0, 10, false));
     assert!(matches!(settlement.cause, Cause::Changed { .. }), "{:?}", settlement.cause);
 }
@@ -168,10 +168,10 @@ fn recreated_group_invalidates_after_two_samples() {
         sample.group.epoch = epoch;
         sample
     };
-    let (base, older) = (with(7), with(6));
-    let begun = || watched(&base, 100..=109);
-    assert_eq!(begun().judge(&base, &older).settled, 10, "a new coordinator may report an older epoch once");
-    assert_eq!(begun().judge(&older, &older).settled, 0);
+    let (baseline, older) = (with(7), with(6));
+    let watching = || watched(&baseline, 100..=109);
+    assert_eq!(watching().judge(&baseline, &older).settled, 10, "a new coordinator may report an older epoch once");
+    assert_eq!(watching().judge(&older, &older).settled, 0);
 }
 
 #[test]
@@ -184,14 +184,16 @@ fn each_step_has_its_own_baseline() {
     done.group.isolation = "read_committed".into();
     steps.set_baseline(done.clone());
     steps.add(partition(), &(111..=120).collect());
-    done.partitions.values_mut().for_each(|p| (p.start, p.high_watermark, p.last_stable) = (Some(122), 122, 122));
-    assert_eq!(steps.judge(&done, &done).settled, 20, "changed between the steps, and not in one");
+    done.partitions
+        .values_mut()
+        .for_each(|sampled| (sampled.start, sampled.high_watermark, sampled.last_stable) = (Some(122), 122, 122));
+    assert_eq!(steps.judge(&done, &done).settled, 20, "a change between steps invalidates nothing");
 }
 
 #[test]
 fn group_without_offsets_settles_nothing() {
-    let base = sample(0, None, -1, 100);
-    let settlement = judge(&base, &sample(0, None, -1, 111), &sample(0, None, -1, 111));
+    let baseline = sample(0, None, -1, 100);
+    let settlement = judge(&baseline, &sample(0, None, -1, 111), &sample(0, None, -1, 111));
     assert_eq!((settlement.settled, settlement.none_processed), (0, true));
 }
 
@@ -205,25 +207,25 @@ fn committed(offset: Option<i64>, high_watermark: i64) -> Sample {
 
 #[test]
 fn consumer_group_settles_by_committed_offset() {
-    let base = committed(Some(100), 100);
+    let baseline = committed(Some(100), 100);
     let half = committed(Some(105), 111);
-    let settlement = judge(&base, &half, &half);
+    let settlement = judge(&baseline, &half, &half);
     assert_eq!((settlement.settled, settlement.pending, settlement.none_processed), (5, 5, false));
     let all = committed(Some(111), 111);
-    assert_eq!(judge(&base, &all, &all).pending, 0);
+    assert_eq!(judge(&baseline, &all, &all).pending, 0);
 }
 
 #[test]
 fn consumer_group_without_commits_settles_nothing() {
     for before in [Some(100), Some(90), None] {
-        let base = committed(before, 100);
-        let still = committed(before, 111);
-        let settlement = judge(&base, &still, &still);
+        let baseline = committed(before, 100);
+        let unchanged = committed(before, 111);
+        let settlement = judge(&baseline, &unchanged, &unchanged);
         assert_eq!((settlement.settled, settlement.none_processed), (0, true), "{before:?}");
     }
-    let base = committed(Some(100), 100);
-    let back = committed(Some(50), 111);
-    assert!(matches!(judge(&base, &back, &back).cause, Cause::Changed { .. }), "offsets that were set back");
+    let baseline = committed(Some(100), 100);
+    let rewound = committed(Some(50), 111);
+    assert!(matches!(judge(&baseline, &rewound, &rewound).cause, Cause::Changed { .. }), "the offsets were rewound");
 }
 
 #[test]
@@ -233,12 +235,12 @@ fn empty_group_settles_with_a_warning() {
         (sample.group.empty, sample.group.epoch) = (empty, if empty { 2 } else { 1 });
         sample
     };
-    let base = sample(0, Some(100), 0, 100);
-    let mut altered = watched(&base, 100..=109);
+    let baseline = sample(0, Some(100), 0, 100);
+    let mut altered = watched(&baseline, 100..=109);
     altered.judge(&with(true, 100), &with(true, 111));
     let settlement = altered.judge(&with(true, 111), &with(true, 111));
     assert_eq!((settlement.settled, settlement.pending, settlement.group_was_empty), (10, 0, true));
-    let mut done = watched(&base, 100..=109);
+    let mut done = watched(&baseline, 100..=109);
     done.judge(&with(false, 100), &with(false, 111));
     let settlement = done.judge(&with(false, 111), &with(true, 111));
     assert_eq!((settlement.settled, settlement.group_was_empty), (10, false), "the members left after processing");
@@ -246,26 +248,26 @@ fn empty_group_settles_with_a_warning() {
 
 #[test]
 fn dropped_dead_letters_invalidate() {
-    let (base, done) = (sample(0, Some(100), 0, 100), sample(0, Some(110), 0, 111));
-    let mut watched = watched(&base, 100..=109);
-    watched.invalidate(Cause::Dropped { why: "dlq took none".into() });
+    let (baseline, done) = (sample(0, Some(100), 0, 100), sample(0, Some(110), 0, 111));
+    let mut watched = watched(&baseline, 100..=109);
+    watched.invalidate(Cause::Dropped { description: "the topic was missing".into() });
     let settlement = watched.judge(&done, &done);
     assert_eq!((settlement.settled, settlement.pending, settlement.none_processed), (0, 10, false));
-    assert!(settlement.cause.to_string().contains("dlq took none"), "{}", settlement.cause);
+    assert!(settlement.cause.to_string().contains("the topic was missing"), "{}", settlement.cause);
 }
 
 #[test]
 fn topic_or_group_change_invalidates() {
-    let base = sample(0, Some(100), 0, 100);
+    let baseline = sample(0, Some(100), 0, 100);
     let done = sample(0, Some(110), 0, 111);
     let mut other_topic = done.clone();
-    other_topic.partitions.values_mut().for_each(|p| p.topic_id = TopicId::from_u128(8));
+    other_topic.partitions.values_mut().for_each(|sampled| sampled.topic_id = TopicId::from_u128(8));
     let mut other_isolation = done.clone();
     other_isolation.group.isolation = "read_committed".into();
     let mut other_dlq = done.clone();
     other_dlq.group.dead_letter_topic = "dlq.other".into();
     for changed in [other_topic, other_isolation, other_dlq, sample(0, Some(90), 0, 111), sample(0, None, 0, 111)] {
-        let settlement = judge(&base, &changed, &changed);
+        let settlement = judge(&baseline, &changed, &changed);
         assert_eq!((settlement.settled, settlement.pending, settlement.none_processed), (0, 10, false));
         assert!(matches!(settlement.cause, Cause::Changed { .. }), "{:?}", settlement.cause);
     }
