@@ -11,7 +11,7 @@ mod limits;
 mod previewing;
 mod runs;
 mod starting;
-mod watching;
+mod post_run;
 
 use self::backoff::Backoff;
 use self::cancel::Cancels;
@@ -19,11 +19,11 @@ use self::cleanup::ttl_remaining;
 use self::error::ReconcileError;
 use self::limits::ClusterLimits;
 use self::runs::Runs;
-use self::watching::Watches;
+use self::post_run::Watches;
 use super::preview::plan;
 use super::preview::quote::preview_of;
 use super::start;
-use super::status::next::{
+use super::status::state::{
     describe_readiness, has_started, has_unobserved_spec, is_in_doubt, is_newer, is_previewed, reason_of,
 };
 use super::status::writer::{self, emit_transition, is_transition};

@@ -11,7 +11,7 @@ use super::preview::observe::Observed;
 use super::preview::plan::{self, PreviewPlan};
 use super::preview::quote::{self, QuotedPreview};
 use super::preview::token;
-use super::status::next::has_started;
+use super::status::state::has_started;
 use crate::api::outcome::Reason;
 use crate::api::{self, ACCEPT_LEDGER, Action, DLQReplay, DLQReplaySpec, FIELD_MANAGER_FLAG, Preview, Problem};
 use crate::controllers::context::Context;

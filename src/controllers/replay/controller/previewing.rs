@@ -8,7 +8,7 @@ use crate::controllers::replay::preview::observe::Observed;
 use crate::controllers::replay::preview::plan::PreviewPlan;
 use crate::controllers::replay::preview::quote;
 use crate::controllers::replay::start::{self, PreviewScan, Purpose, StartError};
-use crate::controllers::replay::status::next::{after_preview, start_instructions};
+use crate::controllers::replay::status::state::{after_preview, start_instructions};
 use crate::controllers::replay::status::report;
 use crate::queue::Queue;
 use crate::scan::scope::ScanError;

@@ -7,7 +7,7 @@ use crate::api::{DLQReplay, Preview, ShareGroupDLQ};
 use crate::controllers::replay::CONTROLLER;
 use crate::controllers::replay::preview::quote::{self, QuotedPreview};
 use crate::controllers::replay::start::{self, Decision, StartError};
-use crate::controllers::replay::status::next::{has_started, wait_reason};
+use crate::controllers::replay::status::state::{has_started, wait_reason};
 use crate::controllers::replay::status::report;
 use crate::engine::{self, requests};
 use crate::queue::Queue;

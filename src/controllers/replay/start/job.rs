@@ -6,7 +6,7 @@ use crate::api::{Action, DLQReplay, DLQReplaySpec, OnInterruption, OnUnsendable,
 use crate::controllers::context::Context;
 use crate::controllers::replay::preview::observe::Observed;
 use crate::controllers::replay::preview::plan::{self, PreviewPlan};
-use crate::controllers::replay::status::next::{has_started, reason_of};
+use crate::controllers::replay::status::state::{has_started, reason_of};
 use crate::engine::accounting::Account;
 use crate::engine::canary::Policy;
 use crate::engine::canary::consumer_wait::ConsumerWait;
