@@ -23,6 +23,7 @@ pub struct Context {
     pub leadership: Leadership,
     pub events: Events,
     pub metrics: Metrics,
+    /// One admin client per Kafka connection.
     pub clusters: AdminPool,
     pub connections: ConnectionResolver,
     pub corrections: Corrections,
@@ -64,16 +65,16 @@ impl Context {
     pub fn report_invalid_object<K: Resource<DynamicType = ()>>(
         &self,
         controller: &str,
-        broken: &K,
+        object: &K,
         error: &InvalidObject,
     ) {
-        let name = broken.name_any();
-        let namespace = broken.namespace().unwrap_or_default();
+        let name = object.name_any();
+        let namespace = object.namespace().unwrap_or_default();
         let note = format!(
             "this object can't be read and is ignored: {error}. Fix it with: kubectl -n {namespace} edit {controller} {name}"
         );
         tracing::error!(%name, namespace, "{note}");
         self.metrics.failed(controller, "InvalidObject");
-        self.events.warning(&broken.object_ref(&()), "InvalidObject", "Parse", note);
+        self.events.warning(&object.object_ref(&()), "InvalidObject", "Parse", note);
     }
 }

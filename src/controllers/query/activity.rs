@@ -13,11 +13,11 @@ use std::collections::BTreeSet;
 
 /// The cursor is the UID of the next replay.
 pub fn answer(
-    queue: &Snapshot<'_>,
+    snapshot: &Snapshot<'_>,
     request: &ActivityQuestion,
     recipient: Option<&Recipient>,
 ) -> Result<Page, QueryError> {
-    let mut replays: Vec<_> = queue.replays().collect();
+    let mut replays: Vec<_> = snapshot.replays().collect();
     replays.sort_by_key(|(start, _)| Reverse(start.at));
     let first = match &request.cursor {
         Some(uid) => replays.iter().position(|(start, _)| start.uid == *uid).ok_or(QueryError::InvalidCursor)?,

@@ -13,7 +13,7 @@ use futures::future::{BoxFuture, join_all, ready};
 use futures::{FutureExt, StreamExt};
 use kube::api::{ApiResource, DeleteParams, ListParams, Object, Preconditions};
 use kube::core::PartialObjectMeta;
-use kube::runtime::Controller as Watcher;
+use kube::runtime::Controller as KubeController;
 use kube::runtime::controller::{self, Action};
 use kube::{Api, ResourceExt};
 use serde_json::Value;
@@ -34,7 +34,7 @@ const RETRY_DELAY: Duration = Duration::from_secs(5);
 /// Only metadata is watched, so that the cache holds no results.
 type Query = PartialObjectMeta<DLQQuery>;
 /// The spec is untyped, so that a query that cannot be parsed still gets an error status and is deleted.
-type Stored = Object<Value, DLQQueryStatus>;
+type UntypedQuery = Object<Value, DLQQueryStatus>;
 
 struct Controller {
     context: Arc<Context>,
@@ -53,7 +53,7 @@ pub async fn run(context: Arc<Context>, shutdown: Shutdown) {
 
 async fn watch(api: Api<Query>, controller: Arc<Controller>) {
     wait_for_crd(&api).await;
-    let results = Watcher::new(api, unpaged_watch_config()).run(reconcile, on_error, controller);
+    let results = KubeController::new(api, unpaged_watch_config()).run(reconcile, on_error, controller);
     let log_error = |result| {
         // Failed reconciles are already logged, and a requester may delete a query at any time.
         if let Err(controller::Error::QueueError(error)) = result {
@@ -82,6 +82,7 @@ async fn wait_for_crd(api: &Api<Query>) {
 fn reconcile(query: Arc<Query>, controller: Arc<Controller>) -> BoxFuture<'static, kube::Result<Action>> {
     let metrics = controller.context.metrics.clone();
     let on_panic = move || {
+        // The error labels here and in `on_error` are released metric values, so they cannot be renamed.
         metrics.failed(CONTROLLER, "FinishReconcile");
         Ok(Action::requeue(status::RESULT_TTL))
     };
@@ -107,7 +108,7 @@ impl Controller {
         match stored.status.as_ref().and_then(status::time_left) {
             None => self.answer(query, stored.spec).await?,
             Some(Duration::ZERO) => self.delete(query).await?,
-            Some(left) => return Ok(Action::requeue(left)),
+            Some(time_left) => return Ok(Action::requeue(time_left)),
         }
         Ok(Action::await_change())
     }
@@ -120,7 +121,7 @@ impl Controller {
         };
         let reason = result.as_ref().map_or_else(QueryError::reason, |_| QueryReason::Answered);
         let bytes = result.as_ref().map_or(0, |page| page.answer.len());
-        apply_status(&self.context.client, query, None, &status::ended(result)).await?;
+        apply_status(&self.context.client, query, None, &status::finished(result)).await?;
         self.context.metrics.query_finished(query_type, &reason.to_string(), bytes);
         Ok(())
     }
@@ -143,7 +144,7 @@ impl Controller {
         };
         let page = timeout(READ_TIMEOUT, read(&self.context, &dlq, spec).boxed()).await;
         let page = page.unwrap_or(Err(QueryError::ReadTimeout(READ_TIMEOUT.as_secs())));
-        Ok(page.inspect(|page| limits.spend(page.answer.len())))
+        Ok(page.inspect(|page| limits.consume(page.answer.len())))
     }
 
     /// Waits for the concurrency and rate limits. Returns `None` on timeout.
@@ -169,7 +170,7 @@ impl Controller {
         self.api(query).delete(&query.name_any(), &same_uid).await.map(drop)
     }
 
-    fn api(&self, query: &Query) -> Api<Stored> {
+    fn api(&self, query: &Query) -> Api<UntypedQuery> {
         let namespace = query.namespace().unwrap_or_default();
         let kind = ApiResource::erase::<DLQQuery>(&());
         Api::namespaced_with(self.context.client.clone(), &namespace, &kind)
@@ -179,17 +180,17 @@ impl Controller {
 async fn read(context: &Context, dlq: &ShareGroupDLQ, spec: &DLQQuerySpec) -> Result<Page, QueryError> {
     let recipient = spec.answer_to.as_deref().map(Recipient::new).transpose()?;
     let queue = resolve_queue(context, dlq).await?;
-    let queue = &Snapshot::read(&queue, &context.config.ledger_topic, &context.histories).await?;
+    let snapshot = &Snapshot::read(&queue, &context.config.ledger_topic, &context.histories).await?;
     match (spec, recipient.as_ref()) {
         (DLQQuerySpec { messages: Some(request), .. }, Some(recipient)) => {
-            messages::answer(queue, request, recipient).await
+            messages::answer(snapshot, request, recipient).await
         }
         (DLQQuerySpec { message: Some(request), .. }, Some(recipient)) => {
-            message::answer(queue, request, recipient).await
+            message::answer(snapshot, request, recipient).await
         }
-        (DLQQuerySpec { groups: Some(request), .. }, recipient) => groups::answer(queue, request, recipient).await,
-        (DLQQuerySpec { activity: Some(request), .. }, recipient) => activity::answer(queue, request, recipient),
-        (DLQQuerySpec { sent: Some(request), .. }, recipient) => sent::answer(queue, request, recipient),
+        (DLQQuerySpec { groups: Some(request), .. }, recipient) => groups::answer(snapshot, request, recipient).await,
+        (DLQQuerySpec { activity: Some(request), .. }, recipient) => activity::answer(snapshot, request, recipient),
+        (DLQQuerySpec { sent: Some(request), .. }, recipient) => sent::answer(snapshot, request, recipient),
         _ => Err(QueryError::InvalidSpec("unknown query type".into())),
     }
 }

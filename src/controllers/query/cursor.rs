@@ -13,18 +13,18 @@ pub struct Cursor {
 }
 
 impl Cursor {
-    /// `all` is the whole range to scan, with one span per partition.
-    pub fn new(order: Order, all: Vec<Span>, text: Option<&str>) -> Result<Self, QueryError> {
-        let Some(text) = text else { return Ok(Self { order, spans: all }) };
+    /// `full_range` has one span per partition. `text` is the cursor of the previous page, if any.
+    pub fn new(order: Order, full_range: Vec<Span>, text: Option<&str>) -> Result<Self, QueryError> {
+        let Some(text) = text else { return Ok(Self { order, spans: full_range }) };
         let boundaries: BTreeMap<i32, i64> = text.split(',').map(parse_position).collect::<Result<_, _>>()?;
-        let rest = |span: Span| {
+        let remainder = |span: Span| {
             let boundary = *boundaries.get(&span.partition)?.clamp(&span.from, &span.until);
             Some(match order {
                 Order::Newest => Span { until: boundary, ..span },
                 Order::Oldest => Span { from: boundary, ..span },
             })
         };
-        let spans: Vec<_> = all.into_iter().filter_map(rest).collect();
+        let spans: Vec<_> = full_range.into_iter().filter_map(remainder).collect();
         if spans.len() == boundaries.len() { Ok(Self { order, spans }) } else { Err(QueryError::InvalidCursor) }
     }
 

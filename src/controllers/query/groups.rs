@@ -16,32 +16,34 @@ const MAX_BUCKETS: usize = 1000;
 const DEFAULT_BUCKET_SECONDS: i32 = 3600;
 
 pub async fn answer(
-    queue: &Snapshot<'_>,
+    snapshot: &Snapshot<'_>,
     request: &GroupsQuestion,
     recipient: Option<&Recipient>,
 ) -> Result<Page, QueryError> {
     let selection = request.selection.clone().unwrap_or_default();
     let bucket_millis = i64::from(request.bucket_seconds.unwrap_or(DEFAULT_BUCKET_SECONDS)) * 1000;
-    let mut scan = OrderedScan::start(queue, &selection, Order::Newest, request.cursor.as_deref()).await?;
-    let mut answer = GroupsAnswer { uncertain: queue.uncertain(), ..GroupsAnswer::default() };
+    let mut scan = OrderedScan::start(snapshot, &selection, Order::Newest, request.cursor.as_deref()).await?;
+    let mut answer = GroupsAnswer { uncertain: snapshot.uncertain(), ..GroupsAnswer::default() };
     while answer.groups.len() < MAX_GROUPS
         && answer.buckets.len() < MAX_BUCKETS
         && let Some(dead_letter) = scan.next().await?
     {
         answer.add_bucket(Bucket { from: time(dead_letter.timestamp / bucket_millis * bucket_millis), count: 1 });
-        answer.add_group(group_of_one(queue, dead_letter));
+        answer.add_group(group_of_one(snapshot, dead_letter));
     }
     let end = scan.position();
     answer.unsearchable = end.unsearchable;
     fit(recipient, 1, |_| end.page(&answer))
 }
 
-fn group_of_one(queue: &Snapshot<'_>, dead_letter: DeadLetter) -> Group {
+fn group_of_one(snapshot: &Snapshot<'_>, dead_letter: DeadLetter) -> Group {
     Group {
         cause: cause(dead_letter.cause),
         error: clip(&dead_letter.message, MAX_QUOTED_CHARS),
         count: 1,
-        returned: (queue.past.attempts(&dead_letter) > 0 && !queue.past.is_source_recreated(&dead_letter)).into(),
+        returned: (snapshot.past_replays.attempts(&dead_letter) > 0
+            && !snapshot.past_replays.is_source_recreated(&dead_letter))
+        .into(),
         deliveries: dead_letter.deliveries,
         first: time(dead_letter.timestamp),
         last: time(dead_letter.timestamp),

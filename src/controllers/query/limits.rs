@@ -43,8 +43,8 @@ impl QueueLimits {
         self.0.iter().any(|limit| !limit.delay(Instant::now()).is_zero())
     }
 
-    pub fn spend(&self, bytes: usize) {
-        self.0.iter().for_each(|limit| limit.spend(bytes, Instant::now()));
+    pub fn consume(&self, bytes: usize) {
+        self.0.iter().for_each(|limit| limit.consume(bytes, Instant::now()));
     }
 }
 
@@ -74,7 +74,7 @@ impl Limit {
         self.replenished_at.lock().saturating_duration_since(now + MINUTE)
     }
 
-    fn spend(&self, bytes: usize, now: Instant) {
+    fn consume(&self, bytes: usize, now: Instant) {
         let mut replenished_at = self.replenished_at.lock();
         *replenished_at = now.max(*replenished_at) + MINUTE.mul_f64(bytes as f64 / self.bytes_per_minute as f64);
     }
@@ -88,16 +88,16 @@ mod tests {
     fn burst_is_limited_to_one_minute_of_budget() {
         let limit = Limit::new((1, 100));
         let now = Instant::now() + 10 * MINUTE;
-        limit.spend(100, now);
+        limit.consume(100, now);
         assert_eq!(limit.delay(now), Duration::ZERO);
-        limit.spend(50, now);
+        limit.consume(50, now);
         assert_eq!((limit.delay(now), limit.delay(now + MINUTE / 2)), (MINUTE / 2, Duration::ZERO));
     }
 
     #[test]
     fn one_queue_does_not_throttle_others() {
         let limits = Limits::default();
-        limits.for_queue("a".into()).spend(GLOBAL_LIMIT.1);
+        limits.for_queue("a".into()).consume(GLOBAL_LIMIT.1);
         assert!(limits.for_queue("a".into()).is_throttled() && !limits.for_queue("b".into()).is_throttled());
     }
 }

@@ -1,7 +1,7 @@
 //! Answers `spec.message`: one complete message, in parts if it is large, and its replay history.
 
 use super::error::QueryError;
-use super::messages::{excerpts, row, to_api};
+use super::messages::{excerpts, record_location, row};
 use super::page::{Page, fit};
 use super::returned::{dead_letter_sent_to, moves};
 use super::snapshot::Snapshot;
@@ -24,39 +24,39 @@ const MAX_PART_BYTES: usize = 700 << 10;
 const MAX_RETURNS: usize = 20;
 
 pub async fn answer(
-    queue: &Snapshot<'_>,
+    snapshot: &Snapshot<'_>,
     request: &MessageQuestion,
     recipient: &Recipient,
 ) -> Result<Page, QueryError> {
-    let at = queue.coordinates(request.partition, request.offset);
-    let not_found = |cause| QueryError::MessageNotFound { group: queue.scope.group.into(), at: at.clone(), cause };
-    check_in_log(queue, &at).map_err(not_found)?;
-    let mut scanner = queue.scanner(Matcher::default());
+    let at = snapshot.coordinates(request.partition, request.offset);
+    let not_found = |cause| QueryError::MessageNotFound { group: snapshot.scope.group.into(), at: at.clone(), cause };
+    check_in_log(snapshot, &at).map_err(not_found)?;
+    let mut scanner = snapshot.scanner(Matcher::default());
     let resolved = scanner.resolve(std::slice::from_ref(&at), Record::clone).await?.pop().flatten();
     let resolved =
         resolved.ok_or_else(|| not_found("the record belongs to another group or is not a dead letter".into()))?;
-    let mut full_message = full_message(queue, &resolved);
+    let mut full_message = full_message(snapshot, &resolved);
     if request.cursor.is_none() {
-        full_message.attempts = attempts(queue, &mut scanner, &resolved).await?;
+        full_message.attempts = attempts(snapshot, &mut scanner, &resolved).await?;
     }
     let size = full_message.contents().map(|content| content.size).sum();
     let from = request.cursor.as_deref().map_or(Ok(0), |cursor| parse_cursor(cursor, size))?;
     fit(Some(recipient), MAX_PART_BYTES.min(size - from), |bytes| {
         let cursor = (from + bytes < size).then(|| format!("{}/{size}", from + bytes));
-        Page { answer: part(full_message.clone(), from, bytes), cursor, scanned: 1, remaining: 0 }
+        Page { answer: take_part(full_message.clone(), from, bytes), cursor, scanned: 1, remaining: 0 }
     })
 }
 
-fn check_in_log(queue: &Snapshot<'_>, at: &Coordinates) -> Result<(), String> {
-    match queue.spans.iter().find(|span| span.partition == at.partition) {
-        None => Err(format!("the last partition is {}", queue.spans.len().saturating_sub(1))),
+fn check_in_log(snapshot: &Snapshot<'_>, at: &Coordinates) -> Result<(), String> {
+    match snapshot.spans.iter().find(|span| span.partition == at.partition) {
+        None => Err(format!("the last partition is {}", snapshot.spans.len().saturating_sub(1))),
         Some(span) if at.offset < span.from => Err(format!("Kafka has deleted everything before offset {}", span.from)),
         Some(span) if at.offset >= span.until => Err(format!("the partition ends before offset {}", span.until)),
         Some(_) => Ok(()),
     }
 }
 
-fn full_message(queue: &Snapshot<'_>, resolved: &ResolvedMessage<Record>) -> MessageAnswer {
+fn full_message(snapshot: &Snapshot<'_>, resolved: &ResolvedMessage<Record>) -> MessageAnswer {
     let record = resolved.record.as_ref();
     let original = if resolved.resolution.payload == PayloadSource::Original { record } else { None };
     let header = |header: Header<'_>| MessageHeader {
@@ -64,7 +64,7 @@ fn full_message(queue: &Snapshot<'_>, resolved: &ResolvedMessage<Record>) -> Mes
         value: header.value.map(|value| Content::excerpt(value, usize::MAX)),
     };
     MessageAnswer {
-        message: row(queue, resolved, record.map(|record| excerpts(record, usize::MAX, usize::MAX))),
+        message: row(snapshot, resolved, record.map(|record| excerpts(record, usize::MAX, usize::MAX))),
         produced_at: original.filter(|record| record.timestamp >= 0).map(|record| time(record.timestamp)),
         headers: original.iter().flat_map(|record| record.headers.iter()).map(header).collect(),
         attempts: Vec::new(),
@@ -80,7 +80,8 @@ fn parse_cursor(cursor: &str, size: usize) -> Result<usize, QueryError> {
     }
 }
 
-fn part(mut answer: MessageAnswer, mut skip: usize, mut bytes_left: usize) -> MessageAnswer {
+fn take_part(mut answer: MessageAnswer, mut skip: usize, mut bytes_left: usize) -> MessageAnswer {
+    // `skip` and `bytes_left` count across all contents of the message, in order.
     for content in answer.contents() {
         skip -= content.bytes.drain(..skip.min(content.size)).len();
         content.bytes.truncate(bytes_left);
@@ -92,30 +93,30 @@ fn part(mut answer: MessageAnswer, mut skip: usize, mut bytes_left: usize) -> Me
 /// Traces a message back through its returns. The ledger maps a replayed record to the dead letter that it was sent for,
 /// and that dead letter names the previous record.
 async fn attempts(
-    queue: &Snapshot<'_>,
+    snapshot: &Snapshot<'_>,
     scanner: &mut IncrementalScanner<'_>,
     resolved: &ResolvedMessage<Record>,
 ) -> Result<Vec<Attempt>, QueryError> {
     let mut attempts =
-        attempts_at(queue, &queue.coordinates(resolved.dead_letter.partition, resolved.dead_letter.offset), None);
+        attempts_at(snapshot, &snapshot.coordinates(resolved.dead_letter.partition, resolved.dead_letter.offset), None);
     let mut current = (!resolved.resolution.replaced).then(|| resolved.dead_letter.clone());
     for _ in 0..MAX_RETURNS {
         let Some(dead_letter) = current else { break };
-        let Some(previous) = previous_dead_letter(queue, &dead_letter) else { break };
-        attempts.splice(..0, attempts_at(queue, &previous, Some(&to_api(&dead_letter.source))));
+        let Some(previous) = previous_dead_letter(snapshot, &dead_letter) else { break };
+        attempts.splice(..0, attempts_at(snapshot, &previous, Some(&record_location(&dead_letter.source))));
         current = scanner.resolve(&[previous], |_| ()).await?.pop().flatten().map(|resolved| resolved.dead_letter);
     }
     attempts.sort_by_key(|attempt| attempt.at.0);
     Ok(attempts)
 }
 
-fn previous_dead_letter(queue: &Snapshot<'_>, dead_letter: &DeadLetter) -> Option<Coordinates> {
-    let (_, replay) = queue.replay(&queue.past.returned_from(dead_letter)?.uid).ok()?;
-    dead_letter_sent_to(queue, replay, &dead_letter.source)
+fn previous_dead_letter(snapshot: &Snapshot<'_>, dead_letter: &DeadLetter) -> Option<Coordinates> {
+    let (_, replay) = snapshot.replay(&snapshot.past_replays.returned_from(dead_letter)?.uid).ok()?;
+    dead_letter_sent_to(snapshot, replay, &dead_letter.source)
 }
 
-/// The replays and dismissals of one dead letter. `failed` is its replayed record that is known to have returned.
-fn attempts_at(queue: &Snapshot<'_>, at: &Coordinates, failed: Option<&RecordLocation>) -> Vec<Attempt> {
+/// The replays and dismissals of one dead letter. `returned_record` is its replayed record that is known to have returned.
+fn attempts_at(snapshot: &Snapshot<'_>, at: &Coordinates, returned_record: Option<&RecordLocation>) -> Vec<Attempt> {
     let attempt = |(start, replay): (&Start, &ReplayHistory)| {
         let target = moves(replay).find_map(|sent| target_of(sent, at));
         (target.is_some() || by_partition::contains(&replay.dismissed(), at.partition, at.offset)).then(|| Attempt {
@@ -123,12 +124,12 @@ fn attempts_at(queue: &Snapshot<'_>, at: &Coordinates, failed: Option<&RecordLoc
             by: start.requested_by.clone(),
             reason: start.reason.clone(),
             at: time(start.at),
-            came_back: failed.is_some() && target.as_ref() == failed,
+            came_back: returned_record.is_some() && target.as_ref() == returned_record,
             target,
             cut_off: replay.uncertain_moves().any(|(sent, ..)| target_of(sent, at).is_some()),
         })
     };
-    queue.replays().filter_map(attempt).collect()
+    snapshot.replays().filter_map(attempt).collect()
 }
 
 fn target_of(sent: &Move, dead_letter: &Coordinates) -> Option<RecordLocation> {

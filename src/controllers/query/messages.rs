@@ -21,36 +21,36 @@ const EXCERPT_BYTES: usize = 200;
 const MAX_PAGE_EXCERPT_BYTES: usize = 2 << 20;
 
 pub async fn answer(
-    queue: &Snapshot<'_>,
+    snapshot: &Snapshot<'_>,
     request: &MessagesQuestion,
     recipient: &Recipient,
 ) -> Result<Page, QueryError> {
     let max_bytes = request.max_value_bytes.map_or(EXCERPT_BYTES, |max_bytes| max_bytes as usize);
     let limit =
         (request.limit.unwrap_or(DEFAULT_LIMIT) as usize).min(MAX_PAGE_EXCERPT_BYTES / (EXCERPT_BYTES + max_bytes));
-    let replay = request.returned_from.as_deref().map(|name| queue.replay(name)).transpose()?;
-    let mut scan = OrderedScan::start(queue, &selection(request)?, request.order, request.cursor.as_deref()).await?;
+    let replay = request.returned_from.as_deref().map(|name| snapshot.replay(name)).transpose()?;
+    let mut scan = OrderedScan::start(snapshot, &selection(request)?, request.order, request.cursor.as_deref()).await?;
     let mut offsets = Vec::new();
     let mut positions = Vec::new();
     while offsets.len() < limit
         && let Some(dead_letter) = scan.next().await?
     {
-        if replay.is_none_or(|(start, _)| queue.past.may_have_returned_from(&dead_letter, &start.uid)) {
-            offsets.push(queue.coordinates(dead_letter.partition, dead_letter.offset));
+        if replay.is_none_or(|(start, _)| snapshot.past_replays.may_have_returned_from(&dead_letter, &start.uid)) {
+            offsets.push(snapshot.coordinates(dead_letter.partition, dead_letter.offset));
             positions.push(scan.position());
         }
     }
     let end = scan.position();
     let mut resolved = scan.scanner.resolve(&offsets, |record| excerpts(record, EXCERPT_BYTES, max_bytes)).await?;
     if let Some((_, replay)) = replay {
-        returned::confirm(queue, &mut scan.scanner, replay, &mut resolved).await?;
+        returned::confirm(snapshot, &mut scan.scanner, replay, &mut resolved).await?;
     }
     let rows: Vec<_> = resolved
         .iter()
-        .map(|message| message.as_ref().map(|message| row(queue, message, message.record.clone())))
+        .map(|message| message.as_ref().map(|message| row(snapshot, message, message.record.clone())))
         .collect();
     fit(Some(recipient), rows.len(), |count| {
-        page(queue, &rows[..count], if count < rows.len() { &positions[count - 1] } else { &end })
+        page(snapshot, &rows[..count], if count < rows.len() { &positions[count - 1] } else { &end })
     })
 }
 
@@ -64,32 +64,32 @@ fn selection(request: &MessagesQuestion) -> Result<Selection, QueryError> {
 }
 
 /// A row is `None` if retention deleted its dead letter after the scan, or if it turned out not to have returned.
-fn page(queue: &Snapshot<'_>, rows: &[Option<Message>], position: &Position) -> Page<MessagesAnswer> {
+fn page(snapshot: &Snapshot<'_>, rows: &[Option<Message>], position: &Position) -> Page<MessagesAnswer> {
     let messages = rows.iter().flatten().cloned().collect();
-    position.page(MessagesAnswer { messages, unsearchable: position.unsearchable, uncertain: queue.uncertain() })
+    position.page(MessagesAnswer { messages, unsearchable: position.unsearchable, uncertain: snapshot.uncertain() })
 }
 
 /// Excerpts of the key and the value.
 type Excerpts = (Option<Content>, Option<Content>);
 
-pub fn excerpts(record: &Record, key: usize, value: usize) -> Excerpts {
+pub fn excerpts(record: &Record, max_key_bytes: usize, max_value_bytes: usize) -> Excerpts {
     let excerpt = |bytes: Option<&[u8]>, max_bytes| bytes.map(|bytes| Content::excerpt(bytes, max_bytes));
-    (excerpt(record.key.as_deref(), key), excerpt(record.value.as_deref(), value))
+    (excerpt(record.key.as_deref(), max_key_bytes), excerpt(record.value.as_deref(), max_value_bytes))
 }
 
-pub fn row<T>(queue: &Snapshot<'_>, resolved: &ResolvedMessage<T>, excerpts: Option<Excerpts>) -> Message {
+pub fn row<T>(snapshot: &Snapshot<'_>, resolved: &ResolvedMessage<T>, excerpts: Option<Excerpts>) -> Message {
     let ResolvedMessage { dead_letter, resolution, .. } = resolved;
     let (key, value) = excerpts.unwrap_or_default();
     Message {
         partition: dead_letter.partition,
         offset: dead_letter.offset,
         dead_lettered_at: time(dead_letter.timestamp),
-        source: to_api(&dead_letter.source),
+        source: record_location(&dead_letter.source),
         cause: cause(dead_letter.cause),
         error: clip(&dead_letter.message, MAX_QUOTED_CHARS),
         deliveries: dead_letter.deliveries,
-        returns: if resolution.replaced { 0 } else { queue.past.attempts(dead_letter) },
-        state: state(queue, resolved),
+        returns: if resolution.replaced { 0 } else { snapshot.past_replays.attempts(dead_letter) },
+        state: state(snapshot, resolved),
         origin: match resolution.payload {
             PayloadSource::Original => Origin::Source,
             PayloadSource::Embedded => Origin::Copy,
@@ -101,12 +101,12 @@ pub fn row<T>(queue: &Snapshot<'_>, resolved: &ResolvedMessage<T>, excerpts: Opt
     }
 }
 
-pub fn to_api(at: &Coordinates) -> RecordLocation {
+pub fn record_location(at: &Coordinates) -> RecordLocation {
     RecordLocation { topic: at.topic.clone(), partition: at.partition, offset: at.offset }
 }
 
-fn state<T>(queue: &Snapshot<'_>, resolved: &ResolvedMessage<T>) -> MessageState {
-    if queue.past.is_in_doubt(&resolved.dead_letter) {
+fn state<T>(snapshot: &Snapshot<'_>, resolved: &ResolvedMessage<T>) -> MessageState {
+    if snapshot.past_replays.is_in_doubt(&resolved.dead_letter) {
         return MessageState::Uncertain;
     }
     match &resolved.earlier {

@@ -29,7 +29,7 @@ const MAX_WINDOW: usize = 16_384;
 const MAX_BUFFERED_BYTES: usize = 4 << 20;
 
 pub struct OrderedScan<'a> {
-    queue: &'a Snapshot<'a>,
+    snapshot: &'a Snapshot<'a>,
     pub scanner: IncrementalScanner<'a>,
     /// The offsets that have not been evaluated yet.
     cursor: Cursor,
@@ -43,10 +43,10 @@ pub struct OrderedScan<'a> {
     deadline: Instant,
 }
 
-/// A merged run of offsets. Each step gives the offset's buffer and whether it has a candidate in `checked`.
+/// A merged run of offsets. Each step gives the offset's buffer and whether it has an entry in `candidates`.
 struct Round {
     steps: VecDeque<(usize, bool)>,
-    checked: CandidateBatch,
+    candidates: CandidateBatch,
 }
 
 /// The progress of a scan.
@@ -65,24 +65,34 @@ impl Position {
 
 impl<'a> OrderedScan<'a> {
     pub async fn start(
-        queue: &'a Snapshot<'a>,
+        snapshot: &'a Snapshot<'a>,
         selection: &Selection,
         order: Order,
         cursor: Option<&str>,
     ) -> Result<Self, QueryError> {
-        let mut scanner = queue.scanner(Matcher::new(Some(selection))?);
-        let cursor = Cursor::new(order, spans(queue, selection).await?, cursor)?;
-        scanner.load_exclusions(&queue.spans).await?;
+        let mut scanner = snapshot.scanner(Matcher::new(Some(selection))?);
+        let cursor = Cursor::new(order, spans(snapshot, selection).await?, cursor)?;
+        scanner.load_exclusions(&snapshot.spans).await?;
         let buffers = cursor.spans.iter().map(|_| VecDeque::new()).collect();
         let unread = cursor.clone();
         let deadline = Instant::now() + PAGE_TIMEOUT;
-        Ok(Self { queue, scanner, cursor, unread, buffers, round: None, window: INITIAL_WINDOW, scanned: 0, deadline })
+        Ok(Self {
+            snapshot,
+            scanner,
+            cursor,
+            unread,
+            buffers,
+            round: None,
+            window: INITIAL_WINDOW,
+            scanned: 0,
+            deadline,
+        })
     }
 
     /// Returns `None` at the end of the topic or when the page's time is up.
     pub async fn next(&mut self) -> Result<Option<DeadLetter>, ScanError> {
         loop {
-            if let Some(dead_letter) = self.next_of_round() {
+            if let Some(dead_letter) = self.next_in_round() {
                 return Ok(Some(dead_letter));
             }
             self.round = None;
@@ -111,12 +121,12 @@ impl<'a> OrderedScan<'a> {
         }
     }
 
-    fn next_of_round(&mut self) -> Option<DeadLetter> {
+    fn next_in_round(&mut self) -> Option<DeadLetter> {
         let round = self.round.as_mut()?;
         while let Some((index, has_candidate)) = round.steps.pop_front() {
             self.cursor.advance(index);
             self.scanned += 1;
-            if has_candidate && let Some(dead_letter) = self.scanner.evaluate_next(&mut round.checked) {
+            if has_candidate && let Some(dead_letter) = self.scanner.evaluate_next(&mut round.candidates) {
                 return Some(dead_letter);
             }
         }
@@ -131,10 +141,10 @@ impl<'a> OrderedScan<'a> {
         let has_room = self.buffered_bytes() < MAX_BUFFERED_BYTES / 4;
         let merged = self.merge();
         let steps = merged.iter().map(|(index, slot)| (*index, slot.has_candidate())).collect();
-        let checked = self.scanner.fetch_originals(merged.into_iter().map(|(_, slot)| slot).collect()).await?;
+        let candidates = self.scanner.fetch_originals(merged.into_iter().map(|(_, slot)| slot).collect()).await?;
         let growth = if has_room && started.elapsed() < FAST_ROUND { 4 } else { 1 };
         self.window = (self.window * growth).min(MAX_WINDOW);
-        Ok(Round { steps, checked })
+        Ok(Round { steps, candidates })
     }
 
     fn buffered_bytes(&self) -> usize {
@@ -157,7 +167,7 @@ impl<'a> OrderedScan<'a> {
             let partition = unread.spans[index].partition;
             for offset in (slots.len()..window).map_while(|_| unread.advance(index)) {
                 indexes.push(index);
-                offsets.push(self.queue.coordinates(partition, offset));
+                offsets.push(self.snapshot.coordinates(partition, offset));
             }
         }
         let Some(slots) = self.scanner.read(&offsets, max_bytes).await? else { return Ok(false) };
@@ -191,18 +201,18 @@ impl<'a> OrderedScan<'a> {
 }
 
 /// Narrows each partition to the offsets in which the selection can match.
-async fn spans(queue: &Snapshot<'_>, selection: &Selection) -> Result<Vec<Span>, ScanError> {
-    let mut spans: Vec<_> = queue.spans.iter().map(|span| narrow(&selection.offsets, *span)).collect();
+async fn spans(snapshot: &Snapshot<'_>, selection: &Selection) -> Result<Vec<Span>, ScanError> {
+    let mut spans: Vec<_> = snapshot.spans.iter().map(|span| narrow(&selection.offsets, *span)).collect();
     let Some(since) = selection.dead_lettered.as_ref().and_then(|period| period.from.as_ref()) else {
         return Ok(spans);
     };
-    let partition = |span: &Span| TopicPartition::new(queue.scope.dead_letter_topic, span.partition);
-    let all = spans.iter().map(partition).collect();
+    let partition = |span: &Span| TopicPartition::new(snapshot.scope.dead_letter_topic, span.partition);
+    let partitions = spans.iter().map(partition).collect();
     let since = OffsetSpec::AtTime(since.0.as_millisecond().max(0));
-    let firsts = queue.scope.admin.offsets(&all, since, Isolation::ReadUncommitted).await?;
+    let start_offsets = snapshot.scope.admin.offsets(&partitions, since, Isolation::ReadUncommitted).await?;
     for span in &mut spans {
         // A partition whose offset lookup failed is read in full.
-        if let Some(&Ok(first)) = firsts.get(&partition(span)) {
+        if let Some(&Ok(first)) = start_offsets.get(&partition(span)) {
             span.from = if first < 0 { span.until } else { first.clamp(span.from, span.until) };
         }
     }

@@ -12,30 +12,38 @@ pub fn moves(replay: &ReplayHistory) -> impl Iterator<Item = &Move> {
 }
 
 /// The dead letter whose message the replay wrote at `target`.
-pub fn dead_letter_sent_to(queue: &Snapshot<'_>, replay: &ReplayHistory, target: &Coordinates) -> Option<Coordinates> {
+pub fn dead_letter_sent_to(
+    snapshot: &Snapshot<'_>,
+    replay: &ReplayHistory,
+    target: &Coordinates,
+) -> Option<Coordinates> {
     moves(replay).filter(|sent| sent.target == target.topic_partition()).find_map(|sent| {
         let rank = sent.target_offsets.rank_of(target.offset)?;
-        Some(queue.coordinates(sent.dlq_partition, sent.dlq_offsets.nth(rank)?))
+        Some(snapshot.coordinates(sent.dlq_partition, sent.dlq_offsets.nth(rank)?))
     })
 }
 
 /// Keeps only the dead letters that really returned from the replay, among those that name an offset it wrote. In a recreated
 /// topic another message may have failed at that offset, so the embedded payload must match that of the replayed dead letter.
 pub async fn confirm<T>(
-    queue: &Snapshot<'_>,
+    snapshot: &Snapshot<'_>,
     scanner: &mut IncrementalScanner<'_>,
     replay: &ReplayHistory,
     resolved: &mut [Option<ResolvedMessage<T>>],
 ) -> Result<(), QueryError> {
     let is_certain = |message: &ResolvedMessage<T>| {
-        queue
-            .past
+        snapshot
+            .past_replays
             .returned_from(&message.dead_letter)
             .zip(replay.start.as_ref())
             .is_some_and(|(from, start)| from.uid == start.uid)
     };
     let origin = |message: &ResolvedMessage<T>| {
-        if message.resolution.replaced { dead_letter_sent_to(queue, replay, &message.dead_letter.source) } else { None }
+        if message.resolution.replaced {
+            dead_letter_sent_to(snapshot, replay, &message.dead_letter.source)
+        } else {
+            None
+        }
     };
     let origins: BTreeSet<_> =
         resolved.iter().flatten().filter(|message| !is_certain(message)).filter_map(origin).collect();
@@ -43,11 +51,11 @@ pub async fn confirm<T>(
     let sent = scanner.resolve(&origins, |_| ()).await?;
     let fingerprints: BTreeMap<_, _> =
         origins.iter().zip(sent).filter_map(|(at, message)| Some((at, message?.embedded?))).collect();
-    let is_same = |message: &ResolvedMessage<T>| {
+    let has_same_payload = |message: &ResolvedMessage<T>| {
         origin(message).and_then(|at| fingerprints.get(&at)).is_some_and(|sent| message.embedded == Some(*sent))
     };
     for slot in resolved {
-        slot.take_if(|message| !is_certain(message) && !is_same(message));
+        slot.take_if(|message| !is_certain(message) && !has_same_payload(message));
     }
     Ok(())
 }

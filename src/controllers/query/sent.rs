@@ -14,21 +14,27 @@ use crate::ledger::{Move, ReplayHistory};
 const MAX_PAGE_SIZE: u64 = 100_000;
 
 /// The cursor is the `partition@offset` of the next dead letter.
-pub fn answer(queue: &Snapshot<'_>, request: &SentQuestion, recipient: Option<&Recipient>) -> Result<Page, QueryError> {
-    let (start, replay) = queue.replay(&request.replay)?;
+pub fn answer(
+    snapshot: &Snapshot<'_>,
+    request: &SentQuestion,
+    recipient: Option<&Recipient>,
+) -> Result<Page, QueryError> {
+    let (start, replay) = snapshot.replay(&request.replay)?;
     let (partition, offset) = request.cursor.as_deref().map_or(Ok((0, 0)), parse_position)?;
     let mut pending = start.selected.clone().split_off(&partition);
     pending.entry(partition).and_modify(|set| *set = set.within(offset, i64::MAX));
     let count = by_partition::count(&pending);
     let uncertain = uncertain(replay);
     let mut unsent = pending.clone();
-    for done in [&replay.sent(), &replay.dismissed(), &uncertain] {
-        by_partition::subtract(&mut unsent, done);
+    for handled in [&replay.sent(), &replay.dismissed(), &uncertain] {
+        by_partition::subtract(&mut unsent, handled);
     }
     fit(recipient, count.min(MAX_PAGE_SIZE) as usize, |page_size| {
-        let (spans, cursor) = first(&pending, page_size as u64);
-        let sent =
-            spans.iter().flat_map(|span| replay.sent_moves().filter_map(|(entry, ..)| within(entry, span))).collect();
+        let (spans, cursor) = first_page(&pending, page_size as u64);
+        let sent = spans
+            .iter()
+            .flat_map(|span| replay.sent_moves().filter_map(|(entry, ..)| sent_within(entry, span)))
+            .collect();
         let answer = SentAnswer { sent, unsent: ranges(&unsent, &spans), uncertain: ranges(&uncertain, &spans) };
         Page { answer, cursor, scanned: page_size as i64, remaining: count as i64 - page_size as i64 }
     })
@@ -44,7 +50,7 @@ fn uncertain(replay: &ReplayHistory) -> PartitionSets {
 }
 
 /// Returns spans that cover the first `count` dead letters, and the cursor for the rest.
-fn first(offsets: &PartitionSets, mut count: u64) -> (Vec<Span>, Option<String>) {
+fn first_page(offsets: &PartitionSets, mut count: u64) -> (Vec<Span>, Option<String>) {
     let mut spans = Vec::new();
     for (&partition, set) in offsets {
         let next = set.nth(count);
@@ -57,7 +63,7 @@ fn first(offsets: &PartitionSets, mut count: u64) -> (Vec<Span>, Option<String>)
     (spans, None)
 }
 
-fn within(entry: &Move, span: &Span) -> Option<SentMessages> {
+fn sent_within(entry: &Move, span: &Span) -> Option<SentMessages> {
     if entry.dlq_partition != span.partition {
         return None;
     }
@@ -88,7 +94,7 @@ mod tests {
     fn pages_are_contiguous() {
         let offsets = by_partition::from_pairs([(0, 3), (0, 9), (2, 5)]);
         for (count, shown, next) in [(1, "3", Some("0@9")), (2, "3,9", Some("2@5")), (3, "3,9 5", None)] {
-            let (spans, cursor) = first(&offsets, count);
+            let (spans, cursor) = first_page(&offsets, count);
             let ranges: Vec<_> = ranges(&offsets, &spans).into_iter().map(|entry| entry.ranges).collect();
             assert_eq!((ranges.join(" ").as_str(), cursor.as_deref()), (shown, next));
         }

@@ -20,9 +20,9 @@ use std::sync::Arc;
 
 pub struct Snapshot<'a> {
     pub scope: Scope<'a>,
-    /// The log of each partition.
+    /// The offset range of each partition, from log start to log end.
     pub spans: Vec<Span>,
-    pub past: PastReplays,
+    pub past_replays: PastReplays,
     history: Arc<History>,
     /// The topics that the group reads or has read.
     sources: BTreeSet<String>,
@@ -30,19 +30,19 @@ pub struct Snapshot<'a> {
 
 /// Resolves the queue even if it is not Ready, because a broken queue is the one that users want to inspect.
 pub async fn resolve_queue(context: &Context, dlq: &ShareGroupDLQ) -> Result<Queue, QueryError> {
-    let unusable = |cause| QueryError::QueueNotReady { name: dlq.name_any(), cause };
+    let not_ready = |cause| QueryError::QueueNotReady { name: dlq.name_any(), cause };
     let topic = dlq.status.as_ref().and_then(|status| status.topic.as_ref());
-    let topic = topic.ok_or_else(|| unusable(readiness(dlq)))?;
+    let topic = topic.ok_or_else(|| not_ready(ready_message(dlq)))?;
     let namespace = dlq.namespace().unwrap_or_default();
     let settings = match context.connections.last_resolved(&namespace, &dlq.spec.kafka) {
         Some(settings) => Ok(settings),
         None => context.connections.resolve(&context.client, &namespace, &dlq.spec.kafka).await,
     };
-    let settings = settings.map_err(|error| unusable(error.to_string()))?;
-    Queue::resolve(dlq, topic.name.clone(), settings, context.services()).ok_or_else(|| unusable(readiness(dlq)))
+    let settings = settings.map_err(|error| not_ready(error.to_string()))?;
+    Queue::resolve(dlq, topic.name.clone(), settings, context.services()).ok_or_else(|| not_ready(ready_message(dlq)))
 }
 
-fn readiness(dlq: &ShareGroupDLQ) -> String {
+fn ready_message(dlq: &ShareGroupDLQ) -> String {
     let ready = conditions::find(dlq.conditions(), conditions::READY);
     ready.map_or("it has not been reconciled yet. Retry in a moment".into(), |ready| ready.message.clone())
 }
@@ -63,12 +63,12 @@ impl<'a> Snapshot<'a> {
         };
         let (log, sources, history) = tokio::try_join!(log_ranges(admin, &topic), source_topics(queue), history)?;
         let topic_names = sources.iter().cloned().chain(history.topics()).collect();
-        let past = PastReplays::new(&scope, &history, &admin.topic_ids(&topic_names).await?);
-        Ok(Self { scope, spans: full_spans(&log), past, history, sources })
+        let past_replays = PastReplays::new(&scope, &history, &admin.topic_ids(&topic_names).await?);
+        Ok(Self { scope, spans: full_spans(&log), past_replays, history, sources })
     }
 
     pub fn scanner(&self, matcher: Matcher) -> IncrementalScanner<'_> {
-        IncrementalScanner::new(&self.scope, matcher, &self.past, &self.sources)
+        IncrementalScanner::new(&self.scope, matcher, &self.past_replays, &self.sources)
     }
 
     /// The coordinates of an offset in the dead-letter topic.
@@ -84,7 +84,7 @@ impl<'a> Snapshot<'a> {
 
     /// The uncertain dead letters that retention has not deleted and no replay has dismissed.
     pub fn uncertain(&self) -> Option<Uncertain> {
-        let interrupted = self.past.interrupted();
+        let interrupted = self.past_replays.interrupted();
         if interrupted.is_empty() {
             return None;
         }

@@ -20,7 +20,7 @@ pub fn waiting(is_throttled: bool) -> DLQQueryStatus {
     status(ConditionStatus::Unknown, reason, message)
 }
 
-pub fn ended(result: Result<Page, QueryError>) -> DLQQueryStatus {
+pub fn finished(result: Result<Page, QueryError>) -> DLQQueryStatus {
     let Page { answer, cursor, scanned, remaining } = match result {
         Ok(page) => page,
         Err(error) => return status(ConditionStatus::False, error.reason(), &error.to_string()),

@@ -8,23 +8,23 @@ mod cancel;
 mod cleanup;
 mod error;
 mod limits;
+mod post_run;
 mod previewing;
 mod runs;
 mod starting;
-mod post_run;
 
 use self::backoff::Backoff;
 use self::cancel::Cancels;
 use self::cleanup::ttl_remaining;
 use self::error::ReconcileError;
 use self::limits::ClusterLimits;
+use self::post_run::PostRunWatches;
 use self::runs::Runs;
-use self::post_run::Watches;
 use super::preview::plan;
 use super::preview::quote::preview_of;
 use super::start;
 use super::status::state::{
-    describe_readiness, has_started, has_unobserved_spec, is_in_doubt, is_newer, is_previewed, reason_of,
+    describe_readiness, has_started, has_unobserved_spec, is_from_newer_operator, is_in_doubt, is_previewed, reason_of,
 };
 use super::status::writer::{self, emit_transition, is_transition};
 use super::status::{report, watch};
@@ -43,7 +43,7 @@ use kube::ResourceExt;
 use kube::core::PartialObjectMeta;
 use kube::runtime::controller::{self, Action};
 use kube::runtime::reflector::{ObjectRef, Store};
-use kube::runtime::{Controller as Watcher, watcher};
+use kube::runtime::{Controller as KubeController, watcher};
 use parking_lot::Mutex;
 use std::collections::HashSet;
 use std::sync::Arc;
@@ -68,7 +68,7 @@ pub(super) struct Controller {
     pub runs: Runs,
     pub backoff: Backoff,
     pub cancels: Cancels,
-    watches: Watches,
+    post_run_watches: PostRunWatches,
     /// Limits concurrent work per Kafka cluster. Requests to running replays bypass it.
     pub limits: ClusterLimits,
     dlq_reads: Semaphore,
@@ -78,23 +78,23 @@ pub(super) struct Controller {
 
 /// Runs until `shutdown`, at which point running replays hand over to the next owner.
 pub async fn run(context: Arc<Context>, shutdown: Shutdown) {
-    let watchers: Vec<_> = context
+    let kube_controllers: Vec<_> = context
         .watched::<Guarded>()
         .into_iter()
         // Only metadata is watched. A reconcile fetches the ShareGroupDLQ when it needs it.
         .zip(context.watched::<PartialObjectMeta<ShareGroupDLQ>>())
         .map(|(replays, dlqs)| {
-            let watcher = Watcher::new(replays, unpaged_watch_config());
-            let store = watcher.store();
+            let kube_controller = KubeController::new(replays, unpaged_watch_config());
+            let store = kube_controller.store();
             let replay_store = store.clone();
             let to_replays = move |dlq: PartialObjectMeta<ShareGroupDLQ>| {
                 let replays = referring_to((dlq.namespace(), &dlq.name_any()), &replay_store, |_| true);
                 replays.iter().map(|replay| ObjectRef::from_obj(&**replay)).collect::<Vec<_>>()
             };
-            (store, watcher.watches(dlqs, watch_config(), to_replays))
+            (store, kube_controller.watches(dlqs, watch_config(), to_replays))
         })
         .collect();
-    let (stores, watchers): (Vec<_>, Vec<_>) = watchers.into_iter().unzip();
+    let (stores, kube_controllers): (Vec<_>, Vec<_>) = kube_controllers.into_iter().unzip();
     context.metrics.watch_replays(stores.clone());
     let controller = Arc::new(Controller {
         context,
@@ -102,14 +102,14 @@ pub async fn run(context: Arc<Context>, shutdown: Shutdown) {
         runs: Runs::default(),
         backoff: Backoff::default(),
         cancels: Cancels::default(),
-        watches: Watches::default(),
+        post_run_watches: PostRunWatches::default(),
         limits: ClusterLimits::default(),
         dlq_reads: Semaphore::new(MAX_CONCURRENT_DLQ_READS),
         written: Mutex::default(),
     });
-    let loops = watchers.into_iter().map(|watcher| {
+    let loops = kube_controllers.into_iter().map(|kube_controller| {
         let recorder = controller.clone();
-        watcher
+        kube_controller
             .graceful_shutdown_on(shutdown.clone().requested())
             .run(reconcile, on_error, controller.clone())
             .for_each(move |result| {
@@ -147,7 +147,7 @@ impl Controller {
         if object.metadata.deletion_timestamp.is_some() {
             return Ok(Action::await_change());
         }
-        if is_newer(object) {
+        if is_from_newer_operator(object) {
             tracing::info!(replay = %object.name_any(), "skipping a DLQReplay whose status was written by a newer operator");
             return Ok(Action::await_change());
         }
@@ -162,7 +162,7 @@ impl Controller {
             return Ok(Action::requeue(if is_finished { backoff() } else { RUNNING_REQUEUE }));
         }
         // The TTL applies whatever the state of the ShareGroupDLQ.
-        if ttl_remaining(object).is_some_and(|left| left.is_zero()) {
+        if ttl_remaining(object).is_some_and(|time_left| time_left.is_zero()) {
             return self.clean_up(object).await;
         }
         if is_finished {
@@ -269,13 +269,14 @@ impl Controller {
         let context = &self.context;
         let settings = context.connections.last_resolved(&dlq.namespace().unwrap_or_default(), &dlq.spec.kafka)?;
         let queue = Queue::resolve(dlq, topic, settings, context.services())?;
-        Some(Queue { expects_ledger_entries: self.has_acted(dlq), ..queue })
+        Some(Queue { expects_ledger_entries: self.has_sent_or_dismissed(dlq), ..queue })
     }
 
     /// Whether any DLQReplay of the queue reports sent or dismissed messages.
-    fn has_acted(&self, dlq: &ShareGroupDLQ) -> bool {
-        let acted = |store| !referring_to((dlq.namespace(), &dlq.name_any()), store, start::has_acted).is_empty();
-        self.stores.iter().any(acted)
+    fn has_sent_or_dismissed(&self, dlq: &ShareGroupDLQ) -> bool {
+        let has_any =
+            |store| !referring_to((dlq.namespace(), &dlq.name_any()), store, start::has_sent_or_dismissed).is_empty();
+        self.stores.iter().any(has_any)
     }
 
     pub(super) async fn dlq_of(&self, object: &DLQReplay) -> Result<Option<ShareGroupDLQ>, ReconcileError> {

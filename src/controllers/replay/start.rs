@@ -43,8 +43,8 @@ pub async fn decide(
     }
     match decide_first_start(context, queue, object, quoted).await? {
         // A previous owner that has not yet noticed losing its lease may have started the replay during the scan.
-        end @ Decision::Finish(..) if has_started(object) => {
-            Ok(unfinished_job(context, queue, object, quoted).await?.map_or(end, run))
+        finish @ Decision::Finish(..) if has_started(object) => {
+            Ok(unfinished_job(context, queue, object, quoted).await?.map_or(finish, run))
         }
         decision => Ok(decision),
     }
@@ -58,7 +58,7 @@ async fn decide_first_start(
     quoted: &QuotedPreview,
 ) -> Result<Decision, StartError> {
     let spec = quote::effective_spec(&object.spec, Some(quoted));
-    if has_acted(object) {
+    if has_sent_or_dismissed(object) {
         let message = "this DLQReplay has sent or dismissed messages, but the ledger has no entry for it. The replay history is lost, so nothing more is sent. Check what happened to the ledger topic. A new DLQReplay would send those messages again: put status.sent and status.uncertain in its selection.excludeOffsets";
         return Ok(Decision::Finish(Reason::LedgerLost, message.into()));
     }
@@ -70,8 +70,8 @@ async fn decide_first_start(
         return Ok(Decision::Finish(Reason::LedgerLost, message));
     }
     // This can be fixed without changing the spec, so the replay waits instead of failing.
-    if let Some(obstacle) = observed.obstacles.iter().find(|obstacle| obstacle.is_certain) {
-        return Err(StartError::ClusterNotReady(obstacle.message.clone()));
+    if let Some(topic) = observed.uncreatable_topics.iter().find(|topic| topic.is_certain) {
+        return Err(StartError::ClusterNotReady(topic.message.clone()));
     }
     if let Some((reason, message)) = reason_not_to_start(&spec, quoted, &observed, &planned) {
         return Ok(Decision::Finish(reason, message));
@@ -162,19 +162,19 @@ fn reason_not_to_start(
 }
 
 /// Reports messages that have lost their original record since the preview, so that only the embedded payload is left.
-fn lost_headers(before: &Preview, now: &Preview) -> Option<String> {
+fn lost_headers(before: &Preview, after: &Preview) -> Option<String> {
     let embedded = |preview: &Preview| preview.payload.as_ref().map(|payload| payload.copy_only);
-    let more = embedded(now)? - embedded(before)?;
-    (more > 0).then(|| {
+    let newly_embedded = embedded(after)? - embedded(before)?;
+    (newly_embedded > 0).then(|| {
         format!(
-            "since the preview {more} more messages were deleted from their source topic, and would be sent from the payload embedded in the dead letter, without their headers. Nothing is sent; create a new DLQReplay"
+            "since the preview {newly_embedded} more messages were deleted from their source topic, and would be sent from the payload embedded in the dead letter, without their headers. Nothing is sent; create a new DLQReplay"
         )
     })
 }
 
 /// Whether a replay may have sent messages even though the ledger has no entry for it.
 pub async fn may_have_sent(context: &Context, queue: &Queue, object: &DLQReplay) -> Result<bool, StartError> {
-    if has_acted(object) || object.status.as_ref().is_some_and(|status| !status.in_doubt.is_empty()) {
+    if has_sent_or_dismissed(object) || object.status.as_ref().is_some_and(|status| !status.in_doubt.is_empty()) {
         return Ok(true);
     }
     let ledger = Ledger::find(&queue.admin, &context.config.ledger_topic).await?;
@@ -205,8 +205,8 @@ async fn find_ledger_loss(
 }
 
 /// The evidence that the ledger topic has lost entries without being recreated.
-fn lost_entries(remains: Completeness, expects_entries: bool) -> Option<&'static str> {
-    match remains {
+fn lost_entries(completeness: Completeness, expects_entries: bool) -> Option<&'static str> {
+    match completeness {
         Completeness::Empty if expects_entries => {
             Some("it is empty, though DLQReplays have sent or dismissed messages")
         }
@@ -216,7 +216,7 @@ fn lost_entries(remains: Completeness, expects_entries: bool) -> Option<&'static
 }
 
 /// Whether the status reports sent or dismissed messages.
-pub fn has_acted(object: &DLQReplay) -> bool {
+pub fn has_sent_or_dismissed(object: &DLQReplay) -> bool {
     let progress = object.status.as_ref().and_then(|status| status.progress.as_ref());
     progress.is_some_and(|progress| progress.sent > 0 || progress.dismissed.is_some_and(|count| count > 0))
 }
@@ -232,11 +232,11 @@ fn explain_loss(object: &DLQReplay, ledger: &Ledger, loss: &str) -> String {
 }
 
 /// Explains, as far as that can be determined, why a scan no longer matches its preview.
-pub fn explain_change(before: &Preview, now: &Preview, observed: &Observed) -> String {
+pub fn explain_change(before: &Preview, after: &Preview, observed: &Observed) -> String {
     let taken_at = before.taken_at.0.as_millisecond();
     // `takenAt` is truncated to seconds, so a replay within that second may have come before the preview.
     let later_replay = observed.scan.last_replay.as_ref().filter(|last| last.at >= taken_at + 1000);
-    let cause = if now.messages > before.messages {
+    let cause = if after.messages > before.messages {
         // Nothing else can add messages within the same bounds.
         "some could not be selected then, because another replay was about to send them or reading their records was denied"
             .to_string()
@@ -246,10 +246,10 @@ pub fn explain_change(before: &Preview, now: &Preview, observed: &Observed) -> S
         "some were replayed, dismissed or deleted by retention since, or a source topic was recreated or became readable"
             .to_string()
     };
-    let count = if now.messages == before.messages {
+    let count = if after.messages == before.messages {
         "as many, but not the same ones".to_owned()
     } else {
-        now.messages.to_string()
+        after.messages.to_string()
     };
     format!(
         "the preview showed {}, but the same scan now finds {count}: {cause}. Nothing is sent; create a new DLQReplay",
@@ -258,13 +258,13 @@ pub fn explain_change(before: &Preview, now: &Preview, observed: &Observed) -> S
 }
 
 /// Lists the blocking problems and marks those that the preview did not show.
-fn explain_blocked(before: &[Problem], now: &[Problem]) -> String {
-    let new = plan::new_blocking(before, now);
+fn explain_blocked(before: &[Problem], after: &[Problem]) -> String {
+    let new = plan::new_blocking(before, after);
     let describe = |problem: &Problem| {
         let mark = if new.contains(&problem) { "new since the preview: " } else { "" };
         format!("{mark}{}: {}", problem.type_, problem.message)
     };
-    let text: Vec<String> = now.iter().filter(|problem| problem.blocking).map(describe).collect();
+    let text: Vec<String> = after.iter().filter(|problem| problem.blocking).map(describe).collect();
     format!(
         "nothing is sent. {}. Once that is fixed, create a new DLQReplay: the spec of this one can no longer change",
         text.join("; ")
@@ -293,7 +293,7 @@ mod tests {
         assert!(
             lost_headers(&preview(2), &preview(5)).is_some_and(|text| text.starts_with("since the preview 3 more"))
         );
-        assert_eq!([0, 2].map(|now| lost_headers(&preview(2), &preview(now))), [None, None]);
+        assert_eq!([0, 2].map(|after| lost_headers(&preview(2), &preview(after))), [None, None]);
     }
 
     #[test]
@@ -304,8 +304,12 @@ mod tests {
             (Completeness::Empty, true, true),
             (Completeness::Truncated, false, true),
         ];
-        for (remains, expects_entries, is_lost) in rows {
-            assert_eq!(lost_entries(remains, expects_entries).is_some(), is_lost, "{remains:?} {expects_entries}");
+        for (completeness, expects_entries, is_lost) in rows {
+            assert_eq!(
+                lost_entries(completeness, expects_entries).is_some(),
+                is_lost,
+                "{completeness:?} {expects_entries}"
+            );
         }
     }
 }

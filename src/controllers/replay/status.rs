@@ -1,7 +1,7 @@
 //! Builds, interprets and writes the status of a DLQReplay.
 
 pub mod advice;
-pub mod state;
 pub mod report;
+pub mod state;
 pub mod watch;
 pub mod writer;

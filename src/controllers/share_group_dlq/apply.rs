@@ -20,7 +20,7 @@ use kube::{Resource, ResourceExt};
 #[derive(Debug, Default)]
 pub struct Applied {
     /// The number of actions that succeeded.
-    pub done: usize,
+    pub completed: usize,
     /// The ID of the topic that was created.
     pub created: Option<TopicId>,
     /// The ID of the ledger that was written to.
@@ -46,7 +46,7 @@ pub async fn apply(context: &Context, caches: &Caches, object: &ShareGroupDLQ, p
         }
         if let Action::RecordOwnership { topic, id, adopted } = action {
             applied.ledger = record_ownership(context, caches, &settings, topic, *id, *adopted).await;
-            applied.done += 1;
+            applied.completed += 1;
             continue;
         }
         record_correction(context, object, action);
@@ -67,7 +67,7 @@ pub async fn apply(context: &Context, caches: &Caches, object: &ShareGroupDLQ, p
                 break;
             }
         }
-        applied.done += 1;
+        applied.completed += 1;
         publish_event(context, object, plan, action);
     }
     applied

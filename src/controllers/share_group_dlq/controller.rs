@@ -39,7 +39,7 @@ const THROTTLE_THRESHOLD: usize = 50;
 const MAX_STATUS_WRITES: usize = 32;
 
 /// The delay before checking that a change is visible in Kafka.
-const SOON: Duration = Duration::from_millis(300);
+const SHORT_REQUEUE: Duration = Duration::from_millis(300);
 
 /// How long busy brokers may take to make a change visible.
 const PROPAGATION_TIMEOUT: Duration = Duration::from_secs(8);
@@ -69,7 +69,8 @@ impl ReconcileError {
         matches!(self, Self::FinalizerWriteFailed(error) if matches!(&**error, kube::Error::Api(status) if status.is_conflict()))
     }
 
-    /// Returns the `kind` label of the error metric. Alerts depend on these values.
+    /// Returns the `kind` label of the error metric. The values are released and alerts depend on them, so they stay even
+    /// where they differ from the variant's name.
     fn kind(&self) -> &'static str {
         match self {
             Self::StatusWriteFailed(_) => "WriteStatus",
@@ -87,8 +88,8 @@ struct Controller {
     context: Arc<Context>,
     caches: Caches,
     states: ObjectStates,
-    new_specs: Semaphore,
-    writes: Semaphore,
+    new_spec_permits: Semaphore,
+    status_write_permits: Semaphore,
     /// The start time, to which all resyncs are aligned.
     started_at: Instant,
     index: ObjectIndex,
@@ -121,8 +122,8 @@ pub async fn run(context: Arc<Context>, shutdown: Shutdown) {
         context,
         caches: Caches::default(),
         states: ObjectStates::default(),
-        new_specs: Semaphore::new(MAX_NEW_SPECS),
-        writes: Semaphore::new(MAX_STATUS_WRITES),
+        new_spec_permits: Semaphore::new(MAX_NEW_SPECS),
+        status_write_permits: Semaphore::new(MAX_STATUS_WRITES),
         started_at: Instant::now(),
         index: ObjectIndex::new(stores),
         triggers,
@@ -142,14 +143,14 @@ impl Controller {
             .default_backoff()
             .modify(|object| object.meta_mut().managed_fields = None)
             .reflect(writer)
-            .inspect_ok(|event| self.track(watch, event))
+            .inspect_ok(|event| self.handle_event(watch, event))
             .map_ok(|event| stream::iter(self.stored_objects(watch, event)).map(Arc::unwrap_or_clone).map(Ok))
             .try_flatten()
             // The controller's own status writes must not trigger a reconcile.
             .predicate_filter(predicates::generation.combine(predicates::annotations), Default::default())
             .take_until(shutdown.clone().requested())
             .map(|changed| match changed {
-                Ok(object) => self.wake(&(watch, ObjectRef::from_obj(&object))),
+                Ok(object) => self.enqueue(&(watch, ObjectRef::from_obj(&object))),
                 Err(error) => self.record_result(Err(controller::Error::QueueError(error))),
             });
         let requests = stream::unfold(requests, |mut requests| async {
@@ -159,7 +160,7 @@ impl Controller {
         let config = Config::default().concurrency(MAX_RECONCILES);
         let results =
             applier(reconcile, on_error, self.clone(), store, queue, config).map(|result| self.record_result(result));
-        let is_busy = || MAX_NEW_SPECS - self.new_specs.available_permits() > THROTTLE_THRESHOLD;
+        let is_busy = || MAX_NEW_SPECS - self.new_spec_permits.available_permits() > THROTTLE_THRESHOLD;
         // The watch is polled separately from the runner because it yields one event at a time.
         tokio::join!(changed.collect::<()>(), throttled(results.collect::<()>(), is_busy));
     }
@@ -174,9 +175,9 @@ impl Controller {
         }
     }
 
-    /// Updates the index and wakes other objects for the same group. They take over when this one is deleted, and they need
-    /// to see changes to its `deletionPolicy`.
-    fn track(&self, watch: usize, event: &Event<Guarded>) {
+    /// Updates the index and enqueues other objects for the same group. They take over when this one is deleted, and they
+    /// need to see changes to its `deletionPolicy`.
+    fn handle_event(&self, watch: usize, event: &Event<Guarded>) {
         self.index.update(watch, event);
         match event {
             Event::Apply(guarded @ DeserializeGuard(Ok(object))) => {
@@ -184,20 +185,20 @@ impl Controller {
                 if has_new_spec(object) {
                     let this = ObjectRef::from_obj(guarded);
                     let same_group = self.index.in_group(&object.spec.group_id);
-                    same_group.iter().filter(|key| key.1 != this).for_each(|other| self.wake(other));
+                    same_group.iter().filter(|key| key.1 != this).for_each(|other| self.enqueue(other));
                 }
             }
             Event::Delete(deleted) => {
-                self.wake(&(watch, ObjectRef::from_obj(deleted)));
+                self.enqueue(&(watch, ObjectRef::from_obj(deleted)));
                 let Ok(deleted) = &deleted.0 else { return };
-                self.index.in_group(&deleted.spec.group_id).iter().for_each(|other| self.wake(other));
+                self.index.in_group(&deleted.spec.group_id).iter().for_each(|other| self.enqueue(other));
             }
             _ => {}
         }
     }
 
-    fn wake(&self, (watch, object): &ObjectKey) {
-        // A closed channel means that the watch has shut down, so there is nothing to wake.
+    fn enqueue(&self, (watch, object): &ObjectKey) {
+        // A closed channel means that the watch has shut down, so there is nothing to reconcile.
         let _ = self.triggers[*watch].send(object.clone().into());
     }
 
@@ -211,15 +212,15 @@ impl Controller {
         }
         let latest = self.states.latest(object);
         let current = latest.as_deref().unwrap_or(object);
-        let permit = if has_new_spec(current) { self.new_specs.acquire().await.ok() } else { None };
-        let (mut plan, mut applied) = self.pass(current).await?;
-        let has_changed = applied.done > 0;
+        let permit = if has_new_spec(current) { self.new_spec_permits.acquire().await.ok() } else { None };
+        let (mut plan, mut applied) = self.reconcile_once(current).await?;
+        let has_changed = applied.completed > 0;
         let mut updated = None;
         if plan.requeue == Requeue::Soon && has_changed && applied.failure.is_none() {
             // Report the change and its outcome in one status write. When many objects are created at once, the API server
             // is the bottleneck.
             let updated = updated.insert(Box::new(current.with_status(status::build(current, &plan, &applied))));
-            (plan, applied) = self.pass_after_change(updated, &plan).await?;
+            (plan, applied) = self.reconcile_after_change(updated, &plan).await?;
         }
         drop(permit);
         let object = updated.as_deref().unwrap_or(current);
@@ -233,13 +234,13 @@ impl Controller {
     }
 
     /// Waits for the `previous` plan's changes to become visible, so that they are not repeated or reported as pending.
-    async fn pass_after_change(
+    async fn reconcile_after_change(
         &self,
         object: &ShareGroupDLQ,
         previous: &Plan,
     ) -> Result<(Plan, Applied), ReconcileError> {
         let started_at = Instant::now();
-        let mut delay = SOON;
+        let mut delay = SHORT_REQUEUE;
         loop {
             tokio::time::sleep(delay).await;
             let plan = plan::plan(object, &self.observe(object).await);
@@ -249,11 +250,12 @@ impl Controller {
                 let applied = self.apply(object, &plan).await?;
                 return Ok((plan, applied));
             }
-            delay += SOON;
+            delay += SHORT_REQUEUE;
         }
     }
 
-    async fn pass(&self, object: &ShareGroupDLQ) -> Result<(Plan, Applied), ReconcileError> {
+    /// Observes, plans and applies.
+    async fn reconcile_once(&self, object: &ShareGroupDLQ) -> Result<(Plan, Applied), ReconcileError> {
         let observed = self.observe(object).await;
         let plan = plan::plan(object, &observed);
         let applied = self.apply(object, &plan).await?;
@@ -288,7 +290,7 @@ impl Controller {
         applied: &Applied,
     ) -> Result<bool, ReconcileError> {
         let _events_guard = self.context.events.delay_for_status_write();
-        let _permit = self.writes.acquire().await;
+        let _permit = self.status_write_permits.acquire().await;
         // A process that lost the lease must not overwrite the new leader's status.
         if !self.context.leadership.is_held() {
             return Err(ReconcileError::LeaseLost);
@@ -316,7 +318,7 @@ impl Controller {
         }
         self.states.succeeded(object);
         match plan.requeue {
-            Requeue::Soon => SOON,
+            Requeue::Soon => SHORT_REQUEUE,
             _ => resync,
         }
     }
@@ -361,7 +363,7 @@ fn reconcile(object: Arc<Guarded>, controller: Arc<Controller>) -> BoxFuture<'st
             Err(error) => Box::pin(controller.handle_unparsable(&object, error)).await,
         };
         match result {
-            Err(error) if error.is_conflict() => Ok(Action::requeue(SOON)),
+            Err(error) if error.is_conflict() => Ok(Action::requeue(SHORT_REQUEUE)),
             result => result,
         }
     };
@@ -379,5 +381,5 @@ fn outcome(plan: &Plan, applied: &Applied, written: bool) -> Outcome {
     if applied.failure.is_some() || plan.requeue == Requeue::BackOff {
         return Outcome::Failed;
     }
-    if written || applied.done > 0 { Outcome::Changed } else { Outcome::Unchanged }
+    if written || applied.completed > 0 { Outcome::Changed } else { Outcome::Unchanged }
 }

@@ -93,7 +93,7 @@ async fn observe_kafka(context: &Context, caches: &Caches, object: &ShareGroupDL
         Ok(cluster) => cluster,
         Err(error) => return KafkaObservation::Failed(error),
     };
-    let mut kafka = match read(context, &admin, cluster, &caches.source_topics, object).await {
+    let mut kafka = match read_kafka_state(context, &admin, cluster, &caches.source_topics, object).await {
         Ok(kafka) => Box::new(kafka),
         Err(error) => return KafkaObservation::Failed(Arc::new(error)),
     };
@@ -129,12 +129,8 @@ async fn oldest_open(
     if view.not_replayed == stats.messages {
         return stats.oldest;
     }
-    let error = match timeout(
-        OLDEST_OPEN_TIMEOUT,
-        Box::pin(caches.oldest_open.oldest(settings, topic, &view.first_open)),
-    )
-    .await
-    {
+    let lookup = Box::pin(caches.oldest_open.oldest(settings, topic, &view.first_open));
+    let error = match timeout(OLDEST_OPEN_TIMEOUT, lookup).await {
         Ok(Ok(time)) => return time,
         Ok(Err(error)) => error.to_string(),
         Err(elapsed) => elapsed.to_string(),
@@ -214,7 +210,7 @@ impl KafkaState {
     }
 }
 
-async fn read(
+async fn read_kafka_state(
     context: &Context,
     admin: &Admin,
     cluster: Arc<ClusterInfo>,
@@ -248,11 +244,11 @@ async fn read(
         }
         _ => (None, None),
     };
-    let (group_config_error, source_configs, source_ids, users) = tokio::try_join!(
+    let (group_config_error, source_configs, source_ids, topic_users) = tokio::try_join!(
         group_config_error(admin, object, &group_configs),
         source_configs(admin, &sources),
         source_ids(admin, &sources),
-        Box::pin(users(admin, object, &topic_name))
+        Box::pin(topic_users(admin, object, &topic_name))
     )?;
     Ok(KafkaState {
         cluster,
@@ -262,7 +258,7 @@ async fn read(
         managed_by: None,
         topic_configs,
         ownership: Ownership::Unknown,
-        topic_users: users,
+        topic_users,
         group_configs,
         group_config_error,
         sources,
@@ -283,7 +279,7 @@ async fn group_config_error(
 }
 
 /// Finds the groups that use the topic. It lists group configs, because ListGroups omits groups that no consumer has joined.
-async fn users(admin: &Admin, object: &ShareGroupDLQ, topic: &str) -> Result<Option<TopicUsers>, AdminError> {
+async fn topic_users(admin: &Admin, object: &ShareGroupDLQ, topic: &str) -> Result<Option<TopicUsers>, AdminError> {
     if object.metadata.deletion_timestamp.is_none() || object.spec.deletion_policy != DeletionPolicy::Delete {
         return Ok(None);
     }

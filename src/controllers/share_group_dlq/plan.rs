@@ -218,7 +218,7 @@ fn plan_with_state(object: &ShareGroupDLQ, observed: &Observed, kafka: &KafkaSta
     let requeue = requeue(hold.as_ref(), awaits_external, pending);
     let checks = Checks {
         supported,
-        topic: deletion::with_caution(topic_check, object, kafka),
+        topic: deletion::with_deletion_warning(topic_check, object, kafka),
         group,
         conflict: hold.as_ref().and_then(conflict),
         warnings: warnings::collect(object, observed, kafka),
@@ -237,7 +237,7 @@ fn plan_with_state(object: &ShareGroupDLQ, observed: &Observed, kafka: &KafkaSta
         backlog::status(object, kafka, observed.now)
     };
     let sources = Some(source_ids::status(object, observed, kafka));
-    let loss = loss(object, kafka);
+    let loss = topic_loss(object, kafka);
     let has_ledger = kafka.cluster.hidden_ledger.is_none() && accepted_ledger(object, kafka) == kafka.cluster.ledger;
     Plan { actions, checks, broker, topic, backlog, sources, group_configs, retained_by, loss, has_ledger, requeue }
 }
@@ -264,7 +264,7 @@ fn requeue(hold: Option<&Hold>, awaits_external: bool, pending: bool) -> Requeue
 }
 
 /// Detects a topic that was deleted or recreated since the last reconcile.
-fn loss(object: &ShareGroupDLQ, kafka: &KafkaState) -> Option<TopicLoss> {
+fn topic_loss(object: &ShareGroupDLQ, kafka: &KafkaState) -> Option<TopicLoss> {
     let before = previous_status(object, kafka)?;
     let count = before.backlog.as_ref()?.messages;
     let id = before.topic.as_ref()?.id.as_deref().and_then(parse_topic_id)?;
@@ -380,7 +380,7 @@ fn broker_status(object: &ShareGroupDLQ, observed: &Observed, kafka: &KafkaState
 }
 
 /// Returns the annotation value that accepts a missing ledger. It names the lost ledger, so it does not cover a later loss.
-pub(super) fn none_after(lost: TopicId) -> String {
+pub(super) fn no_ledger_annotation_value(lost: TopicId) -> String {
     format!("none-after-{}", topic_id_text(lost))
 }
 
@@ -400,7 +400,7 @@ pub(super) fn accepted_ledger(object: &ShareGroupDLQ, kafka: &KafkaState) -> Opt
     }
     let accepted = object.annotations().get(ACCEPT_LEDGER).is_some_and(|id| match current {
         Some(current) => parse_topic_id(id) == Some(current),
-        None => before.is_some_and(|lost| *id == none_after(lost)),
+        None => before.is_some_and(|lost| *id == no_ledger_annotation_value(lost)),
     });
     if accepted { current } else { before.or(current) }
 }

@@ -57,10 +57,10 @@ fn build_at(object: &ShareGroupDLQ, plan: &Plan, applied: &Applied, now: &Time) 
     let generation = object.metadata.generation;
     status.observed_generation = generation;
     let degraded = conditions::find(&status.conditions, conditions::DEGRADED);
-    let is_known = degraded.is_some_and(|before| before.status != "Unknown");
+    let has_known_degraded = degraded.is_some_and(|before| before.status != "Unknown");
     for planned in checks.conditions() {
         // Keep the last known warnings until Kafka is reachable again.
-        if is_known && planned.type_ == conditions::DEGRADED && planned.status == ConditionStatus::Unknown {
+        if has_known_degraded && planned.type_ == conditions::DEGRADED && planned.status == ConditionStatus::Unknown {
             continue;
         }
         conditions::set(
@@ -96,7 +96,7 @@ fn topic(before: Option<TopicStatus>, plan: &Plan, applied: &Applied) -> Option<
         });
     }
     // The failed action may or may not have changed the topic, and later actions did not run.
-    let mut unfinished = plan.actions.iter().skip(applied.done);
+    let mut unfinished = plan.actions.iter().skip(applied.completed);
     if applied.failure.is_some() && unfinished.any(Action::concerns_topic) {
         return before;
     }
@@ -107,8 +107,10 @@ fn topic(before: Option<TopicStatus>, plan: &Plan, applied: &Applied) -> Option<
 fn group_configs(before: Vec<String>, plan: &Plan, applied: &Applied) -> Vec<String> {
     match (&plan.group_configs, &applied.failure) {
         (None, _) => before,
-        (Some(now), None) => now.clone(),
-        (Some(now), Some(_)) => now.iter().cloned().chain(before).collect::<BTreeSet<_>>().into_iter().collect(),
+        (Some(planned), None) => planned.clone(),
+        (Some(planned), Some(_)) => {
+            planned.iter().cloned().chain(before).collect::<BTreeSet<_>>().into_iter().collect()
+        }
     }
 }
 
@@ -181,10 +183,13 @@ mod tests {
         kafka.topic_configs = Some(Ok(fixtures::configs(&[])));
         let plan = plan(&object, &observed);
         let origin = |applied: &Applied| build_at(&object, &plan, applied, &at(1)).topic.and_then(|topic| topic.origin);
-        assert_eq!(origin(&Applied { done: plan.actions.len(), ..Applied::default() }), Some(TopicOrigin::Adopted));
-        let refused =
+        assert_eq!(
+            origin(&Applied { completed: plan.actions.len(), ..Applied::default() }),
+            Some(TopicOrigin::Adopted)
+        );
+        let rejected =
             AdminError::Rejected { action: "".into(), broker_error: BrokerError { code: 29, message: String::new() } };
-        let failure = Some((plan.actions[0].clone(), refused.into()));
+        let failure = Some((plan.actions[0].clone(), rejected.into()));
         assert_eq!(origin(&Applied { failure, ..Applied::default() }), None);
     }
 
@@ -193,7 +198,7 @@ mod tests {
         let object = fixtures::object();
         let observed = fixtures::without_topic();
         let plan = plan(&object, &observed);
-        let applied = Applied { created: Some(fixtures::TOPIC_ID), done: 1, ..Default::default() };
+        let applied = Applied { created: Some(fixtures::TOPIC_ID), completed: 1, ..Default::default() };
         let status = build_at(&object, &plan, &applied, &at(1));
         let topic = status.topic.unwrap_or_default();
         assert_eq!((topic.name.as_str(), topic.origin), ("dlq.orders", Some(TopicOrigin::Created)));

@@ -73,7 +73,7 @@ impl Controller {
     async fn until_cancelled(&self, object: &DLQReplay) {
         let uid = object.uid().unwrap_or_default();
         let name = start::qualified_name(object);
-        let is_cancelled = |guarded: Arc<Guarded>| guarded.0.as_ref().is_ok_and(|guarded| guarded.spec.cancel);
+        let is_cancelled = |guarded: Arc<Guarded>| guarded.0.as_ref().is_ok_and(|replay| replay.spec.cancel);
         let mut interval = tokio::time::interval(POLL_INTERVAL);
         while !self.find(&uid, &name).is_none_or(is_cancelled) {
             interval.tick().await;
@@ -88,7 +88,7 @@ impl Controller {
             interval.tick().await;
             self.runs.apply_spec(|uid, name| self.find(uid, name));
             let is_watched = |guarded: Arc<Guarded>| guarded.0.as_ref().is_ok_and(watch::is_active);
-            self.watches.retain(|uid, name| self.find(uid, name).is_some_and(is_watched));
+            self.post_run_watches.retain(|uid, name| self.find(uid, name).is_some_and(is_watched));
         }
     }
 

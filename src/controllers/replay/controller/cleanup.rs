@@ -19,8 +19,8 @@ impl Controller {
     pub(super) async fn clean_up(&self, object: &DLQReplay) -> Result<Action, ReconcileError> {
         self.cancels.forget(object);
         match ttl_remaining(object) {
-            Some(left) if left.is_zero() => self.delete(object).await,
-            Some(left) => Ok(Action::requeue(left)),
+            Some(time_left) if time_left.is_zero() => self.delete(object).await,
+            Some(time_left) => Ok(Action::requeue(time_left)),
             None => Ok(Action::await_change()),
         }
     }
@@ -91,8 +91,8 @@ pub(super) fn ttl_remaining(object: &DLQReplay) -> Option<Duration> {
         None if object.spec.action == api::Action::Preview => &status.preview.as_ref()?.taken_at,
         None => return None,
     };
-    let left = since.0.as_millisecond() + i64::from(ttl) * 1000 - Timestamp::now().as_millisecond();
-    Some(Duration::from_millis(u64::try_from(left).unwrap_or(0)))
+    let millis_left = since.0.as_millisecond() + i64::from(ttl) * 1000 - Timestamp::now().as_millisecond();
+    Some(Duration::from_millis(u64::try_from(millis_left).unwrap_or(0)))
 }
 
 #[cfg(test)]

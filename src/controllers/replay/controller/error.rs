@@ -35,7 +35,8 @@ impl ReconcileError {
         matches!(&**error, kube::Error::Api(response) if response.is_conflict() || response.is_not_found())
     }
 
-    /// Returns the metric label value for this error. Dashboards and alerts depend on these strings.
+    /// Returns the `kind` label of the error metric. The values are released and alerts depend on them, so they stay even
+    /// where they differ from the variant's name.
     pub fn kind(&self) -> &'static str {
         match self {
             Self::ApiRequestFailed(_) => "AskApiServer",

@@ -55,7 +55,7 @@ impl PollError {
 
 /// The state kept between polls, by UID. After a restart it is rebuilt from the status and the ledger.
 #[derive(Default)]
-pub struct Watches(Mutex<HashMap<String, WatchState>>);
+pub struct PostRunWatches(Mutex<HashMap<String, WatchState>>);
 
 struct WatchState {
     name: String,
@@ -63,7 +63,7 @@ struct WatchState {
     watcher: Option<PostRunWatch>,
 }
 
-impl Watches {
+impl PostRunWatches {
     /// Drops the state of every object for which `is_watched(uid, name)` is false.
     pub fn retain(&self, is_watched: impl Fn(&str, &str) -> bool) {
         self.0.lock().retain(|uid, state| is_watched(uid, &state.name));
@@ -83,22 +83,22 @@ impl Controller {
         let uid = object.uid().unwrap_or_default();
         let started = Instant::now();
         // Every status write triggers another reconcile, which must not poll early.
-        if let Some(delay) = self.watches.time_until_poll(&uid) {
+        if let Some(delay) = self.post_run_watches.time_until_poll(&uid) {
             return Ok(Action::requeue(delay));
         }
-        let mut watcher = self.watches.0.lock().remove(&uid).and_then(|state| state.watcher);
+        let mut watcher = self.post_run_watches.0.lock().remove(&uid).and_then(|state| state.watcher);
         let mut status = object.status.clone().unwrap_or_default();
         let result = self.poll_watch(object, dlq, &mut watcher, &mut status).boxed().await;
         let interval = poll_interval(&status, started.elapsed());
         let state = WatchState { name: start::qualified_name(object), next_poll: Instant::now() + interval, watcher };
-        self.watches.0.lock().insert(uid, state);
+        self.post_run_watches.0.lock().insert(uid, state);
         let (reason, message) = match result {
             Ok(outcome) => outcome,
-            Err(error) if error.is_terminal() => watch::give_up(&mut status, &error.to_string()),
+            Err(error) if error.is_terminal() => watch::abandon(&mut status, &error.to_string()),
             Err(error) => watch::stale_outcome(&status, &error.to_string()),
         };
         self.write_watch_status(object, status, reason, &message).await?;
-        Ok(Action::requeue(ttl_remaining(object).map_or(interval, |left| left.min(interval))))
+        Ok(Action::requeue(ttl_remaining(object).map_or(interval, |time_left| time_left.min(interval))))
     }
 
     async fn poll_watch(
@@ -114,10 +114,10 @@ impl Controller {
             None => watcher.insert(self.begin_watch(object, dlq, status).boxed().await?),
         };
         watcher.reconnect(requests::verified_connection(dlq));
-        let stopped = watch::stop_outcome(status);
-        let finding = watcher.poll(stopped.0, requests::dlq_state(Some(dlq))).await?;
-        watch::apply_poll(status, &finding);
-        Ok(finding.revised.unwrap_or(stopped))
+        let (stop_reason, stop_message) = watch::stop_outcome(status);
+        let poll_result = watcher.poll(stop_reason, requests::dlq_state(Some(dlq))).await?;
+        watch::apply_poll(status, &poll_result);
+        Ok(poll_result.revised.unwrap_or((stop_reason, stop_message)))
     }
 
     async fn begin_watch(

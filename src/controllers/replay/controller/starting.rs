@@ -7,8 +7,8 @@ use crate::api::{DLQReplay, Preview, ShareGroupDLQ};
 use crate::controllers::replay::CONTROLLER;
 use crate::controllers::replay::preview::quote::{self, QuotedPreview};
 use crate::controllers::replay::start::{self, Decision, StartError};
-use crate::controllers::replay::status::state::{has_started, wait_reason};
 use crate::controllers::replay::status::report;
+use crate::controllers::replay::status::state::{has_started, wait_reason};
 use crate::engine::{self, requests};
 use crate::queue::Queue;
 use futures::FutureExt;
@@ -36,8 +36,11 @@ impl Controller {
         }
         // A replay that an earlier process started goes first. Otherwise both would send its remaining messages.
         let unfinished = if started { None } else { self.find_unfinished(object) };
-        let claim = || self.runs.claim(object, &queue.cluster_id, &queue.dead_letter_topic, &queue.group);
-        let slot = match unfinished.map_or_else(claim, Err) {
+        let claimed = match unfinished {
+            Some(other) => Err(other),
+            None => self.runs.claim(object, &queue.cluster_id, &queue.dead_letter_topic, &queue.group),
+        };
+        let slot = match claimed {
             Ok(slot) => slot,
             Err(other) => {
                 let message = format!(

@@ -48,7 +48,7 @@ pub struct Observed {
     pub topics: BTreeMap<String, TopicInfo>,
     /// The groups that read the targets.
     pub readers: Vec<GroupReader>,
-    /// The readers that seem abandoned.
+    /// The readers that seem abandoned: they have no members and are more than a day behind.
     pub dormant: BTreeSet<String>,
     /// The queue's own group and the candidates for settling.
     pub groups: BTreeMap<String, GroupInfo>,
@@ -57,7 +57,7 @@ pub struct Observed {
     /// Brokers on which a fenced producer could still write.
     pub brokers_without_verification: Vec<i32>,
     /// Topics that a replay needs and that the cluster would refuse to create.
-    pub obstacles: Vec<UncreatableTopic>,
+    pub uncreatable_topics: Vec<UncreatableTopic>,
 }
 
 /// A group that may settle messages.
@@ -82,11 +82,11 @@ impl GroupInfo {
     }
 
     /// Whether a share group would read a record of this age in a partition where it has no start offset yet.
-    pub fn reaches_back(&self, age: SignedDuration) -> bool {
+    pub fn offset_reset_covers(&self, age: SignedDuration) -> bool {
         let reset = self.configs.value(config::OFFSET_RESET).unwrap_or_default().trim();
         let span = reset.strip_prefix("by_duration:").and_then(|span| span.parse::<jiff::Span>().ok());
-        let back = span.and_then(|span| span.to_duration(SpanRelativeTo::days_are_24_hours()).ok());
-        reset == "earliest" || back.is_some_and(|back| back > age)
+        let lookback = span.and_then(|span| span.to_duration(SpanRelativeTo::days_are_24_hours()).ok());
+        reset == "earliest" || lookback.is_some_and(|lookback| lookback > age)
     }
 }
 
@@ -109,31 +109,31 @@ pub async fn observe(
     let log = log_ranges(admin, &dead_letter_topic).await?;
     let bounds = bounds.unwrap_or_else(|| full_spans(&log));
     let topic_names = scope.sources.iter().map(|source| source.topic.clone()).chain(history.topics()).collect();
-    let past = PastReplays::new(&scope, &history, &admin.topic_ids(&topic_names).await?);
-    let mut scanner = Scanner::new(&scope, matcher, &past);
+    let past_replays = PastReplays::new(&scope, &history, &admin.topic_ids(&topic_names).await?);
+    let mut scanner = Scanner::new(&scope, matcher, &past_replays);
     if let Some(target) = scope.target() {
         scanner.topics.extend(look_up(admin, &BTreeSet::from([target.to_string()])).await?);
     }
     scanner.scan(clip(&bounds, &log)).await?;
-    let Scanner { result: survey, topics, .. } = scanner;
-    let targets = targets(&scope, &survey);
-    let newer_keys = newer_records::count(scope.settings, &topics, &survey, &targets).await?;
+    let Scanner { result: scan, topics, .. } = scanner;
+    let targets = targets(&scope, &scan);
+    let newer_keys = newer_records::count(scope.settings, &topics, &scan, &targets).await?;
     let readers = if targets.is_empty() { Vec::new() } else { admin.readers(&targets).await? };
     let partitions = partitions(&topics, &targets);
     let groups = groups(&scope, settling_group, &readers, &partitions).await?;
-    let failure_topics = groups.values().filter_map(dead_letter_topic_of).map(str::to_string).collect();
+    let dead_letter_topic_names = groups.values().filter_map(dead_letter_topic_of).map(str::to_string).collect();
     Ok(Observed {
         cluster_id: cluster.id,
         dormant: dormant::find(admin, &readers, &partitions).await?,
         brokers_without_verification: brokers_without_verification(admin).await?,
-        dead_letter_topics: look_up(admin, &failure_topics).await?,
-        obstacles: uncreatable_topics(admin, new_ledger).await?,
+        dead_letter_topics: look_up(admin, &dead_letter_topic_names).await?,
+        uncreatable_topics: uncreatable_topics(admin, new_ledger).await?,
         groups,
         dead_letter_topic,
         bounds,
         ledger,
         history,
-        scan: survey,
+        scan,
         newer_keys,
         topics,
         readers,
@@ -169,17 +169,17 @@ fn clip(bounds: &[Span], log: &BTreeMap<i32, LogRange>) -> Vec<Span> {
 fn require_configs(
     configs: BTreeMap<String, Result<Configs, BrokerError>>,
 ) -> Result<BTreeMap<String, Configs>, ScanError> {
-    let require_configs = |(group, configs): (String, Result<Configs, BrokerError>)| match configs {
+    let require = |(group, configs): (String, Result<Configs, BrokerError>)| match configs {
         Ok(configs) => Ok((group, configs)),
         Err(error) => Err(ScanError::ReadConfigs { group, error }),
     };
-    configs.into_iter().map(require_configs).collect()
+    configs.into_iter().map(require).collect()
 }
 
-fn targets(scope: &Scope<'_>, survey: &ScanResult) -> BTreeSet<String> {
+fn targets(scope: &Scope<'_>, scan: &ScanResult) -> BTreeSet<String> {
     match scope.target() {
         Some(target) => BTreeSet::from([target.to_string()]),
-        None => survey.selected_by_source.keys().map(|partition| partition.topic.clone()).collect(),
+        None => scan.selected_by_source.keys().map(|partition| partition.topic.clone()).collect(),
     }
 }
 
@@ -208,20 +208,21 @@ async fn groups(
     let kinds: BTreeMap<String, GroupKind> =
         admin.groups().await?.into_iter().map(|group| (group.id, group.kind)).collect();
     let kind = |name: &String| kinds.get(name).copied();
-    let share: BTreeSet<String> =
+    let share_group_names: BTreeSet<String> =
         names.iter().filter(|name| kind(name).is_none_or(|kind| kind == GroupKind::Share)).cloned().collect();
-    let (mut described, configs) = tokio::try_join!(admin.share_groups(&share), admin.group_configs(&share))?;
+    let (mut described, configs) =
+        tokio::try_join!(admin.share_groups(&share_group_names), admin.group_configs(&share_group_names))?;
     let mut configs = require_configs(configs)?;
     let brokers = read_broker_state(admin).await?;
     let mut groups = BTreeMap::new();
     for name in names {
         let mut group = GroupInfo { kind: kind(&name), ..GroupInfo::default() };
-        if share.contains(&name) {
+        if share_group_names.contains(&name) {
             group.configs = configs.remove(&name).unwrap_or_default();
             group.losses = losses(admin, &brokers, &name).await?;
             group.share = described.remove(&name).flatten();
-            let only = if name == scope.group { None } else { Some(partitions) };
-            let offsets = admin.share_group_offsets(&name, only).await?;
+            let partition_filter = if name == scope.group { None } else { Some(partitions) };
+            let offsets = admin.share_group_offsets(&name, partition_filter).await?;
             group.offsets = offsets.into_iter().map(|(partition, offset)| (partition, offset.start)).collect();
         } else if group.commits_offsets() {
             let offsets = admin.consumer_group_offsets(&name).await?;

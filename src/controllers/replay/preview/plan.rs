@@ -150,30 +150,30 @@ fn bounds(span: &Span) -> api::Bounds {
     api::Bounds { partition: span.partition, from: span.from, until: span.until }
 }
 
-fn breakdown(survey: &ScanResult) -> Vec<api::BreakdownRow> {
+fn breakdown(scan: &ScanResult) -> Vec<api::BreakdownRow> {
     let row = |(group, count): (crate::scan::result::BreakdownGroup, u64)| api::BreakdownRow {
         source_topic: group.source_topic,
         cause: select::cause(group.cause),
         hour: time(group.hour),
         count: signed(count),
     };
-    survey.breakdown(api::KEPT_PREVIEW_ROWS).into_iter().map(row).collect()
+    scan.breakdown(api::KEPT_PREVIEW_ROWS).into_iter().map(row).collect()
 }
 
-fn already_replayed(survey: &ScanResult) -> Option<api::AlreadyReplayed> {
-    let last = survey.last_replay.as_ref()?;
+fn already_replayed(scan: &ScanResult) -> Option<api::AlreadyReplayed> {
+    let last = scan.last_replay.as_ref()?;
     Some(api::AlreadyReplayed {
-        messages: signed(survey.selected_again()),
+        messages: signed(scan.selected_again()),
         last_time: Some(time(last.at)),
         last_replay: Some(last.replay.clone()),
     })
 }
 
-fn payload(survey: &ScanResult) -> api::Payload {
+fn payload(scan: &ScanResult) -> api::Payload {
     api::Payload {
-        original: signed(survey.original),
-        copy_only: signed(survey.embedded_only),
-        unavailable: signed(count(&survey.unavailable) + count(&survey.replaced)),
+        original: signed(scan.original),
+        copy_only: signed(scan.embedded_only),
+        unavailable: signed(count(&scan.unavailable) + count(&scan.replaced)),
     }
 }
 

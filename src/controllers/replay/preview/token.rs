@@ -36,8 +36,8 @@ pub struct TokenInput<'a> {
 }
 
 /// Returns `pv1-` followed by 32 hexadecimal digits.
-pub fn token(previewed: &TokenInput<'_>) -> Result<String, serde_json::Error> {
-    let hash = Sha256::digest(serde_json::to_vec(previewed)?);
+pub fn token(input: &TokenInput<'_>) -> Result<String, serde_json::Error> {
+    let hash = Sha256::digest(serde_json::to_vec(input)?);
     Ok(format!("{VERSION_PREFIX}{}", hex::encode(&hash[..HASH_BYTES])))
 }
 
@@ -74,7 +74,7 @@ mod tests {
     }
 
     fn token_of(case: &Case) -> String {
-        let previewed = TokenInput {
+        let input = TokenInput {
             cluster_id: "c",
             group: case.group,
             ledger: case.ledger,
@@ -86,7 +86,7 @@ mod tests {
             offsets: &case.offsets,
             replayed: Some(&case.replayed),
         };
-        token(&previewed).expect("plain data serializes")
+        token(&input).expect("plain data serializes")
     }
 
     #[test]
@@ -109,10 +109,10 @@ mod tests {
             ("offsets", |c| c.offsets = BTreeMap::from([(0, (0..39).collect())])),
             ("replayed by another", |c| c.replayed = BTreeMap::from([("shop/a".into(), c.offsets.clone())])),
         ];
-        for (what, change) in changes {
+        for (name, change) in changes {
             let mut changed = case();
             change(&mut changed);
-            assert_ne!(token_of(&case()), token_of(&changed), "{what}");
+            assert_ne!(token_of(&case()), token_of(&changed), "{name}");
         }
     }
 }

@@ -65,10 +65,11 @@ pub async fn new_job(
         settling_group: settling_group.clone().unwrap_or_default(),
         ..start
     };
-    let settler = settler(queue, settling_group.as_deref()).await?;
-    let inputs = JobInputs { ids, partitions, settler, policy: planned.policy, is_resumed: false, is_cancelled: false };
-    let bound = queue.bind(ledger, observed.dead_letter_topic.id);
-    Ok(job(context, queue, spec, bound, start, &observed.history, inputs))
+    let settling_group = find_settling_group(queue, settling_group.as_deref()).await?;
+    let inputs =
+        JobInputs { ids, partitions, settling_group, policy: planned.policy, is_resumed: false, is_cancelled: false };
+    let queue_handle = queue.bind(ledger, observed.dead_letter_topic.id);
+    Ok(job(context, queue, spec, queue_handle, start, &observed.history, inputs))
 }
 
 /// Builds the job of a replay that is already in the ledger. It resumes or ends from its entries, without a new scan.
@@ -84,15 +85,15 @@ pub async fn resumed_job(
         return Err(StartError::ClusterChanged { original: queue.cluster_id.clone(), current: cluster });
     }
     let Some(ledger) = Ledger::find(&queue.admin, &context.config.ledger_topic).await? else { return Ok(None) };
-    let Some(bound) = find_start(queue, ledger, uid).await? else { return Ok(None) };
-    let history = bound.history().await?;
+    let Some(queue_handle) = find_start(queue, ledger, uid).await? else { return Ok(None) };
+    let history = queue_handle.history().await?;
     let Some(mut start) = history.replays.get(uid).and_then(|replay| replay.start.clone()) else { return Ok(None) };
     if start.destination.is_source() {
         start.destination = destination(spec);
     }
     tracing::info!(replay = %object.name_any(), "found the replay in the ledger; an earlier owner started it");
     let inputs = resumed_inputs(queue, object, &start).await?;
-    Ok(Some(job(context, queue, spec, bound, start, &history, inputs)))
+    Ok(Some(job(context, queue, spec, queue_handle, start, &history, inputs)))
 }
 
 /// Finds the dead-letter topic on which the replay started. The current one is tried first, as its history is needed anyway.
@@ -112,8 +113,8 @@ async fn find_start(queue: &Queue, ledger: Ledger, uid: &str) -> Result<Option<Q
 
 async fn resumed_inputs(queue: &Queue, object: &DLQReplay, start: &Start) -> Result<JobInputs, StartError> {
     let names: BTreeSet<String> = start.topics.keys().cloned().collect();
-    let settler = settler(queue, Some(&start.settling_group)).await?;
-    let groups = settler.iter().map(|settler| settler.group.clone()).collect();
+    let settling_group = find_settling_group(queue, Some(&start.settling_group)).await?;
+    let groups = settling_group.iter().map(|settling| settling.group.clone()).collect();
     let (topics, configs) = tokio::try_join!(queue.admin.topics(&names), queue.admin.group_configs(&groups))?;
     let partitions =
         topics.into_iter().filter_map(|(name, lookup)| Some((name, lookup.found()?.partitions.len() as i32)));
@@ -121,7 +122,7 @@ async fn resumed_inputs(queue: &Queue, object: &DLQReplay, start: &Start) -> Res
     Ok(JobInputs {
         ids: start.topics.clone(),
         partitions: partitions.collect(),
-        settler,
+        settling_group,
         policy: plan::policy(&object.spec, configs.as_ref()),
         is_resumed: true,
         is_cancelled: reason_of(object) == Some(Reason::Cancelled),
@@ -132,7 +133,7 @@ async fn resumed_inputs(queue: &Queue, object: &DLQReplay, start: &Start) -> Res
 struct JobInputs {
     ids: BTreeMap<String, TopicId>,
     partitions: BTreeMap<String, i32>,
-    settler: Option<SettlingGroup>,
+    settling_group: Option<SettlingGroup>,
     policy: Policy,
     is_resumed: bool,
     is_cancelled: bool,
@@ -142,7 +143,7 @@ fn job(
     context: &Context,
     queue: &Queue,
     spec: &DLQReplaySpec,
-    bound: QueueHandle,
+    queue_handle: QueueHandle,
     start: Start,
     history: &History,
     inputs: JobInputs,
@@ -166,14 +167,14 @@ fn job(
     };
     Job {
         prior_progress: recorded_progress(history, &start),
-        location: bound,
+        location: queue_handle,
         leadership: context.leadership.clone(),
         corrections: context.corrections.clone(),
         ownerships: context.ownerships.clone(),
         cluster_id: queue.cluster_id.clone(),
         dead_letter_topic,
         group: queue.group.clone(),
-        settling_group: inputs.settler,
+        settling_group: inputs.settling_group,
         route,
         policy: inputs.policy,
         consumer_wait: ConsumerWait::from_spec(&spec.canary),
@@ -202,13 +203,13 @@ fn recorded_progress(history: &History, start: &Start) -> (Account, SentIndex) {
 }
 
 /// The dead letters whose source coordinates no longer refer to their message.
-fn replaced(survey: &ScanResult) -> PartitionSets {
-    let mut all = survey.replaced.clone();
-    by_partition::add(&mut all, &survey.replaced_with_embedded);
+fn replaced(scan: &ScanResult) -> PartitionSets {
+    let mut all = scan.replaced.clone();
+    by_partition::add(&mut all, &scan.replaced_with_embedded);
     all
 }
 
-async fn settler(queue: &Queue, group: Option<&str>) -> Result<Option<SettlingGroup>, AdminError> {
+async fn find_settling_group(queue: &Queue, group: Option<&str>) -> Result<Option<SettlingGroup>, AdminError> {
     match group.filter(|group| !group.is_empty()) {
         Some(group) => Ok(Some(SettlingGroup::find(&queue.admin, group).await?)),
         None => Ok(None),

@@ -123,7 +123,8 @@ impl PreviewScan<'_> {
     }
 }
 
-/// A preview may have skipped what an unfinished replay turned out not to send, what now might be phantoms, or both.
+/// A preview may have skipped what an unfinished replay turned out not to send, possible phantoms (dead letters for an offset
+/// that holds no record), or both.
 fn guess_skips(in_doubt: PartitionSets, phantoms: PartitionSets) -> Vec<PreviewSkips> {
     let mut guesses = Vec::new();
     if !in_doubt.is_empty() {

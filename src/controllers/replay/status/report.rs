@@ -39,7 +39,7 @@ pub fn set_outcome(
     }
 }
 
-/// Sets the `TokenInput` condition.
+/// Sets the `Previewed` condition.
 pub fn set_previewed(
     status: &mut DLQReplayStatus,
     previewed: bool,
@@ -74,15 +74,15 @@ pub fn with_snapshot(
     generation: Option<i64>,
     now: Timestamp,
 ) -> DLQReplayStatus {
-    let Snapshot { reason, message, account, step_counts: figures, .. } = snapshot;
+    let Snapshot { reason, message, account, step_counts, .. } = snapshot;
     set_outcome(&mut status, *reason, message, generation, now);
     refresh_previewed(&mut status, generation);
     status.start_time.get_or_insert(Time(whole_second(now)));
     let previous = status.progress.take().unwrap_or_default();
-    status.progress = Some(progress(account, figures.as_ref(), &previous));
-    if let Some(figures) = figures {
-        status.step = figures.step.as_ref().map(step);
-        status.steps = steps(std::mem::take(&mut status.steps), figures);
+    status.progress = Some(progress(account, step_counts.as_ref(), &previous));
+    if let Some(step_counts) = step_counts {
+        status.step = step_counts.step.as_ref().map(step);
+        status.steps = steps(std::mem::take(&mut status.steps), step_counts);
     }
     fill_lists(&mut status, account, &Outstanding::default());
     if snapshot.is_unconfirmed {
@@ -127,10 +127,10 @@ pub fn whole_second(time: Timestamp) -> Timestamp {
 }
 
 /// Builds the progress counts. A count that is not available now keeps its `previous` value.
-pub fn progress(account: &Account, figures: Option<&StepCounts>, previous: &Progress) -> Progress {
+pub fn progress(account: &Account, step_counts: Option<&StepCounts>, previous: &Progress) -> Progress {
     let final_count = |name: &str| account.final_counts.get(name).copied();
-    let settled = figures.map(|counts| counts.settled).or_else(|| final_count("settled"));
-    let expired = figures.map(|counts| counts.expired).or_else(|| final_count("expired"));
+    let settled = step_counts.map(|counts| counts.settled).or_else(|| final_count("settled"));
+    let expired = step_counts.map(|counts| counts.expired).or_else(|| final_count("expired"));
     let dismissed = signed(count(&account.dismissed));
     Progress {
         selected: signed(count(&account.selected)),
@@ -148,9 +148,9 @@ pub fn progress(account: &Account, figures: Option<&StepCounts>, previous: &Prog
 }
 
 /// Returns the latest steps. For a step that had already ended, the entry in `previous` is the more accurate one and wins.
-fn steps(previous: Vec<api::Step>, figures: &StepCounts) -> Vec<api::Step> {
-    let last = figures.step.as_ref().map_or(i32::MAX, |last| step(last).number);
-    let current = figures.steps.iter().map(step);
+fn steps(previous: Vec<api::Step>, step_counts: &StepCounts) -> Vec<api::Step> {
+    let last = step_counts.step.as_ref().map_or(i32::MAX, |last| step(last).number);
+    let current = step_counts.steps.iter().map(step);
     let previous = previous.into_iter().filter(|step| step.number < last && step.verdict.is_some());
     let by_number: BTreeMap<i32, api::Step> = current.chain(previous).map(|step| (step.number, step)).collect();
     let surplus = by_number.len().saturating_sub(api::KEPT_STEPS);
@@ -290,8 +290,8 @@ mod tests {
             group_was_empty: false,
         };
         let steps: Vec<_> = (9_981..=10_000).map(|number| Step { number, ..last_step.clone() }).collect();
-        let figures = StepCounts { step: Some(last_step), steps, ..StepCounts::default() };
-        let snapshot = Snapshot { message: "m".repeat(4096), step_counts: Some(figures), ..snapshot(account) };
+        let step_counts = StepCounts { step: Some(last_step), steps, ..StepCounts::default() };
+        let snapshot = Snapshot { message: "m".repeat(4096), step_counts: Some(step_counts), ..snapshot(account) };
         let preview = serde_json::json!({
             "token": "pv1-", "takenAt": "2026-01-01T00:00:00Z", "evaluationTime": "2026-01-01T00:00:00Z",
             "summary": "s".repeat(4096), "messages": 9_000, "entries": 9_000,
@@ -361,8 +361,8 @@ mod tests {
             group_was_empty: false,
         };
         let previous: Vec<_> = (1..=3).map(|number| step(&ended(number))).collect();
-        let figures = StepCounts { step: Some(ended(3)), steps: vec![ended(3)], ..StepCounts::default() };
-        assert_eq!(number(&steps(previous.clone(), &figures)), [1, 2, 3]);
+        let step_counts = StepCounts { step: Some(ended(3)), steps: vec![ended(3)], ..StepCounts::default() };
+        assert_eq!(number(&steps(previous.clone(), &step_counts)), [1, 2, 3]);
         let open = StepCounts { step: Some(Step { end: None, ..ended(4) }), ..StepCounts::default() };
         assert_eq!(number(&steps(previous, &open)), [1, 2, 3]);
         let many: Vec<_> = (1..=25).map(ended).collect();

@@ -12,7 +12,7 @@ pub fn reason_of(object: &DLQReplay) -> Option<Reason> {
 }
 
 /// Whether a newer operator wrote the status. This operator leaves such an object alone.
-pub fn is_newer(object: &DLQReplay) -> bool {
+pub fn is_from_newer_operator(object: &DLQReplay) -> bool {
     object.status.as_ref().is_some_and(|status| outcome::is_newer(&status.conditions))
 }
 
@@ -109,8 +109,8 @@ pub fn start_instructions(object: &DLQReplay, preview: &Preview) -> String {
 
 /// Prepends the summary, truncating it if necessary so that the command at the end fits in a condition message.
 fn with_summary(preview: &Preview, instructions: &str) -> String {
-    let room = conditions::MAX_MESSAGE_CHARS.saturating_sub(instructions.chars().count() + 2);
-    format!("{}. {instructions}", clip(&preview.summary, room))
+    let max_summary_chars = conditions::MAX_MESSAGE_CHARS.saturating_sub(instructions.chars().count() + 2);
+    format!("{}. {instructions}", clip(&preview.summary, max_summary_chars))
 }
 
 #[cfg(test)]

@@ -48,14 +48,14 @@ fn new_watch(has_pending: bool, reason: Reason, message: &str) -> Watch {
 }
 
 /// Applies the result of a poll to the status.
-pub fn apply_poll(status: &mut DLQReplayStatus, finding: &PollResult<'_>) {
-    let mut progress = report::progress(finding.account, None, &status.progress.take().unwrap_or_default());
-    progress.settled = signed(finding.settled);
-    progress.expired = signed(count(&finding.outstanding.expired));
+pub fn apply_poll(status: &mut DLQReplayStatus, poll_result: &PollResult<'_>) {
+    let mut progress = report::progress(poll_result.account, None, &status.progress.take().unwrap_or_default());
+    progress.settled = signed(poll_result.settled);
+    progress.expired = signed(count(&poll_result.outstanding.expired));
     status.progress = Some(progress);
-    status.watch.get_or_insert_default().active = finding.can_change;
-    set_outstanding(status, &finding.outstanding);
-    report::fill_lists(status, finding.account, &finding.outstanding);
+    status.watch.get_or_insert_default().active = poll_result.can_change;
+    set_outstanding(status, &poll_result.outstanding);
+    report::fill_lists(status, poll_result.account, &poll_result.outstanding);
 }
 
 fn set_outstanding(status: &mut DLQReplayStatus, outstanding: &Outstanding) {
@@ -68,12 +68,12 @@ fn set_outstanding(status: &mut DLQReplayStatus, outstanding: &Outstanding) {
 
 /// Returns the current reason and the message with which the replay stopped.
 pub fn stop_outcome(status: &DLQReplayStatus) -> (Reason, String) {
-    let because = status.watch.as_ref().map(|watch| watch.stopped_because.clone());
-    (outcome::reason_of(&status.conditions).unwrap_or(Reason::Failed), because.unwrap_or_default())
+    let stop_message = status.watch.as_ref().map(|watch| watch.stopped_because.clone());
+    (outcome::reason_of(&status.conditions).unwrap_or(Reason::Failed), stop_message.unwrap_or_default())
 }
 
 /// Ends the watch after a terminal error.
-pub fn give_up(status: &mut DLQReplayStatus, cause: &str) -> (Reason, String) {
+pub fn abandon(status: &mut DLQReplayStatus, cause: &str) -> (Reason, String) {
     let watch = status.watch.get_or_insert_default();
     watch.active = false;
     watch.doubt = Some(clip(cause, MAX_DOUBT_CHARS));
@@ -82,8 +82,8 @@ pub fn give_up(status: &mut DLQReplayStatus, cause: &str) -> (Reason, String) {
 
 /// Returns the reason and message to report after a transient error.
 pub fn stale_outcome(status: &DLQReplayStatus, cause: &str) -> (Reason, String) {
-    let (reason, because) = stop_outcome(status);
-    (reason, format!("{because}. The counts may be out of date: {cause}"))
+    let (reason, stop_message) = stop_outcome(status);
+    (reason, format!("{stop_message}. The counts may be out of date: {cause}"))
 }
 
 pub fn completion_millis(status: &DLQReplayStatus) -> Millis {
@@ -116,11 +116,11 @@ mod tests {
 
     #[test]
     fn truncated_list_gives_incomplete_checkpoint() {
-        let is_whole = |unsettled| {
+        let is_complete = |unsettled| {
             let progress = Some(Progress { unsettled, ..Progress::default() });
             let unsettled = vec![PartitionRanges { partition: 0, ranges: "0-9".into() }];
             checkpoint(&DLQReplayStatus { progress, unsettled, ..DLQReplayStatus::default() }).is_complete
         };
-        assert_eq!([Some(10), Some(11), None].map(is_whole), [true, false, false]);
+        assert_eq!([Some(10), Some(11), None].map(is_complete), [true, false, false]);
     }
 }

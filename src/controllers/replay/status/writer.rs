@@ -4,6 +4,7 @@ use super::{advice, report, watch};
 use crate::api::outcome::{self, Reason};
 use crate::api::{DLQReplay, DLQReplayStatus};
 use crate::controllers::context::Context;
+use crate::controllers::replay::CONTROLLER;
 use crate::engine::Snapshot;
 use crate::runtime::apply_status;
 use jiff::Timestamp;
@@ -120,7 +121,7 @@ impl StatusWriter {
                     return false;
                 }
                 Err(kube::Error::Api(response)) if is_rejection(response.code) => {
-                    self.context.metrics.failed(crate::controllers::replay::CONTROLLER, "StatusRefused");
+                    self.context.metrics.failed(CONTROLLER, "StatusRefused");
                     report_rejected_status(&self.context, &self.object, &response.message);
                     // Alternate between the reduced and the full status, because the full one may be accepted later.
                     if rejection.take().is_none() {
@@ -135,7 +136,7 @@ impl StatusWriter {
                     }
                 }
                 Err(error) => {
-                    self.context.metrics.failed(crate::controllers::replay::CONTROLLER, "WriteStatus");
+                    self.context.metrics.failed(CONTROLLER, "WriteStatus");
                     tracing::warn!(%error, replay = %self.object.name_any(), "failed to write the status, retrying");
                 }
             }

@@ -44,8 +44,8 @@ impl Controller {
     pub(super) async fn sync_finalizer(&self, object: &ShareGroupDLQ) -> Result<bool, ReconcileError> {
         match object.spec.deletion_policy {
             DeletionPolicy::Delete if !has_finalizer(object) => {
-                let all = object.finalizers().iter().cloned().chain([FINALIZER.into()]).collect();
-                self.set_finalizers(object, all).await
+                let finalizers = object.finalizers().iter().cloned().chain([FINALIZER.into()]).collect();
+                self.set_finalizers(object, finalizers).await
             }
             DeletionPolicy::Delete => Ok(true),
             DeletionPolicy::Retain => self.remove_finalizer(object).await,
@@ -60,7 +60,7 @@ impl Controller {
         let latest = self.states.latest(object);
         let object = latest.as_deref().unwrap_or(object);
         if object.spec.deletion_policy == DeletionPolicy::Retain || is_orphaned(object) {
-            return self.finish(object).await;
+            return self.finish_deletion(object).await;
         }
         let observed = self.observe(object).await;
         let running = self.running_replays(object).await?;
@@ -68,8 +68,8 @@ impl Controller {
             return self.wait_for_replays(object, &observed, &running).await;
         }
         match deletion::next_step(object, &observed) {
-            DeletionStep::Proceed { actions, kept } => self.remove(object, &observed, actions, kept).await,
-            DeletionStep::Blocked(check) => self.wait(object, &observed, check).await,
+            DeletionStep::Proceed { actions, kept } => self.clean_up(object, &observed, actions, kept).await,
+            DeletionStep::Blocked(check) => self.report_blocked(object, &observed, check).await,
         }
     }
 
@@ -85,7 +85,7 @@ impl Controller {
             return Ok(Action::await_change());
         }
         if is_orphaned(object) || self.should_give_up(object).await {
-            return self.finish(object).await;
+            return self.finish_deletion(object).await;
         }
         let namespace = object.namespace().unwrap_or_default();
         let name = object.name_any();
@@ -134,7 +134,7 @@ impl Controller {
         Ok(Action::requeue(if has_failed { delay } else { delay.min(REPLAY_POLL_INTERVAL) }))
     }
 
-    async fn remove(
+    async fn clean_up(
         &self,
         object: &ShareGroupDLQ,
         observed: &Observed,
@@ -150,7 +150,7 @@ impl Controller {
                 "topic {topic} is kept: topic deletion is disabled on the brokers (delete.topic.enable is false)"
             )),
             Some((_, error)) => {
-                return self.wait(object, observed, deletion::cleanup_failed(object, error)).await;
+                return self.report_blocked(object, observed, deletion::cleanup_failed(object, error)).await;
             }
         };
         if let Some(kept) = kept {
@@ -158,10 +158,10 @@ impl Controller {
             self.context.events.warning(&object.object_ref(&()), "TopicKept", "Delete", kept);
         }
         tracing::info!(object = %object.name_any(), removed = %describe_removals(&plan.actions), "cleanup finished");
-        self.finish(object).await
+        self.finish_deletion(object).await
     }
 
-    async fn wait(
+    async fn report_blocked(
         &self,
         object: &ShareGroupDLQ,
         observed: &Observed,
@@ -169,7 +169,7 @@ impl Controller {
     ) -> Result<Action, ReconcileError> {
         if self.should_give_up(object).await {
             tracing::warn!(object = %object.name_any(), why = blocker.message, "the namespace is terminating; leaving the topic and group unchanged");
-            return self.finish(object).await;
+            return self.finish_deletion(object).await;
         }
         let plan = deletion::blocked_plan(plan::plan(object, observed), blocker);
         self.report(object, object.status.as_ref(), &plan, &Applied::default()).await?;
@@ -178,7 +178,7 @@ impl Controller {
         Ok(Action::requeue(grace_period_left(object).map_or(delay, |left| left.min(delay))))
     }
 
-    async fn finish(&self, object: &impl Finalizable) -> Result<Action, ReconcileError> {
+    async fn finish_deletion(&self, object: &impl Finalizable) -> Result<Action, ReconcileError> {
         self.remove_finalizer(object).await?;
         self.context.metrics.reconciled(CONTROLLER, Outcome::Changed);
         Ok(Action::await_change())
@@ -188,13 +188,13 @@ impl Controller {
     async fn running_replays(&self, object: &ShareGroupDLQ) -> Result<Vec<String>, ReconcileError> {
         let namespace = object.namespace().unwrap_or_default();
         let api = self.context.namespaced::<DeserializeGuard<DLQReplay>>(&namespace);
-        let all = api
+        let replays = api
             .list(&ListParams::default())
             .await
             .map_err(|error| ReconcileError::ReplayListFailed(Box::new(error)))?;
         let name = object.name_any();
         let is_running = |replay: &DLQReplay| replay.spec.dlq_ref.name == name && replay.is_running();
-        let running = all.items.into_iter().filter_map(|replay| replay.0.ok()).filter(is_running);
+        let running = replays.items.into_iter().filter_map(|replay| replay.0.ok()).filter(is_running);
         Ok(running.map(|replay| replay.name_any()).collect())
     }
 
@@ -227,7 +227,7 @@ impl Controller {
             return Err(ReconcileError::LeaseLost);
         }
         match Box::pin(set_finalizers(&self.context.client, object, finalizers)).await {
-            Err(kube::Error::Api(result)) if result.is_not_found() => Ok(false),
+            Err(kube::Error::Api(status)) if status.is_not_found() => Ok(false),
             result => result.map(|_| true).map_err(|error| ReconcileError::FinalizerWriteFailed(Box::new(error))),
         }
     }

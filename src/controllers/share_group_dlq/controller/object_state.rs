@@ -8,7 +8,7 @@ use crate::controllers::share_group_dlq::observe::snapshot::{InSync, RecentActiv
 use crate::controllers::share_group_dlq::plan::{Action, Plan, Requeue};
 use crate::runtime::backoff;
 use kube::ResourceExt;
-use parking_lot::{Mutex, MutexGuard};
+use parking_lot::Mutex;
 use std::collections::HashMap;
 use std::collections::hash_map::DefaultHasher;
 use std::hash::{Hash, Hasher};
@@ -80,17 +80,17 @@ impl ObjectStates {
 
     pub fn record_applied(&self, object: &ShareGroupDLQ, plan: &Plan, applied: &Applied) {
         let now = Some((Instant::now(), object.metadata.generation));
-        let done = &plan.actions[..applied.done];
+        let completed = &plan.actions[..applied.completed];
         let in_sync = InSync { topic: plan.checks.topic.is_true(), group: plan.checks.group.is_true() };
         self.with_state(object, |state| {
             // A plan that backs off did not observe Kafka.
             if plan.requeue != Requeue::BackOff {
                 state.in_sync = (in_sync, object.metadata.generation);
             }
-            if done.iter().any(Action::concerns_topic) {
+            if completed.iter().any(Action::concerns_topic) {
                 state.topic_changed = now;
             }
-            if done.iter().any(Action::concerns_group) {
+            if completed.iter().any(Action::concerns_group) {
                 state.group_changed = now;
             }
             if let Some((Action::CreateTopic(new), error)) = &applied.failure {
@@ -141,22 +141,18 @@ impl ObjectStates {
     }
 
     pub fn forget(&self, namespace: &str, name: &str) {
-        self.objects().remove(&(namespace.to_owned(), name.to_owned()));
+        self.objects.lock().remove(&(namespace.to_owned(), name.to_owned()));
     }
 
-    /// Runs `act` on the object's state. The state is reset if the object was recreated.
-    fn with_state<T>(&self, object: &ShareGroupDLQ, act: impl FnOnce(&mut ObjectState) -> T) -> T {
+    /// Runs `update` on the object's state. The state is reset if the object was recreated.
+    fn with_state<T>(&self, object: &ShareGroupDLQ, update: impl FnOnce(&mut ObjectState) -> T) -> T {
         let name = (object.namespace().unwrap_or_default(), object.name_any());
-        let mut objects = self.objects();
+        let mut objects = self.objects.lock();
         let state = objects.entry(name).or_default();
         if state.uid != object.uid() {
             *state = ObjectState { uid: object.uid(), ..Default::default() };
         }
-        act(state)
-    }
-
-    fn objects(&self) -> MutexGuard<'_, HashMap<NamespacedName, ObjectState>> {
-        self.objects.lock()
+        update(state)
     }
 }
 
@@ -166,11 +162,11 @@ fn version_of(object: &ShareGroupDLQ) -> u64 {
 }
 
 /// Shortens the delay by up to 10%, differently for each object, so that retries do not all happen at once.
-fn with_jitter(wait: Duration, object: &ShareGroupDLQ, round: u32) -> Duration {
+fn with_jitter(delay: Duration, object: &ShareGroupDLQ, attempt: u32) -> Duration {
     let mut hasher = DefaultHasher::new();
-    (object.uid(), round).hash(&mut hasher);
+    (object.uid(), attempt).hash(&mut hasher);
     let permille = u32::try_from(hasher.finish() % 100).unwrap_or(0);
-    wait - wait * permille / 1000
+    delay - delay * permille / 1000
 }
 
 #[cfg(test)]
@@ -207,8 +203,8 @@ mod tests {
         let unconfirmed = AdminError::CreationUnconfirmed { topic: topic.clone() };
         let exists = AdminError::TopicExists { topic: topic.clone() };
         let broker_error = BrokerError { code: 29, message: String::new() };
-        let refused = AdminError::Rejected { action: "create it".into(), broker_error };
-        for (error, is_kept) in [(exists.clone(), false), (unconfirmed, true), (exists, true), (refused, false)] {
+        let rejected = AdminError::Rejected { action: "create it".into(), broker_error };
+        for (error, is_kept) in [(exists.clone(), false), (unconfirmed, true), (exists, true), (rejected, false)] {
             let failure = Some((create.clone(), error.into()));
             states.record_applied(&object, &plan, &Applied { failure, ..Applied::default() });
             assert_eq!(states.recent(&object).unconfirmed_creation, is_kept.then(|| topic.clone()));
@@ -237,7 +233,7 @@ mod tests {
         states.failed(&object);
         let grown = Action::GrowPartitions { topic: "dlq.orders".into(), count: 3 };
         let plan = Plan { actions: vec![grown], ..plan(&object, &fixtures::in_sync()) };
-        states.record_applied(&object, &plan, &Applied { done: 1, ..Applied::default() });
+        states.record_applied(&object, &plan, &Applied { completed: 1, ..Applied::default() });
         let recent = states.recent(&object);
         assert_eq!((recent.topic_changed, recent.group_changed), (true, false));
         object.metadata.generation = Some(2);

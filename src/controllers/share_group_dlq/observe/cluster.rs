@@ -74,8 +74,8 @@ impl ClusterCache {
     pub async fn get(&self, settings: &Settings, admin: &Admin, ledger: &LedgerSpec) -> ReadResult {
         let slot = self.slot(settings);
         let mut slot = slot.lock().await;
-        if let Some((until, result)) = &slot.info
-            && Instant::now() < *until
+        if let Some((expires_at, result)) = &slot.info
+            && Instant::now() < *expires_at
         {
             return result.clone();
         }
@@ -110,8 +110,8 @@ impl ClusterCache {
 }
 
 /// A failure is cached for as long as the attempt took. Otherwise each wave of reconciles would wait for its own timeout.
-fn ttl(result: &ReadResult, took: Duration) -> Duration {
-    if result.is_err() { took.max(CACHE_TTL) } else { CACHE_TTL }
+fn ttl(result: &ReadResult, duration: Duration) -> Duration {
+    if result.is_err() { duration.max(CACHE_TTL) } else { CACHE_TTL }
 }
 
 async fn read(
@@ -124,7 +124,7 @@ async fn read(
     let brokers = broker_settings(admin).await?;
     let groups = admin.groups().await?.into_iter().map(|group| (group.id, group.kind)).collect();
     let inventory = match inventory {
-        Some((at, cached)) if at.elapsed() < INVENTORY_TTL => cached.clone(),
+        Some((read_at, cached)) if read_at.elapsed() < INVENTORY_TTL => cached.clone(),
         _ => {
             let previous = inventory.as_ref().map(|(_, cached)| cached);
             let fresh = read_inventory(admin, ledger, &groups, previous).await?;

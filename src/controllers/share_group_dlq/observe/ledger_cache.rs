@@ -32,7 +32,7 @@ pub struct LedgerView {
 #[derive(Default)]
 struct CacheEntry {
     ledger: Option<Ledger>,
-    done: LedgerSummary,
+    summary: LedgerSummary,
     last_refresh: Option<Refresh>,
     /// No write is attempted before this time.
     retry_after: Option<Instant>,
@@ -40,14 +40,14 @@ struct CacheEntry {
 
 struct Refresh {
     ended: Instant,
-    took: Duration,
+    duration: Duration,
     failure: Option<Arc<LedgerError>>,
 }
 
 impl Refresh {
     /// A failure is cached for as long as the attempt took. Otherwise each object would wait for its own timeout.
     fn is_fresh(&self) -> bool {
-        let ttl = if self.failure.is_some() { self.took.max(CACHE_TTL) } else { CACHE_TTL };
+        let ttl = if self.failure.is_some() { self.duration.max(CACHE_TTL) } else { CACHE_TTL };
         self.ended.elapsed() < ttl
     }
 }
@@ -91,7 +91,7 @@ impl LedgerCache {
         let written = write(&slot, admin, spec, dlq, owned.clone()).await;
         let mut entry = slot.lock().await;
         match &written {
-            Ok(_) => entry.done.add(dlq, Entry::Owned(owned)),
+            Ok(_) => entry.summary.add(dlq, Entry::Owned(owned)),
             Err(error) => {
                 entry.retry_after = Some(
                     Instant::now()
@@ -137,7 +137,7 @@ impl CacheEntry {
         if !self.last_refresh.as_ref().is_some_and(Refresh::is_fresh) {
             let started_at = Instant::now();
             let failure = self.catch_up(settings, admin, ledger).await.err().map(Arc::new);
-            self.last_refresh = Some(Refresh { ended: Instant::now(), took: started_at.elapsed(), failure });
+            self.last_refresh = Some(Refresh { ended: Instant::now(), duration: started_at.elapsed(), failure });
         }
         self.last_refresh.as_ref().and_then(|refresh| refresh.failure.clone()).map_or(Ok(()), Err)
     }
@@ -150,29 +150,29 @@ impl CacheEntry {
         }
         self.ledger = current;
         if let Some(ledger) = &self.ledger {
-            self.done.catch_up(ledger, admin, settings).await?;
+            self.summary.catch_up(ledger, admin, settings).await?;
         }
         Ok(())
     }
 
     fn count_open(&self, dlq: TopicId, span: &Span) -> i64 {
-        (span.until - span.from).saturating_sub_unsigned(self.done_within(dlq, span).len())
+        (span.until - span.from).saturating_sub_unsigned(self.closed_within(dlq, span).len())
     }
 
     fn first_open(&self, dlq: TopicId, span: &Span) -> Option<i64> {
         let mut open = OffsetSet::new();
         open.insert_range(span.from..=span.until - 1);
-        open.subtract(&self.done_within(dlq, span));
+        open.subtract(&self.closed_within(dlq, span));
         open.first()
     }
 
-    fn done_within(&self, dlq: TopicId, span: &Span) -> OffsetSet {
-        let offsets = self.done.closed(dlq).and_then(|partitions| partitions.get(&span.partition));
+    fn closed_within(&self, dlq: TopicId, span: &Span) -> OffsetSet {
+        let offsets = self.summary.closed(dlq).and_then(|partitions| partitions.get(&span.partition));
         offsets.map(|offsets| offsets.within(span.from, span.until)).unwrap_or_default()
     }
 
     fn ownership(&self, dlq: TopicId) -> Ownership {
-        match self.done.owned(dlq) {
+        match self.summary.owned(dlq) {
             Some(owned) if owned.adopted => Ownership::Adopted,
             Some(_) => Ownership::Created,
             None if self.retry_after.is_some_and(|until| Instant::now() < until) => Ownership::Unknown,

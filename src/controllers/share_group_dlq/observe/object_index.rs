@@ -6,7 +6,7 @@ use kube::ResourceExt;
 use kube::core::DeserializeGuard;
 use kube::runtime::reflector::{ObjectRef, Store};
 use kube::runtime::watcher::Event;
-use parking_lot::{Mutex, MutexGuard};
+use parking_lot::Mutex;
 use std::collections::{HashMap, HashSet};
 use std::sync::Arc;
 use std::time::Duration;
@@ -51,46 +51,42 @@ impl ObjectIndex {
     /// Waits for every watch's initial list. Until then, a group that another object holds would appear free. A namespace
     /// that cannot be listed delays the others by at most [`SYNC_TIMEOUT`].
     pub async fn wait_until_synced(&self) {
-        let all = async {
+        let wait = async {
             let ready = join_all(self.stores.iter().map(Store::wait_until_ready));
             if timeout(SYNC_TIMEOUT, ready).await.is_err() {
                 tracing::warn!("cannot list the ShareGroupDLQs of some namespaces; continuing without them");
             }
         };
-        self.synced.get_or_init(|| all).await;
+        self.synced.get_or_init(|| wait).await;
     }
 
     /// Applies a watch event. The watch's store must already reflect it.
     pub fn update(&self, watch: usize, event: &Event<Guarded>) {
         match event {
-            Event::Apply(object) => self.entries().put(watch, object),
-            Event::Delete(object) => self.entries().remove(&(watch, ObjectRef::from_obj(object))),
+            Event::Apply(object) => self.entries.lock().put(watch, object),
+            Event::Delete(object) => self.entries.lock().remove(&(watch, ObjectRef::from_obj(object))),
             // A restarted watch does not report the deletions that it missed.
-            Event::InitDone => self.entries().replace(watch, &self.list(watch)),
+            Event::InitDone => self.entries.lock().replace(watch, &self.list(watch)),
             Event::Init | Event::InitApply(_) => {}
         }
     }
 
     /// Returns a watch's objects sorted by namespace and name, because the store's order varies between processes.
     pub fn list(&self, watch: usize) -> Vec<Arc<Guarded>> {
-        let mut all = self.stores[watch].state();
-        all.sort_by_cached_key(|object| (object.namespace(), object.name_any()));
-        all
+        let mut objects = self.stores[watch].state();
+        objects.sort_by_cached_key(|object| (object.namespace(), object.name_any()));
+        objects
     }
 
     /// Returns the objects that name this group, topic name or topic ID. `id` is in the format of the status.
     pub fn candidates(&self, group: &str, topic: &str, id: Option<String>) -> Vec<Arc<Guarded>> {
         let targets = [Target::Group(group.into()), Target::TopicName(topic.into())];
-        let keys = self.entries().find(targets.into_iter().chain(id.map(Target::TopicId)));
+        let keys = self.entries.lock().find(targets.into_iter().chain(id.map(Target::TopicId)));
         keys.iter().filter_map(|key| self.stores[key.0].get(&key.1)).collect()
     }
 
     pub fn in_group(&self, group: &str) -> HashSet<Arc<ObjectKey>> {
-        self.entries().find([Target::Group(group.into())])
-    }
-
-    fn entries(&self) -> MutexGuard<'_, Entries> {
-        self.entries.lock()
+        self.entries.lock().find([Target::Group(group.into())])
     }
 }
 
@@ -111,8 +107,8 @@ impl Entries {
     fn remove(&mut self, key: &ObjectKey) {
         for target in self.by_object.remove(key).unwrap_or_default() {
             if let Some(keys) = self.by_target.get_mut(&target) {
-                if let Some(at) = keys.iter().position(|other| **other == *key) {
-                    keys.swap_remove(at);
+                if let Some(index) = keys.iter().position(|other| **other == *key) {
+                    keys.swap_remove(index);
                 }
                 if keys.is_empty() {
                     self.by_target.remove(&target);
@@ -122,8 +118,8 @@ impl Entries {
     }
 
     fn replace(&mut self, watch: usize, objects: &[Arc<Guarded>]) {
-        let before: Vec<_> = self.by_object.keys().filter(|key| key.0 == watch).cloned().collect();
-        before.iter().for_each(|key| self.remove(key));
+        let old_keys: Vec<_> = self.by_object.keys().filter(|key| key.0 == watch).cloned().collect();
+        old_keys.iter().for_each(|key| self.remove(key));
         objects.iter().for_each(|object| self.put(watch, object));
     }
 

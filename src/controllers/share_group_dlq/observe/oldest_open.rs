@@ -40,9 +40,9 @@ impl OldestOpenCache {
             return Ok(time);
         }
         let _permit = self.readers.acquire().await;
-        let wanted: Vec<_> =
+        let coordinates: Vec<_> =
             first.iter().map(|(partition, offset)| Coordinates::new(&topic.name, *partition, *offset)).collect();
-        let times = Fetcher::new(settings).fetch_as(&wanted, |record, _| record.timestamp).await?;
+        let times = Fetcher::new(settings).fetch_as(&coordinates, |record, _| record.timestamp).await?;
         let time = times.iter().map(|(_, time)| *time).filter(|time| *time >= 0).min();
         self.cache.insert(topic.id, (first.clone(), time));
         Ok(time)

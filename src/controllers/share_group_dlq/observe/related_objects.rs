@@ -6,6 +6,7 @@ use crate::connect::ConnectionResolver;
 use crate::kafka::{TopicId, parse_topic_id};
 use kube::{Resource, ResourceExt};
 
+/// The creation time and UID. The smaller value belongs to the older object.
 type Age = (Option<jiff::Timestamp>, Option<String>);
 
 /// How another object relates to this one.
@@ -56,10 +57,10 @@ fn relation_to(
     if same_group {
         // A deleted object keeps the group while one of its replays runs, but not while its deletion is blocked for another
         // reason. Two deleted objects ignore each other.
-        let counts = !is_deleting(other) || !(is_deleting(object) || is_deletion_blocked(other));
+        let claims_group = !is_deleting(other) || !(is_deleting(object) || is_deletion_blocked(other));
         let same_topic = topic_name_of(other).is_none_or(|name| name == topic);
         let retains = retains(other);
-        return (counts && same_cluster).then(|| Relation::SameGroup {
+        return (claims_group && same_cluster).then(|| Relation::SameGroup {
             name,
             is_older: age(other) < age(object),
             same_topic,
@@ -189,10 +190,10 @@ mod tests {
     #[test]
     fn older_object_holds_group_until_gone() {
         let old = created_at(1, "orders", |_| {});
-        let young = created_at(2, "orders", |_| {});
-        assert_eq!((takes_precedence(&old, &young), takes_precedence(&young, &old)), (Some(true), Some(false)));
+        let newer = created_at(2, "orders", |_| {});
+        assert_eq!((takes_precedence(&old, &newer), takes_precedence(&newer, &old)), (Some(true), Some(false)));
         let old = created_at(1, "orders", mark_deleted);
-        assert_eq!((takes_precedence(&old, &young), takes_precedence(&young, &old)), (Some(true), Some(false)));
+        assert_eq!((takes_precedence(&old, &newer), takes_precedence(&newer, &old)), (Some(true), Some(false)));
         assert_eq!(takes_precedence(&old, &created_at(2, "orders", mark_deleted)), None, "both are being deleted");
         let stalled = created_at(1, "orders", |object| {
             mark_deleted(object);
@@ -203,21 +204,21 @@ mod tests {
             let now = now.expect("a time");
             conditions::set(&mut status.conditions, type_, no, DlqReason::DeletionBlocked, "", None, &now);
         });
-        assert_eq!(takes_precedence(&stalled, &young), None, "a blocked deletion does not hold the group");
+        assert_eq!(takes_precedence(&stalled, &newer), None, "a blocked deletion does not hold the group");
     }
 
     #[test]
     fn topic_creator_precedes_oldest_adopter() {
         let old = created_at(1, "orders", ADOPTING);
-        let young = created_at(2, "carts", ADOPTING);
-        assert_eq!((takes_precedence(&old, &young), takes_precedence(&young, &old)), (Some(true), Some(false)));
+        let newer = created_at(2, "carts", ADOPTING);
+        assert_eq!((takes_precedence(&old, &newer), takes_precedence(&newer, &old)), (Some(true), Some(false)));
         let creator = created_at(3, "fees", |object| {
             let topic = object.status.as_mut().and_then(|status| status.topic.as_mut());
             topic.expect("a topic").origin = Some(TopicOrigin::Created);
         });
         assert_eq!((takes_precedence(&creator, &old), takes_precedence(&old, &creator)), (Some(true), Some(false)));
         assert_eq!(
-            takes_precedence(&created_at(1, "orders", |_| {}), &young),
+            takes_precedence(&created_at(1, "orders", |_| {}), &newer),
             Some(false),
             "it may not change the topic"
         );

@@ -3,7 +3,7 @@
 
 use crate::kafka::admin::{Admin, AdminError};
 use crate::kafka::share_groups::ShareGroup;
-use parking_lot::{Mutex, MutexGuard};
+use parking_lot::Mutex;
 use std::collections::{BTreeSet, HashMap};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
@@ -35,22 +35,18 @@ impl SourceTopicCache {
         force_refresh: bool,
     ) -> Result<BTreeSet<String>, AdminError> {
         let key = (cluster.to_owned(), id.to_owned());
-        let ttl = CACHE_TTL.max(MIN_REQUEST_INTERVAL * u32::try_from(self.entries().len()).unwrap_or(u32::MAX));
+        let ttl = CACHE_TTL.max(MIN_REQUEST_INTERVAL * u32::try_from(self.0.lock().len()).unwrap_or(u32::MAX));
         let is_fresh = |entry: &CacheEntry| entry.epoch == group.epoch && entry.fetched_at.elapsed() < ttl;
         if !force_refresh
-            && let Some(entry) = self.entries().get(&key)
+            && let Some(entry) = self.0.lock().get(&key)
             && is_fresh(entry)
         {
             return Ok(entry.topics.clone());
         }
         let topics = Box::pin(admin.share_group_offset_topics(id)).await?;
-        let mut entries = self.entries();
+        let mut entries = self.0.lock();
         entries.retain(|_, entry| entry.fetched_at.elapsed() < 2 * ttl);
         entries.insert(key, CacheEntry { epoch: group.epoch, fetched_at: Instant::now(), topics: topics.clone() });
         Ok(topics)
-    }
-
-    fn entries(&self) -> MutexGuard<'_, HashMap<(String, String), CacheEntry>> {
-        self.0.lock()
     }
 }

@@ -217,16 +217,16 @@ impl Checks {
     }
 
     fn disconnected(self, error: &AdminError) -> Self {
-        let without = Self::without_kafka(Check::kafka_error(error), self.suspended);
-        Self { conflict: self.conflict, warnings: self.warnings, ..without }
+        let unknown = Self::without_kafka(Check::kafka_error(error), self.suspended);
+        Self { conflict: self.conflict, warnings: self.warnings, ..unknown }
     }
 
     /// Returns the Ready condition, which reports the first failed check.
     pub fn ready(&self) -> Check {
-        let parts = [self.conflict.as_ref(), Some(&self.supported), Some(&self.topic), Some(&self.group)];
-        let worst = parts.into_iter().flatten().find(|part| !part.is_true());
-        match worst {
-            Some(worst) => Check { status: ConditionStatus::False, ..worst.clone() },
+        let checks = [self.conflict.as_ref(), Some(&self.supported), Some(&self.topic), Some(&self.group)];
+        let first_failed = checks.into_iter().flatten().find(|check| !check.is_true());
+        match first_failed {
+            Some(first_failed) => Check { status: ConditionStatus::False, ..first_failed.clone() },
             None => self.ready_when_passing(),
         }
     }

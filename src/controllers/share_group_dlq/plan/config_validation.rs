@@ -24,8 +24,8 @@ pub fn check_topic_configs(object: &ShareGroupDLQ, kafka: &KafkaState) -> Option
 /// Reports the first malformed entry of `field`. The DLQ-enable config is exempt, because setting it is harmless.
 pub fn check_syntax(field: &str, configs: &BTreeMap<String, String>) -> Option<Check> {
     let mut configs = configs.iter().filter(|(name, _)| *name != config::DLQ_ENABLED);
-    let (name, why) = configs.find_map(|(name, value)| Some((name, config_values::syntax_error(name, value)?)))?;
-    Some(Check::stalled(Reason::InvalidConfig, format!("{field} has {name:.128}: {why}. Correct or remove it")))
+    let (name, cause) = configs.find_map(|(name, value)| Some((name, config_values::syntax_error(name, value)?)))?;
+    Some(Check::stalled(Reason::InvalidConfig, format!("{field} has {name:.128}: {cause}. Correct or remove it")))
 }
 
 fn compacted(policy: &str) -> Check {

@@ -7,10 +7,10 @@ use std::collections::{BTreeMap, BTreeSet, VecDeque};
 /// Returns the shortest chain of groups that leads from `topic` to one of `sources` or back to `topic`.
 pub fn find<'r>(topic: &str, sources: &BTreeSet<String>, routes: &'r [Route]) -> Option<Vec<&'r Route>> {
     let mut reached_by = BTreeMap::<&str, (&Route, Option<&str>)>::new();
-    let mut next: VecDeque<Option<&str>> = [None].into();
-    while let Some(from) = next.pop_front() {
-        let here = from.unwrap_or(topic);
-        for route in routes.iter().filter(|route| route.reads.contains(here)) {
+    let mut queue: VecDeque<Option<&str>> = [None].into();
+    while let Some(from) = queue.pop_front() {
+        let current = from.unwrap_or(topic);
+        for route in routes.iter().filter(|route| route.reads.contains(current)) {
             let to = route.dead_letter_topic.as_str();
             if reached_by.contains_key(to) {
                 continue;
@@ -19,7 +19,7 @@ pub fn find<'r>(topic: &str, sources: &BTreeSet<String>, routes: &'r [Route]) ->
             if to == topic || sources.contains(to) {
                 return Some(path(to, &reached_by));
             }
-            next.push_back(Some(to));
+            queue.push_back(Some(to));
         }
     }
     None
@@ -27,10 +27,10 @@ pub fn find<'r>(topic: &str, sources: &BTreeSet<String>, routes: &'r [Route]) ->
 
 fn path<'r>(to: &str, reached_by: &BTreeMap<&'r str, (&'r Route, Option<&'r str>)>) -> Vec<&'r Route> {
     let mut path = vec![];
-    let mut at = reached_by.get(to);
-    while let Some((route, from)) = at {
+    let mut step = reached_by.get(to);
+    while let Some((route, from)) = step {
         path.push(*route);
-        at = from.and_then(|from| reached_by.get(from));
+        step = from.and_then(|from| reached_by.get(from));
     }
     path.reverse();
     path

@@ -21,10 +21,10 @@ pub enum DeletionStep {
 }
 
 pub fn next_step(object: &ShareGroupDLQ, observed: &Observed) -> DeletionStep {
-    if let Some(why) = reason_to_keep(object, observed) {
+    if let Some(cause) = reason_to_keep(object, observed) {
         return DeletionStep::Proceed {
             actions: vec![],
-            kept: Some(format!("topic and group configs are kept: {why}")),
+            kept: Some(format!("topic and group configs are kept: {cause}")),
         };
     }
     match &observed.kafka {
@@ -47,9 +47,14 @@ fn reason_to_keep(object: &ShareGroupDLQ, observed: &Observed) -> Option<String>
     }
     let ready = conditions::find(object.conditions(), conditions::READY);
     let lost_conflict = ready.is_some_and(|ready| ready.reason == Reason::ResourceConflict.to_string());
-    let has_dead_letters = matches!(&observed.kafka, KafkaObservation::Reached(kafka) if kafka.backlog.as_ref().is_some_and(|backlog| backlog.messages > 0));
-    (lost_conflict || (has_dead_letters && !has_reached_kafka(object)))
-        .then(|| "this ShareGroupDLQ did not hold the group".into())
+    let has_dead_letters = match &observed.kafka {
+        KafkaObservation::Reached(kafka) => kafka.backlog.as_ref().is_some_and(|backlog| backlog.messages > 0),
+        KafkaObservation::NotConnected(_) | KafkaObservation::Failed(_) => false,
+    };
+    if lost_conflict || (has_dead_letters && !has_reached_kafka(object)) {
+        return Some("this ShareGroupDLQ did not hold the group".into());
+    }
+    None
 }
 
 /// Finds an older object whose `Retain` policy also binds this one. The status keeps its name after it is gone, because this
@@ -66,8 +71,8 @@ pub fn retained_by(observed: &Observed) -> StatusUpdate<String> {
     }
 }
 
-/// Appends a caution if the remedy is to replace the object or adopt the topic. With `Delete`, either can delete the topic.
-pub fn with_caution(check: Check, object: &ShareGroupDLQ, kafka: &KafkaState) -> Check {
+/// Appends a warning if the remedy is to replace the object or adopt the topic. With `Delete`, either can delete the topic.
+pub fn with_deletion_warning(check: Check, object: &ShareGroupDLQ, kafka: &KafkaState) -> Check {
     use Reason::{
         AdoptionNotAllowed, CompactedTopic, MessageSizeTooSmall, NotEnabledForGroups, PrefixMismatch, SameAsSource,
     };
@@ -77,8 +82,8 @@ pub fn with_caution(check: Check, object: &ShareGroupDLQ, kafka: &KafkaState) ->
     if !(may_delete && risky.contains(&check.reason)) {
         return check;
     }
-    let caution = "First set spec.deletionPolicy to Retain: with Delete, a topic that Redrive created or adopted is deleted with this object";
-    Check { message: format!("{}\n{caution}", check.message), ..check }
+    let warning = "First set spec.deletionPolicy to Retain: with Delete, a topic that Redrive created or adopted is deleted with this object";
+    Check { message: format!("{}\n{warning}", check.message), ..check }
 }
 
 fn retry_later(object: &ShareGroupDLQ, error: &impl std::fmt::Display) -> DeletionStep {
@@ -141,9 +146,9 @@ fn step_with_state(object: &ShareGroupDLQ, observed: &Observed, kafka: &KafkaSta
     if let Some(changed) = check_cluster_id(object, kafka) {
         return blocked(Health::Stalled, format!("{}{}", changed.message, orphan_hint(object)));
     }
-    let others =
+    let deferred =
         defer_to_same_group(object, observed, kafka).or_else(|| defer_to_unknown_cluster(object, observed, kafka));
-    if let Some(step) = others {
+    if let Some(step) = deferred {
         return step;
     }
     if object.spec.suspend {
@@ -169,10 +174,10 @@ fn step_with_state(object: &ShareGroupDLQ, observed: &Observed, kafka: &KafkaSta
     let (delete, kept) = match topic_cleanup(object, observed, kafka) {
         TopicCleanup::Delete(action) => match (other_user(object, observed, kafka), hidden_users_message(kafka)) {
             (Some(user), _) => (None, Some(format!("topic {} is kept: {user}", kafka.topic_name))),
-            (None, Some(why)) => return blocked(Health::Stalled, format!("{why}{}", orphan_hint(object))),
+            (None, Some(cause)) => return blocked(Health::Stalled, format!("{cause}{}", orphan_hint(object))),
             (None, None) => (Some(action), None),
         },
-        TopicCleanup::Keep(why) => (None, Some(format!("topic {} is kept: {why}", kafka.topic_name))),
+        TopicCleanup::Keep(cause) => (None, Some(format!("topic {} is kept: {cause}", kafka.topic_name))),
         TopicCleanup::Nothing => (None, None),
     };
     // Reset the group first, so that it never points at a deleted topic.
@@ -278,9 +283,9 @@ fn other_user(object: &ShareGroupDLQ, observed: &Observed, kafka: &KafkaState) -
 
 /// If ACLs hide some groups, the topic may have users that Redrive cannot see.
 fn hidden_users_message(kafka: &KafkaState) -> Option<String> {
-    let why = kafka.topic_users.as_ref()?.hidden.as_ref()?;
+    let cause = kafka.topic_users.as_ref()?.hidden.as_ref()?;
     Some(format!(
-        "topic {} was not deleted because other groups may send their dead letters there: {why}. Grant the operator DescribeConfigs on \
+        "topic {} was not deleted because other groups may send their dead letters there: {cause}. Grant the operator DescribeConfigs on \
          the cluster and on all groups",
         kafka.topic_name
     ))

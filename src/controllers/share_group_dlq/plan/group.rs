@@ -52,8 +52,8 @@ pub fn plan(
 }
 
 fn desired_configs<'a>(object: &'a ShareGroupDLQ, topic: &'a str) -> impl Iterator<Item = (&'a str, &'a str)> {
-    let copy = if object.spec.copy_records { "true" } else { "false" };
-    spec_configs(object).chain([(config::TOPIC_NAME, topic), (config::COPY_RECORD, copy)])
+    let copy_records = if object.spec.copy_records { "true" } else { "false" };
+    spec_configs(object).chain([(config::TOPIC_NAME, topic), (config::COPY_RECORD, copy_records)])
 }
 
 /// Returns the valid entries of `spec.groupConfig`. Invalid ones never reach Kafka, as some could redirect dead letters.
@@ -96,15 +96,14 @@ pub fn configs_to_track(
     let reset: BTreeSet<_> =
         changes.flatten().filter(|change| change.value.is_none()).map(|c| c.name.as_str()).collect();
     let remaining = stale_configs(object, configs).filter(|name| !reset.contains(name));
-    let all: BTreeSet<_> = spec_configs(object).map(|(name, _)| name).chain(remaining).collect();
-    Some(all.into_iter().map(str::to_owned).collect())
+    let names: BTreeSet<_> = spec_configs(object).map(|(name, _)| name).chain(remaining).collect();
+    Some(names.into_iter().map(str::to_owned).collect())
 }
 
 /// Returns the names of the group configs that the object sets or used to set.
 pub fn group_keys(object: &ShareGroupDLQ) -> BTreeSet<&str> {
-    let spec_configs =
-        spec_configs(object).map(|(name, _)| name).chain(tracked_configs(object).iter().map(String::as_str));
-    spec_configs.chain([config::TOPIC_NAME, config::COPY_RECORD]).collect()
+    let names = spec_configs(object).map(|(name, _)| name).chain(tracked_configs(object).iter().map(String::as_str));
+    names.chain([config::TOPIC_NAME, config::COPY_RECORD]).collect()
 }
 
 /// Returns the pending changes from `spec.groupConfig`. Kafka validates them in a dry run before anything is created.
@@ -139,7 +138,7 @@ fn unreadable(group: &str) -> Check {
     Check::stalled(Reason::NotAuthorized, message)
 }
 
-/// A drift correction stays in the condition until the spec changes, because its Event may expire before anyone looks.
+/// A drift correction stays in the condition until the spec changes, because its Event may expire before a user sees it.
 fn enforced(object: &ShareGroupDLQ) -> Check {
     let before = conditions::find(object.conditions(), conditions::GROUP_CONFIGURED);
     let is_current = |before: &&Condition| before.observed_generation == object.metadata.generation;

@@ -37,8 +37,8 @@ pub fn size_below_source(object: &ShareGroupDLQ, kafka: &KafkaState) -> Option<W
         return None;
     }
     let limit = configs(kafka)?.number(config::MAX_MESSAGE)?;
-    let needs = |source_value: i64| source_value.saturating_add(HEADER_ALLOWANCE).min(i32::MAX.into());
-    let larger = sources_exceeding(kafka, config::MAX_MESSAGE, |source_value| needs(source_value) > limit)?;
+    let required_limit = |source_value: i64| source_value.saturating_add(HEADER_ALLOWANCE).min(i32::MAX.into());
+    let larger = sources_exceeding(kafka, config::MAX_MESSAGE, |source_value| required_limit(source_value) > limit)?;
     let source_limits = kafka.source_configs.iter().filter(|(topic, _)| **topic != kafka.topic_name);
     let largest = source_limits.filter_map(|(_, configs)| configs.number(config::MAX_MESSAGE)).max()?;
     Some(Warning {
@@ -48,7 +48,7 @@ pub fn size_below_source(object: &ShareGroupDLQ, kafka: &KafkaState) -> Option<W
              are dead-lettered without their payload, or lost. Set {name}: \"{enough}\" in spec.topic.config",
             name = config::MAX_MESSAGE,
             topic = kafka.topic_name,
-            enough = needs(largest)
+            enough = required_limit(largest)
         ),
     })
 }
@@ -80,7 +80,7 @@ pub fn expiry_threshold(configs: &Configs, now: i64) -> Option<i64> {
 pub fn expiring(kafka: &KafkaState) -> Option<Warning> {
     let retention_ms = dlq_retention(kafka)?;
     let stats = kafka.backlog.as_ref().filter(|stats| !stats.expiring.is_empty())?;
-    let which = match stats.open_expiring {
+    let qualifier = match stats.open_expiring {
         Some(0) => return None,
         Some(_) => "that no replay has sent or dismissed",
         None => "(it is unknown whether they were replayed)",
@@ -88,7 +88,7 @@ pub fn expiring(kafka: &KafkaState) -> Option<Warning> {
     Some(Warning {
         reason: Reason::BacklogExpiresSoon,
         message: format!(
-            "Kafka will soon delete dead letters in {topic} {which}: they are in the last tenth of {name} ({retention_ms}). Replay or \
+            "Kafka will soon delete dead letters in {topic} {qualifier}: they are in the last tenth of {name} ({retention_ms}). Replay or \
              dismiss them, or raise {name} in spec.topic.config",
             topic = kafka.topic_name,
             name = config::RETENTION
@@ -116,8 +116,8 @@ fn retention(configs: &Configs) -> Option<i64> {
 
 /// Lists the source topics whose value for config `name` satisfies `exceeds`, each with its value.
 fn sources_exceeding(kafka: &KafkaState, name: &str, exceeds: impl Fn(i64) -> bool) -> Option<String> {
-    let source_value = kafka.source_configs.iter().filter_map(|(topic, configs)| Some((topic, configs.number(name)?)));
-    let entries: Vec<_> = source_value
+    let source_values = kafka.source_configs.iter().filter_map(|(topic, configs)| Some((topic, configs.number(name)?)));
+    let entries: Vec<_> = source_values
         .filter(|(topic, value)| exceeds(*value) && **topic != kafka.topic_name)
         .map(|(topic, value)| format!("{topic} ({value})"))
         .collect();

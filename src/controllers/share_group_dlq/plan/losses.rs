@@ -34,9 +34,9 @@ pub fn fixable_in_spec(loss: &Loss) -> Option<(&'static str, Check)> {
         LossCause::SizeLimitTooSmall => (config::MAX_MESSAGE, Reason::MessageSizeTooSmall),
         _ => return None,
     };
-    let by_spec =
+    let alternative =
         "Alternatively, set it in spec.topic.config, with spec.topic.adopt true if Redrive did not create the topic";
-    Some((name, Check::stalled(reason, format!("{loss}\n{by_spec}"))))
+    Some((name, Check::stalled(reason, format!("{loss}\n{alternative}"))))
 }
 
 /// Checks for losses on a topic that matches the spec. Losses inferred from ACLs are uncertain, so they are only warnings.

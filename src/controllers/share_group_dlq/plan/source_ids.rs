@@ -26,15 +26,15 @@ pub fn status(object: &ShareGroupDLQ, observed: &Observed, kafka: &KafkaState) -
 }
 
 /// Enforces the limit by evicting topics that the group no longer reads, oldest first.
-fn truncate(mut all: Vec<SourceStatus>, kafka: &KafkaState) -> Vec<SourceStatus> {
-    let mut surplus = all.len().saturating_sub(MAX_SOURCES);
-    all.retain(|source| {
+fn truncate(mut sources: Vec<SourceStatus>, kafka: &KafkaState) -> Vec<SourceStatus> {
+    let mut surplus = sources.len().saturating_sub(MAX_SOURCES);
+    sources.retain(|source| {
         let is_evicted = surplus > 0 && !kafka.sources.contains(&source.topic);
         surplus -= usize::from(is_evicted);
         !is_evicted
     });
-    all.truncate(MAX_SOURCES);
-    all
+    sources.truncate(MAX_SOURCES);
+    sources
 }
 
 fn first_seen(topic: &str, id: TopicId, observed: &Observed) -> Option<SourceStatus> {
@@ -46,7 +46,7 @@ fn first_seen(topic: &str, id: TopicId, observed: &Observed) -> Option<SourceSta
 fn recreated(before: SourceStatus, id: TopicId, observed: &Observed) -> SourceStatus {
     let last_seen = observed.recent.last_observed_at.and_then(to_time).filter(|at| at.0 > before.since.0);
     let other_until = Some(last_seen.unwrap_or(before.since.clone()));
-    first_seen(&before.topic, id, observed).map_or(before, |now| SourceStatus { other_until, ..now })
+    first_seen(&before.topic, id, observed).map_or(before, |current| SourceStatus { other_until, ..current })
 }
 
 #[cfg(test)]

@@ -212,8 +212,8 @@ impl Planner<'_> {
     /// KafkaTopic lacks.
     fn new_kafka_topic(&self, existing: Option<&Configs>, changes: String) -> DesiredKafkaTopic {
         let is_set = |entry: &ConfigEntry| entry.source == ConfigSource::Topic && !entry.is_default;
-        let set = existing.into_iter().flat_map(|configs| &configs.0).filter(|(_, entry)| is_set(entry));
-        let kept = set.filter_map(|(name, entry)| Some((name.clone(), entry.value.clone()?)));
+        let overrides = existing.into_iter().flat_map(|configs| &configs.0).filter(|(_, entry)| is_set(entry));
+        let kept = overrides.filter_map(|(name, entry)| Some((name.clone(), entry.value.clone()?)));
         // An existing topic keeps its size limit.
         let size_limit = if self.kafka.topic.found().is_none() {
             limits::size_limit_for_new_topic(self.object, self.kafka)
@@ -272,9 +272,9 @@ impl Planner<'_> {
         let spec = &self.object.spec.topic;
         let topic = self.kafka.topic.found();
         let mut differing = vec![];
-        let mut note = |differs: bool, text: String| differing.extend(differs.then_some(text));
-        note(!belongs_to(existing, self.cluster), format!("label strimzi.io/cluster={}", self.cluster.name));
-        note(existing.topic != self.kafka.topic_name, format!("topicName={}", self.kafka.topic_name));
+        let mut add_if = |differs: bool, text: String| differing.extend(differs.then_some(text));
+        add_if(!belongs_to(existing, self.cluster), format!("label strimzi.io/cluster={}", self.cluster.name));
+        add_if(existing.topic != self.kafka.topic_name, format!("topicName={}", self.kafka.topic_name));
         // A field that the KafkaTopic omits takes its value from the topic.
         let replicas = topic.map(|topic| replication_factor_of(self.object, topic));
         let numbers = [
@@ -283,13 +283,13 @@ impl Planner<'_> {
         ];
         for (field, desired, actual) in numbers {
             let Some(desired) = desired else { continue };
-            note(actual != Some(desired), format!("{field}={desired}"));
+            add_if(actual != Some(desired), format!("{field}={desired}"));
         }
         let mut changes = self.missing_configs(existing);
         if self.may_write(existing) {
             changes.extend(stale_configs(self.object, self.kafka).map(ConfigChange::delete));
         }
-        note(!changes.is_empty(), format_changes(&changes));
+        add_if(!changes.is_empty(), format_changes(&changes));
         differing.join(", ")
     }
 

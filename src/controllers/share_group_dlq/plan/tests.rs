@@ -480,21 +480,21 @@ fn unreachable_kafka_sets_unknown_and_backs_off() {
 
 #[test]
 fn failed_action_updates_matching_condition() {
-    let refused =
+    let rejected =
         |code| AdminError::Rejected { action: "x".into(), broker_error: BrokerError { code, message: "m".into() } };
     let alter = Action::AlterGroup { group: "orders".into(), changes: vec![], drift: false };
     let create = Action::GrowPartitions { topic: "dlq.orders".into(), count: 3 };
     let checks = plan(&object(), &in_sync()).checks;
     let after = |action: &Action, error: &AdminError| checks.clone().after_failure(action, &error.clone().into());
-    assert_eq!(after(&alter, &refused(40)).group.reason, Reason::InvalidConfig);
-    assert_eq!(after(&create, &refused(40)).topic.reason, Reason::InvalidConfig);
-    let collision = after(&create, &refused(17)).topic;
+    assert_eq!(after(&alter, &rejected(40)).group.reason, Reason::InvalidConfig);
+    assert_eq!(after(&create, &rejected(40)).topic.reason, Reason::InvalidConfig);
+    let collision = after(&create, &rejected(17)).topic;
     assert!(collision.reason == Reason::InvalidTopicName && collision.message.contains("another spec.topic.name"));
     let denied = AdminError::NotAuthorized { action: "x".into(), acl: "Create".into(), broker_error: broker_error() };
     assert_eq!(after(&alter, &denied).group.reason, Reason::NotAuthorized);
     let unreachable = AdminError::Unreachable { address: "a:1".into(), reason: "r".into() };
     assert_eq!(after(&create, &unreachable).ready().reason, Reason::KafkaUnreachable);
-    assert_eq!(after(&create, &refused(7)).topic.health, Health::Progressing, "a timeout is transient");
+    assert_eq!(after(&create, &rejected(7)).topic.health, Health::Progressing, "a timeout is transient");
     let write = |error| checks.clone().after_failure(&create, &ApplyError::KafkaTopic(error)).topic;
     let name = "dlq.orders".to_owned();
     let reason = "too many requests".to_owned();
@@ -522,7 +522,7 @@ fn hidden_ledger_is_not_reported_as_lost() {
 }
 
 #[test]
-fn the_ledger_is_remembered_until_another_one_is_accepted() {
+fn ledger_id_is_kept_until_another_is_accepted() {
     let id = |number| topic_id_text(TopicId::from_u128(number));
     let uuid = |number| TopicId::from_u128(number).to_string();
     let rows = [
@@ -535,24 +535,24 @@ fn the_ledger_is_remembered_until_another_one_is_accepted() {
         (Some(1), Some(2), Some(id(2)), Some(id(2)), false),
         (Some(1), Some(2), Some(uuid(2)), Some(id(2)), false),
         (Some(1), Some(3), Some(id(2)), Some(id(1)), true),
-        (Some(1), None, Some(none_after(TopicId::from_u128(1))), None, false),
-        (Some(2), None, Some(none_after(TopicId::from_u128(1))), Some(id(2)), true),
+        (Some(1), None, Some(no_ledger_annotation_value(TopicId::from_u128(1))), None, false),
+        (Some(2), None, Some(no_ledger_annotation_value(TopicId::from_u128(1))), Some(id(2)), true),
     ];
     let forms = [id, uuid].map(|form| rows.clone().map(|(before, ..)| before.map(form)));
     let rows = forms.into_iter().flat_map(|befores| befores.into_iter().zip(rows.clone()));
-    for (before, (_, now, accepted, remembered, lost)) in rows {
+    for (before, (_, current, accepted, expected, lost)) in rows {
         let mut object = object();
         let mut kafka = kafka();
         let broker = BrokerStatus { ledger_topic_id: before.clone(), ..Default::default() };
         object.status = Some(crate::api::ShareGroupDLQStatus { broker: Some(broker), ..Default::default() });
         object.metadata.annotations = accepted.map(|id| [(ACCEPT_LEDGER.to_owned(), id)].into());
         let mut cluster = (*kafka.cluster).clone();
-        cluster.ledger = now.map(TopicId::from_u128);
+        cluster.ledger = current.map(TopicId::from_u128);
         kafka.cluster = Arc::new(cluster);
         let plan = plan(&object, &observed(kafka));
-        assert_eq!(plan.broker.as_ref().and_then(|broker| broker.ledger_topic_id.clone()), remembered);
+        assert_eq!(plan.broker.as_ref().and_then(|broker| broker.ledger_topic_id.clone()), expected);
         let reasons: Vec<_> = plan.checks.warnings.iter().map(|warning| warning.reason).collect();
-        assert_eq!(reasons.contains(&Reason::LedgerLost), lost, "{before:?} {now:?}");
+        assert_eq!(reasons.contains(&Reason::LedgerLost), lost, "{before:?} {current:?}");
         let StatusUpdate::Set(backlog) = plan.backlog else { panic!("expected a backlog status") };
         assert_eq!(backlog.not_replayed, (!lost).then_some(30), "a lost ledger gives no open count");
     }

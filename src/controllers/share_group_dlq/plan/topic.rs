@@ -23,13 +23,13 @@ const SET_BY_BROKERS: [&str; 2] = [config::DLQ_ENABLED, "message.timestamp.type"
 pub fn check_prefix(object: &ShareGroupDLQ, observed: &Observed, kafka: &KafkaState) -> Option<Check> {
     let name = &kafka.topic_name;
     let prefix = topic_name::prefix(&kafka.cluster.brokers, &observed.required_prefix);
-    let replace = "replace this ShareGroupDLQ with one that has another spec.topic.name";
+    let remedy = "replace this ShareGroupDLQ with one that has another spec.topic.name";
     let message = match losses::with_cause(LossCause::PrefixMismatch, object, kafka) {
-        Some(loss) => format!("{loss}: {replace}. If the brokers' prefix was changed by mistake, restore it instead"),
+        Some(loss) => format!("{loss}: {remedy}. If the brokers' prefix was changed by mistake, restore it instead"),
         None if name.starts_with(prefix) => return None,
         None => format!(
             "topic name {name} does not begin with {prefix:?}, the operator's --required-prefix, so Redrive will not manage it. Use a \
-             name such as {prefix}{name}: {replace}"
+             name such as {prefix}{name}: {remedy}"
         ),
     };
     Some(Check::stalled(Reason::PrefixMismatch, message))
@@ -39,7 +39,7 @@ pub fn check_prefix(object: &ShareGroupDLQ, observed: &Observed, kafka: &KafkaSt
 pub fn check_not_a_source(object: &ShareGroupDLQ, kafka: &KafkaState) -> Option<Check> {
     let name = &kafka.topic_name;
     let group = shell_quote(&object.spec.group_id);
-    // While ACLs hide the group's source topics, the previous result stands.
+    // While ACLs hide the group's source topics, the previous result is kept.
     let condition = conditions::find(object.conditions(), conditions::TOPIC_READY);
     let was_source = condition.is_some_and(|condition| condition.reason == Reason::SameAsSource.to_string());
     (kafka.sources.contains(name) || (was_source && kafka.hidden_sources.is_some())).then(|| {
@@ -157,12 +157,12 @@ fn configs_to_track(
         // Keep the list in case the object may change the topic again. A recreated topic starts with an empty list.
         return recorded(object, topic).map_or(vec![], |recorded| recorded.configs.clone());
     }
-    let mut all: BTreeSet<_> =
+    let mut names: BTreeSet<_> =
         desired_configs(object).map(|(name, _)| name).filter(|name| *name != config::DLQ_ENABLED).collect();
     if !changed {
-        all.extend(stale_configs(object, kafka));
+        names.extend(stale_configs(object, kafka));
     }
-    all.into_iter().map(str::to_owned).collect()
+    names.into_iter().map(str::to_owned).collect()
 }
 
 pub fn plan_existing(

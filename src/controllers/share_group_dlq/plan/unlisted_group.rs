@@ -32,7 +32,7 @@ pub fn warning(object: &ShareGroupDLQ, observed: &Observed, kafka: &KafkaState) 
     let is_suspicious = similar.is_some() || (is_overdue && unconfigured.is_some());
     let similar = similar.map(|similar| format!(" Did you mean {similar}?")).unwrap_or_default();
     let unconfigured =
-        unconfigured.map(|all| format!(" Share groups without a dead-letter topic: {all}.")).unwrap_or_default();
+        unconfigured.map(|groups| format!(" Share groups without a dead-letter topic: {groups}.")).unwrap_or_default();
     let message = format!(
         "Kafka lists no group {group:?}.{similar}{unconfigured} If spec.groupId is mistyped, create a new ShareGroupDLQ with the consumers' \
          group.id. If it is correct, start the consumers, or grant the operator Describe on the group"
@@ -60,8 +60,8 @@ fn normalized(name: &str) -> impl Iterator<Item = char> {
 }
 
 /// Returns whether the names differ by one or two characters, or one is a prefix or suffix of the other.
-fn is_likely_typo(one: &str, other: &str) -> bool {
-    let mut both = [one, other].map(|name| normalized(name).collect::<String>());
+fn is_likely_typo(first: &str, second: &str) -> bool {
+    let mut both = [first, second].map(|name| normalized(name).collect::<String>());
     both.sort_by_key(String::len);
     let [short, long] = &both;
     let is_part = short.len() >= 3 && (long.starts_with(short) || long.ends_with(short));
@@ -99,8 +99,8 @@ mod tests {
             let cluster = Arc::make_mut(&mut kafka.cluster);
             cluster.groups = [(live.to_owned(), GroupKind::Share)].into();
             Arc::make_mut(&mut cluster.inventory.without_dlq).extend((!has_dlq).then(|| live.to_owned()));
-            let names_it = warning(&object, &observed, &kafka).map(|warning| warning.message.contains(live));
-            assert_eq!(names_it, expected.then_some(true), "{live} {has_dlq} {age}");
+            let mentions_group = warning(&object, &observed, &kafka).map(|warning| warning.message.contains(live));
+            assert_eq!(mentions_group, expected.then_some(true), "{live} {has_dlq} {age}");
         }
     }
 }

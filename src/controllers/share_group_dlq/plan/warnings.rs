@@ -74,8 +74,8 @@ fn ledger_hidden(kafka: &KafkaState) -> Option<Warning> {
 
 /// One unauthorized source topic hides all of the group's topics. The topic and group are still reconciled.
 fn sources_hidden(object: &ShareGroupDLQ, kafka: &KafkaState) -> Option<Warning> {
-    let why = kafka.hidden_sources.as_ref()?;
-    let message = format!("cannot determine which topics group {} reads: {why}", object.spec.group_id);
+    let cause = kafka.hidden_sources.as_ref()?;
+    let message = format!("cannot determine which topics group {} reads: {cause}", object.spec.group_id);
     Some(Warning { reason: Reason::NotAuthorized, message })
 }
 
@@ -88,7 +88,7 @@ fn ledger_lost(object: &ShareGroupDLQ, kafka: &KafkaState) -> Option<Warning> {
     if current == Some(previous) {
         return None;
     }
-    let accepted = current.map_or_else(|| super::none_after(previous), topic_id_text);
+    let accepted = current.map_or_else(|| super::no_ledger_annotation_value(previous), topic_id_text);
     let previous = topic_id_text(previous);
     let remedy = format!(
         "To accept the loss: kubectl -n {} annotate sharegroupdlq {} --overwrite {FIELD_MANAGER_FLAG} {ACCEPT_LEDGER}={accepted}",
@@ -112,14 +112,14 @@ fn brokers_denied(object: &ShareGroupDLQ, kafka: &KafkaState) -> Option<Warning>
 fn broker_acls_unclear(object: &ShareGroupDLQ, kafka: &KafkaState) -> Option<Warning> {
     let topic = &kafka.topic_name;
     let cluster = &kafka.cluster;
-    let users = cluster.inventory.broker_acls.possibly_denied(topic, &cluster.brokers);
-    (!users.is_empty() && brokers_denied(object, kafka).is_none()).then(|| Warning {
+    let principals = cluster.inventory.broker_acls.possibly_denied(topic, &cluster.brokers);
+    (!principals.is_empty() && brokers_denied(object, kafka).is_none()).then(|| Warning {
         reason: Reason::BrokerRightsUnclear,
         message: format!(
             "{} can act as a broker (All on the cluster) but is not allowed to write to {topic}. If the brokers use that principal, every dead \
              letter is lost. In that case: {}",
-            users.join(" or "),
-            grant_command(&users, topic)
+            principals.join(" or "),
+            grant_command(&principals, topic)
         ),
     })
 }
@@ -131,10 +131,10 @@ fn uncreatable_topics(kafka: &KafkaState, reason: Reason, kinds: &[RequiredTopic
         RequiredTopic::ShareState => !kafka.sources.is_empty(),
         RequiredTopic::Transactions | RequiredTopic::Ledger => false,
     };
-    let obstacles = kafka.cluster.inventory.uncreatable_topics.iter().filter(|obstacle| kinds.contains(&obstacle.kind));
-    let messages: Vec<_> = obstacles
-        .filter(|obstacle| obstacle.is_certain || !must_exist(obstacle.kind))
-        .map(|obstacle| obstacle.message.as_str())
+    let topics = kafka.cluster.inventory.uncreatable_topics.iter().filter(|topic| kinds.contains(&topic.kind));
+    let messages: Vec<_> = topics
+        .filter(|topic| topic.is_certain || !must_exist(topic.kind))
+        .map(|topic| topic.message.as_str())
         .collect();
     (!messages.is_empty()).then(|| Warning { reason, message: messages.join("\n") })
 }
@@ -144,8 +144,8 @@ fn cleartext_credentials(kafka: &KafkaState) -> Option<Warning> {
 }
 
 fn acls_hidden(kafka: &KafkaState) -> Option<Warning> {
-    let why = kafka.cluster.inventory.broker_acls.hidden()?;
-    let message = format!("cannot check whether the brokers are allowed to write dead letters: {why}");
+    let cause = kafka.cluster.inventory.broker_acls.hidden()?;
+    let message = format!("cannot check whether the brokers are allowed to write dead letters: {cause}");
     Some(Warning { reason: Reason::NotAuthorized, message })
 }
 

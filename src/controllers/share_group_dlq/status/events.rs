@@ -41,9 +41,9 @@ pub fn publish_degraded(
 }
 
 /// A first condition that is healthy does not count as a change, because the actions already published their own Events.
-fn has_changed(current: Option<&ShareGroupDLQStatus>, now: &Condition, is_healthy: bool) -> bool {
-    let before = current.and_then(|status| conditions::find(&status.conditions, &now.type_));
-    before.map_or(!is_healthy, |before| content(before) != content(now))
+fn has_changed(current: Option<&ShareGroupDLQStatus>, condition: &Condition, is_healthy: bool) -> bool {
+    let before = current.and_then(|status| conditions::find(&status.conditions, &condition.type_));
+    before.map_or(!is_healthy, |before| content(before) != content(condition))
 }
 
 fn content(condition: &Condition) -> [&str; 3] {

@@ -61,7 +61,7 @@ impl KafkaTopicClient {
         name: &str,
         owner: &str,
     ) -> Result<KafkaTopicLookup, KafkaTopicError> {
-        let cached = *self.served();
+        let cached = *self.0.lock();
         let versions =
             cached.into_iter().chain(strimzi::VERSIONS.into_iter().filter(|version| cached != Some(*version)));
         for version in versions {
@@ -73,17 +73,13 @@ impl KafkaTopicClient {
                     return Err(KafkaTopicError::ReadFailed { name: name.into(), reason: TIMEOUT_MESSAGE.into() });
                 }
             };
-            *self.served() = Some(version);
+            *self.0.lock() = Some(version);
             return Ok(match object {
                 Some(object) => KafkaTopicLookup::Found { version, topic: Box::new(KafkaTopic::read(&object, owner)) },
                 None => KafkaTopicLookup::Absent { version },
             });
         }
         Ok(KafkaTopicLookup::NotServed)
-    }
-
-    fn served(&self) -> parking_lot::MutexGuard<'_, Option<&'static str>> {
-        self.0.lock()
     }
 }
 

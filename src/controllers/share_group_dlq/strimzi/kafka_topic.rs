@@ -14,7 +14,8 @@ pub const KIND: &str = "KafkaTopic";
 const CLUSTER_LABEL: &str = "strimzi.io/cluster";
 /// The Topic Operator ignores a KafkaTopic on which this is "false".
 const MANAGED_ANNOTATION: &str = "strimzi.io/managed";
-/// Holds the UID of the ShareGroupDLQ for which Redrive created the KafkaTopic. Adopted KafkaTopics do not have it.
+/// Holds the UID of the ShareGroupDLQ for which Redrive created the KafkaTopic. Adopted KafkaTopics do not have it. The name
+/// is released and stored on users' KafkaTopics.
 const OWNER_ANNOTATION: &str = "redrive.dev/made-for";
 /// The Kubernetes limit on object names.
 const MAX_NAME_LEN: usize = 253;
@@ -252,8 +253,8 @@ mod tests {
         assert_eq!((topic.is_managed, topic.status), (true, OperatorStatus::Ready));
         let unmanaged = parse(|object| object["metadata"]["annotations"]["strimzi.io/managed"] = json!("false"));
         assert!(!unmanaged.is_managed);
-        let others = parse(|object| object["metadata"]["annotations"]["redrive.dev/made-for"] = json!("u2"));
-        assert!(!others.is_owned && others.created_by_redrive);
+        let other_owner = parse(|object| object["metadata"]["annotations"]["redrive.dev/made-for"] = json!("u2"));
+        assert!(!other_owner.is_owned && other_owner.created_by_redrive);
     }
 
     #[test]
@@ -271,8 +272,8 @@ mod tests {
     fn status_counts_only_for_current_generation() {
         assert_eq!(parse(|object| object["metadata"]["generation"] = json!(3)).status, OperatorStatus::Pending);
         assert_eq!(parse(|object| object["status"] = Value::Null).status, OperatorStatus::Pending);
-        let refused = json!([{"type": "Ready", "status": "False", "reason": "NotSupported", "message": "m"}]);
-        let status = parse(|object| object["status"]["conditions"] = refused.clone()).status;
+        let not_ready = json!([{"type": "Ready", "status": "False", "reason": "NotSupported", "message": "m"}]);
+        let status = parse(|object| object["status"]["conditions"] = not_ready.clone()).status;
         assert_eq!(status, OperatorStatus::NotReady { reason: "NotSupported".into(), message: "m".into() });
         let paused = json!([{"type": "ReconciliationPaused", "status": "True"}]);
         assert_eq!(parse(|object| object["status"]["conditions"] = paused.clone()).status, OperatorStatus::Pending);

@@ -20,13 +20,15 @@ pub async fn find(
     if empty.is_empty() || partitions.is_empty() {
         return Ok(BTreeSet::new());
     }
-    let (committed, recent) = tokio::try_join!(
+    let (committed, day_old_offsets) = tokio::try_join!(
         admin.consumer_groups_offsets(&empty),
         admin.offsets(partitions, OffsetSpec::AtTime(now() - DAY), Isolation::ReadUncommitted),
     )?;
     // A group whose offsets Kafka does not report is not considered dormant.
     let is_behind = |offsets: &BTreeMap<TopicPartition, i64>| {
-        offsets.iter().any(|(partition, offset)| matches!(recent.get(partition), Some(Ok(first)) if offset < first))
+        offsets
+            .iter()
+            .any(|(partition, offset)| matches!(day_old_offsets.get(partition), Some(Ok(first)) if offset < first))
     };
     Ok(committed
         .into_iter()

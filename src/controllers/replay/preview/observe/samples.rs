@@ -12,19 +12,19 @@ use std::ops::Range;
 
 /// An observation of group `orders` without any problems. `selected` lists dead-letter offsets by source topic.
 pub fn observed(selected: &[(&str, Range<i64>)]) -> Observed {
-    let mut survey = ScanResult::default();
+    let mut scan = ScanResult::default();
     let mut topics = BTreeMap::new();
     let mut offsets = BTreeMap::new();
     for (name, range) in selected {
         let source = TopicPartition::new(*name, 0);
         let dead_letters = PartitionSets::from([(0, range.clone().collect())]);
-        by_partition::add(&mut survey.selected, &dead_letters);
-        survey.selected_by_source.insert(source.clone(), dead_letters);
+        by_partition::add(&mut scan.selected, &dead_letters);
+        scan.selected_by_source.insert(source.clone(), dead_letters);
         topics.insert(source.topic.clone(), topic_info(name, 0..100, &[]));
         offsets.insert(source, Some(0));
     }
-    survey.messages = by_partition::count(&survey.selected);
-    survey.entries = survey.messages;
+    scan.messages = by_partition::count(&scan.selected);
+    scan.entries = scan.messages;
     let configs = configs(&[(config::TOPIC_NAME, "dlq.orders"), (config::OFFSET_RESET, "earliest")]);
     let group = GroupInfo { kind: Some(GroupKind::Share), configs, losses: Vec::new(), share: None, offsets };
     Observed {
@@ -33,7 +33,7 @@ pub fn observed(selected: &[(&str, Range<i64>)]) -> Observed {
         bounds: Vec::new(),
         ledger: None,
         history: History::default().into(),
-        scan: survey,
+        scan,
         newer_keys: None,
         topics,
         readers: Vec::new(),
@@ -44,6 +44,6 @@ pub fn observed(selected: &[(&str, Range<i64>)]) -> Observed {
             topic_info("dlq.orders", 0..100, &[(config::DLQ_ENABLED, "true")]),
         )]),
         brokers_without_verification: Vec::new(),
-        obstacles: Vec::new(),
+        uncreatable_topics: Vec::new(),
     }
 }

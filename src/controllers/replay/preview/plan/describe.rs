@@ -9,13 +9,12 @@ use std::fmt::Display;
 const MAX_CHARS: usize = 500;
 
 /// Returns text such as "every dead letter of the group, back to orders". The dashboard splits it at ", back to ".
-pub fn selection(spec: &DLQReplaySpec, survey: &ScanResult, targets: &[PreviewTarget]) -> String {
+pub fn selection(spec: &DLQReplaySpec, scan: &ScanResult, targets: &[PreviewTarget]) -> String {
     let mut filters = describe_filters(&spec.selection.clone().unwrap_or_default());
-    if survey.already_handled() > 0 {
+    if scan.already_handled() > 0 {
         filters = filters.replacen("every ", "every remaining ", 1);
     }
-    let target =
-        if spec.action == Action::Dismiss { "to be dismissed".into() } else { describe_target(survey, targets) };
+    let target = if spec.action == Action::Dismiss { "to be dismissed".into() } else { describe_target(scan, targets) };
     format!("{}, {}", clip(&filters, MAX_CHARS), clip(&target, MAX_CHARS))
 }
 
@@ -62,9 +61,9 @@ fn any_of(phrase: &str, values: &[impl Display]) -> Option<String> {
 }
 
 /// For a target other than the source topic, also lists the groups that read it, because the messages are new to them.
-fn describe_target(survey: &ScanResult, targets: &[PreviewTarget]) -> String {
+fn describe_target(scan: &ScanResult, targets: &[PreviewTarget]) -> String {
     match targets {
-        [target] if survey.selected_by_source.keys().any(|source| source.topic != target.topic) => {
+        [target] if scan.selected_by_source.keys().any(|source| source.topic != target.topic) => {
             let readers = target.groups.iter().filter(|group| group.will_receive).map(|group| group.group_id.as_str());
             let readers = readers.collect::<Vec<_>>().join(", ");
             if readers.is_empty() {
@@ -85,14 +84,14 @@ mod tests {
 
     #[test]
     fn readers_are_listed_only_for_another_topic() {
-        let mut survey = ScanResult::default();
-        survey.selected_by_source.insert(TopicPartition::new("orders", 0), [].into());
+        let mut scan = ScanResult::default();
+        scan.selected_by_source.insert(TopicPartition::new("orders", 0), [].into());
         let to = |topic: &str| {
             let group = json!({"groupId": "billing", "type": "Share", "members": 1, "willReceive": true});
             let target = json!({
                 "topic": topic, "exists": true, "authorized": true, "messages": 3, "liveConsumers": 1, "groups": [group],
             });
-            describe_target(&survey, &[serde_json::from_value(target).expect("a target")])
+            describe_target(&scan, &[serde_json::from_value(target).expect("a target")])
         };
         assert_eq!([to("payments"), to("orders")], ["to payments, which is read by billing", "back to orders"]);
     }

@@ -28,10 +28,10 @@ pub struct Evaluation {
 const MESSAGE_RULES: [fn(&RuleInput<'_>) -> Vec<MessageProblem>; 9] = [
     messages::target_missing,
     messages::not_authorized,
-    messages::content_hidden,
+    messages::filtered_content_unreadable,
     messages::payload_unavailable,
     messages::too_large,
-    messages::huge_context,
+    messages::oversized_error_headers,
     messages::key_required,
     messages::source_recreated,
     messages::unknown_source,

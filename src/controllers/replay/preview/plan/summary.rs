@@ -12,7 +12,7 @@ const MAX_SUMMARY_CHARS: usize = 4096;
 /// Builds the summary. `sendable` is the number of messages that `onUnsendable: Skip` would send, and `running_replay` is the
 /// replay that is currently sending from the same topic.
 pub fn summary(
-    survey: &ScanResult,
+    scan: &ScanResult,
     problems: &[Problem],
     selection: &str,
     skipped: &PartitionSets,
@@ -25,9 +25,9 @@ pub fn summary(
         // Leave room for the selection, however many problems there are.
         parts.push(clip(&problem_text, MAX_SUMMARY_CHARS * 2 / 3));
     }
-    let total = counted(survey.messages, "message");
-    parts.push(match (survey.messages, count(skipped)) {
-        (0, _) if problems.is_empty() && survey.uncertain_before == 0 => "no dead letter matches: nothing to do".into(),
+    let total = counted(scan.messages, "message");
+    parts.push(match (scan.messages, count(skipped)) {
+        (0, _) if problems.is_empty() && scan.uncertain_before == 0 => "no dead letter matches: nothing to do".into(),
         (0, _) => "no other dead letter matches".into(),
         (_, 0) => format!("{total}: {selection}"),
         (messages, skipped) => {
@@ -35,34 +35,34 @@ pub fn summary(
             format!("{} of {total}: {selection}; the other {skipped} {are} skipped", messages - skipped)
         }
     });
-    if survey.messages + survey.already_handled() == 0 {
-        parts.extend(survey.misses.explain());
+    if scan.messages + scan.already_handled() == 0 {
+        parts.extend(scan.misses.explain());
     }
     if let Some(count) = sendable {
         parts.push(format!("set spec.onUnsendable: Skip to replay the {count} that can be sent"));
     }
-    parts.extend(exclusions(survey, running_replay));
+    parts.extend(exclusions(scan, running_replay));
     clip(&parts.join("; "), MAX_SUMMARY_CHARS)
 }
 
 /// Describes the records that were scanned but not selected, for reasons other than the user's filters.
-fn exclusions(survey: &ScanResult, running_replay: Option<&str>) -> Vec<String> {
+fn exclusions(scan: &ScanResult, running_replay: Option<&str>) -> Vec<String> {
     let in_doubt = match running_replay {
         Some(replay) => format!("dead letter<|s> that the running replay {replay} is about to send"),
         None => "dead letter<|s> that an operator process was sending when it stopped, with an unknown outcome: the next DLQReplay with action Replay or Dismiss resolves <it|them> first".into(),
     };
     let exclusions = [
-        (survey.replayed_before, "dead letter<|s> whose <message was|messages were> already replayed"),
+        (scan.replayed_before, "dead letter<|s> whose <message was|messages were> already replayed"),
         (
-            survey.uncertain_before,
+            scan.uncertain_before,
             "uncertain dead letter<|s>: a replay was interrupted, and consumers with read_committed did not receive <it|them>. To send or dismiss <it|them>, select <its offset|their offsets> with selection.includeReplayed",
         ),
-        (survey.dismissed_before, "dead letter<|s> that <was|were> dismissed"),
-        (survey.in_doubt, in_doubt.as_str()),
-        (survey.unsearchable, "dead letter<|s> whose original <record is|records are> gone and cannot be searched"),
-        (survey.phantoms, "dead letter<|s> for <an offset that holds|offsets that hold> no record"),
-        (survey.from_other_groups, "dead letter<|s> of <another group|other groups>"),
-        (survey.unreadable, "record<|s> that <is not a dead letter|are not dead letters>"),
+        (scan.dismissed_before, "dead letter<|s> that <was|were> dismissed"),
+        (scan.in_doubt, in_doubt.as_str()),
+        (scan.unsearchable, "dead letter<|s> whose original <record is|records are> gone and cannot be searched"),
+        (scan.phantoms, "dead letter<|s> for <an offset that holds|offsets that hold> no record"),
+        (scan.from_other_groups, "dead letter<|s> of <another group|other groups>"),
+        (scan.unreadable, "record<|s> that <is not a dead letter|are not dead letters>"),
     ];
     exclusions
         .into_iter()
@@ -77,9 +77,9 @@ mod tests {
 
     #[test]
     fn in_doubt_messages_are_attributed_to_running_replay() {
-        let mut survey = ScanResult::default();
-        survey.in_doubt = 7;
-        let text = |running_replay| summary(&survey, &[], "", &PartitionSets::new(), None, running_replay);
+        let mut scan = ScanResult::default();
+        scan.in_doubt = 7;
+        let text = |running_replay| summary(&scan, &[], "", &PartitionSets::new(), None, running_replay);
         assert!(
             text(Some("shop/a")).ends_with("skipped 7 dead letters that the running replay shop/a is about to send")
         );

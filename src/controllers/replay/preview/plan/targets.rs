@@ -74,8 +74,8 @@ fn preview_target(observed: &Observed, settling_group: Option<&str>, topic: &str
 /// Counts the share group members that are assigned a partition of the topic. For other groups the assignment is unknown, so
 /// all members count.
 fn live_consumers(observed: &Observed, group: &str, topic: &str) -> i32 {
-    let facts = observed.groups.get(group);
-    let live = match facts.and_then(|facts| facts.share.as_ref()) {
+    let info = observed.groups.get(group);
+    let live = match info.and_then(|info| info.share.as_ref()) {
         Some(share) => {
             let reads = |partitions: &[TopicPartition]| partitions.iter().any(|partition| partition.topic == topic);
             share.members.iter().filter(|member| reads(&member.partitions)).count()
@@ -89,14 +89,14 @@ fn live_consumers(observed: &Observed, group: &str, topic: &str) -> i32 {
 }
 
 /// An empty group with offsets on the topic receives the messages when its consumers return. Without offsets, it starts at the
-/// latest offset and misses them, unless its reset policy reaches back.
-fn will_receive(reader: &Reader, facts: Option<&GroupInfo>, topic: &str) -> bool {
+/// latest offset and misses them, unless its offset reset policy starts earlier.
+fn will_receive(reader: &Reader, info: Option<&GroupInfo>, topic: &str) -> bool {
     // The position of other kinds of group is unknown, so assume that they receive the messages.
-    let Some(facts) = facts.filter(|facts| facts.commits_offsets() || facts.kind == Some(GroupKind::Share)) else {
+    let Some(info) = info.filter(|info| info.commits_offsets() || info.kind == Some(GroupKind::Share)) else {
         return true;
     };
-    let has_offset = facts.offsets.iter().any(|(partition, offset)| partition.topic == topic && offset.is_some());
-    reader.members > 0 || has_offset || facts.reaches_back(jiff::SignedDuration::ZERO)
+    let has_offset = info.offsets.iter().any(|(partition, offset)| partition.topic == topic && offset.is_some());
+    reader.members > 0 || has_offset || info.offset_reset_covers(jiff::SignedDuration::ZERO)
 }
 
 fn target_group(reader: &Reader, will_receive: bool) -> TargetGroup {
@@ -121,7 +121,7 @@ mod tests {
             let topics = ["orders".to_string()].into();
             Reader { group: "g".into(), kind: GroupKind::Share, members, topics }
         };
-        let facts = |kind, offset| {
+        let info = |kind, offset| {
             let offsets =
                 BTreeMap::from([(TopicPartition::new("orders", 0), offset), (TopicPartition::new("x", 0), Some(1))]);
             GroupInfo { kind: Some(kind), offsets, ..GroupInfo::default() }
@@ -134,7 +134,7 @@ mod tests {
             (0, GroupKind::Streams, None, true),
         ];
         for (members, kind, offset, expected) in rows {
-            let received = will_receive(&reader(members), Some(&facts(kind, offset)), "orders");
+            let received = will_receive(&reader(members), Some(&info(kind, offset)), "orders");
             assert_eq!(received, expected, "{members} members, {kind:?}, at {offset:?}");
         }
     }

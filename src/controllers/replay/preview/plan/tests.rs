@@ -98,14 +98,14 @@ fn unknown_source_is_allowed_with_explicit_source_and_target() {
 
 #[test]
 fn missing_acl_on_other_dead_letter_topic_is_not_authorized() {
-    let facts = || samples::topic_info("dlq.testers", 0..100, &[(config::DLQ_ENABLED, "true")]);
+    let topic_info = || samples::topic_info("dlq.testers", 0..100, &[(config::DLQ_ENABLED, "true")]);
     let hidden = TopicInfo { lookup: TopicLookup::NotAuthorized, configs: None, log_ranges: BTreeMap::new() };
     let rows = [
-        (facts(), "Canary", None),
+        (topic_info(), "Canary", None),
         (hidden, "Canary", Some("grant Describe, DescribeConfigs and Read on topic dlq.testers")),
-        (samples::deny_read(facts()), "AllAtOnce", Some("grant Read on topic dlq.testers")),
-        (TopicInfo { configs: None, ..facts() }, "Canary", Some("grant DescribeConfigs on topic dlq.testers")),
-        (TopicInfo { configs: None, ..facts() }, "AllAtOnce", None),
+        (samples::deny_read(topic_info()), "AllAtOnce", Some("grant Read on topic dlq.testers")),
+        (TopicInfo { configs: None, ..topic_info() }, "Canary", Some("grant DescribeConfigs on topic dlq.testers")),
+        (TopicInfo { configs: None, ..topic_info() }, "AllAtOnce", None),
     ];
     for (topic, strategy, expected) in rows {
         let mut observed = samples::observed(&[("orders", 0..5)]);
@@ -127,14 +127,14 @@ fn missing_acl_on_other_dead_letter_topic_is_not_authorized() {
 fn batch_limit_applies_if_any_share_group_reads_target() {
     let batch_limit = |spec: &Value, observed: &Observed| planned(spec, observed).policy.max_per_partition;
     let mut observed = samples::observed(&[("orders", 0..3)]);
-    let elsewhere = json!({"target": {"topic": "scratch"}});
-    assert_eq!((batch_limit(&json!({}), &observed), batch_limit(&elsewhere, &observed)), (Some(900), None));
+    let other_target = json!({"target": {"topic": "scratch"}});
+    assert_eq!((batch_limit(&json!({}), &observed), batch_limit(&other_target, &observed)), (Some(900), None));
     observed.readers.push(Reader {
         group: "idle".into(),
         kind: GroupKind::Share,
         members: 0,
         topics: ["scratch".into()].into(),
     });
-    assert_eq!(batch_limit(&elsewhere, &observed), Some(900));
+    assert_eq!(batch_limit(&other_target, &observed), Some(900));
     assert_eq!([100, 4000].map(max_batch_per_partition), [45, 900]);
 }

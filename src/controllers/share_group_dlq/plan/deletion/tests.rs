@@ -1,7 +1,7 @@
 use super::*;
 use crate::api::{BrokerStatus, TopicStatus};
 use crate::controllers::share_group_dlq::observe::snapshot::{Ownership, TopicUsers};
-use crate::controllers::share_group_dlq::plan::fixtures;
+use crate::controllers::share_group_dlq::plan::{self, fixtures};
 use crate::controllers::share_group_dlq::strimzi::kafka_topic::KafkaTopic;
 use std::sync::Arc;
 
@@ -21,7 +21,7 @@ fn describe_step(change: Change) -> String {
         DeletionStep::Proceed { actions, kept } => {
             let name = |action: &Action| match action {
                 Action::AlterGroup { changes, .. } => {
-                    format!("reset {}, ", crate::controllers::share_group_dlq::plan::format_changes(changes))
+                    format!("reset {}, ", plan::format_changes(changes))
                 }
                 Action::DeleteTopic { topic, .. } => format!("delete {topic}, "),
                 Action::DeleteKafkaTopic { name, .. } => format!("delete KafkaTopic {name}, "),
@@ -164,7 +164,7 @@ const CASES: [(&str, Change, &str); 19] = [
         "KafkaTopic created for an earlier object",
         |object, observed| {
             object.status.as_mut().expect("a status").topic = None;
-            let KafkaTopicLookup::Found { version, mut topic } = kafka_topic(false) else { panic!("one is there") };
+            let KafkaTopicLookup::Found { version, mut topic } = kafka_topic(false) else { panic!("expected Found") };
             topic.created_by_redrive = true;
             kafka(observed).ownership = Ownership::Created;
             kafka(observed).kafka_topic = Some(Ok(KafkaTopicLookup::Found { version, topic }));
@@ -203,13 +203,14 @@ fn deletes_only_owned_unshared_resources() {
 
 #[test]
 fn object_that_never_held_group_removes_nothing() {
-    let loser: Change = |object, _| {
+    let lost_conflict: Change = |object, _| {
         let all = &mut object.status.get_or_insert_default().conditions;
         let now = crate::api::Time(Default::default());
         conditions::set(all, conditions::READY, false.into(), Reason::ResourceConflict, "", None, &now);
     };
-    let newcomer: Change = |object, observed| (object.status, kafka(observed).ownership) = (None, Ownership::Created);
-    for change in [loser, newcomer] {
+    let never_reconciled: Change =
+        |object, observed| (object.status, kafka(observed).ownership) = (None, Ownership::Created);
+    for change in [lost_conflict, never_reconciled] {
         assert_eq!(
             describe_step(change),
             "topic and group configs are kept: this ShareGroupDLQ did not hold the group"
@@ -224,7 +225,7 @@ fn replacement_advice_warns_about_delete_policy() {
     kafka(&mut observed).sources.insert("dlq.orders".into());
     for (policy, warns) in [(DeletionPolicy::Retain, false), (DeletionPolicy::Delete, true)] {
         object.spec.deletion_policy = policy;
-        let message = crate::controllers::share_group_dlq::plan::plan(&object, &observed).checks.ready().message;
+        let message = plan::plan(&object, &observed).checks.ready().message;
         assert_eq!(message.contains("First set spec.deletionPolicy to Retain"), warns, "{message}");
     }
 }
@@ -283,17 +284,17 @@ fn blocked_deletion_does_not_report_adoption() {
     let mut observed = fixtures::in_sync();
     object.spec.topic.adopt = true;
     kafka(&mut observed).topic_configs = Some(Ok(fixtures::configs(&[])));
-    let plan = crate::controllers::share_group_dlq::plan::plan(&object, &observed);
+    let plan = plan::plan(&object, &observed);
     assert!(matches!(&plan.topic, StatusUpdate::Set(topic) if topic.origin == Some(TopicOrigin::Adopted)));
-    let DeletionStep::Blocked(why) = blocked(Health::Progressing, String::new()) else { panic!("it waits") };
-    assert_eq!(blocked_plan(plan, why).topic, StatusUpdate::Keep);
+    let DeletionStep::Blocked(check) = blocked(Health::Progressing, String::new()) else { panic!("expected Blocked") };
+    assert_eq!(blocked_plan(plan, check).topic, StatusUpdate::Keep);
 }
 
 #[test]
 fn running_replay_only_adds_a_warning() {
     let object = fixtures::object();
     let observed = fixtures::in_sync();
-    let before = crate::controllers::share_group_dlq::plan::plan(&object, &observed);
+    let before = plan::plan(&object, &observed);
     let plan = wait_for_replays(before.clone(), &["first".into()]);
     assert_eq!((plan.checks.ready(), plan.actions), (before.checks.ready(), before.actions));
     let warning = &plan.checks.warnings[0];

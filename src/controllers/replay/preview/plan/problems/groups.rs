@@ -15,12 +15,12 @@ use std::collections::BTreeSet;
 pub(super) fn dead_letters_would_be_lost(input: &RuleInput<'_>) -> Vec<Problem> {
     let Some(group) = input.settling_group else { return Vec::new() };
     let is_own_group = group == input.request.group;
-    let commits = input.observed.groups.get(group).is_some_and(|facts| facts.commits_offsets());
+    let commits_offsets = input.observed.groups.get(group).is_some_and(|info| info.commits_offsets());
     let needs_dead_letters = is_own_group || input.request.spec.strategy == Strategy::Canary;
     if let Some(problem) = missing_dead_letter_acls(input, group, needs_dead_letters) {
         return vec![problem];
     }
-    if commits || !needs_dead_letters {
+    if commits_offsets || !needs_dead_letters {
         return Vec::new();
     }
     let Some((cause, remedy, blocking)) = loss_cause(input, group, is_own_group) else { return Vec::new() };
@@ -35,12 +35,12 @@ fn missing_dead_letter_acls(input: &RuleInput<'_>, group: &str, needs_configs: b
     if group == input.request.group && topic != input.observed.dead_letter_topic.name {
         return None;
     }
-    let facts = input.observed.dead_letter_topics.get(topic)?;
-    let acls = if facts.is_describe_denied() {
+    let info = input.observed.dead_letter_topics.get(topic)?;
+    let acls = if info.is_describe_denied() {
         "Describe, DescribeConfigs and Read"
-    } else if facts.is_read_denied() {
+    } else if info.is_read_denied() {
         "Read"
-    } else if needs_configs && facts.found().is_some() && facts.configs.is_none() {
+    } else if needs_configs && info.found().is_some() && info.configs.is_none() {
         "DescribeConfigs"
     } else {
         return None;
@@ -54,9 +54,9 @@ fn missing_dead_letter_acls(input: &RuleInput<'_>, group: &str, needs_configs: b
 /// Returns why dead letters would be lost, the remedy, and whether it blocks. A replay waits out unavailable brokers instead.
 fn loss_cause<'c>(input: &RuleInput<'c>, group: &str, is_own_group: bool) -> Option<(String, &'c str, bool)> {
     const CHECK_QUEUE: &str = "Check the conditions of the ShareGroupDLQ";
-    let facts = input.observed.groups.get(group)?;
+    let info = input.observed.groups.get(group)?;
     let expected = &input.observed.dead_letter_topic.name;
-    match dead_letter_topic_of(facts) {
+    match dead_letter_topic_of(info) {
         // This includes groups that are not share groups, for which no losses are computed.
         None => {
             let remedy = if is_own_group { CHECK_QUEUE } else { "Create a ShareGroupDLQ for that group" };
@@ -67,7 +67,7 @@ fn loss_cause<'c>(input: &RuleInput<'c>, group: &str, is_own_group: bool) -> Opt
             CHECK_QUEUE,
             true,
         )),
-        Some(_) => facts.losses.first().map(|loss| {
+        Some(_) => info.losses.first().map(|loss| {
             (
                 loss.description.clone(),
                 loss.remedy.as_str(),
@@ -79,12 +79,12 @@ fn loss_cause<'c>(input: &RuleInput<'c>, group: &str, is_own_group: bool) -> Opt
 
 /// Any consumer that polls without a timeout can stall, but only the console consumer can be recognized, by its client ID.
 pub(super) fn consumer_may_stall(input: &RuleInput<'_>) -> Vec<Problem> {
-    let Some(facts) = input.settling_group.and_then(|group| input.observed.groups.get(group)) else {
+    let Some(info) = input.settling_group.and_then(|group| input.observed.groups.get(group)) else {
         return Vec::new();
     };
-    let mut members = facts.share.iter().flat_map(|share| &share.members);
+    let mut members = info.share.iter().flat_map(|share| &share.members);
     let has_console = members.any(|member| member.client_id.starts_with("console-share-consumer"));
-    if !has_console || facts.configs.value("share.isolation.level") == Some("read_committed") {
+    if !has_console || info.configs.value("share.isolation.level") == Some("read_committed") {
         return Vec::new();
     }
     let message = "Kafka's console share consumer is in the group, and would stall after the first step; first set share.isolation.level: read_committed in spec.groupConfig of the ShareGroupDLQ";
@@ -94,20 +94,20 @@ pub(super) fn consumer_may_stall(input: &RuleInput<'_>) -> Vec<Problem> {
 /// A group that starts at the latest offset skips messages sent before its first fetch.
 pub(super) fn group_not_initialized(input: &RuleInput<'_>) -> Vec<Problem> {
     let Some(group) = input.settling_group else { return Vec::new() };
-    let Some(facts) = input.observed.groups.get(group) else { return Vec::new() };
-    let has_offset = |partition: &TopicPartition| facts.offsets.get(partition).is_some_and(Option::is_some);
+    let Some(info) = input.observed.groups.get(group) else { return Vec::new() };
+    let has_offset = |partition: &TopicPartition| info.offsets.get(partition).is_some_and(Option::is_some);
     let missing: Vec<_> = target_partitions(input).into_iter().filter(|partition| !has_offset(partition)).collect();
-    if missing.is_empty() || facts.reaches_back(age_when_sent(input)) {
+    if missing.is_empty() || info.offset_reset_covers(age_when_sent(input)) {
         return Vec::new();
     }
     let partitions = clip(&missing.iter().map(ToString::to_string).collect::<Vec<_>>().join(", "), 300);
     // A running consumer has a position, even though many clients commit nothing before their first record.
-    let is_consuming = facts.commits_offsets() && input.targets.iter().all(|target| target.live_consumers > 0);
+    let is_consuming = info.commits_offsets() && input.targets.iter().all(|target| target.live_consumers > 0);
     let message = if is_consuming {
         format!(
             "group {group} has no committed offset on {partitions}. Its running consumers will receive the messages, but one that restarts during the replay may skip them unless its auto.offset.reset is earliest"
         )
-    } else if facts.commits_offsets() {
+    } else if info.commits_offsets() {
         format!(
             "group {group} has no committed offset on {partitions} and no members, so it may skip the replayed messages; start its consumers first"
         )
@@ -134,9 +134,9 @@ pub(super) fn age_when_sent(input: &RuleInput<'_>) -> SignedDuration {
 
 /// Suggests `earliest` only for empty partitions, because it makes the group consume everything they already hold.
 fn safe_offset_reset(input: &RuleInput<'_>, partitions: &[TopicPartition]) -> String {
-    let extent =
+    let log_range =
         |partition: &TopicPartition| input.observed.topics.get(&partition.topic)?.log_ranges.get(&partition.partition);
-    match partitions.iter().filter_map(extent).map(|extent| extent.end - extent.start).sum::<i64>() {
+    match partitions.iter().filter_map(log_range).map(|log_range| log_range.end - log_range.start).sum::<i64>() {
         0 => "earliest".into(),
         older => {
             let minutes = age_when_sent(input).as_mins() + 10;
@@ -150,7 +150,7 @@ fn safe_offset_reset(input: &RuleInput<'_>, partitions: &[TopicPartition]) -> St
 /// Returns the partitions that messages can be sent to: their source partitions, or every partition if they may go by key.
 fn target_partitions(input: &RuleInput<'_>) -> BTreeSet<TopicPartition> {
     let partitions = |topic: &str| {
-        let Some(topic) = input.observed.topics.get(topic).and_then(|facts| facts.found()) else { return Vec::new() };
+        let Some(topic) = input.observed.topics.get(topic).and_then(|info| info.found()) else { return Vec::new() };
         topic.partitions.iter().map(|partition| TopicPartition::new(&topic.name, partition.id)).collect()
     };
     let by_key = input.request.spec.target.as_ref().is_some_and(|target| target.partitioning == Partitioning::Key);

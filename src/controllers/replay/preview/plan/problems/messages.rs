@@ -15,7 +15,7 @@ use crate::scan::topics::TopicInfo;
 use std::collections::BTreeSet;
 
 pub(super) fn target_missing(input: &RuleInput<'_>) -> Vec<MessageProblem> {
-    let missing = input.targets.iter().filter(|target| !target.exists && !is_hidden(input, &target.topic));
+    let missing = input.targets.iter().filter(|target| !target.exists && !is_describe_denied(input, &target.topic));
     let to_problem = |target: &PreviewTarget| {
         let message = format!(
             "target topic {} does not exist ({}); create it, or choose another with spec.target.topic",
@@ -28,7 +28,7 @@ pub(super) fn target_missing(input: &RuleInput<'_>) -> Vec<MessageProblem> {
 }
 
 pub(super) fn not_authorized(input: &RuleInput<'_>) -> Vec<MessageProblem> {
-    let write = |target: &PreviewTarget| {
+    let write_problem = |target: &PreviewTarget| {
         let (action, acls) = missing_target_acls(input, target)?;
         let message = format!(
             "not authorized to {action} {} ({}); grant {acls} on topic {} to the ShareGroupDLQ's Kafka user",
@@ -38,7 +38,7 @@ pub(super) fn not_authorized(input: &RuleInput<'_>) -> Vec<MessageProblem> {
         );
         Some(for_target(input, ProblemType::NotAuthorized, target, message))
     };
-    let read = |topic: &String| {
+    let read_problem = |topic: &String| {
         let dead_letters = dead_letters_from(input, |source| source.topic == *topic);
         let count = count(&dead_letters);
         let acls = missing_read_acls(input, topic);
@@ -49,14 +49,14 @@ pub(super) fn not_authorized(input: &RuleInput<'_>) -> Vec<MessageProblem> {
     };
     let sources: BTreeSet<&String> =
         input.observed.scan.selected_by_source.keys().map(|source| &source.topic).collect();
-    let unreadable = sources.into_iter().filter(|topic| is_closed(input, topic));
-    input.targets.iter().filter_map(write).chain(unreadable.map(read)).collect()
+    let unreadable = sources.into_iter().filter(|topic| is_read_denied(input, topic));
+    input.targets.iter().filter_map(write_problem).chain(unreadable.map(read_problem)).collect()
 }
 
 /// The selection filters on keys or headers of records that the Kafka user cannot read. It is unknown which of them match, so
 /// none is selected and there are no dead letters to skip.
-pub(super) fn content_hidden(input: &RuleInput<'_>) -> Vec<MessageProblem> {
-    let hidden = |(topic, count): (&String, &u64)| {
+pub(super) fn filtered_content_unreadable(input: &RuleInput<'_>) -> Vec<MessageProblem> {
+    let to_problem = |(topic, count): (&String, &u64)| {
         let acls = missing_read_acls(input, topic);
         let message = format!(
             "not authorized to read the original record<|s> of {count} dead letter<|s>, which the selection needs in order to match keys or headers; grant {acls} on topic {topic} to the ShareGroupDLQ's Kafka user, then create a new DLQReplay"
@@ -66,38 +66,38 @@ pub(super) fn content_hidden(input: &RuleInput<'_>) -> Vec<MessageProblem> {
             dead_letters: PartitionSets::new(),
         }
     };
-    input.observed.scan.read_denied.iter().map(hidden).collect()
+    input.observed.scan.read_denied.iter().map(to_problem).collect()
 }
 
 fn missing_read_acls(input: &RuleInput<'_>, topic: &str) -> &'static str {
-    if is_hidden(input, topic) { "Describe and Read" } else { "Read" }
+    if is_describe_denied(input, topic) { "Describe and Read" } else { "Read" }
 }
 
 /// Returns the operation that is denied on the target, and the ACLs that would allow it.
 fn missing_target_acls(input: &RuleInput<'_>, target: &PreviewTarget) -> Option<(&'static str, &'static str)> {
-    let facts = input.observed.topics.get(&target.topic)?;
-    match facts.found() {
-        None => facts.is_describe_denied().then_some(("describe", "Describe, DescribeConfigs and Write")),
+    let info = input.observed.topics.get(&target.topic)?;
+    match info.found() {
+        None => info.is_describe_denied().then_some(("describe", "Describe, DescribeConfigs and Write")),
         Some(_) if !target.authorized => Some(("write to", "Write")),
         // A missing Read ACL on a source topic is reported separately.
-        Some(_) if self::target_topic(input.request.spec).is_some() && !facts.is_readable() => {
+        Some(_) if target_topic(input.request.spec).is_some() && !info.is_readable() => {
             Some(("check, after an interruption, what was sent to", "Read"))
         }
         // Without the configs, it is unknown whether the topic would accept the messages.
-        Some(_) => facts.configs.is_none().then_some(("read the configs of", "DescribeConfigs")),
+        Some(_) => info.configs.is_none().then_some(("read the configs of", "DescribeConfigs")),
     }
 }
 
-fn is_hidden(input: &RuleInput<'_>, topic: &str) -> bool {
+fn is_describe_denied(input: &RuleInput<'_>, topic: &str) -> bool {
     input.observed.topics.get(topic).is_some_and(TopicInfo::is_describe_denied)
 }
 
-fn is_closed(input: &RuleInput<'_>, topic: &str) -> bool {
+fn is_read_denied(input: &RuleInput<'_>, topic: &str) -> bool {
     input.observed.topics.get(topic).is_some_and(TopicInfo::is_read_denied)
 }
 
 pub(super) fn payload_unavailable(input: &RuleInput<'_>) -> Vec<MessageProblem> {
-    let unreadable = dead_letters_from(input, |source| is_closed(input, &source.topic));
+    let unreadable = dead_letters_from(input, |source| is_read_denied(input, &source.topic));
     let gone = without(&input.observed.scan.unavailable, [&unreadable, &input.observed.scan.compacted_away]);
     for_dead_letters(ProblemType::PayloadUnavailable, &gone, |count, exclude| {
         format!(
@@ -114,7 +114,7 @@ pub(super) fn too_large(input: &RuleInput<'_>) -> Vec<MessageProblem> {
     })
 }
 
-pub(super) fn huge_context(input: &RuleInput<'_>) -> Vec<MessageProblem> {
+pub(super) fn oversized_error_headers(input: &RuleInput<'_>) -> Vec<MessageProblem> {
     for_dead_letters(ProblemType::TooLarge, &input.observed.scan.huge_context, |count, exclude| {
         format!(
             "{count} <dead letter has|dead letters have> more than {MAX_CONTEXT_BYTES} bytes of __dlq.errors.* headers and may be forged; exclude <it|them> with {exclude}, or drop those headers with target.errorHeaders: Drop"
@@ -131,14 +131,14 @@ pub(super) fn key_required(input: &RuleInput<'_>) -> Vec<MessageProblem> {
 }
 
 pub(super) fn source_recreated(input: &RuleInput<'_>) -> Vec<MessageProblem> {
-    let survey = &input.observed.scan;
-    let certain = without(&survey.replaced, survey.suspects.values().map(|suspects| &suspects.dead_letters));
+    let scan = &input.observed.scan;
+    let certain = without(&scan.replaced, scan.suspects.values().map(|suspects| &suspects.dead_letters));
     let certain = for_dead_letters(ProblemType::SourceRecreated, &certain, |count, exclude| {
         format!(
             "{count} dead <letter points|letters point> to a source offset that now holds a different record or none: the topic was recreated, and <it has|they have> no embedded payload; leave <it|them> in the queue with {exclude}"
         )
     });
-    certain.into_iter().chain(survey.suspects.iter().flat_map(maybe_recreated)).collect()
+    certain.into_iter().chain(scan.suspects.iter().flat_map(maybe_recreated)).collect()
 }
 
 fn maybe_recreated((topic, suspects): (&String, &SuspectedReplacements)) -> Vec<MessageProblem> {
@@ -164,7 +164,7 @@ pub(super) fn unknown_source(input: &RuleInput<'_>) -> Vec<MessageProblem> {
     // A missing source topic is already reported as a missing target.
     let is_reported_missing = |topic: &str| {
         target_topic(input.request.spec).is_none()
-            && observed.topics.get(topic).is_none_or(|facts| facts.found().is_none())
+            && observed.topics.get(topic).is_none_or(|info| info.found().is_none())
     };
     let has_offsets = |source: &TopicPartition| {
         observed.groups.get(input.request.group).is_some_and(|group| group.offsets.contains_key(source))
@@ -200,7 +200,7 @@ fn is_confirmed_by_user(input: &RuleInput<'_>, topic: &str) -> bool {
 }
 
 fn for_target(input: &RuleInput<'_>, type_: ProblemType, target: &PreviewTarget, message: String) -> MessageProblem {
-    let dead_letters = match self::target_topic(input.request.spec) {
+    let dead_letters = match target_topic(input.request.spec) {
         Some(_) => input.observed.scan.selected.clone(),
         None => dead_letters_from(input, |source| source.topic == target.topic),
     };

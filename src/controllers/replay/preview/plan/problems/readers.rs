@@ -6,7 +6,7 @@ use crate::controllers::replay::preview::plan::input::target_topic;
 use crate::runtime::plural::counted;
 use std::collections::BTreeMap;
 
-/// Listing more entries would leave no room for the remedy in the message.
+/// Listing more `allowOtherReaders` entries would leave no room for the remedy in the message.
 const MAX_LISTED: usize = 8;
 
 pub(super) fn other_readers(input: &RuleInput<'_>) -> Vec<Problem> {
@@ -44,6 +44,7 @@ fn is_allowed(input: &RuleInput<'_>, group: &str) -> bool {
         || input.request.spec.allow_other_readers.iter().any(|entry| covers(entry, group))
 }
 
+/// Whether an `allowOtherReaders` entry matches the group. A trailing `*` is a wildcard, and `\*` is a literal asterisk.
 fn covers(entry: &str, group: &str) -> bool {
     if entry == group {
         return true;

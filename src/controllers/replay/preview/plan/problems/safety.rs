@@ -9,7 +9,7 @@ use crate::queue::internal_topics::UncreatableTopic;
 /// Consumers of a dead-letter topic would mistake replayed records for dead letters written by the broker.
 pub(super) fn target_is_dead_letter_topic(input: &RuleInput<'_>) -> Vec<Problem> {
     let Some(topic) = target_topic(input.request.spec) else { return Vec::new() };
-    let is_dlq_enabled = input.observed.topics.get(topic).is_some_and(|facts| facts.is_dlq_enabled());
+    let is_dlq_enabled = input.observed.topics.get(topic).is_some_and(|info| info.is_dlq_enabled());
     if !is_dlq_enabled && *topic != input.observed.dead_letter_topic.name {
         return Vec::new();
     }
@@ -38,11 +38,11 @@ pub fn ledger_unwritable_message(ledger: &Ledger) -> String {
 }
 
 pub(super) fn cluster_not_ready(input: &RuleInput<'_>) -> Vec<Problem> {
-    let to_problem = |obstacle: &UncreatableTopic| Problem {
-        blocking: obstacle.is_certain,
-        ..problem(ProblemType::ClusterNotReady, input.observed.scan.messages, obstacle.message.clone())
+    let to_problem = |topic: &UncreatableTopic| Problem {
+        blocking: topic.is_certain,
+        ..problem(ProblemType::ClusterNotReady, input.observed.scan.messages, topic.message.clone())
     };
-    input.observed.obstacles.iter().map(to_problem).collect()
+    input.observed.uncreatable_topics.iter().map(to_problem).collect()
 }
 
 pub(super) fn not_fenceable(input: &RuleInput<'_>) -> Vec<Problem> {

@@ -12,16 +12,16 @@ use crate::runtime::plural::pluralize;
 use crate::scan::topics::TopicInfo;
 
 pub(super) fn already_replayed(input: &RuleInput<'_>) -> Vec<Problem> {
-    let survey = &input.observed.scan;
+    let scan = &input.observed.scan;
     let older = older_dead_letters(input);
-    let mut uncertain = survey.uncertain.clone();
+    let mut uncertain = scan.uncertain.clone();
     by_partition::subtract(&mut uncertain, &older);
     let older = count(&older);
     let uncertain = count(&uncertain);
-    if_any(survey.selected_again(), |count| {
+    if_any(scan.selected_again(), |count| {
         let categories = [
             (
-                survey.repeated.saturating_sub(older + uncertain),
+                scan.repeated.saturating_sub(older + uncertain),
                 "already replayed: consumers would receive <it|them> A SECOND TIME. If a message returned, select its newer dead letter instead, which is still open",
             ),
             (
@@ -29,8 +29,8 @@ pub(super) fn already_replayed(input: &RuleInput<'_>) -> Vec<Problem> {
                 "in an aborted transaction: consumers with read_committed did not receive <it|them>, but others may get a duplicate",
             ),
             (older, "also selected through an older dead letter, which is skipped"),
-            (survey.previously_dismissed, "already dismissed"),
-            (survey.returned, "already replayed and dead-lettered again; check that the cause is fixed"),
+            (scan.previously_dismissed, "already dismissed"),
+            (scan.returned, "already replayed and dead-lettered again; check that the cause is fixed"),
         ];
         let parts = categories.iter().filter(|(count, _)| *count > 0).map(|(count, description)| {
             pluralize(*count, &format!("{count} <message was|messages were> {description}"))
@@ -42,8 +42,8 @@ pub(super) fn already_replayed(input: &RuleInput<'_>) -> Vec<Problem> {
 /// Returns the selected dead letters whose message was replayed, returned, and is also selected through its newer dead letter.
 pub(super) fn older_dead_letters(input: &RuleInput<'_>) -> PartitionSets {
     let observed = input.observed;
-    let survey = &observed.scan;
-    if survey.repeated == 0 {
+    let scan = &observed.scan;
+    if scan.repeated == 0 {
         return PartitionSets::new();
     }
     let current_id = |topic: &str| Some(observed.topics.get(topic)?.found()?.id);
@@ -53,10 +53,9 @@ pub(super) fn older_dead_letters(input: &RuleInput<'_>) -> PartitionSets {
             if current_id(&sent.target.topic) != Some(sent.target_id) {
                 continue;
             }
-            let Some(returns) = survey.returns.get(&sent.target) else { continue };
+            let Some(returns) = scan.returns.get(&sent.target) else { continue };
             for (offset, target_offset) in sent.dlq_offsets.iter().zip(sent.target_offsets.iter()) {
-                if returns.contains(target_offset)
-                    && by_partition::contains(&survey.selected, sent.dlq_partition, offset)
+                if returns.contains(target_offset) && by_partition::contains(&scan.selected, sent.dlq_partition, offset)
                 {
                     older.entry(sent.dlq_partition).or_default().insert(offset);
                 }
@@ -89,9 +88,9 @@ pub(super) fn exclusion_unused(input: &RuleInput<'_>) -> Vec<Problem> {
 }
 
 pub(super) fn headers_lost(input: &RuleInput<'_>) -> Vec<Problem> {
-    let survey = &input.observed.scan;
-    if_any(survey.embedded_only, |embedded| {
-        let replaced = match count(&survey.replaced_with_embedded) {
+    let scan = &input.observed.scan;
+    if_any(scan.embedded_only, |embedded| {
+        let replaced = match count(&scan.replaced_with_embedded) {
             0 => String::new(),
             replaced => format!("; for {replaced} of them, the topic was recreated"),
         };
@@ -112,8 +111,8 @@ pub(super) fn payload_expires_soon(input: &RuleInput<'_>) -> Vec<Problem> {
 }
 
 pub(super) fn duplicate_entries(input: &RuleInput<'_>) -> Vec<Problem> {
-    let survey = &input.observed.scan;
-    if_any(survey.entries - survey.messages, |count| {
+    let scan = &input.observed.scan;
+    if_any(scan.entries - scan.messages, |count| {
         let message =
             format!("{count} dead <letter is a duplicate|letters are duplicates>; each message is sent only once");
         problem(ProblemType::DuplicateEntries, count, pluralize(count, &message))
@@ -124,13 +123,14 @@ pub(super) fn duplicate_entries(input: &RuleInput<'_>) -> Vec<Problem> {
 /// crashed or hung.
 pub(super) fn step_timeout_short(input: &RuleInput<'_>) -> Vec<Problem> {
     let Policy { step_timeout, redelivery_time, .. } = input.policy;
-    let commits = input
+    let commits_offsets = input
         .settling_group
         .and_then(|group| input.observed.groups.get(group))
         .is_some_and(|group| group.commits_offsets());
     let is_shortened = input.request.spec.canary.step_timeout_seconds < Canary::default().step_timeout_seconds;
-    let matters = is_shortened && input.observed.scan.over_limit > 0;
-    if !matters || step_timeout >= redelivery_time || commits || input.settling_group.is_none() {
+    let hit_delivery_limit = input.observed.scan.over_limit > 0;
+    let is_too_short = is_shortened && step_timeout < redelivery_time;
+    if !is_too_short || !hit_delivery_limit || commits_offsets || input.settling_group.is_none() {
         return Vec::new();
     }
     let message = format!(
@@ -144,7 +144,7 @@ pub(super) fn step_timeout_short(input: &RuleInput<'_>) -> Vec<Problem> {
 /// Messages keep their partition number if the target has it. The others are partitioned by key, which can reorder them.
 pub(super) fn partitions_differ(input: &RuleInput<'_>) -> Vec<Problem> {
     let Some(name) = target_topic(input.request.spec) else { return Vec::new() };
-    let Some(topic) = input.observed.topics.get(name).and_then(|facts| facts.found()) else { return Vec::new() };
+    let Some(topic) = input.observed.topics.get(name).and_then(|info| info.found()) else { return Vec::new() };
     let by_key = input.request.spec.target.as_ref().is_some_and(|target| target.partitioning == Partitioning::Key);
     let partitions = topic.partitions.len();
     let unmapped =
@@ -186,8 +186,8 @@ pub(super) fn original_timestamps(input: &RuleInput<'_>) -> Vec<Problem> {
     let age_millis = age_when_sent(input).as_millis() as i64;
     let mut problems = Vec::new();
     for target in input.targets {
-        if let Some(facts) = input.observed.topics.get(&target.topic)
-            && let Some((blocking, message)) = old_records_problem(&target.topic, facts, age_millis)
+        if let Some(info) = input.observed.topics.get(&target.topic)
+            && let Some((blocking, message)) = old_records_problem(&target.topic, info, age_millis)
         {
             problems
                 .push(Problem { blocking, ..Problem::new(ProblemType::OriginalTimestamps, target.messages, message) });
@@ -203,18 +203,18 @@ pub(super) fn original_timestamps(input: &RuleInput<'_>) -> Vec<Problem> {
 }
 
 /// Describes what the topic does with records of the given age, and returns whether that blocks the replay.
-fn old_records_problem(topic: &str, facts: &TopicInfo, age_millis: i64) -> Option<(bool, String)> {
+fn old_records_problem(topic: &str, info: &TopicInfo, age_millis: i64) -> Option<(bool, String)> {
     const MAX_AGE_CONFIG: &str = "message.timestamp.before.max.ms";
     const REMEDY: &str = "increase that config, or create a DLQReplay without target.timestamp";
     const CENTURY_MILLIS: i64 = 100 * 365 * 86_400_000;
-    if facts.value("message.timestamp.type") == Some("LogAppendTime") {
+    if info.value("message.timestamp.type") == Some("LogAppendTime") {
         let message = format!("{topic} gives every record the current time (message.timestamp.type: LogAppendTime)");
         return Some((false, message));
     }
-    if facts.number(MAX_AGE_CONFIG).is_some_and(|max_age| age_millis > max_age) {
+    if info.number(MAX_AGE_CONFIG).is_some_and(|max_age| age_millis > max_age) {
         return Some((true, format!("{topic} rejects records as old as these ({MAX_AGE_CONFIG}); {REMEDY}")));
     }
-    let retention = facts.retention().filter(|millis| *millis < CENTURY_MILLIS)?;
+    let retention = info.retention().filter(|millis| *millis < CENTURY_MILLIS)?;
     let time_left = jiff::SignedDuration::from_mins((retention - age_millis) / 60_000);
     if time_left.is_positive() {
         let message = format!(
