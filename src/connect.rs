@@ -1,4 +1,4 @@
-//! Turns `spec.kafka` into a Kafka client, by way of Secrets, service bindings and Strimzi resources.
+//! Turns `spec.kafka` into a Kafka client, using Secrets, service bindings and Strimzi resources.
 
 pub mod error;
 pub mod pool;

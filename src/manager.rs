@@ -56,8 +56,8 @@ pub enum RunError {
 
 /// Runs the operator until SIGTERM or SIGINT.
 pub async fn run(config: Config) -> Result<(), RunError> {
-    let (client, watching) = clients().await.map_err(RunError::NoApiServer)?;
-    let shutdown = on_signals().map_err(RunError::SignalHandlerFailed)?;
+    let (client, watch_client) = clients().await.map_err(RunError::NoApiServer)?;
+    let shutdown = shutdown_on_signals().map_err(RunError::SignalHandlerFailed)?;
     let address = config.listen;
     let listener = listen(address).await.map_err(|source| RunError::ListenFailed { address, source })?;
     let address = listener.local_addr().unwrap_or(address);
@@ -70,7 +70,7 @@ pub async fn run(config: Config) -> Result<(), RunError> {
     let server = health::serve(listener, health.clone(), metrics.clone());
     let manager = Manager {
         client,
-        watch_client: watching,
+        watch_client,
         identity,
         metrics,
         health,
@@ -108,7 +108,7 @@ async fn clients() -> kube::Result<(Client, Client)> {
     Ok((request_client.build(), Client::try_from(config)?))
 }
 
-fn on_signals() -> io::Result<Shutdown> {
+fn shutdown_on_signals() -> io::Result<Shutdown> {
     let mut terminate = signal(SignalKind::terminate())?;
     let mut interrupt = signal(SignalKind::interrupt())?;
     let (trigger, shutdown) = Shutdown::new();
@@ -208,7 +208,7 @@ impl Manager {
         let context = Arc::new(self.context(&term));
         tracing::info!(term = context.leadership.term(), "leading");
         self.metrics.set_leader(true);
-        let mut controllers = start(&context, shutdown);
+        let mut controllers = start_controllers(&context, shutdown);
         let lost = tokio::select! {
             () = term.renew_until_lost() => true,
             () = wait_for_controllers(&mut controllers) => false,
@@ -250,7 +250,7 @@ fn error_message(error: &kube::Error) -> String {
     }
 }
 
-fn start(context: &Arc<Context>, shutdown: &Shutdown) -> JoinSet<()> {
+fn start_controllers(context: &Arc<Context>, shutdown: &Shutdown) -> JoinSet<()> {
     let mut controllers = JoinSet::new();
     controllers.spawn(share_group_dlq::controller::run(context.clone(), shutdown.clone()));
     controllers.spawn(replay::controller::run(context.clone(), shutdown.clone()));

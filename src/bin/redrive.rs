@@ -55,7 +55,7 @@ fn main() -> ExitCode {
 
 fn run(config: Config) -> Result<(), Box<dyn Error>> {
     let config = config.normalized()?;
-    redrive::kafka::reader::limit_unpacked(config.max_unpacked_mib);
+    redrive::kafka::reader::set_max_decompressed_mib(config.max_unpacked_mib);
     telemetry::start(config.log_format);
     let runtime = tokio::runtime::Builder::new_multi_thread().enable_all().thread_stack_size(STACK_BYTES).build()?;
     let result = runtime.block_on(manager::run(config));

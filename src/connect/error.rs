@@ -36,8 +36,8 @@ pub enum ConnectError {
 
 impl ConnectError {
     /// `what` is the kind and name of the requested object.
-    pub(crate) fn from_get_error(field: &'static str, what: String, denial: GetError) -> Self {
-        match denial {
+    pub(crate) fn from_get_error(field: &'static str, what: String, error: GetError) -> Self {
+        match error {
             GetError::Forbidden(reason) => Self::Forbidden {
                 field,
                 reason: format!(

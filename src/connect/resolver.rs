@@ -6,7 +6,7 @@
 mod binding;
 mod secret;
 
-use self::secret::{Contents, Values};
+use self::secret::{SecretContents, SecretValues};
 use super::error::ConnectError;
 use super::strimzi::{self, Listener};
 use crate::api::{self, SaslMechanism};
@@ -24,7 +24,7 @@ use std::time::Duration;
 type Key = (String, String);
 
 /// `None` means that the Secret doesn't exist.
-type SecretResult = Result<Option<Contents>, GetError>;
+type SecretResult = Result<Option<SecretContents>, GetError>;
 
 /// Resolves connection settings. Clones share the caches.
 #[derive(Clone, Default)]
@@ -52,7 +52,7 @@ impl ConnectionResolver {
         let resolve = async {
             // The result is usually cached, so boxing keeps this large future out of every reconcile.
             let result = Box::pin(self.read(client, namespace, kafka)).await;
-            self.remember(&key, result)
+            self.cache_or_fall_back(&key, result)
         };
         self.resolved.get_or_fetch(key.clone(), resolve).await
     }
@@ -79,7 +79,7 @@ impl ConnectionResolver {
         Ok(settings)
     }
 
-    fn remember(&self, key: &Key, result: Result<Settings, ConnectError>) -> Result<Settings, ConnectError> {
+    fn cache_or_fall_back(&self, key: &Key, result: Result<Settings, ConnectError>) -> Result<Settings, ConnectError> {
         match (result, self.last_resolved.get(key)) {
             (
                 Err(error @ (ConnectError::ApiServerUnavailable { .. } | ConnectError::ListenerNotReady { .. })),
@@ -190,14 +190,14 @@ impl Secrets<'_> {
             SaslMechanism::Plain => Mechanism::Plain,
             SaslMechanism::ScramSha256 => Mechanism::ScramSha256,
             SaslMechanism::ScramSha512 => Mechanism::ScramSha512,
-            SaslMechanism::OauthBearer => return self.issuer(sasl, &values).await.map(Sasl::Token),
+            SaslMechanism::OauthBearer => return self.token_provider(sasl, &values).await.map(Sasl::Token),
         };
         let password = Redacted::new(values.line(&sasl.secret.password_key)?);
         let username = values.username(&sasl.secret.username_key)?;
         Ok(Sasl::Password(Credentials { mechanism, username, password }))
     }
 
-    async fn issuer(&self, sasl: &api::Sasl, client: &Values) -> Result<TokenProvider, ConnectError> {
+    async fn token_provider(&self, sasl: &api::Sasl, client: &SecretValues) -> Result<TokenProvider, ConnectError> {
         let oauth = sasl.oauth.as_ref().ok_or(ConnectError::OauthMissing)?;
         let url = &oauth.token_endpoint;
         let endpoint =
@@ -216,12 +216,12 @@ impl Secrets<'_> {
         }))
     }
 
-    async fn get(&self, field: &'static str, secret: &str) -> Result<Values, ConnectError> {
-        let read = async { Ok(object::get(&self.api, secret).await?.map(Contents::from)) };
+    async fn get(&self, field: &'static str, secret: &str) -> Result<SecretValues, ConnectError> {
+        let read = async { Ok(object::get(&self.api, secret).await?.map(SecretContents::from)) };
         match self.cache.get_or_fetch((self.namespace.into(), secret.into()), read).await {
-            Ok(Some(contents)) => Ok(Values { field, secret: secret.into(), contents }),
+            Ok(Some(contents)) => Ok(SecretValues { field, secret: secret.into(), contents }),
             Ok(None) => Err(ConnectError::SecretNotFound { field, secret: secret.into() }),
-            Err(denial) => Err(ConnectError::from_get_error(field, format!("Secret {secret}"), denial)),
+            Err(error) => Err(ConnectError::from_get_error(field, format!("Secret {secret}"), error)),
         }
     }
 }
@@ -239,13 +239,18 @@ mod tests {
     fn transient_error_keeps_the_previous_settings() {
         let connections = ConnectionResolver::default();
         let key = ("shop".to_owned(), "{}".to_owned());
-        let denied = |denial| Err(ConnectError::from_get_error("spec.kafka.sasl.secret", "Secret user".into(), denial));
-        let transient = denied(GetError::Transient("429".into()));
-        let forbidden = denied(GetError::Forbidden("no".into()));
-        assert_eq!(connections.remember(&key, transient.clone()), transient, "there are no previous settings");
+        let get_failed =
+            |error| Err(ConnectError::from_get_error("spec.kafka.sasl.secret", "Secret user".into(), error));
+        let transient = get_failed(GetError::Transient("429".into()));
+        let forbidden = get_failed(GetError::Forbidden("no".into()));
+        assert_eq!(
+            connections.cache_or_fall_back(&key, transient.clone()),
+            transient,
+            "there are no previous settings"
+        );
         let settings = Settings::plaintext("kafka:9092");
-        assert_eq!(connections.remember(&key, Ok(settings.clone())), Ok(settings.clone()));
-        assert_eq!(connections.remember(&key, transient), Ok(settings));
-        assert_eq!(connections.remember(&key, forbidden.clone()), forbidden);
+        assert_eq!(connections.cache_or_fall_back(&key, Ok(settings.clone())), Ok(settings.clone()));
+        assert_eq!(connections.cache_or_fall_back(&key, transient), Ok(settings));
+        assert_eq!(connections.cache_or_fall_back(&key, forbidden.clone()), forbidden);
     }
 }

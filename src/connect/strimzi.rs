@@ -30,21 +30,27 @@ pub(crate) struct Listener {
     pub certificates: Vec<String>,
 }
 
-/// Resolves the listener that an object in namespace `from` refers to.
-pub(crate) async fn listener(client: &Client, from: &str, cluster: &StrimziCluster) -> Result<Listener, ConnectError> {
-    let namespace = cluster.namespace.as_deref().unwrap_or(from);
+/// Resolves the listener that an object in namespace `object_namespace` refers to.
+pub(crate) async fn listener(
+    client: &Client,
+    object_namespace: &str,
+    cluster: &StrimziCluster,
+) -> Result<Listener, ConnectError> {
+    let namespace = cluster.namespace.as_deref().unwrap_or(object_namespace);
     match find(client, namespace, &cluster.name).await? {
-        Some(kafka) if namespace == from || allows(&kafka, from) => read(&kafka.data, namespace, cluster),
-        None if namespace == from => Err(ConnectError::ClusterNotFound { cluster: cluster.name.clone() }),
-        _ => Err(not_allowed(&cluster.name, namespace, from)),
+        Some(kafka) if namespace == object_namespace || allows(&kafka, object_namespace) => {
+            read(&kafka.data, namespace, cluster)
+        }
+        None if namespace == object_namespace => Err(ConnectError::ClusterNotFound { cluster: cluster.name.clone() }),
+        _ => Err(not_allowed(&cluster.name, namespace, object_namespace)),
     }
 }
 
 async fn find(client: &Client, namespace: &str, name: &str) -> Result<Option<DynamicObject>, ConnectError> {
-    let denied = |denial| ConnectError::from_get_error(FIELD, format!("Kafka {name}"), denial);
+    let get_failed = |error| ConnectError::from_get_error(FIELD, format!("Kafka {name}"), error);
     for version in VERSIONS {
         // If this API version is not served, the next one may be.
-        if let Some(kafka) = object::get(&api(client, namespace, version, "Kafka"), name).await.map_err(denied)? {
+        if let Some(kafka) = object::get(&api(client, namespace, version, "Kafka"), name).await.map_err(get_failed)? {
             return Ok(Some(kafka));
         }
     }
@@ -59,16 +65,16 @@ fn allows(kafka: &DynamicObject, namespace: &str) -> bool {
 }
 
 /// The message doesn't reveal whether the `Kafka` exists. Its command fails rather than overwrite an existing list.
-fn not_allowed(name: &str, namespace: &str, from: &str) -> ConnectError {
+fn not_allowed(name: &str, namespace: &str, object_namespace: &str) -> ConnectError {
     let reason = format!(
-        "namespace {namespace} has no Kafka {name} that allows namespace {from} to use it. Ask its owner to add {from} to the list in \
-         its annotation, or to create the list: kubectl -n {namespace} annotate kafka {name} {ALLOWED_NAMESPACES}={from}"
+        "namespace {namespace} has no Kafka {name} that allows namespace {object_namespace} to use it. Ask its owner to add {object_namespace} to the list in \
+         its annotation, or to create the list: kubectl -n {namespace} annotate kafka {name} {ALLOWED_NAMESPACES}={object_namespace}"
     );
     ConnectError::Forbidden { field: FIELD, reason }
 }
 
 fn read(kafka: &Value, namespace: &str, cluster: &StrimziCluster) -> Result<Listener, ConnectError> {
-    let unusable = |reason: String| ConnectError::ListenerNotFound { cluster: cluster.name.clone(), reason };
+    let not_found = |reason: String| ConnectError::ListenerNotFound { cluster: cluster.name.clone(), reason };
     let listeners = list(&kafka["spec"]["kafka"]["listeners"]);
     let name = |listener: &Value| listener["name"].as_str().unwrap_or_default().to_owned();
     let names = || listeners.iter().map(name).collect::<Vec<_>>().join(", ");
@@ -78,15 +84,15 @@ fn read(kafka: &Value, namespace: &str, cluster: &StrimziCluster) -> Result<List
     };
     let chosen: Vec<_> = listeners.iter().filter(wanted).collect();
     let [chosen] = chosen.as_slice() else {
-        let which = match &cluster.listener {
+        let problem = match &cluster.listener {
             Some(wanted) => format!("has no listener {wanted}"),
             None => format!("has {} internal listeners; choose one with strimziCluster.listener", chosen.len()),
         };
-        return Err(unusable(format!("{which} (it has {})", names())));
+        return Err(not_found(format!("{problem} (it has {})", names())));
     };
     let status = list(&kafka["status"]["listeners"]).iter().find(|status| name(status) == name(chosen));
     let address = status.and_then(|status| status["bootstrapServers"].as_str()).map(str::to_owned);
-    let address = address.or_else(|| service(chosen, namespace, cluster)).ok_or_else(|| {
+    let address = address.or_else(|| internal_address(chosen, namespace, cluster)).ok_or_else(|| {
         ConnectError::ListenerNotReady { cluster: cluster.name.clone(), what: "an address", listener: name(chosen) }
     })?;
     let certificates = status.map(|status| list(&status["certificates"])).unwrap_or_default();
@@ -100,7 +106,7 @@ fn read(kafka: &Value, namespace: &str, cluster: &StrimziCluster) -> Result<List
 }
 
 /// Returns the address that Strimzi gives an internal listener. The status lists no addresses while the cluster is paused or unready.
-fn service(listener: &Value, namespace: &str, cluster: &StrimziCluster) -> Option<String> {
+fn internal_address(listener: &Value, namespace: &str, cluster: &StrimziCluster) -> Option<String> {
     if listener["type"] != "internal" {
         return None;
     }

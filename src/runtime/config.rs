@@ -2,7 +2,7 @@
 
 mod namespaces;
 
-use crate::kafka::reader::DEFAULT_UNPACKED_MIB;
+use crate::kafka::reader::DEFAULT_MAX_DECOMPRESSED_MIB;
 use crate::ledger::LedgerSpec;
 use clap::{Args, ValueEnum};
 use std::net::SocketAddr;
@@ -42,7 +42,7 @@ pub struct Config {
     #[arg(long, env = "REDRIVE_RESYNC_SECONDS", default_value_t = 60, value_parser = clap::value_parser!(u32).range(1..=86400))]
     pub resync_seconds: u32,
     /// Maximum decompressed size of one record batch, in MiB. Raise the memory limit along with it
-    #[arg(long, env = "REDRIVE_MAX_UNPACKED_MIB", default_value_t = DEFAULT_UNPACKED_MIB, value_parser = clap::value_parser!(u16).range(8..=1024))]
+    #[arg(long, env = "REDRIVE_MAX_UNPACKED_MIB", default_value_t = DEFAULT_MAX_DECOMPRESSED_MIB, value_parser = clap::value_parser!(u16).range(8..=1024))]
     pub max_unpacked_mib: u16,
     /// Listen address for /healthz, /readyz and /metrics. Default: port 8080 on all IPv4 and IPv6 addresses
     #[arg(long, env = "REDRIVE_LISTEN", default_value = "[::]:8080")]

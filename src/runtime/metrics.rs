@@ -65,7 +65,7 @@ impl Default for Metrics {
         let settled = Counter::default();
         let returned = Counter::default();
         let queries = Family::default();
-        let answer_bytes = Counter::default();
+        let result_bytes = Counter::default();
         let objects = Objects::default();
         let leader = Gauge::default();
         registry.register("reconciles", "Reconciles, by controller and outcome", reconciles.clone());
@@ -74,22 +74,11 @@ impl Default for Metrics {
         registry.register("messages_settled", "Replayed messages a consumer has settled", settled.clone());
         registry.register("messages_returned", "Replayed messages that were dead-lettered again", returned.clone());
         registry.register("queries", "Finished DLQQueries, by query type and reason", queries.clone());
-        registry.register("query_answer_bytes", "Bytes in the results of DLQQueries", answer_bytes.clone());
+        registry.register("query_answer_bytes", "Bytes in the results of DLQQueries", result_bytes.clone());
         registry.register_collector(Box::new(objects.clone()));
         registry.register("leader", "1 while this replica is the leader", leader.clone());
         let registry = Arc::new(registry);
-        Self {
-            registry,
-            reconciles,
-            errors,
-            sent,
-            settled,
-            returned,
-            queries,
-            result_bytes: answer_bytes,
-            objects,
-            leader,
-        }
+        Self { registry, reconciles, errors, sent, settled, returned, queries, result_bytes, objects, leader }
     }
 }
 

@@ -53,7 +53,8 @@ where
     if let Some(version) = version {
         metadata["resourceVersion"] = version.into();
     }
-    let (api_version, kind) = (K::api_version(&()), K::kind(&()));
+    let api_version = K::api_version(&());
+    let kind = K::kind(&());
     let patch = json!({"apiVersion": api_version, "kind": kind, "metadata": metadata, "status": status});
     let api = Api::<K>::namespaced(client.clone(), &object.namespace().unwrap_or_default());
     // Field validation makes the API server parse the patch twice, a tenth of its work. An apply rejects unknown fields anyway.

@@ -35,10 +35,10 @@ fn prevent_pruning(mut crd: CustomResourceDefinition) -> CustomResourceDefinitio
 fn forbid_null(mut crd: CustomResourceDefinition) -> CustomResourceDefinition {
     let schemas =
         crd.spec.versions.iter_mut().filter_map(|version| version.schema.as_mut()?.open_api_v3_schema.as_mut());
-    for (name, part) in schemas.flat_map(|schema| schema.properties.iter_mut().flatten()) {
-        forbid_null_int_or_string(part);
+    for (name, field) in schemas.flat_map(|schema| schema.properties.iter_mut().flatten()) {
+        forbid_null_int_or_string(field);
         if name == "status" {
-            part.nullable = None;
+            field.nullable = None;
         }
     }
     crd
@@ -117,15 +117,15 @@ mod tests {
         // Server-side apply turns an emptied map of configs into null.
         let is_configs = field["x-kubernetes-preserve-unknown-fields"] == true;
         let null = (field.get("nullable").is_some() && !is_configs).then(|| format!("{path}: nullable"));
-        let parts = [("[]", &field["items"]), ("{}", &field["additionalProperties"])];
-        let parts = parts.into_iter().filter(|(_, part)| part.is_object());
+        let fields = [("[]", &field["items"]), ("{}", &field["additionalProperties"])];
+        let fields = fields.into_iter().filter(|(_, field)| field.is_object());
         let properties = field["properties"].as_object().into_iter().flatten();
         let undescribed =
             properties.clone().filter(|(_, property)| property["description"].as_str().is_none_or(str::is_empty));
         missing
             .chain(null)
             .chain(undescribed.map(|(name, _)| format!("{path}.{name}: no description")))
-            .chain(parts.flat_map(|(name, part)| violations(&format!("{path}{name}"), part)))
+            .chain(fields.flat_map(|(name, field)| violations(&format!("{path}{name}"), field)))
             .chain(properties.clone().flat_map(|(name, property)| violations(&format!("{path}.{name}"), property)))
             .collect()
     }

@@ -63,10 +63,6 @@ impl Admin {
         self.connection.is_throttled()
     }
 
-    fn timeout(&self) -> Duration {
-        self.timeout
-    }
-
     fn deadline(&self) -> Deadline {
         Deadline::within(self.timeout)
     }

@@ -193,7 +193,7 @@ impl Connection {
     ) -> Result<C::Response, ConnectionError> {
         let pool = &self.0.pool;
         // In an operation with several requests, the throttle times of earlier ones may have used up the deadline.
-        let deadline = if self.is_throttled() { deadline.later(throttle::GRACE_PERIOD) } else { deadline };
+        let deadline = if self.is_throttled() { deadline.at_least(throttle::GRACE_PERIOD) } else { deadline };
         let broker = pool.broker(address, class, deadline).await?;
         // A mutation quota can throttle for minutes, so fail instead of blocking the caller.
         if class == TrafficClass::MUTATION && broker.throttle_time() > deadline.remaining() {
@@ -231,7 +231,7 @@ impl Connection {
     fn any_address(&self) -> Result<Address, ConnectionError> {
         let bootstrap = self.0.bootstrap.as_ref().map_err(Clone::clone)?;
         let cache = self.cache();
-        let last_seen = self.0.cluster_state.addresses();
+        let last_seen = self.0.cluster_state.addresses.lock();
         let candidates = cache.brokers.values().chain(bootstrap);
         // Previously seen addresses are a last resort, because they may belong to another cluster by now.
         let bootstrap_is_down =
@@ -258,7 +258,7 @@ impl Connection {
         cache.brokers = brokers.collect();
         // The list is briefly empty when all brokers restart at once.
         if !cache.brokers.is_empty() {
-            *self.0.cluster_state.addresses() = cache.brokers.values().cloned().collect();
+            *self.0.cluster_state.addresses.lock() = cache.brokers.values().cloned().collect();
         }
         cache.controller = Some(response.controller_id.0).filter(|id| *id >= 0);
     }

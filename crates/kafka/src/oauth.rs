@@ -50,7 +50,7 @@ pub struct Token {
     valid_until: Instant,
 }
 
-/// Fetches and caches tokens. Issuers are equal if their requests are equal, and clones share the cache.
+/// Fetches and caches tokens. Providers are equal if their requests are equal, and clones share the cache.
 #[derive(Clone, Debug)]
 pub struct TokenProvider {
     pub client_id: String,

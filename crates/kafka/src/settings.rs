@@ -6,7 +6,7 @@ pub use crate::transport::tls::{Identity, Tls};
 use crate::oauth::TokenProvider;
 use crate::throttle::Throttles;
 use crate::transport::Address;
-use parking_lot::{Mutex, MutexGuard};
+use parking_lot::Mutex;
 use std::hash::{Hash, Hasher};
 use std::sync::Arc;
 
@@ -30,14 +30,8 @@ pub struct Settings {
 #[derive(Clone, Debug, Default)]
 pub struct ClusterState {
     /// The last seen broker addresses, which a new connection falls back to if the bootstrap servers are down.
-    addresses: Arc<Mutex<Vec<Address>>>,
+    pub(crate) addresses: Arc<Mutex<Vec<Address>>>,
     pub throttles: Arc<Throttles>,
-}
-
-impl ClusterState {
-    pub(super) fn addresses(&self) -> MutexGuard<'_, Vec<Address>> {
-        self.addresses.lock()
-    }
 }
 
 impl PartialEq for ClusterState {
@@ -105,7 +99,7 @@ impl Settings {
         let secret = match (self.sasl.as_ref()?, &self.tls) {
             (Sasl::Password(Credentials { mechanism: Mechanism::Plain, .. }), None) => "password",
             (Sasl::Token(_), None) => "token",
-            (Sasl::Token(issuer), Some(_)) if !issuer.is_secure() => return Some(INSECURE_ENDPOINT_WARNING.into()),
+            (Sasl::Token(provider), Some(_)) if !provider.is_secure() => return Some(INSECURE_ENDPOINT_WARNING.into()),
             _ => return None,
         };
         Some(format!(

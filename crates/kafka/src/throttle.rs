@@ -2,7 +2,7 @@
 //! long.
 
 use kafka_protocol::messages::ApiKey;
-use parking_lot::{Mutex, MutexGuard};
+use parking_lot::Mutex;
 use std::time::Duration;
 use tokio::time::Instant;
 
@@ -16,27 +16,23 @@ pub struct Throttle(Mutex<Option<Instant>>);
 impl Throttle {
     pub(crate) fn record(&self, time: Duration) {
         if !time.is_zero() {
-            let mut until = self.until();
+            let mut until = self.0.lock();
             *until = (*until).max(Some(Instant::now() + time));
         }
     }
 
     pub fn remaining(&self) -> Duration {
-        self.until().map_or(Duration::ZERO, |until| until.saturating_duration_since(Instant::now()))
+        self.0.lock().map_or(Duration::ZERO, |until| until.saturating_duration_since(Instant::now()))
     }
 
     /// Whether the throttle is active or ended within the grace period.
     pub fn is_recent(&self) -> bool {
-        self.until().is_some_and(|until| Instant::now() < until + GRACE_PERIOD)
+        self.0.lock().is_some_and(|until| Instant::now() < until + GRACE_PERIOD)
     }
 
     /// Extends a response deadline past the throttle time.
     pub(crate) fn extend(&self, deadline: Instant) -> Instant {
-        self.until().map_or(deadline, |until| deadline.max(until + GRACE_PERIOD))
-    }
-
-    fn until(&self) -> MutexGuard<'_, Option<Instant>> {
-        self.0.lock()
+        self.0.lock().map_or(deadline, |until| deadline.max(until + GRACE_PERIOD))
     }
 }
 

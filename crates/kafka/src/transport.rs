@@ -19,7 +19,7 @@ use tokio_rustls::rustls::pki_types::ServerName;
 use self::tls::Tls;
 
 /// The delay before a host's next IP address is tried in parallel.
-const HEAD_START: Duration = Duration::from_millis(250);
+const CONNECTION_ATTEMPT_DELAY: Duration = Duration::from_millis(250);
 
 /// Where a broker listens.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -54,19 +54,19 @@ impl<T: AsyncRead + AsyncWrite + Send + Unpin> Transport for T {}
 pub static NETWORK: std::sync::OnceLock<fn(u16) -> Box<dyn Transport>> = std::sync::OnceLock::new();
 
 /// Opens the stream and performs the TLS handshake. SASL follows later, after version negotiation.
-pub async fn open(address: &Address, security: Option<&Tls>) -> Result<Box<dyn Transport>, OpenError> {
+pub async fn open(address: &Address, tls_settings: Option<&Tls>) -> Result<Box<dyn Transport>, OpenError> {
     #[cfg(feature = "simulation")]
     if let Some(connect) = NETWORK.get() {
         return Ok(connect(address.port));
     }
     let stream = connect(address).await?;
     stream.set_nodelay(true)?;
-    let Some(security) = security else { return Ok(Box::new(stream)) };
-    let config = tls::client_config(security).map_err(OpenError::Untrusted)?;
+    let Some(tls_settings) = tls_settings else { return Ok(Box::new(stream)) };
+    let config = tls::client_config(tls_settings).map_err(OpenError::Untrusted)?;
     let name = ServerName::try_from(address.host.clone()).map_err(|error| OpenError::Untrusted(error.to_string()))?;
     match TlsConnector::from(config).connect(name, stream).await {
         Ok(stream) => Ok(Box::new(stream)),
-        Err(error) => Err(tls::explain(error)),
+        Err(error) => Err(tls::classify_error(error)),
     }
 }
 
@@ -80,7 +80,7 @@ async fn connect(address: &Address) -> io::Result<TcpStream> {
         if attempts.is_empty() {
             return Err(failure);
         }
-        match timeout(HEAD_START, attempts.next()).await {
+        match timeout(CONNECTION_ATTEMPT_DELAY, attempts.next()).await {
             Ok(Some(Ok(stream))) => return Ok(stream),
             Ok(Some(Err(error))) => failure = error,
             Ok(None) | Err(_) => {}

@@ -118,17 +118,17 @@ impl Session {
 
     /// Runs a query and returns its result and continuation cursor. Shows scan progress on a terminal.
     async fn query<Q: Question>(&self, queue: &str, question: Q) -> Result<(Q::Answer, Option<String>), Failure> {
-        let mut asking = QueryPager::new(queue, question);
+        let mut pager = QueryPager::new(queue, question);
         let mut live = LiveView::on(Stream::Err);
         // The result is still useful if stderr cannot be written.
         let mut note = |text: &str| drop(live.show(Page::new().text(text)));
-        while self.cluster.query_page(&mut asking, &mut note).await? {
-            if Stream::Err.can_redraw() && asking.remaining > 0 {
-                note(&format!("Scanned {} of {}.", number(asking.scanned), number(asking.scanned + asking.remaining)));
+        while self.cluster.query_page(&mut pager, &mut note).await? {
+            if Stream::Err.can_redraw() && pager.remaining > 0 {
+                note(&format!("Scanned {} of {}.", number(pager.scanned), number(pager.scanned + pager.remaining)));
             }
         }
         live.clear()?;
-        Ok((asking.answer.ok_or_else(|| self.cluster.operator_timeout())?, asking.cursor))
+        Ok((pager.answer.ok_or_else(|| self.cluster.operator_timeout())?, pager.cursor))
     }
 }
 

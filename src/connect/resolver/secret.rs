@@ -8,16 +8,16 @@ use kube::ResourceExt;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-const BINARY: &str = "is binary, but must be PEM. Convert DER with openssl x509 -inform DER -in FILE (a key: openssl pkey -inform DER \
+const NOT_PEM_HINT: &str = "is binary, but must be PEM. Convert DER with openssl x509 -inform DER -in FILE (a key: openssl pkey -inform DER \
     -in FILE), PKCS#12 with openssl pkcs12 -nodes -in FILE, and a JKS to PKCS#12 first with keytool -importkeystore";
 
 #[derive(Clone)]
-pub struct Contents {
+pub struct SecretContents {
     data: Arc<BTreeMap<String, Vec<u8>>>,
     strimzi_user: Option<String>,
 }
 
-impl From<Secret> for Contents {
+impl From<Secret> for SecretContents {
     fn from(secret: Secret) -> Self {
         let strimzi_user = strimzi_user(&secret);
         let data = secret.data.unwrap_or_default().into_iter().map(|(key, value)| (key, value.0)).collect();
@@ -39,25 +39,25 @@ fn strimzi_user(secret: &Secret) -> Option<String> {
 
 /// Decodes UTF-8, or UTF-16 as written by Windows PowerShell, and strips the byte-order mark.
 fn decode(bytes: &[u8]) -> Option<String> {
-    let wide = |bytes: &[u8], unit: fn([u8; 2]) -> u16| match bytes.as_chunks::<2>() {
+    let utf16 = |bytes: &[u8], unit: fn([u8; 2]) -> u16| match bytes.as_chunks::<2>() {
         (pairs, []) => char::decode_utf16(pairs.iter().copied().map(unit)).collect::<Result<String, _>>().ok(),
         _ => None,
     };
     match bytes {
-        [0xff, 0xfe, rest @ ..] => wide(rest, u16::from_le_bytes),
-        [0xfe, 0xff, rest @ ..] => wide(rest, u16::from_be_bytes),
+        [0xff, 0xfe, rest @ ..] => utf16(rest, u16::from_le_bytes),
+        [0xfe, 0xff, rest @ ..] => utf16(rest, u16::from_be_bytes),
         [0xef, 0xbb, 0xbf, text @ ..] | text => String::from_utf8(text.to_vec()).ok(),
     }
 }
 
 /// One Secret, with the spec field that refers to it.
-pub struct Values {
+pub struct SecretValues {
     pub field: &'static str,
     pub secret: String,
-    pub contents: Contents,
+    pub contents: SecretContents,
 }
 
-impl Values {
+impl SecretValues {
     pub fn has(&self, key: &str) -> bool {
         self.contents.data.contains_key(key)
     }
@@ -68,9 +68,9 @@ impl Values {
 
     fn decoded(&self, key: &str, if_binary: &'static str) -> Result<String, ConnectError> {
         let value = self.contents.data.get(key).ok_or_else(|| self.missing_key(key))?;
-        let text = decode(value).ok_or_else(|| self.unusable(key, if_binary))?;
+        let text = decode(value).ok_or_else(|| self.invalid_value(key, if_binary))?;
         match text.trim_matches(['\n', '\r']) {
-            "" => Err(self.unusable(key, "is empty")),
+            "" => Err(self.invalid_value(key, "is empty")),
             text => Ok(text.into()),
         }
     }
@@ -79,13 +79,13 @@ impl Values {
     pub fn line(&self, key: &str) -> Result<String, ConnectError> {
         let text = self.text(key)?;
         if text.contains(['\n', '\r']) {
-            return Err(self.unusable(key, "has several lines; it must hold only the value"));
+            return Err(self.invalid_value(key, "has several lines; it must hold only the value"));
         }
         Ok(text)
     }
 
     /// Reads an enum value, normalized to upper case with underscores.
-    pub fn word(&self, key: &str) -> Result<String, ConnectError> {
+    pub fn enum_value(&self, key: &str) -> Result<String, ConnectError> {
         Ok(self.text(key)?.trim().trim_matches(['"', '\'']).to_ascii_uppercase().replace('-', "_"))
     }
 
@@ -97,7 +97,7 @@ impl Values {
     }
 
     pub fn ca(&self, key: &str) -> Result<String, ConnectError> {
-        let pem = self.decoded(key, BINARY)?;
+        let pem = self.decoded(key, NOT_PEM_HINT)?;
         check_ca(&pem).map_err(|source| self.tls_error(key, source))?;
         Ok(pem)
     }
@@ -116,8 +116,8 @@ impl Values {
 
     pub fn identity(&self, certificates: &str, key: &str) -> Result<Identity, ConnectError> {
         let identity = Identity {
-            key: Redacted::new(self.decoded(key, BINARY)?),
-            certificates: self.decoded(certificates, BINARY)?,
+            key: Redacted::new(self.decoded(key, NOT_PEM_HINT)?),
+            certificates: self.decoded(certificates, NOT_PEM_HINT)?,
         };
         match check_identity(&identity) {
             Ok(()) => Ok(identity),
@@ -145,7 +145,7 @@ impl Values {
         ConnectError::InvalidTls { what: format!("{}: {key} of Secret {}", self.field, self.secret), source }
     }
 
-    pub fn unusable(&self, key: &str, reason: &'static str) -> ConnectError {
+    pub fn invalid_value(&self, key: &str, reason: &'static str) -> ConnectError {
         ConnectError::InvalidValue { field: self.field, secret: self.secret.clone(), key: key.into(), reason }
     }
 }
@@ -154,14 +154,14 @@ impl Values {
 mod tests {
     use super::*;
 
-    fn values() -> Values {
+    fn values() -> SecretValues {
         let data: [(_, &[u8]); 4] =
             [("password", b"hunter2"), ("lines", b"hunter2\nmore"), ("empty", b"\n"), ("bytes", b"\xff")];
         let data = Arc::new(data.into_iter().map(|(key, value)| (key.into(), value.into())).collect());
-        Values {
+        SecretValues {
             field: "spec.kafka.sasl.secret",
             secret: "user".into(),
-            contents: Contents { data, strimzi_user: None },
+            contents: SecretContents { data, strimzi_user: None },
         }
     }
 
@@ -174,7 +174,7 @@ mod tests {
             ("empty", "empty of Secret user is empty"),
             ("bytes", "bytes of Secret user is not text"),
         ];
-        let ca_secret = Values { field: "spec.kafka.tls.caSecret", ..values() };
+        let ca_secret = SecretValues { field: "spec.kafka.tls.caSecret", ..values() };
         assert!(ca_secret.text("absent").unwrap_err().to_string().contains("has no key absent; add it"));
         for (key, expected) in table {
             let text = values().line(key).unwrap_err().to_string();

@@ -53,12 +53,12 @@ impl Collector for Objects {
     fn encode(&self, mut encoder: DescriptorEncoder) -> fmt::Result {
         let queues: Vec<_> = self.watched().queues.iter().flat_map(Store::state).collect();
         let replays: Vec<_> = self.watched().replays.iter().flat_map(Store::state).collect();
-        encode_queues(&mut encoder, &readable(&queues))?;
-        encode_replays(&mut encoder, &readable(&replays))
+        encode_queues(&mut encoder, &valid_objects(&queues))?;
+        encode_replays(&mut encoder, &valid_objects(&replays))
     }
 }
 
-fn readable<K>(objects: &[Arc<DeserializeGuard<K>>]) -> Vec<&K> {
+fn valid_objects<K>(objects: &[Arc<DeserializeGuard<K>>]) -> Vec<&K> {
     objects.iter().filter_map(|object| object.0.as_ref().ok()).collect()
 }
 

@@ -84,12 +84,12 @@ impl Admin {
                 Err(AdminError::rejected("read its ACLs", REQUIRED_ACL, broker_error))
             }
             Some(_) => Ok(None),
-            None => Ok(Some(response.resources.iter().flat_map(read).collect())),
+            None => Ok(Some(response.resources.iter().flat_map(read_acls).collect())),
         }
     }
 }
 
-fn read(resource: &DescribeAclsResource) -> impl Iterator<Item = Acl> {
+fn read_acls(resource: &DescribeAclsResource) -> impl Iterator<Item = Acl> {
     let name = resource.resource_name.to_string();
     let pattern =
         if resource.pattern_type == PREFIXED { AclPattern::Prefixed(name) } else { AclPattern::Literal(name) };

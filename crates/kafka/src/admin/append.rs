@@ -36,8 +36,9 @@ impl Admin {
         for record in &records {
             batches.entry(record.at.clone()).or_default().push(record);
         }
-        let request = |partitions: &[TopicPartition]| request(&batches, partitions, deadline);
-        let round = |pending| self.request_leaders(pending, deadline, request, |response| read(&batches, &response));
+        let request = |partitions: &[TopicPartition]| produce_request(&batches, partitions, deadline);
+        let round =
+            |pending| self.request_leaders(pending, deadline, request, |response| read_response(&batches, &response));
         let outcomes =
             retry_pending(batches.keys().cloned().collect(), deadline, round).await.map_err(AdminError::from);
         let result = |record: &Append| {
@@ -56,7 +57,7 @@ impl Admin {
     }
 }
 
-fn request(batches: &ByPartition<'_>, partitions: &[TopicPartition], deadline: Deadline) -> ProduceRequest {
+fn produce_request(batches: &ByPartition<'_>, partitions: &[TopicPartition], deadline: Deadline) -> ProduceRequest {
     let mut topics = Vec::new();
     for tp in partitions {
         let records = batches.get(tp).map(Vec::as_slice).unwrap_or_default();
@@ -78,7 +79,7 @@ fn batch(records: &[&Append]) -> Bytes {
     batch.finish()
 }
 
-fn read(batches: &ByPartition<'_>, response: &ProduceResponse) -> Attempts {
+fn read_response(batches: &ByPartition<'_>, response: &ProduceResponse) -> Attempts {
     let mut attempts = Attempts::new();
     for topic in &response.responses {
         for partition in &topic.partition_responses {

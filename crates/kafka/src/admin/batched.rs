@@ -34,14 +34,14 @@ pub(super) struct Batchers {
     group_configs: Batcher<(String, ConfigNames), Result<ConfigsResult, AdminError>>,
     groups: Batcher<String, Result<Option<ShareGroup>, AdminError>>,
     log_bounds: PositionsBatcher,
-    searches: PositionsBatcher,
+    offset_searches: PositionsBatcher,
     creations: MutationBatcher<NewTopic, Result<TopicId, AdminError>>,
     topic_changes: MutationBatcher<Change, Result<(), AdminError>>,
     group_changes: MutationBatcher<Change, Result<(), AdminError>>,
     group_dry_runs: Batcher<Change, Result<(), AdminError>>,
     deletions: MutationBatcher<TopicId, Result<(), AdminError>>,
     appends: Batcher<Append, Result<(), AdminError>>,
-    targets: Batcher<(), Result<DeadLetterTopics, AdminError>>,
+    dead_letter_topics: Batcher<(), Result<DeadLetterTopics, AdminError>>,
     readers: Batcher<BTreeSet<String>, Result<Vec<Reader>, AdminError>>,
 }
 
@@ -61,7 +61,7 @@ impl Admin {
     /// The batched form of [`Admin::topics`].
     pub async fn topic(&self, name: &str) -> Result<TopicLookup, AdminError> {
         let call = async |admin: Admin, names: Vec<String>| {
-            let results = admin.topic_results(&set(&names)).await;
+            let results = admin.topic_results(&to_set(&names)).await;
             split_results(names, results, |results, name| {
                 results.get(name).cloned().unwrap_or_else(|| Err(omitted(name)))
             })
@@ -90,7 +90,7 @@ impl Admin {
         let mut merged = BTreeMap::<String, ConfigNames>::new();
         for (name, names) in &requests {
             let all = match merged.remove(name) {
-                Some(others) => others.and(names.clone()),
+                Some(earlier_names) => earlier_names.union(names.clone()),
                 None => names.clone(),
             };
             merged.insert(name.clone(), all);
@@ -103,7 +103,7 @@ impl Admin {
     /// The batched form of [`Admin::share_groups`].
     pub async fn share_group(&self, id: &str) -> Result<Option<ShareGroup>, AdminError> {
         let call = async |admin: Admin, ids: Vec<String>| {
-            let results = admin.share_group_results(&set(&ids)).await;
+            let results = admin.share_group_results(&to_set(&ids)).await;
             split_results(ids, results, |results, id| results.get(id).cloned().unwrap_or_else(|| Err(omitted(id))))
         };
         self.batched(&self.batchers.groups, id.into(), call).await
@@ -121,7 +121,7 @@ impl Admin {
             OffsetSpec::Earliest | OffsetSpec::Latest => {
                 (&self.batchers.log_bounds, ELECTION_TIMEOUT.min(self.timeout))
             }
-            OffsetSpec::AtTime(_) | OffsetSpec::Newest => (&self.batchers.searches, self.timeout),
+            OffsetSpec::AtTime(_) | OffsetSpec::Newest => (&self.batchers.offset_searches, self.timeout),
         };
         self.batched(batcher, (partitions, spec), move |admin, requests| {
             admin.with_timeout(timeout).bulk_positions(requests)
@@ -155,7 +155,7 @@ impl Admin {
     }
 
     /// Splits the request in half if Kafka rejects it as a whole, which it does above 10,000 partitions in total.
-    fn create_splitting(&self, mut new: BTreeMap<String, NewTopic>) -> BoxFuture<'_, Creations> {
+    fn create_in_halves(&self, mut new: BTreeMap<String, NewTopic>) -> BoxFuture<'_, Creations> {
         async move {
             let created = self.create_topics(&new).await;
             let error_code =
@@ -167,8 +167,8 @@ impl Admin {
             }
             let Some(middle) = new.keys().nth(new.len() / 2).cloned() else { return created };
             let second_half = new.split_off(&middle);
-            let mut created = self.create_splitting(new).await;
-            created.extend(self.create_splitting(second_half).await);
+            let mut created = self.create_in_halves(new).await;
+            created.extend(self.create_in_halves(second_half).await);
             created
         }
         .boxed()
@@ -181,7 +181,7 @@ impl Admin {
         for topic in &requests {
             new.entry(topic.name.clone()).or_insert_with(|| topic.clone());
         }
-        let mut created = self.create_splitting(new).await;
+        let mut created = self.create_in_halves(new).await;
         let result = |topic: NewTopic| match created.remove(&topic.name) {
             Some(Ok(id)) => Ok(id),
             Some(Err(error)) => {
@@ -203,10 +203,10 @@ impl Admin {
     /// share a request, but the result is never older than the call.
     pub async fn dead_letter_topics(&self) -> Result<DeadLetterTopics, AdminError> {
         let call = async |admin: Admin, requests: Vec<()>| {
-            let targets = admin.find_dead_letter_topics().await.map(Arc::new);
-            requests.iter().map(|()| targets.clone()).collect()
+            let dead_letter_topics = admin.find_dead_letter_topics().await.map(Arc::new);
+            requests.iter().map(|()| dead_letter_topics.clone()).collect()
         };
-        self.batched(&self.batchers.targets, (), call).await
+        self.batched(&self.batchers.dead_letter_topics, (), call).await
     }
 
     /// Returns the groups of any kind, including empty ones, that have offsets in or members reading one of the topics.
@@ -330,7 +330,7 @@ fn dry_run_result(result: Result<(), AdminError>) -> Result<Option<BrokerError>,
     }
 }
 
-fn set(names: &[String]) -> BTreeSet<String> {
+fn to_set(names: &[String]) -> BTreeSet<String> {
     names.iter().cloned().collect()
 }
 

@@ -4,7 +4,7 @@
 //! request gets its own result, so that one rejection does not affect the others.
 
 use futures::future::{BoxFuture, join_all};
-use parking_lot::{Mutex, MutexGuard};
+use parking_lot::Mutex;
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::sync::oneshot;
@@ -48,7 +48,7 @@ impl<Q: Send + 'static, A: Send + 'static, const MUTATES: bool> Batcher<Q, A, MU
     ) -> Option<A> {
         let (sender, receiver) = oneshot::channel();
         let needs_worker = {
-            let mut pending = self.pending();
+            let mut pending = self.0.lock();
             pending.requests.push((request, sender));
             !std::mem::replace(&mut pending.has_worker, true)
         };
@@ -61,10 +61,10 @@ impl<Q: Send + 'static, A: Send + 'static, const MUTATES: bool> Batcher<Q, A, MU
 
     async fn drain_queue(self, call: Arc<impl Fn(Vec<Q>) -> BatchResults<A> + Send + Sync + 'static>) {
         tokio::time::sleep(LINGER).await;
-        while let Some(next) = self.take() {
-            let pause = Self::pause_after(next.len());
+        while let Some(batch) = self.take_batch() {
+            let pause = Self::pause_after(batch.len());
             // Use a separate task, so that a panic fails only this batch.
-            let running = tokio::spawn(run_batch(next, call.clone()));
+            let running = tokio::spawn(run_batch(batch, call.clone()));
             // Requests that arrive meanwhile join the next batch, which does not wait long for a slow call.
             let _ = timeout(MAX_CALL_WAIT, running).await;
             if let Some(pause) = pause {
@@ -80,18 +80,14 @@ impl<Q: Send + 'static, A: Send + 'static, const MUTATES: bool> Batcher<Q, A, MU
     }
 
     /// Takes the next batch. If the queue is empty, records that the worker has stopped and returns `None`.
-    fn take(&self) -> Option<Vec<(Q, oneshot::Sender<A>)>> {
-        let mut pending = self.pending();
+    fn take_batch(&self) -> Option<Vec<(Q, oneshot::Sender<A>)>> {
+        let mut pending = self.0.lock();
         pending.has_worker = !pending.requests.is_empty();
         if !pending.has_worker {
             return None;
         }
         let count = pending.requests.len().min(MAX_BATCH_SIZE);
         Some(pending.requests.drain(..count).collect())
-    }
-
-    fn pending(&self) -> MutexGuard<'_, Pending<Q, A>> {
-        self.0.lock()
     }
 }
 

@@ -16,7 +16,7 @@ use crate::connection::{Route, is_final_code, text};
 const SET: i8 = 0;
 const DELETE: i8 = 1;
 
-type ByName = BTreeMap<String, Result<Configs, BrokerError>>;
+type ConfigsByName = BTreeMap<String, Result<Configs, BrokerError>>;
 
 /// A config resource type, with its protocol code.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -97,9 +97,9 @@ impl ConfigNames {
         Self::Only(names.into_iter().map(str::to_owned).collect())
     }
 
-    pub(super) fn and(self, others: Self) -> Self {
+    pub(super) fn union(self, others: Self) -> Self {
         match (self, others) {
-            (Self::Only(some), Self::Only(others)) => Self::Only(some.into_iter().chain(others).collect()),
+            (Self::Only(names), Self::Only(others)) => Self::Only(names.into_iter().chain(others).collect()),
             _ => Self::All,
         }
     }
@@ -126,23 +126,31 @@ impl ConfigChange {
 impl Admin {
     /// Reads all configs of the topics in one request. A missing topic gets a broker error for which `is_unknown` is
     /// true.
-    pub async fn topic_configs(&self, names: &BTreeSet<String>) -> Result<ByName, AdminError> {
+    pub async fn topic_configs(&self, names: &BTreeSet<String>) -> Result<ConfigsByName, AdminError> {
         self.describe_configs(Resource::Topic, &for_each_resource(names, &ConfigNames::All)).await
     }
 
     /// Reads only the named configs of the topics.
-    pub async fn topic_configs_named(&self, names: &BTreeSet<String>, keys: &[&str]) -> Result<ByName, AdminError> {
+    pub async fn topic_configs_named(
+        &self,
+        names: &BTreeSet<String>,
+        keys: &[&str],
+    ) -> Result<ConfigsByName, AdminError> {
         self.describe_configs(Resource::Topic, &for_each_resource(names, &ConfigNames::only(keys.iter().copied())))
             .await
     }
 
     /// Reads all configs of the groups in one request. A group can have configs without existing.
-    pub async fn group_configs(&self, groups: &BTreeSet<String>) -> Result<ByName, AdminError> {
+    pub async fn group_configs(&self, groups: &BTreeSet<String>) -> Result<ConfigsByName, AdminError> {
         self.describe_configs(Resource::Group, &for_each_resource(groups, &ConfigNames::All)).await
     }
 
     /// Reads only the named configs of the groups.
-    pub async fn group_configs_named(&self, groups: &BTreeSet<String>, keys: &[&str]) -> Result<ByName, AdminError> {
+    pub async fn group_configs_named(
+        &self,
+        groups: &BTreeSet<String>,
+        keys: &[&str],
+    ) -> Result<ConfigsByName, AdminError> {
         self.describe_configs(Resource::Group, &for_each_resource(groups, &ConfigNames::only(keys.iter().copied())))
             .await
     }
@@ -167,14 +175,14 @@ impl Admin {
         &self,
         kind: Resource,
         requested: &BTreeMap<String, ConfigNames>,
-    ) -> Result<ByName, AdminError> {
+    ) -> Result<ConfigsByName, AdminError> {
         if requested.is_empty() {
             return Ok(BTreeMap::new());
         }
         let request = describe_request(kind, requested);
         let response = self.connection.request_until(Route::Any, &request, self.deadline(), all_final).await?;
-        let mut read: ByName = response.results.into_iter().map(|result| read_result(kind, result)).collect();
-        let take = |name: &String| match read.remove(name) {
+        let mut results: ConfigsByName = response.results.into_iter().map(|result| read_result(kind, result)).collect();
+        let take = |name: &String| match results.remove(name) {
             Some(configs) => Ok((name.clone(), configs)),
             None => Err(AdminError::IncompleteResponse { action: "read configs".into(), what: name.clone() }),
         };
@@ -193,15 +201,15 @@ impl Admin {
             AlterConfigsResource::default()
                 .with_resource_type(kind as i8)
                 .with_resource_name(text(name))
-                .with_configs(changes.iter().map(alterable).collect())
+                .with_configs(changes.iter().map(alterable_config).collect())
         };
         let request = IncrementalAlterConfigsRequest::default()
             .with_resources(changes.iter().map(resource).collect())
             .with_validate_only(validate_only);
         let response = self
             .connection
-            .request_until(Route::Controller, &request, self.deadline(), |a| {
-                a.responses.iter().all(|r| is_final_code(r.error_code))
+            .request_until(Route::Controller, &request, self.deadline(), |response| {
+                response.responses.iter().all(|result| is_final_code(result.error_code))
             })
             .await?;
         let result = |response: AlterConfigsResourceResponse| {
@@ -281,7 +289,7 @@ fn read_entry(kind: Resource, config: &DescribeConfigsResourceResult) -> (String
     (config.name.to_string(), ConfigEntry { value, is_default: !kind.is_own_source(source), source })
 }
 
-fn alterable(change: &ConfigChange) -> AlterableConfig {
+fn alterable_config(change: &ConfigChange) -> AlterableConfig {
     AlterableConfig::default()
         .with_name(text(&change.name))
         .with_config_operation(if change.value.is_some() { SET } else { DELETE })

@@ -134,21 +134,21 @@ impl Admin {
     ) -> Result<(BTreeMap<i32, Vec<TopicPartition>>, Attempts), ConnectionError> {
         let mut by_leader = BTreeMap::<i32, Vec<_>>::new();
         let mut attempts = Attempts::new();
-        let mut unknown = Vec::new();
+        let mut uncached = Vec::new();
         for partition in pending {
             match self.connection.leader_of(partition) {
                 Some(leader) => by_leader.entry(leader).or_default().push(partition.clone()),
-                None => unknown.push(partition),
+                None => uncached.push(partition),
             }
         }
-        if unknown.is_empty() {
+        if uncached.is_empty() {
             return Ok((by_leader, attempts));
         }
-        let names: BTreeSet<String> = unknown.iter().map(|partition| partition.topic.clone()).collect();
+        let names: BTreeSet<String> = uncached.iter().map(|partition| partition.topic.clone()).collect();
         let response = self.metadata_of(&names, deadline).await?;
         let topics: HashMap<&str, _> =
-            response.topics.iter().filter_map(|t| Some((t.name.as_ref()?.as_str(), t))).collect();
-        for partition in unknown {
+            response.topics.iter().filter_map(|topic| Some((topic.name.as_ref()?.as_str(), topic))).collect();
+        for partition in uncached {
             match leader(topics.get(partition.topic.as_str()).copied(), partition.partition) {
                 Ok(leader) => by_leader.entry(leader).or_default().push(partition.clone()),
                 Err(broker_error) => attempts.push((partition.clone(), classify(Err(broker_error)))),
@@ -188,11 +188,14 @@ fn offsets_request(partitions: &[TopicPartition], spec: OffsetSpec, isolation: I
 fn read_offsets(response: ListOffsetsResponse) -> Attempts {
     let mut attempts = Attempts::new();
     for topic in &response.topics {
-        let named = |partition: &ListOffsetsPartitionResponse| {
+        let topic_partition = |partition: &ListOffsetsPartitionResponse| {
             TopicPartition::new(topic.name.as_str(), partition.partition_index)
         };
         attempts.extend(
-            topic.partitions.iter().map(|partition| (named(partition), classify_leader_result(read_offset(partition)))),
+            topic
+                .partitions
+                .iter()
+                .map(|partition| (topic_partition(partition), classify_leader_result(read_offset(partition)))),
         );
     }
     attempts

@@ -76,18 +76,18 @@ impl Admin {
     }
 }
 
-/// Splits a response into results by group ID. `head` extracts a group's ID, error code and error message.
+/// Splits a response into results by group ID. `id_and_error` extracts a group's ID, error code and error message.
 fn by_group<G>(
     groups: Vec<G>,
-    head: impl Fn(&G) -> (&GroupId, i16, Option<&str>),
+    id_and_error: impl Fn(&G) -> (&GroupId, i16, Option<&str>),
 ) -> Vec<(String, Result<G, BrokerError>)> {
-    let part = |group: G| {
-        let (id, code, message) = head(&group);
+    let to_result = |group: G| {
+        let (id, code, message) = id_and_error(&group);
         let broker_error = BrokerError::from_code(code, message);
         let id = id.to_string();
         (id, broker_error.map_or(Ok(group), Err))
     };
-    groups.into_iter().map(part).collect()
+    groups.into_iter().map(to_result).collect()
 }
 
 /// Returns `None` for a group that does not exist.

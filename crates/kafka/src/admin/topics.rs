@@ -52,7 +52,7 @@ impl Admin {
             Err(error) => return failed_creations(new.keys(), &maybe_created, &error.into()),
         };
         let with_context = |(name, created): (String, Result<TopicId, BrokerError>)| {
-            let created = created.map_err(|broker_error| not_created(&name, broker_error));
+            let created = created.map_err(|broker_error| creation_error(&name, broker_error));
             (name, created)
         };
         let created =
@@ -64,7 +64,7 @@ impl Admin {
     pub async fn validate_topic(&self, new: &NewTopic) -> Result<Option<AdminError>, AdminError> {
         let deadline = self.deadline();
         let request = CreateTopicsRequest::default()
-            .with_topics(vec![creatable(new)])
+            .with_topics(vec![creatable_topic(new)])
             .with_timeout_ms(deadline.milliseconds())
             .with_validate_only(true);
         let is_final =
@@ -76,9 +76,10 @@ impl Admin {
             .and_then(|topic| BrokerError::from_code(topic.error_code, topic.error_message.as_deref()));
         let terminal = broker_error
             .filter(|broker_error| broker_error.code != TOPIC_ALREADY_EXISTS && !broker_error.is_retriable());
-        Ok(terminal.map(|broker_error| not_created(&new.name, broker_error)))
+        Ok(terminal.map(|broker_error| creation_error(&new.name, broker_error)))
     }
 
+    /// Adds to `maybe_created` the topics that may now exist, whether or not the request got a response.
     async fn creation_round(
         &self,
         new: &BTreeMap<String, NewTopic>,
@@ -86,20 +87,20 @@ impl Admin {
         deadline: Deadline,
         maybe_created: &Mutex<BTreeSet<String>>,
     ) -> Vec<(String, Attempt<Result<TopicId, BrokerError>>)> {
-        let topics = pending.iter().filter_map(|name| new.get(name)).map(creatable).collect();
+        let topics = pending.iter().filter_map(|name| new.get(name)).map(creatable_topic).collect();
         let request = CreateTopicsRequest::default().with_topics(topics).with_timeout_ms(deadline.milliseconds());
         match self.connection.attempt(Route::Controller, &request, deadline).await {
             Ok(response) => {
                 let attempts: Vec<_> =
-                    response.topics.iter().map(|topic| (topic.name.to_string(), classify(topic))).collect();
+                    response.topics.iter().map(|topic| (topic.name.to_string(), classify_creation(topic))).collect();
                 let created = attempts.iter().filter(|(_, attempt)| matches!(attempt, Attempt::Done(Ok(_))));
-                mark_maybe_created(maybe_created, created.map(|(name, _)| name));
+                maybe_created.lock().extend(created.map(|(name, _)| name.clone()));
                 attempts
             }
             Err(error) => {
                 self.connection.invalidate_brokers();
                 if error.may_have_executed() {
-                    mark_maybe_created(maybe_created, pending.iter());
+                    maybe_created.lock().extend(pending.iter().cloned());
                 }
                 pending.into_iter().map(|name| (name, Attempt::Failed(error.clone()))).collect()
             }
@@ -159,8 +160,8 @@ impl Admin {
             CreatePartitionsRequest::default().with_topics(vec![requested]).with_timeout_ms(deadline.milliseconds());
         let response = self
             .connection
-            .request_until(Route::Controller, &request, deadline, |a| {
-                a.results.iter().all(|r| is_final_code(r.error_code))
+            .request_until(Route::Controller, &request, deadline, |response| {
+                response.results.iter().all(|result| is_final_code(result.error_code))
             })
             .await?;
         let action = || format!("grow topic {topic} to {count} partitions");
@@ -215,11 +216,6 @@ impl Admin {
     }
 }
 
-/// Records topics that may have been created, whether or not the request got a response.
-fn mark_maybe_created<'a>(maybe_created: &Mutex<BTreeSet<String>>, topics: impl Iterator<Item = &'a String>) {
-    maybe_created.lock().extend(topics.cloned());
-}
-
 /// Builds the results for when the deadline passed or the connection failed before every topic had a response.
 fn failed_creations<'a>(
     topics: impl Iterator<Item = &'a String>,
@@ -236,7 +232,7 @@ fn failed_creations<'a>(
     topics.map(|topic| (topic.clone(), Err(outcome(topic)))).collect()
 }
 
-fn classify(topic: &CreatableTopicResult) -> Attempt<Result<TopicId, BrokerError>> {
+fn classify_creation(topic: &CreatableTopicResult) -> Attempt<Result<TopicId, BrokerError>> {
     match BrokerError::from_code(topic.error_code, topic.error_message.as_deref()) {
         None => Attempt::Done(Ok(topic.topic_id)),
         Some(broker_error) if is_final_code(topic.error_code) => Attempt::Done(Err(broker_error)),
@@ -252,7 +248,7 @@ fn classify_deletion(topic: &DeletableTopicResult) -> Attempt<Result<(), BrokerE
     }
 }
 
-fn not_created(topic: &str, broker_error: BrokerError) -> AdminError {
+fn creation_error(topic: &str, broker_error: BrokerError) -> AdminError {
     match broker_error.code {
         TOPIC_ALREADY_EXISTS => AdminError::TopicExists { topic: topic.into() },
         _ => {
@@ -261,7 +257,7 @@ fn not_created(topic: &str, broker_error: BrokerError) -> AdminError {
     }
 }
 
-fn creatable(new: &NewTopic) -> CreatableTopic {
+fn creatable_topic(new: &NewTopic) -> CreatableTopic {
     let config = |(name, value): (&String, &String)| {
         CreatableTopicConfig::default().with_name(text(name)).with_value(Some(text(value)))
     };

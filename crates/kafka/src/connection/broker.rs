@@ -75,7 +75,7 @@ impl BrokerConnection {
             Some(sasl) => Some(Credential::resolve(sasl).await?),
             None => None,
         };
-        let deadline = deadline.sooner(CONNECT_TIMEOUT);
+        let deadline = deadline.at_most(CONNECT_TIMEOUT);
         let started = Instant::now();
         let opening = async {
             let mut stream =
@@ -155,8 +155,8 @@ impl BrokerConnection {
     async fn exchange(&self, api: ApiKey, version: i16, body: BytesMut) -> Result<Bytes, ConnectionError> {
         let (respond_to, response) = oneshot::channel();
         let request = Request { api, version, body, respond_to };
-        self.requests.send(request).await.map_err(|_| self.broken())?;
-        response.await.map_err(|_| self.broken())
+        self.requests.send(request).await.map_err(|_| self.disconnected())?;
+        response.await.map_err(|_| self.disconnected())
     }
 
     fn negotiated_version<C: Call>(&self) -> Result<i16, ConnectionError> {
@@ -169,7 +169,7 @@ impl BrokerConnection {
         })
     }
 
-    fn broken(&self) -> ConnectionError {
+    fn disconnected(&self) -> ConnectionError {
         let reason = self.close_reason.get().cloned().unwrap_or_else(|| "it was closed".into());
         ConnectionError::Disconnected { address: self.address.to_string(), reason }
     }
@@ -190,8 +190,8 @@ pub fn connect_timed_out(address: &Address) -> ConnectionError {
 
 /// Discards the cached token, which may have been revoked before its expiry.
 async fn invalidate_token(settings: &Settings) {
-    if let Some(Sasl::Token(issuer)) = &settings.sasl {
-        issuer.invalidate().await;
+    if let Some(Sasl::Token(provider)) = &settings.sasl {
+        provider.invalidate().await;
     }
 }
 
@@ -212,8 +212,8 @@ fn open_failed(address: &Address, settings: &Settings, error: OpenError) -> Conn
 
 /// A broker that requires a client certificate reports it only when the first request fails.
 fn first_request_failed(address: &Address, settings: &Settings, error: io::Error) -> ConnectionError {
-    let alert = matches!(tls::rustls_error(&error), Some(rustls::Error::AlertReceived(_)));
-    open_failed(address, settings, if alert { tls::explain(error) } else { OpenError::Connect(error) })
+    let is_alert = matches!(tls::rustls_error(&error), Some(rustls::Error::AlertReceived(_)));
+    open_failed(address, settings, if is_alert { tls::classify_error(error) } else { OpenError::Connect(error) })
 }
 
 /// The highest version that both sides support.
@@ -232,12 +232,12 @@ async fn negotiate_versions(
     let api = ApiVersionsRequest::name();
     let malformed =
         |reason: String| ConnectionError::MalformedResponse { address: address.to_string(), api: api.clone(), reason };
-    let broken = |error: io::Error| first_request_failed(address, settings, error);
+    let disconnected = |error: io::Error| first_request_failed(address, settings, error);
     let request = versions_request(&settings.client_id)
         .map_err(|reason| ConnectionError::EncodeFailed { api: api.clone(), reason })?;
-    stream.write_all(&request).await.map_err(broken)?;
-    stream.flush().await.map_err(broken)?;
-    let (_, response) = read_frame(stream, |_| MAX_HANDSHAKE_RESPONSE_BYTES).await.map_err(broken)?;
+    stream.write_all(&request).await.map_err(disconnected)?;
+    stream.flush().await.map_err(disconnected)?;
+    let (_, response) = read_frame(stream, |_| MAX_HANDSHAKE_RESPONSE_BYTES).await.map_err(disconnected)?;
     if response.starts_with(&UNSUPPORTED_VERSION.to_be_bytes()) {
         return Err(ConnectionError::UnsupportedVersion {
             address: address.to_string(),
@@ -285,10 +285,10 @@ async fn serve(
     throttle: Arc<Throttle>,
     close_reason: Arc<OnceLock<String>>,
 ) {
-    let (reading, writing) = tokio::io::split(stream);
+    let (read_half, write_half) = tokio::io::split(stream);
     let reason = tokio::select! {
-        reason = write_requests(writing, &mut queue, &settings.client_id, &in_flight, &throttle) => reason,
-        reason = read_responses(reading, &in_flight, &throttle, &settings.cluster_state.throttles) => reason,
+        reason = write_requests(write_half, &mut queue, &settings.client_id, &in_flight, &throttle) => reason,
+        reason = read_responses(read_half, &in_flight, &throttle, &settings.cluster_state.throttles) => reason,
     };
     // Set the reason first, because callers read it as soon as their channel closes.
     if let Err(unused) = close_reason.set(reason) {

@@ -25,18 +25,18 @@ impl Deadline {
     }
 
     /// This deadline, or `time` from now if that is earlier.
-    pub fn sooner(self, time: Duration) -> Self {
+    pub fn at_most(self, time: Duration) -> Self {
         Self(self.0.min(Instant::now() + time))
     }
 
     /// This deadline, or `time` from now if that is later.
-    pub fn later(self, time: Duration) -> Self {
+    pub fn at_least(self, time: Duration) -> Self {
         Self(self.0.max(Instant::now() + time))
     }
 
     /// Halves the remaining time, which leaves room to retry on another broker.
     pub fn half(self) -> Self {
-        self.sooner((self.remaining() / 2).max(MIN_ATTEMPT_TIME))
+        self.at_most((self.remaining() / 2).max(MIN_ATTEMPT_TIME))
     }
 }
 

@@ -1,6 +1,6 @@
 //! Broker connections by address and traffic class. They are opened on first use and reopened after a failure.
 
-use parking_lot::{Mutex, MutexGuard};
+use parking_lot::Mutex;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
@@ -88,9 +88,9 @@ impl Pool {
         }
         // Boxed because this future is large and rarely needed. Inline, it would enlarge every request's future.
         match Box::pin(BrokerConnection::open(address, &self.settings, deadline)).await {
-            Ok(broker) => Ok(slot.put(broker)),
+            Ok(broker) => Ok(slot.set_broker(broker)),
             Err(error) => {
-                slot.state().failure = Some((Instant::now(), error.clone()));
+                slot.state.lock().failure = Some((Instant::now(), error.clone()));
                 Err(error)
             }
         }
@@ -105,7 +105,7 @@ impl Pool {
         error: &ConnectionError,
     ) {
         let slot = self.slot(address, class);
-        let mut state = slot.state();
+        let mut state = slot.state.lock();
         state.failure = Some((Instant::now(), error.clone()));
         if state.broker.as_ref().is_some_and(|current| Arc::ptr_eq(current, broker)) {
             state.broker = None;
@@ -114,7 +114,7 @@ impl Pool {
 
     pub fn close_throttled(&self, longer_than: Duration) {
         for slot in self.slots.lock().values() {
-            slot.state().broker.take_if(|broker| broker.throttle_time() > longer_than);
+            slot.state.lock().broker.take_if(|broker| broker.throttle_time() > longer_than);
         }
     }
 
@@ -122,7 +122,7 @@ impl Pool {
     pub fn best_address(&self, addresses: impl Iterator<Item = Address>) -> Option<Address> {
         let ranked = addresses.map(|address| {
             let slot = self.slot(&address, TrafficClass::GENERAL);
-            let failed = slot.state().failure.as_ref().map(|(at, _)| *at);
+            let failed = slot.state.lock().failure.as_ref().map(|(at, _)| *at);
             ((failed, slot.open_broker().is_none()), address)
         });
         // min_by_key returns the first of equals, so bootstrap servers are tried in their configured order.
@@ -132,14 +132,14 @@ impl Pool {
     /// The most recent failure at an address, unless a connect has succeeded since.
     pub fn failure(&self, address: &Address) -> Option<ConnectionError> {
         let slot = self.slot(address, TrafficClass::GENERAL);
-        let failure = slot.state().failure.clone();
+        let failure = slot.state.lock().failure.clone();
         failure.map(|(_, error)| error)
     }
 
     /// Whether the last attempt at an address failed less than `time` ago.
     pub fn has_failed_within(&self, address: &Address, time: Duration) -> bool {
         let slot = self.slot(address, TrafficClass::GENERAL);
-        slot.state().failure.as_ref().is_some_and(|(at, _)| at.elapsed() < time)
+        slot.state.lock().failure.as_ref().is_some_and(|(at, _)| at.elapsed() < time)
     }
 
     /// The two hedged classes, starting with the one that has fewer requests in flight.
@@ -157,22 +157,18 @@ impl Pool {
 }
 
 impl Slot {
-    fn state(&self) -> MutexGuard<'_, State> {
-        self.state.lock()
-    }
-
     fn open_broker(&self) -> Option<Arc<BrokerConnection>> {
-        self.state().broker.clone().filter(|broker| broker.is_open())
+        self.state.lock().broker.clone().filter(|broker| broker.is_open())
     }
 
     fn failure_since(&self, requested_at: Instant) -> Option<ConnectionError> {
-        let state = self.state();
+        let state = self.state.lock();
         state.failure.as_ref().filter(|(at, _)| *at >= requested_at).map(|(_, error)| error.clone())
     }
 
-    fn put(&self, broker: BrokerConnection) -> Arc<BrokerConnection> {
+    fn set_broker(&self, broker: BrokerConnection) -> Arc<BrokerConnection> {
         let broker = Arc::new(broker);
-        *self.state() = State { broker: Some(Arc::clone(&broker)), failure: None };
+        *self.state.lock() = State { broker: Some(Arc::clone(&broker)), failure: None };
         broker
     }
 }

@@ -29,7 +29,7 @@ impl<'s> Credential<'s> {
     pub async fn resolve(sasl: &'s Sasl) -> Result<Self, ConnectionError> {
         match sasl {
             Sasl::Password(credentials) => Ok(Self::Password(credentials)),
-            Sasl::Token(issuer) => Ok(Self::Token(issuer.token().await?)),
+            Sasl::Token(provider) => Ok(Self::Token(provider.token().await?)),
         }
     }
 

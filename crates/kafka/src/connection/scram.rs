@@ -11,7 +11,7 @@ use sha2::{Sha256, Sha512};
 /// The minimum is Kafka's. The maximum stops a server from making the client burn CPU.
 const ITERATIONS: std::ops::RangeInclusive<u32> = 4096..=1_000_000;
 /// The GS2 header: no channel binding and no authorization identity.
-const HEADER: &str = "n,,";
+const GS2_HEADER: &str = "n,,";
 
 #[derive(Debug, PartialEq, Eq, thiserror::Error)]
 pub enum ScramError {
@@ -35,7 +35,7 @@ pub enum Hash {
 pub struct ClientFirst {
     hash: Hash,
     nonce: String,
-    bare: String,
+    message_bare: String,
 }
 
 /// The client-final message and the expected server signature.
@@ -47,11 +47,11 @@ pub struct ClientFinal {
 impl ClientFirst {
     pub fn new(hash: Hash, username: &str, nonce: String) -> Self {
         let username = username.replace('=', "=3D").replace(',', "=2C");
-        Self { hash, bare: format!("n={username},r={nonce}"), nonce }
+        Self { hash, message_bare: format!("n={username},r={nonce}"), nonce }
     }
 
     pub fn message(&self) -> String {
-        format!("{HEADER}{}", self.bare)
+        format!("{GS2_HEADER}{}", self.message_bare)
     }
 
     /// Computes the client-final message for the server's challenge.
@@ -67,8 +67,8 @@ impl ClientFirst {
         if !ITERATIONS.contains(&iterations) {
             return Err(ScramError::InvalidIterations(iterations));
         }
-        let without_proof = format!("c={},r={nonce}", BASE64_STANDARD.encode(HEADER));
-        let auth_message = format!("{},{challenge},{without_proof}", self.bare);
+        let without_proof = format!("c={},r={nonce}", BASE64_STANDARD.encode(GS2_HEADER));
+        let auth_message = format!("{},{challenge},{without_proof}", self.message_bare);
         let salted = SaltedPassword { password: password.as_bytes(), salt: &salt, iterations };
         let (proof, signature) = match self.hash {
             Hash::Sha256 => salted.prove::<Hmac<Sha256>, Sha256>(auth_message.as_bytes())?,
@@ -103,11 +103,11 @@ impl SaltedPassword<'_> {
         let mut salted = vec![0; <H as Digest>::output_size()];
         pbkdf2::pbkdf2::<M>(self.password, self.salt, self.iterations, &mut salted)
             .map_err(|_| ScramError::KeyDerivationFailed)?;
-        let client = sign::<M>(&salted, b"Client Key")?;
-        let signature = sign::<M>(&H::digest(&client), auth_message)?;
-        let proof = client.iter().zip(signature).map(|(key, signature)| key ^ signature).collect();
-        let server = sign::<M>(&salted, b"Server Key")?;
-        Ok((proof, sign::<M>(&server, auth_message)?))
+        let client_key = sign::<M>(&salted, b"Client Key")?;
+        let signature = sign::<M>(&H::digest(&client_key), auth_message)?;
+        let proof = client_key.iter().zip(signature).map(|(key, signature)| key ^ signature).collect();
+        let server_key = sign::<M>(&salted, b"Server Key")?;
+        Ok((proof, sign::<M>(&server_key, auth_message)?))
     }
 }
 

@@ -21,26 +21,26 @@ impl AbortedTransactions {
     }
 
     /// Whether the batch belongs to an aborted transaction. Must be called for every batch, in order.
-    pub(super) fn hides(&mut self, batch: &Batch) -> Result<bool, BatchError> {
-        while let Some((_, producer)) = self.upcoming.pop_if(|(first, _)| *first <= batch.last) {
+    pub(super) fn is_aborted(&mut self, batch: &Batch) -> Result<bool, BatchError> {
+        while let Some((_, producer)) = self.upcoming.pop_if(|(first, _)| *first <= batch.last_offset) {
             self.open.insert(producer);
         }
         if batch.is_control() {
-            if self.open.contains(&batch.producer) && is_abort(batch)? {
-                self.open.remove(&batch.producer);
+            if self.open.contains(&batch.producer_id) && is_abort(batch)? {
+                self.open.remove(&batch.producer_id);
             }
             return Ok(false);
         }
-        Ok(batch.is_transactional() && self.open.contains(&batch.producer))
+        Ok(batch.is_transactional() && self.open.contains(&batch.producer_id))
     }
 }
 
 /// A transaction marker's key is a version and a type. Type 0 is an abort.
 fn is_abort(batch: &Batch) -> Result<bool, BatchError> {
-    let mut aborts = false;
-    let check = |record: crate::record::Record| aborts = record.key.is_some_and(|key| key.ends_with(&[0, 0]));
+    let mut has_abort_key = false;
+    let check = |record: crate::record::Record| has_abort_key = record.key.is_some_and(|key| key.ends_with(&[0, 0]));
     batch.read(0, |_| true, check)?;
-    Ok(aborts)
+    Ok(has_abort_key)
 }
 
 #[cfg(test)]
@@ -64,17 +64,17 @@ mod tests {
     }
 
     #[test]
-    fn hides_aborted_batches_until_marker() {
+    fn batches_are_aborted_until_marker() {
         // One transaction began before the fetched range, and the other two share a producer.
         let mut aborted = AbortedTransactions::new(vec![(5, 1), (2, 7), (12, 1)]);
-        let mut hides = |batch: Batch| aborted.hides(&batch).expect("no garbage");
-        assert!(!hides(batch(4, 1, true)), "belongs to an earlier transaction");
-        assert!(hides(batch(5, 1, true)));
-        assert!(hides(batch(6, 7, true)));
-        assert!(!hides(batch(7, 2, true)) && !hides(batch(8, 1, false)));
-        assert!(!hides(marker(9, 1, 0)));
-        assert!(!hides(batch(10, 1, true)), "committed in between");
-        assert!(!hides(marker(11, 1, 1)));
-        assert!(hides(batch(12, 1, true)) && hides(batch(13, 7, true)));
+        let mut is_aborted = |batch: Batch| aborted.is_aborted(&batch).expect("no garbage");
+        assert!(!is_aborted(batch(4, 1, true)), "belongs to an earlier transaction");
+        assert!(is_aborted(batch(5, 1, true)));
+        assert!(is_aborted(batch(6, 7, true)));
+        assert!(!is_aborted(batch(7, 2, true)) && !is_aborted(batch(8, 1, false)));
+        assert!(!is_aborted(marker(9, 1, 0)));
+        assert!(!is_aborted(batch(10, 1, true)), "committed in between");
+        assert!(!is_aborted(marker(11, 1, 1)));
+        assert!(is_aborted(batch(12, 1, true)) && is_aborted(batch(13, 7, true)));
     }
 }

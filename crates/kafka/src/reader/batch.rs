@@ -10,14 +10,14 @@ use bytes::{Buf, Bytes};
 /// The end of the length field, which counts the bytes after it.
 const LENGTH_END: usize = 12;
 /// The position of the format version.
-const MAGIC: usize = 16;
+const MAGIC_POSITION: usize = 16;
 const HEADER_BYTES: usize = 61;
 /// The memory that one record header takes once it is extracted from its record, as a query does.
 const DECODED_HEADER_BYTES: usize = 64;
 
-const CODEC: u16 = 0b111;
+const CODEC_MASK: u16 = 0b111;
 /// Set if the timestamps are the broker's log append time.
-const APPEND_TIME: u16 = 1 << 3;
+const LOG_APPEND_TIME: u16 = 1 << 3;
 const TRANSACTIONAL: u16 = 1 << 4;
 const CONTROL: u16 = 1 << 5;
 
@@ -25,9 +25,9 @@ const CONTROL: u16 = 1 << 5;
 #[derive(Clone, Debug)]
 pub(super) struct Batch {
     /// The original offset of the first record, which compaction may have removed.
-    pub base: i64,
-    pub last: i64,
-    pub producer: i64,
+    pub base_offset: i64,
+    pub last_offset: i64,
+    pub producer_id: i64,
     attributes: u16,
     base_timestamp: i64,
     max_timestamp: i64,
@@ -40,12 +40,12 @@ pub(super) struct Batch {
 impl Batch {
     /// Splits off the first batch. Returns `None` for a partial batch, which may end a fetch response.
     pub(super) fn split_first(log: &mut Bytes) -> Result<Option<Self>, BatchError> {
-        if log.len() <= MAGIC {
+        if log.len() <= MAGIC_POSITION {
             return Ok(None);
         }
         let size = usize::try_from((&log[8..]).get_i32()).map_err(|_| BatchError::InvalidLength)? + LENGTH_END;
-        if log[MAGIC] != 2 {
-            return Err(BatchError::UnsupportedFormat { magic: log[MAGIC] });
+        if log[MAGIC_POSITION] != 2 {
+            return Err(BatchError::UnsupportedFormat { magic: log[MAGIC_POSITION] });
         }
         if size < HEADER_BYTES {
             return Err(BatchError::InvalidLength);
@@ -54,19 +54,29 @@ impl Batch {
             return Ok(None);
         }
         let mut header = log.split_to(size);
-        let base = header.get_i64();
-        header.advance(MAGIC + 1 - 8);
+        let base_offset = header.get_i64();
+        header.advance(MAGIC_POSITION + 1 - 8);
         let checksum = header.get_u32();
         let checksummed = header.clone();
         let attributes = header.get_u16();
-        let last = base + i64::from(header.get_i32());
+        let last_offset = base_offset + i64::from(header.get_i32());
         let base_timestamp = header.get_i64();
         let max_timestamp = header.get_i64();
-        let producer = header.get_i64();
+        let producer_id = header.get_i64();
         // Skip the producer epoch and base sequence.
         header.advance(2 + 4);
         let count = header.get_i32();
-        Ok(Some(Self { base, last, producer, attributes, base_timestamp, max_timestamp, count, checksum, checksummed }))
+        Ok(Some(Self {
+            base_offset,
+            last_offset,
+            producer_id,
+            attributes,
+            base_timestamp,
+            max_timestamp,
+            count,
+            checksum,
+            checksummed,
+        }))
     }
 
     pub(super) fn is_transactional(&self) -> bool {
@@ -88,14 +98,16 @@ impl Batch {
         if crc32c::crc32c(&self.checksummed) != self.checksum {
             return Err(BatchError::ChecksumMismatch);
         }
-        let decompressed =
-            codec::decompress(self.attributes & CODEC, self.checksummed.slice(HEADER_BYTES - MAGIC - 1 - 4..))?;
+        let decompressed = codec::decompress(
+            self.attributes & CODEC_MASK,
+            self.checksummed.slice(HEADER_BYTES - MAGIC_POSITION - 1 - 4..),
+        )?;
         let mut records = VarintReader(&decompressed);
         let mut budget = limit::max_decoded_bytes();
         for _ in 0..self.count {
             let (offset, timestamp, body) = self.next_record(&mut records).ok_or(BatchError::InvalidLength)?;
             if is_wanted(offset) {
-                let (key, value, headers) = content(body, &decompressed).ok_or(BatchError::InvalidLength)?;
+                let (key, value, headers) = read_content(body, &decompressed).ok_or(BatchError::InvalidLength)?;
                 // Records and headers take a few bytes on the wire but many times that in memory.
                 budget = budget
                     .checked_sub(size_of::<Record>() + headers.count() * DECODED_HEADER_BYTES)
@@ -107,7 +119,7 @@ impl Batch {
                     key,
                     value,
                     headers,
-                    codec: Codec::from_code(self.attributes & CODEC),
+                    codec: Codec::from_code(self.attributes & CODEC_MASK),
                 });
             }
         }
@@ -119,15 +131,15 @@ impl Batch {
         // Skip the record attributes, which are unused.
         let mut body = VarintReader(records.bytes()?.get(1..)?);
         let time = self.base_timestamp.wrapping_add(body.varint()?);
-        let offset = self.base.wrapping_add(body.varint()?);
-        Some((offset, if self.attributes & APPEND_TIME != 0 { self.max_timestamp } else { time }, body))
+        let offset = self.base_offset.wrapping_add(body.varint()?);
+        Some((offset, if self.attributes & LOG_APPEND_TIME != 0 { self.max_timestamp } else { time }, body))
     }
 }
 
-/// Decodes the key, value and headers without copying. `body` must point into `memory`.
-fn content(mut body: VarintReader<'_>, memory: &Bytes) -> Option<(Option<Bytes>, Option<Bytes>, Headers)> {
-    let shared = |part| memory.slice_ref(part);
-    Some((body.nullable()?.map(shared), body.nullable()?.map(shared), Headers::read(body, memory)?))
+/// Decodes the key, value and headers without copying. `body` must point into `buffer`.
+fn read_content(mut body: VarintReader<'_>, buffer: &Bytes) -> Option<(Option<Bytes>, Option<Bytes>, Headers)> {
+    let shared = |part| buffer.slice_ref(part);
+    Some((body.nullable()?.map(shared), body.nullable()?.map(shared), Headers::read(body, buffer)?))
 }
 
 #[cfg(test)]
@@ -201,7 +213,7 @@ pub(super) mod tests {
             changed[position] = byte;
             read(&mut changed.freeze(), |_| true).expect_err("an error")
         };
-        assert_eq!(with(MAGIC, 1), BatchError::UnsupportedFormat { magic: 1 });
+        assert_eq!(with(MAGIC_POSITION, 1), BatchError::UnsupportedFormat { magic: 1 });
         assert_eq!(with(whole.len() - 1, 0xff), BatchError::ChecksumMismatch);
         assert_eq!(with(8, 0xff), BatchError::InvalidLength);
     }
@@ -220,8 +232,8 @@ pub(super) mod tests {
         fn garbage_never_panics(bytes in prop::collection::vec(any::<u8>(), 40..200), codec in 0..8u16) {
             let checksummed = Bytes::from(bytes);
             let batch = Batch {
-                base: 0, last: 9, producer: 0, attributes: codec, base_timestamp: 0, max_timestamp: 0, count: 10,
-                checksum: crc32c::crc32c(&checksummed), checksummed,
+                base_offset: 0, last_offset: 9, producer_id: 0, attributes: codec, base_timestamp: 0, max_timestamp: 0,
+                count: 10, checksum: crc32c::crc32c(&checksummed), checksummed,
             };
             let _result = batch.read(0, |_| true, drop);
         }

@@ -19,26 +19,26 @@ pub(super) fn decompress(codec: u16, bytes: Bytes) -> Result<Bytes, BatchError> 
 }
 
 fn read_limited(decoder: io::Result<impl Read>) -> Result<Bytes, BatchError> {
-    let mut plain = Vec::new();
-    let read =
-        decoder.and_then(|decoder| decoder.take(limit::max_decompressed_bytes() as u64 + 1).read_to_end(&mut plain));
+    let mut uncompressed = Vec::new();
+    let read = decoder
+        .and_then(|decoder| decoder.take(limit::max_decompressed_bytes() as u64 + 1).read_to_end(&mut uncompressed));
     match read.map_err(|error| BatchError::DecompressionFailed(error.to_string()))? {
         size if size > limit::max_decompressed_bytes() => Err(BatchError::TooLarge),
-        _ => Ok(plain.into()),
+        _ => Ok(uncompressed.into()),
     }
 }
 
 /// Each block declares its decompressed size, which is checked before allocating.
 fn snappy(compressed: &[u8]) -> Result<Bytes, BatchError> {
     let failed = |error: snap::Error| BatchError::DecompressionFailed(error.to_string());
-    let mut plain = Vec::new();
+    let mut uncompressed = Vec::new();
     for block in blocks(compressed).ok_or(BatchError::InvalidLength)? {
-        if plain.len() + snap::raw::decompress_len(block).map_err(failed)? > limit::max_decompressed_bytes() {
+        if uncompressed.len() + snap::raw::decompress_len(block).map_err(failed)? > limit::max_decompressed_bytes() {
             return Err(BatchError::TooLarge);
         }
-        plain.extend(snap::raw::Decoder::new().decompress_vec(block).map_err(failed)?);
+        uncompressed.extend(snap::raw::Decoder::new().decompress_vec(block).map_err(failed)?);
     }
-    Ok(plain.into())
+    Ok(uncompressed.into())
 }
 
 fn blocks(compressed: &[u8]) -> Option<Vec<&[u8]>> {

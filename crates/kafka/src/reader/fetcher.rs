@@ -66,12 +66,12 @@ impl Fetcher {
     ) -> Result<Option<Fetched<Record>>, ReadError> {
         let total_bytes = AtomicUsize::new(0);
         let full = Notify::new();
-        let extract = |record: Record, memory: &mut BytesMut| {
+        let extract = |record: Record, buffer: &mut BytesMut| {
             let size = record.size();
             if total_bytes.fetch_add(size, Ordering::Relaxed) + size > max_bytes {
                 full.notify_one();
             }
-            record.detached(memory)
+            record.detached(buffer)
         };
         tokio::select! {
             biased;
@@ -130,10 +130,10 @@ async fn read<T>(
     extract: &(impl Fn(Record, &mut BytesMut) -> T + Sync),
 ) -> Result<Slots<T>, ReadError> {
     let mut fetched = Vec::new();
-    let mut memory = BytesMut::new();
+    let mut buffer = BytesMut::new();
     while let Some(mut chunk) = reader.next().await? {
         while let Some(records) = chunk.next_records() {
-            fetched.extend(records?.into_iter().map(|record| (record.offset, Some(extract(record, &mut memory)))));
+            fetched.extend(records?.into_iter().map(|record| (record.offset, Some(extract(record, &mut buffer)))));
         }
     }
     Ok(fetched)

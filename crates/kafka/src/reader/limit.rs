@@ -4,11 +4,11 @@
 use std::sync::atomic::{AtomicU16, Ordering};
 
 /// Brokers accept 1 MiB batches by default, and real data rarely compresses thirtyfold.
-pub const DEFAULT_UNPACKED_MIB: u16 = 32;
+pub const DEFAULT_MAX_DECOMPRESSED_MIB: u16 = 32;
 
-static MAX_DECOMPRESSED_MIB: AtomicU16 = AtomicU16::new(DEFAULT_UNPACKED_MIB);
+static MAX_DECOMPRESSED_MIB: AtomicU16 = AtomicU16::new(DEFAULT_MAX_DECOMPRESSED_MIB);
 
-pub fn limit_unpacked(mebibytes: u16) {
+pub fn set_max_decompressed_mib(mebibytes: u16) {
     MAX_DECOMPRESSED_MIB.store(mebibytes, Ordering::Relaxed);
 }
 

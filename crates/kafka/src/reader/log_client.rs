@@ -10,7 +10,7 @@ use bytes::Bytes;
 use kafka_protocol::messages::fetch_request::{FetchPartition, FetchTopic};
 use kafka_protocol::messages::fetch_response::PartitionData;
 use kafka_protocol::messages::{BrokerId, FetchRequest, FetchResponse};
-use parking_lot::{Mutex, MutexGuard};
+use parking_lot::Mutex;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
@@ -78,7 +78,7 @@ impl LogClient {
 
     /// Returns a client with new connection settings and the same pinned topic IDs.
     pub(super) fn with_settings(&self, settings: &Settings) -> Self {
-        let ids = self.cache().ids.clone();
+        let ids = self.cache.lock().ids.clone();
         let cache = Mutex::new(TopicCache { ids, topics: BTreeMap::new() });
         Self { admin: Admin::connect(settings), isolation: self.isolation, cache }
     }
@@ -86,7 +86,7 @@ impl LogClient {
     pub(super) async fn fetch(&self, at: &Coordinates, limits: FetchLimits) -> Result<LogData, FetchError> {
         let outcome = self.attempt(at, limits).await;
         if !matches!(outcome, Ok(_) | Err(FetchError::Throttled)) {
-            self.cache().topics.remove(&at.topic);
+            self.cache.lock().topics.remove(&at.topic);
         }
         outcome
     }
@@ -104,7 +104,7 @@ impl LogClient {
     }
 
     async fn topic(&self, at: &Coordinates) -> Result<Arc<Topic>, FetchError> {
-        if let Some(topic) = self.cache().topics.get(&at.topic) {
+        if let Some(topic) = self.cache.lock().topics.get(&at.topic) {
             return Ok(Arc::clone(topic));
         }
         let lookups = self.admin.topics(&BTreeSet::from([at.topic.clone()])).await;
@@ -115,7 +115,7 @@ impl LogClient {
             }
             _ => return Err(FetchError::Missing),
         };
-        let mut cache = self.cache();
+        let mut cache = self.cache.lock();
         if *cache.ids.entry(at.topic.clone()).or_insert(topic.id) != topic.id {
             return Err(FetchError::Terminal(ReadError::TopicGone { at: at.clone() }));
         }
@@ -167,10 +167,6 @@ impl LogClient {
         };
         Ok((offset(start)?, offset(end)?))
     }
-
-    fn cache(&self) -> MutexGuard<'_, TopicCache> {
-        self.cache.lock()
-    }
 }
 
 fn partition_of(response: FetchResponse, at: &Coordinates) -> Result<PartitionData, FetchError> {
@@ -202,6 +198,6 @@ fn read_error(broker_error: BrokerError, at: &Coordinates) -> ReadError {
     } else if broker_error.is_unknown() {
         ReadError::TopicGone { at: at.clone() }
     } else {
-        ReadError::Rejected { at: at.clone(), broker_error: broker_error }
+        ReadError::Rejected { at: at.clone(), broker_error }
     }
 }

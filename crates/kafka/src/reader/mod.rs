@@ -17,7 +17,7 @@ mod partition;
 pub use batch_error::BatchError;
 pub use error::ReadError;
 pub use fetcher::{Fetched, Fetcher};
-pub use limit::{DEFAULT_UNPACKED_MIB, limit_unpacked};
+pub use limit::{DEFAULT_MAX_DECOMPRESSED_MIB, set_max_decompressed_mib};
 
 use crate::record::Record;
 use crate::settings::Settings;
@@ -43,8 +43,8 @@ pub enum Order {
 /// How long a partition may make no progress before the read fails.
 pub const IDLE_TIMEOUT: Duration = Duration::from_secs(20);
 /// Soft limits on the records returned at a time. A single record batch may exceed them.
-const BATCH_RECORDS: usize = 4096;
-const BATCH_BYTES: usize = 1 << 20;
+const MAX_OUTPUT_RECORDS: usize = 4096;
+const MAX_OUTPUT_BYTES: usize = 1 << 20;
 
 /// A stream of records. It uses tens of MiB, regardless of the span lengths and the number of partitions.
 pub struct Reader {
@@ -141,6 +141,6 @@ impl Output {
     }
 
     fn is_full(&self) -> bool {
-        self.records.len() >= BATCH_RECORDS || self.bytes >= BATCH_BYTES
+        self.records.len() >= MAX_OUTPUT_RECORDS || self.bytes >= MAX_OUTPUT_BYTES
     }
 }

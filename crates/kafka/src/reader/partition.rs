@@ -18,7 +18,7 @@ const RETRY_DELAY: Duration = Duration::from_millis(100);
 /// How long a new topic's metadata may take to reach all brokers.
 const METADATA_PROPAGATION_TIMEOUT: Duration = Duration::from_secs(3);
 /// Gaps up to this size are read through, because skipping one costs another request.
-const GAP_BYTES: i64 = 128 << 10;
+const MAX_GAP_BYTES: i64 = 128 << 10;
 const MIN_FETCH_BYTES: usize = 16 << 10;
 /// The assumed record size until a record has been seen.
 const INITIAL_BYTES_PER_OFFSET: i64 = 1000;
@@ -90,7 +90,7 @@ impl PartitionReader {
         }
     }
 
-    fn at(&self) -> Coordinates {
+    fn position(&self) -> Coordinates {
         Coordinates::new(&self.topic, self.partition, self.cursor.position())
     }
 
@@ -99,12 +99,13 @@ impl PartitionReader {
     pub(super) async fn next(&mut self) -> Result<Option<Chunk>, ReadError> {
         let mut stall = Stall { since: Instant::now(), cause: None, throttled: 0 };
         while !self.cursor.is_done() {
-            let at = self.at();
+            let at = self.position();
             match self.client.fetch(&at, self.fetch_limits(stall.throttled)).await {
                 Ok(data) => {
                     let end = data.end;
-                    let chunk =
-                        self.build_chunk(data).map_err(|source| ReadError::InvalidBatch { at: self.at(), source })?;
+                    let chunk = self
+                        .build_chunk(data)
+                        .map_err(|source| ReadError::InvalidBatch { at: self.position(), source })?;
                     if chunk.is_some() {
                         return Ok(chunk);
                     }
@@ -128,7 +129,7 @@ impl PartitionReader {
     /// Halves the fetch size for each throttled response, because a quota allows either the whole fetch or nothing.
     fn fetch_limits(&self, throttled: u32) -> FetchLimits {
         let max_offsets = i64::try_from(self.options.max_bytes).unwrap_or(i64::MAX) / self.bytes_per_offset;
-        let offsets = self.cursor.fetch_length(GAP_BYTES / self.bytes_per_offset, max_offsets.max(1));
+        let offsets = self.cursor.fetch_length(MAX_GAP_BYTES / self.bytes_per_offset, max_offsets.max(1));
         // Add a quarter, because batches are fetched whole and record sizes vary.
         let bytes = usize::try_from(offsets * self.bytes_per_offset * 5 / 4).unwrap_or(self.options.max_bytes);
         let bytes = bytes.min(self.options.max_bytes).checked_shr(throttled).unwrap_or(0);
@@ -146,15 +147,15 @@ impl PartitionReader {
         let mut aborted = AbortedTransactions::new(aborted);
         let mut batches = VecDeque::new();
         while let Some(batch) = Batch::split_first(&mut log)? {
-            let is_hidden = aborted.hides(&batch)? || batch.is_control();
-            self.cursor.advance_to(batch.last + 1);
-            if !is_hidden && self.cursor.wanted().has_any(batch.base.max(from), batch.last) {
+            let is_skipped = aborted.is_aborted(&batch)? || batch.is_control();
+            self.cursor.advance_to(batch.last_offset + 1);
+            if !is_skipped && self.cursor.wanted().has_any(batch.base_offset.max(from), batch.last_offset) {
                 batches.push_back(batch);
             }
         }
         if let Some(batch) = batches.back() {
-            let offsets = (batch.last + 1 - from).max(1);
-            self.bytes_per_offset = (i64::try_from(bytes).unwrap_or(i64::MAX) / offsets).clamp(1, GAP_BYTES);
+            let offsets = (batch.last_offset + 1 - from).max(1);
+            self.bytes_per_offset = (i64::try_from(bytes).unwrap_or(i64::MAX) / offsets).clamp(1, MAX_GAP_BYTES);
         }
         if batches.is_empty() {
             return Ok(None);
@@ -179,7 +180,7 @@ impl Chunk {
         let mut records = Vec::new();
         let is_wanted = |offset| offset >= self.from && self.wanted.contains(offset);
         let read = batch.read(self.partition, is_wanted, |record| records.push(record));
-        let at = || Coordinates::new(&self.topic, self.partition, batch.base);
+        let at = || Coordinates::new(&self.topic, self.partition, batch.base_offset);
         Some(read.map(|()| records).map_err(|source| ReadError::InvalidBatch { at: at(), source }))
     }
 }

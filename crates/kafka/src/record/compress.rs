@@ -21,8 +21,9 @@ impl Compressed {
     ) -> io::Result<Self> {
         let mut writer = BatchWriter::new(0, None, 0);
         writer.push(key, value, headers);
-        let plain = writer.finish().slice(BATCH_OVERHEAD..);
-        let compress_with = |codec: Codec| codec.compress(&plain).map(|bytes| Self { codec, bytes: bytes.into() });
+        let uncompressed = writer.finish().slice(BATCH_OVERHEAD..);
+        let compress_with =
+            |codec: Codec| codec.compress(&uncompressed).map(|bytes| Self { codec, bytes: bytes.into() });
         let first = compress_with(original.unwrap_or(Codec::Gzip))?;
         if first.bytes.len() <= max_bytes || first.codec == Codec::Gzip {
             return Ok(first);
@@ -38,25 +39,25 @@ impl Codec {
         Self::ALL.into_iter().find(|codec| *codec as u16 == code)
     }
 
-    fn compress(self, plain: &[u8]) -> io::Result<Vec<u8>> {
+    fn compress(self, uncompressed: &[u8]) -> io::Result<Vec<u8>> {
         match self {
-            Self::Gzip => gzip(plain),
-            Self::Snappy => snappy(plain),
-            Self::Lz4 => lz4(plain),
-            Self::Zstd => zstd::bulk::compress(plain, LEVEL.into()),
+            Self::Gzip => gzip(uncompressed),
+            Self::Snappy => snappy(uncompressed),
+            Self::Lz4 => lz4(uncompressed),
+            Self::Zstd => zstd::bulk::compress(uncompressed, LEVEL.into()),
         }
     }
 }
 
-fn gzip(plain: &[u8]) -> io::Result<Vec<u8>> {
+fn gzip(uncompressed: &[u8]) -> io::Result<Vec<u8>> {
     let mut out = flate2::write::GzEncoder::new(Vec::new(), flate2::Compression::new(LEVEL.into()));
-    out.write_all(plain)?;
+    out.write_all(uncompressed)?;
     out.finish()
 }
 
-fn snappy(plain: &[u8]) -> io::Result<Vec<u8>> {
+fn snappy(uncompressed: &[u8]) -> io::Result<Vec<u8>> {
     let mut out = [SNAPPY_MAGIC, &1_u32.to_be_bytes(), &1_u32.to_be_bytes()].concat();
-    for block in plain.chunks(64 << 10) {
+    for block in uncompressed.chunks(64 << 10) {
         let block = snap::raw::Encoder::new().compress_vec(block)?;
         out.extend((block.len() as u32).to_be_bytes());
         out.extend(block);
@@ -65,14 +66,14 @@ fn snappy(plain: &[u8]) -> io::Result<Vec<u8>> {
 }
 
 /// Kafka cannot read dependent LZ4 blocks.
-fn lz4(plain: &[u8]) -> io::Result<Vec<u8>> {
+fn lz4(uncompressed: &[u8]) -> io::Result<Vec<u8>> {
     let mut out = lz4::EncoderBuilder::new()
         .level(LEVEL.into())
         .block_mode(lz4::BlockMode::Independent)
         .block_checksum(lz4::liblz4::BlockChecksum::NoBlockChecksum)
         .checksum(lz4::ContentChecksum::NoChecksum)
         .build(Vec::new())?;
-    out.write_all(plain)?;
+    out.write_all(uncompressed)?;
     let (bytes, finished) = out.finish();
     finished.map(|()| bytes)
 }

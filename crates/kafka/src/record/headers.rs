@@ -37,14 +37,14 @@ pub struct Headers {
 }
 
 impl Headers {
-    /// Reads headers without copying. `reader` must point into `memory`. Returns `None` if they are malformed.
-    pub(crate) fn read(mut reader: VarintReader<'_>, memory: &Bytes) -> Option<Self> {
+    /// Reads headers without copying. `reader` must point into `buffer`. Returns `None` if they are malformed.
+    pub(crate) fn read(mut reader: VarintReader<'_>, buffer: &Bytes) -> Option<Self> {
         let count = usize::try_from(reader.varint()?).ok()?;
         let all = reader.0;
         for _ in 0..count {
             Header::read(&mut reader)?;
         }
-        Some(Self { count, bytes: memory.slice_ref(&all[..all.len() - reader.0.len()]) })
+        Some(Self { count, bytes: buffer.slice_ref(&all[..all.len() - reader.0.len()]) })
     }
 
     pub fn iter(&self) -> impl Iterator<Item = Header<'_>> {

@@ -143,7 +143,7 @@ impl Coordinator {
     async fn attempt<C: Call>(&mut self, call: &C, deadline: Deadline) -> Result<C::Response, RequestError> {
         let broker = match self.broker {
             Some(broker) => broker,
-            None => self.find(deadline).await?,
+            None => self.find_coordinator(deadline).await?,
         };
         self.broker = Some(broker);
         let response = self.connection.attempt(Route::Broker(broker), call, deadline).await;
@@ -151,7 +151,7 @@ impl Coordinator {
         response.map_err(RequestError::Connection)
     }
 
-    async fn find(&self, deadline: Deadline) -> Result<i32, RequestError> {
+    async fn find_coordinator(&self, deadline: Deadline) -> Result<i32, RequestError> {
         let request = FindCoordinatorRequest::default()
             .with_key_type(TRANSACTION_KEY_TYPE)
             .with_coordinator_keys(vec![self.id.clone()]);

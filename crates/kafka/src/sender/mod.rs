@@ -171,7 +171,7 @@ impl Sender {
         let mut task = JoinSet::new();
         task.spawn(async move {
             match self.run(&records, closing).await {
-                Ok((sent, closed)) => Ok((self, sent, closed)),
+                Ok((sent, closing_sent)) => Ok((self, sent, closing_sent)),
                 Err(error) => Err(error.detect_fencing(&self.transactional_id)),
             }
         });
@@ -198,8 +198,8 @@ impl Sender {
             |throttles: &Throttles| !throttles.produce.remaining().is_zero() || deadline.remaining() < CUT_SHORT_MARGIN;
         let sent =
             self.send(records, &mut registered, deadline, || throttles.as_deref().is_some_and(is_delayed)).await?;
-        let closed = self.send(&closing(&sent), &mut registered, deadline, || false).await?;
-        self.closing_partitions = closed.iter().map(|record| record.to.clone()).collect();
+        let closing_sent = self.send(&closing(&sent), &mut registered, deadline, || false).await?;
+        self.closing_partitions = closing_sent.iter().map(|record| record.to.clone()).collect();
         if !registered.is_empty() {
             // Yield so that an aborted task stops here. Its next chance would be after it has written the commit
             // request.
@@ -207,7 +207,7 @@ impl Sender {
             let committed = self.coordinator.commit(self.producer, Deadline::within(COORDINATOR_TIMEOUT)).await;
             self.has_stray_commit = committed.map_err(|cause| SendError::CommitUnknown { cause })?;
         }
-        Ok((sent, closed))
+        Ok((sent, closing_sent))
     }
 
     /// `registered` holds the partitions that are already part of the open transaction.
@@ -255,7 +255,7 @@ fn now() -> i64 {
 fn add_partitions_failed(queue: &Queue<'_>, tp: Option<TopicPartition>, cause: RequestError) -> SendError {
     match (tp, cause) {
         (Some(target), RequestError::Broker(broker_error)) if classify_rejection(&broker_error).is_some() => {
-            SendError::Rejected { index: queue.first_index_of(&target), target, broker_error: broker_error }
+            SendError::Rejected { index: queue.first_index_of(&target), target, broker_error }
         }
         (_, cause) => SendError::BeginFailed { cause },
     }
@@ -277,11 +277,7 @@ fn record_outcomes(
             Some(Ok(offset)) if offset >= 0 => queue.acknowledge(tp, batch, offset),
             Some(Err(Rejected { broker_error, record })) if classify_rejection(&broker_error).is_some() => {
                 let index = queue.index_of(tp, batch, record);
-                return Err(SendError::Rejected {
-                    index,
-                    target: TopicPartition::clone(tp),
-                    broker_error: broker_error,
-                });
+                return Err(SendError::Rejected { index, target: TopicPartition::clone(tp), broker_error });
             }
             Some(Err(Rejected { broker_error, .. })) => {
                 return Err(not_acknowledged(tp, RequestError::Broker(broker_error)));

@@ -46,18 +46,18 @@ struct Pending {
     /// The indexes of this partition's records among all records.
     indexes: Vec<usize>,
     /// How many of them are already in record batches.
-    taken: usize,
+    batched: usize,
 }
 
 impl Pending {
     fn next<'r>(&self, records: &'r [Outgoing]) -> &'r Outgoing {
-        &records[self.indexes[self.taken]]
+        &records[self.indexes[self.batched]]
     }
 
     /// Adds as many records as fit, and at least one.
     fn fill(&self, writer: &mut BatchWriter, records: &[Outgoing], max_bytes: usize, now: i64) {
         let end = self.indexes.len() - usize::from(self.indexes.len() >= SEPARATE_LAST_THRESHOLD);
-        let next = self.indexes[self.taken..end.max(self.taken + 1)].iter().map(|index| &records[*index]);
+        let next = self.indexes[self.batched..end.max(self.batched + 1)].iter().map(|index| &records[*index]);
         if let Some(compressed) = &self.next(records).compressed {
             return writer.put_compressed(compressed);
         }
@@ -93,7 +93,7 @@ impl<'r> Queue<'r> {
         for (index, record) in records.iter().enumerate() {
             match partitions.get_mut(&record.to) {
                 Some(pending) => pending.indexes.push(index),
-                None => drop(partitions.insert(record.to.clone(), Pending { indexes: vec![index], taken: 0 })),
+                None => drop(partitions.insert(record.to.clone(), Pending { indexes: vec![index], batched: 0 })),
             }
         }
         Self { records, partitions, offsets: vec![-1; records.len()] }
@@ -114,15 +114,15 @@ impl<'r> Queue<'r> {
     ) -> Batches {
         let mut batches = BTreeMap::new();
         let mut size = 0;
-        for (tp, pending) in self.partitions.iter_mut().filter(|(_, pending)| pending.taken < pending.indexes.len()) {
+        for (tp, pending) in self.partitions.iter_mut().filter(|(_, pending)| pending.batched < pending.indexes.len()) {
             if size >= MAX_IN_FLIGHT_BYTES {
                 break;
             }
             let base_timestamp = pending.next(self.records).timestamp.unwrap_or(now);
             let mut writer = BatchWriter::new(base_timestamp, Some(producer), sequences.next(tp));
             pending.fill(&mut writer, self.records, max_bytes, now);
-            let records = pending.taken..pending.taken + writer.count() as usize;
-            pending.taken = records.end;
+            let records = pending.batched..pending.batched + writer.count() as usize;
+            pending.batched = records.end;
             size += writer.size();
             sequences.advance(tp, writer.count());
             batches.insert(tp.clone(), Batch { bytes: writer.finish(), records });
@@ -135,10 +135,10 @@ impl<'r> Queue<'r> {
     pub(super) fn cut_short(&mut self, unsent: &Batches, sequences: &mut Sequences) {
         for (tp, pending) in &mut self.partitions {
             if let Some(batch) = unsent.get(tp) {
-                pending.taken = batch.records.start;
+                pending.batched = batch.records.start;
                 sequences.advance(tp, -(batch.records.len() as i32));
             }
-            pending.indexes.truncate(pending.taken + usize::from(pending.taken + 1 >= SEPARATE_LAST_THRESHOLD));
+            pending.indexes.truncate(pending.batched + usize::from(pending.batched + 1 >= SEPARATE_LAST_THRESHOLD));
         }
     }
 
@@ -165,9 +165,7 @@ impl<'r> Queue<'r> {
     /// Returns the acknowledgments of the written records, in their original order.
     pub(super) fn finish(self) -> Vec<Acknowledged> {
         let written = self.offsets.into_iter().enumerate().filter(|(_, offset)| *offset >= 0);
-        written
-            .map(|(index, offset)| Acknowledged { index: index, to: self.records[index].to.clone(), offset })
-            .collect()
+        written.map(|(index, offset)| Acknowledged { index, to: self.records[index].to.clone(), offset }).collect()
     }
 }
 

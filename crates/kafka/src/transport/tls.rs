@@ -68,8 +68,8 @@ pub fn client_config(tls: &Tls) -> Result<Arc<ClientConfig>, String> {
 fn certified_key(identity: &Identity) -> Result<CertifiedKey, TlsError> {
     let mut chain = pem::certificates(&identity.certificates)?;
     let key = pem::key(identity.key.reveal())?;
-    let key =
-        aws_lc_rs::sign::any_supported_type(&key).map_err(|_| TlsError::UnsupportedKey(on_curve(key.secret_der())))?;
+    let key = aws_lc_rs::sign::any_supported_type(&key)
+        .map_err(|_| TlsError::UnsupportedKey(unsupported_curve_note(key.secret_der())))?;
     let public = key.public_key().ok_or(TlsError::KeyMismatch)?.to_vec();
     // Search the raw bytes, because rustls cannot parse X.509 version 1, which openssl produces and brokers accept.
     let leaf = chain.iter().position(|certificate| contains(certificate, &public)).ok_or(TlsError::KeyMismatch)?;
@@ -82,7 +82,7 @@ fn contains(bytes: &[u8], part: &[u8]) -> bool {
 }
 
 /// Names a curve that rustls does not support, if the DER contains its object identifier.
-fn on_curve(der: &[u8]) -> &'static str {
+fn unsupported_curve_note(der: &[u8]) -> &'static str {
     let curves: [(&[u8], _); 4] = [
         (b"\x06\x05\x2b\x81\x04\x00\x0a", " on the curve secp256k1"),
         (b"\x06\x05\x2b\x81\x04\x00\x21", " on the curve P-224"),
@@ -95,7 +95,7 @@ fn on_curve(der: &[u8]) -> &'static str {
 const NO_TLS: &str = "it does not use TLS on this port; it may be a plaintext listener";
 
 /// Distinguishes an untrusted server, a server that rejects the client, and a network failure.
-pub fn explain(error: io::Error) -> OpenError {
+pub fn classify_error(error: io::Error) -> OpenError {
     match rustls_error(&error) {
         Some(rustls::Error::InvalidCertificate(cause)) => {
             OpenError::Untrusted(format!("its certificate is not trusted ({})", describe(cause)))
@@ -131,7 +131,7 @@ fn describe(cause: &CertificateError) -> String {
         | CertificateError::UnsupportedSignatureAlgorithmForPublicKeyContext { public_key_algorithm_id: id, .. } => {
             format!(
                 "its signature{} cannot be verified; it must use {ALGORITHMS}, with SHA-256 or stronger",
-                on_curve(id)
+                unsupported_curve_note(id)
             )
         }
         other => match verifier::webpki_error(other) {
@@ -165,7 +165,7 @@ mod tests {
     #[test]
     fn validity_errors_omit_current_time() {
         let at = |seconds| UnixTime::since_unix_epoch(Duration::from_secs(seconds));
-        let message = |cause| explain(io::Error::other(rustls::Error::InvalidCertificate(cause))).to_string();
+        let message = |cause| classify_error(io::Error::other(rustls::Error::InvalidCertificate(cause))).to_string();
         let (time, new_year) = (at(1_777_777_777), at(1_767_225_600));
         let table = [
             (CertificateError::ExpiredContext { time, not_after: new_year }, "it expired at 2026-01-01T00:00:00Z"),

@@ -19,7 +19,8 @@ const QUERY_CHECK: &str = "question";
 
 #[derive(Clone, Debug, Serialize)]
 pub struct Finding {
-    pub what: String,
+    #[serde(rename = "what")]
+    pub name: String,
     pub verdict: Verdict,
     pub message: String,
 }
@@ -27,7 +28,7 @@ pub struct Finding {
 impl Finding {
     /// Returns the name to display for this check.
     pub fn label(&self) -> &str {
-        if self.what == QUERY_CHECK { "query" } else { &self.what }
+        if self.name == QUERY_CHECK { "query" } else { &self.name }
     }
 }
 
@@ -41,8 +42,8 @@ pub enum Verdict {
 }
 
 impl Verdict {
-    pub fn finding(self, what: &str, message: impl Into<String>) -> Finding {
-        Finding { what: what.into(), verdict: self, message: message.into() }
+    pub fn finding(self, name: &str, message: impl Into<String>) -> Finding {
+        Finding { name: name.into(), verdict: self, message: message.into() }
     }
 }
 

@@ -19,19 +19,19 @@ impl Cluster {
 
     /// Like [`Self::query`], but also returns the cursor, which is set if the limit truncated the result.
     pub async fn query_pages<Q: Question>(&self, queue: &str, question: Q) -> Result<QueryPager<Q>, Failure> {
-        let mut asking = QueryPager::new(queue, question);
-        while self.query_page(&mut asking, |_| ()).await? {}
-        Ok(asking)
+        let mut pager = QueryPager::new(queue, question);
+        while self.query_page(&mut pager, |_| ()).await? {}
+        Ok(pager)
     }
 
-    /// Adds one page to `asking` and returns whether more follow. `on_wait` receives the reason while the query is
+    /// Adds one page to `pager` and returns whether more follow. `on_wait` receives the reason while the query is
     /// queued.
     pub async fn query_page<Q: Question>(
         &self,
-        asking: &mut QueryPager<Q>,
+        pager: &mut QueryPager<Q>,
         on_wait: impl FnMut(&str),
     ) -> Result<bool, Failure> {
-        let Some(query) = asking.next_query() else { return Ok(false) };
+        let Some(query) = pager.next_query() else { return Ok(false) };
         let queue = query.spec.dlq_ref.name.clone();
         let created = self.create(&format!("query {queue}"), &queue, query).await;
         let created = self.explain_denial(created, Permission::ReadMessages, &queue).await?;
@@ -39,8 +39,8 @@ impl Cluster {
         let result = self.wait_for_result(created, on_wait).await;
         // Deleting early only saves space in etcd. If it fails, the operator deletes the query later.
         drop(call("delete the query", self.api::<DLQQuery>().delete(&name, &DeleteParams::default())).await);
-        asking.take(&result?)?;
-        Ok(asking.next_query().is_some())
+        pager.take(&result?)?;
+        Ok(pager.next_query().is_some())
     }
 
     async fn wait_for_result(&self, mut query: DLQQuery, mut on_wait: impl FnMut(&str)) -> Result<DLQQuery, Failure> {

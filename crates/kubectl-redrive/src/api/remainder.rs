@@ -124,8 +124,8 @@ fn restrict_to_bounds(mut selection: Selection, bounds: &[Bounds]) -> Option<Sel
         selection.offsets = scanned.iter().map(|bounds| span(bounds, bounds.from, bounds.until - 1)).collect();
     } else {
         selection.offsets.retain(|selected| scanned.iter().any(|bounds| bounds.partition == selected.partition));
-        let later = scanned.iter().map(|bounds| span(bounds, bounds.until, i64::MAX - 1));
-        selection.exclude_offsets = by_partition(selection.exclude_offsets.into_iter().chain(later));
+        let unscanned = scanned.iter().map(|bounds| span(bounds, bounds.until, i64::MAX - 1));
+        selection.exclude_offsets = by_partition(selection.exclude_offsets.into_iter().chain(unscanned));
     }
     selection.limit.is_none().then_some(Selection { include_replayed: false, ..selection })
 }

@@ -122,8 +122,8 @@ pub fn time_left(replay: &DLQReplay) -> Option<SignedDuration> {
     let [.., previous, last] = steps(replay)[..] else { return None };
     let elapsed = last.started_at.as_ref()?.0.duration_since(previous.started_at.as_ref()?.0).as_secs();
     let Progress { remaining, .. } = progress(replay);
-    let by_consumers = remaining.saturating_mul(elapsed).checked_div(previous.size)?;
-    let seconds = by_consumers.max(remaining.checked_div(replay.spec.messages_per_second.into())?);
+    let seconds_at_step_speed = remaining.saturating_mul(elapsed).checked_div(previous.size)?;
+    let seconds = seconds_at_step_speed.max(remaining.checked_div(replay.spec.messages_per_second.into())?);
     let is_sending = matches!(reason(replay), Some(Reason::Sending | Reason::Settling));
     (is_sending && seconds > 0).then(|| SignedDuration::from_secs(seconds))
 }

@@ -67,7 +67,7 @@ impl ConnectionFlags {
     /// Returns the flags that a printed command needs to reach the same cluster as the same user. Each has a leading
     /// space.
     pub fn flags(&self) -> String {
-        let given = [
+        let flags = [
             ("--context", self.context.as_slice()),
             ("--kubeconfig", self.kubeconfig.as_slice()),
             ("--cluster", self.cluster.as_slice()),
@@ -75,7 +75,7 @@ impl ConnectionFlags {
             ("--as", self.as_user.as_slice()),
             ("--as-group", &self.as_groups),
         ];
-        let pairs = given.into_iter().flat_map(|(flag, values)| values.iter().map(move |value| (flag, value)));
+        let pairs = flags.into_iter().flat_map(|(flag, values)| values.iter().map(move |value| (flag, value)));
         pairs.map(|(flag, value)| [" ", flag, " ", &shell_quote(value)].concat()).collect()
     }
 

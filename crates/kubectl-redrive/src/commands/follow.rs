@@ -37,7 +37,7 @@ impl Interrupt {
     }
 
     /// Runs `work` and returns its output, or `None` if Ctrl-C comes first.
-    pub async fn or<T>(&self, work: impl Future<Output = T>) -> Option<T> {
+    pub async fn run_until_pressed<T>(&self, work: impl Future<Output = T>) -> Option<T> {
         tokio::select! {
             biased;
             () = self.0.clone() => None,
@@ -67,7 +67,7 @@ pub async fn follow(
 ) -> Result<Exit, Failure> {
     let mut live = LiveView::on(session.printer.stream());
     let timeout_after = seconds.map_or(Duration::MAX, |seconds| Duration::from_secs(seconds.unsigned_abs().into()));
-    match interrupt.or(timeout(timeout_after, watch(session, &mut replay, idle, &mut live))).await {
+    match interrupt.run_until_pressed(timeout(timeout_after, watch(session, &mut replay, idle, &mut live))).await {
         Some(Ok(Err(failure))) if failure.kind == FailureKind::NotFound => {
             let log = session.cluster.command(&format!("log {}", replay.spec.dlq_ref.name));
             let message = format!("{failure} Deleting a replay cancels it.\nSee what it sent:   {log}");

@@ -82,9 +82,9 @@ async fn read_ledgers(cluster: &Cluster, queues: &[QueueView], limit: i32) -> Re
     Ok((entries, exit))
 }
 
-fn table(session: &Session, entries: &[Entry], has_queues: bool) -> Table {
+fn table(session: &Session, entries: &[Entry], has_several_queues: bool) -> Table {
     let namespace = Name("NAMESPACE").only_if(session.scope == Scope::AllNamespaces);
-    let queue = Optional("QUEUE").only_if(has_queues);
+    let queue = Optional("QUEUE").only_if(has_several_queues);
     let columns = [
         namespace,
         Name("REPLAY"),

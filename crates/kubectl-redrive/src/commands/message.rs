@@ -1,6 +1,6 @@
 //! The `message` command, which shows one message in full.
 
-use super::messages::{line, name};
+use super::messages::{content_line, name};
 use super::{Exit, Session};
 use crate::args::{MessageArgs, OffsetRange};
 use crate::failure::Failure;
@@ -33,7 +33,7 @@ fn raw(message: &Message) -> Result<(), Failure> {
             Stream::Out.show(Page::new().verbatim(String::from_utf8_lossy(&value.bytes)))
         }
         Some(value) => Stream::Out.write(&value.bytes),
-        None => Err(Failure::new(format!("{} has no value {}.", name(message), line(None, message.origin)))),
+        None => Err(Failure::new(format!("{} has no value {}.", name(message), content_line(None, message.origin)))),
     }
 }
 
@@ -52,16 +52,18 @@ fn page(answer: &MessageAnswer, as_hex: bool) -> Page {
         );
     }
     page.colored(Tone::Warning, origin_note(message.origin));
-    page.verbatim(format!("Key: {}", line(message.key.as_ref(), message.origin)));
+    page.verbatim(format!("Key: {}", content_line(message.key.as_ref(), message.origin)));
     if !answer.headers.is_empty() {
-        let rows =
-            answer.headers.iter().map(|header| [header.name.clone(), line(header.value.as_ref(), message.origin)]);
+        let rows = answer
+            .headers
+            .iter()
+            .map(|header| [header.name.clone(), content_line(header.value.as_ref(), message.origin)]);
         page.blank_line().table(Table::new([Name("HEADER"), Name("VALUE")], rows, true));
     }
     page.blank_line().verbatim(match &message.value {
         Some(value) if value.size > 0 && as_hex => payload::hex(&value.bytes),
         Some(value) if value.size > 0 => payload::pretty(&value.bytes),
-        empty => line(empty.as_ref(), message.origin),
+        empty => content_line(empty.as_ref(), message.origin),
     });
     page
 }

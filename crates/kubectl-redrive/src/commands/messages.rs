@@ -81,12 +81,12 @@ pub fn warn_about_uncertain(page: &mut Page, cluster: &Cluster, queue: &str, unc
 
 /// Counts the matches if one query page is enough. Listing twenty messages should not wait for a scan of a million.
 async fn count(session: &Session, queue: &str, selection: Option<Selection>) -> Result<Option<u64>, Failure> {
-    let mut asking = QueryPager::new(queue, GroupsQuestion { selection, ..GroupsQuestion::default() });
-    let has_more = session.cluster.query_page(&mut asking, |_| ()).await?;
+    let mut pager = QueryPager::new(queue, GroupsQuestion { selection, ..GroupsQuestion::default() });
+    let has_more = session.cluster.query_page(&mut pager, |_| ()).await?;
     if has_more {
         return Ok(None);
     }
-    Ok(asking.answer.map(|answer| answer.messages))
+    Ok(pager.answer.map(|answer| answer.messages))
 }
 
 fn table(messages: &[Message], now: Timestamp, is_wide: bool) -> Table {
@@ -100,8 +100,8 @@ fn table(messages: &[Message], now: Timestamp, is_wide: bool) -> Table {
             text::cause(message.cause).into(),
             format!("{:?}", message.state).to_lowercase(),
             message.source.to_string(),
-            line(message.key.as_ref(), message.origin),
-            line(message.value.as_ref(), message.origin),
+            content_line(message.key.as_ref(), message.origin),
+            content_line(message.value.as_ref(), message.origin),
         ]
     };
     Table::new(columns, messages.iter().map(row), is_wide)
@@ -111,7 +111,7 @@ pub fn name(message: &Message) -> String {
     format!("{}@{}", message.partition, message.offset)
 }
 
-pub fn line(content: Option<&Content>, origin: Origin) -> String {
+pub fn content_line(content: Option<&Content>, origin: Origin) -> String {
     match (content, origin) {
         (Some(content), _) if content.size == 0 => "(empty)".into(),
         (Some(content), _) => payload::line(&content.bytes, content.is_truncated()),

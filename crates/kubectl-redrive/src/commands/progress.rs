@@ -18,16 +18,16 @@ const MAX_RETURNED: usize = 3;
 /// Phrases in the operator's status message during a normal step. Only the text after the phrase is shown.
 const ROUTINE_PHRASES: [&str; 3] = ["preparing to send", "sent: sending", "waiting for the group to settle it"];
 
-pub fn draw(cluster: &Cluster, replay: &DLQReplay, has_bars: bool) -> Page {
+pub fn draw(cluster: &Cluster, replay: &DLQReplay, show_bars: bool) -> Page {
     if replay.spec.action == Action::Preview && status::is_previewed(replay) {
         return preview::with_start_command(cluster, replay);
     }
     let mut page = Page::new();
-    page.text(heading(replay)).verbatim(steps(replay, has_bars).join("\n"));
+    page.text(heading(replay)).verbatim(steps(replay, show_bars).join("\n"));
     if status::is_finished(replay) {
-        ended(&mut page, cluster, replay);
+        add_result(&mut page, cluster, replay);
     } else {
-        in_progress(&mut page, cluster, replay);
+        add_progress(&mut page, cluster, replay);
     }
     page
 }
@@ -42,20 +42,20 @@ pub fn line(cluster: &Cluster, replay: &DLQReplay) -> Page {
 
 fn heading(replay: &DLQReplay) -> String {
     let by = status::requested_by(replay).map(|by| format!("by {by}"));
-    let ended = replay.status.as_ref().and_then(|status| status.completion_time.as_ref());
-    let when = ended.map(|time| format!("ended {}", ago(time.0, Timestamp::now())));
+    let completion_time = replay.status.as_ref().and_then(|status| status.completion_time.as_ref());
+    let when = completion_time.map(|time| format!("ended {}", ago(time.0, Timestamp::now())));
     let reason = replay.spec.reason.as_ref().map(|reason| format!("\"{reason}\""));
     sanitize(&[Some(replay.name_any()), by, when, reason].into_iter().flatten().collect::<Vec<_>>().join(", "))
 }
 
-fn steps(replay: &DLQReplay, has_bars: bool) -> Vec<String> {
+fn steps(replay: &DLQReplay, show_bars: bool) -> Vec<String> {
     let progress = status::progress(replay);
     let all = status::steps(replay);
     let width = number(progress.selected).len();
     // Step counts do not include uncertain messages.
     let unsent = if progress.uncertain + progress.in_doubt > 0 { "not sent or uncertain" } else { "not sent" };
     let line = |step: &&Step| {
-        let bar = if has_bars { bar(step) + "   " } else { String::new() };
+        let bar = if show_bars { bar(step) + "   " } else { String::new() };
         format!("  {:>width$}   {bar}{}", number(step.size), step_status(step, unsent))
     };
     all[all.len().saturating_sub(MAX_STEPS)..].iter().map(line).collect()
@@ -67,7 +67,7 @@ fn bar(step: &Step) -> String {
 }
 
 fn step_status(step: &Step, unsent: &str) -> String {
-    let open = match step.verdict {
+    let pending_label = match step.verdict {
         Some(StepVerdict::Settled) => return "done".into(),
         Some(StepVerdict::Unchecked) => return "sent".into(),
         Some(_) => "still pending when the step ended",
@@ -76,7 +76,7 @@ fn step_status(step: &Step, unsent: &str) -> String {
     let parts = [
         (step.settled, "done"),
         (step.returned, "returned"),
-        (step.sent - step.settled - step.returned, open),
+        (step.sent - step.settled - step.returned, pending_label),
         (step.size - step.sent, unsent),
     ];
     let labels =
@@ -95,7 +95,7 @@ fn counts(replay: &DLQReplay) -> String {
     }
 }
 
-fn in_progress(page: &mut Page, cluster: &Cluster, replay: &DLQReplay) {
+fn add_progress(page: &mut Page, cluster: &Cluster, replay: &DLQReplay) {
     page.text(counts(replay));
     if Exit::for_replay(replay) == Exit::NeedsUser {
         page.colored(
@@ -138,7 +138,7 @@ pub fn unconfirmed(replay: &DLQReplay) -> Option<&'static str> {
     }
 }
 
-fn ended(page: &mut Page, cluster: &Cluster, replay: &DLQReplay) {
+fn add_result(page: &mut Page, cluster: &Cluster, replay: &DLQReplay) {
     let progress = status::progress(replay);
     let message = text::sentence(&cluster.with_connection_flags(status::message(replay)));
     // If the result is in doubt, show the operator's message, which explains why.
@@ -149,15 +149,15 @@ fn ended(page: &mut Page, cluster: &Cluster, replay: &DLQReplay) {
             page.colored(Tone::Good, format!("Done: {}. None returned.", plural(progress.sent, "message")))
         }
         Some(Reason::Dismissed) => page.colored(Tone::Good, counts(replay)),
-        Some(Reason::MessagesReturned) if is_certain => page.colored(Tone::Bad, stopped(&progress)),
+        Some(Reason::MessagesReturned) if is_certain => page.colored(Tone::Bad, stopped_summary(&progress)),
         _ => page.colored(if Exit::for_replay(replay) == Exit::Success { Tone::Plain } else { Tone::Warning }, message),
     };
     if progress.returned > 0 {
-        returned(page, cluster, replay);
+        add_returned(page, cluster, replay);
     }
 }
 
-fn stopped(progress: &Progress) -> String {
+fn stopped_summary(progress: &Progress) -> String {
     let others = [
         (progress.sent - progress.settled - progress.returned - progress.expired, "Not confirmed done"),
         (progress.expired, "Deleted before they were done"),
@@ -170,7 +170,7 @@ fn stopped(progress: &Progress) -> String {
     [main].into_iter().chain(others).collect::<Vec<_>>().join(" ")
 }
 
-fn returned(page: &mut Page, cluster: &Cluster, replay: &DLQReplay) {
+fn add_returned(page: &mut Page, cluster: &Cluster, replay: &DLQReplay) {
     let name = |(partition, offset)| format!("{partition}@{offset}");
     let listed = replay.status.iter().flat_map(|status| &status.returned).take(MAX_RETURNED);
     let listed: Vec<_> =

@@ -31,9 +31,9 @@ pub async fn list(session: &Session) -> Result<Exit, Failure> {
         join_all(queues.iter().take(MAX_CAUSE_QUERIES).map(|queue| main_cause(cluster, queue))).await.into_iter();
     let row = |queue| Row { queue, cause: causes.next().flatten(), replay: QueueView::latest_replay(queue, &replays) };
     let rows: Vec<_> = queues.iter().map(row).collect();
-    let unprotected = groups_without_dlq(&queues);
-    let data = json!({"items": rows.iter().map(Row::data).collect::<Value>(), "groupsWithoutDLQ": unprotected});
-    session.printer.print(&page(session, &rows, &unprotected), &data, queues.iter().map(QueueView::qualified_name))?;
+    let without_dlq = groups_without_dlq(&queues);
+    let data = json!({"items": rows.iter().map(Row::data).collect::<Value>(), "groupsWithoutDLQ": without_dlq});
+    session.printer.print(&page(session, &rows, &without_dlq), &data, queues.iter().map(QueueView::qualified_name))?;
     Ok(Exit::Success)
 }
 
@@ -52,7 +52,7 @@ async fn main_cause(cluster: &Cluster, queue: &QueueView) -> Option<Cause> {
     groups.iter().map(|group| group.cause).max_by_key(count)
 }
 
-fn page(session: &Session, rows: &[Row<'_>], unprotected: &[&str]) -> Page {
+fn page(session: &Session, rows: &[Row<'_>], without_dlq: &[&str]) -> Page {
     let mut page = Page::new();
     match (rows, session.scope) {
         ([], Scope::AllNamespaces) => page.text("No queues in this cluster. Create a ShareGroupDLQ to add one."),
@@ -67,8 +67,8 @@ fn page(session: &Session, rows: &[Row<'_>], unprotected: &[&str]) -> Page {
     for row in rows {
         add_stale_replay(&mut page, &session.cluster.in_namespace(row.queue.namespace()), row);
     }
-    if !unprotected.is_empty() {
-        let groups = text::sanitize(&unprotected.join(", "));
+    if !without_dlq.is_empty() {
+        let groups = text::sanitize(&without_dlq.join(", "));
         page.blank_line()
             .text(format!("Share groups without a dead-letter topic: {groups}. Their failed messages are lost."));
     }

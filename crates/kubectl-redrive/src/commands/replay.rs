@@ -19,7 +19,7 @@ const PING_INTERVAL: Duration = Duration::from_secs(5);
 pub async fn preview(session: &Session, args: &ReplayArgs) -> Result<Exit, Failure> {
     let cluster = &session.cluster;
     let created = cluster.create_preview(build_spec(cluster, args).await?).await?;
-    let ready = Interrupt::listen().or(await_preview(cluster, created.clone())).await;
+    let ready = Interrupt::listen().run_until_pressed(await_preview(cluster, created.clone())).await;
     if !matches!(&ready, Some(Ok(ready)) if preview::startable(ready).is_some()) {
         discard(cluster, &created).await?;
     }
@@ -131,20 +131,21 @@ struct Launch<'a> {
 enum Confirmation {
     Confirmed { preview: Box<DLQReplay>, token: String },
     Declined,
-    Impossible(Exit),
+    NotStartable(Exit),
 }
 
 impl Launch<'_> {
     async fn run(&self, object: DLQReplay) -> Result<Exit, Failure> {
         let interrupt = Interrupt::listen();
-        let confirmation = interrupt.or(self.confirm(object.clone())).await.unwrap_or(Ok(Confirmation::Declined));
+        let confirmation =
+            interrupt.run_until_pressed(self.confirm(object.clone())).await.unwrap_or(Ok(Confirmation::Declined));
         if self.owns_preview && !matches!(confirmation, Ok(Confirmation::Confirmed { .. })) {
             discard(&self.session.cluster, &object).await?;
         }
         match confirmation? {
             Confirmation::Confirmed { preview, token } => self.start(&preview, &token, &interrupt).await,
             Confirmation::Declined => report_aborted(),
-            Confirmation::Impossible(exit) => Ok(exit),
+            Confirmation::NotStartable(exit) => Ok(exit),
         }
     }
 
@@ -156,7 +157,7 @@ impl Launch<'_> {
         let mut page = preview::describe(cluster, &ready, self.action);
         let Some(shown) = preview::startable(&ready).filter(|shown| !(stop_if_blocked && status::is_blocked(shown)))
         else {
-            return printer.print_object(&page, &ready).map(|()| Confirmation::Impossible(Exit::for_replay(&ready)));
+            return printer.print_object(&page, &ready).map(|()| Confirmation::NotStartable(Exit::for_replay(&ready)));
         };
         if self.action == Action::Replay && status::is_blocked(shown) {
             page.text("The operator checks again at the start. If the replay is still blocked, nothing is sent.");
@@ -200,7 +201,7 @@ fn report_aborted() -> Result<Exit, Failure> {
 
 /// Deletes the preview. Another Ctrl-C skips this and leaves the preview to its TTL.
 async fn discard(cluster: &Cluster, preview: &DLQReplay) -> Result<(), Failure> {
-    Interrupt::listen().or(cluster.discard(preview)).await.unwrap_or(Ok(()))
+    Interrupt::listen().run_until_pressed(cluster.discard(preview)).await.unwrap_or(Ok(()))
 }
 
 /// Waits for the preview. A slow preview looks the same as a dead operator, so this also pings the operator.

@@ -55,7 +55,7 @@ struct Row {
 
 impl Row {
     fn when(&self) -> String {
-        view::clock(self.at)
+        view::utc_time(self.at)
     }
 }
 
@@ -119,10 +119,10 @@ async fn ledger(cluster: Cluster, name: String, limit: i32) -> (Vec<Row>, Option
 
 fn log(mut rows: Vec<Row>, notes: Vec<String>, params: &Params) -> Log {
     let mut seen = HashSet::new();
-    let find = params.text("find");
+    let search = params.text("find");
     rows.retain(|row| {
         seen.insert(row.uid.clone())
-            && view::matches_search(find, &[&row.queue, &row.by, &row.summary, &row.reason, &row.outcome])
+            && view::matches_search(search, &[&row.queue, &row.by, &row.summary, &row.reason, &row.outcome])
     });
     rows.sort_by_key(|row| Reverse(row.at));
     let (rows, pager) = view::paged(rows, params, "/activity");
@@ -162,6 +162,6 @@ fn ledger_row(entry: &Activity, queue: &str) -> Row {
 fn summary(action: Action, selected: i64, targets: &[String]) -> String {
     match action {
         Action::Dismiss => format!("Dismissal of {}", view::messages(selected)),
-        _ => format!("Replay of {}{}", view::messages(selected), view::to(targets)),
+        _ => format!("Replay of {}{}", view::messages(selected), view::to_topics(targets)),
     }
 }

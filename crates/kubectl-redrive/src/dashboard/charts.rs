@@ -97,8 +97,9 @@ impl Histogram {
             counts[(bucket.from.0.as_second() / column_seconds - first).clamp(0, COLUMNS - 1) as usize] += bucket.count;
         }
         let peak = counts.into_iter().max()?;
-        let time =
-            |index: usize| view::clock(Timestamp::from_second((first + index as i64) * column_seconds).unwrap_or(now));
+        let time = |index: usize| {
+            view::utc_time(Timestamp::from_second((first + index as i64) * column_seconds).unwrap_or(now))
+        };
         let column = |(index, count): (usize, u64)| {
             let label = format!("{} from {} UTC", view::messages(count.cast_signed()), time(index));
             Column { index, height: (count * 100 / peak).max(3), label }

@@ -74,12 +74,12 @@ impl RequestContext {
 
     /// Runs a query for about [`SEARCH_TIMEOUT`] and returns the possibly partial result.
     pub async fn search<Q: Question>(&self, queue: &str, question: Q) -> Result<QueryPager<Q>, Failure> {
-        let mut asking = QueryPager::new(queue, question);
+        let mut pager = QueryPager::new(queue, question);
         let started = Instant::now();
-        while self.cluster.query_page(&mut asking, |_| ()).await?
-            && (started.elapsed() < SEARCH_TIMEOUT || asking.remaining <= FINISH_SEARCH_BELOW)
+        while self.cluster.query_page(&mut pager, |_| ()).await?
+            && (started.elapsed() < SEARCH_TIMEOUT || pager.remaining <= FINISH_SEARCH_BELOW)
         {}
-        Ok(asking)
+        Ok(pager)
     }
 
     /// Lists the queues and replays in the URL's namespace, or else in every namespace that the user can see.

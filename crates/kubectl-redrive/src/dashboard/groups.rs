@@ -124,8 +124,8 @@ fn row(group: &Group, all: &[Group], is_chosen: bool, params: &Params, path: &st
         error: group.error.clone(),
         returned: (group.returned > 0).then(|| text::number(group.returned.cast_signed())),
         topic: group.source_topic.clone(),
-        first: view::clock(group.first.0),
-        last: view::clock(group.last.0),
+        first: view::utc_time(group.first.0),
+        last: view::utc_time(group.last.0),
         count: text::number(group.count.cast_signed()),
     }
 }

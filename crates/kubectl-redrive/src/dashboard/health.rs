@@ -14,7 +14,7 @@ const EXPIRY_WARNING: SignedDuration = SignedDuration::from_hours(24);
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Health {
     Unhealthy,
-    ReplayHeld,
+    ReplayStalled,
     Expiring,
     ReplayFailed,
     Failing,
@@ -29,14 +29,14 @@ impl Health {
         let is_running = replay.is_some_and(status::is_running);
         let is_stuck = replay.is_some_and(|replay| Tone::for_reason(status::reason(replay)) == Tone::Attention);
         let is_open = queue.open_count() != Some(0);
-        let is_fresh = queue.newest_time().is_some_and(|time| now.duration_since(time) < RECENT);
+        let has_recent_failure = queue.newest_time().is_some_and(|time| now.duration_since(time) < RECENT);
         let rules = [
             (queue.problem().is_some(), Self::Unhealthy),
-            (is_running && is_stuck, Self::ReplayHeld),
+            (is_running && is_stuck, Self::ReplayStalled),
             (is_running, Self::Replaying),
             (time_left(queue, now).is_some_and(|left| left < EXPIRY_WARNING), Self::Expiring),
             (is_open && is_stuck, Self::ReplayFailed),
-            (is_open && is_fresh, Self::Failing),
+            (is_open && has_recent_failure, Self::Failing),
             (is_open, Self::Open),
         ];
         rules.into_iter().find(|(applies, _)| *applies).map_or(Self::Empty, |(_, health)| health)
@@ -58,7 +58,7 @@ impl Health {
         let sentence = |message: Option<&str>| view::sentence(message.unwrap_or_default());
         match self {
             Self::Unhealthy => (format!("{}.", problem_title(queue)), sentence(queue.problem())),
-            Self::ReplayHeld => ("A replay is paused or waiting.".into(), brief),
+            Self::ReplayStalled => ("A replay is paused or waiting.".into(), brief),
             Self::Expiring => {
                 let when = expiry(queue, now);
                 (format!("Kafka may delete the oldest {when}."), "Replay or dismiss them first.".into())

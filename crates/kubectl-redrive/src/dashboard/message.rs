@@ -19,7 +19,7 @@ const MAX_HEADERS: usize = 100;
 #[derive(Template)]
 #[template(path = "message.html")]
 struct MessageDetail {
-    facts: Vec<(&'static str, String)>,
+    properties: Vec<(&'static str, String)>,
     /// The name and URL of each display format, and whether it is the current one.
     formats: [(&'static str, String, bool); 3],
     value: Option<String>,
@@ -39,15 +39,15 @@ fn question(context: &RequestContext) -> Result<MessageQuestion, Failure> {
 pub async fn fragment(context: RequestContext) -> Fragment {
     let RequestContext { cluster, name, params, .. } = &context;
     // One query page is enough, because the first chunk of a large message exceeds what is shown.
-    let mut asking = QueryPager::new(name, question(&context)?);
-    cluster.query_page(&mut asking, |_| ()).await?;
-    let answer = asking.answer.ok_or_else(|| cluster.operator_timeout())?;
+    let mut pager = QueryPager::new(name, question(&context)?);
+    cluster.query_page(&mut pager, |_| ()).await?;
+    let answer = pager.answer.ok_or_else(|| cluster.operator_timeout())?;
     let message = &answer.message;
     let path = view::queue_path(&cluster.namespace, name);
     let format = params.get("as").unwrap_or("Pretty");
     let headers = answer.headers.iter().take(MAX_HEADERS);
     render(&MessageDetail {
-        facts: facts(&answer),
+        properties: properties(&answer),
         formats: ["Pretty", "Raw", "Hex"].map(|name| (name, params.with("as", name).url(&path), name == format)),
         value: message.value.as_ref().map(|value| format_value(value, format)),
         value_note: value_note(message.origin, message.value.as_ref()),
@@ -92,7 +92,7 @@ Origin::Forbidden => "The dead letter has no embedded payload, and its source to
     }
 }
 
-fn facts(answer: &MessageAnswer) -> Vec<(&'static str, String)> {
+fn properties(answer: &MessageAnswer) -> Vec<(&'static str, String)> {
     let message = &answer.message;
     let delivery = message.deliveries.map(|count| format!(", at delivery {count}")).unwrap_or_default();
     let state = match message.state {
@@ -101,7 +101,7 @@ fn facts(answer: &MessageAnswer) -> Vec<(&'static str, String)> {
     };
     let basics = [
         ("Key", message.key.as_ref().map(line).unwrap_or_default()),
-        ("Failed", format!("{} UTC{delivery}", view::clock(message.dead_lettered_at.0))),
+        ("Failed", format!("{} UTC{delivery}", view::utc_time(message.dead_lettered_at.0))),
         ("Cause", format!("{}. Look for {} in the consumer's log.", view::cause(message.cause), message.source)),
         ("State", state),
     ];
@@ -123,7 +123,7 @@ fn attempt(attempt: &Attempt) -> (&'static str, String) {
     } else {
         ""
     };
-    let when = view::clock(attempt.at.0);
-    let by = view::by(attempt.by.as_deref());
+    let when = view::utc_time(attempt.at.0);
+    let by = view::by_user(attempt.by.as_deref());
     (label, format!("{when}{}{by}{reason}{outcome}", to.unwrap_or_default()))
 }

@@ -61,15 +61,16 @@ pub async fn fragment(context: RequestContext) -> Fragment {
     });
     let answer = search.answer.unwrap_or_default();
     let path = view::queue_path(&cluster.namespace, name);
-    let gone = answer.unsearchable.cast_signed();
-    let gone = (gone > 0).then(|| format!("{} could not be searched: the originals are gone.", view::messages(gone)));
+    let unsearchable = answer.unsearchable.cast_signed();
+    let unsearchable_note = (unsearchable > 0)
+        .then(|| format!("{} could not be searched: the originals are gone.", view::messages(unsearchable)));
     render(&Messages {
         table: Table {
             rows: answer.messages.iter().map(|message| row(message, params, &path)).collect(),
             has_checkboxes: true,
         },
         is_filtered,
-        notes: unfinished.into_iter().chain(gone).collect(),
+        notes: unfinished.into_iter().chain(unsearchable_note).collect(),
         newest: params.has("before").then(|| params.without(&["before"]).url(&path)),
         older: search.cursor.map(|cursor| params.with("before", cursor).url(&path)),
         url: params.only(&["include-replayed"]).with("ticked", "on").url(&format!("{path}/preview")),
@@ -113,7 +114,7 @@ fn row(message: &Message, params: &Params, path: &str) -> Row {
         value: message.value.as_ref().map_or(absent.into(), line),
         state_label: state_label(message),
         source: message.source.topic.clone(),
-        failed: view::clock(message.dead_lettered_at.0),
+        failed: view::utc_time(message.dead_lettered_at.0),
     }
 }
 

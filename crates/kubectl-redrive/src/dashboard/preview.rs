@@ -29,13 +29,13 @@ struct PreviewPage<'a> {
     /// Why the start button is disabled.
     disabled_reason: Option<String>,
     preview_denial: Option<String>,
-    facts: Vec<(&'static str, String)>,
+    properties: Vec<(&'static str, String)>,
     settings: [(&'static str, &'static str, String); 7],
     sample: Option<String>,
     /// The version of the fragment that counts newer messages. `None` if there cannot be any.
-    newer: Option<String>,
-    start: String,
-    again: String,
+    newer_version: Option<String>,
+    start_url: String,
+    preview_again_url: String,
     commands: [String; 1],
 }
 
@@ -64,22 +64,24 @@ pub async fn page(context: &RequestContext, replay: &DLQReplay, preview: &Previe
         action_label: if is_dismissal {
             format!("Dismiss {} of {name}", view::messages(preview.messages))
         } else {
-            format!("Replay {}{}", problems::sendable(preview), view::to(&view::targets(replay)))
+            format!("Replay {}{}", problems::sendable(preview), view::to_topics(&view::targets(replay)))
         },
         is_dismissal,
         disabled_reason: start_denial.or_else(|| disabled_reason(preview, &problems).map(String::from)),
         problems,
         delay: delay.map(|warning| cluster.with_connection_flags(&warning)),
         preview_denial,
-        facts: facts(spec, preview, is_dismissal),
+        properties: properties(spec, preview, is_dismissal),
         settings: settings(spec),
         sample: messages::sample_url(
             &view::queue_path(&cluster.namespace, name),
             sample.map(|entry| (entry.partition, entry.offset)),
         ),
-        newer: newest.filter(|time| can_read && *time >= preview.evaluation_time.0).map(|time| time.to_string()),
-        start: actions::url(replay, "start", intent),
-        again: actions::url(replay, "again", intent),
+        newer_version: newest
+            .filter(|time| can_read && *time >= preview.evaluation_time.0)
+            .map(|time| time.to_string()),
+        start_url: actions::url(replay, "start", intent),
+        preview_again_url: actions::url(replay, "again", intent),
         commands: [cluster.command(&format!("start {} --token {}{flags}", context.name, preview.token))],
     };
     Page::new(&format!("{}?", page.action_label), events::url_for_replay(cluster, replay), &page)
@@ -95,8 +97,8 @@ fn disabled_reason(preview: &Preview, problems: &[ProblemView]) -> Option<&'stat
         .then_some("Fix the blocking problem first, then refresh the preview.")
 }
 
-fn facts(spec: &DLQReplaySpec, preview: &Preview, is_dismissal: bool) -> Vec<(&'static str, String)> {
-    let scanned = [("Messages", view::selected(preview)), ("Previewed", view::ago(preview.taken_at.0))];
+fn properties(spec: &DLQReplaySpec, preview: &Preview, is_dismissal: bool) -> Vec<(&'static str, String)> {
+    let scanned = [("Messages", view::describe_selection(preview)), ("Previewed", view::ago(preview.taken_at.0))];
     if is_dismissal {
         let effect = "They permanently stop counting as open. They stay in Kafka until retention deletes them.";
         return [("Effect", effect.into())].into_iter().chain(scanned).collect();

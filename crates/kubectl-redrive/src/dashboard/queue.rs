@@ -27,7 +27,7 @@ const MORE_FILTERS: [(&str, &str, &str); 4] = [
 struct QueuePage<'a> {
     context: &'a RequestContext,
     path: String,
-    lead: String,
+    headline: String,
     detail: String,
     problem: Option<(&'static str, String)>,
     warning: Option<String>,
@@ -37,9 +37,9 @@ struct QueuePage<'a> {
     /// Unknown parameters. They are not rejected, because chat and mail clients add their own to links.
     ignored: String,
     /// The parameters of the list fragments. They omit the open message, so opening one does not reload the lists.
-    list: Params,
+    list_params: Params,
     version: String,
-    facts: Vec<(&'static str, String)>,
+    properties: Vec<(&'static str, String)>,
     replays: Vec<ReplayItem>,
 }
 
@@ -62,22 +62,22 @@ pub async fn page(context: RequestContext) -> Result<Page, Failure> {
     let page = QueuePage {
         context: &context,
         path: view::queue_path(&cluster.namespace, name),
-        lead: lead(&queue),
+        headline: headline(&queue),
         detail: health::last_failure(&queue),
         problem: problem.map(|message| (health::problem_title(&queue), sentence(message))),
         warning: queue.warning().filter(|warning| problem != Some(warning)).map(sentence),
         denial,
         filters: flags::to_shell_args::<Filters>(params),
         ignored: flags::unknown::<Filters>(&params.without(&["open", "as", "before"])).join(", "),
-        list: params.without(&["open", "as", "limit"]),
+        list_params: params.without(&["open", "as", "limit"]),
         version: version(&queue, &replays),
-        facts: facts(&queue),
+        properties: properties(&queue),
         replays: queue.replays(&replays).into_iter().take(MAX_REPLAYS).map(replay).collect(),
     };
     Page::new(name, events::url_for_queue(cluster, name), &page)
 }
 
-fn lead(queue: &QueueView) -> String {
+fn headline(queue: &QueueView) -> String {
     match queue.open_count() {
         None => "The number of open messages is unknown.".into(),
         Some(0) => "No messages are open.".into(),
@@ -95,7 +95,7 @@ fn version(queue: &QueueView, replays: &[DLQReplay]) -> String {
     )
 }
 
-fn facts(queue: &QueueView) -> Vec<(&'static str, String)> {
+fn properties(queue: &QueueView) -> Vec<(&'static str, String)> {
     vec![
         ("Share group", queue.group_id().into()),
         ("Topic", queue.topic().unwrap_or_default().into()),

@@ -28,7 +28,7 @@ struct QueuesPage {
     pager: Pager,
     flags: String,
     /// Share groups without a dead-letter topic.
-    unprotected: String,
+    without_dlq: String,
 }
 
 struct Row {
@@ -36,7 +36,7 @@ struct Row {
     link: String,
     name: String,
     namespace: String,
-    lead: String,
+    headline: String,
     detail: String,
     bar: Option<Bar>,
     open: String,
@@ -65,14 +65,14 @@ pub async fn page(context: RequestContext) -> Result<Page, Failure> {
         sections: shown.chunk_by(|a, b| a.0.heading() == b.0.heading()).map(section).collect(),
         pager,
         flags: context.cluster.flags,
-        unprotected: unprotected(&visible.queues),
+        without_dlq: without_dlq(&visible.queues),
     };
     Page::new(&page.title, events::url_for_all(&visible), &page)
 }
 
-fn rank_queues<'a>(visible: &'a VisibleObjects, find: &str, now: Timestamp) -> Vec<RankedQueue<'a>> {
+fn rank_queues<'a>(visible: &'a VisibleObjects, search: &str, now: Timestamp) -> Vec<RankedQueue<'a>> {
     let is_match = |queue: &&QueueView| {
-        view::matches_search(find, &[&format!("{}/{}", queue.namespace(), queue.name()), queue.group_id()])
+        view::matches_search(search, &[&format!("{}/{}", queue.namespace(), queue.name()), queue.group_id()])
     };
     let rank = |queue: &'a QueueView| {
         let replay = queue.latest_replay(&visible.replays);
@@ -97,15 +97,15 @@ fn title(ranked: &[RankedQueue<'_>], visible: &VisibleObjects) -> String {
 
 fn row((health, queue, replay): RankedQueue<'_>, now: Timestamp) -> Row {
     let backlog = queue.backlog();
-    let (lead, detail) = health.describe(queue, replay, now);
-    let running = if matches!(health, Health::Replaying | Health::ReplayHeld) { replay } else { None };
+    let (headline, detail) = health.describe(queue, replay, now);
+    let running = if matches!(health, Health::Replaying | Health::ReplayStalled) { replay } else { None };
     let new = backlog.and_then(|backlog| backlog.last_hour).filter(|count| *count > 0);
     Row {
         id: queue.uid().into(),
         link: running.map_or_else(|| view::queue_path(queue.namespace(), queue.name()), view::replay_path),
         name: queue.name().into(),
         namespace: queue.namespace().into(),
-        lead,
+        headline,
         detail: clip(&detail, MAX_DETAIL_LENGTH),
         bar: running.map(status::progress).map(|progress| {
             Bar::new(progress.selected, progress.sent, progress.settled, progress.returned, progress.selected)
@@ -120,7 +120,7 @@ fn row((health, queue, replay): RankedQueue<'_>, now: Timestamp) -> Row {
     }
 }
 
-fn unprotected(queues: &[QueueView]) -> String {
+fn without_dlq(queues: &[QueueView]) -> String {
     let groups = groups_without_dlq(queues);
     let more = (groups.len() >= MAX_LISTED_GROUPS).then_some("…");
     groups.into_iter().take(MAX_LISTED_GROUPS).chain(more).collect::<Vec<_>>().join(", ")

@@ -26,7 +26,7 @@ struct ReplayPage<'a> {
     replay: &'a DLQReplay,
     title: String,
     tone: Tone,
-    lead: String,
+    headline: String,
     detail: String,
     /// The operator's status message.
     message: Option<String>,
@@ -36,7 +36,7 @@ struct ReplayPage<'a> {
     /// The causes of the returned messages.
     causes: Option<String>,
     sample: Option<String>,
-    facts: Vec<(&'static str, String)>,
+    properties: Vec<(&'static str, String)>,
     actions: Actions,
     denial: Option<String>,
     commands: Vec<String>,
@@ -44,8 +44,8 @@ struct ReplayPage<'a> {
 
 enum Actions {
     Control { url: String, unsent: String, slower: i32, faster: i32 },
-    Rest { url: String, left: String },
-    Nothing,
+    Rest { url: String, remaining: String },
+    Unavailable,
 }
 
 struct StepRow {
@@ -79,7 +79,7 @@ async fn progress(context: &RequestContext, replay: &DLQReplay) -> Result<Page, 
     let returned = replay.status.as_ref().map(|status| status.returned.as_slice()).unwrap_or_default();
     let dead_letters = returned.iter().take(MAX_RETURNED).map(|entry| status::returned_dead_letter(replay, entry));
     let causes: BTreeSet<_> = returned.iter().map(|entry| view::cause(entry.cause)).collect();
-    let (lead, detail) = lead(replay, now);
+    let (headline, detail) = headline(replay, now);
     let (steps, later_steps) = steps(replay);
     let actions = actions(replay);
     let queue_path = view::queue_path(&context.cluster.namespace, queue);
@@ -88,7 +88,7 @@ async fn progress(context: &RequestContext, replay: &DLQReplay) -> Result<Page, 
         replay,
         title: title(replay),
         tone: if returned.is_empty() { Tone::for_reason(status::reason(replay)) } else { Tone::Attention },
-        lead,
+        headline,
         detail,
         message: message(context, replay, now),
         counts: counts(replay),
@@ -96,17 +96,17 @@ async fn progress(context: &RequestContext, replay: &DLQReplay) -> Result<Page, 
         later_steps,
         causes: (!causes.is_empty()).then(|| Vec::from_iter(causes).join(". ")),
         sample: if read_denial.is_none() { messages::sample_url(&queue_path, dead_letters) } else { None },
-        facts: facts(replay),
+        properties: properties(replay),
         commands: commands(context, replay, &actions),
-        denial: if matches!(actions, Actions::Nothing) { None } else { denial },
+        denial: if matches!(actions, Actions::Unavailable) { None } else { denial },
         actions,
     };
     if matches!(page.actions, Actions::Rest { .. }) && is_superseded(context, replay).await {
-        page.lead = "Nothing is open now.".into();
+        page.headline = "Nothing is open now.".into();
         page.detail = "This page shows how the replay ended.".into();
         page.tone = Tone::Plain;
-        page.commands = commands(context, replay, &Actions::Nothing);
-        page.actions = Actions::Nothing;
+        page.commands = commands(context, replay, &Actions::Unavailable);
+        page.actions = Actions::Unavailable;
         page.denial = None;
     }
     Page::new(&page.title, events::url_for_replay(&context.cluster, replay), &page)
@@ -128,7 +128,7 @@ async fn is_superseded(context: &RequestContext, replay: &DLQReplay) -> bool {
 
 fn title(replay: &DLQReplay) -> String {
     let Progress { selected, skipped, sent, returned, dismissed, .. } = status::progress(replay);
-    let to = view::to(&view::targets(replay));
+    let to = view::to_topics(&view::targets(replay));
     match (replay.spec.action, status::is_finished(replay)) {
         (_, false) if status::preview(replay).is_none() => "Preparing the preview".into(),
         (Action::Preview, true) => "This preview has ended".into(),
@@ -142,10 +142,10 @@ fn title(replay: &DLQReplay) -> String {
 }
 
 /// Returns a headline, which screen readers announce on every change, and its explanation.
-fn lead(replay: &DLQReplay, now: Timestamp) -> (String, String) {
+fn headline(replay: &DLQReplay, now: Timestamp) -> (String, String) {
     let progress = status::progress(replay);
     let steps = status::steps(replay);
-    let plain = |lead: &str, detail: &str| (lead.to_owned(), detail.to_owned());
+    let plain = |headline: &str, detail: &str| (headline.to_owned(), detail.to_owned());
     match (status::reason(replay), steps.last()) {
         _ if !status::is_observed(replay) && replay.spec.cancel => {
             plain("Waiting for the operator.", "Cancellation was requested.")
@@ -166,11 +166,11 @@ fn lead(replay: &DLQReplay, now: Timestamp) -> (String, String) {
 
 fn current_step(step: &Step, now: Timestamp) -> String {
     match (step.deadline.as_ref().filter(|deadline| deadline.0 > now), step.sent - step.settled - step.returned) {
-        (Some(deadline), open @ 1..) if step.sent == step.size => {
+        (Some(deadline), pending @ 1..) if step.sent == step.size => {
             format!(
                 "The consumers have {} left for {}.",
                 duration(deadline.0.duration_since(now)),
-                view::messages(open)
+                view::messages(pending)
             )
         }
         _ => format!("{} of its {} sent.", number(step.sent), view::messages(step.size)),
@@ -192,7 +192,7 @@ fn counts(replay: &DLQReplay) -> Vec<(Tone, &'static str, String)> {
         return Vec::new();
     }
     let progress = status::progress(replay);
-    let open = if status::is_finished(replay) { "Sent, not confirmed" } else { "In progress" };
+    let pending = if status::is_finished(replay) { "Sent, not confirmed" } else { "In progress" };
     // During a replay, every send briefly puts messages in doubt, so they are shown as in progress.
     let (in_flight, in_doubt) =
         if status::is_finished(replay) { (0, progress.in_doubt) } else { (progress.in_doubt, 0) };
@@ -200,22 +200,23 @@ fn counts(replay: &DLQReplay) -> Vec<(Tone, &'static str, String)> {
         (Tone::Good, "Done", progress.settled),
         (
             Tone::Running,
-            open,
+            pending,
             (progress.sent - progress.settled - progress.returned - progress.expired).max(0) + in_flight,
         ),
         (Tone::Attention, "Returned", progress.returned),
     ];
-    let rare = [
+    let optional = [
         ("Skipped", progress.skipped),
         ("Possibly sent", progress.uncertain + in_doubt),
         ("Deleted before done", progress.expired),
     ];
-    let rare = rare.into_iter().filter(|(_, count)| *count > 0).map(|(label, count)| (Tone::Plain, label, count));
+    let optional =
+        optional.into_iter().filter(|(_, count)| *count > 0).map(|(label, count)| (Tone::Plain, label, count));
     let unsent = (Tone::Pending, "Not sent", progress.remaining);
     let main = main
         .into_iter()
         .filter(|(tone, _, count)| *tone != Tone::Running || *count > 0 || !status::is_finished(replay));
-    main.chain([unsent]).chain(rare).map(|(tone, label, count)| (tone, label, number(count))).collect()
+    main.chain([unsent]).chain(optional).map(|(tone, label, count)| (tone, label, number(count))).collect()
 }
 
 /// Returns rows for the latest and the upcoming steps, and the number of steps after those.
@@ -251,7 +252,7 @@ fn verdict(step: &Step) -> (Tone, String) {
     }
 }
 
-fn facts(replay: &DLQReplay) -> Vec<(&'static str, String)> {
+fn properties(replay: &DLQReplay) -> Vec<(&'static str, String)> {
     let spec = &replay.spec;
     let ended = replay.status.as_ref().and_then(|status| status.completion_time.as_ref());
     let rate =
@@ -261,7 +262,7 @@ fn facts(replay: &DLQReplay) -> Vec<(&'static str, String)> {
         (if has_started { "Started" } else { "Created" }, view::started(replay)),
         ("Ended", ended.map(|time| view::ago(time.0)).unwrap_or_default()),
         ("Reason", spec.reason.clone().unwrap_or_default()),
-        ("Messages", status::preview(replay).map(view::selected).unwrap_or_default()),
+        ("Messages", status::preview(replay).map(view::describe_selection).unwrap_or_default()),
         ("Rate", rate.unwrap_or_default()),
         (
             "Time left",
@@ -280,23 +281,23 @@ fn actions(replay: &DLQReplay) -> Actions {
     let rate = replay.spec.messages_per_second;
     let url = |action| actions::url(replay, action, replay.spec.action);
     match progress.remaining + progress.returned + progress.skipped {
-        _ if status::is_running(replay) && replay.spec.cancel => Actions::Nothing,
+        _ if status::is_running(replay) && replay.spec.cancel => Actions::Unavailable,
         _ if status::is_running(replay) => {
             let slower = (rate / 2).max(1);
             let faster = (rate * 2).min(MAX_RATE);
             Actions::Control { url: url("steer"), unsent: number(progress.remaining), slower, faster }
         }
-        left @ 1.. if replay.spec.action != Action::Preview && is_remainder_known(replay) => {
-            Actions::Rest { url: url("rest"), left: number(left) }
+        remaining @ 1.. if replay.spec.action != Action::Preview && is_remainder_known(replay) => {
+            Actions::Rest { url: url("rest"), remaining: number(remaining) }
         }
-        _ => Actions::Nothing,
+        _ => Actions::Unavailable,
     }
 }
 
 fn is_remainder_known(replay: &DLQReplay) -> bool {
     let has_limit = replay.spec.selection.as_ref().is_some_and(|selection| selection.limit.is_some());
-    let has_begun = replay.status.as_ref().is_some_and(|status| status.owner.is_some());
-    status::reason(replay) != Some(Reason::LedgerLost) && (has_begun || !has_limit)
+    let has_owner = replay.status.as_ref().is_some_and(|status| status.owner.is_some());
+    status::reason(replay) != Some(Reason::LedgerLost) && (has_owner || !has_limit)
 }
 
 fn commands(context: &RequestContext, replay: &DLQReplay, actions: &Actions) -> Vec<String> {
@@ -307,7 +308,7 @@ fn commands(context: &RequestContext, replay: &DLQReplay, actions: &Actions) -> 
             vec![format!("{pause} {name}"), format!("rate {name} {slower}"), format!("cancel {name}")]
         }
         Actions::Rest { .. } => vec![format!("rest {name}")],
-        Actions::Nothing => Vec::new(),
+        Actions::Unavailable => Vec::new(),
     };
     [format!("status {name}")].iter().chain(&available).map(|words| context.cluster.command(words)).collect()
 }

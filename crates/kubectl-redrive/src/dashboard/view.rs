@@ -62,7 +62,7 @@ pub fn ago(time: Timestamp) -> String {
 }
 
 /// Formats a time in UTC, with the date unless it is today.
-pub fn clock(time: Timestamp) -> String {
+pub fn utc_time(time: Timestamp) -> String {
     let day = |time: Timestamp| time.strftime("%F").to_string();
     time.strftime(if day(time) == day(Timestamp::now()) { "%T" } else { "%b %-d, %T" }).to_string()
 }
@@ -80,7 +80,7 @@ pub fn cause(cause: Cause) -> &'static str {
 }
 
 /// Formats ` to orders`, or an empty string while the targets are unknown.
-pub fn to(topics: &[String]) -> String {
+pub fn to_topics(topics: &[String]) -> String {
     match topics {
         [] => String::new(),
         [_] | [_, _] => format!(" to {}", topics.join(" and ")),
@@ -116,15 +116,15 @@ pub fn matches_search(search: &str, texts: &[&str]) -> bool {
 
 /// Formats `12 min ago by USER`.
 pub fn started(replay: &DLQReplay) -> String {
-    status::start_time(replay).map(ago).unwrap_or_default() + &by(status::requested_by(replay))
+    status::start_time(replay).map(ago).unwrap_or_default() + &by_user(status::requested_by(replay))
 }
 
-pub fn by(user: Option<&str>) -> String {
+pub fn by_user(user: Option<&str>) -> String {
     user.map(|user| format!(" by {user}")).unwrap_or_default()
 }
 
 /// Describes the selection without its target. The title already shows the target, and a dismissal has none.
-pub fn selected(preview: &Preview) -> String {
+pub fn describe_selection(preview: &Preview) -> String {
     let label = preview.selection.as_deref().unwrap_or_default();
     sentence(label.rsplit_once(", back to ").map_or(label, |(selection, _)| selection))
 }

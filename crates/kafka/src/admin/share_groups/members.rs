@@ -32,7 +32,8 @@ impl Admin {
     /// Counts a group's members, which is 0 if it does not exist. Returns `None` for unsupported types, such as streams
     /// groups.
     pub async fn group_size(&self, group: &str, kind: GroupKind) -> Result<Option<usize>, AdminError> {
-        let (groups, deadline) = (BTreeSet::from([group.to_owned()]), self.deadline());
+        let groups = BTreeSet::from([group.to_owned()]);
+        let deadline = self.deadline();
         let mut members = match kind {
             GroupKind::Share => self.share_members(&groups, deadline).await?,
             GroupKind::Consumer => self.consumer_members(&groups, deadline).await?,

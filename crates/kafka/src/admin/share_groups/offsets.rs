@@ -16,7 +16,7 @@ use crate::admin::{Admin, AdminError, BrokerError};
 use crate::connection::{Call, CheckedBuf, Deadline, FieldError, FieldReader, group_id, topic_name};
 
 /// The version that adds lag (KIP-1226).
-const WITH_LAG: i16 = 1;
+const LAG_VERSION: i16 = 1;
 
 /// A share group's progress in one partition.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -116,7 +116,7 @@ fn topics(partitions: &BTreeSet<TopicPartition>) -> Vec<DescribeShareGroupOffset
 impl Call for DescribeOffsets {
     type Response = Vec<GroupOffsets>;
     const API: ApiKey = ApiKey::DescribeShareGroupOffsets;
-    const VERSIONS: (i16, i16) = (0, WITH_LAG);
+    const VERSIONS: (i16, i16) = (0, LAG_VERSION);
     /// To compute lag, the coordinator looks up log end offsets. Kafka 4.4.0 drops such a lookup if it arrives while
     /// another is about to be sent, and retries it after two seconds or more. Each partition also costs one read of the
     /// group's state, and the coordinator performs these sequentially, at a few thousand per second.
@@ -132,7 +132,7 @@ impl Call for DescribeOffsets {
 }
 
 fn read_response(fields: &mut FieldReader, version: i16) -> Result<Vec<GroupOffsets>, FieldError> {
-    let _throttled = fields.i32()?;
+    let _throttle_time_ms = fields.i32()?;
     let groups = fields.compact_array(|fields| read_group(fields, version))?;
     fields.tags()?;
     Ok(groups)
@@ -158,7 +158,7 @@ fn read_partition(fields: &mut FieldReader, topic: &str, version: i16) -> Result
     let partition = TopicPartition::new(topic, fields.i32()?);
     let start = fields.i64()?;
     let _leader_epoch = fields.i32()?;
-    let lag = if version >= WITH_LAG { fields.i64()? } else { -1 };
+    let lag = if version >= LAG_VERSION { fields.i64()? } else { -1 };
     let broker_error = read_error(fields)?;
     fields.tags()?;
     let non_negative = |number: i64| Some(number).filter(|number| *number >= 0);
@@ -218,7 +218,7 @@ mod tests {
         out.put_i32(index);
         out.put_i64(start);
         out.put_i32(0);
-        if version >= WITH_LAG {
+        if version >= LAG_VERSION {
             out.put_i64(lag);
         }
         out.put_i16(code);

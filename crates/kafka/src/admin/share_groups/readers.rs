@@ -31,11 +31,11 @@ impl Admin {
     ) -> Result<Vec<Vec<Reader>>, AdminError> {
         let deadline = self.deadline();
         let listed = self.groups_within(deadline).await?;
-        let of_kinds = |kinds: &[GroupKind]| names(&listed, kinds);
-        let share = of_kinds(&[GroupKind::Share]);
-        let consumer = of_kinds(&[GroupKind::Consumer]);
-        let classic = of_kinds(&[GroupKind::Classic]);
-        let committing = of_kinds(&[GroupKind::Consumer, GroupKind::Classic, GroupKind::Streams]);
+        let ids_of_kinds = |kinds: &[GroupKind]| group_ids(&listed, kinds);
+        let share = ids_of_kinds(&[GroupKind::Share]);
+        let consumer = ids_of_kinds(&[GroupKind::Consumer]);
+        let classic = ids_of_kinds(&[GroupKind::Classic]);
+        let committing = ids_of_kinds(&[GroupKind::Consumer, GroupKind::Classic, GroupKind::Streams]);
         let (share_members, consumer_members, classic_members, share_offset_topics, committed_offset_topics) = futures::try_join!(
             self.share_members(&share, deadline),
             self.consumer_members(&consumer, deadline),
@@ -43,9 +43,9 @@ impl Admin {
             self.share_offset_topics(&share),
             self.committed_offset_topics(&committing, deadline),
         )?;
-        let members = visible(share_members.into_iter().chain(consumer_members).chain(classic_members))?;
-        let offset_topics = visible(share_offset_topics.into_iter().chain(committed_offset_topics))?;
-        Ok(topic_sets.iter().map(|topics| select(listed.clone(), &members, &offset_topics, topics)).collect())
+        let members = drop_unauthorized(share_members.into_iter().chain(consumer_members).chain(classic_members))?;
+        let offset_topics = drop_unauthorized(share_offset_topics.into_iter().chain(committed_offset_topics))?;
+        Ok(topic_sets.iter().map(|topics| select_readers(listed.clone(), &members, &offset_topics, topics)).collect())
     }
 
     /// Returns the topics that each share group's members read. Omits groups that do not exist or that the principal
@@ -67,7 +67,7 @@ impl Admin {
         &self,
         groups: &BTreeSet<String>,
     ) -> Result<ResultsByGroup<BTreeSet<String>>, AdminError> {
-        let results = self.share_topics_within(groups, self.timeout()).await?;
+        let results = self.share_topics_within(groups, self.timeout).await?;
         let to_topics = |(group, topics): (String, Result<_, _>)| {
             let action = || format!("read the offsets of share group {group}");
             let topics =
@@ -91,14 +91,14 @@ impl Admin {
 }
 
 /// Drops the groups that the principal may not describe. On a shared cluster, other teams always have some.
-fn visible<A>(
+fn drop_unauthorized<A>(
     results: impl Iterator<Item = (String, Result<A, AdminError>)>,
 ) -> Result<BTreeMap<String, A>, AdminError> {
-    let seen = results.filter(|(_, result)| !result.as_ref().is_err_and(AdminError::is_not_authorized));
-    seen.map(|(group, result)| Ok((group, result?))).collect()
+    let authorized = results.filter(|(_, result)| !result.as_ref().is_err_and(AdminError::is_not_authorized));
+    authorized.map(|(group, result)| Ok((group, result?))).collect()
 }
 
-fn names(listed: &[GroupListing], kinds: &[GroupKind]) -> BTreeSet<String> {
+fn group_ids(listed: &[GroupListing], kinds: &[GroupKind]) -> BTreeSet<String> {
     listed.iter().filter(|group| kinds.contains(&group.kind)).map(|group| group.id.clone()).collect()
 }
 
@@ -106,7 +106,7 @@ fn topics_of<'a>(partitions: impl Iterator<Item = &'a TopicPartition>) -> BTreeS
     partitions.map(|partition| partition.topic.clone()).collect()
 }
 
-fn select(
+fn select_readers(
     listed: Vec<GroupListing>,
     members: &BTreeMap<String, Members>,
     offset_topics: &TopicsByGroup,
@@ -140,13 +140,14 @@ mod tests {
 
     #[test]
     fn omits_denied_groups_and_reports_other_errors() {
-        let refused =
+        let rejected =
             |code| Err(AdminError::rejected("describe group b", describe_acl("b"), BrokerError::new(code, None)));
-        let seen = |code| visible([("a".to_owned(), Ok(1)), ("b".to_owned(), refused(code))].into_iter());
+        let authorized =
+            |code| drop_unauthorized([("a".to_owned(), Ok(1)), ("b".to_owned(), rejected(code))].into_iter());
         for not_authorized in [29, 30] {
-            assert_eq!(seen(not_authorized).unwrap(), BTreeMap::from([("a".into(), 1)]));
+            assert_eq!(authorized(not_authorized).unwrap(), BTreeMap::from([("a".into(), 1)]));
         }
-        assert!(seen(42).is_err());
+        assert!(authorized(42).is_err());
     }
 
     #[test]
@@ -162,7 +163,7 @@ mod tests {
         ]);
         let offset_topics = [("a", set(&["u"])), ("b", set(&["u", "y"])), ("d", set(&["t"])), ("e", set(&["t"]))];
         let offset_topics = BTreeMap::from(offset_topics.map(|(group, topics)| (group.to_owned(), topics)));
-        let readers = select(groups, &members, &offset_topics, &set(&["t", "u"]));
+        let readers = select_readers(groups, &members, &offset_topics, &set(&["t", "u"]));
         let reader = |group: &str, kind, members, topics: &[&str]| Reader {
             group: group.into(),
             kind,
