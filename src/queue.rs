@@ -1,11 +1,11 @@
 //! The dead-letter queue that replays and queries work on, whichever resource declared it.
 
 pub mod corrections;
+pub mod handle;
 pub mod internal_topics;
-pub mod location;
 pub mod loss;
 
-use self::location::{Connector, QueueHandle, Services, SharedKafkaSpec};
+use self::handle::{Connector, QueueHandle, Services, SharedKafkaSpec};
 use crate::api::{ACCEPT_LEDGER, ShareGroupDLQ, SourceStatus};
 use crate::kafka::TopicId;
 use crate::kafka::admin::Admin;

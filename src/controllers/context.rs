@@ -6,7 +6,7 @@ use crate::connect::{AdminPool, ConnectionResolver};
 use crate::engine::ownership::registry::Ownerships;
 use crate::ledger::HistoryCache;
 use crate::queue::corrections::Corrections;
-use crate::queue::location::Services;
+use crate::queue::handle::Services;
 use crate::runtime::{Config, Events, Leadership, Metrics};
 use kube::core::NamespaceResourceScope;
 use kube::core::error_boundary::InvalidObject;

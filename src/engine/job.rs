@@ -10,7 +10,7 @@ use super::settle::sampler::SettlingGroup;
 use crate::kafka::TopicId;
 use crate::ledger::{ReplayIndex, Start};
 use crate::queue::corrections::Corrections;
-use crate::queue::location::QueueHandle;
+use crate::queue::handle::QueueHandle;
 use crate::runtime::Leadership;
 use crate::runtime::Millis;
 use std::collections::{BTreeMap, BTreeSet};

@@ -6,7 +6,7 @@ use super::{Requests, Snapshot};
 use crate::api::outcome::Reason;
 use crate::kafka::admin::{Admin, TopicLookup};
 use crate::kafka::offset_set::by_partition::count;
-use crate::queue::location::QueueHandle;
+use crate::queue::handle::QueueHandle;
 use jiff::Timestamp;
 use parking_lot::Mutex;
 use std::collections::BTreeSet;

@@ -133,7 +133,7 @@ async fn rejected_record_does_not_count_as_sent() {
     let (reason, status) = scenario.until_finished("try").await;
     assert_eq!((reason.as_str(), sent_count(&status)), ("Failed", 10), "{}", message(&status));
     let records = dead_letter_headers(&scenario.dead_letter_topic(), &[&status.sent]);
-    assert!(!records.contains(&format!("dlq.{name}-0@15")), "{letters:?}");
+    assert!(!records.contains(&format!("dlq.{name}-0@15")), "{records:?}");
     scenario.assert_status_matches_kafka("try", &status).await;
 
     scenario.clients.request("alterConfigs", limit("1000000")).await;

@@ -56,7 +56,7 @@ async fn dead_letter_of_transaction_marker_is_skipped() {
     let source_offset = |record: &ConsumedRecord| record.header("__dlq.errors.offset").unwrap_or_default();
     assert!(
         records.iter().any(|record| source_offset(record) == "5"),
-        "this Kafka version no longer dead-letters transaction markers: {letters:?}"
+        "this Kafka version no longer dead-letters transaction markers: {records:?}"
     );
     scenario.start_consumer(accept()).await;
     scenario.create_replay("try", replay_spec(json!({}))).await;

@@ -8,7 +8,7 @@ use super::recovery::{self, RecoveryError};
 use super::registry::Ownerships;
 use crate::kafka::sender::{Acknowledged, Outgoing, Rejection, SendError, Sender};
 use crate::ledger::{Claim, Entry, History, Ledger, LedgerError};
-use crate::queue::location::QueueHandle;
+use crate::queue::handle::QueueHandle;
 use crate::runtime::Leadership;
 use crate::runtime::now;
 use std::sync::Arc;

@@ -12,7 +12,7 @@ use crate::kafka::reader::{Order, ReadError, Reader};
 use crate::kafka::record::Record;
 use crate::kafka::{Coordinates, Isolation, Span, TopicId, TopicPartition};
 use crate::ledger::{Entry, History, Intent, IntentTarget, Uncertain};
-use crate::queue::location::QueueHandle;
+use crate::queue::handle::QueueHandle;
 use crate::runtime::now;
 use crate::scan::prepare::{ATTEMPT, DEAD_LETTER, REPLAY, REPLAYED_FROM};
 use std::collections::{BTreeMap, BTreeSet};

@@ -6,7 +6,7 @@ use crate::controllers::replay::Guarded;
 use crate::controllers::replay::status::writer::{StatusWriter, WriterExit, emit_transition};
 use crate::engine::requests;
 use crate::engine::{self, DlqState, Job, Requests, Snapshot};
-use crate::queue::location::SharedKafkaSpec;
+use crate::queue::handle::SharedKafkaSpec;
 use futures::FutureExt;
 use kube::ResourceExt;
 use parking_lot::Mutex;

@@ -18,7 +18,7 @@ use crate::kafka::admin::AdminError;
 use crate::kafka::offset_set::{PartitionSets, by_partition};
 use crate::ledger::{Destination, History, Ledger, Start};
 use crate::queue::Queue;
-use crate::queue::location::QueueHandle;
+use crate::queue::handle::QueueHandle;
 use crate::scan::prepare::Provenance;
 use crate::scan::result::ScanResult;
 use kube::ResourceExt;
