@@ -85,7 +85,7 @@ pub enum StopReason {
 /// Runs a replay until it finishes, is handed over, or the lease is lost.
 pub async fn run(job: Job, requests: Receiver<Requests>, snapshots: Sender<Option<Snapshot>>) -> StopReason {
     let progress = StatusReporter::new(snapshots, job.is_cancelled);
-    let queue = job.location.clone();
+    let queue = job.queue.clone();
     let targets = job.targets();
     let mut run = Run::new(job, requests.clone(), progress.clone());
     tokio::select! {
@@ -296,7 +296,7 @@ impl Run {
         if let Some(steps) = self.phase.steps_mut() {
             steps.note_missed_poll();
         }
-        let unwritable = progress::find_unwritable(&self.job.location.admin, self.written_topics()).await;
+        let unwritable = progress::find_unwritable(&self.job.queue.admin, self.written_topics()).await;
         let (reason, cause) = if let Some(topics) = unwritable {
             (Reason::DLQNotReady, format!("no longer authorized to write to {topics}: grant Write again"))
         } else if error.kind() == ErrorKind::Denied || error.action() == ErrorAction::LostLease {
@@ -320,7 +320,7 @@ impl Run {
         self.progress.note_error_reported();
         self.sleep(RETRY_INTERVAL).await;
         // If the credentials changed, the producer has to be recreated along with the other connections.
-        if self.job.location.refresh_connection() {
+        if self.job.queue.refresh_connection() {
             self.owner = None;
         }
     }
@@ -328,7 +328,7 @@ impl Run {
     /// The ledger topic and the target topics.
     fn written_topics(&self) -> BTreeSet<String> {
         let targets = if self.job.start.dismisses { BTreeSet::new() } else { self.job.targets() };
-        targets.into_iter().chain([self.job.location.ledger.topic.clone()]).collect()
+        targets.into_iter().chain([self.job.queue.ledger.topic.clone()]).collect()
     }
 
     /// Sleeps for `duration`, or until the requests change.

@@ -71,7 +71,7 @@ impl Queue {
             settings: self.settings.clone(),
             connector: self.connector.clone(),
             ledger,
-            dead_letter_topic,
+            dead_letter_topic_id: dead_letter_topic,
         }
     }
 }

@@ -16,7 +16,7 @@ use crate::runtime::Millis;
 use std::collections::{BTreeMap, BTreeSet};
 
 pub struct Job {
-    pub location: QueueHandle,
+    pub queue: QueueHandle,
     pub leadership: Leadership,
     pub corrections: Corrections,
     pub ownerships: Ownerships,
@@ -52,13 +52,13 @@ pub struct Job {
 impl Job {
     /// The group and the dead-letter topic that the messages come from.
     pub(super) fn group_and_topic_id(&self) -> (&str, TopicId) {
-        (&self.group, self.location.dead_letter_topic)
+        (&self.group, self.queue.dead_letter_topic_id)
     }
 
     /// The expected ID of every topic that must not be recreated during the replay.
     pub(super) fn topic_ids(&self) -> BTreeMap<String, TopicId> {
         let mut topics = self.route.ids.clone();
-        topics.insert(self.dead_letter_topic.clone(), self.location.dead_letter_topic);
+        topics.insert(self.dead_letter_topic.clone(), self.queue.dead_letter_topic_id);
         topics
     }
 

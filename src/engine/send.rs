@@ -33,7 +33,7 @@ impl Run {
     /// Does one of three things: waits for a quota or the rate limit, records the next intent, or sends one batch.
     pub(super) async fn send(&mut self, at_most: u64, requests: Requests) -> Result<(), RunError> {
         let Some(steps) = self.phase.steps_mut() else { return Ok(()) };
-        let throttled = self.job.location.settings.cluster_state.throttles.produce.remaining();
+        let throttled = self.job.queue.settings.cluster_state.throttles.produce.remaining();
         if !throttled.is_zero() && steps.intended > 0 {
             self.sleep(throttled.min(POLL_INTERVAL)).await;
             return Ok(());
@@ -60,7 +60,7 @@ impl Run {
         let routing = routing(&self.job, &self.limits);
         let batch = steps.builder.next(routing, size).await?;
         // Unchanged topic IDs prove that the records just read came from the previewed topics.
-        sampler::check_topics(&self.job.location.admin, &self.job.topic_ids()).await?;
+        sampler::check_topics(&self.job.queue.admin, &self.job.topic_ids()).await?;
         drop(operation);
         let remaining = at_most.saturating_sub(batch.len() as u64);
         let intent = self.build_pipelined_intent(batch.len(), remaining, requests).await?;

@@ -95,7 +95,7 @@ impl ActiveSteps {
                 if !baseline.group.dead_letter_topic.is_empty() {
                     topics.insert(baseline.group.dead_letter_topic.clone());
                 }
-                ReturnWatcher::start(&job.location.admin, &settling_group.group, &topics).await?
+                ReturnWatcher::start(&job.queue.admin, &settling_group.group, &topics).await?
             }
             None => ReturnWatcher::from_starts(&job.group, Vec::new()),
         };
@@ -105,7 +105,7 @@ impl ActiveSteps {
     }
 
     fn new(job: &Job, canary: Canary, last_sample: Sample, returns: ReturnWatcher, remaining: PartitionSets) -> Self {
-        let builder = BatchBuilder::new(&job.location.settings, DeadLetterReader::new(job, remaining));
+        let builder = BatchBuilder::new(&job.queue.settings, DeadLetterReader::new(job, remaining));
         Self {
             canary,
             clock: Clock::start(),
@@ -145,7 +145,7 @@ impl ActiveSteps {
         self.recorded = RecordedState::default();
         self.rate_limiter.back_off();
         self.next_batch = next_batch_number(history).max(self.next_batch + 1);
-        self.builder.restart(&job.location.settings, DeadLetterReader::new(job, account.remaining()));
+        self.builder.restart(&job.queue.settings, DeadLetterReader::new(job, account.remaining()));
         self.last_observation = None;
     }
 

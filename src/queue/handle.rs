@@ -23,13 +23,17 @@ pub struct QueueHandle {
     pub settings: Settings,
     pub connector: Connector,
     pub ledger: Ledger,
-    pub dead_letter_topic: TopicId,
+    pub dead_letter_topic_id: TopicId,
 }
 
 impl QueueHandle {
     /// Reads the topic's current history from the ledger.
     pub async fn history(&self) -> Result<Arc<History>, LedgerError> {
-        self.connector.services.histories.read(&self.ledger, &self.admin, &self.settings, self.dead_letter_topic).await
+        self.connector
+            .services
+            .histories
+            .read(&self.ledger, &self.admin, &self.settings, self.dead_letter_topic_id)
+            .await
     }
 
     /// Switches to the latest connection settings. Returns whether they changed.

@@ -29,7 +29,7 @@ pub struct LossInputs<'a> {
     pub share_version: i16,
     pub brokers: &'a BTreeMap<i32, BrokerSettings>,
     /// The ACLs of the principals that the brokers may be using.
-    pub users: &'a BrokerAcls,
+    pub acls: &'a BrokerAcls,
     pub group: &'a str,
     /// The topics that the group reads, as far as they are known.
     pub sources: &'a BTreeSet<String>,
@@ -159,7 +159,7 @@ impl LossInputs<'_> {
         if self.brokers.values().any(|broker| broker.default_replication_factor > self.brokers.len()) {
             return Some("there are fewer brokers than default.replication.factor".into());
         }
-        let principals = self.users.denied_principals(AclOperation::Create, self.topic_name, self.brokers)?;
+        let principals = self.acls.denied_principals(AclOperation::Create, self.topic_name, self.brokers)?;
         Some(format!("the brokers ({}) are not allowed to create it", principals.join(" or ")))
     }
 
@@ -197,7 +197,7 @@ impl LossInputs<'_> {
 
     fn write_denied(&self) -> Option<Loss> {
         let name = self.topic_name;
-        let principals = self.users.denied_principals(AclOperation::Write, name, self.brokers)?;
+        let principals = self.acls.denied_principals(AclOperation::Write, name, self.brokers)?;
         Some(Loss {
             cause: LossCause::WriteDenied,
             description: format!(

@@ -52,7 +52,7 @@ impl Recreations {
 impl PastReplays {
     /// `current_ids` holds the ID of each existing topic that the history or the queue names.
     pub fn new(scope: &Scope<'_>, history: &History, current_ids: &BTreeMap<String, TopicId>) -> Self {
-        let index = history.index_of_current(scope.group, scope.target(), current_ids);
+        let index = history.replay_index(scope.group, scope.target(), current_ids);
         let mut recreations = Recreations::new(history, scope.sources, current_ids);
         recreations.current_id_since.extend(scope.trusted_sources.iter().map(|topic| (topic.clone(), i64::MIN)));
         Self { index, recreations }

@@ -9,7 +9,7 @@ pub use self::limits::{LimitViolation, TargetLimits};
 use super::selected::SelectedDeadLetter;
 use crate::kafka::TopicPartition;
 use crate::kafka::record::{BATCH_OVERHEAD, Header, HeadersWriter, Record};
-use crate::kafka::sender::Outgoing;
+use crate::kafka::sender::OutgoingRecord;
 use std::fmt::{self, Write};
 use std::sync::Arc;
 
@@ -52,7 +52,7 @@ impl<'p> RecordBuilder<'p> {
         dead_letter: &SelectedDeadLetter,
         original: Record,
         to: Arc<TopicPartition>,
-    ) -> Outgoing {
+    ) -> OutgoingRecord {
         let timestamp = original.timestamp;
         let is_overridden = |key: &[u8]| {
             key.starts_with(CONTEXT_PREFIX) && dead_letter.error_headers.iter().any(|header| header.key == key)
@@ -69,7 +69,7 @@ impl<'p> RecordBuilder<'p> {
         dead_letter: &SelectedDeadLetter,
         embedded: Record,
         to: Arc<TopicPartition>,
-    ) -> Outgoing {
+    ) -> OutgoingRecord {
         self.build(dead_letter, embedded, None, to, |key| {
             !key.starts_with(REDRIVE_PREFIX) && !key.starts_with(CONTEXT_PREFIX)
         })
@@ -82,7 +82,7 @@ impl<'p> RecordBuilder<'p> {
         timestamp: Option<i64>,
         to: Arc<TopicPartition>,
         keep: impl Fn(&[u8]) -> bool,
-    ) -> Outgoing {
+    ) -> OutgoingRecord {
         record.headers.iter().filter(|header| keep(header.key)).for_each(|header| self.headers.push(header));
         self.headers.append(&dead_letter.error_headers);
         let Provenance { dead_letter_topic, replay } = self.provenance;
@@ -93,7 +93,7 @@ impl<'p> RecordBuilder<'p> {
         if let Some(time @ 0..) = timestamp {
             self.add(ORIGINAL_TIMESTAMP, format_args!("{time}"));
         }
-        Outgoing { headers: self.headers.take(), ..Outgoing::new(to, record.key, record.value) }
+        OutgoingRecord { headers: self.headers.take(), ..OutgoingRecord::new(to, record.key, record.value) }
     }
 
     fn add(&mut self, key: &str, value: fmt::Arguments<'_>) {
@@ -153,7 +153,7 @@ mod tests {
         Arc::new(TopicPartition::new(topic, 2))
     }
 
-    fn text(outgoing: &Outgoing) -> Vec<(String, Option<String>)> {
+    fn text(outgoing: &OutgoingRecord) -> Vec<(String, Option<String>)> {
         let text = |bytes: &[u8]| String::from_utf8_lossy(bytes).into_owned();
         outgoing.headers.iter().map(|header| (text(header.key), header.value.map(text))).collect()
     }

@@ -76,7 +76,7 @@ pub struct Findings<'a> {
     pub expires_soon: bool,
     pub too_large: bool,
     /// The context headers would be forwarded and exceed the size limit.
-    pub huge_context: bool,
+    pub context_too_large: bool,
     /// The message has no key, and the target is compacted.
     pub keyless: bool,
     pub earlier: Option<EarlierReplay>,
@@ -99,7 +99,7 @@ impl Findings<'_> {
             implausible: false,
             expires_soon: false,
             too_large: false,
-            huge_context: false,
+            context_too_large: false,
             keyless: false,
             earlier: None,
             origin: None,
@@ -120,7 +120,7 @@ pub struct SuspectedReplacements {
 pub struct ScanResult {
     pub misses: Misses,
     /// Matching dead letters, including duplicates of a message.
-    pub entries: u64,
+    pub dead_letters: u64,
     /// Distinct messages that match.
     pub messages: u64,
     /// The dead-letter offsets to send, one for each message.
@@ -145,7 +145,7 @@ pub struct ScanResult {
     /// Selected messages that returned from an earlier replay.
     pub returned: u64,
     /// The source offsets of returned messages that can be sent, even if they were dismissed since.
-    pub returns: SourceOffsets,
+    pub returned_offsets: SourceOffsets,
     /// Selected messages that were replayed and did not return. Sending them again duplicates them.
     pub repeated: u64,
     /// Selected messages whose earlier replay was interrupted.
@@ -184,17 +184,17 @@ pub struct ScanResult {
     /// Messages whose source offset now holds a different record, and whose embedded payload is sent.
     pub replaced_with_embedded: PartitionSets,
     /// The part of `replaced` that is inferred from timestamps alone, by source topic.
-    pub suspects: BTreeMap<String, SuspectedReplacements>,
+    pub suspected_replacements: BTreeMap<String, SuspectedReplacements>,
     /// The part of `unavailable` that compaction has removed.
     pub compacted_away: PartitionSets,
     /// For each key hash, the number of keys that it does not map to their source partition.
     pub hash_mismatches: [u64; 3],
     /// The timestamp of the oldest original record, in milliseconds since the epoch.
-    pub oldest: Option<i64>,
+    pub oldest_timestamp: Option<i64>,
     /// Messages that reached the group's delivery limit.
-    pub over_limit: u64,
+    pub at_delivery_limit: u64,
     pub too_large: PartitionSets,
-    pub huge_context: PartitionSets,
+    pub context_too_large: PartitionSets,
     pub keyless: PartitionSets,
     pub aborted: u64,
     pub implausible: u64,
@@ -212,7 +212,7 @@ impl ScanResult {
         if self.is_excluded(&dead_letter, &findings) {
             return false;
         }
-        self.entries += 1;
+        self.dead_letters += 1;
         let source = dead_letter.source.topic_partition();
         let is_duplicate = findings.origin.is_some_and(|origin| self.is_covered(origin));
         let can_be_sent = findings.resolution.payload != PayloadSource::Unavailable;
@@ -343,13 +343,17 @@ impl ScanResult {
 
     fn count_details(&mut self, dead_letter: &SelectedDeadLetter, findings: &Findings<'_>) {
         if dead_letter.attempt > 1 && findings.resolution.payload != PayloadSource::Unavailable {
-            self.returns.entry(dead_letter.source.topic_partition()).or_default().insert(dead_letter.source.offset);
+            self.returned_offsets
+                .entry(dead_letter.source.topic_partition())
+                .or_default()
+                .insert(dead_letter.source.offset);
         }
         self.aborted += u64::from(findings.aborted);
         self.implausible += u64::from(findings.implausible);
         self.expires_soon += u64::from(findings.expires_soon);
-        self.over_limit += u64::from(dead_letter.cause == Cause::DeliveryLimit);
-        self.oldest = findings.original_timestamp.filter(|time| *time >= 0).into_iter().chain(self.oldest).min();
+        self.at_delivery_limit += u64::from(dead_letter.cause == Cause::DeliveryLimit);
+        self.oldest_timestamp =
+            findings.original_timestamp.filter(|time| *time >= 0).into_iter().chain(self.oldest_timestamp).min();
         for (mismatches, matches) in self.hash_mismatches.iter_mut().zip(findings.hash_matches.into_iter().flatten()) {
             *mismatches += u64::from(!matches);
         }
@@ -360,7 +364,7 @@ impl ScanResult {
                 record_time,
             };
             insert(
-                &mut self.suspects.entry(dead_letter.source.topic.clone()).or_insert(first).dead_letters,
+                &mut self.suspected_replacements.entry(dead_letter.source.topic.clone()).or_insert(first).dead_letters,
                 dead_letter,
             );
         }
@@ -386,8 +390,8 @@ impl ScanResult {
                 }
             }
         }
-        if findings.huge_context {
-            insert(&mut self.huge_context, dead_letter);
+        if findings.context_too_large {
+            insert(&mut self.context_too_large, dead_letter);
         }
         if findings.too_large {
             insert(&mut self.too_large, dead_letter);
@@ -479,7 +483,7 @@ mod tests {
         for (offset, source) in [(0, 7), (1, 8), (2, 7)] {
             scan.add(dead_letter(offset, source), findings(PayloadSource::Original, None));
         }
-        assert_eq!((scan.entries, scan.messages), (3, 2));
+        assert_eq!((scan.dead_letters, scan.messages), (3, 2));
         assert_eq!(scan.selected, BTreeMap::from([(0, [0, 1].into_iter().collect())]));
         assert_eq!(scan.selected_by_source.values().collect::<Vec<_>>(), [&scan.selected]);
         assert_eq!(scan.breakdown(20)[0].1, 2);
@@ -496,7 +500,7 @@ mod tests {
         scan.add(dead_letter(4, 41), returned_from(1));
         scan.add(dead_letter(5, 42), returned_from(9));
         scan.add(dead_letter(6, 43), returned_from(9));
-        assert_eq!((scan.entries, scan.messages), (7, 4));
+        assert_eq!((scan.dead_letters, scan.messages), (7, 4));
         assert_eq!(scan.selected, BTreeMap::from([(0, [0, 1, 4, 5].into_iter().collect())]));
     }
 
@@ -509,10 +513,10 @@ mod tests {
         scan.add(dead_letter(1, 7), findings(PayloadSource::Original, None));
         scan.add(dead_letter(2, 7), embedded(2));
         scan.add(dead_letter(3, 7), findings(PayloadSource::Unavailable, None));
-        assert_eq!((scan.entries, scan.messages), (4, 4));
+        assert_eq!((scan.dead_letters, scan.messages), (4, 4));
         scan.add(dead_letter(4, 7), embedded(1));
         scan.add(dead_letter(5, 7), findings(PayloadSource::Original, None));
-        assert_eq!((scan.entries, scan.messages, scan.selected[&0].len()), (6, 4, 4));
+        assert_eq!((scan.dead_letters, scan.messages, scan.selected[&0].len()), (6, 4, 4));
     }
 
     #[test]

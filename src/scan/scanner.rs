@@ -378,7 +378,7 @@ impl<'a> Scanner<'a> {
         let source = &dead_letter.source;
         let source_record = originals.get(source);
         let mut findings = Findings::new(resolution);
-        findings.huge_context = candidate.context_bytes > format::MAX_CONTEXT_BYTES;
+        findings.context_too_large = candidate.context_bytes > format::MAX_CONTEXT_BYTES;
         findings.implausible =
             resolve::is_implausible(dead_letter.timestamp, self.now) || resolve::is_too_early(dead_letter.timestamp);
         findings.compacted_away = source_record.is_none() && self.is_gap(dead_letter) && self.is_compacted(source);
@@ -402,7 +402,7 @@ impl<'a> Scanner<'a> {
         }
         findings.hash_matches = record.hashes.and_then(|hashes| self.match_hashes(source, hashes));
         if let Some(target) = self.target_limits(dead_letter) {
-            let context = if findings.huge_context { 0 } else { candidate.context_bytes };
+            let context = if findings.context_too_large { 0 } else { candidate.context_bytes };
             findings.too_large = !record.fits(&target, self.overhead(source.topic.len()) + context);
             findings.keyless = target.requires_key && record.info.key.is_none();
         }

@@ -16,7 +16,7 @@ use crate::support::{
 use redrive::api::DLQReplayStatus;
 use redrive::kafka::TopicPartition;
 use redrive::kafka::record::Header;
-use redrive::kafka::sender::{Outgoing, Sender};
+use redrive::kafka::sender::{OutgoingRecord, Sender};
 use serde_json::{Value, json};
 use std::process::Command;
 use std::sync::Arc;
@@ -72,7 +72,8 @@ async fn fill(scenario: &Scenario, count: usize, size: usize, source_partitions:
     let partitions: Vec<_> =
         (0..source_partitions).map(|partition| Arc::new(TopicPartition::new(&scenario.name, partition))).collect();
     for _ in 0..count.div_ceil(FILL_BATCH_SIZE) {
-        let record = |i: usize| Outgoing::new(partitions[i % partitions.len()].clone(), None, Some(value.clone()));
+        let record =
+            |i: usize| OutgoingRecord::new(partitions[i % partitions.len()].clone(), None, Some(value.clone()));
         let (next_sender, positions, _) = sender
             .transact((0..FILL_BATCH_SIZE).map(record).collect(), |_| Vec::new())
             .await
@@ -86,7 +87,7 @@ async fn fill(scenario: &Scenario, count: usize, size: usize, source_partitions:
 }
 
 /// Builds a dead letter in the broker's format.
-fn dead_letter(scenario: &Scenario, partition: i32, offset: i64, partitions: i32) -> Outgoing {
+fn dead_letter(scenario: &Scenario, partition: i32, offset: i64, partitions: i32) -> OutgoingRecord {
     let headers = [
         ("__dlq.errors.topic", scenario.name.clone()),
         ("__dlq.errors.partition", partition.to_string()),
@@ -97,7 +98,7 @@ fn dead_letter(scenario: &Scenario, partition: i32, offset: i64, partitions: i32
     ];
     let headers = headers.iter().map(|(key, value)| Header::new(key, Some(value.as_bytes()))).collect();
     let to = TopicPartition::new(scenario.dead_letter_topic(), partition % partitions);
-    Outgoing { headers, ..Outgoing::new(to.into(), None, None) }
+    OutgoingRecord { headers, ..OutgoingRecord::new(to.into(), None, None) }
 }
 
 /// Runs one of Kafka's command-line tools and returns its stdout.

@@ -3,7 +3,7 @@
 use super::{env_number, print_row, producer_rate, run_kafka_tool, start_broker};
 use crate::support::Kafka;
 use redrive::kafka::TopicPartition;
-use redrive::kafka::sender::{Outgoing, Sender};
+use redrive::kafka::sender::{OutgoingRecord, Sender};
 use std::sync::Arc;
 use std::time::Instant;
 
@@ -12,8 +12,9 @@ const TOPIC: &str = "bench-transactions";
 /// Returns the records per second of Redrive's producer alone. Records match the perf tool's: 100 bytes and no headers.
 async fn rate(kafka: &Kafka, count: usize, batch_size: usize) -> f64 {
     let mut sender = Sender::take_over_with_limit(&kafka.settings(), "bench", 1 << 20).await.expect("a producer");
-    let record =
-        |partition| Outgoing::new(Arc::new(TopicPartition::new(TOPIC, partition)), None, Some(vec![b'v'; 100].into()));
+    let record = |partition| {
+        OutgoingRecord::new(Arc::new(TopicPartition::new(TOPIC, partition)), None, Some(vec![b'v'; 100].into()))
+    };
     let records = [0, 1].map(record);
     let start = Instant::now();
     for _ in 0..count.div_ceil(batch_size) {

@@ -5,7 +5,7 @@ use crate::support::{Kafka, until};
 use rdkafka::producer::{BaseRecord, Producer};
 use redrive::kafka::admin::Admin;
 use redrive::kafka::offset_set::{OffsetSet, PartitionSets};
-use redrive::kafka::sender::{Outgoing, SendError, Sender};
+use redrive::kafka::sender::{OutgoingRecord, SendError, Sender};
 use redrive::kafka::settings::Settings;
 use redrive::kafka::{TopicId, TopicPartition};
 use redrive::ledger::{Claim, Entry, History, HistoryCache, Ledger, LedgerError, LedgerSpec, Move, Outcome, Start};
@@ -48,7 +48,7 @@ impl Fixture {
 }
 
 async fn write(sender: Sender, ledger: &Ledger, dlq: TopicId, entries: &[Entry]) -> Sender {
-    let records: Vec<Outgoing> = entries.iter().map(|entry| entry.outgoing(ledger, dlq)).collect();
+    let records: Vec<OutgoingRecord> = entries.iter().map(|entry| entry.outgoing(ledger, dlq)).collect();
     sender.transact(records, |_| Vec::new()).await.unwrap().0
 }
 

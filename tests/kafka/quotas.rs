@@ -5,7 +5,7 @@ use crate::support::{Kafka, KafkaOptions, Scenario, accept, base64, java, messag
 use redrive::api::DLQReplayStatus;
 use redrive::kafka::admin::{Admin, NewTopic};
 use redrive::kafka::reader::{Order, Reader};
-use redrive::kafka::sender::{Outgoing, Sender};
+use redrive::kafka::sender::{OutgoingRecord, Sender};
 use redrive::kafka::settings::Settings;
 use redrive::kafka::{Isolation, TopicPartition};
 use serde_json::json;
@@ -100,9 +100,9 @@ async fn replay_reports_request_quota_until_raised() {
     assert_delivered_once(&scenario, 30).await;
 }
 
-fn records(topic: &Topic, count: usize, bytes: usize) -> Vec<Outgoing> {
+fn records(topic: &Topic, count: usize, bytes: usize) -> Vec<OutgoingRecord> {
     let to = Arc::new(TopicPartition::new(&topic.name, 0));
-    vec![Outgoing::new(to, None, Some(vec![b'v'; bytes].into())); count]
+    vec![OutgoingRecord::new(to, None, Some(vec![b'v'; bytes].into())); count]
 }
 
 #[tokio::test]

@@ -8,7 +8,7 @@ use redrive::kafka::Isolation::{ReadCommitted, ReadUncommitted};
 use redrive::kafka::TopicPartition;
 use redrive::kafka::admin::{Admin, OffsetSpec};
 use redrive::kafka::record::Header;
-use redrive::kafka::sender::{Acknowledged, Outgoing, SendError, Sender};
+use redrive::kafka::sender::{Acknowledgment, OutgoingRecord, SendError, Sender};
 use redrive::kafka::settings::Settings;
 use std::sync::Arc;
 
@@ -24,12 +24,12 @@ fn partition_of(topic: &Topic, partition: i32) -> Arc<TopicPartition> {
     TopicPartition::new(&topic.name, partition).into()
 }
 
-fn outgoing(topic: &Topic, partition: i32, value: &str) -> Outgoing {
+fn outgoing(topic: &Topic, partition: i32, value: &str) -> OutgoingRecord {
     let value = Some(value.as_bytes().to_vec().into());
-    Outgoing::new(partition_of(topic, partition), None, value)
+    OutgoingRecord::new(partition_of(topic, partition), None, value)
 }
 
-fn no_closing_records(_: &[Acknowledged]) -> Vec<Outgoing> {
+fn no_closing_records(_: &[Acknowledgment]) -> Vec<OutgoingRecord> {
     Vec::new()
 }
 
@@ -38,7 +38,7 @@ fn header<'h>(key: &'h [u8], value: Option<&'h [u8]>) -> Header<'h> {
 }
 
 /// Returns records with every combination of null, empty and binary keys, values and headers.
-fn edge_case_records(topic: &Topic) -> Vec<Outgoing> {
+fn edge_case_records(topic: &Topic) -> Vec<OutgoingRecord> {
     let every_byte: Vec<u8> = (0..=255).collect();
     let parts: [Option<&[u8]>; 4] = [None, Some(b""), Some(b"text"), Some(&every_byte)];
     let headers = vec![
@@ -55,9 +55,9 @@ fn edge_case_records(topic: &Topic) -> Vec<Outgoing> {
         for headers in [Vec::new(), headers.clone()] {
             let key = key.map(Bytes::copy_from_slice);
             let value = value.map(Bytes::copy_from_slice);
-            records.push(Outgoing {
+            records.push(OutgoingRecord {
                 headers: headers.into_iter().collect(),
-                ..Outgoing::new(partition_of(topic, 2), key, value)
+                ..OutgoingRecord::new(partition_of(topic, 2), key, value)
             });
         }
     }
@@ -87,10 +87,10 @@ async fn closing_records_join_the_transaction() {
     for round in 0..3i64 {
         let records = (0..100).map(|number| outgoing(&topic, 0, &format!("{round}/{number}"))).collect();
         let ledger = partition_of(&topic, 1);
-        let closing = move |acks: &[Acknowledged]| {
+        let closing = move |acks: &[Acknowledgment]| {
             let offsets: Vec<i64> = acks.iter().map(|ack| ack.offset).collect();
             let value = Some(format!("{offsets:?}").into());
-            vec![Outgoing::new(ledger, None, value)]
+            vec![OutgoingRecord::new(ledger, None, value)]
         };
         let (next_sender, sent, closed) = sender.transact(records, closing).await.unwrap();
         sender = next_sender;
@@ -125,8 +125,10 @@ async fn failed_transaction_commits_nothing() {
 async fn rejected_record_is_not_reported_as_fencing() {
     let topic = Topic::create(&settings().await, "nameless", 2, &[("cleanup.policy", "compact")]).await;
     let sender = Sender::take_over(&topic.settings, &transactional_id()).await.unwrap();
-    let keyed =
-        |partition: i32| Outgoing { key: (partition == 0).then(|| vec![1].into()), ..outgoing(&topic, partition, "") };
+    let keyed = |partition: i32| OutgoingRecord {
+        key: (partition == 0).then(|| vec![1].into()),
+        ..outgoing(&topic, partition, "")
+    };
     let error = sender.transact(vec![keyed(0), keyed(0), keyed(1)], no_closing_records).await.err().unwrap();
     assert!(matches!(&error, SendError::Rejected { index: 2, .. }), "{error}");
 }
@@ -147,8 +149,8 @@ async fn missing_target_is_rejected() {
 fn pause(
     paused: std::sync::mpsc::Sender<()>,
     resumed: std::sync::mpsc::Receiver<()>,
-    closing: Vec<Outgoing>,
-) -> impl FnOnce(&[Acknowledged]) -> Vec<Outgoing> + Send + 'static {
+    closing: Vec<OutgoingRecord>,
+) -> impl FnOnce(&[Acknowledgment]) -> Vec<OutgoingRecord> + Send + 'static {
     move |_| {
         paused.send(()).unwrap();
         tokio::task::block_in_place(|| resumed.recv().unwrap());

@@ -54,7 +54,7 @@ impl History {
     /// `current` holds the current topic IDs. Offsets in a topic that was recreated are indexed separately, because it restarted at 0.
     /// A topic that is missing from `current` was deleted or is not authorized, so nothing new can have come from it. Its entries
     /// still count, or a message with two dead letters could be sent twice.
-    pub fn index_of_current(
+    pub fn replay_index(
         &self,
         group: &str,
         target_topic: Option<&str>,

@@ -33,13 +33,13 @@ pub use summary::LedgerSummary;
 pub use topic::{Completeness, Ledger, LedgerSpec, MAX_ENTRY_BYTES};
 
 use redrive_kafka::admin::Append;
-use redrive_kafka::sender::Outgoing;
+use redrive_kafka::sender::OutgoingRecord;
 use redrive_kafka::{TopicId, TopicPartition};
 
 impl Entry {
     /// Returns the record to send in the same transaction as the messages that the entry describes.
-    pub fn outgoing(&self, ledger: &Ledger, dlq: TopicId) -> Outgoing {
-        Outgoing::new(
+    pub fn outgoing(&self, ledger: &Ledger, dlq: TopicId) -> OutgoingRecord {
+        OutgoingRecord::new(
             TopicPartition::new(&ledger.topic, ledger.partition_of(dlq)).into(),
             Some(self.key(dlq).into()),
             Some(codec::encode(self).into()),
@@ -49,8 +49,8 @@ impl Entry {
     /// Returns the record to write outside any transaction, which does not fence a running replay.
     pub fn append(&self, ledger: &Ledger, dlq: TopicId, now: i64) -> Append {
         Append {
-            at: TopicPartition::new(&ledger.topic, ledger.partition_of(dlq)),
-            id: ledger.id,
+            partition: TopicPartition::new(&ledger.topic, ledger.partition_of(dlq)),
+            topic_id: ledger.id,
             key: self.key(dlq).into_bytes(),
             value: codec::encode(self),
             timestamp: now,

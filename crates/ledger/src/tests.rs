@@ -212,7 +212,7 @@ fn unlocated_records_count_for_every_possible_target() {
         let start = Start { destination, ..start("u", "g") };
         let history = history(vec![Entry::Start(start), Entry::Uncertain(uncertain.clone())]);
         [None, Some("scratch"), Some("other")].map(|topic| {
-            let index = history.index_of_current("g", topic, &BTreeMap::new());
+            let index = history.replay_index("g", topic, &BTreeMap::new());
             let is_handled = !history.replays["u"].sent_or_uncertain_to(topic).is_empty();
             assert_eq!(is_handled, index.dead_letter_sent_by(0, 5).is_some(), "the preview and the start see the same");
             is_handled
@@ -248,12 +248,12 @@ fn dismissals_are_indexed_by_source() {
     let history = history(entries);
     let both = PartitionSets::from([(0, offsets("0-1")), (1, offsets("7"))]);
     assert_eq!(history.replays["u"].dismissed(), both);
-    let index = history.index_of_current("g", None, &BTreeMap::new());
+    let index = history.replay_index("g", None, &BTreeMap::new());
     let by =
         |offset| index.dismissed_by(&Coordinates::new("orders", 3, offset)).map(|replay| replay.replay.to_string());
     assert_eq!((by(12), by(11)), (Some("shop/replay-u".into()), None));
     assert_eq!(index.sent_by(&Coordinates::new("orders", 3, 12)), None);
-    let other_group = history.index_of_current("h", None, &BTreeMap::new());
+    let other_group = history.replay_index("h", None, &BTreeMap::new());
     assert!(other_group.dismissed_by(&Coordinates::new("orders", 3, 12)).is_none());
 }
 
@@ -323,7 +323,7 @@ fn index_reports_sender_and_attempt() {
         Entry::Outcome(outcome("other", 1, 0, vec![sent("0", "77", "500", 1)])),
     ]);
     let at = |offset| Coordinates::new("orders", 3, offset);
-    let index = history.index_of_current("g", None, &BTreeMap::new());
+    let index = history.replay_index("g", None, &BTreeMap::new());
     let replay = index.sent_by(&at(10)).unwrap();
     assert_eq!((replay.at, &*replay.replay, &*replay.uid), (100, "shop/replay-one", "one"));
     assert_eq!(index.sent_by(&at(100)).map(|replay| replay.uid.to_string()), Some("two".into()));
@@ -332,7 +332,7 @@ fn index_reports_sender_and_attempt() {
     assert_eq!(index.left_uncertain_by(&at(10)), None);
     let writer = index.written_by(&at(101)).map(|replay| replay.uid.to_string());
     assert_eq!((writer, index.written_by(&at(10))), (Some("one".into()), None));
-    let elsewhere = history.index_of_current("g", Some("elsewhere"), &BTreeMap::new());
+    let elsewhere = history.replay_index("g", Some("elsewhere"), &BTreeMap::new());
     let origins =
         [100, 101, 200, 203, 10].map(|offset| elsewhere.origin_of(&at(offset)).map(|(_, dlq_offset)| dlq_offset));
     assert_eq!(origins, [Some(0), Some(1), Some(40), Some(41), None]);
@@ -341,7 +341,7 @@ fn index_reports_sender_and_attempt() {
     assert_eq!(attempts, [1, 1, 2, 2, 0, 0]);
 
     let current = BTreeMap::from([("orders".to_owned(), TopicId::from_u128(2))]);
-    let index = history.index_of_current("g", None, &current);
+    let index = history.replay_index("g", None, &current);
     assert_eq!((index.sent_by(&at(10)), index.attempt_of(&at(200))), (None, 0));
 }
 

@@ -6,7 +6,7 @@
 
 use super::recovery::{self, RecoveryError};
 use super::registry::Ownerships;
-use crate::kafka::sender::{Acknowledged, Outgoing, Rejection, SendError, Sender};
+use crate::kafka::sender::{Acknowledgment, OutgoingRecord, Rejection, SendError, Sender};
 use crate::ledger::{Claim, Entry, History, Ledger, LedgerError};
 use crate::queue::handle::QueueHandle;
 use crate::runtime::Leadership;
@@ -55,7 +55,7 @@ impl Owner {
         max_record_batch_bytes: usize,
     ) -> Result<(Owner, Arc<History>, Option<Claim>), OwnershipError> {
         require_lease(leadership)?;
-        let transactional_id = format!("redrive.{}.{}", queue.ledger.topic, queue.dead_letter_topic);
+        let transactional_id = format!("redrive.{}.{}", queue.ledger.topic, queue.dead_letter_topic_id);
         let sender = Sender::take_over_with_limit(&queue.settings, &transactional_id, max_record_batch_bytes).await?;
         let (previous_claim, unresolved) = {
             let history = queue.history().await?;
@@ -63,7 +63,7 @@ impl Owner {
         };
         check_claim(previous_claim.as_ref(), leadership)?;
         // This must precede the claim. If the commit's response is lost, a retry finds its own claim instead of the previous one.
-        ownerships.note_claim(queue.dead_letter_topic, previous_claim.as_ref(), leadership.identity());
+        ownerships.note_claim(queue.dead_letter_topic_id, previous_claim.as_ref(), leadership.identity());
         let mut owner = Owner { queue: queue.clone(), leadership: leadership.clone(), sender };
         let mut entries = vec![owner.claim()];
         if !unresolved.is_empty() {
@@ -94,14 +94,14 @@ impl Owner {
     /// Commits records and the ledger entries that describe them in one transaction.
     pub async fn send(
         self,
-        records: Vec<Outgoing>,
-        entries: impl FnOnce(&[Acknowledged]) -> Vec<Entry> + Send + 'static,
-    ) -> Result<(Owner, Vec<Acknowledged>), OwnershipError> {
+        records: Vec<OutgoingRecord>,
+        entries: impl FnOnce(&[Acknowledgment]) -> Vec<Entry> + Send + 'static,
+    ) -> Result<(Owner, Vec<Acknowledgment>), OwnershipError> {
         require_lease(&self.leadership)?;
         let Owner { queue, leadership, sender } = self;
         let ledger = queue.ledger.clone();
-        let topic = queue.dead_letter_topic;
-        let ledger_records = move |acknowledged: &[Acknowledged]| {
+        let topic = queue.dead_letter_topic_id;
+        let ledger_records = move |acknowledged: &[Acknowledgment]| {
             entries(acknowledged).iter().map(|entry| entry.outgoing(&ledger, topic)).collect()
         };
         let sent = sender.transact(records, ledger_records).await;

@@ -19,7 +19,7 @@ impl Run {
     /// Fences earlier owners, then starts, continues or ends the replay according to the ledger.
     pub(crate) async fn become_owner(&mut self) -> Result<(), RunError> {
         let _operation = self.progress.begin_operation("determining what was already sent");
-        let queue = &self.job.location;
+        let queue = &self.job.queue;
         let leadership = &self.job.leadership;
         if self.has_stale_term {
             Owner::check_term(queue, leadership).await?;
@@ -76,7 +76,7 @@ impl Run {
             remaining: self.account.remaining(),
             is_ending: self.phase.ending().is_some(),
             has_steps: self.phase.steps().is_some(),
-            is_same_owner: self.job.ownerships.has_run(self.job.location.dead_letter_topic, &self.job.start.uid),
+            is_same_owner: self.job.ownerships.has_run(self.job.queue.dead_letter_topic_id, &self.job.start.uid),
             suspend,
             cancel,
             resume_on_interruption: self.job.resume_on_interruption,
@@ -109,7 +109,7 @@ impl Run {
 
     /// Records the selection in the ledger, which fixes what this replay may send.
     async fn freeze_selection(&mut self) -> Result<(), RunError> {
-        sampler::check_topics(&self.job.location.admin, &self.job.topic_ids()).await?;
+        sampler::check_topics(&self.job.queue.admin, &self.job.topic_ids()).await?;
         if self.job.start.dismisses {
             self.start_dismissing(0);
             return self.record(vec![Entry::Start(self.job.start.clone())]).await;
@@ -128,7 +128,7 @@ impl Run {
     async fn restore(&mut self, replay: &ReplayHistory, may_resume: bool, cancel: bool) -> Result<(), RunError> {
         let rebuilt = self.rebuild_steps(replay).await;
         let Some(steps) = self.unless_cancelled(rebuilt, cancel)? else { return Ok(()) };
-        let previous_claim = self.job.ownerships.previous_claim(self.job.location.dead_letter_topic);
+        let previous_claim = self.job.ownerships.previous_claim(self.job.queue.dead_letter_topic_id);
         // A running replay that another installation fenced continues, until `count_foreign_claim` stops it.
         let was_fenced_by_other_installation =
             self.phase.steps().is_some() && previous_claim.as_ref().is_some_and(|claim| self.is_foreign(claim));
@@ -141,7 +141,7 @@ impl Run {
     }
 
     async fn rebuild_steps(&self, replay: &ReplayHistory) -> Result<ActiveSteps, RunError> {
-        sampler::check_topics(&self.job.location.admin, &self.job.topic_ids()).await?;
+        sampler::check_topics(&self.job.queue.admin, &self.job.topic_ids()).await?;
         ActiveSteps::resume(&self.job, &self.account, replay).await
     }
 
@@ -163,7 +163,7 @@ impl Run {
     }
 
     fn start_sending(&mut self, steps: ActiveSteps) {
-        self.job.ownerships.register_replay(self.job.location.dead_letter_topic, &self.job.start.uid);
+        self.job.ownerships.register_replay(self.job.queue.dead_letter_topic_id, &self.job.start.uid);
         self.phase.set_steps(steps);
     }
 

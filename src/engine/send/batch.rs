@@ -7,7 +7,7 @@ use super::unsendable::{Unsendable, UnsendableReason, offsets_of};
 use crate::kafka::offset_set::{PartitionSets, by_partition};
 use crate::kafka::reader::{Fetched, Fetcher, ReadError};
 use crate::kafka::record::Record;
-use crate::kafka::sender::{Acknowledged, Outgoing};
+use crate::kafka::sender::{Acknowledgment, OutgoingRecord};
 use crate::kafka::settings::Settings;
 use crate::kafka::{Coordinates, TopicPartition};
 use crate::ledger::Move;
@@ -45,7 +45,7 @@ pub struct Routing<'r> {
 #[derive(Default)]
 pub struct Batch {
     pub dead_letters: Vec<Arc<SelectedDeadLetter>>,
-    pub records: Vec<Outgoing>,
+    pub records: Vec<OutgoingRecord>,
     pub unsendable: Vec<Unsendable>,
     bytes: usize,
 }
@@ -307,27 +307,29 @@ fn build_record(
     builder: &mut RecordBuilder<'_>,
     dead_letter: &SelectedDeadLetter,
     content: Content,
-) -> Result<Outgoing, UnsendableReason> {
+) -> Result<OutgoingRecord, UnsendableReason> {
     let (Content::Original(record) | Content::Embedded(record)) = &content;
     let to = routing.route.choose(dead_letter, record.key.as_deref())?;
     let codec = record.codec;
     let timestamp = (routing.route.keep_timestamp && record.timestamp >= 0).then_some(record.timestamp);
     let record = match content {
-        Content::Original(original) => Outgoing { timestamp, ..builder.build_from_original(dead_letter, original, to) },
+        Content::Original(original) => {
+            OutgoingRecord { timestamp, ..builder.build_from_original(dead_letter, original, to) }
+        }
         Content::Embedded(embedded) => builder.build_from_embedded(dead_letter, embedded, to),
     };
     Ok(routing.limits.fit(record, codec)?)
 }
 
 /// The unacknowledged dead letters of a truncated batch.
-pub fn unsent(dead_letters: &[Arc<SelectedDeadLetter>], acknowledged: &[Acknowledged]) -> PartitionSets {
+pub fn unsent(dead_letters: &[Arc<SelectedDeadLetter>], acknowledged: &[Acknowledgment]) -> PartitionSets {
     let mut sent = acknowledged.iter().map(|ack| ack.index).peekable();
     let unsent = dead_letters.iter().enumerate().filter(|(index, _)| sent.next_if_eq(index).is_none());
     by_partition::from_pairs(unsent.map(|(_, dead_letter)| (dead_letter.partition, dead_letter.offset)))
 }
 
 /// Builds the ledger entries of a batch: which dead letters were acknowledged, and at which target offsets.
-pub fn moves(route: &Route, dead_letters: &[Arc<SelectedDeadLetter>], acknowledged: &[Acknowledged]) -> Vec<Move> {
+pub fn moves(route: &Route, dead_letters: &[Arc<SelectedDeadLetter>], acknowledged: &[Acknowledgment]) -> Vec<Move> {
     let mut moves = MovesBuilder::new(route.topic_ids());
     for acknowledged in acknowledged {
         let dead_letter = &dead_letters[acknowledged.index];

@@ -74,10 +74,10 @@ impl DeadLetterReader {
     pub fn new(job: &Job, mut unread: PartitionSets) -> Self {
         unread.retain(|_, set| !set.is_empty());
         Self {
-            admin: job.location.admin.clone(),
-            settings: job.location.settings.clone(),
+            admin: job.queue.admin.clone(),
+            settings: job.queue.settings.clone(),
             topic: job.dead_letter_topic.clone(),
-            topic_id: job.location.dead_letter_topic,
+            topic_id: job.queue.dead_letter_topic_id,
             reader: None,
             was_out_of_range: false,
             unread,
@@ -256,7 +256,7 @@ mod tests {
             was_out_of_range: false,
             unread: PartitionSets::new(),
             deleted: PartitionSets::new(),
-            index: samples::sent_to(7).index_of_current("orders", None, &BTreeMap::new()),
+            index: samples::sent_to(7).replay_index("orders", None, &BTreeMap::new()),
             replaced: by_partition::from_pairs([(0, 1)]),
             error_headers: None,
             buffered: VecDeque::new(),

@@ -6,7 +6,7 @@ use crate::kafka::admin::{Admin, AdminError};
 use crate::kafka::offset_set::{PartitionSets, by_partition};
 use crate::kafka::partitioner::KeyHash;
 use crate::kafka::record::Codec;
-use crate::kafka::sender::Outgoing;
+use crate::kafka::sender::OutgoingRecord;
 use crate::kafka::{Coordinates, TopicId, TopicPartition};
 use crate::scan::prepare::{LimitViolation, Provenance, TargetLimits};
 use crate::scan::selected::SelectedDeadLetter;
@@ -137,7 +137,7 @@ impl LimitsByTopic {
     }
 
     /// Fits the record to its target's limits. If those are unknown, the broker decides.
-    pub fn fit(&self, record: Outgoing, original_codec: Option<Codec>) -> Result<Outgoing, LimitViolation> {
+    pub fn fit(&self, record: OutgoingRecord, original_codec: Option<Codec>) -> Result<OutgoingRecord, LimitViolation> {
         match self.0.get(&record.to.topic) {
             Some(limits) => limits.fit(record, original_codec),
             None => Ok(record),
@@ -227,7 +227,8 @@ mod tests {
         let small = TargetLimits { max_batch_bytes: 100, requires_key: true, keeps_compression: true };
         let limits = LimitsByTopic(BTreeMap::from([("small".into(), small)]));
         let fit = |topic: &str, bytes| {
-            let record = Outgoing::new(Arc::new(TopicPartition::new(topic, 0)), None, Some(vec![0; bytes].into()));
+            let record =
+                OutgoingRecord::new(Arc::new(TopicPartition::new(topic, 0)), None, Some(vec![0; bytes].into()));
             limits.fit(record, None).map(drop)
         };
         assert_eq!(fit("small", 10), Err(LimitViolation::MissingKey { topic: "small".into() }));

@@ -12,7 +12,7 @@ use crate::engine::{Requests, Run, RunError};
 use crate::kafka::TopicPartition;
 use crate::kafka::admin::TopicLookup;
 use crate::kafka::offset_set::{PartitionSets, by_partition};
-use crate::kafka::sender::{Acknowledged, Rejection, SendError};
+use crate::kafka::sender::{Acknowledgment, Rejection, SendError};
 use crate::ledger::{Entry, Intent, Move, Outcome};
 use crate::runtime::plural::counted;
 use crate::runtime::{Millis, now};
@@ -47,7 +47,7 @@ impl Run {
         let (intent, intended) = intent.unzip();
         let committed_moves = Arc::new(OnceLock::new());
         let shared_moves = committed_moves.clone();
-        let entries = move |acknowledged: &[Acknowledged]| {
+        let entries = move |acknowledged: &[Acknowledgment]| {
             let moves = shared_moves.get_or_init(|| batch::moves(&route, &sent_dead_letters, acknowledged)).clone();
             let outcome = Outcome { uid, step, batch: batch_number, moves, skipped: skipped_offsets, at: now() };
             let mut entries = vec![Entry::Outcome(outcome)];
@@ -113,7 +113,7 @@ impl Run {
         let OwnershipError::Send(send_error @ SendError::Rejected { index, target, broker_error }) = &error else {
             return error.into();
         };
-        if send_error.rejection() != Some(Rejection::Record) || target.topic == self.job.location.ledger.topic {
+        if send_error.rejection() != Some(Rejection::Record) || target.topic == self.job.queue.ledger.topic {
             return error.into();
         }
         let Some(dead_letter) = dead_letters.get(*index) else { return error.into() };
@@ -135,8 +135,8 @@ impl Run {
     /// A commit succeeds even if a topic was recreated during the transaction. This verifies that the topic IDs are unchanged
     /// and that each target's end offset is past the acknowledged offsets.
     async fn verify_commit(&mut self, moves: &[Move]) -> Result<(), RunError> {
-        let admin = &self.job.location.admin;
-        let ledger = &self.job.location.ledger;
+        let admin = &self.job.queue.admin;
+        let ledger = &self.job.queue.ledger;
         let partitions = target_offsets(moves).map(|(partition, _)| partition).collect();
         let ledger_names = BTreeSet::from([ledger.topic.clone()]);
         let topics = self.job.topic_ids();

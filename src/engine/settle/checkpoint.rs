@@ -24,7 +24,7 @@ pub fn restore_return_watcher(job: &Job, history: &ReplayHistory) -> ReturnWatch
 fn watch_starts(job: &Job, start: &Start) -> Vec<WatchStart> {
     if start.watch_starts.is_empty() && !start.dead_letter_ends.is_empty() {
         let topic = job.dead_letter_topic.clone();
-        let id = job.location.dead_letter_topic;
+        let id = job.queue.dead_letter_topic_id;
         return vec![WatchStart { topic, id, ends: start.dead_letter_ends.clone() }];
     }
     start.watch_starts.clone()

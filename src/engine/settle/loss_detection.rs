@@ -62,7 +62,7 @@ impl LossDetector {
     }
 
     async fn find_loss(&mut self, job: &Job, group: &str, sample: &Sample) -> Result<Option<Loss>, WatchError> {
-        let admin = &job.location.admin;
+        let admin = &job.queue.admin;
         let cached = match self.cached.take() {
             Some(cached) if cached.sample == *sample && cached.fetched_at.elapsed() < CACHE_TTL => cached,
             _ => CachedBrokers {

@@ -49,13 +49,13 @@ impl ActiveSteps {
             self.watched.invalidate(cause.clone());
             self.earlier.invalidate(cause);
         }
-        sampler::check_topics(&job.location.admin, &job.topic_ids()).await?;
+        sampler::check_topics(&job.queue.admin, &job.topic_ids()).await?;
         if job.settling_group.is_some() && !partitions.is_empty() {
             let sample = sample(job, &partitions).await?;
             check_sample(job, &sample)?;
-            self.returns.follow(&job.location.admin, &sample.group.dead_letter_topic).await?;
+            self.returns.follow(&job.queue.admin, &sample.group.dead_letter_topic).await?;
             let returned =
-                self.returns.read(&job.location.admin, &job.location.settings, index, job.group_and_topic_id()).await?;
+                self.returns.read(&job.queue.admin, &job.queue.settings, index, job.group_and_topic_id()).await?;
             // The group's offsets pass returned messages too, but those must not count as settled.
             for source in returned.iter().map(|message| &message.dead_letter.source) {
                 self.watched.forget(source);
@@ -87,7 +87,7 @@ impl ActiveSteps {
     /// While no message is unsettled, dead letters that retention deleted since the last poll cannot be missed returns.
     pub async fn skip_deleted_dead_letters(&mut self, job: &Job) -> Result<(), RunError> {
         if self.watched.is_empty() && self.earlier.is_empty() {
-            self.returns.skip_deleted(&job.location.admin).await?;
+            self.returns.skip_deleted(&job.queue.admin).await?;
         }
         Ok(())
     }

@@ -87,9 +87,9 @@ impl PostRunWatch {
     /// Switches to the ShareGroupDLQ's current connection settings and credentials, provided they reach the same cluster.
     pub fn reconnect(&mut self, connection: Option<(&str, &Kafka)>) {
         if let Some((_, kafka)) = connection.filter(|(cluster, _)| *cluster == self.job.cluster_id) {
-            self.job.location.connector.spec.set(kafka);
+            self.job.queue.connector.spec.set(kafka);
         }
-        self.job.location.refresh_connection();
+        self.job.queue.refresh_connection();
     }
 
     /// Reads the group's offsets first and the dead-letter topics second, because a failed record leaves the lag only after its
@@ -119,7 +119,7 @@ impl PostRunWatch {
     }
 
     async fn read_returns(&mut self, current: &Sample) -> Result<(), WatchError> {
-        let queue = &self.job.location;
+        let queue = &self.job.queue;
         self.returns.follow(&queue.admin, &current.group.dead_letter_topic).await?;
         let returned =
             self.returns.read(&queue.admin, &queue.settings, &self.index, self.job.group_and_topic_id()).await?;

@@ -7,7 +7,7 @@ use crate::kafka::TopicPartition;
 use std::collections::BTreeSet;
 
 pub async fn sample(job: &Job, partitions: &BTreeSet<TopicPartition>) -> Result<Sample, WatchError> {
-    sampler::sample(&job.location.admin, job.settling_group.as_ref(), partitions).await
+    sampler::sample(&job.queue.admin, job.settling_group.as_ref(), partitions).await
 }
 
 /// Fails if a target was recreated. A transaction commits without an error in that case, but its records are lost.

@@ -105,7 +105,7 @@ impl Run {
     }
 
     fn throttle_note(&self) -> String {
-        self.job.location.throttle_reason().map(|reason| format!("; {reason}")).unwrap_or_default()
+        self.job.queue.throttle_reason().map(|reason| format!("; {reason}")).unwrap_or_default()
     }
 
     /// Explains what keeps the group from settling the step, if that is known.

@@ -41,7 +41,7 @@ pub async fn losses_with_broker_state(
     Ok(losses(&LossInputs {
         share_version: brokers.share_version,
         brokers: &brokers.settings,
-        users: &brokers.acls,
+        acls: &brokers.acls,
         group,
         sources: &BTreeSet::new(),
         topic_name,

@@ -35,11 +35,11 @@ fn causes(change: impl FnOnce(&mut Fixture)) -> Vec<LossCause> {
         operations,
     });
     let changes = [(DLQ_ENABLED, "true"), fixture.config].map(|(name, value)| ConfigChange::set(name, value));
-    let configs = topic.is_some().then(|| Configs::default().after(&changes));
+    let configs = topic.is_some().then(|| Configs::default().with_changes(&changes));
     let inputs = LossInputs {
         share_version: fixture.share_version,
         brokers: &[(1, fixture.broker)].into(),
-        users: &fixture.users,
+        acls: &fixture.users,
         group: "orders",
         sources: &BTreeSet::new(),
         topic_name: fixture.name,

@@ -3,7 +3,7 @@
 use crate::kafka::admin::Configs;
 use crate::kafka::config;
 use crate::kafka::record::{BATCH_OVERHEAD, Codec, Compressed};
-use crate::kafka::sender::Outgoing;
+use crate::kafka::sender::OutgoingRecord;
 
 #[derive(Clone, Copy, Debug)]
 pub struct TargetLimits {
@@ -42,7 +42,11 @@ impl TargetLimits {
     }
 
     /// Returns the record in a form that the topic accepts, compressing it if it is too large otherwise.
-    pub fn fit(&self, mut record: Outgoing, original_codec: Option<Codec>) -> Result<Outgoing, LimitViolation> {
+    pub fn fit(
+        &self,
+        mut record: OutgoingRecord,
+        original_codec: Option<Codec>,
+    ) -> Result<OutgoingRecord, LimitViolation> {
         if self.keeps_compression && !self.fits(record.batch_bytes()) {
             let max_bytes = self.max_batch_bytes.saturating_sub(BATCH_OVERHEAD);
             let compressed = Compressed::compress(
@@ -59,7 +63,7 @@ impl TargetLimits {
         Ok(record)
     }
 
-    fn check(&self, record: &Outgoing) -> Result<(), LimitViolation> {
+    fn check(&self, record: &OutgoingRecord) -> Result<(), LimitViolation> {
         let topic = &record.to.topic;
         let bytes = record.batch_bytes();
         if !self.fits(bytes) {
@@ -79,8 +83,12 @@ mod tests {
     use crate::scan::samples;
     use std::sync::Arc;
 
-    fn record(key: Option<&'static str>, value_bytes: usize) -> Outgoing {
-        Outgoing::new(Arc::new(TopicPartition::new("small", 0)), key.map(Into::into), Some(vec![0; value_bytes].into()))
+    fn record(key: Option<&'static str>, value_bytes: usize) -> OutgoingRecord {
+        OutgoingRecord::new(
+            Arc::new(TopicPartition::new("small", 0)),
+            key.map(Into::into),
+            Some(vec![0; value_bytes].into()),
+        )
     }
 
     #[test]

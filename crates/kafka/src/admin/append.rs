@@ -18,8 +18,8 @@ pub(crate) const ACKS_ALL: i16 = -1;
 /// A record to append to one partition. The topic ID prevents a write to a recreated topic.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Append {
-    pub at: TopicPartition,
-    pub id: TopicId,
+    pub partition: TopicPartition,
+    pub topic_id: TopicId,
     pub key: Vec<u8>,
     pub value: Vec<u8>,
     /// In milliseconds since the epoch.
@@ -34,7 +34,7 @@ impl Admin {
         let deadline = self.deadline();
         let mut batches = ByPartition::new();
         for record in &records {
-            batches.entry(record.at.clone()).or_default().push(record);
+            batches.entry(record.partition.clone()).or_default().push(record);
         }
         let request = |partitions: &[TopicPartition]| produce_request(&batches, partitions, deadline);
         let round =
@@ -42,15 +42,15 @@ impl Admin {
         let outcomes =
             retry_pending(batches.keys().cloned().collect(), deadline, round).await.map_err(AdminError::from);
         let result = |record: &Append| {
-            let action = || format!("write to {}", record.at);
-            match outcomes.as_ref().map_err(Clone::clone)?.get(&record.at) {
+            let action = || format!("write to {}", record.partition);
+            match outcomes.as_ref().map_err(Clone::clone)?.get(&record.partition) {
                 Some(Ok(_)) => Ok(()),
                 Some(Err(broker_error)) => Err(AdminError::rejected(
                     action(),
-                    required_acl("Write", "topic", &record.at.topic),
+                    required_acl("Write", "topic", &record.partition.topic),
                     broker_error.clone(),
                 )),
-                None => Err(AdminError::IncompleteResponse { action: action(), what: record.at.to_string() }),
+                None => Err(AdminError::IncompleteResponse { action: action(), what: record.partition.to_string() }),
             }
         };
         records.iter().map(result).collect()
@@ -62,7 +62,7 @@ fn produce_request(batches: &ByPartition<'_>, partitions: &[TopicPartition], dea
     for tp in partitions {
         let records = batches.get(tp).map(Vec::as_slice).unwrap_or_default();
         let data = PartitionProduceData::default().with_index(tp.partition).with_records(Some(batch(records)));
-        let id = records.first().map(|record| record.id).unwrap_or_default();
+        let id = records.first().map(|record| record.topic_id).unwrap_or_default();
         // Brokers use the topic ID if they support it (KIP-516), and the name otherwise.
         let topic = TopicProduceData::default().with_name(topic_name(&tp.topic)).with_topic_id(id);
         topics.push(topic.with_partition_data(vec![data]));
@@ -85,7 +85,8 @@ fn read_response(batches: &ByPartition<'_>, response: &ProduceResponse) -> Attem
         for partition in &topic.partition_responses {
             let is_match = |tp: &TopicPartition, records: &[&Append]| {
                 tp.partition == partition.index
-                    && (tp.topic == topic.name.as_str() || records.iter().any(|record| record.id == topic.topic_id))
+                    && (tp.topic == topic.name.as_str()
+                        || records.iter().any(|record| record.topic_id == topic.topic_id))
             };
             let Some((tp, _)) = batches.iter().find(|(tp, records)| is_match(tp, records)) else { continue };
             let broker_error = BrokerError::from_code(partition.error_code, partition.error_message.as_deref());
@@ -104,8 +105,8 @@ mod tests {
     #[test]
     fn one_batch_per_partition() {
         let record = |key: &str| Append {
-            at: TopicPartition::new("ledger", 0),
-            id: TopicId::from_u128(1),
+            partition: TopicPartition::new("ledger", 0),
+            topic_id: TopicId::from_u128(1),
             key: key.into(),
             value: b"{}".to_vec(),
             timestamp: 5,

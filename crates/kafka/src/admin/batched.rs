@@ -112,7 +112,7 @@ impl Admin {
     /// The batched form of [`Admin::positions`], including uncommitted records. Log start and end lookups fail quickly
     /// for a leaderless partition. Searches by time can take seconds, so they are batched separately and get the full
     /// timeout.
-    pub async fn positions_of(
+    pub async fn batched_positions(
         &self,
         partitions: BTreeSet<TopicPartition>,
         spec: OffsetSpec,

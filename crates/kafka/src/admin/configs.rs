@@ -72,7 +72,7 @@ impl Configs {
 
     /// Predicts a topic's configs after these changes. A config that is reset is omitted, because its default is
     /// unknown.
-    pub fn after(mut self, changes: &[ConfigChange]) -> Self {
+    pub fn with_changes(mut self, changes: &[ConfigChange]) -> Self {
         let entry =
             |value: &str| ConfigEntry { value: Some(value.into()), is_default: false, source: ConfigSource::Topic };
         for ConfigChange { name, value } in changes {

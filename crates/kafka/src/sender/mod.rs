@@ -32,7 +32,7 @@ use tokio::task::JoinSet;
 
 /// A record to send to a specific partition.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Outgoing {
+pub struct OutgoingRecord {
     /// Shared, because many records go to the same partition.
     pub to: Arc<TopicPartition>,
     pub key: Option<Bytes>,
@@ -44,7 +44,7 @@ pub struct Outgoing {
     pub compressed: Option<Box<Compressed>>,
 }
 
-impl Outgoing {
+impl OutgoingRecord {
     pub fn new(to: Arc<TopicPartition>, key: Option<Bytes>, value: Option<Bytes>) -> Self {
         Self { to, key, value, headers: Headers::default(), timestamp: None, compressed: None }
     }
@@ -66,7 +66,7 @@ impl Outgoing {
 
 /// Where the broker wrote a record.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Acknowledged {
+pub struct Acknowledgment {
     /// The record's index in the list that was sent.
     pub index: usize,
     pub to: Arc<TopicPartition>,
@@ -163,9 +163,9 @@ impl Sender {
     /// unless it is already in flight.
     pub async fn transact(
         mut self,
-        records: Vec<Outgoing>,
-        closing: impl FnOnce(&[Acknowledged]) -> Vec<Outgoing> + Send + 'static,
-    ) -> Result<(Self, Vec<Acknowledged>, Vec<Acknowledged>), SendError> {
+        records: Vec<OutgoingRecord>,
+        closing: impl FnOnce(&[Acknowledgment]) -> Vec<OutgoingRecord> + Send + 'static,
+    ) -> Result<(Self, Vec<Acknowledgment>, Vec<Acknowledgment>), SendError> {
         // A separate task lets the caller prepare the next batch meanwhile. The JoinSet aborts it if this future is
         // dropped.
         let mut task = JoinSet::new();
@@ -180,9 +180,9 @@ impl Sender {
 
     async fn run(
         &mut self,
-        records: &[Outgoing],
-        closing: impl FnOnce(&[Acknowledged]) -> Vec<Outgoing>,
-    ) -> Result<(Vec<Acknowledged>, Vec<Acknowledged>), SendError> {
+        records: &[OutgoingRecord],
+        closing: impl FnOnce(&[Acknowledgment]) -> Vec<OutgoingRecord>,
+    ) -> Result<(Vec<Acknowledgment>, Vec<Acknowledgment>), SendError> {
         // Both sends share one deadline, so that together they stay within the transaction timeout.
         let deadline = Deadline::within(ACK_TIMEOUT);
         let mut registered = BTreeSet::new();
@@ -213,11 +213,11 @@ impl Sender {
     /// `registered` holds the partitions that are already part of the open transaction.
     async fn send(
         &mut self,
-        records: &[Outgoing],
+        records: &[OutgoingRecord],
         registered: &mut Partitions,
         deadline: Deadline,
         should_cut_short: impl Fn() -> bool,
-    ) -> Result<Vec<Acknowledged>, SendError> {
+    ) -> Result<Vec<Acknowledgment>, SendError> {
         let mut queue = Queue::new(records);
         let mut new: Partitions = queue.partitions().filter(|tp| !registered.contains(*tp)).cloned().collect();
         if !new.is_empty() {

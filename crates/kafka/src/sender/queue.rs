@@ -1,6 +1,6 @@
 //! Splits a transaction's records into record batches, in order per partition. It performs no I/O.
 
-use super::{Acknowledged, Outgoing};
+use super::{Acknowledgment, OutgoingRecord};
 use crate::TopicPartition;
 use crate::record::{BatchWriter, Producer};
 use bytes::Bytes;
@@ -36,7 +36,7 @@ impl Sequences {
 }
 
 pub(super) struct Queue<'r> {
-    records: &'r [Outgoing],
+    records: &'r [OutgoingRecord],
     partitions: BTreeMap<Arc<TopicPartition>, Pending>,
     offsets: Vec<i64>,
 }
@@ -50,12 +50,12 @@ struct Pending {
 }
 
 impl Pending {
-    fn next<'r>(&self, records: &'r [Outgoing]) -> &'r Outgoing {
+    fn next<'r>(&self, records: &'r [OutgoingRecord]) -> &'r OutgoingRecord {
         &records[self.indexes[self.batched]]
     }
 
     /// Adds as many records as fit, and at least one.
-    fn fill(&self, writer: &mut BatchWriter, records: &[Outgoing], max_bytes: usize, now: i64) {
+    fn fill(&self, writer: &mut BatchWriter, records: &[OutgoingRecord], max_bytes: usize, now: i64) {
         let end = self.indexes.len() - usize::from(self.indexes.len() >= SEPARATE_LAST_THRESHOLD);
         let next = self.indexes[self.batched..end.max(self.batched + 1)].iter().map(|index| &records[*index]);
         if let Some(compressed) = &self.next(records).compressed {
@@ -88,7 +88,7 @@ pub(super) struct Batch {
 pub(super) type Batches = BTreeMap<Arc<TopicPartition>, Batch>;
 
 impl<'r> Queue<'r> {
-    pub(super) fn new(records: &'r [Outgoing]) -> Self {
+    pub(super) fn new(records: &'r [OutgoingRecord]) -> Self {
         let mut partitions: BTreeMap<Arc<TopicPartition>, Pending> = BTreeMap::new();
         for (index, record) in records.iter().enumerate() {
             match partitions.get_mut(&record.to) {
@@ -163,9 +163,9 @@ impl<'r> Queue<'r> {
     }
 
     /// Returns the acknowledgments of the written records, in their original order.
-    pub(super) fn finish(self) -> Vec<Acknowledged> {
+    pub(super) fn finish(self) -> Vec<Acknowledgment> {
         let written = self.offsets.into_iter().enumerate().filter(|(_, offset)| *offset >= 0);
-        written.map(|(index, offset)| Acknowledged { index, to: self.records[index].to.clone(), offset }).collect()
+        written.map(|(index, offset)| Acknowledgment { index, to: self.records[index].to.clone(), offset }).collect()
     }
 }
 
@@ -177,8 +177,8 @@ mod tests {
 
     const PRODUCER: Producer = Producer { id: 7, epoch: 3 };
 
-    fn record(to: &Arc<TopicPartition>, bytes: usize) -> Outgoing {
-        Outgoing::new(to.clone(), None, Some(vec![b'v'; bytes].into()))
+    fn record(to: &Arc<TopicPartition>, bytes: usize) -> OutgoingRecord {
+        OutgoingRecord::new(to.clone(), None, Some(vec![b'v'; bytes].into()))
     }
 
     /// Returns the value sizes and the first record's sequence number.

@@ -135,7 +135,7 @@ impl Controller {
         if job.settling_group.is_none() {
             return Err(PollError::NoSettlingGroup);
         }
-        let history = job.location.history().await.map_err(StartError::from)?;
+        let history = job.queue.history().await.map_err(StartError::from)?;
         let replay = history.replays.get(&job.start.uid).ok_or(PollError::LedgerEntryMissing)?;
         Ok(PostRunWatch::begin(job, replay, watch::checkpoint(status)).await?)
     }

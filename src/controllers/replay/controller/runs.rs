@@ -159,7 +159,7 @@ impl Runs {
         let (requests_tx, requests_rx) = watch::channel(requests);
         let (snapshots_tx, snapshots_rx) = watch::channel(None);
         let generation = Arc::new(AtomicI64::new(object.metadata.generation.unwrap_or_default()));
-        let kafka = job.location.connector.spec.clone();
+        let kafka = job.queue.connector.spec.clone();
         self.register(&slot, RunHandle { requests: requests_tx, generation: generation.clone(), kafka });
         let writer = StatusWriter { context, object, generation };
         let mut tasks = self.tasks.lock();

@@ -73,7 +73,7 @@ pub fn plan(request: &PreviewRequest<'_>, observed: &Observed) -> Result<Preview
         selection: Some(selection),
         destination: describe::destination(&targets),
         messages: signed(observed.scan.messages),
-        entries: signed(observed.scan.entries),
+        entries: signed(observed.scan.dead_letters),
         breakdown: breakdown(&observed.scan),
         already_replayed: already_replayed(&observed.scan),
         payload: Some(payload(&observed.scan)),

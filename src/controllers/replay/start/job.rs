@@ -167,7 +167,7 @@ fn job(
     };
     Job {
         prior_progress: recorded_progress(history, &start),
-        location: queue_handle,
+        queue: queue_handle,
         leadership: context.leadership.clone(),
         corrections: context.corrections.clone(),
         ownerships: context.ownerships.clone(),
@@ -178,7 +178,7 @@ fn job(
         route,
         policy: inputs.policy,
         consumer_wait: ConsumerWait::from_spec(&spec.canary),
-        replayed: history.index_of_current(&start.group, start.destination.topic.as_deref(), &start.topics),
+        replayed: history.replay_index(&start.group, start.destination.topic.as_deref(), &start.topics),
         start,
         is_started: inputs.is_resumed,
         is_cancelled: inputs.is_cancelled,

@@ -12,7 +12,7 @@ const MINUTE: i64 = 60_000;
 
 /// Returns `None` if the offsets of any partition are unavailable.
 pub async fn read(admin: &Admin, metrics: &Metrics, topic: &Topic) -> Result<Option<BacklogStats>, AdminError> {
-    let positions = |spec| admin.positions_of(partitions(topic), spec);
+    let positions = |spec| admin.batched_positions(partitions(topic), spec);
     let (starts, ends) = tokio::try_join!(positions(OffsetSpec::Earliest), positions(OffsetSpec::Latest))?;
     let (Some(starts), Some(ends)) = (by_partition(starts), by_partition(ends)) else { return Ok(None) };
     let ends = ends.into_iter().map(|(partition, end)| (partition, end.offset));
@@ -27,7 +27,7 @@ pub async fn read(admin: &Admin, metrics: &Metrics, topic: &Topic) -> Result<Opt
 }
 
 async fn with_times(admin: &Admin, topic: &Topic, stats: &BacklogStats) -> Result<BacklogStats, AdminError> {
-    let positions = |spec| admin.positions_of(partitions(topic), spec);
+    let positions = |spec| admin.batched_positions(partitions(topic), spec);
     let (oldest, newest) = tokio::try_join!(positions(OffsetSpec::AtTime(0)), positions(OffsetSpec::Newest))?;
     let stats = BacklogStats { oldest: timestamps(oldest).min(), newest: timestamps(newest).max(), ..stats.clone() };
     // Round to whole minutes so that concurrent reconciles can share one ListOffsets request.
@@ -70,7 +70,7 @@ async fn spans_before(time: i64, admin: &Admin, topic: &Topic, stats: &BacklogSt
         return Ok(vec![]);
     }
     let partition = |span: &Span| TopicPartition::new(&topic.name, span.partition);
-    let positions = admin.positions_of(partitions(topic), OffsetSpec::AtTime(time)).await?;
+    let positions = admin.batched_positions(partitions(topic), OffsetSpec::AtTime(time)).await?;
     let old = |span: &Span| {
         let first_newer = positions.get(&partition(span))?.as_ref().ok()?.offset;
         let until = if first_newer < 0 { span.until } else { first_newer.min(span.until) };

@@ -14,11 +14,11 @@ pub fn with_cause(cause: LossCause, object: &ShareGroupDLQ, kafka: &KafkaState) 
 
 /// Returns the losses that would remain after applying `changes` to the topic and pointing the group at it.
 pub fn after_changes(changes: &[ConfigChange], object: &ShareGroupDLQ, kafka: &KafkaState) -> Vec<Loss> {
-    let configs = kafka.topic_configs.clone().and_then(Result::ok).unwrap_or_default().after(changes);
+    let configs = kafka.topic_configs.clone().and_then(Result::ok).unwrap_or_default().with_changes(changes);
     loss::losses(&LossInputs {
         share_version: kafka.cluster.share_version,
         brokers: &kafka.cluster.brokers,
-        users: &kafka.cluster.inventory.broker_acls,
+        acls: &kafka.cluster.inventory.broker_acls,
         group: &object.spec.group_id,
         sources: &kafka.sources,
         topic_name: &kafka.topic_name,

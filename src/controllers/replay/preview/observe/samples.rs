@@ -24,7 +24,7 @@ pub fn observed(selected: &[(&str, Range<i64>)]) -> Observed {
         offsets.insert(source, Some(0));
     }
     scan.messages = by_partition::count(&scan.selected);
-    scan.entries = scan.messages;
+    scan.dead_letters = scan.messages;
     let configs = configs(&[(config::TOPIC_NAME, "dlq.orders"), (config::OFFSET_RESET, "earliest")]);
     let group = GroupInfo { kind: Some(GroupKind::Share), configs, losses: Vec::new(), share: None, offsets };
     Observed {

@@ -115,7 +115,7 @@ pub(super) fn too_large(input: &RuleInput<'_>) -> Vec<MessageProblem> {
 }
 
 pub(super) fn oversized_error_headers(input: &RuleInput<'_>) -> Vec<MessageProblem> {
-    for_dead_letters(ProblemType::TooLarge, &input.observed.scan.huge_context, |count, exclude| {
+    for_dead_letters(ProblemType::TooLarge, &input.observed.scan.context_too_large, |count, exclude| {
         format!(
             "{count} <dead letter has|dead letters have> more than {MAX_CONTEXT_BYTES} bytes of __dlq.errors.* headers and may be forged; exclude <it|them> with {exclude}, or drop those headers with target.errorHeaders: Drop"
         )
@@ -132,13 +132,13 @@ pub(super) fn key_required(input: &RuleInput<'_>) -> Vec<MessageProblem> {
 
 pub(super) fn source_recreated(input: &RuleInput<'_>) -> Vec<MessageProblem> {
     let scan = &input.observed.scan;
-    let certain = without(&scan.replaced, scan.suspects.values().map(|suspects| &suspects.dead_letters));
+    let certain = without(&scan.replaced, scan.suspected_replacements.values().map(|suspects| &suspects.dead_letters));
     let certain = for_dead_letters(ProblemType::SourceRecreated, &certain, |count, exclude| {
         format!(
             "{count} dead <letter points|letters point> to a source offset that now holds a different record or none: the topic was recreated, and <it has|they have> no embedded payload; leave <it|them> in the queue with {exclude}"
         )
     });
-    certain.into_iter().chain(scan.suspects.iter().flat_map(maybe_recreated)).collect()
+    certain.into_iter().chain(scan.suspected_replacements.iter().flat_map(maybe_recreated)).collect()
 }
 
 fn maybe_recreated((topic, suspects): (&String, &SuspectedReplacements)) -> Vec<MessageProblem> {

@@ -53,7 +53,7 @@ pub(super) fn older_dead_letters(input: &RuleInput<'_>) -> PartitionSets {
             if current_id(&sent.target.topic) != Some(sent.target_id) {
                 continue;
             }
-            let Some(returns) = scan.returns.get(&sent.target) else { continue };
+            let Some(returns) = scan.returned_offsets.get(&sent.target) else { continue };
             for (offset, target_offset) in sent.dlq_offsets.iter().zip(sent.target_offsets.iter()) {
                 if returns.contains(target_offset) && by_partition::contains(&scan.selected, sent.dlq_partition, offset)
                 {
@@ -112,7 +112,7 @@ pub(super) fn payload_expires_soon(input: &RuleInput<'_>) -> Vec<Problem> {
 
 pub(super) fn duplicate_entries(input: &RuleInput<'_>) -> Vec<Problem> {
     let scan = &input.observed.scan;
-    if_any(scan.entries - scan.messages, |count| {
+    if_any(scan.dead_letters - scan.messages, |count| {
         let message =
             format!("{count} dead <letter is a duplicate|letters are duplicates>; each message is sent only once");
         problem(ProblemType::DuplicateEntries, count, pluralize(count, &message))
@@ -128,7 +128,7 @@ pub(super) fn step_timeout_short(input: &RuleInput<'_>) -> Vec<Problem> {
         .and_then(|group| input.observed.groups.get(group))
         .is_some_and(|group| group.commits_offsets());
     let is_shortened = input.request.spec.canary.step_timeout_seconds < Canary::default().step_timeout_seconds;
-    let hit_delivery_limit = input.observed.scan.over_limit > 0;
+    let hit_delivery_limit = input.observed.scan.at_delivery_limit > 0;
     let is_too_short = is_shortened && step_timeout < redelivery_time;
     if !is_too_short || !hit_delivery_limit || commits_offsets || input.settling_group.is_none() {
         return Vec::new();
