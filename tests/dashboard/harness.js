@@ -84,7 +84,9 @@ async function runCommand(command) {
 async function startLoginProxy(upstream, token) {
   const port = await request("port");
   const paths = ["client_body", "proxy", "fastcgi", "uwsgi", "scgi"].map((kind) => `${kind}_temp_path ${tempDir}/${kind};`);
-  const config = `daemon off; master_process off; pid ${tempDir}/nginx.pid; events {}
+  // As root, nginx looks up its default group, which may not exist on this distribution.
+  const user = process.getuid() === 0 ? "user root;" : "";
+  const config = `${user} daemon off; master_process off; pid ${tempDir}/nginx.pid; events {}
     http { access_log off; ${paths.join(" ")}
       server { listen 127.0.0.1:${port};
         location / { proxy_pass http://127.0.0.1:${upstream}; proxy_set_header Host $host; proxy_set_header Authorization "Bearer ${token}"; } } }`;
