@@ -66,7 +66,7 @@ show kubectl redrive message orders "$(kubectl redrive messages orders -n shop -
 
 chapter "4. What would a replay do? A preview changes nothing"
 show kubectl redrive preview orders -n shop | tee "$work/preview"
-say "No topic was created or written to:"
+say "The preview wrote nothing. The ledger's only record is from step 2:"
 shop topics
 
 chapter "5. The consumer restarts with the bug still there. The replay's canary catches it"

@@ -94,7 +94,7 @@ async function rateCanBeChangedAndReplayPaused() {
   await user.press("Faster: 4 per second");
   await user.sees(/Step [4-6] of 6/);
   await user.press("Slower: 2 per second");
-  await user.sees("Rate 2 per second", /Step \d of 6/, / [1-9]\d+ done/);
+  await user.sees("Rate 2 per second", /Step \d of 6/, / [1-9]\d+ settled/);
   await user.audit("running");
   await user.press("Pause");
   await user.sees("Paused.", "In progress 0");

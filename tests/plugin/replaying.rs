@@ -47,12 +47,12 @@ async fn suggested_commands_resolve_an_incident() {
     terminal.press("yes\n");
     let screen = terminal.wait_for_exit(0).await;
     let progress: Vec<_> = screen.lines().skip_while(|line| !line.ends_with("[y/N] yes")).skip(3).collect();
-    let steps = ["  10   ██████████   done", "  20   ██████████   done", "  10   ██████████   done"];
+    let steps = ["  10   ██████████   settled", "  20   ██████████   settled", "  10   ██████████   settled"];
     assert_eq!(progress, [&steps[..], &["Done: 40 messages. None returned."]].concat());
     assert_eq!(times_sent(&scenario, 40).await, [vec![2], vec![1; 39]].concat());
 
     user.shell("kubectl delete dlqreplays --all", 0).await;
-    user.expect_output("log", 0, &["all 40 done fixed", "stopped, 1 returned a guess"]).await;
+    user.expect_output("log", 0, &["all 40 settled fixed", "stopped, 1 returned a guess"]).await;
 }
 
 #[tokio::test]
@@ -164,7 +164,7 @@ async fn nothing_is_sent_without_confirmation_or_the_matching_token() {
 async fn replay_survives_ctrl_c_and_is_controlled_by_queue_name() {
     let (scenario, user) = set_up("kr-control", 30).await;
     let mut terminal = user.run_on_terminal("replay kr-control --yes --step-timeout 10m");
-    terminal.wait_for("10 of 30 sent, 0 done, none returned. Group kr-control has no consumer").await;
+    terminal.wait_for("10 of 30 sent, 0 settled, none returned. Group kr-control has no consumer").await;
     terminal.press(CTRL_C);
     let screen = terminal.wait_for_exit(3).await;
     let piped = user.run(&format!("{} --timeout 1s", suggested_command(&screen, "status")), 3).await;

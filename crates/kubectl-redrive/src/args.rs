@@ -72,6 +72,7 @@ pub enum Command {
     /// Start an existing preview
     Start(StartArgs),
     /// Replay the unsent and returned messages of a finished replay
+    #[command(after_help = "The rate and step flags default to the values of the finished replay.")]
     Rest(RestArgs),
     /// Mark messages as handled without sending them
     Dismiss(DismissArgs),

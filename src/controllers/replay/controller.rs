@@ -21,7 +21,7 @@ use self::limits::ClusterLimits;
 use self::post_run::PostRunWatches;
 use self::runs::Runs;
 use super::preview::plan;
-use super::preview::quote::preview_of;
+use super::preview::reference::preview_of;
 use super::start;
 use super::status::state::{
     describe_readiness, has_started, has_unobserved_spec, is_from_newer_operator, is_in_doubt, is_previewed, reason_of,

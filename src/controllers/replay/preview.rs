@@ -4,5 +4,5 @@
 pub mod left_out;
 pub mod observe;
 pub mod plan;
-pub mod quote;
+pub mod reference;
 pub mod token;

@@ -9,7 +9,7 @@ use self::job::{destination, new_job, resumed_job};
 pub use self::scan::{PreviewScan, Purpose};
 use super::preview::observe::Observed;
 use super::preview::plan::{self, PreviewPlan};
-use super::preview::quote::{self, QuotedPreview};
+use super::preview::reference::{self, ReferencedPreview};
 use super::preview::token;
 use super::status::state::has_started;
 use crate::api::outcome::Reason;
@@ -35,16 +35,16 @@ pub async fn decide(
     context: &Context,
     queue: &Queue,
     object: &DLQReplay,
-    quoted: &QuotedPreview,
+    referenced: &ReferencedPreview,
 ) -> Result<Decision, StartError> {
     let run = |job| Decision::Run(Box::new(job));
-    if let Some(job) = unfinished_job(context, queue, object, quoted).await? {
+    if let Some(job) = unfinished_job(context, queue, object, referenced).await? {
         return Ok(run(job));
     }
-    match decide_first_start(context, queue, object, quoted).await? {
+    match decide_first_start(context, queue, object, referenced).await? {
         // A previous owner that has not yet noticed losing its lease may have started the replay during the scan.
         finish @ Decision::Finish(..) if has_started(object) => {
-            Ok(unfinished_job(context, queue, object, quoted).await?.map_or(finish, run))
+            Ok(unfinished_job(context, queue, object, referenced).await?.map_or(finish, run))
         }
         decision => Ok(decision),
     }
@@ -55,14 +55,14 @@ async fn decide_first_start(
     context: &Context,
     queue: &Queue,
     object: &DLQReplay,
-    quoted: &QuotedPreview,
+    referenced: &ReferencedPreview,
 ) -> Result<Decision, StartError> {
-    let spec = quote::effective_spec(&object.spec, Some(quoted));
+    let spec = reference::effective_spec(&object.spec, Some(referenced));
     if has_sent_or_dismissed(object) {
         let message = "this DLQReplay has sent or dismissed messages, but the ledger has no entry for it. The replay history is lost, so nothing more is sent. Check what happened to the ledger topic. A new DLQReplay would send those messages again: put status.sent and status.uncertain in its selection.excludeOffsets";
         return Ok(Decision::Finish(Reason::LedgerLost, message.into()));
     }
-    let purpose = Purpose::Verify(&quoted.preview);
+    let purpose = Purpose::Verify(&referenced.preview);
     let scan =
         PreviewScan { context, queue, replay: &qualified_name(object), spec: &spec, purpose, running_replay: None };
     let (observed, planned) = scan.with_recovery().await?;
@@ -73,17 +73,17 @@ async fn decide_first_start(
     if let Some(topic) = observed.uncreatable_topics.iter().find(|topic| topic.is_certain) {
         return Err(StartError::ClusterNotReady(topic.message.clone()));
     }
-    if let Some((reason, message)) = reason_not_to_start(&spec, quoted, &observed, &planned) {
+    if let Some((reason, message)) = reason_not_to_start(&spec, referenced, &observed, &planned) {
         return Ok(Decision::Finish(reason, message));
     }
     let ledger = ledger_to_write(context, queue, observed.ledger.as_ref()).await?;
     if !ledger.is_writable() {
         return Ok(Decision::Finish(
             Reason::Blocked,
-            format!("nothing is done: {}", plan::ledger_unwritable_message(&ledger)),
+            format!("the replay did not start: {}", plan::ledger_unwritable_message(&ledger)),
         ));
     }
-    let start = start_entry(queue, object, &spec, quoted);
+    let start = start_entry(queue, object, &spec, referenced);
     Ok(Decision::Run(Box::new(new_job(context, queue, &spec, start, ledger, &observed, planned).await?)))
 }
 
@@ -92,9 +92,9 @@ pub async fn unfinished_job(
     context: &Context,
     queue: &Queue,
     object: &DLQReplay,
-    quoted: &QuotedPreview,
+    referenced: &ReferencedPreview,
 ) -> Result<Option<Job>, StartError> {
-    let spec = quote::effective_spec(&object.spec, Some(quoted));
+    let spec = reference::effective_spec(&object.spec, Some(referenced));
     resumed_job(context, queue, object, &spec, &object.uid().unwrap_or_default()).await
 }
 
@@ -112,13 +112,13 @@ pub fn qualified_name(object: &DLQReplay) -> String {
 }
 
 /// The fields of the ledger's start entry that come from the object alone.
-fn start_entry(queue: &Queue, object: &DLQReplay, spec: &DLQReplaySpec, quoted: &QuotedPreview) -> Start {
+fn start_entry(queue: &Queue, object: &DLQReplay, spec: &DLQReplaySpec, referenced: &ReferencedPreview) -> Start {
     Start {
         uid: object.uid().unwrap_or_default(),
         namespace: object.namespace().unwrap_or_default(),
         name: object.name_any(),
         group: queue.group.clone(),
-        token: quoted.preview.token.clone(),
+        token: referenced.preview.token.clone(),
         spec_digest: digest(&object.spec),
         reason: object.spec.reason.clone(),
         requested_by: object.annotations().get(api::REPLAY_REQUESTED_BY).cloned(),
@@ -134,13 +134,13 @@ fn start_entry(queue: &Queue, object: &DLQReplay, spec: &DLQReplaySpec, quoted: 
 /// The reason not to start, if any. The checks are ordered by what a user should learn first.
 fn reason_not_to_start(
     spec: &DLQReplaySpec,
-    quoted: &QuotedPreview,
+    referenced: &ReferencedPreview,
     observed: &Observed,
     planned: &PreviewPlan,
 ) -> Option<(Reason, String)> {
-    if planned.preview.token != quoted.preview.token {
-        let prefix = quoted.name.as_ref().map(|name| format!("spec.previewToken belongs to DLQReplay {name}; "));
-        let message = explain_change(&quoted.preview, &planned.preview, observed);
+    if planned.preview.token != referenced.preview.token {
+        let prefix = referenced.name.as_ref().map(|name| format!("spec.previewToken belongs to DLQReplay {name}; "));
+        let message = explain_change(&referenced.preview, &planned.preview, observed);
         return Some((Reason::SelectionChanged, prefix.unwrap_or_default() + &message));
     }
     if planned.preview.messages == 0 {
@@ -151,14 +151,14 @@ fn reason_not_to_start(
         return None;
     }
     if planned.preview.problems.iter().any(|problem| problem.blocking) {
-        return Some((Reason::Blocked, explain_blocked(&quoted.preview.problems, &planned.preview.problems)));
+        return Some((Reason::Blocked, explain_blocked(&referenced.preview.problems, &planned.preview.problems)));
     }
     if planned.skipped == observed.scan.selected {
         return Some((Reason::NothingSelected, planned.preview.summary.clone()));
     }
     // Without a token the user has not reviewed a preview, and accepts whatever is there.
     spec.preview_token.as_ref()?;
-    lost_headers(&quoted.preview, &planned.preview).map(|message| (Reason::SelectionChanged, message))
+    lost_headers(&referenced.preview, &planned.preview).map(|message| (Reason::SelectionChanged, message))
 }
 
 /// Reports messages that have lost their original record since the preview, so that only the embedded payload is left.

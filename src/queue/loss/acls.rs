@@ -26,7 +26,7 @@ pub struct BrokerAcls {
     /// The topic patterns that have any ACL.
     patterns_with_acls: BTreeSet<AclPattern>,
     /// The authorization error, if the ACLs cannot be described.
-    hidden: Option<String>,
+    describe_error: Option<String>,
 }
 
 impl BrokerAcls {
@@ -43,7 +43,9 @@ impl BrokerAcls {
     /// the request is not an error.
     pub(super) async fn try_read(admin: &Admin) -> Result<Self, AdminError> {
         match Self::describe(admin).await {
-            Err(error) if error.is_not_authorized() => Ok(Self { hidden: Some(error.to_string()), ..Self::default() }),
+            Err(error) if error.is_not_authorized() => {
+                Ok(Self { describe_error: Some(error.to_string()), ..Self::default() })
+            }
             Err(error) if !error.is_unreachable() => {
                 tracing::debug!(%error, "the cluster does not expose its ACLs");
                 Ok(Self::default())
@@ -64,11 +66,11 @@ impl BrokerAcls {
         let patterns_with_acls = on_topics.iter().map(|acl| acl.pattern.clone()).collect();
         on_cluster.retain(|acl| acl.operation.is_some());
         on_topics.retain(|acl| on_cluster.iter().any(|cluster_acl| matches_principal(acl, &cluster_acl.principal)));
-        Self { on_cluster, on_topics, patterns_with_acls, hidden: None }
+        Self { on_cluster, on_topics, patterns_with_acls, describe_error: None }
     }
 
-    pub fn hidden(&self) -> Option<&str> {
-        self.hidden.as_deref()
+    pub fn describe_error(&self) -> Option<&str> {
+        self.describe_error.as_deref()
     }
 
     /// Returns the candidate principals if none of them is allowed the operation. One is enough, as the others may not be brokers.

@@ -11,7 +11,7 @@ pub struct TargetFlags {
     /// Send to this topic instead of each message's source topic
     #[arg(long, value_name = "TOPIC")]
     pub to: Option<String>,
-    /// With --to: share group whose progress shows that a message is done
+    /// With --to: share group whose progress shows that a message has settled
     #[arg(long, alias = "group-id", requires = "to", hide_short_help = true)]
     pub group: Option<String>,
     /// Choose the partition by source (the original partition) or by key

@@ -76,7 +76,7 @@ fn describe_failure(message: &Message, now: Timestamp) -> String {
         Cause::Other if message.error.is_empty() => "Dead-lettered".into(),
         Cause::Other => format!("Dead-lettered ({})", message.error),
     };
-    let delivery = message.deliveries.map(|count| format!(", at delivery {count}")).unwrap_or_default();
+    let delivery = message.deliveries.map(|count| format!(", on delivery attempt {count}")).unwrap_or_default();
     format!(
         "From {topic}, partition {partition}, offset {offset}. {cause} {}{delivery}.",
         ago(message.dead_lettered_at.0, now)

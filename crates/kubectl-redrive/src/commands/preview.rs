@@ -59,7 +59,7 @@ fn dismissal(spec: &DLQReplaySpec, preview: &Preview) -> String {
     } else {
         "Later replays skip them."
     };
-    format!("{} would be marked as handled: {scope}. {later}", plural(preview.messages, "message"))
+    format!("{} would be dismissed: {scope}. {later}", plural(preview.messages, "message"))
 }
 
 fn add_problem(page: &mut Page, cluster: &Cluster, problem: &Problem, preview: &Preview) {
@@ -91,10 +91,10 @@ fn steps(spec: &DLQReplaySpec, preview: &Preview) -> String {
     let sizes: Vec<_> = status::planned_steps(spec, preview.messages).take(2).collect();
     let plan = match sizes[..] {
         [first, _] if first >= spec.canary.max_step_size.into() => {
-            format!("{} at a time while none return", number(first))
+            format!("Sends {} at a time unless a message returns", number(first))
         }
-        [first, _] => format!("{} first, then larger steps while none return", number(first)),
-        _ => "All in one step".into(),
+        [first, _] => format!("Sends {} first, then doubles each step unless a message returns", number(first)),
+        _ => "Sends all in one step".into(),
     };
     format!("{plan}, up to {} per second.", number(spec.messages_per_second.into()))
 }

@@ -62,19 +62,19 @@ fn steps(replay: &DLQReplay, show_bars: bool) -> Vec<String> {
 }
 
 fn bar(step: &Step) -> String {
-    let done = if step.verdict == Some(StepVerdict::Unchecked) { step.sent } else { step.settled };
-    (1..=BAR_WIDTH).map(|part| if part * step.size <= done * BAR_WIDTH { '█' } else { '░' }).collect()
+    let finished = if step.verdict == Some(StepVerdict::Unchecked) { step.sent } else { step.settled };
+    (1..=BAR_WIDTH).map(|part| if part * step.size <= finished * BAR_WIDTH { '█' } else { '░' }).collect()
 }
 
 fn step_status(step: &Step, unsent: &str) -> String {
     let pending_label = match step.verdict {
-        Some(StepVerdict::Settled) => return "done".into(),
+        Some(StepVerdict::Settled) => return "settled".into(),
         Some(StepVerdict::Unchecked) => return "sent".into(),
         Some(_) => "still pending when the step ended",
-        None => "not done yet",
+        None => "not settled yet",
     };
     let parts = [
-        (step.settled, "done"),
+        (step.settled, "settled"),
         (step.returned, "returned"),
         (step.sent - step.settled - step.returned, pending_label),
         (step.size - step.sent, unsent),
@@ -159,8 +159,8 @@ fn add_result(page: &mut Page, cluster: &Cluster, replay: &DLQReplay) {
 
 fn stopped_summary(progress: &Progress) -> String {
     let others = [
-        (progress.sent - progress.settled - progress.returned - progress.expired, "Not confirmed done"),
-        (progress.expired, "Deleted before they were done"),
+        (progress.sent - progress.settled - progress.returned - progress.expired, "Not confirmed settled"),
+        (progress.expired, "Deleted before they settled"),
         (progress.uncertain + progress.in_doubt, "Possibly sent"),
         (progress.remaining + progress.skipped, "Not sent"),
     ];

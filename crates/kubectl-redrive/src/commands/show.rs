@@ -83,7 +83,7 @@ fn oldest(queue: &QueueView, now: Timestamp) -> Option<String> {
         Some(_) => "; Kafka may delete it at any moment".into(),
         None => String::new(),
     };
-    Some(format!(" The oldest is from {}{expiry}.", ago(queue.oldest_open_time()?, now)))
+    Some(format!(" The oldest failed {}{expiry}.", ago(queue.oldest_open_time()?, now)))
 }
 
 fn causes(groups: &[Group], now: Timestamp, is_wide: bool) -> Table {

@@ -94,7 +94,7 @@ Origin::Forbidden => "The dead letter has no embedded payload, and its source to
 
 fn properties(answer: &MessageAnswer) -> Vec<(&'static str, String)> {
     let message = &answer.message;
-    let delivery = message.deliveries.map(|count| format!(", at delivery {count}")).unwrap_or_default();
+    let delivery = message.deliveries.map(|count| format!(", on delivery attempt {count}")).unwrap_or_default();
     let state = match message.state {
         MessageState::Uncertain => "Possibly sent: its replay was interrupted".into(),
         other => format!("{other:?}"),

@@ -197,7 +197,7 @@ fn counts(replay: &DLQReplay) -> Vec<(Tone, &'static str, String)> {
     let (in_flight, in_doubt) =
         if status::is_finished(replay) { (0, progress.in_doubt) } else { (progress.in_doubt, 0) };
     let main = [
-        (Tone::Good, "Done", progress.settled),
+        (Tone::Good, "Settled", progress.settled),
         (
             Tone::Running,
             pending,
@@ -208,7 +208,7 @@ fn counts(replay: &DLQReplay) -> Vec<(Tone, &'static str, String)> {
     let optional = [
         ("Skipped", progress.skipped),
         ("Possibly sent", progress.uncertain + in_doubt),
-        ("Deleted before done", progress.expired),
+        ("Deleted before settled", progress.expired),
     ];
     let optional =
         optional.into_iter().filter(|(_, count)| *count > 0).map(|(label, count)| (Tone::Plain, label, count));
@@ -245,10 +245,10 @@ fn steps(replay: &DLQReplay) -> (Vec<StepRow>, usize) {
 fn verdict(step: &Step) -> (Tone, String) {
     match step.verdict {
         _ if step.returned > 0 => (Tone::Attention, format!("{} returned", number(step.returned))),
-        Some(StepVerdict::Settled) => (Tone::Plain, "Done".into()),
+        Some(StepVerdict::Settled) => (Tone::Plain, "Settled".into()),
         Some(StepVerdict::Unchecked) => (Tone::Plain, "Not checked".into()),
-        Some(_) => (Tone::Plain, format!("{} done", number(step.settled))),
-        None => (Tone::Running, format!("{} done", number(step.settled))),
+        Some(_) => (Tone::Plain, format!("{} settled", number(step.settled))),
+        None => (Tone::Running, format!("{} settled", number(step.settled))),
     }
 }
 

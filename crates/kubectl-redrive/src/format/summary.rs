@@ -6,18 +6,18 @@ use redrive_api::dlq_query::Activity;
 use redrive_api::outcome::Reason;
 use redrive_api::{DLQReplay, Progress, conditions};
 
-/// Formats progress as `70 of 408 sent, 54 done, none returned`, followed by any other nonzero counts.
+/// Formats progress as `70 of 408 sent, 54 settled, none returned`, followed by any other nonzero counts.
 pub fn counts(progress: &Progress) -> String {
     let [selected, sent, settled] = [progress.selected, progress.sent, progress.settled].map(number);
     let returned = if progress.returned == 0 { "none".into() } else { number(progress.returned) };
     let others = [
         (progress.skipped, "skipped"),
         (progress.uncertain, "uncertain"),
-        (progress.expired, "deleted before they were done"),
+        (progress.expired, "deleted before they settled"),
     ];
     let others =
         others.iter().filter(|(count, _)| *count > 0).map(|(count, label)| format!("{} {label}", number(*count)));
-    let main = format!("{sent} of {selected} sent, {settled} done, {returned} returned");
+    let main = format!("{sent} of {selected} sent, {settled} settled, {returned} returned");
     [main].into_iter().chain(others).collect::<Vec<_>>().join(", ")
 }
 
@@ -46,7 +46,11 @@ pub fn brief_from_ledger(activity: &Activity) -> String {
 
 /// Converts a summary to the stable wording of `outcome` in `log -o json`, which scripts may match.
 pub fn json_outcome(brief: &str) -> String {
-    brief.replace(" returned", " came back").replace("waiting for ", "waits for ").replace("canceled", "cancelled")
+    brief
+        .replace(" returned", " came back")
+        .replace(" settled", " done")
+        .replace("waiting for ", "waits for ")
+        .replace("canceled", "cancelled")
 }
 
 fn describe(reason: &str, progress: &Progress) -> String {
@@ -56,9 +60,11 @@ fn describe(reason: &str, progress: &Progress) -> String {
         Ok(_) if progress.expired > 0 => format!("stopped, {} expired", number(progress.expired)),
         Ok(Reason::Expired) => "stopped, some expired".into(),
         Ok(Reason::AwaitingReplay) => format!("preview of {}", plural(progress.selected, "message")),
-        Ok(Reason::AllSettled) if progress.sent == progress.selected => format!("all {} done", number(progress.sent)),
+        Ok(Reason::AllSettled) if progress.sent == progress.selected => {
+            format!("all {} settled", number(progress.sent))
+        }
         Ok(Reason::AllSettled) => {
-            format!("{} done, {} skipped", number(progress.sent), number(progress.selected - progress.sent))
+            format!("{} settled, {} skipped", number(progress.sent), number(progress.selected - progress.sent))
         }
         Ok(Reason::Dismissed) => format!("{} dismissed", number(progress.dismissed.unwrap_or_default())),
         Ok(reason) if progress.sent == 0 => reason_label(reason).into(),
@@ -99,6 +105,7 @@ mod tests {
             json_outcome(&describe(reason, &Progress { selected: 9, sent: 5, returned, ..Progress::default() }))
         };
         assert_eq!(outcome("MessagesReturned", 2), "stopped, 2 came back");
+        assert_eq!(outcome("AllSettled", 0), "5 done, 4 skipped");
         assert_eq!(outcome("KafkaUnreachable", 0), "waits for Kafka, 5 of 9 sent");
         assert_eq!(outcome("Cancelled", 0), "cancelled, 5 of 9 sent");
     }

@@ -3,7 +3,7 @@
 use super::{Controller, RUNNING_REQUEUE, ReconcileError};
 use crate::api::outcome::Reason;
 use crate::api::{self, DLQReplay, ShareGroupDLQ};
-use crate::controllers::replay::preview::quote;
+use crate::controllers::replay::preview::reference;
 use crate::controllers::replay::start;
 use crate::engine::requests;
 use jiff::Timestamp;
@@ -35,8 +35,10 @@ impl Controller {
         let retry = || Ok(Action::requeue(self.backoff.next_delay(&object.uid().unwrap_or_default())));
         let Some(queue) = self.queue(dlq).or_else(|| self.queue_without_topic(dlq)) else { return retry() };
         let slot = self.runs.claim(object, &queue.cluster_id, &queue.dead_letter_topic, &queue.group);
-        let (Ok(slot), Ok(quoted)) = (slot, quote::preview_to_run(&self.stores, object, true)) else { return retry() };
-        let error = match start::unfinished_job(&self.context, &queue, object, &quoted).await {
+        let (Ok(slot), Ok(referenced)) = (slot, reference::preview_to_run(&self.stores, object, true)) else {
+            return retry();
+        };
+        let error = match start::unfinished_job(&self.context, &queue, object, &referenced).await {
             Ok(Some(job)) => {
                 let requests = requests::from_spec(&object.spec, requests::dlq_state(Some(dlq)));
                 self.runs.start(self.context.clone(), object.clone(), slot, job, requests);

@@ -4,7 +4,7 @@ use super::cleanup::ttl_remaining;
 use super::{Controller, ReconcileError};
 use crate::api::outcome::Reason;
 use crate::api::{DLQReplay, DLQReplayStatus, ShareGroupDLQ};
-use crate::controllers::replay::preview::quote;
+use crate::controllers::replay::preview::reference;
 use crate::controllers::replay::start::{self, StartError};
 use crate::controllers::replay::status::{advice, watch, writer};
 use crate::engine::requests;
@@ -128,8 +128,8 @@ impl Controller {
     ) -> Result<PostRunWatch, PollError> {
         let _permit = self.limits.acquire(dlq).await;
         let queue = self.queue_without_topic(dlq).ok_or(PollError::NoConnection)?;
-        let quoted = quote::preview_to_run(&self.stores, object, true).map_err(PollError::PreviewNotFound)?;
-        let job = start::unfinished_job(&self.context, &queue, object, &quoted)
+        let referenced = reference::preview_to_run(&self.stores, object, true).map_err(PollError::PreviewNotFound)?;
+        let job = start::unfinished_job(&self.context, &queue, object, &referenced)
             .await?
             .ok_or(PollError::LedgerEntryMissing)?;
         if job.settling_group.is_none() {

@@ -6,7 +6,7 @@ use crate::api::{Action as ReplayAction, DLQReplay, DLQReplaySpec, Preview, Prog
 use crate::controllers::replay::CONTROLLER;
 use crate::controllers::replay::preview::observe::Observed;
 use crate::controllers::replay::preview::plan::PreviewPlan;
-use crate::controllers::replay::preview::quote;
+use crate::controllers::replay::preview::reference;
 use crate::controllers::replay::start::{self, PreviewScan, Purpose, StartError};
 use crate::controllers::replay::status::report;
 use crate::controllers::replay::status::state::{after_preview, start_instructions};
@@ -24,12 +24,12 @@ impl Controller {
         queue: &Queue,
         previous: Option<&Preview>,
     ) -> Result<Action, ReconcileError> {
-        let quoted = match quote::quoted_from_other(&self.stores, object) {
-            Ok(quoted) => quoted,
+        let referenced = match reference::referenced_from_other(&self.stores, object) {
+            Ok(referenced) => referenced,
             Err(message) => return self.finish(object, Reason::TokenUnknown, &message).await,
         };
-        let spec = quote::effective_spec(&object.spec, quoted.as_ref());
-        let quoted_preview = quoted.as_ref().map(|quoted| &quoted.preview);
+        let spec = reference::effective_spec(&object.spec, referenced.as_ref());
+        let quoted_preview = referenced.as_ref().map(|referenced| &referenced.preview);
         let purpose = match (quoted_preview, previous) {
             (Some(preview), _) => Purpose::Verify(preview),
             (None, Some(preview)) => Purpose::Refresh(preview),
@@ -43,7 +43,7 @@ impl Controller {
             }
             Err(error) => return self.report_preview_error(object, &error).await,
         };
-        let quotes = quoted.as_ref().and_then(|quoted| quoted.name.clone());
+        let quotes = referenced.as_ref().and_then(|referenced| referenced.name.clone());
         let preview = Preview { quotes, ..planned.preview };
         let running = self.runs.running_on(&queue.cluster_id, &queue.dead_letter_topic);
         let all_in_doubt = preview.messages == 0 && observed.scan.in_doubt > 0;

@@ -5,7 +5,7 @@ use super::{Controller, RUNNING_REQUEUE, ReconcileError, referring_to};
 use crate::api::outcome::Reason;
 use crate::api::{DLQReplay, Preview, ShareGroupDLQ};
 use crate::controllers::replay::CONTROLLER;
-use crate::controllers::replay::preview::quote::{self, QuotedPreview};
+use crate::controllers::replay::preview::reference::{self, ReferencedPreview};
 use crate::controllers::replay::start::{self, Decision, StartError};
 use crate::controllers::replay::status::report;
 use crate::controllers::replay::status::state::{has_started, wait_reason};
@@ -27,8 +27,8 @@ impl Controller {
             return Ok(Action::await_change());
         }
         let started = has_started(object);
-        let quoted = match quote::preview_to_run(&self.stores, object, started) {
-            Ok(quoted) => quoted,
+        let referenced = match reference::preview_to_run(&self.stores, object, started) {
+            Ok(referenced) => referenced,
             Err(message) => return self.finish(object, Reason::TokenUnknown, &message).await,
         };
         if !started && let Some((reason, message)) = wait_reason(object, dlq) {
@@ -49,8 +49,8 @@ impl Controller {
                 return self.wait(object, Reason::WaitingForReplay, &message).await;
             }
         };
-        match start::decide(&self.context, queue, object, &quoted).boxed().await {
-            Ok(Decision::Run(job)) => self.launch(object, dlq, slot, *job, quoted).await,
+        match start::decide(&self.context, queue, object, &referenced).boxed().await {
+            Ok(Decision::Run(job)) => self.launch(object, dlq, slot, *job, referenced).await,
             Ok(Decision::Finish(reason, message)) => self.finish(object, reason, &message).await,
             Err(error) => self.report_start_error(object, &error).await,
         }
@@ -73,12 +73,12 @@ impl Controller {
         dlq: &ShareGroupDLQ,
         slot: Slot,
         job: engine::Job,
-        quoted: QuotedPreview,
+        referenced: ReferencedPreview,
     ) -> Result<Action, ReconcileError> {
         let mut status = object.status.clone().unwrap_or_default();
-        if quoted.name.is_some() {
+        if referenced.name.is_some() {
             // The status shows the quoted preview, because that is what runs.
-            status.preview = Some(Preview { quotes: quoted.name, ..quoted.preview });
+            status.preview = Some(Preview { quotes: referenced.name, ..referenced.preview });
         }
         let since = crate::api::Time(report::whole_second(Timestamp::now()));
         status.owner = Some(crate::api::Owner { identity: self.context.leadership.identity().into(), since });

@@ -52,7 +52,7 @@ fn reason_to_keep(object: &ShareGroupDLQ, observed: &Observed) -> Option<String>
         KafkaObservation::NotConnected(_) | KafkaObservation::Failed(_) => false,
     };
     if lost_conflict || (has_dead_letters && !has_reached_kafka(object)) {
-        return Some("this ShareGroupDLQ did not hold the group".into());
+        return Some("this ShareGroupDLQ did not manage the group".into());
     }
     None
 }
@@ -172,11 +172,13 @@ fn step_with_state(object: &ShareGroupDLQ, observed: &Observed, kafka: &KafkaSta
         return blocked(Health::Progressing, format!("{error}{}", orphan_hint(object)));
     }
     let (delete, kept) = match topic_cleanup(object, observed, kafka) {
-        TopicCleanup::Delete(action) => match (other_user(object, observed, kafka), hidden_users_message(kafka)) {
-            (Some(user), _) => (None, Some(format!("topic {} is kept: {user}", kafka.topic_name))),
-            (None, Some(cause)) => return blocked(Health::Stalled, format!("{cause}{}", orphan_hint(object))),
-            (None, None) => (Some(action), None),
-        },
+        TopicCleanup::Delete(action) => {
+            match (other_reference(object, observed, kafka), hidden_references_message(kafka)) {
+                (Some(user), _) => (None, Some(format!("topic {} is kept: {user}", kafka.topic_name))),
+                (None, Some(cause)) => return blocked(Health::Stalled, format!("{cause}{}", orphan_hint(object))),
+                (None, None) => (Some(action), None),
+            }
+        }
         TopicCleanup::Keep(cause) => (None, Some(format!("topic {} is kept: {cause}", kafka.topic_name))),
         TopicCleanup::Nothing => (None, None),
     };
@@ -271,7 +273,7 @@ fn defer_to_unknown_cluster(object: &ShareGroupDLQ, observed: &Observed, kafka: 
 }
 
 /// Describes another object or group that uses the topic.
-fn other_user(object: &ShareGroupDLQ, observed: &Observed, kafka: &KafkaState) -> Option<String> {
+fn other_reference(object: &ShareGroupDLQ, observed: &Observed, kafka: &KafkaState) -> Option<String> {
     let other_object = observed.relations.iter().find_map(|relation| match relation {
         Relation::SameTopic { name, .. } => Some(format!("ShareGroupDLQ {name} uses it")),
         Relation::SameGroup { .. } | Relation::UnknownCluster { .. } => None,
@@ -282,7 +284,7 @@ fn other_user(object: &ShareGroupDLQ, observed: &Observed, kafka: &KafkaState) -
 }
 
 /// If ACLs hide some groups, the topic may have users that Redrive cannot see.
-fn hidden_users_message(kafka: &KafkaState) -> Option<String> {
+fn hidden_references_message(kafka: &KafkaState) -> Option<String> {
     let cause = kafka.topic_users.as_ref()?.hidden.as_ref()?;
     Some(format!(
         "topic {} was not deleted because other groups may send their dead letters there: {cause}. Grant the operator DescribeConfigs on \

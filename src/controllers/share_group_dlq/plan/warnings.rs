@@ -144,7 +144,7 @@ fn cleartext_credentials(kafka: &KafkaState) -> Option<Warning> {
 }
 
 fn acls_hidden(kafka: &KafkaState) -> Option<Warning> {
-    let cause = kafka.cluster.inventory.broker_acls.hidden()?;
+    let cause = kafka.cluster.inventory.broker_acls.describe_error()?;
     let message = format!("cannot check whether the brokers are allowed to write dead letters: {cause}");
     Some(Warning { reason: Reason::NotAuthorized, message })
 }

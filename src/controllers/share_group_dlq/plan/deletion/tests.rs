@@ -213,7 +213,7 @@ fn object_that_never_held_group_removes_nothing() {
     for change in [lost_conflict, never_reconciled] {
         assert_eq!(
             describe_step(change),
-            "topic and group configs are kept: this ShareGroupDLQ did not hold the group"
+            "topic and group configs are kept: this ShareGroupDLQ did not manage the group"
         );
     }
 }

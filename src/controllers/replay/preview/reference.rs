@@ -6,7 +6,7 @@ use kube::ResourceExt;
 use kube::runtime::reflector::Store;
 
 /// A preview together with the selection and target that it was taken for.
-pub struct QuotedPreview {
+pub struct ReferencedPreview {
     /// The name of the other DLQReplay, or `None` if the preview is the object's own.
     pub name: Option<String>,
     pub preview: Preview,
@@ -20,14 +20,18 @@ pub fn preview_of(object: &DLQReplay) -> Option<&Preview> {
 
 /// The preview that this object runs. An error is a message for the user. Once the replay has `started`, the ledger
 /// holds the selection, so the quoted object may be gone.
-pub fn preview_to_run(stores: &[Store<Guarded>], object: &DLQReplay, started: bool) -> Result<QuotedPreview, String> {
-    match quoted_from_other(stores, object) {
-        Ok(Some(quoted)) => return Ok(quoted),
+pub fn preview_to_run(
+    stores: &[Store<Guarded>],
+    object: &DLQReplay,
+    started: bool,
+) -> Result<ReferencedPreview, String> {
+    match referenced_from_other(stores, object) {
+        Ok(Some(referenced)) => return Ok(referenced),
         Err(message) if !started => return Err(message),
         _ => {}
     }
     let preview = preview_of(object).cloned().ok_or("this DLQReplay has no preview yet")?;
-    Ok(QuotedPreview {
+    Ok(ReferencedPreview {
         name: None,
         preview,
         selection: object.spec.selection.clone(),
@@ -36,7 +40,10 @@ pub fn preview_to_run(stores: &[Store<Guarded>], object: &DLQReplay, started: bo
 }
 
 /// The preview of another object, if this one quotes its token.
-pub fn quoted_from_other(stores: &[Store<Guarded>], object: &DLQReplay) -> Result<Option<QuotedPreview>, String> {
+pub fn referenced_from_other(
+    stores: &[Store<Guarded>],
+    object: &DLQReplay,
+) -> Result<Option<ReferencedPreview>, String> {
     let Some(token) = &object.spec.preview_token else { return Ok(None) };
     let own = preview_of(object).filter(|own| &own.token == token);
     // Another preview of the same messages has the same token, and this object must not depend on that one.
@@ -62,7 +69,7 @@ pub fn quoted_from_other(stores: &[Store<Guarded>], object: &DLQReplay) -> Resul
             "spec.previewToken belongs to DLQReplay {name}, whose selection and target would apply, but this one sets its own; nothing is sent. Create a new DLQReplay, with its own token or without spec.selection and spec.target"
         ));
     }
-    Ok(Some(QuotedPreview { name: Some(name), preview, selection: spec.selection, target: spec.target }))
+    Ok(Some(ReferencedPreview { name: Some(name), preview, selection: spec.selection, target: spec.target }))
 }
 
 fn unknown_token(object: &DLQReplay, token: &str) -> String {
@@ -91,10 +98,10 @@ fn find_origin(stores: &[Store<Guarded>], object: &DLQReplay, token: &str) -> Op
 }
 
 /// The spec with the selection and target of the quoted preview.
-pub fn effective_spec(spec: &DLQReplaySpec, quoted: Option<&QuotedPreview>) -> DLQReplaySpec {
-    match quoted {
-        Some(quoted) => {
-            DLQReplaySpec { selection: quoted.selection.clone(), target: quoted.target.clone(), ..spec.clone() }
+pub fn effective_spec(spec: &DLQReplaySpec, referenced: Option<&ReferencedPreview>) -> DLQReplaySpec {
+    match referenced {
+        Some(referenced) => {
+            DLQReplaySpec { selection: referenced.selection.clone(), target: referenced.target.clone(), ..spec.clone() }
         }
         None => spec.clone(),
     }
