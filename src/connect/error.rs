@@ -8,13 +8,13 @@ use crate::runtime::object::GetError;
 pub enum ConnectError {
     #[error("{field}: there is no Secret {secret} in this namespace; create it, or name another one")]
     SecretNotFound { field: &'static str, secret: String },
-    #[error("{field}: Secret {secret} has no key {key}{present}; add it, or name another key")]
+    #[error("{field}: Secret {secret} has no key {key}{present}; add it, or refer to another key or Secret")]
     KeyNotFound { field: &'static str, secret: String, key: String, present: String },
     #[error("{field}: {reason}")]
     Forbidden { field: &'static str, reason: String },
     #[error("{field}: could not read {what} from the API server: {reason}")]
     ApiServerUnavailable { field: &'static str, what: String, reason: String },
-    #[error("{field}: {key} of Secret {secret} {reason}")]
+    #[error("{field}: key {key} of Secret {secret} {reason}")]
     InvalidValue { field: &'static str, secret: String, key: String, reason: &'static str },
     #[error("{what} {source}")]
     InvalidTls { what: String, source: TlsError },

@@ -99,7 +99,7 @@ status=0
 for tool; do
   if ! provide "$tool"; then
     echo "Could not download $tool." >&2
-    [ "$tool" = node_modules ] || "$here/require.sh" "$tool"
+    if [ "$tool" = node_modules ]; then "$here/require.sh" node npm; else "$here/require.sh" "$tool"; fi
     status=1
   fi
 done

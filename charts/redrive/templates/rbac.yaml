@@ -7,7 +7,7 @@ metadata:
   namespace: {{ .Release.Namespace | quote }}
   {{- include "redrive.metadataWith" (list . dict .Values.serviceAccount.annotations) | nindent 2 }}
 {{- else if not .Values.serviceAccount.name }}
-{{- fail "serviceAccount.create is false: set serviceAccount.name to the ServiceAccount that the operator is to use" }}
+{{- fail "serviceAccount.create is false: set serviceAccount.name to an existing ServiceAccount" }}
 {{- end }}
 {{- if not .Values.watchNamespaces }}
 ---

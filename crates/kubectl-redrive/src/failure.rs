@@ -42,6 +42,8 @@ impl Failure {
             kube::Error::SerdeError(error) => Self::new(format!(
                 "Could not {operation}: invalid response ({error}). Use the plugin version that matches the operator."
             )),
+            // No request was sent, because a name that the user typed is not valid in a URL.
+            kube::Error::BuildRequest(error) => Self::new(format!("Could not {operation}: {error}")),
             _ => FailureKind::Unavailable.with_message(format!("The cluster is not responding: {}", root_cause(error))),
         }
     }

@@ -142,7 +142,7 @@ impl SecretValues {
     }
 
     fn tls_error(&self, key: &str, source: TlsError) -> ConnectError {
-        ConnectError::InvalidTls { what: format!("{}: {key} of Secret {}", self.field, self.secret), source }
+        ConnectError::InvalidTls { what: format!("{}: key {key} of Secret {}", self.field, self.secret), source }
     }
 
     pub fn invalid_value(&self, key: &str, reason: &'static str) -> ConnectError {

@@ -13,7 +13,7 @@ pub enum QueryError {
     InvalidSelection(#[from] ParseSelectionError),
     #[error("contains and selection.payloadContains are the same filter: set only one of them")]
     DuplicateSearch,
-    #[error("the cursor is not valid for this query. Use the cursor of the previous page, or omit it")]
+    #[error("the cursor is not valid for this query. Use the value from the previous page, such as 0@117, or omit it")]
     InvalidCursor,
     #[error("spec.answerTo is not usable: {0}. Generate a new X25519 key")]
     InvalidRecipient(#[from] SealError),

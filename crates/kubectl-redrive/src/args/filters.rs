@@ -124,7 +124,9 @@ impl FromStr for OffsetRange {
     type Err = &'static str;
 
     fn from_str(text: &str) -> Result<Self, Self::Err> {
-        Self::parse(text).ok_or("expected PARTITION@OFFSET as in the MESSAGE column, such as 0@4711")
+        Self::parse(text).ok_or(
+            "expected PARTITION@OFFSET as in the MESSAGE column, such as 0@4711, or an ascending range such as 0@3-9",
+        )
     }
 }
 

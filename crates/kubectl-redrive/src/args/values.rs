@@ -20,7 +20,7 @@ pub fn seconds(text: &str) -> Result<i32, &'static str> {
         .ok()
         .or_else(span)
         .filter(|seconds| *seconds > 0)
-        .ok_or("expected at least one second, such as 90s, 5m or 2h")
+        .ok_or("expected a positive duration in seconds, minutes or hours, such as 90s, 5m or 2h")
 }
 
 /// Sorts and deduplicates values, because the API server rejects lists with duplicates.

@@ -50,9 +50,9 @@ pub fn describe(cluster: &Cluster, replay: &DLQReplay, action: Action) -> Page {
 
 fn dismissal(spec: &DLQReplaySpec, preview: &Preview) -> String {
     let scope = match &spec.selection {
-        None => "all that are open",
-        Some(selection) if selection.limit.is_some() => "the oldest that match",
-        Some(_) => "all that match",
+        None => "every open message",
+        Some(selection) if selection.limit.is_some() => "the oldest matches",
+        Some(_) => "every match",
     };
     let later = if spec.selection.as_ref().is_some_and(|selection| selection.include_replayed) {
         "A returned message stays open unless its newest dead letter is among them."

@@ -53,7 +53,7 @@ pub fn referenced_from_other(
     let Some((name, spec, preview)) = find_origin(stores, object, token) else {
         return match own.and_then(|own| own.quotes.as_ref()) {
             Some(deleted) => Err(format!(
-                "DLQReplay {deleted}, whose preview this one quotes, was deleted along with its selection before this replay started; nothing is sent. Take a new preview"
+                "DLQReplay {deleted}, whose preview this one quotes, was deleted along with its selection before this replay started; nothing is sent. Create a new preview"
             )),
             None => Err(unknown_token(object, token)),
         };
@@ -75,7 +75,7 @@ pub fn referenced_from_other(
 fn unknown_token(object: &DLQReplay, token: &str) -> String {
     let own = preview_of(object).map(|own| format!(" (this DLQReplay's token is now {})", own.token));
     format!(
-        "no DLQReplay in this namespace has a preview with the token {token}{}; nothing is sent. Take a new preview",
+        "no DLQReplay in this namespace has a preview with the token {token}{}; nothing is sent. Create a new preview",
         own.unwrap_or_default()
     )
 }
