@@ -6,13 +6,13 @@
 set -uo pipefail
 cd "$(dirname "$0")/.." || exit
 cache=${REDRIVE_CACHE:-$PWD/.cache}
-shards=("simulation" "plugin query dashboard compat" "replay:1/2" "replay:2/2" "queue kafka" "api docs install support")
+shards=("plugin query dashboard compat" "replay:1/2" "replay:2/2" "queue kafka" "api docs install simulation support")
 
 # These tests mostly wait for a broker or a consumer, so more of them run at a time than there are cores.
 export RUST_TEST_THREADS=${RUST_TEST_THREADS:-7}
 
 work=$(mktemp -d)
-trap 'rm -rf "$work"' EXIT
+trap 'jobs -pr | xargs -r kill; rm -rf "$work"' EXIT
 failed=0
 run() { "$@" 2>&1 | tee -a "$work/log" || failed=1; }
 end_to_end() { cargo test --workspace --test redrive -- "$@"; }
@@ -58,6 +58,13 @@ skip_without nginx '^dashboard::.*shared' tools/bin/nginx
 skip_without "the GitOps checker" '^install::gitops::' gitops/checker
 skip_without "the released version" 'released_plugin' released/commit
 
+# The simulation's seeds are CPU-bound and use simulated time, so they can run on whatever the other tests leave idle.
+seeds='^simulation::[a-z_]*$'
+mapfile -t names < <(grep "$seeds" "$work/tests")
+sed -i "/$seeds/d" "$work/tests"
+nice -n 19 cargo test --workspace --test redrive -- --exact "${names[@]}" >"$work/seeds" 2>&1 &
+seeds_pid=$!
+
 run cargo test --workspace --no-fail-fast --lib --bins --test usage
 run cargo test --workspace --doc
 for shard in "${shards[@]}"; do
@@ -66,6 +73,8 @@ for shard in "${shards[@]}"; do
 done
 # The image test needs base images on this machine.
 if [ -n "${REDRIVE_BUILD_IMAGE:-}" ]; then run end_to_end install::image:: --ignored; fi
+wait "$seeds_pid" || failed=1
+run cat "$work/seeds"
 
 summarize
 if [ -s "$work/skipped" ]; then

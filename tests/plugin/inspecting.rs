@@ -68,7 +68,7 @@ async fn terminal_escapes_in_messages_are_printed_as_text() {
     user.expect_output(
         "dismiss kr-text --yes --reason \"$(cat reason)\"",
         0,
-        &["all that are open", "1 of 1 dismissed."],
+        &["dismissed: every open message", "1 of 1 dismissed."],
     )
     .await;
     let list = "messages kr-text --include-replayed";
