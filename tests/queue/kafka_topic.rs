@@ -87,9 +87,11 @@ fn message(object: &ShareGroupDLQ) -> String {
 }
 
 async fn assert_no_idle_writes(gate: &ApiGate, operator: &Operator) {
-    gate.take_requests();
+    // Events are written after the status, so the last change may still have one in flight.
     let before = idle_reconciles(operator).await;
-    until("three reconciles", || idle_reconciles(operator), |count| *count >= before + 3).await;
+    let settled = until("two reconciles", || idle_reconciles(operator), |count| *count >= before + 2).await;
+    gate.take_requests();
+    until("three more reconciles", || idle_reconciles(operator), |count| *count >= settled + 3).await;
     let requests = gate.take_requests();
     let written = requests.iter().filter(|request| !request.starts_with("GET") && !request.contains("/leases/"));
     assert_eq!(written.collect::<Vec<_>>(), Vec::<&String>::new(), "nothing is written while idle");

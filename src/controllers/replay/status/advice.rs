@@ -108,7 +108,8 @@ fn replay_remaining(reason: Reason, progress: &Progress, object: &DLQReplay) -> 
     if replayable <= 0 {
         return None;
     }
-    let mut advice = format!("{intro}: kubectl redrive rest {}, or {}", kubectl_args(object), without_plugin(object));
+    let name = kubectl_args(object);
+    let mut advice = format!("{intro}: kubectl redrive rest {name}, or {}", without_plugin(object));
     if object.spec.selection.as_ref().is_some_and(|selection| selection.limit.is_some()) {
         advice += &format!(". Lower its limit to {replayable}");
     }
