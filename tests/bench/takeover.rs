@@ -36,7 +36,7 @@ fn earlier_replay(index: usize, source_id: TopicId) -> Vec<Entry> {
             target_offsets: sent,
             attempt: 1,
         };
-        Entry::Outcome(Outcome { uid: uid.clone(), batch: batch, moves: vec![moved], ..Outcome::default() })
+        Entry::Outcome(Outcome { uid: uid.clone(), batch, moves: vec![moved], ..Outcome::default() })
     };
     let start =
         Start { uid: uid.clone(), group: NAME.into(), selected: [(0, offsets(0, batches))].into(), ..Start::default() };

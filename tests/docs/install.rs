@@ -27,7 +27,7 @@ pub const COMMANDS: &[&str] = &[
 
 const SUBSTITUTIONS: [(&str, &str); 4] = [
     ("my-cluster", "our"),
-    ("kafka orders {ALLOWED_NAMESPACES}={from}", "kafka our redrive.dev/allowed-namespaces=billing"),
+    ("kafka orders {ALLOWED_NAMESPACES}={object_namespace}", "kafka our redrive.dev/allowed-namespaces=billing"),
     ("TAG", "0.1.1"),
     // The namespace is deleted first, and on a slow machine its objects can disappear before kubectl deletes them.
     ("delete -k manifests", "delete -k manifests --ignore-not-found"),

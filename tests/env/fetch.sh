@@ -58,7 +58,13 @@ chromium_from_debian() {
 
   local libraries
   libraries=$(find "$folder" -name 'lib*.so*' -printf '%h\n' | sort -u | paste -sd:)
-  echo "<fontconfig><dir>$folder/usr/share/fonts</dir><cachedir>$folder/font-cache</cachedir></fontconfig>" >"$folder/fonts.conf"
+  cat >"$folder/fonts.conf" <<XML
+<fontconfig>
+  <dir>$folder/usr/share/fonts</dir>
+  <cachedir>$folder/font-cache</cachedir>
+  <alias><family>monospace</family><prefer><family>DejaVu Sans Mono</family></prefer></alias>
+</fontconfig>
+XML
   printf '#!/usr/bin/env bash\nLD_LIBRARY_PATH=%q FONTCONFIG_FILE=%q exec %q "$@"\n' \
     "$libraries" "$folder/fonts.conf" "$folder/usr/lib/chromium/chromium" >"$folder/run"
   chmod +x "$folder/run"

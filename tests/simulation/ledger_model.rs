@@ -246,7 +246,7 @@ impl World {
             .collect();
         let (step, size) = self.owner.canary.step().map_or((0, 0), |step| (step.number, step.size));
         let dlq_offsets = sets(pending.clone());
-        (pending, Intent { uid: UID.into(), step, size, dlq_offsets: dlq_offsets, ..Intent::default() })
+        (pending, Intent { uid: UID.into(), step, size, dlq_offsets, ..Intent::default() })
     }
 
     fn intend(&mut self) {
