@@ -262,6 +262,10 @@ impl<'r> Payloads<'r> {
     /// Decides where the message comes from, by the same rule as the preview.
     fn resolve(&mut self, parsed: &ParsedDeadLetter) {
         let dead_letter = &parsed.dead_letter;
+        // The original is the only candidate, and `take` reports it if it is missing. This saves a lookup for most records.
+        if parsed.embedded.is_none() && !self.route.is_replaced(dead_letter) {
+            return;
+        }
         let source = match self.originals.get(&dead_letter.source) {
             Some(record) => SourceRecord::Present(parsed.embedded.is_some().then(|| fingerprint(record))),
             None => SourceRecord::Missing,
