@@ -21,6 +21,7 @@ pub enum Reason {
     Suspended,
     // Succeeded.
     AllSettled,
+    WithinTolerance,
     SentWithoutCheck,
     NothingSelected,
     Dismissed,
@@ -33,6 +34,7 @@ pub enum Reason {
     Unsettled,
     SettledLate,
     Expired,
+    Unconfirmed,
     Interrupted,
     Blocked,
     TokenUnknown,
@@ -54,7 +56,7 @@ pub enum Stage {
 }
 
 impl Reason {
-    pub const ALL: [Self; 30] = [
+    pub const ALL: [Self; 32] = [
         Self::Previewing,
         Self::WaitingForDLQ,
         Self::WaitingForReplay,
@@ -67,6 +69,7 @@ impl Reason {
         Self::AwaitingReplay,
         Self::Suspended,
         Self::AllSettled,
+        Self::WithinTolerance,
         Self::SentWithoutCheck,
         Self::NothingSelected,
         Self::Dismissed,
@@ -77,6 +80,7 @@ impl Reason {
         Self::Unsettled,
         Self::SettledLate,
         Self::Expired,
+        Self::Unconfirmed,
         Self::Interrupted,
         Self::Blocked,
         Self::TokenUnknown,
@@ -100,6 +104,7 @@ impl Reason {
             | Self::Recovering => Stage::Working,
             Self::AwaitingReplay | Self::Suspended => Stage::Resting,
             Self::AllSettled
+            | Self::WithinTolerance
             | Self::SentWithoutCheck
             | Self::NothingSelected
             | Self::Dismissed
@@ -110,6 +115,7 @@ impl Reason {
             | Self::Unsettled
             | Self::SettledLate
             | Self::Expired
+            | Self::Unconfirmed
             | Self::Interrupted
             | Self::Blocked
             | Self::TokenUnknown
@@ -229,7 +235,7 @@ mod tests {
         ),
         (&[AwaitingReplay, Suspended], [Unknown, False, False, False, False, False]),
         (
-            &[AllSettled, SentWithoutCheck, NothingSelected, Dismissed, AlreadyReplayed],
+            &[AllSettled, WithinTolerance, SentWithoutCheck, NothingSelected, Dismissed, AlreadyReplayed],
             [True, True, False, True, False, False],
         ),
         (&[Cancelled], [False, False, False, True, False, False]),
@@ -240,6 +246,7 @@ mod tests {
                 Unsettled,
                 SettledLate,
                 Expired,
+                Unconfirmed,
                 Interrupted,
                 Blocked,
                 TokenUnknown,

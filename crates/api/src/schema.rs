@@ -74,6 +74,12 @@ schemas! {
         "pattern": r"^(write offsets like 0-99,120){0}(\s*[0-9]{1,19}\s*(-\s*[0-9]{1,19}\s*)?(,\s*|$))+$",
     };
 
+    /// A count or a percentage. As in `Ranges`, the pattern starts with a hint.
+    Tolerance = {
+        "x-kubernetes-int-or-string": true, "minimum": 0, "maximum": 1000000000, "maxLength": 16,
+        "pattern": r"^(write a count like 20 or a percentage like 5%){0}([0-9]{1,9}|(100|[0-9]{1,2}(\.[0-9]{1,2})?) ?%)$",
+    };
+
     /// A timestamp entered by a user. CEL rules do not run on a malformed value, so the pattern carries the hint.
     TypedTime = {
         "type": "string", "format": "date-time",

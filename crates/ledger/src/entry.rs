@@ -13,6 +13,7 @@ pub enum Entry {
     Intent(Intent),
     Outcome(Outcome),
     Uncertain(Uncertain),
+    Unconfirmed(Unconfirmed),
     Dismissed(Dismissed),
     Release(Release),
     End(End),
@@ -143,7 +144,7 @@ pub struct Invalidation {
     pub cause: String,
 }
 
-/// A checkpoint up to which every sent message had settled and none had returned. Retention may have deleted the evidence since.
+/// A checkpoint up to which every sent message had settled or returned. Retention may have deleted the evidence since.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Settled {
     /// The checkpoint covers the batches below this number.
@@ -152,6 +153,9 @@ pub struct Settled {
     /// How far the dead-letter topics had been read.
     #[serde(rename = "tails")]
     pub watch_starts: Vec<WatchStart>,
+    /// The dead letters whose messages had returned by then, within the replay's tolerance.
+    #[serde(default, skip_serializing_if = "PartitionSets::is_empty")]
+    pub returned: PartitionSets,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -254,6 +258,20 @@ pub struct Uncertain {
     pub at: i64,
 }
 
+/// Committed messages that the group may never have processed, so they are open again. The entry may be written after the replay
+/// has ended, and replaces the replay's previous one.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Unconfirmed {
+    pub uid: String,
+    /// Dead letters whose replayed records were deleted before the group processed them.
+    #[serde(default, skip_serializing_if = "PartitionSets::is_empty")]
+    pub expired: PartitionSets,
+    /// Dead letters whose replayed records the group's offsets passed without showing that a consumer received them.
+    #[serde(default, skip_serializing_if = "PartitionSets::is_empty")]
+    pub skipped: PartitionSets,
+    pub at: i64,
+}
+
 /// Dead letters that a user dismissed. Nothing is sent for them, and later replays don't select them by default.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Dismissed {
@@ -326,6 +344,7 @@ impl Entry {
             Self::Claim(_) | Self::Owned(_) => format!("{dlq}/{kind}"),
             Self::Start(Start { uid, .. })
             | Self::Intent(Intent { uid, .. })
+            | Self::Unconfirmed(Unconfirmed { uid, .. })
             | Self::Release(Release { uid, .. })
             | Self::End(End { uid, .. }) => format!("{dlq}/{kind}/{uid}"),
             Self::Outcome(Outcome { uid, step, batch: number, .. })
@@ -343,6 +362,7 @@ impl Entry {
             | Self::Outcome(Outcome { uid, .. })
             | Self::Uncertain(Uncertain { uid, .. })
             | Self::Dismissed(Dismissed { uid, .. })
+            | Self::Unconfirmed(Unconfirmed { uid, .. })
             | Self::Release(Release { uid, .. })
             | Self::End(End { uid, .. }) => Some(uid),
         }
@@ -356,6 +376,7 @@ impl Entry {
             Self::Intent(_) => "intent",
             Self::Outcome(_) => "outcome",
             Self::Uncertain(_) => "uncertain",
+            Self::Unconfirmed(_) => "unconfirmed",
             Self::Dismissed(_) => "dismissed",
             Self::Release(_) => "release",
             Self::End(_) => "end",

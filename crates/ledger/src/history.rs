@@ -1,6 +1,6 @@
 //! Folds the ledger's entries about one dead-letter topic into the history of what was sent.
 
-use super::entry::{Claim, Dismissed, End, Entry, Intent, Move, Outcome, Start, Uncertain};
+use super::entry::{Claim, Dismissed, End, Entry, Intent, Move, Outcome, Start, Uncertain, Unconfirmed};
 use redrive_kafka::TopicId;
 use redrive_kafka::offset_set::{PartitionSets, by_partition};
 use std::collections::{BTreeMap, BTreeSet};
@@ -33,6 +33,7 @@ pub struct ReplayHistory {
     pub outcomes: Vec<Outcome>,
     /// Sorted by step and number.
     pub uncertain: Vec<Uncertain>,
+    pub unconfirmed: Option<Unconfirmed>,
     /// Sorted by number.
     pub dismissed: Vec<Dismissed>,
     /// Whether the last owner released the replay gracefully, and nothing was sent since.
@@ -115,6 +116,7 @@ impl ReplayHistory {
             Entry::Intent(intent) => self.add_intent(intent, position),
             Entry::Outcome(outcome) => self.add_outcome(outcome, position),
             Entry::Uncertain(uncertain) => self.add_uncertain(uncertain),
+            Entry::Unconfirmed(unconfirmed) => self.unconfirmed = Some(unconfirmed),
             Entry::Dismissed(dismissed) => self.add_dismissed(dismissed, position),
             Entry::Release(_) => self.released = true,
             Entry::End(end) => self.add_end(end),

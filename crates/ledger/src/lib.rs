@@ -22,7 +22,7 @@ pub use cache::HistoryCache;
 pub use codec::{DecodeError, VERSION};
 pub use entry::{
     Claim, Destination, Dismissal, Dismissed, End, Entry, Intent, IntentTarget, Invalidation, Move, Outcome, Owned,
-    Release, Settled, Start, Uncertain, WatchStart,
+    Release, Settled, Start, Uncertain, Unconfirmed, WatchStart,
 };
 pub use error::LedgerError;
 pub use history::{History, ReplayHistory};

@@ -391,7 +391,11 @@ fn any_entry() -> impl Strategy<Value = Entry> {
         IntentTarget { topic, id: TopicId::from_u128(id), partition, end_offset }
     });
     let intent = (text(), any::<u32>(), any_sets(), vec(target, 0..3)).prop_map(|(uid, step, dlq_offsets, targets)| {
-        let settled = (step % 2 == 0).then(|| Settled { batches: step, watch_starts: vec![WatchStart::default()] });
+        let settled = (step % 2 == 0).then(|| Settled {
+            returned: PartitionSets::new(),
+            batches: step,
+            watch_starts: vec![WatchStart::default()],
+        });
         let invalidation = (step % 3 == 0).then(|| Invalidation { step, cause: "something changed".into() });
         Entry::Intent(Intent { uid, step, size: 9, dlq_offsets, targets, settled, invalidation, at: 3 })
     });

@@ -66,7 +66,12 @@ fn selection(request: &MessagesQuestion) -> Result<Selection, QueryError> {
 /// A row is `None` if retention deleted its dead letter after the scan, or if it turned out not to have returned.
 fn page(snapshot: &Snapshot<'_>, rows: &[Option<Message>], position: &Position) -> Page<MessagesAnswer> {
     let messages = rows.iter().flatten().cloned().collect();
-    position.page(MessagesAnswer { messages, unsearchable: position.unsearchable, uncertain: snapshot.uncertain() })
+    position.page(MessagesAnswer {
+        messages,
+        unsearchable: position.unsearchable,
+        uncertain: snapshot.uncertain(),
+        open: None,
+    })
 }
 
 /// Excerpts of the key and the value.
@@ -85,6 +90,9 @@ pub fn row<T>(snapshot: &Snapshot<'_>, resolved: &ResolvedMessage<T>, excerpts: 
         offset: dead_letter.offset,
         dead_lettered_at: time(dead_letter.timestamp),
         source: record_location(&dead_letter.source),
+        first_source: None,
+        first_failed_at: None,
+        unconfirmed: None,
         cause: cause(dead_letter.cause),
         error: clip(&dead_letter.message, MAX_QUOTED_CHARS),
         deliveries: dead_letter.deliveries,

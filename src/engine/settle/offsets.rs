@@ -62,6 +62,8 @@ pub struct Settlement {
     pub pending: u64,
     /// The messages deleted from the target before they were known to have settled.
     pub expired: u64,
+    /// The number of [skipped](WatchedMessages::skipped) messages.
+    pub skipped: u64,
     /// The group has certainly processed none of the messages, either in order or out of order.
     pub none_processed: bool,
     /// The start offset passed some messages while the group had no members, so its offsets may have been altered.
@@ -82,6 +84,7 @@ pub struct WatchedMessages {
     unsettled: Offsets,
     settled: u64,
     expired: Offsets,
+    skipped: Offsets,
     /// An event that invalidated the offsets while messages were unsettled. It is permanent, because a failure may have been lost.
     invalidation: Option<Cause>,
     group_was_empty: bool,
@@ -170,6 +173,12 @@ impl WatchedMessages {
 
     pub fn expired(&self) -> &Offsets {
         &self.expired
+    }
+
+    /// The messages that the group's offsets passed without showing that a consumer received them. They are neither settled
+    /// nor pending.
+    pub fn skipped(&self) -> &Offsets {
+        &self.skipped
     }
 
     pub fn partitions(&self) -> impl Iterator<Item = &TopicPartition> {

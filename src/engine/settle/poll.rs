@@ -106,7 +106,11 @@ impl ActiveSteps {
     fn note_settled(&mut self, account: &Account) {
         let is_settled = self.watched.is_empty() && self.earlier.is_empty();
         if is_settled && self.next_batch > 0 && account.returned() == 0 && !self.has_expired() {
-            self.settled = Some(Settled { batches: self.next_batch, watch_starts: self.returns.positions() });
+            self.settled = Some(Settled {
+                batches: self.next_batch,
+                watch_starts: self.returns.positions(),
+                returned: Default::default(),
+            });
         }
     }
 

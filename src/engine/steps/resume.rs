@@ -133,7 +133,7 @@ mod tests {
 
     /// Judges three batches after retention has deleted everything below offset 130.
     fn judged(settled_batches: u32) -> (Settlement, Settlement) {
-        let settled = Some(Settled { batches: settled_batches, watch_starts: vec![] });
+        let settled = Some(Settled { batches: settled_batches, watch_starts: vec![], returned: Default::default() });
         let mut history = ReplayHistory::default();
         history.intent = Some(Intent { step: 2, settled, ..Intent::default() });
         history.outcomes = vec![outcome(1, 0, 100), outcome(2, 1, 110), outcome(2, 2, 120)];

@@ -13,10 +13,28 @@ pub struct MessagesAnswer {
     pub unsearchable: u64,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub uncertain: Option<Uncertain>,
+    /// `None` if the operator is still counting.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub open: Option<OpenCount>,
 }
 
-/// All messages in the queue whose replay transaction was aborted, regardless of the selection. They count as open, but only
-/// `includeReplayed` selects them.
+/// The open messages of the whole queue at the time of the query, regardless of the selection.
+#[derive(Serialize, Deserialize, Clone, Debug, Default, PartialEq)]
+#[serde(rename_all = "camelCase")]
+pub struct OpenCount {
+    /// Includes the unconfirmed and the lost ones.
+    pub messages: u64,
+    pub unconfirmed: u64,
+    pub lost: u64,
+    /// These four are as in `status.backlog` of the ShareGroupDLQ.
+    pub oldest_open_time: Option<Time>,
+    pub expiry_time: Option<Time>,
+    pub expiry_topic: Option<String>,
+    pub size_limited_topic: Option<String>,
+}
+
+/// All unconfirmed messages in the queue, regardless of the selection. They count as open, but only `unconfirmed` and
+/// `includeReplayed` select them.
 #[derive(Serialize, Deserialize, Clone, Debug, PartialEq)]
 #[serde(rename_all = "camelCase")]
 pub struct Uncertain {
@@ -35,6 +53,12 @@ pub struct Message {
     pub dead_lettered_at: Time,
     /// The location of the record that failed.
     pub source: RecordLocation,
+    /// The record that a producer first wrote, if `source` is a replayed record.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub first_source: Option<RecordLocation>,
+    /// When the message first failed, if it has returned from a replay since.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub first_failed_at: Option<Time>,
     pub cause: Cause,
     /// The broker's error message.
     pub error: String,
@@ -42,6 +66,9 @@ pub struct Message {
     /// How many times the message was replayed and returned before this dead letter.
     pub returns: u32,
     pub state: MessageState,
+    /// Why the state is `Uncertain`. `None` in that state means that a replay is sending the message right now.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub unconfirmed: Option<UnconfirmedCause>,
     pub origin: Origin,
     /// `None` if the key is null or no longer available.
     pub key: Option<Content>,
@@ -68,8 +95,21 @@ pub enum MessageState {
     /// The message was replayed to its source topic.
     Replayed,
     Dismissed,
-    /// The transaction that was replaying the message was aborted.
+    /// The message is unconfirmed, or is being sent. Older clients know no further states, so the cause is a separate field.
     Uncertain,
+}
+
+/// Why a message may or may not have been processed.
+#[derive(Serialize, Deserialize, Clone, Copy, Debug, PartialEq, Eq)]
+pub enum UnconfirmedCause {
+    /// The transaction that was replaying it was aborted.
+    Interrupted,
+    /// Retention deleted the replayed record before the group processed it.
+    Expired,
+    /// The group's offsets passed the replayed record without showing that a consumer received it.
+    Skipped,
+    /// Its source topic was recreated, and a message at the same offset was replayed or dismissed. It may be that message.
+    Ambiguous,
 }
 
 /// Where the key and value were read from.
@@ -140,6 +180,9 @@ pub struct GroupsAnswer {
     pub unsearchable: u64,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub uncertain: Option<Uncertain>,
+    /// `None` if the operator is still counting.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub open: Option<OpenCount>,
 }
 
 /// Messages with the same error and source topic.

@@ -4,11 +4,13 @@ mod preview;
 mod problem;
 mod selection;
 mod status;
+mod tolerance;
 
 pub use preview::*;
 pub use problem::*;
 pub use selection::*;
 pub use status::*;
+pub use tolerance::*;
 
 use super::{outcome, schema};
 use kube::{CustomResource, KubeSchema};
@@ -345,6 +347,12 @@ pub struct Canary {
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schemars(range(min = 0, max = 86400))]
     pub consumer_wait_seconds: Option<i32>,
+
+    /// How many messages may be dead-lettered again before the replay stops: a count such as 20, or a percentage such as 5%. A
+    /// percentage applies to the number sent so far, or to 100 while fewer were sent. Defaults to 0, which stops at the first.
+    #[serde(default, skip_serializing_if = "Tolerance::is_zero")]
+    #[schemars(with = "schema::Tolerance")]
+    pub max_returned: Tolerance,
 }
 
 fn default_initial_step_size() -> i32 {
@@ -366,6 +374,7 @@ impl Default for Canary {
             max_step_size: default_max_step_size(),
             step_timeout_seconds: default_step_timeout(),
             consumer_wait_seconds: None,
+            max_returned: Tolerance::default(),
         }
     }
 }

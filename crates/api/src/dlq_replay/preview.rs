@@ -68,6 +68,25 @@ pub struct Preview {
     #[schemars(range(min = 0))]
     pub entries: i64,
 
+    /// Open messages of the queue that are not selected, including unconfirmed ones. Omitted if they could not be counted.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schemars(range(min = 0))]
+    pub other_open: Option<i64>,
+
+    /// The unconfirmed messages among otherOpen. Omitted if there are none.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schemars(range(min = 0))]
+    pub other_unconfirmed: Option<i64>,
+
+    /// When the group's newest dead letter was written.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schemars(with = "Option<schema::DateTime>")]
+    pub last_failure_time: Option<Time>,
+
+    /// Selected messages that the group has received since they failed, through another group's replay.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub received: Option<Received>,
+
     /// Problems that a replay would have, blocking ones first.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(length(min = 1, max = 100), extend("x-kubernetes-list-type" = "atomic"))]
@@ -98,6 +117,33 @@ pub struct Preview {
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(length(min = 1, max = 20), extend("x-kubernetes-list-type" = "atomic"))]
     pub sample: Vec<SampleMessage>,
+}
+
+impl Preview {
+    /// Whether messages were still failing when the preview was taken.
+    pub fn is_failing_now(&self) -> bool {
+        const RECENT_SECONDS: i64 = 30;
+        let since = self.taken_at.0.as_second() - RECENT_SECONDS;
+        self.last_failure_time.as_ref().is_some_and(|time| time.0.as_second() >= since)
+    }
+}
+
+/// Messages that another group's replay delivered to this group too, and that did not fail again.
+#[derive(JsonSchema, Serialize, Deserialize, Clone, Debug, Default, PartialEq, Eq)]
+#[serde(rename_all = "camelCase")]
+pub struct Received {
+    /// The number of messages.
+    #[schemars(range(min = 0))]
+    pub messages: i64,
+
+    /// The latest DLQReplay that delivered any of them, as namespace/name.
+    #[schemars(length(max = 512))]
+    pub replay: String,
+
+    /// Their offsets in the dead-letter topic. A long list is truncated.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    #[schemars(length(min = 1, max = 256), extend("x-kubernetes-list-type" = "atomic"))]
+    pub offsets: Vec<PartitionRanges>,
 }
 
 /// Dead letters that a preview left out for a reason that may no longer be visible when its replay starts.
@@ -265,6 +311,11 @@ pub struct SampleMessage {
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schemars(length(max = 300))]
     pub source: Option<String>,
+
+    /// The record that a producer first wrote, if source is a replayed record.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schemars(length(max = 300))]
+    pub origin: Option<String>,
 
     /// The topic that it would be sent to.
     #[schemars(length(max = 249))]

@@ -10,7 +10,8 @@ use serde_json::Value;
 #[derive(JsonSchema, Serialize, Deserialize, Clone, Debug, Default, PartialEq)]
 #[serde(rename_all = "camelCase")]
 pub struct Selection {
-    /// Offsets in the dead-letter topic. Example: [{partition: 0, ranges: "0-99,120"}].
+    /// Offsets in the dead-letter topic. Example: [{partition: 0, ranges: "0-99,120"}]. If sourceOffsets is set too, a message
+    /// must match one of the two.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(
         length(min = 1, max = 1000),
@@ -25,6 +26,42 @@ pub struct Selection {
         extend("x-kubernetes-list-type" = "map", "x-kubernetes-list-map-keys" = ["partition"])
     )]
     pub exclude_offsets: Vec<PartitionRanges>,
+
+    /// Offsets in the source topics, as a consumer's log shows them. Example: [{topic: orders, partition: 1, ranges: "81"}]. A
+    /// message matches by the record that a producer first wrote, or by the replayed record that failed.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    #[schemars(
+        length(min = 1, max = 1000),
+        extend("x-kubernetes-list-type" = "map", "x-kubernetes-list-map-keys" = ["topic", "partition"])
+    )]
+    pub source_offsets: Vec<SourceRanges>,
+
+    /// Offsets in the source topics to exclude.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    #[schemars(
+        length(min = 1, max = 1000),
+        extend("x-kubernetes-list-type" = "map", "x-kubernetes-list-map-keys" = ["topic", "partition"])
+    )]
+    pub exclude_source_offsets: Vec<SourceRanges>,
+
+    /// Select only what an earlier DLQReplay left: the messages that it did not send, and those that returned from it. Give its
+    /// name or UID; it may already be deleted. Nothing else is inherited, so repeat its target if it had one.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schemars(with = "Option<schema::ResourceName>")]
+    pub remainder_of: Option<String>,
+
+    /// If true, select only messages that returned from a replay. If false, leave those out.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub returned: Option<bool>,
+
+    /// Select only unconfirmed messages: they were sent, but may never have been processed. They count as open, and a default
+    /// selection leaves them out, because consumers may receive them a second time.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub unconfirmed: bool,
+
+    /// Leave out messages whose key has a newer record in the source partition. This reads the source to its end.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub skip_superseded: bool,
 
     /// Why the messages were dead-lettered.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
@@ -104,10 +141,35 @@ pub struct Selection {
     #[serde(default)]
     pub include_replayed: bool,
 
-    /// Maximum number of messages to select, starting with the oldest dead letter.
+    /// Maximum number of messages to select. Within a source partition, the lowest offsets come first.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schemars(range(min = 1, max = 1000000000))]
     pub limit: Option<i32>,
+}
+
+impl Selection {
+    /// Whether the selection may send messages that were sent before and have not returned.
+    pub fn may_resend(&self) -> bool {
+        self.include_replayed || self.unconfirmed
+    }
+}
+
+/// Offsets of one partition of a source topic.
+#[derive(JsonSchema, Serialize, Deserialize, Clone, Debug, Default, PartialEq, Eq)]
+#[serde(rename_all = "camelCase")]
+pub struct SourceRanges {
+    /// Name of the source topic.
+    #[schemars(length(min = 1, max = 249))]
+    pub topic: String,
+
+    /// Partition of the source topic.
+    #[schemars(range(min = 0, max = 1000000))]
+    pub partition: i32,
+
+    /// Comma-separated offsets and inclusive ranges. Example: 0-99,120.
+    #[schemars(with = "schema::Ranges")]
+    #[serde(deserialize_with = "text_or_number")]
+    pub ranges: String,
 }
 
 /// Offsets of one partition of the dead-letter topic.

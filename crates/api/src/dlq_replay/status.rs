@@ -179,6 +179,12 @@ pub struct Progress {
     #[schemars(range(min = 0))]
     pub expired: i64,
 
+    /// Messages that were sent but may never have been processed, including uncertain and expired ones. They stay open.
+    /// Omitted if there are none.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schemars(range(min = 0))]
+    pub unconfirmed: Option<i64>,
+
     /// Sent messages that were dead-lettered again.
     #[schemars(range(min = 0))]
     pub returned: i64,
@@ -196,6 +202,11 @@ pub struct Progress {
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schemars(range(min = 0))]
     pub dismissed: Option<i64>,
+
+    /// Open messages of the queue that this replay did not select, as of when it finished.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schemars(range(min = 0))]
+    pub other_open: Option<i64>,
 
     /// Selected messages that have not been sent, dismissed or skipped.
     #[schemars(range(min = 0))]

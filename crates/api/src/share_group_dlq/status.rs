@@ -165,6 +165,28 @@ pub struct SourceStatus {
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schemars(with = "Option<schema::DateTime>")]
     pub other_until: Option<Time>,
+
+    /// The IDs that the topic had before, oldest first. At most the last 10 are kept.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    #[schemars(length(min = 1, max = 10), extend("x-kubernetes-list-type" = "atomic"))]
+    pub earlier: Vec<EarlierTopic>,
+}
+
+/// A deleted topic that had the same name as a source topic.
+#[derive(JsonSchema, Serialize, Deserialize, Clone, Debug, PartialEq)]
+#[serde(rename_all = "camelCase")]
+pub struct EarlierTopic {
+    /// Topic ID, as kafka-topics.sh prints it.
+    #[schemars(length(min = 1, max = 64))]
+    pub id: String,
+
+    /// When it was first seen.
+    #[schemars(with = "schema::DateTime")]
+    pub since: Time,
+
+    /// When it was last seen.
+    #[schemars(with = "schema::DateTime")]
+    pub until: Time,
 }
 
 /// The dead letters in the topic.
@@ -176,22 +198,46 @@ pub struct Backlog {
     #[schemars(range(min = 0))]
     pub messages: i64,
 
-    /// Open dead letters: those neither replayed to their source topic nor dismissed. Includes uncertain ones, and duplicates
-    /// that no replay has skipped yet. Omitted while the ledger cannot be read.
+    /// Open messages: those neither replayed to their source topic nor dismissed, including unconfirmed and lost ones. A message
+    /// with several dead letters counts once. Omitted while the ledger cannot be read.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schemars(range(min = 0))]
     pub not_replayed: Option<i64>,
 
-    /// Timestamp of the oldest open dead letter. Omitted if none is open or the time is unknown.
+    /// Open messages that were sent but may never have been processed. Omitted if there are none.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schemars(range(min = 0))]
+    pub unconfirmed: Option<i64>,
+
+    /// Open messages whose original record is gone and whose dead letter has no payload. Omitted if there are none.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schemars(range(min = 0))]
+    pub lost: Option<i64>,
+
+    /// True while the operator is still counting, as after a restart. The numbers of open messages may then be out of date.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub provisional: bool,
+
+    /// When the oldest open message first failed. Omitted if none is open or the time is unknown.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schemars(with = "Option<schema::DateTime>")]
     pub oldest_open_time: Option<Time>,
 
-    /// When retention.ms allows Kafka to delete the oldest open dead letter. retention.bytes may delete it sooner. Omitted if
-    /// none is open or retention is unlimited.
+    /// The earliest time at which retention.ms makes an open message impossible to replay. Omitted if no open message can be
+    /// replayed or retention is unlimited.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schemars(with = "Option<schema::DateTime>")]
     pub expiry_time: Option<Time>,
+
+    /// The topic whose retention sets expiryTime: the dead-letter topic, or a source topic if no payload is embedded.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schemars(length(max = 249))]
+    pub expiry_topic: Option<String>,
+
+    /// A topic whose retention.bytes may delete an open message before expiryTime.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schemars(length(max = 249))]
+    pub size_limited_topic: Option<String>,
 
     /// Dead letters that arrived in the last hour, open or not.
     #[serde(skip_serializing_if = "Option::is_none")]

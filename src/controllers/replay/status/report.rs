@@ -133,6 +133,8 @@ pub fn progress(account: &Account, step_counts: Option<&StepCounts>, previous: &
     let expired = step_counts.map(|counts| counts.expired).or_else(|| final_count("expired"));
     let dismissed = signed(count(&account.dismissed));
     Progress {
+        unconfirmed: None,
+        other_open: None,
         selected: signed(count(&account.selected)),
         sent: signed(count(&account.sent)),
         uncertain: signed(count(&account.uncertain)),

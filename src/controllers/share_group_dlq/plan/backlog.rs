@@ -30,6 +30,7 @@ fn build(object: &ShareGroupDLQ, kafka: &KafkaState, stats: &BacklogStats, now: 
         oldest_time: stats.oldest.and_then(to_time),
         newest_time: stats.newest.and_then(to_time),
         trend: trend(before, not_replayed, now),
+        ..Backlog::default()
     }
 }
 

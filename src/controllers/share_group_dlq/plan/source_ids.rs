@@ -1,12 +1,14 @@
 //! Tracks since when each source topic has had its current ID. Dead letters identify their source topic only by name.
 
 use super::{previous_status, to_time};
-use crate::api::{ShareGroupDLQ, SourceStatus};
+use crate::api::{EarlierTopic, ShareGroupDLQ, SourceStatus};
 use crate::controllers::share_group_dlq::observe::snapshot::{KafkaState, Observed};
 use crate::kafka::{TopicId, topic_id_text};
 
 /// The CRD's limit on `status.sources`.
 const MAX_SOURCES: usize = 100;
+/// The CRD's limit on the earlier IDs of one source.
+const MAX_EARLIER: usize = 10;
 
 /// Builds `status.sources`. Old entries stay while there is room, because a deleted topic may be recreated later.
 pub fn status(object: &ShareGroupDLQ, observed: &Observed, kafka: &KafkaState) -> Vec<SourceStatus> {
@@ -40,13 +42,17 @@ fn truncate(mut sources: Vec<SourceStatus>, kafka: &KafkaState) -> Vec<SourceSta
 fn first_seen(topic: &str, id: TopicId, observed: &Observed) -> Option<SourceStatus> {
     // Round up to a whole second, because the ID is certain only from now on.
     let since = to_time(observed.now + 999)?;
-    Some(SourceStatus { topic: topic.to_owned(), id: topic_id_text(id), since, other_until: None })
+    Some(SourceStatus { topic: topic.to_owned(), id: topic_id_text(id), since, other_until: None, earlier: Vec::new() })
 }
 
 fn recreated(before: SourceStatus, id: TopicId, observed: &Observed) -> SourceStatus {
     let last_seen = observed.recent.last_observed_at.and_then(to_time).filter(|at| at.0 > before.since.0);
-    let other_until = Some(last_seen.unwrap_or(before.since.clone()));
-    first_seen(&before.topic, id, observed).map_or(before, |current| SourceStatus { other_until, ..current })
+    let until = last_seen.unwrap_or(before.since.clone());
+    let Some(current) = first_seen(&before.topic, id, observed) else { return before };
+    let mut earlier = before.earlier;
+    earlier.push(EarlierTopic { id: before.id, since: before.since, until: until.clone() });
+    earlier.drain(..earlier.len().saturating_sub(MAX_EARLIER));
+    SourceStatus { other_until: Some(until), earlier, ..current }
 }
 
 #[cfg(test)]
@@ -80,6 +86,10 @@ mod tests {
         assert_eq!(summary(&reconcile(120_000, Some(2), Some(90_500))[0]), ("orders", 120, Some(90)));
         // A restarted operator does not know when it last saw the old ID.
         assert_eq!(summary(&reconcile(180_000, Some(3), None)[0]), ("orders", 180, Some(120)));
+        let earlier = &object.status.as_ref().expect("a status").sources[0].earlier;
+        let periods: Vec<_> =
+            earlier.iter().map(|topic| (topic.since.0.as_second(), topic.until.0.as_second())).collect();
+        assert_eq!(periods, [(6, 90), (120, 120)]);
         // Entries from a previous cluster are discarded.
         let broker = BrokerStatus { cluster_id: Some("another".into()), ..BrokerStatus::default() };
         object.status.get_or_insert_default().broker = Some(broker);
@@ -93,7 +103,7 @@ mod tests {
         let source = |number: usize| {
             let topic = format!("old-{number}");
             let since = crate::api::Time(Default::default());
-            SourceStatus { topic, id: "id".into(), since, other_until: None }
+            SourceStatus { topic, id: "id".into(), since, other_until: None, earlier: Vec::new() }
         };
         object.status.get_or_insert_default().sources = (0..MAX_SOURCES).map(source).collect();
         let kafka = KafkaState { sources: ["old-0", "orders"].map(String::from).into(), ..kafka };
