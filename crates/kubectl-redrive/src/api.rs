@@ -2,6 +2,10 @@
 
 pub mod check;
 mod cluster;
+mod diagnosis;
+#[cfg(test)]
+pub mod fixtures;
+mod open;
 mod permissions;
 mod query;
 mod queue;
@@ -9,9 +13,14 @@ mod remainder;
 mod replay;
 mod report;
 pub mod status;
+mod successor;
 mod watch;
 
 pub use cluster::{Cluster, OPERATOR_TIMEOUT, Object, Scope, call, object_json, qualified_name};
+pub use diagnosis::{Diagnosis, diagnose};
+pub use open::{Freshness, OpenSummary};
 pub use permissions::Permission;
 pub use queue::{QueueView, groups_without_dlq};
+pub use remainder::narrow_remainder;
 pub use replay::Control;
+pub use successor::{Successor, successor};

@@ -1,14 +1,16 @@
 //! Command-line arguments. Doc comments on commands and flags are the `--help` text.
 
+mod address;
 mod connection;
 mod dashboard;
 mod filters;
 mod replay;
 mod values;
 
+pub use address::{Address, OffsetRange, by_partition, resolve_dead_letter_topic};
 pub use connection::{ConnectionFlags, invalid_kubeconfig};
 pub use dashboard::{DashboardOptions, host_name};
-pub use filters::{Filters, OffsetRange, by_partition};
+pub use filters::Filters;
 pub use replay::{Overrides, StepFlags, TargetFlags};
 pub use values::distinct;
 
@@ -72,7 +74,7 @@ pub enum Command {
     /// Start an existing preview
     Start(StartArgs),
     /// Replay the unsent and returned messages of a finished replay
-    #[command(after_help = "The rate and step flags default to the values of the finished replay.")]
+    #[command(after_help = "The rate, step and tolerance flags default to the values of the finished replay.")]
     Rest(RestArgs),
     /// Mark messages as handled without sending them
     Dismiss(DismissArgs),
@@ -200,6 +202,8 @@ pub struct StartArgs {
 pub struct RestArgs {
     #[command(flatten)]
     pub replay: ReplayArg,
+    #[command(flatten)]
+    pub filters: Filters,
     #[command(flatten)]
     pub steps: StepFlags,
     #[command(flatten)]

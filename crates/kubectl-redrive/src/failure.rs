@@ -32,6 +32,10 @@ impl Failure {
         FailureKind::Rejected.with_message(message)
     }
 
+    pub fn outdated_crds() -> Self {
+        Self::new("The installed Redrive is too old for one of these options. Upgrade its CRDs.")
+    }
+
     /// `operation` completes the sentence "Could not ...", as in "replay payments".
     pub fn from_kube(operation: &str, error: &kube::Error) -> Self {
         match error {

@@ -1,5 +1,6 @@
 //! Formatting: text that the commands and the dashboard share, and terminal output.
 
+pub mod open;
 pub mod payload;
 pub mod summary;
 pub mod terminal;

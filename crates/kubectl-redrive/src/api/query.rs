@@ -1,11 +1,13 @@
 //! Queries the operator about dead letters, with one DLQQuery per page of results.
 
-use super::{Cluster, OPERATOR_TIMEOUT, Permission, call};
+use super::{Cluster, OPERATOR_TIMEOUT, Permission, QueueView, call};
+use crate::args::{Address, Filters};
 use crate::failure::{Failure, FailureKind};
 use kube::ResourceExt;
 use kube::api::DeleteParams;
-use redrive_api::DLQQuery;
-use redrive_api::dlq_query::{PagerError, QueryPager, Question};
+use redrive_api::dlq_query::{MessagesQuestion, PagerError, QueryPager, Question};
+use redrive_api::{DLQQuery, Selection};
+use serde_json::json;
 use std::time::{Duration, Instant};
 
 /// How long a query may stay queued after the operator has observed it.
@@ -33,14 +35,42 @@ impl Cluster {
     ) -> Result<bool, Failure> {
         let Some(query) = pager.next_query() else { return Ok(false) };
         let queue = query.spec.dlq_ref.name.clone();
+        let requested = selection(&query).cloned();
         let created = self.create(&format!("query {queue}"), &queue, query).await;
         let created = self.explain_denial(created, Permission::ReadMessages, &queue).await?;
         let name = created.name_any();
-        let result = self.wait_for_result(created, on_wait).await;
+        // The API server drops fields that the CRD lacks, and a dropped filter would match other messages.
+        let result = if json!(selection(&created)) == json!(requested) {
+            self.wait_for_result(created, on_wait).await
+        } else {
+            Err(Failure::outdated_crds())
+        };
         // Deleting early only saves space in etcd. If it fails, the operator deletes the query later.
         drop(call("delete the query", self.api::<DLQQuery>().delete(&name, &DeleteParams::default())).await);
         pager.take(&result?)?;
         Ok(pager.next_query().is_some())
+    }
+
+    /// Returns the partition and offset of the dead letter at the start of `address`. For a source address, that is the
+    /// message's newest dead letter, even if it was replayed or dismissed.
+    pub async fn locate(&self, queue: &QueueView, address: &Address) -> Result<(i32, i64), Failure> {
+        if address.topic.is_none() || address.topic.as_deref() == Some(queue.known_topic()?) {
+            return Ok((address.range.partition, address.range.first));
+        }
+        let filters = Filters { message: vec![address.clone()], include_replayed: true, ..Filters::default() };
+        let question = MessagesQuestion {
+            selection: filters.selection(jiff::Timestamp::now())?,
+            limit: Some(1),
+            max_value_bytes: Some(0),
+            ..MessagesQuestion::default()
+        };
+        let messages = self.query(queue.name(), question).await?.messages;
+        messages.first().map(|message| (message.partition, message.offset)).ok_or_else(|| {
+            FailureKind::NotFound.with_message(format!(
+                "{} has no dead letter for {address}. The message did not fail in this group, or its dead letter has expired.",
+                queue.name()
+            ))
+        })
     }
 
     async fn wait_for_result(&self, mut query: DLQQuery, mut on_wait: impl FnMut(&str)) -> Result<DLQQuery, Failure> {
@@ -57,6 +87,11 @@ impl Cluster {
         }
         Ok(query)
     }
+}
+
+fn selection(query: &DLQQuery) -> Option<&Selection> {
+    let of_messages = query.spec.messages.as_ref().and_then(|question| question.selection.as_ref());
+    of_messages.or_else(|| query.spec.groups.as_ref()?.selection.as_ref())
 }
 
 impl From<PagerError> for Failure {

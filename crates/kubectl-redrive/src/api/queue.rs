@@ -1,11 +1,13 @@
 //! The plugin's view of a queue. Code outside `api` does not depend on the queue's Kubernetes kind.
 
-use super::{Cluster, Scope, object_json, qualified_name, status};
+use super::{Cluster, OpenSummary, Scope, object_json, qualified_name, status};
+use crate::args::resolve_dead_letter_topic;
 use crate::failure::Failure;
 use crate::format::text::sentence;
 use jiff::Timestamp;
+use redrive_api::dlq_query::OpenCount;
 use redrive_api::outcome::Reason;
-use redrive_api::{Action, Backlog, Condition, DLQReplay, ShareGroupDLQ, conditions};
+use redrive_api::{Action, Backlog, Condition, DLQReplay, Selection, ShareGroupDLQ, conditions};
 use serde_json::Value;
 use std::cmp::Reverse;
 use std::collections::BTreeSet;
@@ -56,6 +58,27 @@ impl QueueView {
 
     pub fn backlog(&self) -> Option<&Backlog> {
         self.0.status.as_ref()?.backlog.as_ref()
+    }
+
+    /// Returns the open messages and their deadline, from a query's `live` count if there is one, or else from the status.
+    pub fn open(&self, live: Option<&OpenCount>, is_operator_down: bool) -> Option<OpenSummary> {
+        OpenSummary::new(live, self.backlog(), is_operator_down || self.not_ready_message().is_some())
+    }
+
+    /// Makes addresses such as `dlq.orders-0@3` select offsets of this queue's dead-letter topic.
+    pub fn resolve(&self, selection: Option<Selection>) -> Result<Option<Selection>, Failure> {
+        let Some(mut selection) = selection else { return Ok(None) };
+        if names_topics(&selection) {
+            resolve_dead_letter_topic(&mut selection, self.known_topic()?);
+        }
+        Ok(Some(selection))
+    }
+
+    /// Like [`Self::topic`], for callers that must distinguish the dead-letter topic from a source topic.
+    pub(super) fn known_topic(&self) -> Result<&str, Failure> {
+        self.topic().ok_or_else(|| {
+            Failure::new(format!("{} has no dead-letter topic yet. Try again when it is ready.", self.name()))
+        })
     }
 
     /// Returns the number of dead letters that were neither replayed nor dismissed, if it is known.
@@ -135,6 +158,10 @@ impl QueueView {
     fn condition(&self, type_: &str) -> Option<&Condition> {
         conditions::find(self.0.conditions(), type_)
     }
+}
+
+pub(super) fn names_topics(selection: &Selection) -> bool {
+    !selection.source_offsets.is_empty() || !selection.exclude_source_offsets.is_empty()
 }
 
 /// Returns the share groups that have no dead-letter topic in the Kafka clusters of these queues, sorted by name.

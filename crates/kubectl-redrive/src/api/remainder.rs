@@ -1,20 +1,17 @@
-//! Selects the messages that a finished replay left over. Reusing its filters would be wrong: they would match newer
+//! Builds the replay of what a finished replay left over. Reusing its filters would be wrong: they would match newer
 //! dead letters, a limit would select the next messages, and `includeReplayed` would send everything again.
 
 use super::{Cluster, status};
 use crate::args::{OffsetRange, by_partition, distinct};
 use crate::failure::{Failure, FailureKind};
 use kube::ResourceExt;
-use redrive_api::dlq_query::{MessagesQuestion, SentQuestion};
+use redrive_api::dlq_query::{QueryPager, SentQuestion};
 use redrive_api::outcome::Reason;
-use redrive_api::{Action, Bounds, DLQReplay, DLQReplaySpec, PartitionRanges, Selection};
-
-/// Maximum length, in characters, of one partition's ranges in `selection.offsets`.
-const MAX_RANGES_LENGTH: usize = 65_536;
+use redrive_api::{Action, Bounds, DLQReplay, DLQReplaySpec, Selection};
 
 impl Cluster {
-    /// Returns a preview spec for the replay's unsent and returned messages, or `None` if there are none.
-    /// The caller should start it with the earlier replay's action.
+    /// Returns a preview spec for the replay's unsent and returned messages, or `None` if it never selected any.
+    /// The preview may still find that none are left. The caller should start it with the earlier replay's action.
     pub async fn remainder(&self, earlier: &DLQReplay) -> Result<Option<DLQReplaySpec>, Failure> {
         if !status::is_finished(earlier) || earlier.spec.action == Action::Preview {
             let message = format!("{} is not a finished replay, so it has no remaining messages.", earlier.name_any());
@@ -27,15 +24,15 @@ impl Cluster {
             ));
         }
         let previewed = self.previewed_spec(earlier).await?;
-        let selection = self.remaining_selection(earlier, &previewed).await?;
-        if selection.offsets.iter().any(|partition| partition.ranges.len() > MAX_RANGES_LENGTH) {
-            return Err(Failure::new(
-                "The remaining offsets are too scattered to fit in one DLQReplay. Run replay with the same filters and target, \
-                 but without --include-replayed. That skips messages already sent, but also selects newer messages that match.",
-            ));
-        }
-        // A selection without offsets would select every open message.
-        Ok((!selection.offsets.is_empty()).then(|| DLQReplaySpec {
+        let selection = if self.is_in_ledger(earlier).await? {
+            remainder_selection(earlier, &previewed)
+        } else {
+            whole_selection(earlier, &previewed)?
+        };
+        // A selection without any of these would select every open message.
+        let is_bounded =
+            selection.remainder_of.is_some() || !selection.offsets.is_empty() || !selection.source_offsets.is_empty();
+        Ok(is_bounded.then(|| DLQReplaySpec {
             selection: Some(selection),
             target: previewed.target,
             action: Action::Preview,
@@ -48,7 +45,7 @@ impl Cluster {
     }
 
     /// Returns the spec that was previewed. A replay that uses another object's token takes its selection and target.
-    async fn previewed_spec(&self, earlier: &DLQReplay) -> Result<DLQReplaySpec, Failure> {
+    pub async fn previewed_spec(&self, earlier: &DLQReplay) -> Result<DLQReplaySpec, Failure> {
         let preview = status::preview(earlier).ok_or_else(|| unknown_remainder(earlier, "it had no preview"))?;
         let Some(name) = &preview.quotes else { return Ok(earlier.spec.clone()) };
         match self.replay(name).await {
@@ -60,47 +57,55 @@ impl Cluster {
         }
     }
 
-    async fn remaining_selection(&self, earlier: &DLQReplay, previewed: &DLQReplaySpec) -> Result<Selection, Failure> {
+    /// Returns whether the ledger has the replay's selection, which the operator needs to work out the remainder.
+    async fn is_in_ledger(&self, earlier: &DLQReplay) -> Result<bool, Failure> {
         if earlier.status.as_ref().is_none_or(|status| status.owner.is_none()) {
-            return whole_selection(earlier, previewed);
+            return Ok(false);
         }
+        if !sent_nothing(earlier) {
+            return Ok(true);
+        }
+        // A replay can finish after it gets an owner but before its first ledger entry.
         let question = SentQuestion { replay: earlier.uid().unwrap_or_default(), ..SentQuestion::default() };
-        let answer = match self.query(&earlier.spec.dlq_ref.name, question).await {
-            // A replay can finish after it gets an owner but before its first ledger entry.
-            Err(failure) if failure.kind == FailureKind::NotFound && sent_nothing(earlier) => {
-                return whole_selection(earlier, previewed);
-            }
-            answer => answer?,
-        };
-        let offsets = by_partition(answer.unsent.into_iter().chain(self.returned(earlier).await?));
-        let Selection { max_attempts, mut source_topics, .. } = previewed.selection.clone().unwrap_or_default();
-        // `sourceTopics` authorizes sending to another topic. Messages that returned from there have it as their
-        // source.
-        match previewed.target.as_ref().and_then(|target| target.topic.clone()) {
-            Some(topic) if !source_topics.is_empty() => {
-                source_topics = distinct(&[source_topics, vec![topic]].concat())
-            }
-            _ => source_topics.clear(),
+        match self.query_page(&mut QueryPager::new(&earlier.spec.dlq_ref.name, question), |_| ()).await {
+            Err(failure) if failure.kind == FailureKind::NotFound => Ok(false),
+            result => result.map(|_| true),
         }
-        Ok(Selection { offsets, max_attempts, source_topics, ..Selection::default() })
     }
+}
 
-    /// Queries the new dead letters of all returned messages, because the status lists only the first few.
-    async fn returned(&self, earlier: &DLQReplay) -> Result<Vec<PartitionRanges>, Failure> {
-        let question = MessagesQuestion {
-            returned_from: earlier.uid(),
-            limit: Some(i32::MAX),
-            max_value_bytes: Some(0),
-            ..MessagesQuestion::default()
-        };
-        let messages = self.query(&earlier.spec.dlq_ref.name, question).await?.messages;
-        let mut offsets: Vec<_> = messages.iter().map(|message| (message.partition, message.offset)).collect();
-        offsets.sort_unstable();
-        let runs = offsets.chunk_by(|previous, next| *next == (previous.0, previous.1 + 1));
-        Ok(runs
-            .map(|run| OffsetRange { partition: run[0].0, first: run[0].1, last: run[run.len() - 1].1 }.ranges())
-            .collect())
+/// Keeps only the filters that protect the consumer or authorize the target.
+fn remainder_selection(earlier: &DLQReplay, previewed: &DLQReplaySpec) -> Selection {
+    let Selection { max_attempts, skip_superseded, source_topics, .. } =
+        previewed.selection.clone().unwrap_or_default();
+    // `sourceTopics` authorizes sending to another topic. Messages that returned from there have it as their source.
+    let source_topics = match previewed.target.as_ref().and_then(|target| target.topic.clone()) {
+        Some(topic) if !source_topics.is_empty() => distinct(&[source_topics, vec![topic]].concat()),
+        _ => Vec::new(),
+    };
+    Selection { remainder_of: earlier.uid(), max_attempts, skip_superseded, source_topics, ..Selection::default() }
+}
+
+/// Adds the user's filters to a spec from [`Cluster::remainder`].
+pub fn narrow_remainder(spec: &mut DLQReplaySpec, filters: Option<Selection>) -> Result<(), Failure> {
+    let Some(filters) = filters else { return Ok(()) };
+    let inherited = spec.selection.clone().unwrap_or_default();
+    if filters.remainder_of.is_some() {
+        return Err(Failure::new("rest already names a replay. Remove --remainder-of."));
     }
+    if inherited.remainder_of.is_none() || !inherited.offsets.is_empty() || !inherited.exclude_offsets.is_empty() {
+        return Err(Failure::new(
+            "That replay never started, so its remainder cannot be filtered. Remove the filters, or start a new replay with them.",
+        ));
+    }
+    spec.selection = Some(Selection {
+        remainder_of: inherited.remainder_of,
+        max_attempts: filters.max_attempts.or(inherited.max_attempts),
+        skip_superseded: filters.skip_superseded || inherited.skip_superseded,
+        source_topics: if filters.source_topics.is_empty() { inherited.source_topics } else { filters.source_topics },
+        ..filters
+    });
+    Ok(())
 }
 
 fn sent_nothing(replay: &DLQReplay) -> bool {
@@ -120,7 +125,7 @@ fn whole_selection(earlier: &DLQReplay, previewed: &DLQReplaySpec) -> Result<Sel
 fn restrict_to_bounds(mut selection: Selection, bounds: &[Bounds]) -> Option<Selection> {
     let scanned: Vec<_> = bounds.iter().filter(|bounds| bounds.from < bounds.until).collect();
     let span = |bounds: &Bounds, first, last| OffsetRange { partition: bounds.partition, first, last }.ranges();
-    if selection.offsets.is_empty() {
+    if selection.offsets.is_empty() && selection.source_offsets.is_empty() {
         selection.offsets = scanned.iter().map(|bounds| span(bounds, bounds.from, bounds.until - 1)).collect();
     } else {
         selection.offsets.retain(|selected| scanned.iter().any(|bounds| bounds.partition == selected.partition));
@@ -135,4 +140,32 @@ fn unknown_remainder(earlier: &DLQReplay, reason: &str) -> Failure {
         "The remaining messages of {} are unknown: {reason}. Select the messages again.",
         earlier.name_any()
     ))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::api::fixtures::replay;
+    use serde_json::{Value, json};
+
+    fn selection(fields: Value) -> Selection {
+        serde_json::from_value(fields).expect("a selection")
+    }
+
+    #[test]
+    fn remainder_keeps_safeguards_and_takes_new_filters() {
+        let old = json!({"limit": 9, "includeReplayed": true, "keys": ["k"], "maxAttempts": 3, "skipSuperseded": true});
+        let earlier = replay("a", json!({"selection": old}), "MessagesReturned", json!({}));
+        let mut spec = DLQReplaySpec { selection: Some(remainder_selection(&earlier, &earlier.spec)), ..earlier.spec };
+        narrow_remainder(&mut spec, Some(selection(json!({"returned": false})))).expect("valid filters");
+        let expected = json!({"remainderOf": "uid-a", "returned": false, "maxAttempts": 3, "skipSuperseded": true});
+        assert_eq!(spec.selection, Some(selection(expected)));
+    }
+
+    #[test]
+    fn filters_never_replace_the_bounds_of_an_unstarted_replay() {
+        let bounded = selection(json!({"offsets": [{"partition": 0, "ranges": "0-9"}]}));
+        let mut spec = DLQReplaySpec { selection: Some(bounded), ..DLQReplaySpec::preview_of("orders") };
+        assert!(narrow_remainder(&mut spec, Some(selection(json!({"limit": 1})))).is_err());
+    }
 }

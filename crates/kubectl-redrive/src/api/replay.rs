@@ -1,6 +1,7 @@
 //! Creates previews, starts exactly what was previewed, and controls running replays.
 
 use super::cluster::FIELD_MANAGER;
+use super::queue::names_topics;
 use super::{Cluster, Permission, call, status};
 use crate::args::Overrides;
 use crate::failure::{Failure, FailureKind};
@@ -24,18 +25,21 @@ pub enum Control {
 
 impl Cluster {
     /// Returns immediately. Use [`status::is_previewed`] to find out when the preview is ready.
-    pub async fn create_preview(&self, spec: DLQReplaySpec) -> Result<DLQReplay, Failure> {
+    pub async fn create_preview(&self, mut spec: DLQReplaySpec) -> Result<DLQReplay, Failure> {
         let queue = spec.dlq_ref.name.clone();
-        let requested = json!([spec.selection, spec.target]);
+        if spec.selection.as_ref().is_some_and(names_topics) {
+            spec.selection = self.queue(&queue).await?.resolve(spec.selection)?;
+        }
+        let requested = json!([spec.selection, spec.target, spec.canary.max_returned]);
         let ttl_seconds_after_finished = Some(PREVIEW_TTL_SECONDS);
         let mut object = DLQReplay::new("", DLQReplaySpec { ttl_seconds_after_finished, ..spec });
         object.labels_mut().insert(MANAGED_BY.into(), FIELD_MANAGER.into());
         let created = self.create(&format!("preview a replay of {queue}"), &queue, object).await;
         let created = self.explain_denial(created, Permission::Preview, &queue).await?;
         // The API server drops fields that the CRD lacks, and a dropped filter would select more messages.
-        if json!([created.spec.selection, created.spec.target]) != requested {
+        if json!([created.spec.selection, created.spec.target, created.spec.canary.max_returned]) != requested {
             self.discard(&created).await?;
-            return Err(Failure::new("The installed Redrive is too old for one of these options. Upgrade its CRDs."));
+            return Err(Failure::outdated_crds());
         }
         Ok(created)
     }

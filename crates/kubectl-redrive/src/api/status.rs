@@ -29,6 +29,24 @@ pub fn is_running(replay: &DLQReplay) -> bool {
     replay.spec.action != Action::Preview && !is_finished(replay)
 }
 
+/// Returns whether the replay has finished with returned messages that it did not tolerate.
+pub fn has_stopped_with_returns(replay: &DLQReplay) -> bool {
+    is_finished(replay) && progress(replay).returned > 0 && reason(replay) != Some(Reason::WithinTolerance)
+}
+
+/// Returns how many messages the replay left unsent or got back. Later replays may have handled them since.
+pub fn left_over(replay: &DLQReplay) -> i64 {
+    let progress = progress(replay);
+    progress.remaining + progress.returned + progress.skipped
+}
+
+/// Returns how many messages the replay sent that may never have been processed.
+pub fn unconfirmed(replay: &DLQReplay) -> i64 {
+    let progress = progress(replay);
+    // Older operators report only these two parts.
+    progress.unconfirmed.unwrap_or(progress.uncertain + progress.expired)
+}
+
 /// Returns whether the status reflects the current generation of the spec.
 pub fn is_observed(replay: &DLQReplay) -> bool {
     is_finished(replay)

@@ -1,13 +1,12 @@
 //! Filter flags, which build `spec.selection`. Each flag also accepts its field name as an alias.
 
+use super::address::{Address, dead_letter_offsets, source_offsets};
 use super::values::{distinct, variant};
 use crate::failure::Failure;
 use clap::builder::NonEmptyStringValueParser;
 use clap::{Args, value_parser};
 use jiff::{Span, SpanRelativeTo, Timestamp, civil, tz::TimeZone};
-use redrive_api::{Cause, HeaderMatch, KeyEncoding, PartitionRanges, Period, Selection, Time};
-use std::collections::BTreeMap;
-use std::str::FromStr;
+use redrive_api::{Cause, HeaderMatch, KeyEncoding, Period, Selection, Time};
 
 #[derive(Args, Clone, Debug, Default)]
 #[command(next_help_heading = "Filters (all must match; default: every open message)")]
@@ -33,12 +32,12 @@ pub struct Filters {
     /// Dead-lettered before this time, in the format of --since
     #[arg(long, value_name = "TIME")]
     pub until: Option<String>,
-    /// Only these messages: 0@4711, or 0@10-19,1@7
+    /// Only these messages: 0@4711, 0@10-19,1@7, or orders-1@81 from a consumer's log
     #[arg(long, alias = "offsets", value_name = "P@OFFSET", value_delimiter = ',')]
-    pub message: Vec<OffsetRange>,
+    pub message: Vec<Address>,
     /// Exclude these messages, in the format of --message
     #[arg(long, alias = "exclude-offsets", value_name = "P@OFFSET", value_delimiter = ',')]
-    pub exclude: Vec<OffsetRange>,
+    pub exclude: Vec<Address>,
     /// Source topic
     #[arg(long, alias = "source-topics", value_name = "TOPIC", value_delimiter = ',')]
     pub source_topic: Vec<String>,
@@ -54,6 +53,21 @@ pub struct Filters {
     /// Skip messages that have returned from this many replays
     #[arg(long, value_name = "N", hide_short_help = true)]
     pub max_attempts: Option<i32>,
+    /// Only messages that returned from a replay
+    #[arg(long, conflicts_with = "skip_returned")]
+    pub returned: bool,
+    /// Skip messages that returned from a replay
+    #[arg(long)]
+    pub skip_returned: bool,
+    /// Only the unsent and returned messages of this replay
+    #[arg(long, value_name = "REPLAY", value_parser = super::name, hide_short_help = true)]
+    pub remainder_of: Option<String>,
+    /// Only messages that were sent but may never have been processed
+    #[arg(long)]
+    pub unconfirmed: bool,
+    /// Skip messages whose key has a newer record in the source partition
+    #[arg(long)]
+    pub skip_superseded: bool,
     /// Include replayed and dismissed messages; a replay sends them AGAIN
     #[arg(long)]
     pub include_replayed: bool,
@@ -63,11 +77,18 @@ pub struct Filters {
 }
 
 impl Filters {
-    /// Returns `None` if no filter is set, which selects every open message.
+    /// Returns `None` if no filter is set, which selects every open message. Pass the result through
+    /// [`crate::api::QueueView::resolve`], because only the queue knows the name of its dead-letter topic.
     pub fn selection(&self, now: Timestamp) -> Result<Option<Selection>, Failure> {
         let selection = Selection {
-            offsets: by_partition(self.message.iter().map(OffsetRange::ranges)),
-            exclude_offsets: by_partition(self.exclude.iter().map(OffsetRange::ranges)),
+            offsets: dead_letter_offsets(&self.message),
+            exclude_offsets: dead_letter_offsets(&self.exclude),
+            source_offsets: source_offsets(&self.message),
+            exclude_source_offsets: source_offsets(&self.exclude),
+            remainder_of: self.remainder_of.clone(),
+            returned: (self.returned || self.skip_returned).then_some(self.returned),
+            unconfirmed: self.unconfirmed,
+            skip_superseded: self.skip_superseded,
             causes: distinct(&self.cause),
             payload_contains: self.contains.clone(),
             error_contains: self.error_contains.clone(),
@@ -98,47 +119,6 @@ impl Filters {
     }
 }
 
-/// Consecutive offsets in one partition of the dead-letter topic: `0@4711` or `0@10-19`.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct OffsetRange {
-    pub partition: i32,
-    pub first: i64,
-    pub last: i64,
-}
-
-impl OffsetRange {
-    pub fn ranges(&self) -> PartitionRanges {
-        let Self { partition, first, last } = *self;
-        PartitionRanges { partition, ranges: if first == last { first.to_string() } else { format!("{first}-{last}") } }
-    }
-
-    fn parse(text: &str) -> Option<Self> {
-        let (partition, offsets) = text.trim().split_once('@')?;
-        let (first, last) = offsets.split_once('-').unwrap_or((offsets, offsets));
-        let range = Self { partition: partition.parse().ok()?, first: first.parse().ok()?, last: last.parse().ok()? };
-        (range.partition >= 0 && range.first <= range.last).then_some(range)
-    }
-}
-
-impl FromStr for OffsetRange {
-    type Err = &'static str;
-
-    fn from_str(text: &str) -> Result<Self, Self::Err> {
-        Self::parse(text).ok_or(
-            "expected PARTITION@OFFSET as in the MESSAGE column, such as 0@4711, or an ascending range such as 0@3-9",
-        )
-    }
-}
-
-/// Merges the ranges into one entry per partition, which the API server requires.
-pub fn by_partition(lists: impl IntoIterator<Item = PartitionRanges>) -> Vec<PartitionRanges> {
-    let mut joined = BTreeMap::<i32, Vec<String>>::new();
-    for list in lists {
-        joined.entry(list.partition).or_default().push(list.ranges);
-    }
-    joined.into_iter().map(|(partition, ranges)| PartitionRanges { partition, ranges: ranges.join(",") }).collect()
-}
-
 fn header(text: &str) -> Result<HeaderMatch, &'static str> {
     let (name, value) = text.split_once('=').filter(|(name, _)| !name.is_empty()).ok_or("expected NAME=VALUE")?;
     Ok(HeaderMatch { name: name.into(), value: value.into() })
@@ -163,8 +143,6 @@ fn time_ago(text: &str, now: Timestamp) -> Option<Timestamp> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use proptest::prelude::*;
-    use proptest::test_runner::RngSeed;
 
     fn parse(text: &str) -> Option<String> {
         time("--since", text, "2026-12-24T12:00:00Z".parse().expect("a time")).ok().map(|time| time.0.to_string())
@@ -177,16 +155,6 @@ mod tests {
         }
         for text in ["", "yesterday", "08:00:00", "5", "99999999999999d"] {
             assert_eq!(parse(text), None, "{text}");
-        }
-    }
-
-    proptest! {
-        #![proptest_config(ProptestConfig { rng_seed: RngSeed::Fixed(1), ..ProptestConfig::default() })]
-        #[test]
-        fn offset_range_must_ascend(partition in -2..9, first in -2..9i64, last in -2..9i64) {
-            let is_valid = partition >= 0 && (0..=last).contains(&first);
-            let expected = is_valid.then_some(OffsetRange { partition, first, last });
-            prop_assert_eq!(OffsetRange::parse(&format!("{partition}@{first}-{last}")), expected);
         }
     }
 }

@@ -2,7 +2,9 @@
 
 use super::values::{distinct, seconds, variant};
 use clap::{Args, value_parser};
-use redrive_api::{DLQReplaySpec, ErrorHeaders, KeyHash, OnUnsendable, Partitioning, RecordTime, Strategy, Target};
+use redrive_api::{
+    DLQReplaySpec, ErrorHeaders, KeyHash, OnUnsendable, Partitioning, RecordTime, Strategy, Target, Tolerance,
+};
 use serde_json::{Value, json};
 
 #[derive(Args, Clone, Debug, Default)]
@@ -61,6 +63,9 @@ pub struct StepFlags {
     /// Time that consumers have to finish a step, such as 5m [default: 60s]
     #[arg(long, alias = "step-timeout-seconds", value_name = "TIME", value_parser = seconds)]
     pub step_timeout: Option<i32>,
+    /// Keep sending while no more than this many messages return, such as 20 or 5% [default: 0]
+    #[arg(long, alias = "max-returned", value_name = "N|N%")]
+    pub tolerate: Option<Tolerance>,
 }
 
 impl StepFlags {
@@ -71,6 +76,7 @@ impl StepFlags {
         canary.initial_step_size = self.first_step.unwrap_or(canary.initial_step_size);
         canary.max_step_size = self.max_step.unwrap_or(canary.max_step_size);
         canary.step_timeout_seconds = self.step_timeout.unwrap_or(canary.step_timeout_seconds);
+        canary.max_returned = self.tolerate.unwrap_or(canary.max_returned);
     }
 }
 

@@ -72,6 +72,7 @@ pub async fn rest(session: &Session, args: &RestArgs) -> Result<Exit, Failure> {
         );
         session.printer.stream().show(Page::new().colored(Tone::Warning, message))?;
     }
+    crate::api::narrow_remainder(&mut spec, args.filters.selection(Timestamp::now())?)?;
     args.steps.apply(&mut spec);
     args.overrides.apply(&mut spec);
     preview_and_start(session, spec, earlier.spec.action, args.script).await

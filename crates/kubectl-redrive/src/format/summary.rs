@@ -14,6 +14,7 @@ pub fn counts(progress: &Progress) -> String {
         (progress.skipped, "skipped"),
         (progress.uncertain, "uncertain"),
         (progress.expired, "deleted before they settled"),
+        (progress.unconfirmed.unwrap_or(0) - progress.uncertain - progress.expired, "unconfirmed"),
     ];
     let others =
         others.iter().filter(|(count, _)| *count > 0).map(|(count, label)| format!("{} {label}", number(*count)));
@@ -38,10 +39,14 @@ pub fn brief_from_ledger(activity: &Activity) -> String {
     let returned = end.counts.get("returned").map_or(0, |count| count.cast_signed());
     // The ledger holds the counts from when the replay stopped, so more messages may have returned since.
     let settled = end.counts.get("settled").map_or(0, |count| count.cast_signed());
-    if returned > 0 && returned + settled < sent {
+    if returned > 0 && returned + settled < sent && end.reason.parse() != Ok(Reason::WithinTolerance) {
         return format!("stopped, {} or more returned", number(returned));
     }
-    describe(&end.reason, &Progress { selected, sent, returned, dismissed: Some(dismissed), ..Progress::default() })
+    let unconfirmed = end.counts.get("unconfirmed").map(|count| count.cast_signed());
+    describe(
+        &end.reason,
+        &Progress { selected, sent, returned, unconfirmed, dismissed: Some(dismissed), ..Progress::default() },
+    )
 }
 
 /// Converts a summary to the stable wording of `outcome` in `log -o json`, which scripts may match.
@@ -55,10 +60,20 @@ pub fn json_outcome(brief: &str) -> String {
 
 fn describe(reason: &str, progress: &Progress) -> String {
     let fraction = format!("{} of {}", number(progress.sent), number(progress.selected));
-    match reason.parse() {
+    match reason.parse::<Reason>() {
+        Ok(Reason::WithinTolerance) => {
+            format!("{} settled, {} returned", number(progress.sent - progress.returned), number(progress.returned))
+        }
+        Ok(reason) if progress.returned > 0 && !reason.is_final() => {
+            format!("{}, {fraction} sent, {} returned", reason_label(reason), number(progress.returned))
+        }
         Ok(_) if progress.returned > 0 => format!("stopped, {} returned", number(progress.returned)),
         Ok(_) if progress.expired > 0 => format!("stopped, {} expired", number(progress.expired)),
         Ok(Reason::Expired) => "stopped, some expired".into(),
+        Ok(Reason::Unconfirmed) => match progress.unconfirmed {
+            Some(count) => format!("stopped, {} unconfirmed", number(count)),
+            None => "stopped, some unconfirmed".into(),
+        },
         Ok(Reason::AwaitingReplay) => format!("preview of {}", plural(progress.selected, "message")),
         Ok(Reason::AllSettled) if progress.sent == progress.selected => {
             format!("all {} settled", number(progress.sent))
@@ -83,7 +98,8 @@ pub fn reason_label(reason: Reason) -> &'static str {
         Reason::Recovering => "recovering",
         Reason::AwaitingReplay => "not started",
         Reason::Suspended => "paused",
-        Reason::AllSettled => "done",
+        Reason::AllSettled | Reason::WithinTolerance => "done",
+        Reason::Unconfirmed => "unconfirmed",
         Reason::SentWithoutCheck => "unchecked",
         Reason::NothingSelected | Reason::AlreadyReplayed => "nothing to do",
         Reason::Dismissed => "dismissed",
@@ -98,6 +114,13 @@ pub fn reason_label(reason: Reason) -> &'static str {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn tolerated_returns_are_not_a_stop() {
+        let progress = Progress { selected: 100, sent: 100, returned: 2, ..Progress::default() };
+        assert_eq!(describe("WithinTolerance", &progress), "98 settled, 2 returned");
+        assert_eq!(describe("Settling", &progress), "running, 100 of 100 sent, 2 returned");
+    }
 
     #[test]
     fn json_outcome_is_stable() {

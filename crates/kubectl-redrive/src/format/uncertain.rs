@@ -1,23 +1,46 @@
-//! Reports uncertain messages, whose replay was interrupted mid-send. They count as open, but lists and replays skip
-//! them by default, so the user has to be told about them.
+//! Reports unconfirmed messages, which were sent but may never have been processed. They count as open, but lists and
+//! replays skip them by default, so the user has to be told about them.
 
 use super::text::plural;
-use redrive_api::dlq_query::Uncertain;
+use redrive_api::PartitionRanges;
+use redrive_api::dlq_query::{Uncertain, UnconfirmedCause};
 
 pub fn warning(uncertain: &Uncertain) -> String {
-    let messages = plural(uncertain.count.cast_signed(), "message");
-    let them = if uncertain.count == 1 { "it" } else { "them" };
+    describe(uncertain.count.cast_signed())
+}
+
+pub fn describe(count: i64) -> String {
+    let (verb, them) = if count == 1 { ("is", "it") } else { ("are", "them") };
     format!(
-        "A replay was interrupted while sending {messages}. Consumers with read_committed did not receive {them}; others may have. \
-         Lists and replays skip {them}."
+        "{} {verb} unconfirmed: sent, but possibly never processed. Lists and replays skip {them} by default.",
+        plural(count, "open message")
     )
 }
 
-/// Formats the offsets as a value for `--message`.
+/// Explains the state `Uncertain` of one message.
+pub fn cause(cause: Option<UnconfirmedCause>) -> &'static str {
+    match cause {
+        None => "A replay is sending this message, or was interrupted while sending it.",
+        Some(UnconfirmedCause::Interrupted) => {
+            "A replay was interrupted while sending this message. Consumers with read_committed did not receive it; others may have."
+        }
+        Some(UnconfirmedCause::Expired) => "Retention deleted the replayed record before the group processed it.",
+        Some(UnconfirmedCause::Skipped) => {
+            "The group's offsets passed the replayed record, but nothing shows that a consumer received it."
+        }
+        Some(UnconfirmedCause::Ambiguous) => {
+            "The source topic was recreated, and a message at the same offset was already handled. It may be this one."
+        }
+    }
+}
+
 pub fn ranges(uncertain: &Uncertain) -> String {
-    let ranges = uncertain
-        .offsets
-        .iter()
-        .flat_map(|entry| entry.ranges.split(',').map(|range| format!("{}@{range}", entry.partition)));
+    message_list(&uncertain.offsets)
+}
+
+/// Formats offsets as a value for `--message`.
+pub fn message_list(offsets: &[PartitionRanges]) -> String {
+    let ranges =
+        offsets.iter().flat_map(|entry| entry.ranges.split(',').map(|range| format!("{}@{range}", entry.partition)));
     ranges.collect::<Vec<_>>().join(",")
 }

@@ -1,0 +1,28 @@
+//! Objects for unit tests.
+
+use redrive_api::{DLQReplay, Progress, outcome::Reason};
+use serde_json::{Value, json};
+
+/// Builds a started replay of the queue `orders`. `spec` and `progress` hold the fields that differ from the defaults.
+pub fn replay(name: &str, spec: Value, reason: &str, progress: Value) -> DLQReplay {
+    let time = "2026-12-24T12:00:00Z";
+    let is_final = reason.parse::<Reason>().expect("a reason").is_final();
+    let condition = |type_, status| json!({"type": type_, "status": status, "reason": reason, "message": "", "lastTransitionTime": time});
+    let object = json!({
+        "metadata": {"name": name, "namespace": "shop", "uid": format!("uid-{name}")},
+        "spec": merge(json!({"dlqRef": {"name": "orders"}, "action": "Replay"}), spec),
+        "status": {
+            "conditions": [condition("Succeeded", if is_final { "False" } else { "Unknown" }), condition("Finished", if is_final { "True" } else { "False" })],
+            "startTime": time,
+            "progress": merge(json!(Progress::default()), progress),
+        },
+    });
+    serde_json::from_value(object).expect("a DLQReplay")
+}
+
+fn merge(mut base: Value, fields: Value) -> Value {
+    for (name, value) in fields.as_object().expect("an object") {
+        base[name] = value.clone();
+    }
+    base
+}
