@@ -9,13 +9,15 @@
 //! - An unacknowledged record earlier in the partition holds back the start offset and the lag. The messages are then
 //!   blocked, not failed.
 //! - A start offset that disappears may be reinitialized past the sent messages, so those unsettled at the time never settle.
-//! - Offsets can be altered while a group is empty. A start offset that moves then settles messages, but with a warning.
+//! - Offsets can be altered while a group is empty. Messages that the start offset passes while the group stays empty are
+//!   skipped, not settled. If a consumer may have come and gone between two samples, they settle, but with a warning.
 //! - A start offset can be set past the end of the log, or the log can be truncated below it. Records appended below the
 //!   start offset are never read, so they do not settle.
 //! - A consumer group has only a committed offset, which takes the place of the start offset. It has no lag that would count
 //!   records processed out of order.
 
 mod cause;
+mod skipped;
 
 pub use self::cause::Cause;
 use crate::kafka::offset_set::OffsetSet;
@@ -55,6 +57,13 @@ pub struct PartitionSample {
     pub lag: Option<i64>,
 }
 
+impl PartitionSample {
+    /// The number of offsets that the group is done with, in order or not.
+    fn processed(&self) -> Option<i64> {
+        Some(self.high_watermark - self.lag?)
+    }
+}
+
 /// The settlement state of a set of sent messages.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Settlement {
@@ -66,7 +75,7 @@ pub struct Settlement {
     pub skipped: u64,
     /// The group has certainly processed none of the messages, either in order or out of order.
     pub none_processed: bool,
-    /// The start offset passed some messages while the group had no members, so its offsets may have been altered.
+    /// Some messages settled although a sample showed no members, so the group's offsets may have been altered.
     pub group_was_empty: bool,
     /// Why the pending messages have not settled.
     pub cause: Cause,
@@ -75,8 +84,8 @@ pub struct Settlement {
 /// The offsets of sent messages, by target partition.
 pub type Offsets = BTreeMap<TopicPartition, OffsetSet>;
 
-/// Messages that are watched until each has settled or expired. A settled message stays settled, even if the target's
-/// retention deletes it later.
+/// Messages that are watched until each has settled, expired or been skipped. A settled message stays settled, even if
+/// the target's retention deletes it later.
 #[derive(Clone, Debug, Default)]
 pub struct WatchedMessages {
     /// The state of each partition before the first send to it.
@@ -118,8 +127,10 @@ impl WatchedMessages {
 
     /// Stops watching a message that returned.
     pub fn forget(&mut self, target: &Coordinates) {
-        if let Some(unsettled) = self.unsettled.get_mut(&target.topic_partition()) {
-            unsettled.remove(target.offset);
+        for offsets in [&mut self.unsettled, &mut self.skipped] {
+            if let Some(offsets) = offsets.get_mut(&target.topic_partition()) {
+                offsets.remove(target.offset);
+            }
         }
     }
 
@@ -131,6 +142,9 @@ impl WatchedMessages {
         self.settled += other.settled;
         for (partition, offsets) in other.expired {
             self.expired.entry(partition).or_default().union_with(&offsets);
+        }
+        for (partition, offsets) in other.skipped {
+            self.skipped.entry(partition).or_default().union_with(&offsets);
         }
         self.invalidation = self.invalidation.take().or(other.invalidation);
         self.group_was_empty |= other.group_was_empty;
@@ -157,6 +171,7 @@ impl WatchedMessages {
         Settlement {
             settled: self.settled,
             expired: count(&self.expired),
+            skipped: count(&self.skipped),
             pending: self.unsettled.values().map(OffsetSet::len).sum(),
             group_was_empty: self.group_was_empty,
             ..Settlement::default()
@@ -181,13 +196,27 @@ impl WatchedMessages {
         &self.skipped
     }
 
+    /// The unsettled messages below the group's start offset, which the group will not receive any more. Right after the start
+    /// offset moves, this includes messages that the next sample will settle.
+    pub fn passed(&self, current: &Sample) -> Offsets {
+        let mut passed = Offsets::new();
+        for (partition, unsettled) in &self.unsettled {
+            let Some(start) = current.partitions.get(partition).and_then(|sampled| sampled.start) else { continue };
+            let offsets = unsettled.within(0, start);
+            if !offsets.is_empty() {
+                passed.insert(partition.clone(), offsets);
+            }
+        }
+        passed
+    }
+
     pub fn partitions(&self) -> impl Iterator<Item = &TopicPartition> {
         self.unsettled.keys()
     }
 
     /// Judges the unsettled messages against the two most recent samples.
     pub fn judge(&mut self, before: &Sample, current: &Sample) -> Settlement {
-        let nothing_resolved = self.settled == 0 && count(&self.expired) == 0;
+        let nothing_resolved = self.settled == 0 && count(&self.expired) == 0 && count(&self.skipped) == 0;
         let mut settlement = Settlement { none_processed: nothing_resolved, ..Settlement::default() };
         if let Some(subject) = self.baseline.group.find_change(&before.group, &current.group) {
             self.invalidate(Cause::Changed { subject });
@@ -198,8 +227,6 @@ impl WatchedMessages {
         for (partition, unsettled) in self.unsettled.iter_mut().filter(|(_, unsettled)| !unsettled.is_empty()) {
             let [baseline, previous, latest] =
                 [&self.baseline, before, current].map(|sample| sample.partitions.get(partition));
-            let had_members = !before.group.empty && !current.group.empty;
-            self.group_was_empty |= !had_members && start_passes(previous.or(baseline), latest, unsettled);
             let judgment = match (&invalidation, [baseline, previous, latest]) {
                 (None, [Some(baseline), Some(previous), Some(latest)]) => {
                     judge_partition(partition, [baseline, previous, latest], unsettled, &current.group)
@@ -207,18 +234,25 @@ impl WatchedMessages {
                 (Some(cause), _) => Judgment::undecided(cause.clone()),
                 (None, _) => Judgment::undecided(Cause::Waiting),
             };
+            // The first sample of a partition that was just added is compared with the baseline.
+            let earlier = if previous.is_some() { before } else { &self.baseline };
+            let skipped = skipped::find(partition, earlier, current, unsettled);
+            if !skipped.is_empty() && !judgment.cause.invalidates_offsets() {
+                unsettled.subtract(&skipped);
+                self.skipped.entry(partition.clone()).or_default().union_with(&skipped);
+            }
+            let had_members = !before.group.empty && !current.group.empty;
+            self.group_was_empty |= !had_members && start_passes(previous.or(baseline), latest, unsettled);
             self.settled += judgment.settled.len();
             self.expired.entry(partition.clone()).or_default().union_with(&judgment.expired);
             unsettled.subtract(&judgment.settled);
             unsettled.subtract(&judgment.expired);
-            settlement.pending += unsettled.len();
             settlement.none_processed &= judgment.none_processed;
             if (settlement.cause == Cause::Waiting || judgment.cause.invalidates_offsets()) && !unsettled.is_empty() {
                 settlement.cause = judgment.cause;
             }
         }
-        let group_was_empty = self.group_was_empty;
-        Settlement { settled: self.settled, expired: count(&self.expired), group_was_empty, ..settlement }
+        Settlement { none_processed: settlement.none_processed, cause: settlement.cause, ..self.settlement() }
     }
 
     /// Whether the group's offsets were deleted, which is possible only while the group has no members.
@@ -344,10 +378,9 @@ fn nothing_processed(
     unsettled: &OffsetSet,
     is_consumer_group: bool,
 ) -> bool {
-    let processed = |sample: &PartitionSample| Some(sample.high_watermark - sample.lag?);
     let not_reached = unsettled.first().is_some_and(|first| start <= first);
     let none_out_of_order =
-        || processed(current).is_some_and(|count| count == start || processed(baseline) == Some(count));
+        || current.processed().is_some_and(|count| count == start || baseline.processed() == Some(count));
     not_reached && (is_consumer_group || none_out_of_order())
 }
 

@@ -77,6 +77,24 @@ impl SettlingGroup {
         })
     }
 
+    /// Samples the group and then its offsets. The group counts as empty only if it was empty throughout, because the last
+    /// acknowledgements of a departing consumer would otherwise look like altered offsets.
+    async fn sample(
+        &self,
+        admin: &Admin,
+        partitions: &BTreeSet<TopicPartition>,
+    ) -> Result<(GroupSample, ShareOffsets), AdminError> {
+        let mut group = self.sample_group(admin).await?;
+        let offsets = self.offsets(admin, partitions).await?;
+        if group.empty && self.is_share() {
+            let described = admin.share_groups(&BTreeSet::from([self.group.clone()])).await?;
+            if let Some(after) = described.into_values().flatten().next() {
+                group.empty = after.members.is_empty() && after.epoch == group.epoch;
+            }
+        }
+        Ok((group, offsets))
+    }
+
     async fn offsets(&self, admin: &Admin, partitions: &BTreeSet<TopicPartition>) -> Result<ShareOffsets, AdminError> {
         if self.is_share() {
             return admin.share_group_offsets(&self.group, Some(partitions)).await;
@@ -96,9 +114,7 @@ pub async fn sample(
     let names: BTreeSet<String> = partitions.iter().map(|partition| partition.topic.clone()).collect();
     let group = async {
         match settling_group {
-            Some(settling_group) => {
-                tokio::try_join!(settling_group.sample_group(admin), settling_group.offsets(admin, partitions))
-            }
+            Some(settling_group) => settling_group.sample(admin, partitions).await,
             None => Ok(Default::default()),
         }
     };

@@ -228,21 +228,100 @@ fn consumer_group_without_commits_settles_nothing() {
     assert!(matches!(judge(&baseline, &rewound, &rewound).cause, Cause::Changed { .. }), "the offsets were rewound");
 }
 
+fn empty(epoch: i32, mut sample: Sample) -> Sample {
+    (sample.group.empty, sample.group.epoch) = (true, epoch);
+    sample
+}
+
+/// Judges messages 100 to 109 against each pair of consecutive samples. The first sample is the baseline.
+fn follow(samples: &[&Sample]) -> (WatchedMessages, Settlement) {
+    let mut watched = watched(samples[0], 100..=109);
+    let settlements: Vec<_> = samples.windows(2).map(|pair| watched.judge(pair[0], pair[1])).collect();
+    (watched, settlements.last().cloned().unwrap())
+}
+
 #[test]
-fn empty_group_settles_with_a_warning() {
-    let with = |empty, start| {
-        let mut sample = sample(0, Some(start), 0, 111);
-        (sample.group.empty, sample.group.epoch) = (empty, if empty { 2 } else { 1 });
-        sample
-    };
+fn reset_of_an_empty_group_skips() {
+    let (baseline, sent) = (empty(2, sample(0, Some(95), 0, 100)), empty(2, sample(0, Some(95), 11, 111)));
+    let latest = empty(2, sample(0, Some(111), 0, 111));
+    for samples in [[&baseline, &sent, &latest, &latest], [&baseline, &latest, &latest, &latest]] {
+        let (watched, settlement) = follow(&samples);
+        assert_eq!(settlement, Settlement { skipped: 10, ..Settlement::default() });
+        assert_eq!(watched.skipped()[&partition()], (100..=109).collect());
+    }
+    let halfway = empty(2, sample(0, Some(104), 7, 111));
+    let done = Sample { group: GroupSample { epoch: 3, ..GroupSample::default() }, ..latest };
+    let (_, settlement) = follow(&[&baseline, &sent, &halfway, &done, &done]);
+    assert_eq!((settlement.skipped, settlement.settled, settlement.pending), (4, 6, 0));
+}
+
+#[test]
+fn first_start_offset_of_an_empty_group_skips() {
+    let latest = |epoch| empty(epoch, sample(0, Some(111), 0, 111));
+    // Altering the offsets of a group that does not exist creates it.
+    for (before, after) in [(2, 2), (0, 1)] {
+        let (_, settlement) = follow(&[&empty(before, sample(0, None, -1, 100)), &latest(after), &latest(after)]);
+        assert_eq!((settlement.skipped, settlement.settled), (10, 0), "{before}");
+    }
+}
+
+#[test]
+fn reset_before_the_first_sample_of_a_partition_skips() {
+    let (baseline, latest) = (empty(2, sample(0, Some(100), 0, 100)), empty(2, sample(0, Some(111), 0, 111)));
+    assert_eq!(judge(&baseline, &empty(2, Sample::default()), &latest).skipped, 10);
+}
+
+#[test]
+fn trailing_start_offset_that_catches_up_skips_nothing() {
     let baseline = sample(0, Some(100), 0, 100);
-    let mut altered = watched(&baseline, 100..=109);
-    altered.judge(&with(true, 100), &with(true, 111));
-    let settlement = altered.judge(&with(true, 111), &with(true, 111));
-    assert_eq!((settlement.settled, settlement.pending, settlement.group_was_empty), (10, 0, true));
-    let mut done = watched(&baseline, 100..=109);
-    done.judge(&with(false, 100), &with(false, 111));
-    let settlement = done.judge(&with(false, 111), &with(true, 111));
+    for (lag, start, settled) in [(0, 111, 10), (6, 105, 5)] {
+        let (left, caught_up) = (empty(2, sample(0, Some(100), lag, 111)), empty(2, sample(0, Some(start), lag, 111)));
+        let (_, settlement) = follow(&[&baseline, &left, &caught_up, &caught_up]);
+        assert_eq!((settlement.skipped, settlement.settled), (0, settled), "{lag}");
+    }
+}
+
+#[test]
+fn deletion_in_an_empty_group_expires() {
+    let (baseline, cut) = (empty(2, sample(0, Some(100), 0, 100)), empty(2, sample(104, Some(111), 0, 111)));
+    let (_, settlement) = follow(&[&baseline, &cut, &cut]);
+    assert_eq!((settlement.expired, settlement.skipped, settlement.settled), (4, 6, 0));
+}
+
+#[test]
+fn consumer_group_without_members_settles_with_a_warning() {
+    let (baseline, done) = (empty(0, committed(Some(100), 100)), empty(0, committed(Some(111), 111)));
+    let (_, settlement) = follow(&[&baseline, &done, &done]);
+    assert_eq!((settlement.settled, settlement.skipped, settlement.group_was_empty), (10, 0, true));
+}
+
+#[test]
+fn skipped_messages_survive_a_merge_until_they_return() {
+    let (step, _) = follow(&[&empty(2, sample(0, Some(100), 0, 100)), &empty(2, sample(0, Some(111), 0, 111))]);
+    let mut earlier = WatchedMessages::default();
+    earlier.merge(step);
+    assert_eq!(earlier.settlement().skipped, 10);
+    earlier.forget(&Coordinates { topic: "orders".into(), partition: 0, offset: 100 });
+    assert_eq!(earlier.settlement().skipped, 9);
+}
+
+#[test]
+fn passed_lists_unsettled_offsets_below_the_start_offset() {
+    let watched = watched(&sample(0, Some(100), 0, 100), 100..=109);
+    let passed = watched.passed(&sample(0, Some(104), 7, 111));
+    assert_eq!(passed, Offsets::from([(partition(), (100..=103).collect())]));
+    for current in [sample(0, Some(100), 11, 111), sample(0, None, -1, 111), Sample::default()] {
+        assert_eq!(watched.passed(&current), Offsets::new());
+    }
+}
+
+#[test]
+fn consumer_between_two_samples_settles_with_a_warning() {
+    let (baseline, done) = (sample(0, Some(100), 0, 100), sample(0, Some(111), 0, 111));
+    let left = empty(4, done.clone());
+    let (_, settlement) = follow(&[&empty(2, baseline.clone()), &left, &left]);
+    assert_eq!(settlement, Settlement { settled: 10, group_was_empty: true, ..Settlement::default() });
+    let (_, settlement) = follow(&[&baseline, &done, &left]);
     assert_eq!((settlement.settled, settlement.group_was_empty), (10, false), "the members left after processing");
 }
 
