@@ -30,7 +30,7 @@ help:
 	@echo "make build             Build target/debug/redrive and target/debug/kubectl-redrive"
 	@echo "make dist              Package the plugin for krew in dist/"
 	@echo "make crds              Regenerate the CRDs, the API reference and the manifests that come from the chart"
-	@echo "make lint              Check formatting, clippy, scripts, JavaScript types, the chart and generated files"
+	@echo "make lint              Check formatting, clippy, scripts, Python, JavaScript types, the chart and generated files"
 	@echo "make audit             Check the licenses, sources and advisories of all crates (deny.toml)"
 	@echo "make sbom IMAGE=redrive   Write that image's SBOM to dist/redrive.spdx.json"
 	@echo "make clean             Remove everything that was built or downloaded"
@@ -85,7 +85,7 @@ kafka:
 	@tests/env/kafka/build.sh $(REDRIVE_CACHE)/kafka
 
 test-tools:
-	@$(fetch) prometheus promtool nginx node node_modules chromium
+	@$(fetch) prometheus promtool nginx node node_modules chromium confluent-kafka
 
 gitops:
 	@tests/env/gitops/build.sh
@@ -121,10 +121,12 @@ scripts = .ci/run tests/env/cluster/testcluster $(shell find crates demo gitops 
 lint: export PATH := $(PATH):$(tools)/bin
 lint: test-build helm
 	@$(require) cargo-fmt cargo-clippy
-	@$(fetch) shellcheck node node_modules
+	@$(fetch) shellcheck ruff node node_modules
 	cargo fmt --check
 	cargo clippy --workspace --all-targets -- -D warnings
 	shellcheck --external-sources --source-path=SCRIPTDIR $(scripts)
+	ruff check --no-cache --line-length 120 --extend-select ANN,B,E,I,UP tests
+	ruff format --no-cache --line-length 120 --check $(shell find tests -name '*.py')
 	$(tools)/node_modules/.bin/tsc --allowJs --checkJs --strict --noEmit --target es2022 --lib es2022,dom,dom.iterable \
 	  crates/kubectl-redrive/assets/live.js
 	@generated=$$(mktemp -d); trap 'rm -rf "$$generated"' EXIT; \

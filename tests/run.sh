@@ -54,6 +54,7 @@ skip_without Kafka '^(?!simulation::)|^simulation::(conformance|schemas)::' kafk
 skip_without Kubernetes '^(?!simulation::)' cluster/bin/{kube-apiserver,kube-controller-manager,helm}
 skip_without Prometheus '^install::alerts::' tools/bin/{prometheus,promtool}
 skip_without "Node.js, Playwright and Chromium" '^dashboard::' tools/{bin/node,node_modules/complete,bin/chromium}
+skip_without confluent-kafka '^replay::librdkafka::' tools/confluent-kafka/complete
 skip_without nginx '^dashboard::.*shared' tools/bin/nginx
 skip_without "the GitOps checker" '^install::gitops::' gitops/checker
 skip_without "the released version" 'released_plugin' released/commit

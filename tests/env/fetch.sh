@@ -31,6 +31,20 @@ node_modules() {
   cp "$here/package.json" "$cache/node_modules/complete"
 }
 
+# Installs a package into its own virtual environment. The marker holds the requirement, so that a changed version is installed.
+from_pypi() { # PACKAGE VERSION
+  local folder=$cache/$1 requirement=$1==$2
+  if [ "$(cat "$folder/complete" 2>/dev/null)" = "$requirement" ]; then return; fi
+  echo "Downloading $requirement from PyPI"
+  # Some distributions ship Python without its venv module.
+  if ! python3 -m venv --clear "$folder" >/dev/null 2>&1; then
+    from_conda_forge python python=3.12 || return 1
+    "$cache/bin/python" -m venv --clear "$folder" || return 1
+  fi
+  "$folder/bin/python" -m pip install --quiet --disable-pip-version-check --only-binary :all: "$requirement" || return 1
+  echo "$requirement" >"$folder/complete"
+}
+
 # Unpacks Debian packages into FOLDER, along with the dependencies that this machine lacks. Apt keeps its state there too.
 unpack_debian_packages() { # FOLDER PACKAGE...
   command -v apt-get >/dev/null || return 1
@@ -79,10 +93,10 @@ chromium_from_playwright() {
 }
 
 provide() { # TOOL
-  if [ "$1" = node_modules ]; then
-    node_modules
-    return
-  fi
+  case $1 in
+    node_modules) node_modules; return ;;
+    confluent-kafka) from_pypi "$1" 2.16.2; return ;;
+  esac
 
   local installed name=$1
   if [ "$1" = chromium ]; then name=${CHROMIUM:-chromium}; fi
@@ -96,6 +110,7 @@ provide() { # TOOL
     chromium) chromium_from_debian || chromium_from_playwright ;;
     node | npm) from_conda_forge "$1" 'nodejs>=20' ;;
     promtool) promtool_from_debian ;;
+    ruff) from_pypi "$1" 0.17.8 && ln -sfn "$cache/ruff/bin/ruff" "$cache/bin/ruff" ;;
     *) from_conda_forge "$1" "$1" ;;
   esac
   [ -x "$cache/bin/$1" ]
