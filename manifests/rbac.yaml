@@ -25,10 +25,10 @@ rules:
   resources: [kafkas]
   verbs: [get]
 # To manage a dead-letter topic's KafkaTopic for spec.topic.provisioner: KafkaTopic. Applying a new one needs both create and patch.
-# KafkaTopics are never listed or watched.
+# list finds the KafkaTopic that manages a topic under another name. KafkaTopics are never watched.
 - apiGroups: [kafka.strimzi.io]
   resources: [kafkatopics]
-  verbs: [get, create, patch, delete]
+  verbs: [get, list, create, patch, delete]
 # To detect that a namespace is being deleted while a finalizer waits for Kafka.
 - apiGroups: [""]
   resources: [namespaces]

@@ -59,7 +59,8 @@ serviceAccount:
 # object refers to a Secret, or if you grant the permission yourself.
 readSecrets: true
 
-# Lets the operator write Strimzi KafkaTopics, which spec.topic.provisioner: KafkaTopic requires.
+# Lets the operator read and write Strimzi KafkaTopics, which spec.topic.provisioner: KafkaTopic requires. Without it, the
+# operator also cannot see that a KafkaTopic manages a dead-letter topic.
 topicOperator:
   enabled: true
 

@@ -46,7 +46,7 @@ pub(crate) async fn listener(
     }
 }
 
-async fn find(client: &Client, namespace: &str, name: &str) -> Result<Option<DynamicObject>, ConnectError> {
+pub(crate) async fn find(client: &Client, namespace: &str, name: &str) -> Result<Option<DynamicObject>, ConnectError> {
     let get_failed = |error| ConnectError::from_get_error(FIELD, format!("Kafka {name}"), error);
     for version in VERSIONS {
         // If this API version is not served, the next one may be.

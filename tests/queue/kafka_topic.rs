@@ -73,6 +73,18 @@ impl Strimzi {
         self.topics().create(&Default::default(), &object).await.expect("the request is accepted");
     }
 
+    /// Creates a KafkaTopic whose name differs from its topic's, and waits for the topic.
+    async fn create_aliased_kafka_topic(&self, name: &str, topic: &str) {
+        let object = json!({
+            "apiVersion": "kafka.strimzi.io/v1", "kind": "KafkaTopic",
+            "metadata": {"name": name, "labels": {"strimzi.io/cluster": "our"}},
+            "spec": {"topicName": topic, "partitions": 1},
+        });
+        let object = serde_json::from_value(object).expect("an object");
+        self.topics().create(&Default::default(), &object).await.expect("the request is accepted");
+        until("the topic", || self.partitions(topic), Option::is_some).await;
+    }
+
     async fn config(&self, topic: &str, name: &str) -> Option<String> {
         self.kafka.clients().config("TOPIC", topic, name).await
     }
@@ -247,6 +259,74 @@ async fn admin_provisioner_leaves_managed_topic_alone() {
     strimzi.apply("admin", topic_spec("KafkaTopic"), json!({})).await;
     strimzi.world.reaches("admin", "Ready").await;
     assert_eq!(retention().await.as_deref(), Some("3600000"));
+}
+
+#[tokio::test]
+async fn kafka_topic_is_found_by_topic_name() {
+    let strimzi = Strimzi::begin("dlq-strimzi-alias").await;
+    let gate = ApiGate::start(Cluster::shared().await);
+    let operator = Operator::start_behind(&gate, "dlq-strimzi-alias", &[]).await;
+    let _topic_operator = strimzi.topic_operator();
+    strimzi.create_aliased_kafka_topic("aliased-dlq", "dlq.aliased").await;
+    strimzi.apply("aliased", json!({"provisioner": "Admin", "adopt": true}), json!({})).await;
+    let object = strimzi.world.reaches("aliased", "NotEnabledForGroups").await;
+    assert!(message(&object).contains("KafkaTopic aliased-dlq"), "{}", message(&object));
+
+    strimzi.apply("aliased", json!({"adopt": true}), json!({})).await;
+    strimzi.world.reaches("aliased", "Ready").await;
+    let adopted = strimzi.topic("aliased-dlq").await.expect("the KafkaTopic");
+    assert_eq!(adopted.data["spec"]["config"][DLQ_ENABLED], "true");
+    assert!(strimzi.topic("dlq.aliased").await.is_none(), "no second KafkaTopic is created");
+
+    let before = idle_reconciles(&operator).await;
+    let settled = until("a reconcile", || idle_reconciles(&operator), |count| *count > before).await;
+    gate.take_requests();
+    until("two more reconciles", || idle_reconciles(&operator), |count| *count >= settled + 2).await;
+    let mut requests = gate.take_requests();
+    requests.retain(|request| request.contains("/kafkatopics") && !request.contains("/kafkatopics/aliased-dlq"));
+    assert_eq!(requests, Vec::<String>::new(), "an idle queue only reads its own KafkaTopic");
+}
+
+#[tokio::test]
+async fn kafka_topic_in_cluster_namespace_is_only_read() {
+    let strimzi = Strimzi::begin("dlq-strimzi-owner").await;
+    let _topic_operator = strimzi.topic_operator();
+    let allow = "-n dlq-strimzi-owner annotate kafka our redrive.dev/allowed-namespaces=dlq-strimzi-tenant";
+    Cluster::shared().await.kubectl(&allow.split(' ').collect::<Vec<_>>()).await.expect("the Kafka is annotated");
+    let tenant = Strimzi { world: World::new("dlq-strimzi-tenant").await, kafka: strimzi.kafka };
+    let _operator = tenant.world.operator("a").await;
+    strimzi.create_aliased_kafka_topic("tenant-dlq", "dlq.tenant").await;
+    // This one has the topic's name but belongs to another cluster.
+    strimzi.create_kafka_topic("dlq.tenant", "their", json!({})).await;
+    let cluster = json!({"name": "our", "namespace": "dlq-strimzi-owner"});
+    let spec = json!({"kafka": {"bootstrapServers": null, "strimziCluster": cluster}, "deletionPolicy": "Delete"});
+    for provisioner in ["Admin", "KafkaTopic"] {
+        tenant.apply("tenant", json!({"provisioner": provisioner, "adopt": true}), spec.clone()).await;
+        let message = message(&tenant.world.reaches("tenant", "NotEnabledForGroups").await);
+        assert!(message.contains("dlq-strimzi-owner/tenant-dlq") && message.contains(DLQ_ENABLED), "{message}");
+    }
+    assert_eq!(strimzi.topic("tenant-dlq").await.expect("the KafkaTopic").metadata.generation, Some(1));
+
+    strimzi.patch("tenant-dlq", json!({"spec": {"config": {DLQ_ENABLED: "true"}}})).await;
+    tenant.world.reaches("tenant", "Ready").await;
+    assert!(tenant.topic("dlq.tenant").await.is_none(), "no second KafkaTopic is created");
+    let queues = tenant.world.objects();
+    queues.delete("tenant", &Default::default()).await.expect("the delete succeeds");
+    until("the deletion", async || queues.get_opt("tenant").await.expect("a response").is_none(), |gone| *gone).await;
+    assert!(strimzi.topic("tenant-dlq").await.is_some_and(|topic| topic.metadata.deletion_timestamp.is_none()));
+}
+
+#[tokio::test]
+async fn unseen_kafka_topic_is_reported_as_reverting() {
+    let strimzi = Strimzi::begin("dlq-strimzi-unseen").await;
+    let gate = ApiGate::start(Cluster::shared().await);
+    gate.fail_reads(Some(("kafkatopics", 403)));
+    let _operator = Operator::start_behind(&gate, "dlq-strimzi-unseen", &[]).await;
+    let _topic_operator = strimzi.topic_operator();
+    strimzi.create_aliased_kafka_topic("unseen-dlq", "dlq.unseen").await;
+    strimzi.apply("unseen", json!({"provisioner": "Admin", "adopt": true}), json!({})).await;
+    let message = message(&strimzi.world.reaches("unseen", "ConfigReverted").await);
+    assert!(message.contains(DLQ_ENABLED) && message.contains("list kafkatopics"), "{message}");
 }
 
 #[tokio::test]

@@ -92,10 +92,10 @@ annotations: {{- toYaml . | nindent 2 }}
   resources: [kafkas]
   verbs: [get]
 {{- if .Values.topicOperator.enabled }}
-# For spec.topic.provisioner: KafkaTopic.
+# To find the KafkaTopic that manages a topic, and to write it for spec.topic.provisioner: KafkaTopic.
 - apiGroups: [kafka.strimzi.io]
   resources: [kafkatopics]
-  verbs: [get, create, patch, delete]
+  verbs: [get, list, create, patch, delete]
 {{- end }}
 {{- if .Values.readSecrets }}
 # Secrets are read by name, in the namespace of the object that refers to them, and never listed.

@@ -2,7 +2,7 @@
 {{- if .Values.prometheusRule.enabled }}
 {{- $values := .Values.prometheusRule }}
 {{- $losing := list "ShareVersionTooLow" "PrefixMismatch" "InvalidTopicName" "CreationNotAllowed" "TopicMissing"
-  "NotEnabledForGroups" "CompactedTopic" "MessageSizeTooSmall" "UnderReplicated" "BrokersNotAuthorized" }}
+  "NotEnabledForGroups" "CompactedTopic" "MessageSizeTooSmall" "UnderReplicated" "BrokersNotAuthorized" "ConfigReverted" }}
 {{- $alerts := .Files.Get "files/monitoring/alerts.yaml"
   | replace "LOSING_REASONS" (join "|" $losing)
   | replace "OPEN_FOR_SECONDS" ($values.openForSeconds | int64 | toString)

@@ -105,6 +105,9 @@ fn record_correction(context: &Context, object: &ShareGroupDLQ, action: &Action)
         Action::AlterGroup { group, changes, .. } => (group, changes, &[config::TOPIC_NAME][..]),
         // A spec cannot request compaction, so a change of the cleanup policy means that the topic was compacted.
         Action::AlterTopic { topic, changes, .. } => (topic, changes, &[config::DLQ_ENABLED, config::CLEANUP][..]),
+        Action::ApplyKafkaTopic(desired) => {
+            (&desired.topic, &desired.config_changes, &[config::DLQ_ENABLED, config::CLEANUP][..])
+        }
         _ => return,
     };
     let broker = object.status.as_ref().and_then(|status| status.broker.as_ref());

@@ -3,6 +3,7 @@
 mod backlog;
 pub mod cluster;
 pub mod dlq_routes;
+mod kafka_topics;
 mod ledger_cache;
 pub mod object_index;
 mod oldest_open;
@@ -18,9 +19,8 @@ use self::snapshot::{KafkaObservation, KafkaState, Observed, Ownership, RecentAc
 use self::source_topics::SourceTopicCache;
 use super::CONTROLLER;
 use super::plan::{self, topic_name};
-use super::strimzi::client::{KafkaTopicClient, KafkaTopicError, KafkaTopicLookup};
-use super::strimzi::kafka_topic::{belongs_to, name_for};
-use crate::api::{Condition, DeletionPolicy, DlqReason, Provisioner, ShareGroupDLQ, conditions};
+use super::strimzi::search::KafkaTopicFinder;
+use crate::api::{Condition, DeletionPolicy, DlqReason, ShareGroupDLQ, conditions};
 use crate::connect::ConnectError;
 use crate::controllers::context::Context;
 use crate::kafka::admin::{Admin, AdminError, BrokerError, ConfigNames, Configs, TopicLookup};
@@ -48,7 +48,7 @@ pub struct Caches {
     pub ledgers: LedgerCache,
     pub oldest_open: OldestOpenCache,
     pub source_topics: SourceTopicCache,
-    pub kafka_topics: KafkaTopicClient,
+    pub kafka_topics: KafkaTopicFinder,
 }
 
 /// Reads everything that is needed to plan for one object.
@@ -73,13 +73,7 @@ pub async fn observe(
     };
     let now = jiff::Timestamp::now().as_millisecond();
     let mut observed = Observed { kafka, relations, recent, required_prefix, now };
-    // Look for a KafkaTopic only before altering the topic, so that idle objects cause no API requests.
-    let needs_lookup = object.spec.kafka.strimzi_cluster.is_some() && plan::alters_topic(object, &observed);
-    if let KafkaObservation::Reached(kafka) = &mut observed.kafka
-        && needs_lookup
-    {
-        kafka.managed_by = managed_by(context, &caches.kafka_topics, object, &kafka.topic_name).await;
-    }
+    kafka_topics::observe(context, &caches.kafka_topics, object, &mut observed).await;
     observed
 }
 
@@ -109,9 +103,6 @@ async fn observe_kafka(context: &Context, caches: &Caches, object: &ShareGroupDL
         let expiring_view = if expiring.is_empty() || view.is_none() { None } else { read_ledger(expiring).await };
         let oldest_open = oldest_open(context, caches, &settings, &kafka, view.as_ref()).await;
         kafka.add_ledger_view(view.as_ref(), expiring_view, oldest_open);
-    }
-    if object.spec.topic.provisioner == Provisioner::KafkaTopic {
-        kafka.kafka_topic = Some(kafka_topic(context, &caches.kafka_topics, object, &kafka.topic_name).await);
     }
     KafkaObservation::Reached(kafka)
 }
@@ -149,35 +140,6 @@ async fn settings(context: &Context, object: &ShareGroupDLQ) -> Result<Settings,
             context.connections.last_resolved(&namespace, kafka).ok_or(error)
         }
         resolved => resolved,
-    }
-}
-
-async fn kafka_topic(
-    context: &Context,
-    kafka_topics: &KafkaTopicClient,
-    object: &ShareGroupDLQ,
-    topic: &str,
-) -> Result<KafkaTopicLookup, KafkaTopicError> {
-    let namespace = object.namespace().unwrap_or_default();
-    let owner = object.uid().unwrap_or_default();
-    Box::pin(kafka_topics.get(&context.client, &namespace, &name_for(topic), &owner)).await
-}
-
-/// Returns the name of the KafkaTopic that manages the topic. A failed lookup counts as none, so it does not block changes.
-async fn managed_by(
-    context: &Context,
-    kafka_topics: &KafkaTopicClient,
-    object: &ShareGroupDLQ,
-    topic: &str,
-) -> Option<String> {
-    let cluster = object.spec.kafka.strimzi_cluster.as_ref()?;
-    match kafka_topic(context, kafka_topics, object, topic).await {
-        Ok(KafkaTopicLookup::Found { topic: existing, .. })
-            if existing.is_managed && existing.topic == topic && belongs_to(&existing, cluster) =>
-        {
-            Some(existing.name)
-        }
-        _ => None,
     }
 }
 
@@ -255,6 +217,7 @@ async fn read_kafka_state(
         topic_name,
         topic,
         kafka_topic: None,
+        kafka_topic_search_error: None,
         managed_by: None,
         topic_configs,
         ownership: Ownership::Unknown,

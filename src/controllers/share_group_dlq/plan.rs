@@ -16,6 +16,7 @@ mod limits;
 mod losses;
 mod provisioner;
 mod replicas;
+mod reverts;
 mod source_ids;
 mod strimzi_topic;
 #[cfg(test)]
@@ -30,6 +31,7 @@ pub use checks::{Check, Checks, Health, Warning, is_pending};
 pub use config_values::format_changes;
 pub use group::{changes_to_validate, group_keys};
 pub use limits::expiry_threshold;
+pub use reverts::Restores;
 pub use topic::topic_keys;
 
 use super::observe::related_objects::Relation;
@@ -169,10 +171,13 @@ pub fn plan(object: &ShareGroupDLQ, observed: &Observed) -> Plan {
     }
 }
 
-/// Returns whether the plan changes the topic's configs or partitions through the Kafka admin API.
-pub fn alters_topic(object: &ShareGroupDLQ, observed: &Observed) -> bool {
-    let alters = |action: &Action| matches!(action, Action::AlterTopic { .. } | Action::GrowPartitions { .. });
-    plan(object, observed).actions.iter().any(alters)
+/// Returns whether the plan is only right if no KafkaTopic manages the topic: it creates one, or changes the topic directly.
+pub fn assumes_no_kafka_topic(object: &ShareGroupDLQ, observed: &Observed) -> bool {
+    plan(object, observed).actions.iter().any(|action| match action {
+        Action::AlterTopic { .. } | Action::GrowPartitions { .. } => true,
+        Action::ApplyKafkaTopic(desired) => desired.uid.is_none(),
+        _ => false,
+    })
 }
 
 /// Returns a plan without actions, for a cluster that could not be observed or must not be changed.
@@ -239,6 +244,7 @@ fn plan_with_state(object: &ShareGroupDLQ, observed: &Observed, kafka: &KafkaSta
     let sources = Some(source_ids::status(object, observed, kafka));
     let loss = topic_loss(object, kafka);
     let has_ledger = kafka.cluster.hidden_ledger.is_none() && accepted_ledger(object, kafka) == kafka.cluster.ledger;
+    let checks = reverts::report(checks, object, observed, kafka);
     Plan { actions, checks, broker, topic, backlog, sources, group_configs, retained_by, loss, has_ledger, requeue }
 }
 

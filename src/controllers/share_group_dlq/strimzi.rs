@@ -2,3 +2,4 @@
 
 pub mod client;
 pub mod kafka_topic;
+pub mod search;

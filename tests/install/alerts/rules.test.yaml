@@ -35,6 +35,7 @@ tests:
   input_series:
   - {series: redrive_leader, values: 1x60}
   - {series: 'redrive_queue_ready{name="prefix",reason="PrefixMismatch"}', values: 0x60}
+  - {series: 'redrive_queue_ready{name="reverted",reason="ConfigReverted"}', values: _x31 0x9 stale}
   - {series: 'redrive_queue_ready{name="denied",reason="BrokersNotAuthorized"}', values: 1x60}
   - {series: 'redrive_queue_degraded{name="denied",reason="BrokersNotAuthorized"}', values: 1x60}
   - {series: 'redrive_queue_ready{name="mistyped",reason="GroupNotSeen"}', values: 1x60}
@@ -58,6 +59,7 @@ tests:
     eval_time: 40m
     exp_samples:
     - {value: 1, labels: '{alertname="RedriveDeadLettersLost",name="prefix"}'}
+    - {value: 1, labels: '{alertname="RedriveDeadLettersLost",name="reverted"}'}
     - {value: 1, labels: '{alertname="RedriveDeadLettersLost",name="denied"}'}
     - {value: 1, labels: '{alertname="RedriveQueueNotReady",name="mistyped"}'}
     - {value: 1, labels: '{alertname="RedriveQueueNotReady",name="unreachable"}'}

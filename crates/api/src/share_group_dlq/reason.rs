@@ -38,6 +38,8 @@ pub enum DlqReason {
     TopicOperatorSilent,
     /// Strimzi's Topic Operator reports that the KafkaTopic is not ready.
     TopicOperatorRefused,
+    /// Another client keeps reverting a dead-letter config that Redrive restores. Also a reason of GroupConfigured.
+    ConfigReverted,
     // GroupConfigured
     Enforced,
     DriftCorrected,
@@ -102,4 +104,9 @@ impl DlqReason {
         Self::TopicOperatorSilent,
         Self::TopicOperatorRefused,
     ];
+
+    /// Returns whether a condition's reason is `ConfigReverted` or one of [`Self::DATA_LOSS`], whose length is released.
+    pub fn is_data_loss(reason: &str) -> bool {
+        Self::DATA_LOSS.iter().chain(&[Self::ConfigReverted]).any(|loss| loss.to_string() == reason)
+    }
 }

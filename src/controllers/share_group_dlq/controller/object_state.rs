@@ -5,7 +5,7 @@ use crate::api::{ShareGroupDLQ, ShareGroupDLQStatus};
 use crate::controllers::share_group_dlq::apply::Applied;
 use crate::controllers::share_group_dlq::apply::error::CreationOutcome;
 use crate::controllers::share_group_dlq::observe::snapshot::{InSync, RecentActivity};
-use crate::controllers::share_group_dlq::plan::{Action, Plan, Requeue};
+use crate::controllers::share_group_dlq::plan::{Action, Check, Plan, Reason, Requeue, Restores};
 use crate::runtime::backoff;
 use kube::ResourceExt;
 use parking_lot::Mutex;
@@ -37,10 +37,22 @@ struct ObjectState {
     last_observed_at: Option<i64>,
     /// What matched the spec at that time, and the spec's generation. The conditions lose this while Kafka is unreachable.
     in_sync: (InSync, Option<i64>),
+    /// The configs that were restored, and the generation of the spec that they were restored to.
+    restores: Option<(Restores, Option<i64>)>,
     /// The latest resourceVersion that the watch delivered.
     watched_version: u64,
     /// The last status written, kept until the watch delivers it.
     written: Option<Box<Written>>,
+}
+
+impl ObjectState {
+    /// Returns the restores for the object's spec. A new spec starts over, because it may be the fix.
+    fn restores(&mut self, object: &ShareGroupDLQ) -> &mut Restores {
+        let generation = object.metadata.generation;
+        self.restores.take_if(|(_, restored_for)| *restored_for != generation);
+        let resume = || (Restores::resume(object, jiff::Timestamp::now().as_millisecond()), generation);
+        &mut self.restores.get_or_insert_with(resume).0
+    }
 }
 
 struct Written {
@@ -81,8 +93,12 @@ impl ObjectStates {
     pub fn record_applied(&self, object: &ShareGroupDLQ, plan: &Plan, applied: &Applied) {
         let now = Some((Instant::now(), object.metadata.generation));
         let completed = &plan.actions[..applied.completed];
-        let in_sync = InSync { topic: plan.checks.topic.is_true(), group: plan.checks.group.is_true() };
+        let is_in_sync = |check: &Check| check.is_true() || check.reason == Reason::ConfigReverted;
+        let in_sync = InSync { topic: is_in_sync(&plan.checks.topic), group: is_in_sync(&plan.checks.group) };
         self.with_state(object, |state| {
+            for action in completed {
+                state.restores(object).record(action, jiff::Timestamp::now().as_millisecond());
+            }
             // A plan that backs off did not observe Kafka.
             if plan.requeue != Requeue::BackOff {
                 state.in_sync = (in_sync, object.metadata.generation);
@@ -115,6 +131,7 @@ impl ObjectStates {
             changed.is_some_and(|(at, changed_for)| at.elapsed() < PROPAGATION_DELAY && changed_for == generation)
         };
         self.with_state(object, |state| {
+            let restores = state.restores(object).clone();
             let creation = state.creation.as_ref().filter(|(_, since)| since.elapsed() < CREATION_TIMEOUT);
             let (in_sync, in_sync_for) = state.in_sync;
             RecentActivity {
@@ -123,6 +140,7 @@ impl ObjectStates {
                 unconfirmed_creation: creation.map(|(topic, _)| topic.clone()),
                 last_observed_at: state.last_observed_at,
                 in_sync: if in_sync_for == generation { in_sync } else { InSync::default() },
+                restores,
             }
         })
     }

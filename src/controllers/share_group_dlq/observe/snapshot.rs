@@ -3,7 +3,9 @@
 use super::cluster::ClusterInfo;
 use super::related_objects::Relation;
 use crate::connect::ConnectError;
+use crate::controllers::share_group_dlq::plan::Restores;
 use crate::controllers::share_group_dlq::strimzi::client::{KafkaTopicError, KafkaTopicLookup};
+use crate::controllers::share_group_dlq::strimzi::kafka_topic::KafkaTopic;
 use crate::kafka::admin::{AdminError, BrokerError, Configs, TopicLookup};
 use crate::kafka::{Span, TopicId};
 use std::collections::{BTreeMap, BTreeSet};
@@ -34,6 +36,7 @@ pub struct RecentActivity {
     pub last_observed_at: Option<i64>,
     /// Whether the topic and group matched the current spec when they were last observed.
     pub in_sync: InSync,
+    pub restores: Restores,
 }
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -58,8 +61,10 @@ pub struct KafkaState {
     pub topic: TopicLookup,
     /// Looked up only if `spec.topic.provisioner` is `KafkaTopic`.
     pub kafka_topic: Option<Result<KafkaTopicLookup, KafkaTopicError>>,
+    /// Set if a namespace could not be searched, so that `kafka_topic` may have missed one.
+    pub kafka_topic_search_error: Option<KafkaTopicError>,
     /// The KafkaTopic that manages the topic. Looked up only when Redrive is about to alter the topic directly.
-    pub managed_by: Option<String>,
+    pub managed_by: Option<Box<KafkaTopic>>,
     pub topic_configs: Option<Result<Configs, BrokerError>>,
     pub ownership: Ownership,
     /// Looked up only if the topic may have to be deleted.

@@ -210,9 +210,10 @@ fn topic_cleanup(object: &ShareGroupDLQ, observed: &Observed, kafka: &KafkaState
                 uid: kafka_topic.uid.clone(),
             })
         }
-        (Some(Ok(KafkaTopicLookup::Found { topic: kafka_topic, .. })), Some(_)) => {
-            TopicCleanup::Keep(format!("its KafkaTopic {} was not created for this ShareGroupDLQ", kafka_topic.name))
-        }
+        (Some(Ok(KafkaTopicLookup::Found { topic: kafka_topic, .. })), Some(_)) => TopicCleanup::Keep(format!(
+            "its KafkaTopic {} was not created for this ShareGroupDLQ",
+            kafka_topic.qualified_name()
+        )),
         (Some(_), Some(_)) => {
             TopicCleanup::Keep("it has no KafkaTopic, and spec.topic.provisioner is KafkaTopic".into())
         }

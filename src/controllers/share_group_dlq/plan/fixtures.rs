@@ -72,6 +72,7 @@ pub fn kafka() -> KafkaState {
         topic_name: "dlq.orders".into(),
         topic: TopicLookup::Found(topic()),
         kafka_topic: None,
+        kafka_topic_search_error: None,
         managed_by: None,
         topic_configs: Some(Ok(configs(&[(config::DLQ_ENABLED, "true"), (config::CLEANUP, "delete")]))),
         ownership: Ownership::Unknown,

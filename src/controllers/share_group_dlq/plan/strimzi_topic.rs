@@ -3,13 +3,16 @@
 //! If the KafkaTopic is correct but the topic differs, Redrive waits for the Topic Operator. If both changed the topic, they
 //! could revert each other forever.
 
+mod other_managers;
 mod topic_operator;
+
+pub use other_managers::unless_managed;
 
 use super::config_values::{changes, format_changes};
 use super::topic::{
-    check_creation_allowed, controlled_by_other, controlling_object, desired_configs, deviation, enables_dlq, in_sync,
-    may_change, not_adopted, partitions, replication_factor_of, stale_configs, topic_missing, unreadable,
-    unsupported_change, was_in_sync,
+    check_creation_allowed, controlled_by_other, controlling_object, desired_configs, enables_dlq, in_sync, may_change,
+    not_adopted, partitions, replication_factor_of, stale_configs, topic_missing, unreadable, unsupported_change,
+    was_in_sync,
 };
 use super::{Action, Check, Reason, limits, losses};
 use crate::api::{CreatePolicy, ShareGroupDLQ, StrimziCluster, conditions};
@@ -45,27 +48,6 @@ pub fn plan(object: &ShareGroupDLQ, observed: &Observed, kafka: &KafkaState) -> 
     }
 }
 
-/// Drops direct changes to a topic that the Topic Operator manages, because it would revert them.
-pub fn unless_managed(kafka: &KafkaState, (check, actions): (Check, Vec<Action>)) -> (Check, Vec<Action>) {
-    match &kafka.managed_by {
-        Some(name) if !actions.is_empty() => (managed(name, &actions), vec![]),
-        _ => (check, actions),
-    }
-}
-
-fn managed(name: &str, actions: &[Action]) -> Check {
-    let needs_dlq_enable =
-        |action: &Action| matches!(action, Action::AlterTopic { changes, .. } if changes.iter().any(enables_dlq));
-    let reason =
-        if actions.iter().any(needs_dlq_enable) { Reason::NotEnabledForGroups } else { Reason::AdoptionNotAllowed };
-    let message = format!(
-        "{}. Redrive will not change it, because Strimzi's Topic Operator manages it through KafkaTopic {name} and would revert the change. Set \
-         spec.topic.provisioner to KafkaTopic, with spec.topic.adopt true if Redrive did not create the KafkaTopic",
-        actions.iter().filter_map(deviation).collect::<Vec<_>>().join(", ")
-    );
-    Check::stalled(reason, message)
-}
-
 /// A blocker keeps the whole KafkaTopic from being written. If the topic is not yet DLQ-enabled, that loses dead letters and
 /// is reported first.
 fn prioritize_dlq_enable(blocker: Check, differing: &[ConfigChange]) -> Check {
@@ -94,7 +76,9 @@ fn not_served() -> Check {
 
 fn lookup_failed(error: &KafkaTopicError) -> Check {
     match error {
-        KafkaTopicError::Forbidden { .. } => Check::stalled(Reason::NotAuthorized, error.to_string()),
+        KafkaTopicError::Forbidden { .. } | KafkaTopicError::SearchForbidden { .. } => {
+            Check::stalled(Reason::NotAuthorized, error.to_string())
+        }
         _ => Check::progressing(Reason::TopicOperatorSilent, format!("{error}. Redrive will retry")),
     }
 }
@@ -108,7 +92,7 @@ impl Planner<'_> {
             TopicLookup::Found(topic) => topic,
             _ if never_create => return (topic_missing(name), vec![]),
             _ => {
-                if let Some(blocker) = check_creation_allowed(self.object, self.kafka) {
+                if let Some(blocker) = check_creation_allowed(self.object, self.kafka).or_else(|| self.check_search()) {
                     return (blocker, vec![]);
                 }
                 return self.write(Reason::Creating, self.new_kafka_topic(None, String::new()));
@@ -122,6 +106,9 @@ impl Planner<'_> {
         if differing.is_empty() && growth.is_none() {
             return (in_sync(self.object, self.observed, self.kafka, topic), vec![]);
         }
+        if let Some(blocker) = self.check_search() {
+            return (prioritize_dlq_enable(blocker, &differing), vec![]);
+        }
         if never_create {
             return (creation_disabled(name), vec![]);
         }
@@ -130,6 +117,20 @@ impl Planner<'_> {
             return (blocker.unwrap_or_else(|| creation_disabled(name)), vec![]);
         }
         self.write(Reason::Changing, self.new_kafka_topic(Some(configs), describe_diff(&differing, growth)))
+    }
+
+    /// Fails if the search may have missed a KafkaTopic, because Redrive must not create a second one.
+    fn check_search(&self) -> Option<Check> {
+        let error = self.kafka.kafka_topic_search_error.as_ref()?;
+        // An operator that is limited to some namespaces may lack access to the cluster's. If the Topic Operator acted on a
+        // KafkaTopic there, the topic would exist.
+        if let KafkaTopicError::SearchForbidden { namespace } = error
+            && self.object.metadata.namespace.as_ref() != Some(namespace)
+            && self.kafka.topic.found().is_none()
+        {
+            return None;
+        }
+        Some(lookup_failed(error))
     }
 
     fn plan_existing(&self, existing: &KafkaTopic) -> (Check, Vec<Action>) {
@@ -146,6 +147,9 @@ impl Planner<'_> {
         };
         let desired = self.updated_kafka_topic(existing);
         if !desired.changes.is_empty() {
+            if existing.other_namespace.is_some() {
+                return (other_managers::in_other_namespace(existing, &desired), vec![]);
+            }
             if !self.may_write(existing) {
                 return (self.not_adopted(existing, &desired), vec![]);
             }
@@ -233,6 +237,7 @@ impl Planner<'_> {
             replicas: spec.replication_factor,
             config: self.with_spec_configs(kept.chain(size_limit).collect()),
             changes,
+            config_changes: vec![],
             drift: false,
         }
     }
@@ -247,6 +252,7 @@ impl Planner<'_> {
             uid: Some(existing.uid.clone()),
             is_owned: existing.is_owned,
             config: self.with_spec_configs(config),
+            config_changes: self.missing_configs(existing),
             drift: was_in_sync(self.object, self.observed, conditions::TOPIC_READY),
             ..base
         }
@@ -327,7 +333,7 @@ impl Planner<'_> {
             "KafkaTopic {} has {cleanup}: {policy}. A compacted topic rejects dead letters without a key, so they \
              would be lost. Set {cleanup}: delete in the KafkaTopic, or in spec.topic.config (with spec.topic.adopt true if \
              Redrive did not create the KafkaTopic). Kafka then deletes all records in the topic that are older than its retention.ms",
-            existing.name,
+            existing.qualified_name(),
             cleanup = config::CLEANUP
         );
         Check::stalled(Reason::CompactedTopic, message)

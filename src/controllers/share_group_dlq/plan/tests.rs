@@ -227,7 +227,7 @@ fn offline_partition_does_not_block_group_correction() {
 fn alters_topic_is_true_only_for_topic_changes() {
     let alters = |change| {
         let (object, observed) = scenario(change);
-        alters_topic(&object, &observed)
+        assumes_no_kafka_topic(&object, &observed)
     };
     assert!(!alters(|_, _| {}) && !alters(|_, kafka| drifted(kafka)));
     assert!(alters(|object, kafka| {

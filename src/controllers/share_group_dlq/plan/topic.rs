@@ -3,7 +3,7 @@
 use super::config_values::{self, changes, format_changes};
 use super::topic_name;
 use super::{Action, Check, Hold, Reason, StatusUpdate};
-use super::{limits, losses};
+use super::{limits, losses, reverts};
 use crate::api::conditions;
 use crate::api::{CreatePolicy, Provisioner, ShareGroupDLQ, TopicOrigin, TopicStatus};
 use crate::controllers::share_group_dlq::observe::related_objects::Relation;
@@ -416,7 +416,7 @@ pub fn was_in_sync(object: &ShareGroupDLQ, observed: &Observed, type_: &str) -> 
         "True" => recorded.observed_generation == object.metadata.generation,
         "Unknown" if type_ == conditions::TOPIC_READY => in_sync_before.topic,
         "Unknown" => in_sync_before.group,
-        _ => false,
+        _ => reverts::reported(object, type_).is_some(),
     }
 }
 

@@ -1,8 +1,8 @@
-//! Gets, applies and deletes KafkaTopics by name. Redrive never lists or watches them.
+//! Gets, lists, applies and deletes KafkaTopics. Redrive never watches them.
 
-use super::kafka_topic::{DesiredKafkaTopic, KIND, KafkaTopic, field_manager, has_other_spec_managers};
+use super::kafka_topic::{CLUSTER_LABEL, DesiredKafkaTopic, KIND, KafkaTopic, field_manager, has_other_spec_managers};
 use crate::connect::strimzi;
-use kube::api::{DeleteParams, DynamicObject, Patch, PatchParams, Preconditions};
+use kube::api::{DeleteParams, DynamicObject, ListParams, Patch, PatchParams, Preconditions};
 use kube::{Api, Client, ResourceExt};
 use parking_lot::Mutex;
 use serde_json::Value;
@@ -11,6 +11,7 @@ use std::time::Duration;
 use tokio::time::timeout;
 
 const API_TIMEOUT: Duration = Duration::from_secs(10);
+const PAGE_SIZE: u32 = 500;
 
 /// A failed request for a KafkaTopic.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
@@ -22,6 +23,13 @@ pub enum KafkaTopicError {
          (kafka.strimzi.io) in this namespace"
     )]
     Forbidden { verb: &'static str, name: String, reason: String },
+    #[error(
+        "the operator is not allowed to search namespace {namespace} for the topic's KafkaTopic. Grant it get and list on \
+         kafkatopics (kafka.strimzi.io) in that namespace"
+    )]
+    SearchForbidden { namespace: String },
+    #[error("cannot search namespace {namespace} for the topic's KafkaTopic: {reason}")]
+    SearchFailed { namespace: String, reason: String },
     #[error("the API server rejected KafkaTopic {name}: {reason}")]
     Rejected { name: String, reason: String },
     /// The API server is unreachable or overloaded. The KafkaTopic itself may be valid.
@@ -61,10 +69,7 @@ impl KafkaTopicClient {
         name: &str,
         owner: &str,
     ) -> Result<KafkaTopicLookup, KafkaTopicError> {
-        let cached = *self.0.lock();
-        let versions =
-            cached.into_iter().chain(strimzi::VERSIONS.into_iter().filter(|version| cached != Some(*version)));
-        for version in versions {
+        for version in self.versions() {
             let object = match timeout(API_TIMEOUT, api(client, namespace, version).get_opt(name)).await {
                 // This 404 means that the version is not served, not that the object is missing.
                 Ok(Err(kube::Error::Api(status))) if status.code == 404 => continue,
@@ -80,6 +85,46 @@ impl KafkaTopicClient {
             });
         }
         Ok(KafkaTopicLookup::NotServed)
+    }
+
+    /// Visits the KafkaTopics that are labeled for `cluster`, a page at a time. There are none if the CRD is not installed.
+    pub async fn list(
+        &self,
+        client: &Client,
+        namespace: &str,
+        cluster: &str,
+        mut visit: impl FnMut(&DynamicObject),
+    ) -> Result<(), KafkaTopicError> {
+        let failed = |reason| KafkaTopicError::SearchFailed { namespace: namespace.into(), reason };
+        for version in self.versions() {
+            let api = api(client, namespace, version);
+            let mut params = ListParams::default().labels(&format!("{CLUSTER_LABEL}={cluster}")).limit(PAGE_SIZE);
+            loop {
+                let page = match timeout(API_TIMEOUT, api.list(&params)).await {
+                    Ok(Ok(page)) => page,
+                    Ok(Err(kube::Error::Api(status))) if status.code == 404 => break,
+                    Ok(Err(kube::Error::Api(status))) if status.is_forbidden() => {
+                        return Err(KafkaTopicError::SearchForbidden { namespace: namespace.into() });
+                    }
+                    Ok(Err(error)) => return Err(failed(error_message(error))),
+                    Err(_) => return Err(failed(TIMEOUT_MESSAGE.into())),
+                };
+                page.items.iter().for_each(&mut visit);
+                params.continue_token = page.metadata.continue_.filter(|token| !token.is_empty());
+                if params.continue_token.is_none() {
+                    return Ok(());
+                }
+            }
+        }
+        Ok(())
+    }
+
+    /// Returns the API versions to try, starting with the one that was served last.
+    fn versions(&self) -> [&'static str; 2] {
+        let cached = *self.0.lock();
+        let mut versions = strimzi::VERSIONS;
+        versions.sort_by_key(|version| cached != Some(*version));
+        versions
     }
 }
 

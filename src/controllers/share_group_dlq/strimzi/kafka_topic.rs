@@ -2,6 +2,7 @@
 
 use crate::api::StrimziCluster;
 use crate::connect::strimzi::GROUP;
+use crate::kafka::admin::ConfigChange;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::ManagedFieldsEntry;
 use kube::ResourceExt;
 use kube::api::DynamicObject;
@@ -11,7 +12,7 @@ use std::collections::BTreeMap;
 
 pub const KIND: &str = "KafkaTopic";
 /// Assigns a KafkaTopic to the Topic Operator of one Kafka cluster.
-const CLUSTER_LABEL: &str = "strimzi.io/cluster";
+pub const CLUSTER_LABEL: &str = "strimzi.io/cluster";
 /// The Topic Operator ignores a KafkaTopic on which this is "false".
 const MANAGED_ANNOTATION: &str = "strimzi.io/managed";
 /// Holds the UID of the ShareGroupDLQ for which Redrive created the KafkaTopic. Adopted KafkaTopics do not have it. The name
@@ -25,6 +26,8 @@ const HASH_LEN: usize = 10;
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct KafkaTopic {
     pub name: String,
+    /// Set if it is not in the ShareGroupDLQ's namespace. Redrive never changes or deletes such a KafkaTopic.
+    pub other_namespace: Option<String>,
     pub uid: String,
     pub cluster: Option<String>,
     pub topic: String,
@@ -85,6 +88,26 @@ impl KafkaTopic {
             deleted_at: object.metadata.deletion_timestamp.as_ref().map(time),
             status: parse_status(&object.data["status"], object.metadata.generation),
             name,
+            other_namespace: None,
+        }
+    }
+
+    /// Marks the KafkaTopic as belonging to another namespace. Whatever its annotations say, it is not Redrive's to change.
+    pub fn in_other_namespace(self, namespace: String) -> Self {
+        Self {
+            other_namespace: Some(namespace),
+            is_owned: false,
+            created_by_redrive: false,
+            applied_config: BTreeMap::new(),
+            ..self
+        }
+    }
+
+    /// Returns the name for messages, with the namespace if that is not the ShareGroupDLQ's.
+    pub fn qualified_name(&self) -> String {
+        match &self.other_namespace {
+            Some(namespace) => format!("{namespace}/{}", self.name),
+            None => self.name.clone(),
         }
     }
 }
@@ -154,6 +177,8 @@ pub struct DesiredKafkaTopic {
     pub config: BTreeMap<String, String>,
     /// A description of the changes, for messages.
     pub changes: String,
+    /// The configs that an update sets.
+    pub config_changes: Vec<ConfigChange>,
     /// Whether the changes revert an external edit.
     pub drift: bool,
 }
@@ -311,6 +336,7 @@ mod tests {
             replicas: None,
             config: [("a".to_owned(), "b".to_owned())].into(),
             changes: String::new(),
+            config_changes: vec![],
             drift: false,
         };
         let manifest = desired.manifest();

@@ -32,7 +32,7 @@ pub fn check(
         OperatorStatus::Pending if now - kafka_topic.written_at > RESPONSE_TIMEOUT_MS => {
             let message = format!(
                 "the Topic Operator has not reported on the latest change to KafkaTopic {} for more than {} s. {REMEDY}",
-                kafka_topic.name,
+                kafka_topic.qualified_name(),
                 RESPONSE_TIMEOUT_MS / 1000
             );
             Some(Check::progressing(Reason::TopicOperatorSilent, message))
@@ -44,7 +44,7 @@ pub fn check(
                 "topic {} has differed from its KafkaTopic {} for more than {} s, although the Topic Operator reports it as \
                  ready. {REMEDY}",
                 kafka_topic.topic,
-                kafka_topic.name,
+                kafka_topic.qualified_name(),
                 DRIFT_TIMEOUT_MS / 1000
             );
             Some(Check::progressing(Reason::TopicOperatorSilent, message))
@@ -56,7 +56,7 @@ pub fn check(
 /// Checks a KafkaTopic that is being deleted.
 pub fn check_deleting(now: i64, kafka_topic: &KafkaTopic) -> Check {
     let since = kafka_topic.deleted_at.unwrap_or(now);
-    let deleting = format!("KafkaTopic {} is being deleted", kafka_topic.name);
+    let deleting = format!("KafkaTopic {} is being deleted", kafka_topic.qualified_name());
     if now - since > RESPONSE_TIMEOUT_MS {
         let seconds = RESPONSE_TIMEOUT_MS / 1000;
         let message = format!(
@@ -71,7 +71,8 @@ fn pending(kafka_topic: &KafkaTopic, exists: bool) -> Check {
     let (reason, verb) = if exists { (Reason::Changing, "update") } else { (Reason::Creating, "create") };
     let message = format!(
         "KafkaTopic {} is applied; waiting for the Topic Operator to {verb} topic {}",
-        kafka_topic.name, kafka_topic.topic
+        kafka_topic.qualified_name(),
+        kafka_topic.topic
     );
     Check::progressing(reason, message)
 }
@@ -80,7 +81,7 @@ fn not_ready(kafka_topic: &KafkaTopic, reason: &str, message: &str) -> Check {
     let detail = if message.is_empty() { "no details given" } else { message };
     let message = format!(
         "the Topic Operator reports that KafkaTopic {} is not ready: {reason}: {detail}. Correct spec.topic, or fix the reported cause",
-        kafka_topic.name
+        kafka_topic.qualified_name()
     );
     if TRANSIENT_REASONS.contains(&reason) {
         Check::progressing(Reason::TopicOperatorRefused, message)

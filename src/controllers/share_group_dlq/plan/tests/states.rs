@@ -193,7 +193,7 @@ pub(super) const ROWS: &[Row] = &[
         name: "config differs on a Strimzi-managed topic",
         change: |object, kafka| {
             mark_created(object);
-            kafka.managed_by = Some("dlq.orders".into());
+            kafka.managed_by = Some(Box::default());
             object.spec.topic.config.insert("retention.ms".into(), "1000".into());
         },
         reason: Reason::AdoptionNotAllowed,
@@ -206,7 +206,7 @@ pub(super) const ROWS: &[Row] = &[
         change: |object, kafka| {
             mark_created(object);
             disable_dlq(kafka);
-            kafka.managed_by = Some("dlq.orders".into());
+            kafka.managed_by = Some(Box::default());
         },
         reason: Reason::NotEnabledForGroups,
         actions: &[],

@@ -57,6 +57,12 @@ fn time_out_operator(kafka: &mut KafkaState) {
     topic.written_at = 3_000 - 60_001;
 }
 
+fn forbid_search(object: &mut ShareGroupDLQ, kafka: &mut KafkaState, namespace: &str) {
+    use_strimzi(object, kafka);
+    object.spec.topic.adopt = true;
+    kafka.kafka_topic_search_error = Some(KafkaTopicError::SearchForbidden { namespace: namespace.into() });
+}
+
 const fn row(
     name: &'static str,
     change: fn(&mut ShareGroupDLQ, &mut KafkaState),
@@ -139,6 +145,51 @@ pub(super) const ROWS: &[Row] = &[
         &[],
         false,
         "does not exist",
+    ),
+    row(
+        "KafkaTopic: in another namespace",
+        |object, kafka| {
+            with_foreign_kafka_topic(object, kafka);
+            object.spec.topic.adopt = true;
+            kafka_topic(kafka).other_namespace = Some("kafka".into());
+        },
+        Reason::NotEnabledForGroups,
+        &[],
+        true,
+        "KafkaTopic kafka/dlq.orders",
+    ),
+    row(
+        "KafkaTopic: missing, own namespace not searched",
+        |object, kafka| {
+            forbid_search(object, kafka, "shop");
+            missing(kafka);
+        },
+        Reason::NotAuthorized,
+        &[],
+        true,
+        "get and list on kafkatopics",
+    ),
+    row(
+        "KafkaTopic: missing, cluster's namespace not searched",
+        |object, kafka| {
+            forbid_search(object, kafka, "kafka");
+            missing(kafka);
+        },
+        Reason::Creating,
+        &["create KafkaTopic"],
+        false,
+        "KafkaTopic dlq.orders",
+    ),
+    row(
+        "KafkaTopic: topic exists, cluster's namespace not searched",
+        |object, kafka| {
+            forbid_search(object, kafka, "kafka");
+            disable_dlq(kafka);
+        },
+        Reason::NotEnabledForGroups,
+        &[],
+        true,
+        "search namespace kafka",
     ),
     row("KafkaTopic: none, and none needed", use_strimzi, Reason::Ready, &[], false, "dlq.orders"),
     row(
