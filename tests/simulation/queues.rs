@@ -40,6 +40,8 @@ pub struct Queues {
     ownership: Ownership,
     /// When the user or another Kafka client last acted.
     last_action_at: Millis,
+    /// How often other Kafka clients have acted.
+    client_actions: usize,
     /// When the operator last changed Kafka.
     last_change_at: Millis,
 }

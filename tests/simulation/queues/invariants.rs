@@ -79,6 +79,9 @@ impl World<Queues> {
             missing.is_empty()
         } else if reason == "ResourceConflict" {
             true
+        } else if reason == "ConfigReverted" {
+            // The reason takes three reverts, and outlasts a round. The configs must be restored all the same.
+            missing.is_empty() && self.workload.client_actions >= 3
         } else {
             (!missing.is_empty() || self.has_stale_configs(object)) && self.is_valid_reason(reason, object)
         };

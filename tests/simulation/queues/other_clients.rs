@@ -16,6 +16,7 @@ impl World<Queues> {
         let name = self.rng.pick(&TOPICS);
         let group = self.rng.pick(&GROUPS);
         self.workload.last_action_at = now();
+        self.workload.client_actions += 1;
         match (self.rng.within(0..9), self.kafka.topics.get_mut(name)) {
             (0..2, _) => self.kafka.produce(),
             (2..4, _) => drift_config(

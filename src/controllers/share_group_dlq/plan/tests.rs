@@ -224,7 +224,7 @@ fn offline_partition_does_not_block_group_correction() {
 }
 
 #[test]
-fn alters_topic_is_true_only_for_topic_changes() {
+fn only_topic_changes_assume_no_kafka_topic() {
     let alters = |change| {
         let (object, observed) = scenario(change);
         assumes_no_kafka_topic(&object, &observed)

@@ -264,7 +264,8 @@ pub fn not_adopted(observed: &Observed, name: &str, diff: &[ConfigChange], growt
     }
     if diff.iter().any(enables_dlq) {
         let message = format!(
-            "topic {name} does not accept dead letters: {dlq_enable} is not true. Set spec.topic.adopt to true, or run \
+            "topic {name} does not accept dead letters: {dlq_enable} is not true. If a Strimzi KafkaTopic manages the topic, set \
+             it in that KafkaTopic's spec.config. Otherwise, set spec.topic.adopt to true, or run \
              kafka-configs.sh --bootstrap-server ... --alter --topic {name} --add-config {dlq_enable}=true",
             dlq_enable = config::DLQ_ENABLED
         );
