@@ -35,6 +35,7 @@ pub use self::requests::{DlqState, Requests};
 use self::send::route::LimitsByTopic;
 pub use self::send::route::{DEFAULT_MAX_MESSAGE_BYTES, Route, TargetPartitions};
 use self::settle::returns::SentIndex;
+use self::settle::unconfirmed::UnconfirmedMessages;
 use self::state::{Ending, Phase};
 use self::steps::ActiveSteps;
 use crate::api::StepVerdict;
@@ -111,6 +112,8 @@ struct Run {
     has_stale_term: bool,
     /// How often the claim that this run replaced came from another installation.
     foreign_claims: u32,
+    /// The target topic whose deletion or recreation ended the replay.
+    lost_target: Option<String>,
 }
 
 impl Run {
@@ -127,6 +130,7 @@ impl Run {
             phase: Phase::Starting,
             has_stale_term: false,
             foreign_claims: 0,
+            lost_target: None,
         }
     }
 
@@ -209,6 +213,36 @@ impl Run {
         Ok(())
     }
 
+    /// Commits `entries` together with any change to the unconfirmed messages. Does nothing if there is neither.
+    async fn record_with_unconfirmed(&mut self, mut entries: Vec<Entry>) -> Result<(), RunError> {
+        let revised = self.account.revised_unconfirmed(&self.find_unconfirmed());
+        if let Some(revised) = &revised {
+            entries.insert(0, revised.to_entry(&self.job.start.uid));
+        }
+        if !entries.is_empty() {
+            self.record(entries).await?;
+        }
+        if let Some(revised) = revised {
+            self.account.unconfirmed = revised;
+        }
+        Ok(())
+    }
+
+    fn find_unconfirmed(&self) -> UnconfirmedMessages {
+        match (self.phase.steps(), &self.lost_target) {
+            (Some(steps), lost_target) => {
+                let mut found = steps.unconfirmed(&self.index, self.phase.ending().is_some());
+                if let Some(topic) = lost_target {
+                    found.add(&UnconfirmedMessages::skipped(steps.unsettled_on(topic, &self.index)));
+                }
+                found
+            }
+            // The target was lost while no owner was watching, so only the ledger shows what had settled.
+            (None, Some(_)) => UnconfirmedMessages::skipped(self.account.unresolved()),
+            (None, None) => UnconfirmedMessages::default(),
+        }
+    }
+
     /// Writes the outcome to the ledger, then publishes it.
     async fn record_end(&mut self) -> Result<(), RunError> {
         let Some(ending) = self.phase.ending_mut() else { return Ok(()) };
@@ -225,7 +259,7 @@ impl Run {
                 counts: self.final_counts(),
                 at: now(),
             };
-            self.record(vec![Entry::End(end)]).await?;
+            self.record_with_unconfirmed(vec![Entry::End(end)]).await?;
         }
         self.publish(reason, message);
         Ok(())
@@ -244,7 +278,7 @@ impl Run {
         ];
         // Only a run that has steps knows about settlement.
         if let Some(steps) = self.phase.steps().map(ActiveSteps::counts) {
-            counts.extend([("settled", steps.settled), ("expired", steps.expired)]);
+            counts.extend([(settle::post_run::SETTLED, steps.settled), ("expired", steps.expired)]);
         }
         if let Some(outstanding) = self.outstanding()
             && outstanding.doubt.is_some()
@@ -273,6 +307,12 @@ impl Run {
             // The in-flight batch can no longer be resolved, and it cannot commit without its ledger entry.
             let in_doubt = std::mem::take(&mut self.account.in_doubt);
             by_partition::add(&mut self.account.uncertain, &in_doubt);
+        }
+        if let Some(topic) = error.lost_topic()
+            && self.job.settling_group.is_some()
+            && self.job.targets().contains(topic)
+        {
+            self.lost_target = Some(topic.to_owned());
         }
         let message = outcome::error_message(reason, error, &self.account, &self.job.dead_letter_topic);
         self.end_with(reason, message);

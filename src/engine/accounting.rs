@@ -2,12 +2,14 @@
 //! dead-letter topic, so a new owner reaches the same result.
 
 use super::canary::PriorProgress;
+use super::settle::checkpoint::{checkpointed_messages, recorded_settlement};
 use super::settle::returns::{Returned, SentIndex};
+use super::settle::unconfirmed::UnconfirmedMessages;
 use crate::kafka::TopicPartition;
 use crate::kafka::offset_set::by_partition::{self, count};
 use crate::kafka::offset_set::{OffsetSet, PartitionSets};
 use crate::ledger::{Move, ReplayHistory};
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 
 /// The maximum number of returned messages that are listed individually.
 const MAX_LISTED_RETURNS: usize = 50;
@@ -27,8 +29,12 @@ pub struct Account {
     pub dismissed: PartitionSets,
     /// The final counts, if the ledger already has the end of the replay.
     pub final_counts: BTreeMap<String, u64>,
-    returned: BTreeSet<(i32, i64)>,
-    /// The first returned messages, for the status.
+    /// The messages that had settled or returned at the ledger's last checkpoint.
+    pub checkpointed: PartitionSets,
+    /// What the ledger lists as unconfirmed. Nothing is added before the ledger has it.
+    pub unconfirmed: UnconfirmedMessages,
+    returned: PartitionSets,
+    /// The first returned messages that this process has read, for the status.
     pub listed_returns: Vec<Returned>,
 }
 
@@ -57,6 +63,11 @@ impl Account {
             .for_each(|sent_move| index.add(sent_move));
         by_partition::add(&mut self.skipped, &history.skipped());
         self.dismissed = history.dismissed();
+        self.checkpointed = checkpointed_messages(history);
+        self.unconfirmed = UnconfirmedMessages::recorded(history);
+        if let Some(settled) = recorded_settlement(history) {
+            by_partition::add(&mut self.returned, &settled.returned);
+        }
         new_moves
     }
 
@@ -71,21 +82,53 @@ impl Account {
     /// Counts each message once, even if it returns more than once.
     pub fn add_returned(&mut self, returned: Vec<Returned>) {
         for message in returned {
-            if self.returned.insert(message.replayed) && self.listed_returns.len() < MAX_LISTED_RETURNS {
+            let (partition, offset) = message.replayed;
+            if self.returned.entry(partition).or_default().insert(offset)
+                && self.listed_returns.len() < MAX_LISTED_RETURNS
+            {
                 self.listed_returns.push(message);
             }
         }
     }
 
     pub fn returned(&self) -> u64 {
-        self.returned.len() as u64
+        count(&self.returned)
+    }
+
+    pub fn returned_offsets(&self) -> &PartitionSets {
+        &self.returned
     }
 
     /// The sent messages that have not returned.
     pub fn not_returned(&self) -> PartitionSets {
         let mut offsets = self.sent.clone();
-        by_partition::subtract(&mut offsets, &by_partition::from_pairs(self.returned.iter().copied()));
+        by_partition::subtract(&mut offsets, &self.returned);
         offsets
+    }
+
+    /// The sent messages about which the ledger does not say what became of them.
+    pub fn unresolved(&self) -> PartitionSets {
+        let mut offsets = self.not_returned();
+        by_partition::subtract(&mut offsets, &self.checkpointed);
+        by_partition::subtract(&mut offsets, &self.unconfirmed.all());
+        offsets
+    }
+
+    /// What the ledger must list as unconfirmed given the `found` messages, or `None` if it lists exactly that. A message
+    /// leaves the list only by returning, so an owner that knows less than its predecessor cannot shrink it.
+    pub fn revised_unconfirmed(&self, found: &UnconfirmedMessages) -> Option<UnconfirmedMessages> {
+        let mut revised = self.unconfirmed.clone();
+        revised.add(found);
+        revised.remove(&self.returned);
+        (revised != self.unconfirmed).then_some(revised)
+    }
+
+    /// How many messages may never have been processed, including the uncertain ones.
+    pub fn unconfirmed_count(&self) -> u64 {
+        let mut offsets = self.unconfirmed.all();
+        by_partition::add(&mut offsets, &self.uncertain);
+        by_partition::subtract(&mut offsets, &self.returned);
+        count(&offsets)
     }
 
     /// The messages that still have to be sent or dismissed.
@@ -105,7 +148,6 @@ impl Account {
         PriorProgress {
             sent: count(&self.sent),
             left_out: count(&self.uncertain) + count(&self.skipped).saturating_sub(skipped_at_start),
-            returned: self.returned(),
             last_step: history.intent.as_ref().map(|intent| (intent.step, intent.size)),
             sent_in_last_step,
         }
@@ -119,8 +161,55 @@ pub fn target_offsets<'m>(
     moves.into_iter().map(|sent_move| (sent_move.target.clone(), &sent_move.target_offsets))
 }
 
+/// The dead letters of the moves.
+pub fn dead_letters<'m>(moves: impl IntoIterator<Item = &'m Move>) -> PartitionSets {
+    let mut offsets = PartitionSets::new();
+    for sent_move in moves {
+        offsets.entry(sent_move.dlq_partition).or_default().union_with(&sent_move.dlq_offsets);
+    }
+    offsets
+}
+
 /// The first unused batch number. An outcome that reused a number would replace the earlier one in the ledger, and that
 /// batch's messages would be sent again.
 pub fn next_batch_number(history: &ReplayHistory) -> u32 {
     history.outcomes.iter().map(|outcome| outcome.batch + 1).max().unwrap_or(0)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::ledger::{Intent, Settled, Unconfirmed};
+
+    fn sets(from: i64, until: i64) -> PartitionSets {
+        PartitionSets::from([(0, (from..until).collect())])
+    }
+
+    /// The account of a new owner whose ledger lists 0-3 as expired and `returned` as returned.
+    fn restored(returned: PartitionSets) -> Account {
+        let mut history = ReplayHistory::default();
+        history.unconfirmed = Some(Unconfirmed { expired: sets(0, 4), ..Unconfirmed::default() });
+        history.intent =
+            Some(Intent { settled: Some(Settled { returned, ..Settled::default() }), ..Intent::default() });
+        let mut account = Account::new(sets(0, 10), PartitionSets::new());
+        account.update_from_ledger(&history, &mut SentIndex::default());
+        account
+    }
+
+    #[test]
+    fn new_owner_only_adds_to_the_unconfirmed_messages() {
+        let account = restored(PartitionSets::new());
+        assert_eq!(account.revised_unconfirmed(&UnconfirmedMessages::default()), None);
+        let revised = account.revised_unconfirmed(&UnconfirmedMessages::skipped(sets(4, 6)));
+        assert_eq!(revised, Some(UnconfirmedMessages { expired: sets(0, 4), skipped: sets(4, 6) }));
+    }
+
+    #[test]
+    fn returned_message_is_not_unconfirmed() {
+        let mut account = restored(sets(3, 5));
+        let revised = account.revised_unconfirmed(&UnconfirmedMessages::skipped(sets(4, 6)));
+        assert_eq!(revised, Some(UnconfirmedMessages { expired: sets(0, 3), skipped: sets(5, 6) }));
+        account.uncertain = sets(4, 7);
+        assert_eq!((account.returned(), account.unconfirmed_count()), (2, 5));
+    }
 }

@@ -1,7 +1,7 @@
 //! The canary state machine, which decides when to start the next step and when to stop. It has no I/O and no clock.
 //!
-//! By default it sends ten messages and waits for them to settle. It stops if any returns or none settles, and otherwise
-//! doubles the step size up to a cap. `AllAtOnce` is the same machine with a single step that contains everything.
+//! By default it sends ten messages and waits for them to settle. It stops if more return than it tolerates or none settles,
+//! and otherwise doubles the step size up to a cap. `AllAtOnce` is the same machine with a single step that contains everything.
 //!
 //! The caller passes an observation to `next`, performs the returned action, reports the result through a `record_*` method,
 //! and repeats.
@@ -10,10 +10,12 @@ pub mod consumer_wait;
 pub mod step_size;
 #[cfg(test)]
 mod tests;
+pub mod tolerance;
 
 use self::step_size::PreviousStep;
+use self::tolerance::Returns;
 use super::settle::offsets::{Cause, Settlement};
-use crate::api::StepVerdict;
+use crate::api::{StepVerdict, Tolerance};
 use crate::runtime::Millis;
 
 /// The canary settings, which are fixed for the whole replay.
@@ -30,6 +32,8 @@ pub struct Policy {
     pub all_at_once: bool,
     /// The maximum number of records per partition in one transaction. `None` if no share group reads the target.
     pub max_per_partition: Option<usize>,
+    /// How many messages may return without stopping the replay.
+    pub max_returned: Tolerance,
 }
 
 /// The user's current controls.
@@ -44,6 +48,8 @@ pub struct Request {
 pub struct Observation {
     /// How many messages have returned as dead letters, across all steps.
     pub returned: u64,
+    /// How many of those belong to the current step.
+    pub returned_in_step: u64,
     /// The settlement state of the current step.
     pub current: Settlement,
     /// The settlement state of all earlier steps. The rest of a partly settled step may settle later, or never.
@@ -74,12 +80,16 @@ pub enum Phase {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Verdict {
     AllSettled,
+    /// Every message settled or returned, and the returns are tolerated.
+    WithinTolerance,
     /// Everything was sent, and there is no group whose progress could be checked.
     SentWithoutCheck,
     Returned,
     NoneSettled,
     Unsettled(Cause),
     Expired,
+    /// The group's offsets passed messages that no consumer is known to have received.
+    Unconfirmed,
     Cancelled,
 }
 
@@ -152,8 +162,6 @@ pub struct Canary {
     step: Option<Step>,
     sent: u64,
     left_out: u64,
-    /// How many messages had returned before this owner took over.
-    returned_before: u64,
     /// The number and size of a step that an earlier owner started without sending anything.
     unsent_step: Option<(u32, u64)>,
 }
@@ -161,17 +169,7 @@ pub struct Canary {
 impl Canary {
     pub fn new(policy: Policy, selected: u64, has_settling_group: bool) -> Self {
         let phase = if selected == 0 { Phase::Finished(Verdict::AllSettled) } else { Phase::BetweenSteps };
-        Self {
-            policy,
-            selected,
-            has_settling_group,
-            phase,
-            step: None,
-            sent: 0,
-            left_out: 0,
-            returned_before: 0,
-            unsent_step: None,
-        }
+        Self { policy, selected, has_settling_group, phase, step: None, sent: 0, left_out: 0, unsent_step: None }
     }
 
     /// Continues where another owner stopped. The unsent messages of its last step go to later steps, so that no step exceeds
@@ -180,7 +178,6 @@ impl Canary {
         let mut canary = Self::new(policy, selected, has_settling_group);
         canary.sent = prior.sent;
         canary.left_out = prior.left_out;
-        canary.returned_before = prior.returned;
         let Some((number, size)) = prior.last_step else { return canary };
         if selected == 0 || number == 0 {
             return canary;
@@ -228,7 +225,7 @@ impl Canary {
             return Action::Finish(verdict.clone());
         }
         self.update_step(observation);
-        if observation.returned > 0 {
+        if self.returns(observation).exceed(self.policy.max_returned) {
             return self.finish(Verdict::Returned, Some(StepVerdict::Returned));
         }
         if request.cancel {
@@ -236,6 +233,9 @@ impl Canary {
         }
         if observation.current.expired + observation.earlier.expired > 0 {
             return self.finish(Verdict::Expired, Some(StepVerdict::Expired));
+        }
+        if observation.current.skipped + observation.earlier.skipped > 0 {
+            return self.finish(Verdict::Unconfirmed, Some(StepVerdict::Stopped));
         }
         match self.phase.clone() {
             Phase::BetweenSteps => self.between_steps(observation, request),
@@ -278,17 +278,26 @@ impl Canary {
     }
 
     fn update_step(&mut self, observation: &Observation) {
-        let returned = observation.returned.saturating_sub(self.returned_before);
         if let Some(step) = self.step.as_mut().filter(|step| step.end.is_none()) {
             step.settled = observation.current.settled.min(step.sent);
-            step.returned = returned;
+            step.returned = observation.returned_in_step;
             step.group_was_empty |= observation.current.group_was_empty;
         }
+    }
+
+    fn returns(&self, observation: &Observation) -> Returns {
+        let current = &observation.current;
+        let is_step_sent = matches!(self.phase, Phase::Settling { .. });
+        let has_step_failed =
+            is_step_sent && current.settled + current.pending + current.expired + current.skipped == 0;
+        let failed_step = if has_step_failed { observation.returned_in_step } else { 0 };
+        Returns { sent: self.sent, returned: observation.returned, failed_step }
     }
 
     fn between_steps(&mut self, observation: &Observation, request: Request) -> Action {
         if self.remaining() == 0 {
             let verdict = match observation.earlier.pending {
+                0 if observation.returned > 0 => Verdict::WithinTolerance,
                 0 => Verdict::AllSettled,
                 _ => Verdict::Unsettled(observation.earlier.cause.clone()),
             };
@@ -309,8 +318,11 @@ impl Canary {
         if self.policy.all_at_once {
             return self.remaining();
         }
-        let previous =
-            |step: &Step| PreviousStep { size: step.size, sent: step.sent, group_was_empty: step.group_was_empty };
+        let previous = |step: &Step| PreviousStep {
+            size: step.size,
+            settled: step.settled,
+            group_was_empty: step.group_was_empty,
+        };
         step_size::next(self.step.as_ref().map(previous), self.policy.initial_step, self.policy.max_step)
     }
 
@@ -337,7 +349,9 @@ impl Canary {
         }
         let watch = if request.suspend { Action::Pause } else { Action::Watch };
         if observation.dlq_ready && observation.current.pending == 0 {
-            return self.close_step(StepVerdict::Settled, observation, request);
+            let has_only_returns = observation.current.settled == 0 && observation.returned_in_step > 0;
+            let step_verdict = if has_only_returns { StepVerdict::Returned } else { StepVerdict::Settled };
+            return self.close_step(step_verdict, observation, request);
         }
         if !observation.dlq_ready || observation.extends_deadline {
             // Time in which a failure could have been lost, or nothing was observed, does not count against the deadline.
@@ -353,7 +367,13 @@ impl Canary {
 
     fn timed_out(&mut self, observation: &Observation, request: Request, deadline: Millis, now: Millis) -> Action {
         let settlement = &observation.current;
-        if settlement.settled == 0 {
+        let trusted_at = deadline - self.policy.step_timeout + self.policy.redelivery_time;
+        // A message that keeps being redelivered hides the progress behind it until it returns, which may be tolerated.
+        let awaits_tolerated_return = !self.policy.max_returned.is_zero()
+            && !settlement.none_processed
+            && !settlement.cause.invalidates_offsets()
+            && now < trusted_at;
+        if settlement.settled == 0 && !awaits_tolerated_return {
             let verdict = if settlement.none_processed {
                 Verdict::NoneSettled
             } else {
@@ -361,7 +381,6 @@ impl Canary {
             };
             return self.finish(verdict, Some(StepVerdict::NoneSettled));
         }
-        let trusted_at = deadline - self.policy.step_timeout + self.policy.redelivery_time;
         if now < trusted_at {
             let action = if request.suspend { Action::Pause } else { Action::Watch };
             self.phase = Phase::Settling { deadline, last_observation: now };
@@ -411,7 +430,6 @@ pub struct PriorProgress {
     pub sent: u64,
     /// The messages that are uncertain or turned out to be unsendable during the replay.
     pub left_out: u64,
-    pub returned: u64,
     /// The number and size of the last step that has an intent.
     pub last_step: Option<(u32, u64)>,
     pub sent_in_last_step: u64,

@@ -8,6 +8,8 @@ use crate::kafka::offset_set::PartitionSets;
 pub struct StepCounts {
     pub settled: u64,
     pub expired: u64,
+    /// The messages that the group's offsets passed while no consumer could have received them.
+    pub skipped: u64,
     pub step: Option<Step>,
     pub steps: Vec<Step>,
 }
@@ -15,9 +17,12 @@ pub struct StepCounts {
 /// The sent messages that have neither settled nor returned, identified by their dead-letter offsets.
 #[derive(Clone, Debug, Default)]
 pub struct Outstanding {
+    /// Excludes the messages that the ledger lists as unconfirmed.
     pub unsettled: PartitionSets,
     pub expired: PartitionSets,
     /// Why the group's offsets cannot prove that the unsettled messages were processed.
     pub doubt: Option<String>,
     pub group_was_empty: bool,
+    /// See [`idle_epoch`](super::settle::unconfirmed::idle_epoch).
+    pub idle_epoch: Option<i32>,
 }

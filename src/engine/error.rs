@@ -62,6 +62,7 @@ impl RunError {
             Self::Watch(WatchError::TopicLost { topic })
             | Self::DeadLetters(ReadDeadLettersError::TopicGone { topic })
             | Self::Batch(BuildBatchError::ReadDeadLetters(ReadDeadLettersError::TopicGone { topic }))
+            | Self::Ownership(OwnershipError::TargetLost { topic })
             | Self::RecordsLost { topic } => Some(topic),
             _ => None,
         }

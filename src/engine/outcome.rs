@@ -2,13 +2,31 @@
 
 use super::accounting::Account;
 use super::canary::Verdict;
+use super::canary::tolerance::Returns;
 use super::counts::{Outstanding, StepCounts};
 use super::error::RunError;
+use super::job::Job;
 use super::send::unsendable::format_offsets;
+use super::settle::offsets::Cause;
+use crate::api::Tolerance;
 use crate::api::outcome::Reason;
 use crate::kafka::offset_set::by_partition::count;
 use crate::ledger::{Claim, Start};
 use crate::runtime::plural::{counted, pluralize};
+
+/// What a replay is judged by.
+#[derive(Clone, Copy)]
+pub struct Criteria<'a> {
+    /// The group that has to settle the messages.
+    pub group: &'a str,
+    pub max_returned: Tolerance,
+}
+
+impl<'a> Criteria<'a> {
+    pub fn of(job: &'a Job) -> Self {
+        Self { group: &job.start.settling_group, max_returned: job.policy.max_returned }
+    }
+}
 
 /// The counts that every final message includes.
 struct Tally<'a> {
@@ -48,15 +66,21 @@ impl<'a> Tally<'a> {
     }
 }
 
-/// `group` is the group that has to settle the messages.
-pub fn explain(verdict: &Verdict, group: &str, account: &Account, counts: &StepCounts) -> (Reason, String) {
+pub fn explain(verdict: &Verdict, criteria: Criteria<'_>, account: &Account, counts: &StepCounts) -> (Reason, String) {
+    let Criteria { group, max_returned } = criteria;
     let tally = Tally::new(account);
     let Tally { sent, selected, .. } = tally;
     let unsent = tally.unsent_clauses();
     match verdict {
+        // A new owner sees these messages behind the group's offsets, but an earlier one knew better.
+        Verdict::AllSettled | Verdict::WithinTolerance if !account.unconfirmed.is_empty() => {
+            (Reason::Unconfirmed, unconfirmed(&tally, group, count(&account.unconfirmed.all()), None))
+        }
         Verdict::AllSettled => all_settled(&tally),
+        Verdict::WithinTolerance => within_tolerance(&tally, max_returned),
+        Verdict::Unconfirmed => (Reason::Unconfirmed, unconfirmed(&tally, group, counts.skipped, None)),
         Verdict::SentWithoutCheck => sent_without_check(&tally),
-        Verdict::Returned => (Reason::MessagesReturned, returned(&tally)),
+        Verdict::Returned => (Reason::MessagesReturned, returned(&tally, max_returned)),
         Verdict::NoneSettled => (
             Reason::NoneSettled,
             format!("group {group} settled none of the step's messages in time ({sent} sent in total{unsent})"),
@@ -76,30 +100,64 @@ pub fn explain(verdict: &Verdict, group: &str, account: &Account, counts: &StepC
 }
 
 /// Revises the outcome of a replay that ended with `reason`, given what has happened since. `None` leaves it unchanged.
-pub fn revise(reason: Reason, group: &str, account: &Account, outstanding: &Outstanding) -> Option<(Reason, String)> {
-    use Reason::{Expired, MessagesReturned, NoneSettled, SettledLate, Unsettled};
+/// `failed_step` is the size of the last step if all of its messages have returned, and otherwise 0.
+pub fn revise(
+    reason: Reason,
+    criteria: Criteria<'_>,
+    account: &Account,
+    outstanding: &Outstanding,
+    failed_step: u64,
+) -> Option<(Reason, String)> {
+    use Reason::{Expired, MessagesReturned, NoneSettled, SettledLate, Unconfirmed, Unsettled};
     // The other reasons do not depend on what happened to the sent messages.
-    if !matches!(reason, NoneSettled | Unsettled | SettledLate | MessagesReturned | Expired) {
+    if !matches!(reason, NoneSettled | Unsettled | SettledLate | MessagesReturned | Expired | Unconfirmed) {
         return None;
     }
+    let tally = Tally::new(account);
+    let returns = Returns { sent: tally.sent, returned: account.returned(), failed_step };
     let counts = StepCounts { expired: count(&outstanding.expired), ..StepCounts::default() };
-    let verdict = if account.returned() > 0 {
+    let skipped = count(&account.unconfirmed.skipped);
+    let verdict = if reason == MessagesReturned || returns.exceed(criteria.max_returned) {
         Verdict::Returned
     } else if counts.expired > 0 {
         Verdict::Expired
+    } else if skipped > 0 {
+        let doubt = outstanding.doubt.as_deref();
+        // The message of `Unsettled` already explains the doubt.
+        let is_explained = reason == Unsettled && doubt.is_some();
+        return (!is_explained).then(|| (Unconfirmed, unconfirmed(&tally, criteria.group, skipped, doubt)));
     } else if count(&outstanding.unsettled) > 0 {
-        return None;
+        // The messages that were thought to be lost have returned, so the reason no longer holds.
+        if !matches!(reason, Expired | Unconfirmed) {
+            return None;
+        }
+        Verdict::Unsettled(Cause::Waiting)
     } else if count(&account.remaining()) > 0 {
-        return Some((SettledLate, settled_late(&Tally::new(account))));
+        return Some((SettledLate, settled_late(&tally)));
+    } else if returns.returned > 0 {
+        Verdict::WithinTolerance
     } else {
         Verdict::AllSettled
     };
-    Some(explain(&verdict, group, account, &counts))
+    Some(explain(&verdict, criteria, account, &counts))
 }
 
 fn settled_late(tally: &Tally<'_>) -> String {
     let all_have = pluralize(tally.sent, &format!("<the|all> {} sent <message has|messages have>", tally.sent));
-    format!("the replay stopped at a timeout, and {all_have} settled since{}", tally.unsent_clauses())
+    let result = if tally.account.returned() > 0 { "settled or returned" } else { "settled" };
+    format!("the replay stopped at a timeout, and {all_have} {result} since{}", tally.unsent_clauses())
+}
+
+fn unconfirmed(tally: &Tally<'_>, group: &str, messages: u64, doubt: Option<&str>) -> String {
+    let cause = match doubt {
+        Some(doubt) => doubt.to_owned(),
+        None => {
+            let them = pluralize(messages, "<it|them>");
+            format!("the offsets of group {group} moved past {them} while it had no consumer, as after an offset reset")
+        }
+    };
+    let sent = counted(tally.sent, "sent message");
+    format!("{messages} of {sent} may never have been processed: {cause}{}", tally.unsent_clauses())
 }
 
 /// Returns `reason`, unless a message is uncertain or every message was skipped.
@@ -127,6 +185,16 @@ fn all_settled(tally: &Tally<'_>) -> (Reason, String) {
     )
 }
 
+fn within_tolerance(tally: &Tally<'_>, max_returned: Tolerance) -> (Reason, String) {
+    let message = format!(
+        "{} <message was|messages were> sent: {} settled and {} returned, within the tolerance of {max_returned}",
+        tally.sent,
+        count(&tally.account.not_returned()),
+        tally.account.returned()
+    );
+    success_unless_incomplete(Reason::WithinTolerance, tally, message)
+}
+
 fn sent_without_check(tally: &Tally<'_>) -> (Reason, String) {
     let message = format!(
         "<|all >{} <message was|messages were> sent; settlement was not checked, because spec.target.groupId is not set",
@@ -135,17 +203,21 @@ fn sent_without_check(tally: &Tally<'_>) -> (Reason, String) {
     success_unless_incomplete(Reason::SentWithoutCheck, tally, message)
 }
 
-fn returned(tally: &Tally<'_>) -> String {
+fn returned(tally: &Tally<'_>, max_returned: Tolerance) -> String {
     let account = tally.account;
     let first =
         account.listed_returns.first().map(|first| format!(" ({})", first.dead_letter.message)).unwrap_or_default();
     let returned = account.returned();
     let sent = counted(tally.sent, "sent message");
     let dead_letters = pluralize(returned, "<a dead letter|dead letters>");
-    format!(
-        "{returned} of {sent} returned as {dead_letters}{first}: the problem is not fixed{}",
-        tally.unsent_clauses()
-    )
+    let limit = if max_returned.is_zero() {
+        String::new()
+    } else if returned > max_returned.allowed(tally.sent) {
+        format!(", which exceeds the tolerance of {max_returned}")
+    } else {
+        ", including every message of the last step".to_owned()
+    };
+    format!("{returned} of {sent} returned as {dead_letters}{first}{limit}{}", tally.unsent_clauses())
 }
 
 /// The final message of a replay that an error ended.
@@ -207,12 +279,29 @@ pub fn interrupted_message(previous_claim: Option<&Claim>, account: &Account) ->
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::engine::settle::offsets::Cause;
+    use crate::engine::settle::returns::SentIndex;
     use crate::engine::settle::sampler::WatchError;
     use crate::kafka::offset_set::PartitionSets;
+    use crate::ledger::{Intent, ReplayHistory, Settled};
+
+    const STRICT: Criteria<'_> = Criteria { group: "orders", max_returned: Tolerance::Count(0) };
+
+    fn sets(from: i64, until: i64) -> PartitionSets {
+        PartitionSets::from([(0, (from..until).collect())])
+    }
+
+    /// The account of a replay that sent ten of `selected` messages, of which the first `returned` have returned.
+    fn with_returns(selected: i64, returned: i64) -> Account {
+        let settled = Some(Settled { returned: sets(0, returned), ..Settled::default() });
+        let mut history = ReplayHistory::default();
+        history.intent = Some(Intent { settled, ..Intent::default() });
+        let mut account = Account::new(sets(0, selected), PartitionSets::new());
+        account.update_from_ledger(&history, &mut SentIndex::default());
+        account.sent = sets(0, 10);
+        account
+    }
 
     fn account() -> Account {
-        let sets = |from: i64, until: i64| PartitionSets::from([(0, (from..until).collect())]);
         let mut account = Account::new(sets(0, 10), sets(8, 10));
         account.sent = sets(0, 4);
         account
@@ -226,10 +315,11 @@ mod tests {
             Verdict::NoneSettled,
             Verdict::Unsettled(Cause::Waiting),
             Verdict::Expired,
+            Verdict::Unconfirmed,
             Verdict::Cancelled,
         ];
         for verdict in verdicts {
-            let (_, message) = explain(&verdict, "orders", &account(), &counts);
+            let (_, message) = explain(&verdict, STRICT, &account(), &counts);
             assert!(message.contains("the other 4 are untouched"), "{message}");
             assert!(message.contains("2 were skipped: dead letters 8-9 of partition 0"), "{message}");
         }
@@ -262,7 +352,7 @@ mod tests {
         ];
         for (reason, account, outstanding, expected) in rows {
             assert_eq!(
-                revise(reason, "orders", &account, &outstanding).map(|(reason, _)| reason),
+                revise(reason, STRICT, &account, &outstanding, 0).map(|(reason, _)| reason),
                 expected,
                 "{outstanding:?}"
             );
@@ -270,16 +360,52 @@ mod tests {
     }
 
     #[test]
+    fn late_results_are_judged_by_the_tolerance() {
+        use Reason::{Expired, MessagesReturned, NoneSettled, SettledLate, Unsettled, WithinTolerance};
+        // The reason, the tolerance, and the selected, returned, unsettled and failed-step counts.
+        let rows = [
+            (NoneSettled, "2", 10, 2, 0, 0, Some(WithinTolerance)),
+            (NoneSettled, "2", 10, 3, 4, 0, Some(MessagesReturned)),
+            (NoneSettled, "2", 10, 2, 4, 0, None),
+            (NoneSettled, "2", 30, 2, 0, 0, Some(SettledLate)),
+            (NoneSettled, "100%", 10, 10, 0, 10, Some(MessagesReturned)),
+            (MessagesReturned, "100%", 10, 10, 0, 0, Some(MessagesReturned)),
+            (Expired, "2", 10, 1, 4, 0, Some(Unsettled)),
+        ];
+        for (reason, tolerance, selected, returned, unsettled, failed_step, expected) in rows {
+            let criteria = Criteria { max_returned: tolerance.parse().expect("a tolerance"), ..STRICT };
+            let outstanding = Outstanding { unsettled: sets(10 - unsettled, 10), ..Outstanding::default() };
+            let revised = revise(reason, criteria, &with_returns(selected, returned), &outstanding, failed_step);
+            assert_eq!(revised.map(|(reason, _)| reason), expected, "{reason} with {returned} of {tolerance}");
+        }
+    }
+
+    #[test]
+    fn unconfirmed_message_prevents_success() {
+        let mut account = with_returns(10, 0);
+        account.unconfirmed.skipped = sets(0, 5);
+        let revised = |reason, doubt: Option<&str>| {
+            let outstanding = Outstanding { doubt: doubt.map(String::from), ..Outstanding::default() };
+            revise(reason, STRICT, &account, &outstanding, 0).map(|(reason, _)| reason)
+        };
+        assert_eq!(revised(Reason::NoneSettled, None), Some(Reason::Unconfirmed));
+        assert_eq!(revised(Reason::NoneSettled, Some("dropped")), Some(Reason::Unconfirmed));
+        assert_eq!(revised(Reason::Unsettled, None), Some(Reason::Unconfirmed));
+        assert_eq!(revised(Reason::Unsettled, Some("dropped")), None);
+        assert_eq!(explain(&Verdict::AllSettled, STRICT, &account, &StepCounts::default()).0, Reason::Unconfirmed);
+    }
+
+    #[test]
     fn uncertain_message_prevents_success() {
         let mut account = account();
         account.sent = PartitionSets::from([(0, (0..8).collect())]);
         let counts = StepCounts::default();
-        let (reason, message) = explain(&Verdict::AllSettled, "orders", &account, &counts);
+        let (reason, message) = explain(&Verdict::AllSettled, STRICT, &account, &counts);
         assert_eq!(reason, Reason::AllSettled);
         assert!(message.contains("skipped: dead letters 8-9"), "{message}");
         account.uncertain = PartitionSets::from([(0, [7].into_iter().collect())]);
         for verdict in [Verdict::AllSettled, Verdict::SentWithoutCheck] {
-            assert_eq!(explain(&verdict, "orders", &account, &counts).0, Reason::Unsettled);
+            assert_eq!(explain(&verdict, STRICT, &account, &counts).0, Reason::Unsettled);
         }
     }
 
@@ -288,7 +414,7 @@ mod tests {
         let all = PartitionSets::from([(0, (0..10).collect())]);
         let account = Account::new(all.clone(), all);
         for verdict in [Verdict::AllSettled, Verdict::SentWithoutCheck] {
-            let (reason, message) = explain(&verdict, "orders", &account, &StepCounts::default());
+            let (reason, message) = explain(&verdict, STRICT, &account, &StepCounts::default());
             assert_eq!(reason, Reason::Failed);
             assert!(message.starts_with("nothing was sent; 10 were skipped"), "{message}");
         }

@@ -10,3 +10,4 @@ pub mod post_run;
 pub mod returns;
 pub mod sampler;
 pub(super) mod targets;
+pub mod unconfirmed;

@@ -16,11 +16,12 @@ use super::settle::loss_detection::LossDetector;
 use super::settle::offsets::{Cause, Sample, Settlement, WatchedMessages};
 use super::settle::returns::{ReturnWatcher, SentIndex};
 use super::settle::targets::sample;
+use super::settle::unconfirmed::{UnconfirmedMessages, idle_epoch};
 use super::{Job, RunError};
 use crate::api::StepVerdict;
 use crate::kafka::TopicPartition;
 use crate::kafka::offset_set::PartitionSets;
-use crate::kafka::offset_set::by_partition::count;
+use crate::kafka::offset_set::by_partition::{self, count};
 use crate::ledger::{Invalidation, Move, ReplayHistory, Settled};
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -52,6 +53,8 @@ pub(super) struct ActiveSteps {
     pub watched: WatchedMessages,
     /// The unsettled messages of earlier steps.
     pub earlier: WatchedMessages,
+    /// The dead letters that earlier steps sent or may have sent.
+    pub before_step: PartitionSets,
     pub settlement: Settlement,
     pub earlier_settlement: Settlement,
     /// The offsets from the previous poll.
@@ -111,6 +114,7 @@ impl ActiveSteps {
             clock: Clock::start(),
             watched: WatchedMessages::default(),
             earlier: WatchedMessages::default(),
+            before_step: PartitionSets::new(),
             settlement: Settlement::default(),
             earlier_settlement: Settlement::default(),
             last_sample,
@@ -175,7 +179,8 @@ impl ActiveSteps {
     pub fn counts(&self) -> StepCounts {
         let settled = self.settled();
         let expired = self.settlement.expired + self.earlier_settlement.expired;
-        StepCounts { settled, expired, step: self.canary.step().cloned(), steps: self.finished_steps.clone() }
+        let skipped = self.settlement.skipped + self.earlier_settlement.skipped;
+        StepCounts { settled, expired, skipped, step: self.canary.step().cloned(), steps: self.finished_steps.clone() }
     }
 
     /// Returns `None` if the ledger lists sent messages that these steps never watched.
@@ -187,12 +192,39 @@ impl ActiveSteps {
         if self.canary.sent() != count(&account.sent) {
             return None;
         }
+        let mut unsettled = index.dead_letters_at(watched.unsettled());
+        by_partition::subtract(&mut unsettled, &account.unconfirmed.all());
+        let mut expired = index.dead_letters_at(watched.expired());
+        by_partition::subtract(&mut expired, account.returned_offsets());
         Some(Outstanding {
-            unsettled: index.dead_letters_at(watched.unsettled()),
-            expired: index.dead_letters_at(watched.expired()),
+            unsettled,
+            expired,
             doubt: doubt.map(Cause::to_string),
             group_was_empty: watched.settlement().group_was_empty,
+            idle_epoch: idle_epoch(&watched, &self.last_sample),
         })
+    }
+
+    /// The messages that can no longer be confirmed. While the replay runs, a later poll may dispel a doubt that is not a
+    /// permanent invalidation. Once it ends, every doubt is permanent.
+    pub fn unconfirmed(&self, index: &SentIndex, is_ending: bool) -> UnconfirmedMessages {
+        let mut found = UnconfirmedMessages::default();
+        for (watched, settlement) in [(&self.watched, &self.settlement), (&self.earlier, &self.earlier_settlement)] {
+            let is_in_doubt = watched.invalidation().is_some() || (is_ending && settlement.cause.invalidates_offsets());
+            found.add(&UnconfirmedMessages::find(watched, is_in_doubt, &self.last_sample, index));
+        }
+        found
+    }
+
+    /// The dead letters of the unsettled messages that were sent to `topic`.
+    pub fn unsettled_on(&self, topic: &str, index: &SentIndex) -> PartitionSets {
+        let mut dead_letters = PartitionSets::new();
+        for watched in [&self.watched, &self.earlier] {
+            let mut offsets = watched.unsettled().clone();
+            offsets.retain(|partition, _| partition.topic == topic);
+            by_partition::add(&mut dead_letters, &index.dead_letters_at(&offsets));
+        }
+        dead_letters
     }
 
     /// Why the group's offsets no longer prove anything, and the latest step that this affects.
@@ -231,6 +263,7 @@ impl ActiveSteps {
         let earlier = &mut self.earlier_settlement;
         earlier.settled += ended.settled;
         earlier.expired += ended.expired;
+        earlier.skipped += ended.skipped;
         earlier.pending += ended.pending;
         earlier.group_was_empty |= ended.group_was_empty;
         if ended.pending > 0 && !earlier.cause.invalidates_offsets() {

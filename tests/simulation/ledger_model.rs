@@ -220,6 +220,7 @@ impl World {
         let settlement = Settlement { settled: sent, ..Settlement::default() };
         let observation = Observation {
             returned: self.returned,
+            returned_in_step: 0,
             current: settlement,
             earlier: Settlement::default(),
             dlq_ready: true,
@@ -347,7 +348,7 @@ proptest! {
         ticks in prop::collection::vec(tick(), 1..120),
     ) {
         let policy =
-            Policy { initial_step: 10, max_step: 40, step_timeout: 60_000, redelivery_time: 1, all_at_once, max_per_partition: None };
+            Policy { initial_step: 10, max_step: 40, step_timeout: 60_000, redelivery_time: 1, all_at_once, max_per_partition: None, max_returned: Default::default() };
         let mut world = World::new(policy, selected, resumes);
         for tick in &ticks {
             let before = (world.finished, world.target.len());

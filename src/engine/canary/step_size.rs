@@ -6,15 +6,15 @@ const GROWTH_FACTOR: u64 = 2;
 /// The step that precedes the one being sized.
 pub struct PreviousStep {
     pub size: u64,
-    pub sent: u64,
+    pub settled: u64,
     pub group_was_empty: bool,
 }
 
 pub fn next(previous: Option<PreviousStep>, initial: u64, max: u64) -> u64 {
     let size = match previous {
         None => initial,
-        // Such a step proved nothing about the consumers.
-        Some(step) if step.group_was_empty || step.sent == 0 => step.size,
+        // Such a step did not show that the consumers work.
+        Some(step) if step.group_was_empty || step.settled == 0 => step.size,
         Some(step) => step.size.saturating_mul(GROWTH_FACTOR),
     };
     size.min(max)

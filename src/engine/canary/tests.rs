@@ -8,12 +8,14 @@ const POLICY: Policy = Policy {
     redelivery_time: 150_000,
     all_at_once: false,
     max_per_partition: None,
+    max_returned: Tolerance::Count(0),
 };
 
 fn observation(settled: u64, pending: u64) -> Observation {
     let settlement = Settlement { settled, pending, ..Settlement::default() };
     Observation {
         returned: 0,
+        returned_in_step: 0,
         current: settlement,
         earlier: Settlement::default(),
         dlq_ready: true,
@@ -267,6 +269,72 @@ fn fully_skipped_step_prevents_step_growth() {
     assert_eq!(canary.next(&observation(0, 0), no_request(), 1), Action::BeginStep { number: 2, size: 10 });
 }
 
+/// A canary with the given tolerance that has sent a first step of ten.
+fn tolerating(tolerance: &str, selected: u64) -> Canary {
+    let max_returned = tolerance.parse().expect("a tolerance");
+    let mut canary = Canary::new(Policy { max_returned, ..POLICY }, selected, true);
+    canary.record_step_started(1, 10, 0);
+    canary.record_batch(10, 0, 0);
+    canary
+}
+
+fn with_returns(returned: u64, returned_in_step: u64, observation: Observation) -> Observation {
+    Observation { returned, returned_in_step, ..observation }
+}
+
+#[test]
+fn tolerated_returns_end_within_tolerance() {
+    let mut canary = tolerating("3", 30);
+    assert_eq!(canary.next(&with_returns(2, 2, observation(3, 5)), no_request(), 1), Action::Watch);
+    let second = Action::BeginStep { number: 2, size: 20 };
+    assert_eq!(canary.next(&with_returns(2, 2, observation(8, 0)), no_request(), 2), second);
+    canary.record_step_started(2, 20, 2);
+    canary.record_batch(20, 0, 2);
+    let one_more = canary.clone().next(&with_returns(4, 2, observation(18, 0)), no_request(), 3);
+    assert_eq!(one_more, Action::Finish(Verdict::Returned));
+    let end = canary.next(&with_returns(3, 1, observation(19, 0)), no_request(), 3);
+    assert_eq!(end, Action::Finish(Verdict::WithinTolerance));
+    assert_eq!(canary.step().map(|step| (step.returned, step.end)), Some((1, Some(StepVerdict::Settled))));
+}
+
+#[test]
+fn failed_step_stops_a_percentage_and_halts_growth_with_a_count() {
+    let failed = with_returns(10, 10, observation(0, 0));
+    assert_eq!(tolerating("100%", 50).next(&failed, no_request(), 1), Action::Finish(Verdict::Returned));
+    assert_eq!(tolerating("100%", 50).next(&with_returns(9, 9, observation(0, 1)), no_request(), 1), Action::Watch);
+    let mut counting = tolerating("20", 50);
+    assert_eq!(counting.next(&failed, no_request(), 1), Action::BeginStep { number: 2, size: 10 });
+    assert_eq!(counting.step().and_then(|step| step.end), Some(StepVerdict::Returned));
+}
+
+#[test]
+fn partly_sent_step_has_not_failed() {
+    let mut canary = Canary::new(Policy { max_returned: Tolerance::BasisPoints(10_000), ..POLICY }, 50, true);
+    canary.record_step_started(1, 10, 0);
+    canary.record_batch(6, 0, 0);
+    assert_eq!(canary.next(&with_returns(6, 6, observation(0, 0)), no_request(), 1), Action::Send { at_most: 4 });
+}
+
+#[test]
+fn tolerance_waits_for_a_message_that_is_being_redelivered() {
+    let mut canary = tolerating("5%", 30);
+    assert_eq!(poll_twice(&mut canary, &observation(0, 10), no_request(), 60_000), Action::Watch);
+    let stuck = canary.clone().next(&observation(0, 10), no_request(), 150_000);
+    assert_eq!(stuck, Action::Finish(Verdict::Unsettled(Cause::Waiting)));
+    let returned = with_returns(1, 1, observation(9, 0));
+    assert_eq!(canary.next(&returned, no_request(), 149_000), Action::BeginStep { number: 2, size: 20 });
+}
+
+#[test]
+fn skipped_message_stops_despite_tolerance() {
+    let skipped = Settlement { skipped: 1, settled: 9, ..Settlement::default() };
+    let in_step = Observation { current: skipped.clone(), ..observation(0, 0) };
+    let earlier = Observation { earlier: skipped, ..observation(10, 0) };
+    for observation in [in_step, earlier] {
+        assert_eq!(tolerating("100%", 30).next(&observation, no_request(), 1), Action::Finish(Verdict::Unconfirmed));
+    }
+}
+
 /// What happens between two polls.
 #[derive(Clone, Debug)]
 struct Tick {
@@ -359,7 +427,6 @@ impl Model {
         let prior = PriorProgress {
             sent: self.sent,
             left_out: self.left_out,
-            returned: self.returned,
             last_step: self.last_step,
             sent_in_last_step: self.sent_in_step,
         };
@@ -379,6 +446,7 @@ impl Model {
         let earlier = Settlement { settled: self.settled_before, pending, ..Settlement::default() };
         Observation {
             returned: self.returned,
+            returned_in_step: 0,
             current: settlement,
             earlier,
             dlq_ready: tick.ready,
@@ -424,7 +492,7 @@ impl Model {
             return Ok(());
         }
         let ends = matches!(action, Action::Finish(_));
-        prop_assert!(self.returned == 0 || ends, "the first return stops it");
+        prop_assert!(self.returned <= self.policy.max_returned.allowed(self.sent) || ends, "too many returns stop it");
         prop_assert!(!tick.request.cancel || ends, "a cancel stops it");
         let acts = matches!(action, Action::BeginStep { .. } | Action::Send { .. });
         prop_assert!(!acts || (tick.ready && !tick.request.suspend), "{:?}", action);
@@ -433,7 +501,7 @@ impl Model {
             prop_assert!((1..=cap).contains(size), "a step of {size}");
         }
         if let Action::Finish(Verdict::AllSettled) = action {
-            prop_assert_eq!(self.sent + self.left_out, self.selected);
+            prop_assert_eq!((self.sent + self.left_out, self.returned), (self.selected, 0));
             prop_assert_eq!(self.settled_before + self.settled_in_step, self.sent, "all of it is settled");
         }
         prop_assert_eq!(
@@ -445,9 +513,10 @@ impl Model {
 }
 
 fn policy() -> impl Strategy<Value = Policy> {
-    (any::<bool>(), 1u64..50, 0u64..100, 1i64..200_000).prop_map(
-        |(all_at_once, initial_step, headroom, redelivery_time)| Policy {
-            max_per_partition: None,
+    let tolerance = prop_oneof![(0u32..2).prop_map(Tolerance::Count), (0u32..300).prop_map(Tolerance::BasisPoints)];
+    (any::<bool>(), 1u64..50, 0u64..100, 1i64..200_000, tolerance).prop_map(
+        |(all_at_once, initial_step, headroom, redelivery_time, max_returned)| Policy {
+            max_returned,
             all_at_once,
             initial_step,
             max_step: initial_step + headroom,
@@ -461,7 +530,7 @@ proptest! {
     #![proptest_config(ProptestConfig::with_cases(2_000))]
 
     /// In any history, including takeovers: no more is sent than was selected, no step exceeds the cap, nothing is sent after
-    /// the end or while suspended, the first return stops the replay, and the counts add up. Once the faults stop, the replay
+    /// the end or while suspended, too many returns stop the replay, and the counts add up. Once the faults stop, the replay
     /// finishes whether or not the consumers settle anything.
     #[test]
     fn invariants_hold_in_any_history(

@@ -2,13 +2,27 @@
 
 use super::offsets::{Cause, Sample};
 use super::returns::ReturnWatcher;
+use crate::engine::accounting::dead_letters;
 use crate::engine::job::Job;
+use crate::kafka::offset_set::PartitionSets;
 use crate::ledger::{ReplayHistory, Settled, Start, WatchStart};
 use crate::runtime::Millis;
 
 /// The batches that an earlier owner recorded as settled.
 pub fn recorded_settlement(history: &ReplayHistory) -> Option<&Settled> {
     history.intent.as_ref().and_then(|intent| intent.settled.as_ref())
+}
+
+/// The dead letters of the batches that are recorded as settled. The history of an ended replay no longer has its batches, so
+/// this is empty then.
+pub fn checkpointed_messages(history: &ReplayHistory) -> PartitionSets {
+    match (recorded_settlement(history), &history.end) {
+        (Some(settled), None) => {
+            let outcomes = history.outcomes.iter().filter(|outcome| outcome.batch < settled.batches);
+            dead_letters(outcomes.flat_map(|outcome| &outcome.moves))
+        }
+        _ => PartitionSets::new(),
+    }
 }
 
 /// Restores the return watcher at the earliest offsets where a message of the replay may have returned.

@@ -7,6 +7,7 @@ use crate::engine::accounting::Account;
 use crate::engine::canary::{Observation, Phase};
 use crate::engine::steps::ActiveSteps;
 use crate::engine::{DlqState, Job, Requests, RunError};
+use crate::kafka::offset_set::by_partition::{self, count};
 use crate::ledger::Settled;
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -65,7 +66,7 @@ impl ActiveSteps {
             self.settlement = self.watched.judge(&self.last_sample, &sample);
             self.earlier_settlement = self.earlier.judge(&self.last_sample, &sample);
             self.last_sample = sample;
-            self.note_settled(account);
+            self.note_settled(job, account);
         }
         self.consumer_wait.update(self.lacks_consumer(), self.clock.now());
         let is_slow = started.elapsed() > SLOW_POLL;
@@ -73,6 +74,7 @@ impl ActiveSteps {
         let is_first_slow_poll = !std::mem::replace(&mut self.was_slow, is_slow) && is_slow;
         let observation = Observation {
             returned: account.returned(),
+            returned_in_step: self.returned_in_step(account),
             current: self.settlement.clone(),
             earlier: self.earlier_settlement.clone(),
             dlq_ready: self.is_dlq_ready(requests),
@@ -102,19 +104,29 @@ impl ActiveSteps {
         requests.dlq == DlqState::Ready && self.loss_detector.loss().is_none()
     }
 
-    /// Advances the settled checkpoint if every sent message has settled and none has returned or expired.
-    fn note_settled(&mut self, account: &Account) {
-        let is_settled = self.watched.is_empty() && self.earlier.is_empty();
-        if is_settled && self.next_batch > 0 && account.returned() == 0 && !self.has_expired() {
+    fn returned_in_step(&self, account: &Account) -> u64 {
+        let mut returned = account.returned_offsets().clone();
+        by_partition::subtract(&mut returned, &self.before_step);
+        count(&returned)
+    }
+
+    /// Advances the settled checkpoint if every sent message has settled or returned. Without a tolerance a return ends the
+    /// replay, so no checkpoint lists one, and the ledger stays readable for operators that know no tolerance.
+    fn note_settled(&mut self, job: &Job, account: &Account) {
+        let is_resolved = self.watched.is_empty() && self.earlier.is_empty() && !self.has_unconfirmed();
+        let may_continue = account.returned() == 0 || !job.policy.max_returned.is_zero();
+        if is_resolved && may_continue && self.next_batch > 0 {
             self.settled = Some(Settled {
                 batches: self.next_batch,
                 watch_starts: self.returns.positions(),
-                returned: Default::default(),
+                returned: account.returned_offsets().clone(),
             });
         }
     }
 
-    fn has_expired(&self) -> bool {
-        self.settlement.expired + self.earlier_settlement.expired > 0
+    fn has_unconfirmed(&self) -> bool {
+        [&self.settlement, &self.earlier_settlement]
+            .iter()
+            .any(|settlement| settlement.expired + settlement.skipped > 0)
     }
 }

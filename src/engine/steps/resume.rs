@@ -2,14 +2,15 @@
 
 use super::{ActiveSteps, MAX_LISTED_STEPS};
 use crate::api::StepVerdict;
-use crate::engine::accounting::{Account, next_batch_number, target_offsets};
+use crate::engine::accounting::{Account, dead_letters, next_batch_number, target_offsets};
 use crate::engine::canary::{Canary, Step};
 use crate::engine::clock::Clock;
 use crate::engine::settle::checkpoint::{find_unobserved_loss, recorded_settlement, restore_return_watcher};
 use crate::engine::settle::offsets::{Cause, Sample, WatchedMessages};
 use crate::engine::settle::targets::sample;
 use crate::engine::{Job, RunError};
-use crate::kafka::offset_set::by_partition::count;
+use crate::kafka::offset_set::PartitionSets;
+use crate::kafka::offset_set::by_partition::{self, count};
 use crate::ledger::{Invalidation, Outcome, ReplayHistory, Settled};
 use std::collections::BTreeMap;
 
@@ -39,12 +40,20 @@ impl ActiveSteps {
         active.settled = recorded_settlement(history).cloned();
         active.settlement = watched.settlement();
         active.earlier_settlement = earlier.settlement();
+        active.before_step = before_last_step(history);
         active.watched = watched;
         active.earlier = earlier;
         active.finished_steps = steps;
         active.clock = clock;
         Ok(active)
     }
+}
+
+/// The dead letters that the steps before the last one sent or may have sent.
+fn before_last_step(history: &ReplayHistory) -> PartitionSets {
+    let last = history.intent.as_ref().map(|intent| intent.step);
+    let moves = history.sent_moves().chain(history.uncertain_moves());
+    dead_letters(moves.filter(|(_, step, _)| Some(*step) != last).map(|(sent_move, ..)| sent_move))
 }
 
 /// An invalidation that an earlier owner recorded still applies to the messages that were unsettled then.
@@ -76,10 +85,13 @@ fn restore_watched(history: &ReplayHistory, current: &Sample) -> (WatchedMessage
 
 /// A settled batch stays settled. Retention may have deleted its records since, and its offsets would then look expired.
 fn watch_sent(watched: &mut WatchedMessages, outcome: &Outcome, settled: Option<&Settled>) {
-    if settled.is_some_and(|settled| outcome.batch < settled.batches) {
-        watched.add_settled(outcome.moves.iter().map(|sent_move| sent_move.dlq_offsets.len()).sum());
-    } else {
-        target_offsets(&outcome.moves).for_each(|(partition, offsets)| watched.add(partition, offsets));
+    match settled {
+        Some(settled) if outcome.batch < settled.batches => {
+            let mut messages = dead_letters(&outcome.moves);
+            by_partition::subtract(&mut messages, &settled.returned);
+            watched.add_settled(count(&messages));
+        }
+        _ => target_offsets(&outcome.moves).for_each(|(partition, offsets)| watched.add(partition, offsets)),
     }
 }
 
@@ -97,10 +109,12 @@ fn earlier_steps(history: &ReplayHistory, current: &Sample) -> Vec<Step> {
     }
     let ended = |(step, mut watched): (Step, WatchedMessages)| {
         watched.set_baseline(current.clone());
-        let settled = watched.judge(current, current).settled.min(step.sent);
+        let settlement = watched.judge(current, current);
+        let settled = settlement.settled.min(step.sent);
+        let returned = step.sent.saturating_sub(settled + settlement.pending + settlement.expired);
         // A step is followed by another only if it settled at least partly.
-        let end = if settled == step.sent { StepVerdict::Settled } else { StepVerdict::PartlySettled };
-        Step { settled, end: Some(end), ..step }
+        let end = if settled + returned == step.sent { StepVerdict::Settled } else { StepVerdict::PartlySettled };
+        Step { settled, returned, end: Some(end), ..step }
     };
     let surplus = steps.len().saturating_sub(MAX_LISTED_STEPS);
     steps.into_values().skip(surplus).map(ended).collect()
@@ -166,6 +180,20 @@ mod tests {
                 "{step}"
             );
         }
+    }
+
+    #[test]
+    fn recorded_returns_do_not_count_as_settled() {
+        let returned = by_partition::from_pairs([(0, 101), (0, 110), (0, 111)]);
+        let settled = Some(Settled { batches: 2, watch_starts: vec![], returned });
+        let mut history = ReplayHistory::default();
+        history.intent = Some(Intent { step: 2, settled, ..Intent::default() });
+        history.outcomes = vec![outcome(1, 0, 100), outcome(2, 1, 110)];
+        let (last, earlier) = restore_watched(&history, &Sample::default());
+        assert_eq!((last.settlement().settled, earlier.settlement().settled), (8, 9));
+        assert_eq!(count(&before_last_step(&history)), 10);
+        let steps = earlier_steps(&history, &Sample::default());
+        assert_eq!((steps[0].settled, steps[0].returned, steps[0].end), (9, 1, Some(StepVerdict::Settled)));
     }
 
     #[test]

@@ -3,10 +3,11 @@
 use super::ActiveSteps;
 use crate::api::outcome::Reason;
 use crate::engine::canary::{Action, Request, Verdict};
+use crate::engine::outcome::Criteria;
 use crate::engine::progress::SUSPENDED_MESSAGE;
 use crate::engine::settle::poll::PollContext;
 use crate::engine::{DlqState, Run, RunError, StepCounts, outcome};
-use crate::kafka::offset_set::by_partition::count;
+use crate::kafka::offset_set::by_partition::{self, count};
 use crate::ledger::{Entry, Intent};
 use crate::runtime::now;
 use futures::FutureExt;
@@ -37,6 +38,10 @@ impl Run {
         steps.archive_ended_step();
         self.record_watched_topics().await?;
         self.record_checkpoint(matches!(action, Action::Pause | Action::Hold)).await?;
+        // A replay that finishes records them together with its end.
+        if !matches!(action, Action::Finish(_)) {
+            self.record_with_unconfirmed(Vec::new()).await?;
+        }
         self.publish_action(&action);
         match action {
             Action::BeginStep { number, size } => self.begin_step(number, size),
@@ -83,6 +88,8 @@ impl Run {
         if let Some(steps) = self.phase.steps_mut() {
             steps.canary.record_step_started(number, size, steps.clock.now());
             steps.intended = 0;
+            steps.before_step = self.account.sent.clone();
+            by_partition::add(&mut steps.before_step, &self.account.uncertain);
         }
     }
 
@@ -101,7 +108,11 @@ impl Run {
         let counts = self.step_counts();
         let step = counts.step.as_ref().map_or(0, |step| step.number);
         let warning = if counts.step.is_some_and(|step| step.group_was_empty) { GROUP_WAS_EMPTY } else { "" };
-        self.publish(reason, format!("step {step}, {sent} of {selected} sent: {activity}{warning}"));
+        let returned = match self.account.returned() {
+            0 => String::new(),
+            returned => format!(", {returned} returned"),
+        };
+        self.publish(reason, format!("step {step}{returned}, {sent} of {selected} sent: {activity}{warning}"));
     }
 
     fn throttle_note(&self) -> String {
@@ -132,8 +143,7 @@ impl Run {
     }
 
     pub fn finish(&mut self, verdict: &Verdict) {
-        let (reason, message) =
-            outcome::explain(verdict, &self.job.start.settling_group, &self.account, &self.step_counts());
+        let (reason, message) = outcome::explain(verdict, Criteria::of(&self.job), &self.account, &self.step_counts());
         self.end_with(reason, message);
     }
 

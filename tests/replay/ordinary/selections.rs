@@ -85,7 +85,7 @@ async fn printed_start_command_has_no_nested_quotes_and_takes_a_reason() {
     let text = message(&scenario.replay("plan").await.status.expect("a status"));
     let command = text.split_once("without the plugin: kubectl ").expect("a command").1;
     let [before, patch, ""] = command.split(['"', '\'']).collect::<Vec<_>>()[..] else { panic!("{command}") };
-    let patch = patch.replace('}', ", reason: INC-77}");
+    let patch = patch.replace(']', ", {op: add, path: /spec/reason, value: INC-77}]");
     let arguments: Vec<_> = before.split_whitespace().chain([patch.as_str()]).collect();
     Cluster::shared().await.kubectl(&arguments).await.expect("the printed command succeeds");
     assert_eq!(scenario.until_finished("plan").await.0, "AllSettled");

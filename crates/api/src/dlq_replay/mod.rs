@@ -136,15 +136,15 @@ pub struct DLQReplaySpec {
     #[schemars(with = "Vec<schema::TopicName>", length(min = 1, max = 256), extend("x-kubernetes-list-type" = "set"))]
     pub trust_sources: Vec<String>,
 
-    /// Canary sends a few messages first, doubles the size of each step, and stops if a message is dead-lettered again.
-    /// AllAtOnce sends everything in one step.
+    /// Canary sends a few messages first, doubles the size of each step, and stops if more messages are dead-lettered again
+    /// than canary.maxReturned allows. AllAtOnce sends everything in one step.
     #[serde(default)]
     #[x_kube(validation = Rule::new("self == oldSelf")
         .message("strategy cannot change; create a new DLQReplay")
         .reason(Reason::FieldValueForbidden))]
     pub strategy: Strategy,
 
-    /// Step sizes and timeouts.
+    /// Step sizes, timeouts, and how many messages may return.
     #[serde(default)]
     #[x_kube(validation = Rule::new("self == oldSelf")
         .message("canary cannot change; create a new DLQReplay")
@@ -323,7 +323,7 @@ pub enum Strategy {
     AllAtOnce,
 }
 
-/// Step sizes and timeouts.
+/// Step sizes, timeouts, and how many messages may return.
 #[derive(KubeSchema, Serialize, Deserialize, Clone, Debug, PartialEq)]
 #[serde(rename_all = "camelCase")]
 pub struct Canary {
@@ -349,7 +349,8 @@ pub struct Canary {
     pub consumer_wait_seconds: Option<i32>,
 
     /// How many messages may be dead-lettered again before the replay stops: a count such as 20, or a percentage such as 5%. A
-    /// percentage applies to the number sent so far, or to 100 while fewer were sent. Defaults to 0, which stops at the first.
+    /// percentage applies to the number sent so far, or to 100 while fewer were sent. With a percentage, a step of five or more
+    /// in which every message returns stops the replay regardless. Defaults to 0, which stops at the first.
     #[serde(default, skip_serializing_if = "Tolerance::is_zero")]
     #[schemars(with = "schema::Tolerance")]
     pub max_returned: Tolerance,

@@ -135,6 +135,11 @@ pub struct Watch {
     /// The group's start offset moved past messages while the group had no members, so they may have been skipped.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub group_was_empty: bool,
+
+    /// The share group's epoch, while it has no members and has passed none of the unsettled messages. After a restart, an
+    /// unchanged epoch shows the operator that no consumer can have received them in the meantime.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub idle_group_epoch: Option<i32>,
 }
 
 /// The operator process that runs a replay.
@@ -170,7 +175,7 @@ pub struct Progress {
     #[schemars(range(min = 0))]
     pub settled: i64,
 
-    /// Sent messages that have not been seen to settle, return or expire. Set once the replay has finished.
+    /// Sent messages that have not been seen to settle or return, and are not unconfirmed. Set once the replay has finished.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schemars(range(min = 0))]
     pub unsettled: Option<i64>,
@@ -255,11 +260,11 @@ pub struct Step {
 /// How a step ended.
 #[derive(JsonSchema, Serialize, Deserialize, Clone, Copy, Debug, PartialEq, Eq)]
 pub enum StepVerdict {
-    /// The group processed all of its messages.
+    /// The group processed all of its messages, except for any that returned within canary.maxReturned.
     Settled,
     /// The group processed some of its messages before the timeout.
     PartlySettled,
-    /// A message was dead-lettered again.
+    /// More messages were dead-lettered again than canary.maxReturned allows, or all of the step's were.
     Returned,
     /// The group processed none of its messages before the timeout.
     NoneSettled,

@@ -6,10 +6,12 @@ use crate::api::outcome::Reason;
 use crate::api::{DLQReplay, DLQReplayStatus, ShareGroupDLQ};
 use crate::controllers::replay::preview::reference;
 use crate::controllers::replay::start::{self, StartError};
+use crate::controllers::replay::status::state::reason_of;
 use crate::controllers::replay::status::{advice, watch, writer};
 use crate::engine::requests;
-use crate::engine::settle::post_run::PostRunWatch;
+use crate::engine::settle::post_run::{PostRunError, PostRunWatch};
 use crate::engine::settle::sampler::WatchError;
+use crate::ledger::LedgerError;
 use futures::FutureExt;
 use kube::ResourceExt;
 use kube::runtime::controller::Action;
@@ -39,7 +41,7 @@ enum PollError {
     #[error(transparent)]
     Start(#[from] StartError),
     #[error(transparent)]
-    Watch(#[from] WatchError),
+    Watch(#[from] PostRunError),
 }
 
 impl PollError {
@@ -48,7 +50,7 @@ impl PollError {
             self,
             Self::LedgerEntryMissing
                 | Self::NoSettlingGroup
-                | Self::Watch(WatchError::TopicLost { .. } | WatchError::DeadLettersMissed { .. })
+                | Self::Watch(PostRunError::Ledger(LedgerError::Recreated { .. }))
         )
     }
 }
@@ -115,7 +117,12 @@ impl Controller {
         };
         watcher.reconnect(requests::verified_connection(dlq));
         let (stop_reason, stop_message) = watch::stop_outcome(status);
-        let poll_result = watcher.poll(stop_reason, requests::dlq_state(Some(dlq))).await?;
+        let poll_result = match watcher.poll(stop_reason, requests::dlq_state(Some(dlq))).await {
+            Err(PostRunError::Watch(error @ (WatchError::TopicLost { .. } | WatchError::DeadLettersMissed { .. }))) => {
+                watcher.give_up(stop_reason, error.to_string()).await?
+            }
+            polled => polled?,
+        };
         watch::apply_poll(status, &poll_result);
         Ok(poll_result.revised.unwrap_or((stop_reason, stop_message)))
     }
@@ -137,7 +144,7 @@ impl Controller {
         }
         let history = job.queue.history().await.map_err(StartError::from)?;
         let replay = history.replays.get(&job.start.uid).ok_or(PollError::LedgerEntryMissing)?;
-        Ok(PostRunWatch::begin(job, replay, watch::checkpoint(status)).await?)
+        Ok(PostRunWatch::new(job, replay, watch::checkpoint(status)))
     }
 
     async fn write_watch_status(
@@ -151,12 +158,20 @@ impl Controller {
         let written = self.write(object, status, reason, &message).await?;
         if let (Some(before), Some(after)) = (&object.status, &written.status) {
             writer::record_progress(&self.context, before, after);
+            // A new reason has its own Event, but one such as `Cancelled` is never revised.
+            if unconfirmed(before) == 0 && unconfirmed(after) > 0 && reason_of(object) == Some(reason) {
+                writer::emit_transition(&self.context, object, Reason::Unconfirmed, &message);
+            }
         }
         if !watch::is_active(&written) {
             self.context.events.normal(&kube::Resource::object_ref(object, &()), "WatchEnded", "Replay", &message);
         }
         Ok(())
     }
+}
+
+fn unconfirmed(status: &DLQReplayStatus) -> i64 {
+    status.progress.as_ref().and_then(|progress| progress.unconfirmed).unwrap_or(0)
 }
 
 fn poll_interval(status: &DLQReplayStatus, poll_duration: Duration) -> Duration {

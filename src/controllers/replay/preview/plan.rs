@@ -105,6 +105,7 @@ pub fn policy(spec: &api::DLQReplaySpec, configs: Option<&Configs>) -> Policy {
         max_step: size(spec.canary.max_step_size),
         step_timeout: i64::from(spec.canary.step_timeout_seconds) * 1000,
         redelivery_time: redelivery,
+        max_returned: spec.canary.max_returned,
         all_at_once: spec.strategy == api::Strategy::AllAtOnce,
         max_per_partition: Some(max_batch_per_partition(number(
             "share.partition.max.record.locks",

@@ -1,13 +1,18 @@
 //! Pure functions that advise the user on a paused or finished replay.
 //!
-//! Following the advice must never duplicate or lose a message. It therefore suggests `includeReplayed` only together with
-//! specific offsets, and never for messages that a consumer may still receive.
+//! Following the advice must never duplicate or lose a message, so it never suggests resending a message that a consumer may
+//! still receive. It names selection fields in prose, because YAML that is mistyped in flow style drops a filter silently.
 
+mod blame;
+
+use self::blame::{Blame, blame};
 use crate::api::outcome::Reason;
 use crate::api::{Action, DLQReplay, DLQReplayStatus, FIELD_MANAGER_FLAG, Progress, Watch, clip, conditions};
 use crate::runtime::plural::pluralize;
 use kube::ResourceExt;
 
+/// Leaves room for the start of the message, which gives the cause.
+const MAX_ADVICE_CHARS: usize = conditions::MAX_MESSAGE_CHARS - 256;
 const STALLED: &str = "Check that the group's consumers are running. If one is running but receives nothing, restart it, and set share.isolation.level: read_committed in groupConfig so that it does not stall again. A group that already has this setting may be stuck on aborted records: see docs/reference/replay-states.md";
 const GROUP_WAS_EMPTY: &str = "GroupWasEmpty: the group's start offset moved past some messages while it had no members, so they may have been skipped; check whether its offsets were reset";
 
@@ -18,8 +23,16 @@ pub fn append_to(message: &str, reason: Reason, status: &DLQReplayStatus, object
         _ if reason.is_final() && object.spec.action == Action::Replay => after_finish(reason, status, object),
         _ => Vec::new(),
     };
-    let advice: String = sentences.iter().flat_map(|sentence| [". ", sentence]).collect();
-    clip(message, conditions::MAX_MESSAGE_CHARS.saturating_sub(advice.chars().count())) + &advice
+    // A sentence is kept whole or left out, because a command that is cut short would select more messages.
+    let mut advice = String::new();
+    for sentence in sentences {
+        if advice.chars().count() + sentence.chars().count() <= MAX_ADVICE_CHARS {
+            advice += ". ";
+            advice += &sentence;
+        }
+    }
+    let room = conditions::MAX_MESSAGE_CHARS.saturating_sub(advice.chars().count());
+    clip(message, room) + &advice
 }
 
 pub fn resume(object: &DLQReplay) -> String {
@@ -33,23 +46,22 @@ fn after_finish(reason: Reason, status: &DLQReplayStatus, object: &DLQReplay) ->
     let progress = status.progress.clone().unwrap_or_default();
     let watch = status.watch.clone().unwrap_or_default();
     let mut sentences = Vec::new();
-    if watch.group_was_empty {
+    if watch.group_was_empty && reason != Reason::Unconfirmed {
         sentences.push(GROUP_WAS_EMPTY.into());
     }
     sentences.extend(unsettled(&progress, &watch));
     if reason == Reason::NoneSettled && watch.active {
         sentences.push(STALLED.into());
     }
-    if progress.returned > 0 && reason != Reason::MessagesReturned {
+    if progress.returned > 0 && !matches!(reason, Reason::MessagesReturned | Reason::WithinTolerance) {
         sentences.push(returned(&progress));
     }
     if progress.expired > 0 {
-        sentences.push(format!("Increase the target topic's retention. {}", resend_unprocessed("expired")));
+        sentences.push("Increase the target topic's retention".into());
     }
-    if progress.uncertain > 0 {
-        sentences.push(uncertain(&watch));
-    }
-    sentences.extend(replay_remaining(reason, &progress, object));
+    sentences.extend(unconfirmed(reason, &progress, &watch, object));
+    sentences.extend(next_steps(reason, status, object));
+    sentences.extend(other_open(&progress, object));
     sentences
 }
 
@@ -62,9 +74,9 @@ fn unsettled(progress: &Progress, watch: &Watch) -> Option<String> {
         (true, Some(_)) => format!(
             "It is unknown whether {count} sent <message was|messages were> processed (status.watch says why). Do not send <it|them> again yet: the group may still receive <it|them>"
         ),
+        // The watch ends with unsettled messages only if the ledger cannot list them as unconfirmed.
         (false, _) => format!(
-            "It is unknown whether {count} sent <message was|messages were> processed (status.watch says why). {}",
-            resend_unprocessed("unsettled")
+            "It is unknown whether {count} sent <message was|messages were> processed (status.watch says why). Once the group has caught up, check in your application which messages in status.unsettled were not processed, and replay only those, using selection.offsets with selection.includeReplayed"
         ),
     };
     Some(pluralize(count.unsigned_abs(), &advice))
@@ -78,54 +90,132 @@ fn returned(progress: &Progress) -> String {
     )
 }
 
-fn uncertain(watch: &Watch) -> String {
-    let remedy =
-        if watch.active { "Wait until the group has moved past them".into() } else { resend_unprocessed("uncertain") };
-    format!("Only consumers with read_uncommitted may receive the uncertain messages. {remedy}")
+fn unconfirmed(reason: Reason, progress: &Progress, watch: &Watch, object: &DLQReplay) -> Option<String> {
+    let count = progress.unconfirmed.filter(|count| *count > 0)?;
+    let mut sentences = Vec::new();
+    if progress.uncertain > 0 {
+        sentences.push("Only consumers with read_uncommitted may receive the uncertain messages".to_owned());
+        if watch.active {
+            sentences.push("Wait until the group has moved past them".into());
+            return Some(sentences.join(". "));
+        }
+    }
+    // Sending to another topic does not close a message, and a lost ledger no longer knows which ones were sent.
+    if has_target_topic(object) || reason == Reason::LedgerLost {
+        sentences.push(format!(
+            "Check in your application whether the {count} unconfirmed <message was|messages were> processed"
+        ));
+    } else {
+        let name = &object.spec.dlq_ref.name;
+        let namespace = object.namespace().unwrap_or_default();
+        sentences.push(format!(
+            "{count} <message is|messages are> unconfirmed and <stays|stay> open. Check in your application whether <it was|they were> processed. To send <it|them> again: kubectl redrive replay {name} -n {namespace} --unconfirmed; to close <it|them>: kubectl redrive dismiss {name} -n {namespace} --unconfirmed (in a DLQReplay: selection.unconfirmed)"
+        ));
+    }
+    Some(pluralize(count.unsigned_abs(), &sentences.join(". ")))
 }
 
-fn resend_unprocessed(status_field: &str) -> String {
-    format!(
-        "Once the group has caught up, check in your application which messages in status.{status_field} were not processed, and replay only those, using selection.offsets with selection.includeReplayed"
-    )
-}
-
-fn replay_remaining(reason: Reason, progress: &Progress, object: &DLQReplay) -> Option<String> {
-    // A message that fails on another topic may become another group's dead letter, which this queue cannot replay.
-    let has_target_topic = object.spec.target.as_ref().is_some_and(|target| target.topic.is_some());
-    let returned_here = if has_target_topic { 0 } else { progress.returned };
+/// What to do about the returned and the remaining messages.
+fn next_steps(reason: Reason, status: &DLQReplayStatus, object: &DLQReplay) -> Vec<String> {
+    let progress = status.progress.clone().unwrap_or_default();
     let intro = match reason {
         // The messages for these reasons already include a remedy.
-        Reason::LedgerLost | Reason::TargetChanged | Reason::Failed | Reason::Blocked => return None,
-        _ if progress.sent + progress.uncertain == 0 && reason != Reason::Interrupted => return None,
+        Reason::LedgerLost | Reason::TargetChanged | Reason::Failed | Reason::Blocked => return Vec::new(),
+        _ if progress.sent + progress.uncertain == 0 && reason != Reason::Interrupted => return Vec::new(),
         Reason::DLQGone => "Recreate the ShareGroupDLQ, then replay the remaining messages",
-        _ if returned_here > 0 => "Fix the consumer, then replay the returned and remaining messages",
-        _ if progress.returned > 0 => "Fix the consumer, then replay the remaining messages",
-        Reason::NoneSettled | Reason::Unsettled => "Fix the cause, then replay the remaining messages",
+        Reason::WithinTolerance => return handle_returned(object).into_iter().collect(),
+        _ if progress.returned > 0 => return after_returns(blame(&progress, status.step.as_ref()), &progress, object),
+        Reason::NoneSettled | Reason::Unsettled | Reason::Unconfirmed => {
+            "Fix the cause, then replay the remaining messages"
+        }
         _ => "To replay the remaining messages",
     };
-    let replayable = progress.remaining + returned_here;
-    if replayable <= 0 {
+    replay_remainder(intro, &progress, object).into_iter().collect()
+}
+
+fn after_returns(blame: Blame, progress: &Progress, object: &DLQReplay) -> Vec<String> {
+    let returned_and = if has_target_topic(object) { "" } else { "returned and " };
+    let fix_consumer = |prefix: &str| {
+        replay_remainder(
+            &format!("{prefix} the consumer, then replay the {returned_and}remaining messages"),
+            progress,
+            object,
+        )
+    };
+    let mut sentences = Vec::new();
+    match blame {
+        Blame::Consumer => sentences.extend(fix_consumer("Fix")),
+        Blame::Messages => {
+            sentences.push("Nearly all messages settled, so the returned ones are probably at fault".into());
+            sentences.extend(handle_returned(object));
+            sentences.extend(tolerate(progress, object));
+        }
+        Blame::Unclear => {
+            sentences.push("Check whether the consumer or the returned messages are at fault".into());
+            sentences.extend(handle_returned(object));
+            sentences.extend(tolerate(progress, object));
+            sentences.extend(fix_consumer("Or fix"));
+        }
+    }
+    sentences
+}
+
+fn handle_returned(object: &DLQReplay) -> Option<String> {
+    if has_target_topic(object) {
+        return None;
+    }
+    let name = &object.spec.dlq_ref.name;
+    let namespace = object.namespace().unwrap_or_default();
+    let inspect = format!("kubectl redrive messages {name} -n {namespace} --returned");
+    let dismiss = format!("kubectl redrive dismiss {name} -n {namespace} --returned");
+    let replay = object.name_any();
+    Some(format!(
+        "The returned messages stay open (status.returned). To inspect them: {inspect} --remainder-of {replay}; to close them: {dismiss} --remainder-of {replay} (in a DLQReplay: selection.returned with selection.remainderOf)"
+    ))
+}
+
+fn tolerate(progress: &Progress, object: &DLQReplay) -> Option<String> {
+    if progress.remaining <= 0 {
         return None;
     }
     let name = kubectl_args(object);
-    let mut advice = format!("{intro}: kubectl redrive rest {name}, or {}", without_plugin(object));
-    if object.spec.selection.as_ref().is_some_and(|selection| selection.limit.is_some()) {
-        advice += &format!(". Lower its limit to {replayable}");
-    }
-    Some(advice)
+    let command = format!("kubectl redrive rest {name} --skip-returned --tolerate");
+    let percent = suggested_percent(progress);
+    Some(format!(
+        "To send the others despite further returns: {command} {percent}% (in a DLQReplay: canary.maxReturned)"
+    ))
 }
 
-/// Explains how to replay the remainder with a manifest. If the selection may have `includeReplayed`, reusing it unchanged
-/// would resend what this replay sent.
-fn without_plugin(object: &DLQReplay) -> &'static str {
-    let preview = object.status.as_ref().and_then(|status| status.preview.as_ref());
-    let uses_other_preview = preview.is_some_and(|preview| preview.quotes.is_some());
-    if uses_other_preview || object.spec.selection.as_ref().is_some_and(|selection| selection.include_replayed) {
-        "create a new DLQReplay with the preview's selection and target, and list status.sent and status.uncertain in selection.excludeOffsets"
-    } else {
-        "create a new DLQReplay with the same selection and target, which skips the messages already sent"
+/// Twice the share that has returned, so that the next replay does not stop for the same reason.
+fn suggested_percent(progress: &Progress) -> i64 {
+    (progress.returned * 200 / progress.sent.max(100)).clamp(5, 100)
+}
+
+fn replay_remainder(intro: &str, progress: &Progress, object: &DLQReplay) -> Option<String> {
+    // A message that fails on another topic may become another group's dead letter, which this queue cannot replay.
+    let returned_here = if has_target_topic(object) { 0 } else { progress.returned };
+    if progress.remaining + returned_here <= 0 {
+        return None;
     }
+    let name = kubectl_args(object);
+    let replay = object.name_any();
+    Some(format!(
+        "{intro}: kubectl redrive rest {name}, or create a DLQReplay with the same target and selection.remainderOf set to {replay}"
+    ))
+}
+
+fn other_open(progress: &Progress, object: &DLQReplay) -> Option<String> {
+    let count = progress.other_open.filter(|count| *count > 0)?;
+    let name = &object.spec.dlq_ref.name;
+    let namespace = object.namespace().unwrap_or_default();
+    let advice = format!(
+        "{count} other <message was|messages were> open when this replay finished: kubectl redrive show {name} -n {namespace}"
+    );
+    Some(pluralize(count.unsigned_abs(), &advice))
+}
+
+fn has_target_topic(object: &DLQReplay) -> bool {
+    object.spec.target.as_ref().is_some_and(|target| target.topic.is_some())
 }
 
 fn kubectl_args(object: &DLQReplay) -> String {
@@ -137,32 +227,52 @@ mod tests {
     use super::*;
     use serde_json::json;
 
-    fn advise(message: &str, progress: Progress, active: bool, include_replayed: bool) -> String {
-        let spec =
-            json!({"dlqRef": {"name": "q"}, "action": "Replay", "selection": {"includeReplayed": include_replayed}});
-        let object = DLQReplay::new("try", serde_json::from_value(spec).expect("a spec"));
-        let progress = Some(Progress { sent: 25, ..progress });
+    fn advise(reason: Reason, message: &str, progress: Progress, active: bool) -> String {
+        let spec = json!({"dlqRef": {"name": "q"}, "action": "Replay"});
+        let mut object = DLQReplay::new("try", serde_json::from_value(spec).expect("a spec"));
+        object.metadata.namespace = Some("shop".into());
+        let progress = Some(Progress { sent: 120, ..progress });
         let watch = Some(Watch { active, ..Watch::default() });
-        append_to(
-            message,
-            Reason::Unsettled,
-            &DLQReplayStatus { progress, watch, ..DLQReplayStatus::default() },
-            &object,
-        )
+        append_to(message, reason, &DLQReplayStatus { progress, watch, ..DLQReplayStatus::default() }, &object)
     }
 
     #[test]
-    fn resending_is_advised_only_by_offset_after_watch_ends() {
-        let open = Progress { unsettled: Some(15), uncertain: 2, ..Progress::default() };
-        let watched = advise("stopped", open.clone(), true, false);
-        assert!(!watched.contains("includeReplayed") && !watched.contains("new DLQReplay"), "{watched}");
-        assert!(advise("stopped", open, false, false).contains("selection.offsets with selection.includeReplayed"));
+    fn resending_is_not_advised_while_a_consumer_may_receive_the_messages() {
+        let open = Progress { unsettled: Some(15), uncertain: 2, unconfirmed: Some(2), ..Progress::default() };
+        let watched = advise(Reason::Unsettled, "stopped", open.clone(), true);
+        assert!(!watched.contains("includeReplayed") && !watched.contains("--unconfirmed"), "{watched}");
+        let ended = advise(Reason::Unsettled, "stopped", Progress { unsettled: Some(0), ..open }, false);
+        assert!(ended.contains("replay q -n shop --unconfirmed") && ended.contains("selection.unconfirmed"), "{ended}");
     }
 
     #[test]
-    fn exclusion_advice_survives_truncation() {
-        let message = advise(&"ä".repeat(4096), Progress { remaining: 5, ..Progress::default() }, false, true);
-        assert!(message.ends_with("in selection.excludeOffsets"), "{message}");
+    fn advice_after_returns_follows_the_ratio() {
+        let stopped = |settled, remaining| {
+            let progress = Progress { settled, returned: 120 - settled, remaining, ..Progress::default() };
+            advise(Reason::MessagesReturned, "stopped", progress, false)
+        };
+        let poison = stopped(119, 30);
+        assert!(poison.contains("rest try -n shop --skip-returned --tolerate 5%"), "{poison}");
+        assert!(poison.contains("dismiss q -n shop --returned --remainder-of try"), "{poison}");
+        assert!(!poison.contains("consumer"), "{poison}");
+        assert!(!stopped(119, 0).contains("redrive rest"), "only the bad message is left to send");
+        let broken = stopped(0, 30);
+        assert!(broken.contains("Fix the consumer") && !broken.contains("dismiss"), "{broken}");
+    }
+
+    #[test]
+    fn success_names_what_is_still_open() {
+        let progress = Progress { settled: 118, returned: 2, other_open: Some(291), ..Progress::default() };
+        let message = advise(Reason::WithinTolerance, "done", progress, false);
+        assert!(message.contains("messages q -n shop --returned") && message.contains("291 other"), "{message}");
+        assert!(!message.contains("redrive rest"), "{message}");
+    }
+
+    #[test]
+    fn advice_survives_truncation() {
+        let progress = Progress { remaining: 5, ..Progress::default() };
+        let message = advise(Reason::Unsettled, &"ä".repeat(4096), progress, false);
+        assert!(message.ends_with("selection.remainderOf set to try"), "{message}");
         assert_eq!(message.chars().count(), conditions::MAX_MESSAGE_CHARS);
     }
 }

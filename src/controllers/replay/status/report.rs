@@ -94,7 +94,13 @@ pub fn with_snapshot(
 
 /// Fills the offset lists and `returned`, dividing the remaining size budget among them.
 pub fn fill_lists(status: &mut DLQReplayStatus, account: &Account, outstanding: &Outstanding) {
-    status.returned.clear();
+    // The ledger's checkpoint has only the offsets of earlier returns, so their details come from the previous status.
+    let mut returns = std::mem::take(&mut status.returned);
+    for entry in account.listed_returns.iter().map(returned) {
+        if !returns.iter().any(|listed| (listed.partition, listed.offset) == (entry.partition, entry.offset)) {
+            returns.push(entry);
+        }
+    }
     status.sent.clear();
     status.uncertain.clear();
     status.in_doubt.clear();
@@ -107,7 +113,7 @@ pub fn fill_lists(status: &mut DLQReplayStatus, account: &Account, outstanding: 
     status.uncertain = ranges(&account.uncertain, list_bytes).0;
     status.in_doubt = ranges(&account.in_doubt, list_bytes).0;
     let mut bytes_left = list_bytes;
-    for entry in account.listed_returns.iter().take(api::KEPT_RETURNED).map(returned) {
+    for entry in returns.into_iter().take(api::KEPT_RETURNED) {
         let size = json_size(&entry);
         if size > bytes_left {
             break;
@@ -132,9 +138,10 @@ pub fn progress(account: &Account, step_counts: Option<&StepCounts>, previous: &
     let settled = step_counts.map(|counts| counts.settled).or_else(|| final_count("settled"));
     let expired = step_counts.map(|counts| counts.expired).or_else(|| final_count("expired"));
     let dismissed = signed(count(&account.dismissed));
+    let unconfirmed = signed(account.unconfirmed_count());
     Progress {
-        unconfirmed: None,
-        other_open: None,
+        unconfirmed: (unconfirmed > 0).then_some(unconfirmed),
+        other_open: previous.other_open,
         selected: signed(count(&account.selected)),
         sent: signed(count(&account.sent)),
         uncertain: signed(count(&account.uncertain)),
@@ -268,6 +275,19 @@ mod tests {
             deliveries: Some(5),
             has_payload: false,
         }
+    }
+
+    #[test]
+    fn returns_of_previous_owner_stay_listed() {
+        let account = |offsets: [i64; 2]| {
+            let returned =
+                |i| Returned { replayed: (0, i), dead_letter: dead_letter_at(i, ""), is_in_same_queue: true };
+            let mut account = Account::default();
+            account.add_returned(offsets.map(returned).into());
+            account
+        };
+        let status = with_snapshot(status(account([1, 2])), &snapshot(account([2, 3])), None, Timestamp::UNIX_EPOCH);
+        assert_eq!(status.returned.iter().map(|entry| entry.offset).collect::<Vec<_>>(), [1, 2, 3]);
     }
 
     #[test]

@@ -88,10 +88,9 @@ pub fn start_instructions(object: &DLQReplay, preview: &Preview) -> String {
     let namespace = object.namespace().unwrap_or_default();
     let name = object.name_any();
     let token = &preview.token;
-    // The patch is YAML because JSON needs inner quotes, which Windows shells strip.
-    let patch = format!("spec: {{action: Replay, previewToken: {token}}}");
+    let patch = start_patch(token);
     let command =
-        format!("kubectl -n {namespace} patch dlqreplay {name} {FIELD_MANAGER_FLAG} --type merge -p \"{patch}\"");
+        format!("kubectl -n {namespace} patch dlqreplay {name} {FIELD_MANAGER_FLAG} --type json -p \"{patch}\"");
     let plugin_command = format!("kubectl redrive start {name} -n {namespace} --token {token}");
     let start = format!("To replay exactly these messages, run `{plugin_command}` or, without the plugin: {command}");
     let blocking = preview.problems.iter().filter(|problem| problem.blocking);
@@ -105,6 +104,18 @@ pub fn start_instructions(object: &DLQReplay, preview: &Preview) -> String {
         format!("Fix that first; changing the target or selection requires a new DLQReplay. {start}")
     };
     with_summary(preview, &format!("A replay would be blocked ({}). {remedy}", types.join(", ")))
+}
+
+/// A JSON Patch that starts the replay only if its own preview has `token`. In a merge patch, a missing space or an empty token
+/// would drop the token and start the replay anyway; here any such mistake fails the test. It is written as YAML because JSON
+/// needs inner quotes, which Windows shells strip.
+fn start_patch(token: &str) -> String {
+    let operations = [
+        "{op: copy, from: /status/preview/token, path: /spec/previewToken}".to_owned(),
+        format!("{{op: test, path: /spec/previewToken, value: {token}}}"),
+        "{op: replace, path: /spec/action, value: Replay}".to_owned(),
+    ];
+    format!("[{}]", operations.join(", "))
 }
 
 /// Prepends the summary, truncating it if necessary so that the command at the end fits in a condition message.
@@ -130,7 +141,7 @@ mod tests {
     #[test]
     fn blocking_problems_precede_start_command() {
         let object = DLQReplay::new("first", DLQReplaySpec::preview_of("orders"));
-        let start = ": kubectl -n  patch dlqreplay first --field-manager=redrive-cli --type merge -p";
+        let start = ": kubectl -n  patch dlqreplay first --field-manager=redrive-cli --type json -p";
         let blocked = "(PayloadUnavailable). Fix that first";
         let rows = [
             (
@@ -167,7 +178,7 @@ mod tests {
         for problems in [vec![], vec![Problem::new(ProblemType::TargetMissing, 2, "gone")]] {
             let message = start_instructions(&object, &Preview { summary: "ä".repeat(4096), ..preview(problems) });
             assert_eq!(message.chars().count(), conditions::MAX_MESSAGE_CHARS);
-            assert!(message.contains("…. ") && message.ends_with("previewToken: pv1-0000000000000000}\""), "{message}");
+            assert!(message.contains("…. ") && message.ends_with("value: Replay}]\""), "{message}");
         }
     }
 

@@ -26,7 +26,8 @@ pub fn begin(status: &mut DLQReplayStatus, last_snapshot: &Snapshot) {
         return begin_from_counts(status, last_snapshot.reason, &last_snapshot.message);
     };
     let has_pending = count(&outstanding.unsettled) + count(&last_snapshot.account.uncertain) > 0;
-    if has_pending || outstanding.group_was_empty {
+    let explains_unconfirmed = outstanding.doubt.is_some() && !last_snapshot.account.unconfirmed.is_empty();
+    if has_pending || explains_unconfirmed || outstanding.group_was_empty {
         status.watch = Some(new_watch(has_pending, last_snapshot.reason, &last_snapshot.message));
     }
     set_outstanding(status, outstanding);
@@ -35,8 +36,10 @@ pub fn begin(status: &mut DLQReplayStatus, last_snapshot: &Snapshot) {
 
 /// Starts the watch from the counts alone, when it is unknown which messages are still pending.
 pub fn begin_from_counts(status: &mut DLQReplayStatus, reason: Reason, message: &str) {
-    let progress = status.progress.as_ref();
-    if progress.is_some_and(|progress| progress.sent + progress.uncertain > progress.settled + progress.returned) {
+    let Some(progress) = &status.progress else { return };
+    // An uncertain message is unconfirmed from the start, but it can still return.
+    let unconfirmed = (progress.unconfirmed.unwrap_or(0) - progress.uncertain).max(0);
+    if progress.sent + progress.uncertain > progress.settled + progress.returned + unconfirmed {
         status.watch = Some(new_watch(true, reason, message));
     }
 }
@@ -51,7 +54,6 @@ fn new_watch(has_pending: bool, reason: Reason, message: &str) -> Watch {
 pub fn apply_poll(status: &mut DLQReplayStatus, poll_result: &PollResult<'_>) {
     let mut progress = report::progress(poll_result.account, None, &status.progress.take().unwrap_or_default());
     progress.settled = signed(poll_result.settled);
-    progress.expired = signed(count(&poll_result.outstanding.expired));
     status.progress = Some(progress);
     status.watch.get_or_insert_default().active = poll_result.can_change;
     set_outstanding(status, &poll_result.outstanding);
@@ -59,10 +61,13 @@ pub fn apply_poll(status: &mut DLQReplayStatus, poll_result: &PollResult<'_>) {
 }
 
 fn set_outstanding(status: &mut DLQReplayStatus, outstanding: &Outstanding) {
-    status.progress.get_or_insert_default().unsettled = Some(signed(count(&outstanding.unsettled)));
+    let progress = status.progress.get_or_insert_default();
+    progress.unsettled = Some(signed(count(&outstanding.unsettled)));
+    progress.expired = signed(count(&outstanding.expired));
     if let Some(watch) = &mut status.watch {
         watch.doubt = outstanding.doubt.as_ref().map(|doubt| clip(doubt, MAX_DOUBT_CHARS));
         watch.group_was_empty = outstanding.group_was_empty;
+        watch.idle_group_epoch = outstanding.idle_epoch;
     }
 }
 
@@ -72,7 +77,7 @@ pub fn stop_outcome(status: &DLQReplayStatus) -> (Reason, String) {
     (outcome::reason_of(&status.conditions).unwrap_or(Reason::Failed), stop_message.unwrap_or_default())
 }
 
-/// Ends the watch after a terminal error.
+/// Ends the watch after an error that leaves no ledger entry to continue from.
 pub fn abandon(status: &mut DLQReplayStatus, cause: &str) -> (Reason, String) {
     let watch = status.watch.get_or_insert_default();
     watch.active = false;
@@ -98,8 +103,19 @@ pub fn checkpoint(status: &DLQReplayStatus) -> Checkpoint {
     Checkpoint {
         is_complete: progress.unsettled == Some(signed(count(&unsettled)))
             && progress.expired == signed(count(&expired)),
-        outstanding: Outstanding { unsettled, expired, doubt: watch.doubt, group_was_empty: watch.group_was_empty },
+        outstanding: Outstanding {
+            unsettled,
+            expired,
+            doubt: watch.doubt,
+            group_was_empty: watch.group_was_empty,
+            idle_epoch: watch.idle_group_epoch,
+        },
         settled: progress.settled.unsigned_abs(),
+        unsettled_step: status
+            .step
+            .as_ref()
+            .filter(|step| step.settled == 0)
+            .map_or(0, |step| step.sent.unsigned_abs()),
         ended_at: completion_millis(status),
     }
 }

@@ -1,0 +1,49 @@
+//! Decides whether the returned messages stop a replay. No I/O.
+
+use crate::api::Tolerance;
+
+/// With a percentage, a step of at least this size stops the replay if every message in it returns. After many healthy steps,
+/// a consumer that has just broken would otherwise fail a long way before the percentage is reached.
+const MIN_FAILED_STEP: u64 = 5;
+
+/// The returns of a replay so far.
+#[derive(Clone, Copy, Debug, Default)]
+pub struct Returns {
+    pub sent: u64,
+    pub returned: u64,
+    /// The size of the latest step if all of its messages returned, and otherwise 0.
+    pub failed_step: u64,
+}
+
+impl Returns {
+    pub fn exceed(self, tolerance: Tolerance) -> bool {
+        self.returned > tolerance.allowed(self.sent)
+            || (tolerance.is_percentage() && self.failed_step >= MIN_FAILED_STEP)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn returns_are_compared_with_the_tolerance() {
+        let rows = [
+            ("0", 10, 0, 0, false),
+            ("0", 10, 1, 0, true),
+            ("20", 30, 20, 10, false),
+            ("20", 1000, 21, 0, true),
+            ("5%", 10, 5, 0, false),
+            ("5%", 10, 6, 0, true),
+            ("5%", 1000, 50, 0, false),
+            ("5%", 1000, 51, 0, true),
+            ("5%", 1000, 4, 4, false),
+            ("5%", 1000, 5, 5, true),
+            ("100%", 10, 10, 10, true),
+        ];
+        for (tolerance, sent, returned, failed_step, expected) in rows {
+            let returns = Returns { sent, returned, failed_step };
+            assert_eq!(returns.exceed(tolerance.parse().expect("a tolerance")), expected, "{tolerance} {returns:?}");
+        }
+    }
+}
