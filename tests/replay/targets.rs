@@ -1,6 +1,7 @@
 //! Replays to another topic: how records are partitioned, and how share groups and consumer groups settle them.
 
-use crate::support::{Clients, ConsumedRecord, Scenario, accept, base64, message, reject, until};
+use crate::support::{Clients, ConsumedRecord, Kafka, Scenario, accept, base64, message, reject, until};
+use redrive::api::{Problem, ProblemType};
 use redrive::kafka::partitioner;
 use serde_json::{Value, json};
 use std::collections::BTreeMap;
@@ -239,4 +240,47 @@ async fn replays_are_tracked_per_target_topic() {
     assert_eq!(reason, "AllSettled", "{}", message(&status));
     scenario.assert_status_matches_kafka("all", &status).await;
     assert_eq!(scenario.replayed(name, "all", "read_committed").await.len(), 10);
+}
+
+/// Starts a scenario with 30 dead letters whose keys are spread over six partitions as librdkafka would.
+async fn with_crc32_keys(name: &str) -> Scenario {
+    let kafka = Kafka::shared().await;
+    kafka.clients().create_topic(name, 6, json!({})).await;
+    let scenario = Scenario::start_with_topic(kafka, name, 6).await;
+    scenario.apply_dlq(json!({})).await;
+    scenario.until_dlq("Ready", "True").await;
+    let record = |key: String| {
+        let partition = partitioner::KeyHash::Crc32.partition(key.as_bytes(), 6);
+        json!({"key": base64(&key), "value": base64("keyed"), "partition": partition})
+    };
+    let records: Vec<_> = (0..30).map(|i| record(format!("key {i}"))).collect();
+    scenario.clients.request("produce", json!({"topic": name, "records": records})).await;
+    scenario.reject_until(records.len()).await;
+    scenario
+}
+
+/// Previews a replay and returns its warnings about keys.
+async fn key_warnings(scenario: &Scenario, name: &str, spec: Value) -> Vec<Problem> {
+    const TYPES: [ProblemType; 3] =
+        [ProblemType::PartitionsDiffer, ProblemType::KeyHashDiffers, ProblemType::NewerRecordSameKey];
+    scenario.create_replay(name, spec).await;
+    let problems = scenario.until_previewed(name).await.problems;
+    problems.into_iter().filter(|problem| TYPES.contains(&problem.type_) && !problem.blocking).collect()
+}
+
+#[tokio::test]
+async fn preview_warns_when_keys_would_move_or_be_reordered() {
+    let scenario = with_crc32_keys("targets-wider").await;
+    let topic = "targets-wider-scratch";
+    scenario.clients.create_topic(topic, 12, json!({"cleanup.policy": "compact"})).await;
+    let warnings = key_warnings(&scenario, "kept", json!({"target": {"topic": topic}})).await;
+    let [warning] = &warnings[..] else { panic!("{warnings:?}") };
+    assert_eq!((warning.type_, warning.messages), (ProblemType::PartitionsDiffer, 30));
+    assert!(warning.message.contains("target.partitioning: Key and target.keyHash: Crc32"), "{}", warning.message);
+
+    let target = json!({"topic": topic, "groupId": "targets-wider-g", "partitioning": "Key", "keyHash": "Crc32"});
+    assert_eq!(key_warnings(&scenario, "hashed", json!({"target": target})).await, []);
+    let warnings = key_warnings(&scenario, "tolerant", json!({"target": target, "canary": {"maxReturned": 1}})).await;
+    let [warning] = &warnings[..] else { panic!("{warnings:?}") };
+    assert_eq!((warning.type_, warning.messages), (ProblemType::NewerRecordSameKey, 30));
 }

@@ -3,6 +3,7 @@
 
 mod groups;
 mod messages;
+mod partitioning;
 mod readers;
 mod rule;
 mod safety;
@@ -54,13 +55,13 @@ const REPLAY_RULES: [fn(&RuleInput<'_>) -> Vec<Problem>; 23] = [
     warnings::payload_expires_soon,
     warnings::duplicate_entries,
     warnings::step_timeout_short,
-    warnings::partitions_differ,
+    partitioning::keys_change_partition,
     warnings::timestamps_implausible,
     warnings::newer_record_same_key,
     warnings::aborted_original,
     warnings::superseded,
     warnings::exclusion_unused,
-    warnings::key_hash_differs,
+    partitioning::tolerance_reorders_keys,
     warnings::original_timestamps,
 ];
 

@@ -2,12 +2,10 @@
 
 use super::groups::age_when_sent;
 use super::rule::{RuleInput, if_any, problem};
-use crate::api::{Canary, Partitioning, Problem, ProblemType, Target};
-use crate::controllers::replay::preview::plan::input::{key_hash, target_topic};
+use crate::api::{Canary, Problem, ProblemType, Target};
 use crate::engine::canary::Policy;
 use crate::kafka::offset_set::by_partition::{self, count};
 use crate::kafka::offset_set::{PartitionSets, parse_ranges};
-use crate::kafka::partitioner::KeyHash;
 use crate::runtime::plural::pluralize;
 use crate::scan::topics::TopicInfo;
 
@@ -139,43 +137,6 @@ pub(super) fn step_timeout_short(input: &RuleInput<'_>) -> Vec<Problem> {
         step_timeout / 1000
     );
     vec![problem(ProblemType::StepTimeoutShort, input.observed.scan.messages, message)]
-}
-
-/// Messages keep their partition number if the target has it. The others are partitioned by key, which can reorder them.
-pub(super) fn partitions_differ(input: &RuleInput<'_>) -> Vec<Problem> {
-    let Some(name) = target_topic(input.request.spec) else { return Vec::new() };
-    let Some(topic) = input.observed.topics.get(name).and_then(|info| info.found()) else { return Vec::new() };
-    let by_key = input.request.spec.target.as_ref().is_some_and(|target| target.partitioning == Partitioning::Key);
-    let partitions = topic.partitions.len();
-    let unmapped =
-        input.observed.scan.selected_by_source.iter().filter(|(source, _)| source.partition as usize >= partitions);
-    let messages = if by_key { 0 } else { unmapped.map(|(_, dead_letters)| count(dead_letters)).sum() };
-    if_any(messages, |messages| {
-        let message = format!(
-            "{messages} <message is from a partition|messages are from partitions> that {name} does not have (it has {partitions}) and will be partitioned by key, so <its|their> order may change"
-        );
-        problem(ProblemType::PartitionsDiffer, messages, pluralize(messages, &message))
-    })
-}
-
-pub(super) fn key_hash_differs(input: &RuleInput<'_>) -> Vec<Problem> {
-    let by_key = input.request.spec.target.as_ref().is_some_and(|target| target.partitioning == Partitioning::Key);
-    if !by_key && partitions_differ(input).is_empty() {
-        return Vec::new();
-    }
-    let chosen = key_hash(input.request.spec).unwrap_or_default();
-    let mismatches = |hash: KeyHash| input.observed.scan.hash_mismatches[hash as usize];
-    if_any(mismatches(chosen), |count| {
-        let message = match KeyHash::ALL.into_iter().find(|hash| mismatches(*hash) == 0) {
-            Some(hash) => format!(
-                "the source topic is partitioned with the hash {hash:?}, but this replay uses {chosen:?}; to keep records with the same key together, create a DLQReplay with target.keyHash: {hash:?}"
-            ),
-            None => format!(
-                "the source topic's partitioning matches no known hash, or partitions were added, so {chosen:?} may send a message to a different partition than other records with its key"
-            ),
-        };
-        problem(ProblemType::KeyHashDiffers, count, message)
-    })
 }
 
 /// Blocks if the target would reject the records, or could delete them before they are read.
