@@ -4,6 +4,7 @@
 
 pub(super) mod checkpoint;
 pub(super) mod loss_detection;
+pub mod marker_wait;
 pub mod offsets;
 pub(super) mod poll;
 pub mod post_run;

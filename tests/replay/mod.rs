@@ -11,6 +11,7 @@ pub mod dismiss;
 pub mod failover;
 pub mod fencing;
 pub mod helpers;
+pub mod librdkafka;
 pub mod order;
 pub mod ordinary;
 pub mod outages;

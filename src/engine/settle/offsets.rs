@@ -7,7 +7,7 @@
 //! - A recreated topic, or a changed isolation level, dead-letter topic or feature level, invalidates the offsets, because
 //!   messages may have been skipped or failures lost.
 //! - An unacknowledged record earlier in the partition holds back the start offset and the lag. The messages are then
-//!   blocked, not failed.
+//!   blocked, not failed. The same goes for an unacknowledged transaction marker (see `marker_wait`).
 //! - A start offset that disappears may be reinitialized past the sent messages, so those unsettled at the time never settle.
 //! - Offsets can be altered while a group is empty. Messages that the start offset passes while the group stays empty are
 //!   skipped, not settled. If a consumer may have come and gone between two samples, they settle, but with a warning.
@@ -17,6 +17,7 @@
 //!   records processed out of order.
 
 mod cause;
+mod markers;
 mod skipped;
 
 pub use self::cause::Cause;

@@ -351,3 +351,28 @@ fn topic_or_group_change_invalidates() {
         assert!(matches!(settlement.cause, Cause::Changed { .. }), "{:?}", settlement.cause);
     }
 }
+
+fn possible_markers(baseline: &Sample, current: &Sample) -> Vec<i64> {
+    watched(baseline, 100..=109).possible_markers(current).iter().map(|at| at.offset).collect()
+}
+
+/// The markers are at 99 and 110. A lag of 2 may also be the first marker and a held message.
+#[test]
+fn lag_that_markers_could_explain_settles_nothing() {
+    let (baseline, held) = (sample(0, Some(99), 1, 100), sample(0, Some(99), 2, 111));
+    assert_eq!(judge(&baseline, &held, &held).settled, 0);
+    assert_eq!(possible_markers(&baseline, &held), [99]);
+    let archived = sample(0, Some(110), 1, 111);
+    assert_eq!(judge(&baseline, &archived, &archived).settled, 10);
+}
+
+#[test]
+fn marker_is_suspected_only_if_it_could_block() {
+    let (idle, blocked) = (sample(0, Some(99), 0, 100), sample(0, Some(99), 1, 100));
+    assert_eq!(possible_markers(&idle, &sample(0, Some(100), 1, 111)), [110], "the start offset trails");
+    assert_eq!(possible_markers(&blocked, &sample(0, Some(99), 12, 111)), [99], "the record locks may be used up");
+    assert!(possible_markers(&idle, &sample(0, Some(99), 11, 111)).is_empty(), "the consumers hang");
+    assert!(possible_markers(&idle, &sample(0, Some(100), 4, 111)).is_empty(), "messages are held");
+    assert!(possible_markers(&blocked, &empty(2, sample(0, Some(99), 2, 111))).is_empty());
+    assert!(possible_markers(&committed(Some(99), 100), &committed(Some(99), 111)).is_empty());
+}
