@@ -133,15 +133,23 @@ async function checkPageOffersReport() {
   await user.close();
 }
 
-async function reportsUncertainMessagesAfterCrash() {
+async function unconfirmedMessageCanBeDismissedAfterCrash() {
   await request("crash during replay", "cut", { trustSources: [NAME] });
   await request("start operator");
   await kubectl(`wait dlqreplay cut -n ${NAME} --for=condition=Succeeded=False --timeout=60s`);
   await user.open(QUEUE);
-  await user.sees("A replay was interrupted while sending 1 message");
+  await user.sees("1 message is open. 1 unconfirmed");
   await user.audit("interrupted");
-  await user.press("Show these messages");
-  await user.sees("0@11", "possibly sent");
+  await user.press("Show them, to send or dismiss");
+  await user.sees("0@11", "all 1 that match", "may never have been processed");
+  await user.open(`/replays/${NAME}/cut`);
+  await user.sees("Send the unconfirmed message again", "No other messages are open");
+  await user.audit("unconfirmed");
+  await user.press("Dismiss 1…");
+  await user.press("Dismiss 1 message");
+  await user.sees("Dismissed 1 message");
+  await user.open(`/replays/${NAME}/cut`);
+  await user.sees("None of the messages that were left is open anymore");
 }
 
 flow(
@@ -153,6 +161,6 @@ flow(
   activityIncludesDeletedReplays,
   suspectSourceCanBeTrusted,
   listIsNotLiveWithoutOperator,
-  reportsUncertainMessagesAfterCrash,
+  unconfirmedMessageCanBeDismissedAfterCrash,
   checkPageOffersReport,
 );

@@ -60,7 +60,7 @@ async function replayBeforeFixStopsAtFirstStep() {
   await user.sees("5 new since the preview");
   assert.equal((await getReplay()).spec.action, "Preview", "Enter in a text field must not start the replay");
   await user.press("Replay 630 messages");
-  await user.sees("Fix the consumer first", "Preview the remaining 630", "Restarted the consumers", "order-2000 returned");
+  await user.sees("Fix the consumer first", "Replay 630…", "11 other messages are still open", "Restarted the consumers", "order-2000 returned");
   await user.audit("stopped");
   sentBeforeFix.push(...(await request("replayed", NAME, user.name)));
   assert.ok(sentBeforeFix.length > 0 && sentBeforeFix.length <= 10);
@@ -69,7 +69,7 @@ async function replayBeforeFixStopsAtFirstStep() {
 async function otherReaderMustBeAllowed() {
   await request("rules", { default: "ACCEPT" });
   await request("start reader", "checkout-analytics");
-  await user.press("Preview the remaining 630");
+  await user.press("Replay 630…");
   await until("the preview to report the other reader", async () => {
     await user.sees(`Replay 630 messages to ${NAME}?`);
     if ((await user.text()).includes("Other readers")) return true;
@@ -122,7 +122,7 @@ async function restIsSentOnceAfterCancel() {
   await user.sees("Canceled.");
   await until("all in-doubt messages to be resolved", async () => (await getReplay()).status.progress.inDoubt === 0);
   const canceled = user.name;
-  await user.press(/Preview the remaining \d+/);
+  await user.press(/Replay \d+…/);
   await user.press(/Replay \d+ messages/);
   await user.sees("Replaying");
   await user.press("Custom rate");
@@ -131,12 +131,14 @@ async function restIsSentOnceAfterCancel() {
   const sentAfterFix = [...(await request("replayed", NAME, canceled)), ...(await request("replayed", NAME, user.name))];
   assert.equal(sentAfterFix.length, 630);
   assert.equal(new Set([...sentBeforeFix, ...sentAfterFix]).size, sentBeforeFix.length + 630);
+  const later = user.name;
+  await user.sees("11 other messages are still open");
+  await user.open(`/replays/${NAME}/${canceled}`);
+  await user.sees("Nothing is left to do here", `${later} took over what was left`);
   await user.open(`/queues/${NAME}/${NAME}`);
   await user.press("Dismiss all 11 open");
   await user.press("Dismiss 11 messages");
   await user.sees("Dismissed 11 messages");
-  await user.open(`/replays/${NAME}/${canceled}`);
-  await user.sees("Nothing is open now");
   await user.close();
   for (const group of [NAME, "checkout-analytics"]) await request("stop reader", group);
 }

@@ -4,10 +4,17 @@
 const assert = require("node:assert/strict");
 const { BrowserUser, flow } = require("./browser");
 const { condition, inHours, list, object, queue } = require("./objects");
-const { httpStatus, kubectl, startDashboard, until } = require("./harness");
+const { get, httpStatus, kubectl, startDashboard, until } = require("./harness");
 
 const LONGEST_TOPIC = "t".repeat(249);
 let server, user;
+
+const preview = (messages) => ({ token: `pv1-${"0".repeat(32)}`, takenAt: inHours(0), evaluationTime: inHours(0), summary: "all", messages, entries: messages });
+
+async function createWithStatus(objects) {
+  await kubectl("create -f -", objects);
+  await kubectl("apply --server-side --force-conflicts --subresource=status -f -", objects);
+}
 
 function replayOfAMillion() {
   const step = (number, settled) => ({ number, size: 1000, sent: 1000, settled, returned: 0 });
@@ -15,7 +22,7 @@ function replayOfAMillion() {
   return object("DLQReplay", "million", { dlqRef: { name: "payments" }, action: "Replay" }, {
     observedGeneration: 1,
     conditions: [condition("Succeeded", "Unknown", "Settling")],
-    preview: { token: `pv1-${"0".repeat(32)}`, takenAt: inHours(0), evaluationTime: inHours(0), summary: "all", messages: 1e6, entries: 1e6, targets },
+    preview: { ...preview(1e6), targets },
     progress: { selected: 1e6, sent: 594_270, settled: 593_870, remaining: 405_730, uncertain: 0, expired: 0, returned: 0, skipped: 0, inDoubt: 0 },
     steps: Array.from({ length: 20 }, (_, i) => ({ ...step(580 + i, 1000), verdict: "Settled" })),
     step: step(600, 600),
@@ -69,8 +76,7 @@ async function listsMostUrgentQueuesFirst() {
     queue("payouts", 0, 0, 0, topicMissing),
     replayOfAMillion(),
   ]);
-  await kubectl("create -f -", objects);
-  await kubectl("apply --server-side --force-conflicts --subresource=status -f -", objects);
+  await createWithStatus(objects);
   await user.sees("3 queues need attention", /payouts.*invoices.*in 9 h.*orders.*Being replayed payments.*refunds.*Quiet emails.*loyalty/);
   const trend = user.page.getByRole("img", { name: "up to 1,204" }).locator("polyline");
   assert.match(await trend.getAttribute("points"), /^0,23.0 .* 88,23.0 92,2.0 96,2.0 $/);
@@ -88,6 +94,38 @@ async function pauseIsPendingUntilOperatorConfirms() {
   assert.equal(await user.button("Resume").count(), 0);
   await user.open("/queues/shop/order");
   await user.sees("Not found", "Did you mean orders?");
+}
+
+async function queueQualifiesItsCountAndDeadline() {
+  const returns = queue("returns", 9, 0, 2);
+  Object.assign(returns.status.backlog, { unconfirmed: 2, lost: 3, provisional: true, sizeLimitedTopic: "dlq.returns" });
+  await createWithStatus(returns);
+  await user.open("/?find=returns");
+  await user.sees("1 queue needs attention", "9 provisional 2 unconfirmed 3 lost", "returns retention.bytes may come first");
+  await user.audit("queue-parts");
+  await user.press("returns");
+  await user.sees("9 messages are open. 2 unconfirmed 3 lost This number is provisional", "from returns in 6 days, or sooner if dlq.returns");
+}
+
+async function previewOffersDismissalAndPartitioningFix() {
+  const received = { messages: 3, replay: "shop/mail-1", offsets: [{ partition: 0, ranges: "4-6" }] };
+  const message = "12 keys would move to another partition; set target.partitioning: Key and target.keyHash: Crc32";
+  const problems = [{ type: "PartitionsDiffer", blocking: false, messages: 12, message }];
+  const status = { observedGeneration: 1, conditions: [condition("Succeeded", "Unknown", "AwaitingReplay")], preview: { ...preview(30), received, problems } };
+  await createWithStatus(object("DLQReplay", "seen", { dlqRef: { name: "returns" }, target: { topic: "wider" } }, status));
+  const specAfter = async (button) => {
+    await user.open("/replays/shop/seen");
+    await user.press(button);
+    await user.sees("Preparing the preview");
+    return (await get(`dlqreplay ${user.name} -n shop`)).spec;
+  };
+  await user.open("/replays/shop/seen");
+  await user.sees("The group has received 3 messages", "shop/mail-1", "12 keys would move to another partition.");
+  await user.audit("received");
+  assert.deepEqual((await specAfter("Dismiss 3 messages instead")).selection.offsets, received.offsets);
+  assert.match(user.page.url(), /do=dismiss/);
+  assert.deepEqual((await specAfter("Partition by key with Crc32")).target, { topic: "wider", partitioning: "Key", keyHash: "Crc32" });
+  await kubectl("delete sharegroupdlq returns -n shop");
 }
 
 async function paginatesThousandQueues() {
@@ -110,5 +148,7 @@ flow(
   blocksInlineScripts,
   listsMostUrgentQueuesFirst,
   pauseIsPendingUntilOperatorConfirms,
+  queueQualifiesItsCountAndDeadline,
+  previewOffersDismissalAndPartitioningFix,
   paginatesThousandQueues,
 );

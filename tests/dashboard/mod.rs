@@ -16,6 +16,11 @@ async fn incident_is_resolved_by_keyboard_alone() {
 }
 
 #[tokio::test]
+async fn poison_messages_are_tolerated_and_dismissed() {
+    BrowserHarness::with_chart("dashboard-poison").await.run("poison").await;
+}
+
+#[tokio::test]
 async fn dismissals_take_effect_and_stay_in_the_activity_log() {
     BrowserHarness::with_chart("dashboard-dismissal").await.run("dismissal").await;
 }

@@ -5,6 +5,8 @@
 //
 // <main> is built from Kubernetes objects and is refetched whenever the event stream reports a change.
 // A [data-part] fragment costs a query to the operator, so it is refetched only when its URL or data-version changes.
+// A fragment can also replace an element elsewhere on the page with live counts. It names itself in that element's
+// data-filled-by, and the page's own, older counts then leave the element alone.
 
 /**
  * An element that makes htmx requests, with the outcome of its last one.
@@ -58,6 +60,7 @@ Object.assign(Idiomorph.defaults.callbacks, {
   beforeNodeMorphed(old, fresh) {
     // A checked box must not stay checked when its element is reused for something else.
     if (old.type === "checkbox" && (old.name !== fresh.name || old.value !== fresh.value)) old.checked = false;
+    if (old.dataset?.filledBy && old.id === fresh.id && !fresh.dataset?.filledBy) return false;
     if (!old.dataset?.part || old.id !== fresh.id) return true;
     Object.assign(old.dataset, fresh.dataset);
     return false;
@@ -87,6 +90,7 @@ async function loadFragment(fragment) {
   fragment.loading = true;
   fragment.ariaBusy = String(urlChanged);
   const ok = await fetchInto(fragment, url);
+  if (!ok) for (const filled of findAll(`[data-filled-by="${fragment.id}"]`)) delete filled.dataset.filledBy;
   const delay = ok ? COOLDOWN_FACTOR * (Date.now() - started) : RETRY_MS;
   fragment.lastLoad = { url, version, ok, nextLoadAt: Date.now() + delay };
   fragment.loading = false;

@@ -2,14 +2,18 @@
 
 use super::context::RequestContext;
 use super::params::Params;
-use super::{flags, view};
-use crate::api::Control;
-use crate::args::{Filters, Overrides, StepFlags, TargetFlags};
+use super::{choices, flags, view};
+use crate::api::{Control, narrow_remainder, status};
+use crate::args::{Filters, OffsetRange, Overrides, StepFlags, TargetFlags, by_partition};
 use crate::failure::Failure;
 use axum::response::{IntoResponse, Response};
 use http::StatusCode;
 use kube::ResourceExt;
-use redrive_api::{Action, DLQReplay, DLQReplaySpec, Selection};
+use redrive_api::dlq_query::{MessagesQuestion, Order, Origin};
+use redrive_api::{Action, DLQReplay, DLQReplaySpec, KeyHash, Selection};
+
+/// How many of the oldest open messages are searched for lost ones. The offsets of that many fit in one selection.
+const MAX_SEARCHED_FOR_LOST: i32 = 5000;
 
 type ActionResult = Result<Response, Failure>;
 
@@ -25,6 +29,46 @@ pub async fn preview(context: RequestContext, form: String) -> ActionResult {
     show_preview(&context, spec, intent(&form)).await
 }
 
+/// Previews the dismissal of lost messages. No filter selects them, so this lists their offsets.
+pub async fn dismiss_lost(context: RequestContext) -> ActionResult {
+    let question = MessagesQuestion {
+        order: Order::Oldest,
+        limit: Some(MAX_SEARCHED_FOR_LOST),
+        max_value_bytes: Some(0),
+        ..MessagesQuestion::default()
+    };
+    let messages = context.search(&context.name, question).await?.answer.unwrap_or_default().messages;
+    let lost = messages.iter().filter(|message| message.origin == Origin::Gone);
+    let mut lost: Vec<_> = lost.map(|message| (message.partition, message.offset)).collect();
+    if lost.is_empty() {
+        let searched = view::messages(messages.len() as i64);
+        return Err(Failure::new(format!("None of the oldest {searched} is lost. Replay or dismiss those first.")));
+    }
+    lost.sort_unstable();
+    let runs = lost.chunk_by(|previous, next| *next == (previous.0, previous.1 + 1));
+    let ranges =
+        runs.map(|run| OffsetRange { partition: run[0].0, first: run[0].1, last: run[run.len() - 1].1 }.ranges());
+    let selection = Selection { offsets: by_partition(ranges), ..Selection::default() };
+    let spec = DLQReplaySpec { selection: Some(selection), ..DLQReplaySpec::preview_of(&context.name) };
+    show_preview(&context, spec, Action::Dismiss).await
+}
+
+/// Previews the dismissal of the messages that, according to this preview, the group has received since they failed.
+pub async fn dismiss_received(context: RequestContext) -> ActionResult {
+    let replay = displayed_replay(&context).await?;
+    let received = status::preview(&replay).and_then(|preview| preview.received.clone()).unwrap_or_default();
+    // A selection without offsets would select every open message.
+    if received.offsets.is_empty() {
+        return Err(Failure::new("This preview lists no messages that the group has received. Refresh the preview."));
+    }
+    let spec = DLQReplaySpec {
+        selection: Some(Selection { offsets: received.offsets, ..Selection::default() }),
+        reason: Some(format!("Received through the replay {}", received.replay)),
+        ..DLQReplaySpec::preview_of(&replay.spec.dlq_ref.name)
+    };
+    show_preview(&context, spec, Action::Dismiss).await
+}
+
 /// Creates a new preview with this one's filters and any settings in the form.
 pub async fn preview_again(context: RequestContext, form: String) -> ActionResult {
     let form = Params::parse(&form);
@@ -35,6 +79,10 @@ pub async fn preview_again(context: RequestContext, form: String) -> ActionResul
     flags::parse::<Overrides>(&form)?.apply(&mut spec);
     if form.has("strategy") {
         apply_settings(&mut spec, &form)?;
+    }
+    apply_partitioning(&mut spec, &flags::parse(&form)?);
+    if flags::parse::<Filters>(&form)?.skip_superseded {
+        spec.selection.get_or_insert_default().skip_superseded = true;
     }
     show_preview(&context, spec, intent(&context.params)).await
 }
@@ -55,6 +103,16 @@ fn apply_settings(spec: &mut DLQReplaySpec, form: &Params) -> Result<(), Failure
     target.group_id = target_flags.group;
     spec.target = (target != Default::default()).then_some(target);
     Ok(())
+}
+
+fn apply_partitioning(spec: &mut DLQReplaySpec, flags: &TargetFlags) {
+    let mut target = spec.target.take().unwrap_or_default();
+    target.partitioning = flags.partitioning.unwrap_or(target.partitioning);
+    // The settings form always sends a hash, which must not turn an omitted field into its default.
+    if flags.key_hash.is_some_and(|hash| hash != target.key_hash.unwrap_or(KeyHash::Murmur2)) {
+        target.key_hash = flags.key_hash;
+    }
+    spec.target = (target != Default::default()).then_some(target);
 }
 
 pub async fn start(context: RequestContext, form: String) -> ActionResult {
@@ -78,21 +136,43 @@ pub async fn control(context: RequestContext, form: String) -> ActionResult {
     Ok(refresh())
 }
 
-pub async fn rest(context: RequestContext) -> ActionResult {
+/// Previews the replay's remainder, narrowed by the filters in the URL and with the tolerance in the form.
+pub async fn rest(context: RequestContext, form: String) -> ActionResult {
     let earlier = displayed_replay(&context).await?;
-    let spec = context
+    let mut spec = context
         .cluster
         .remainder(&earlier)
         .await?
         .ok_or_else(|| Failure::new("This replay has no remaining messages."))?;
-    show_preview(&context, spec, earlier.spec.action).await
+    narrow_remainder(&mut spec, flags::selection(&context.params.without(&["remainder-of"]))?)?;
+    flags::parse::<StepFlags>(&Params::parse(&form))?.apply(&mut spec);
+    let intent = if context.params.has("do") { intent(&context.params) } else { earlier.spec.action };
+    show_preview(&context, spec, intent).await
+}
+
+/// Previews sending or dismissing the replay's unconfirmed messages.
+pub async fn unconfirmed(context: RequestContext) -> ActionResult {
+    let earlier = displayed_replay(&context).await?;
+    let spec = DLQReplaySpec {
+        selection: Some(choices::unconfirmed_selection(&earlier)),
+        target: context.cluster.previewed_spec(&earlier).await?.target,
+        action: Action::Preview,
+        preview_token: None,
+        reason: None,
+        suspend: false,
+        cancel: false,
+        ..earlier.spec
+    };
+    show_preview(&context, spec, intent(&context.params)).await
+}
+
+pub fn url(replay: &DLQReplay, action: &str, intent: Action) -> String {
+    url_with(replay, action, with_intent(intent))
 }
 
 /// Returns the URL of an action. It includes the UID, so it cannot affect a recreated object.
-pub fn url(replay: &DLQReplay, action: &str, intent: Action) -> String {
-    with_intent(intent)
-        .with("uid", replay.uid().unwrap_or_default())
-        .url(&format!("{}/{action}", view::replay_path(replay)))
+pub fn url_with(replay: &DLQReplay, action: &str, params: Params) -> String {
+    params.with("uid", replay.uid().unwrap_or_default()).url(&format!("{}/{action}", view::replay_path(replay)))
 }
 
 async fn displayed_replay(context: &RequestContext) -> Result<DLQReplay, Failure> {

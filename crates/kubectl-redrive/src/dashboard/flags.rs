@@ -2,7 +2,7 @@
 
 use super::params::Params;
 use super::view;
-use crate::args::Filters;
+use crate::args::{Filters, Overrides, StepFlags, TargetFlags};
 use crate::failure::Failure;
 use crate::format::text::shell_quote;
 use clap::{Arg, Args, Command};
@@ -12,12 +12,16 @@ use redrive_api::Selection;
 /// The filters that identify one row of the causes table.
 pub const GROUP_FILTERS: [&str; 3] = ["cause", "source-topic", "error-contains"];
 
-/// The label of the form field for each flag whose value can be invalid.
-const FIELD_LABELS: [(&str, &str); 10] = [
+/// The label of the form field for each flag that an error can name. Other flags appear as their URL parameters.
+const FIELD_LABELS: [(&str, &str); 14] = [
     ("--since", "Failed since"),
     ("--until", "Failed before"),
     ("--header", "Header"),
     ("--source-partition", "Source partition"),
+    ("--message", "Message"),
+    ("--returned", "Only returned messages"),
+    ("--tolerate", "Tolerate"),
+    ("--group", "Target share group"),
     ("--to", "Target topic"),
     ("--limit", "Message limit"),
     ("--rate", "Messages per second"),
@@ -68,16 +72,28 @@ pub fn parse<T: Args>(params: &Params) -> Result<T, Failure> {
 
 /// Replaces flags in an error message, with any value name after them, by the labels of their form fields.
 fn with_field_labels(message: &str) -> String {
-    let mut message = message.to_owned();
-    for (flag, label) in FIELD_LABELS {
-        for value_name in ["<N>", "<TIME>", "<TOPIC>", "<NAME=VALUE>"] {
-            message = message.replace(&format!("{flag} {value_name}"), label);
-        }
-        for separator in [' ', ','] {
-            message = message.replace(&format!("{flag}{separator}"), &format!("'{label}'{separator}"));
-        }
+    let mut pieces = message.split("--");
+    let mut labeled = pieces.next().unwrap_or_default().to_owned();
+    for piece in pieces {
+        let length = piece.find(|c: char| !c.is_ascii_lowercase() && c != '-').unwrap_or(piece.len());
+        let (name, rest) = piece.split_at(length);
+        let Some(label) = field_label(name) else {
+            labeled.extend(["--", piece]);
+            continue;
+        };
+        let rest = rest.strip_prefix(" <").and_then(|rest| rest.split_once('>')).map_or(rest, |(_, rest)| rest);
+        let quote = if labeled.ends_with('\'') { "" } else { "'" };
+        labeled.extend([quote, label, quote, rest]);
     }
-    message
+    labeled.replace("the MESSAGE column", "the column Dead letter")
+}
+
+/// Returns `None` if `name` is not a flag, but part of what the user typed.
+fn field_label(name: &str) -> Option<&str> {
+    let commands = [command::<Filters>(), command::<StepFlags>(), command::<TargetFlags>(), command::<Overrides>()];
+    let is_flag = commands.iter().flat_map(Command::get_arguments).any(|flag| flag.get_long() == Some(name));
+    let label = FIELD_LABELS.into_iter().find(|(flag, _)| flag.strip_prefix("--") == Some(name));
+    is_flag.then(|| label.map_or(name, |(_, label)| label))
 }
 
 pub fn selection(params: &Params) -> Result<Option<Selection>, Failure> {
@@ -100,11 +116,28 @@ pub fn unknown<T: Args>(params: &Params) -> Vec<String> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::args::StepFlags;
 
     #[test]
     fn pace_parameter_sets_rate() {
         assert_eq!(parse::<StepFlags>(&Params::parse("pace=7")).expect("a valid rate").rate, Some(7));
+    }
+
+    #[test]
+    fn errors_name_no_flags() {
+        let filters = [
+            "message=x",
+            "exclude=x",
+            "cause=x",
+            "returned=on&skip-returned=on",
+            "key-encoding=hex",
+            "since=1h&until=2h",
+        ];
+        let mut failures: Vec<_> = filters.map(|url| selection(&Params::parse(url)).expect_err(url)).into();
+        failures.push(parse::<StepFlags>(&Params::parse("tolerate=some")).expect_err("an invalid tolerance"));
+        failures.push(parse::<TargetFlags>(&Params::parse("group=g")).expect_err("a group without a topic"));
+        for Failure { message, .. } in failures {
+            assert!(!message.contains("--") && !message.contains('<'), "{message}");
+        }
     }
 
     #[test]

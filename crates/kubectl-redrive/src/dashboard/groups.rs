@@ -3,15 +3,16 @@
 use super::charts::Histogram;
 use super::context::RequestContext;
 use super::flags::{self, GROUP_FILTERS};
+use super::open::OpenHeadline;
 use super::page::{Fragment, render};
 use super::params::Params;
 use super::view;
-use crate::api::Permission;
+use crate::api::{Freshness, OpenSummary, Permission};
 use crate::args::Filters;
-use crate::format::{text, uncertain};
+use crate::format::{open, text, uncertain};
 use askama::Template;
 use jiff::Timestamp;
-use redrive_api::dlq_query::{Group, GroupsQuestion, Uncertain};
+use redrive_api::dlq_query::{Group, GroupsAnswer, GroupsQuestion};
 
 const MAX_ROWS: usize = 20;
 
@@ -21,8 +22,12 @@ struct Groups {
     histogram: Option<Histogram>,
     rows: Vec<Row>,
     notes: Vec<String>,
-    /// A warning about uncertain messages, and the URL that lists them.
-    uncertain: Option<(String, String)>,
+    open: OpenHeadline,
+    /// A warning about unconfirmed messages, and the URL that lists them.
+    unconfirmed: Option<(String, String)>,
+    lists_unconfirmed: bool,
+    /// A warning about lost messages, and the URL that previews their dismissal.
+    lost: Option<(String, String)>,
     /// Acts on the chosen group, or else on all matching messages.
     chosen: BulkAction,
     /// Acts on all matching messages. Set only if a group is chosen.
@@ -61,21 +66,33 @@ pub async fn fragment(context: RequestContext) -> Fragment {
     )?;
     let oldest = queue.backlog().and_then(|backlog| backlog.oldest_open_time.as_ref().or(backlog.oldest_time.as_ref()));
     let bucket_seconds = Histogram::bucket_seconds(oldest.map_or(now, |time| time.0), now);
-    let selection = flags::selection(&params.without(&GROUP_FILTERS))?;
+    let selection = queue.resolve(flags::selection(&params.without(&GROUP_FILTERS))?)?;
+    let is_filtered = selection.is_some();
     let is_unknown = queue.backlog().is_some_and(|backlog| backlog.not_replayed.is_none());
-    let qualifier = match selection {
-        Some(_) => "that match",
-        None if is_unknown => "that may be open",
-        None => "open",
-    };
     let search =
         context.search(name, GroupsQuestion { selection, bucket_seconds: Some(bucket_seconds), cursor: None }).await?;
     let answer = search.answer.unwrap_or_default();
+    let mut open = queue.open(answer.open.as_ref(), false);
+    if !is_filtered && search.cursor.is_none() {
+        open = open.map(|open| recounted(open, &answer));
+    }
+    let unconfirmed = answer.uncertain.as_ref().filter(|_| !filters.include_replayed && !filters.unconfirmed);
+    let lost = open.as_ref().map_or(0, |open| open.lost);
 
     let path = view::queue_path(&cluster.namespace, name);
     let count = |count: u64| text::number(count.cast_signed()) + if search.cursor.is_some() { " or more" } else { "" };
     let bulk_action = |params: &Params, label| BulkAction { url: params.url(&format!("{path}/preview")), label };
-    let all = bulk_action(&params.without(&GROUP_FILTERS), format!("all {} {qualifier}", count(answer.messages)));
+    let matching = count(answer.messages);
+    let label = if is_filtered {
+        format!("all {matching} that match")
+    } else if is_unknown {
+        format!("all {matching} that may be open")
+    } else if unconfirmed.is_some() {
+        format!("the other {matching}")
+    } else {
+        format!("all {matching} open")
+    };
+    let all = bulk_action(&params.without(&GROUP_FILTERS), label);
     let in_group = answer.groups.iter().filter(|group| is_chosen(group, &filters)).map(|group| group.count).sum();
     let (chosen, all) = if GROUP_FILTERS.iter().any(|name| params.has(name)) {
         (bulk_action(&params, format!("this group of {}", count(in_group))), Some(all))
@@ -88,10 +105,12 @@ pub async fn fragment(context: RequestContext) -> Fragment {
         histogram: Histogram::new(&answer.buckets, bucket_seconds, now),
         rows: answer.groups.iter().take(MAX_ROWS).map(row).collect(),
         notes: notes(answer.groups.len(), search.cursor.map(|_| search.remaining)),
-        uncertain: match &answer.uncertain {
-            Some(uncertain) if !filters.include_replayed => Some(uncertain_warning(uncertain, &path)),
-            _ => None,
-        },
+        open: OpenHeadline::for_fragment(&queue, open.as_ref(), now),
+        unconfirmed: unconfirmed.map(|unconfirmed| {
+            (uncertain::warning(unconfirmed), Params::default().with("unconfirmed", "on").url(&path))
+        }),
+        lists_unconfirmed: filters.unconfirmed && answer.messages > 0,
+        lost: (lost > 0).then(|| (open::lost(lost), format!("{path}/lost"))),
         chosen,
         all,
         preview_denial,
@@ -100,9 +119,19 @@ pub async fn fragment(context: RequestContext) -> Fragment {
     })
 }
 
-fn uncertain_warning(uncertain: &Uncertain, path: &str) -> (String, String) {
-    let listed = Params::default().with("message", uncertain::ranges(uncertain)).with("include-replayed", "on");
-    (uncertain::warning(uncertain), listed.url(path))
+/// Takes the count from a complete, unfiltered scan, so that the headline agrees with the table even if the operator's
+/// own count is behind or still provisional.
+fn recounted(open: OpenSummary, scan: &GroupsAnswer) -> OpenSummary {
+    let unconfirmed = scan.uncertain.as_ref().map_or(0, |uncertain| uncertain.count.cast_signed());
+    let messages = scan.messages.cast_signed() + unconfirmed;
+    let mut open =
+        OpenSummary { messages, unconfirmed, lost: open.lost.min(messages), freshness: Freshness::Live, ..open };
+    if messages == 0 {
+        open.oldest_time = None;
+        open.expiry_time = None;
+        open.size_limited_topic = None;
+    }
+    open
 }
 
 fn is_chosen(group: &Group, filters: &Filters) -> bool {

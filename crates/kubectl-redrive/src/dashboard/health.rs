@@ -2,8 +2,7 @@
 
 use super::view::{self, Tone};
 use crate::api::{QueueView, status};
-use crate::format::summary;
-use crate::format::text;
+use crate::format::{open, summary, text};
 use jiff::{SignedDuration, Timestamp};
 use redrive_api::DLQReplay;
 
@@ -17,6 +16,8 @@ pub enum Health {
     ReplayStalled,
     Expiring,
     ReplayFailed,
+    Unconfirmed,
+    Lost,
     Failing,
     Replaying,
     Open,
@@ -29,6 +30,7 @@ impl Health {
         let is_running = replay.is_some_and(status::is_running);
         let is_stuck = replay.is_some_and(|replay| Tone::for_reason(status::reason(replay)) == Tone::Attention);
         let is_open = queue.open_count() != Some(0);
+        let open = queue.open(None, false);
         let has_recent_failure = queue.newest_time().is_some_and(|time| now.duration_since(time) < RECENT);
         let rules = [
             (queue.problem().is_some(), Self::Unhealthy),
@@ -36,6 +38,8 @@ impl Health {
             (is_running, Self::Replaying),
             (time_left(queue, now).is_some_and(|left| left < EXPIRY_WARNING), Self::Expiring),
             (is_open && is_stuck, Self::ReplayFailed),
+            (open.as_ref().is_some_and(|open| open.unconfirmed > 0), Self::Unconfirmed),
+            (open.as_ref().is_some_and(|open| open.lost > 0), Self::Lost),
             (is_open && has_recent_failure, Self::Failing),
             (is_open, Self::Open),
         ];
@@ -56,13 +60,18 @@ impl Health {
     pub fn describe(self, queue: &QueueView, replay: Option<&DLQReplay>, now: Timestamp) -> (String, String) {
         let brief = replay.map(|replay| format!("{}.", view::capitalize(&summary::brief(replay)))).unwrap_or_default();
         let sentence = |message: Option<&str>| view::sentence(message.unwrap_or_default());
+        let open = queue.open(None, false);
+        let deadline = open.as_ref().and_then(|open| open::deadline(open, now)).unwrap_or_default();
+        let (unconfirmed, lost) = open.map_or((0, 0), |open| (open.unconfirmed, open.lost));
         match self {
             Self::Unhealthy => (format!("{}.", problem_title(queue)), sentence(queue.problem())),
             Self::ReplayStalled => ("A replay is paused or waiting.".into(), brief),
-            Self::Expiring => {
-                let when = expiry(queue, now);
-                (format!("Kafka may delete the oldest {when}."), "Replay or dismiss them first.".into())
-            }
+            Self::Expiring => (deadline, "Replay or dismiss them first.".into()),
+            Self::Unconfirmed => (
+                format!("{} may never have been processed.", view::messages(unconfirmed)),
+                "Send or dismiss the unconfirmed messages.".into(),
+            ),
+            Self::Lost => ("Retention has deleted originals.".into(), open::lost(lost)),
             Self::ReplayFailed => ("The last replay failed.".into(), brief),
             Self::Failing => ("New failures.".into(), last_failure(queue)),
             Self::Replaying => (String::new(), brief),
@@ -79,7 +88,7 @@ pub fn problem_title(queue: &QueueView) -> &'static str {
     if queue.not_ready_message().is_some() { "Not ready" } else { "Ready, with a warning" }
 }
 
-/// Formats when Kafka may delete the oldest open message, such as `in 9 h`. Empty if it never expires.
+/// Formats when the first open message can no longer be replayed, such as `in 9 h`. Empty if it never expires.
 pub fn expiry(queue: &QueueView, now: Timestamp) -> String {
     match time_left(queue, now) {
         Some(left) if left.is_positive() => format!("in {}", text::duration(left)),

@@ -4,13 +4,13 @@ use super::context::RequestContext;
 use super::messages::line;
 use super::page::{Fragment, render};
 use super::view;
-use crate::args::OffsetRange;
+use crate::args::Address;
 use crate::failure::{Failure, FailureKind};
-use crate::format::{payload, text};
+use crate::format::{payload, text, uncertain};
 use askama::Template;
 use axum::response::{IntoResponse, Response};
-use redrive_api::clip;
 use redrive_api::dlq_query::{Attempt, Content, MessageAnswer, MessageQuestion, MessageState, Origin, QueryPager};
+use redrive_api::{Time, clip};
 
 /// Longer values are truncated on the page.
 const MAX_VALUE_BYTES: usize = 16 * 1024;
@@ -30,16 +30,21 @@ struct MessageDetail {
     commands: [String; 1],
 }
 
-fn question(context: &RequestContext) -> Result<MessageQuestion, Failure> {
-    let invalid = |_| Failure::new("Specify a message as PARTITION@OFFSET, such as 0@4711.");
-    let OffsetRange { partition, first, .. } = context.params.text("open").parse().map_err(invalid)?;
-    Ok(MessageQuestion { partition, offset: first, cursor: None })
+async fn question(context: &RequestContext) -> Result<MessageQuestion, Failure> {
+    let invalid =
+        |_| Failure::new("Specify a message by its dead letter, such as 0@4711, or its source, such as orders-1@81.");
+    let address: Address = context.params.text("open").parse().map_err(invalid)?;
+    let (partition, offset) = match address.topic {
+        Some(_) => context.cluster.locate(&context.cluster.queue(&context.name).await?, &address).await?,
+        None => (address.range.partition, address.range.first),
+    };
+    Ok(MessageQuestion { partition, offset, cursor: None })
 }
 
 pub async fn fragment(context: RequestContext) -> Fragment {
     let RequestContext { cluster, name, params, .. } = &context;
     // One query page is enough, because the first chunk of a large message exceeds what is shown.
-    let mut pager = QueryPager::new(name, question(&context)?);
+    let mut pager = QueryPager::new(name, question(&context).await?);
     cluster.query_page(&mut pager, |_| ()).await?;
     let answer = pager.answer.ok_or_else(|| cluster.operator_timeout())?;
     let message = &answer.message;
@@ -61,7 +66,7 @@ pub async fn fragment(context: RequestContext) -> Fragment {
 }
 
 pub async fn download(context: RequestContext) -> Result<Response, Failure> {
-    let message = context.cluster.query(&context.name, question(&context)?).await?.message;
+    let message = context.cluster.query(&context.name, question(&context).await?).await?.message;
     let value = message.value.ok_or_else(|| FailureKind::NotFound.with_message(value_note(message.origin, None)))?;
     let file = format!("attachment; filename=\"message-{}-{}.bin\"", message.partition, message.offset);
     Ok(([("content-disposition", file)], value.bytes).into_response())
@@ -96,12 +101,18 @@ fn properties(answer: &MessageAnswer) -> Vec<(&'static str, String)> {
     let message = &answer.message;
     let delivery = message.deliveries.map(|count| format!(", on delivery attempt {count}")).unwrap_or_default();
     let state = match message.state {
-        MessageState::Uncertain => "Possibly sent: its replay was interrupted".into(),
+        MessageState::Uncertain => format!("Unconfirmed. {}", uncertain::cause(message.unconfirmed)),
         other => format!("{other:?}"),
     };
+    let first_failure = |time: &Time| format!("{} UTC, {}", view::utc_time(time.0), view::ago(time.0));
     let basics = [
         ("Key", message.key.as_ref().map(line).unwrap_or_default()),
-        ("Failed", format!("{} UTC{delivery}", view::utc_time(message.dead_lettered_at.0))),
+        ("Source", message.first_source.as_ref().unwrap_or(&message.source).to_string()),
+        ("First failed", message.first_failed_at.as_ref().map(first_failure).unwrap_or_default()),
+        (
+            if message.returns > 0 { "Failed again" } else { "Failed" },
+            format!("{} UTC{delivery}", view::utc_time(message.dead_lettered_at.0)),
+        ),
         ("Cause", format!("{}. Look for {} in the consumer's log.", view::cause(message.cause), message.source)),
         ("State", state),
     ];

@@ -8,6 +8,7 @@ use crate::api::Permission;
 use crate::failure::Failure;
 use crate::format::{payload, text};
 use askama::Template;
+use redrive_api::Selection;
 use redrive_api::dlq_query::{Content, Message, MessageState, MessagesQuestion, Order, Origin};
 
 const MAX_ROWS: i32 = 25;
@@ -45,7 +46,7 @@ struct Row {
 
 pub async fn fragment(context: RequestContext) -> Fragment {
     let RequestContext { cluster, name, params, .. } = &context;
-    let question = question(params)?;
+    let question = question(&context).await?;
     let is_filtered = question.selection.is_some();
     let (search, preview_denial, dismiss_denial) = tokio::try_join!(
         context.search(name, question),
@@ -73,7 +74,7 @@ pub async fn fragment(context: RequestContext) -> Fragment {
         notes: unfinished.into_iter().chain(unsearchable_note).collect(),
         newest: params.has("before").then(|| params.without(&["before"]).url(&path)),
         older: search.cursor.map(|cursor| params.with("before", cursor).url(&path)),
-        url: params.only(&["include-replayed"]).with("ticked", "on").url(&format!("{path}/preview")),
+        url: params.only(&["include-replayed", "unconfirmed"]).with("ticked", "on").url(&format!("{path}/preview")),
         preview_denial,
         dismiss_denial,
     })
@@ -86,17 +87,24 @@ pub fn sample_url(queue_path: &str, dead_letters: impl Iterator<Item = (i32, i64
     params.has("message").then(|| params.url(&format!("{queue_path}/sample")))
 }
 
+/// Lists the messages in the order in which the URL names them.
 pub async fn sample(context: RequestContext) -> Fragment {
-    let question = MessagesQuestion { order: Order::Oldest, ..question(&context.params)? };
+    let question = MessagesQuestion { order: Order::Oldest, ..question(&context).await? };
     let answer = context.search(&context.name, question).await?.answer.unwrap_or_default();
     let path = view::queue_path(&context.cluster.namespace, &context.name);
-    let rows = answer.messages.iter().map(|message| row(message, &Params::default(), &path)).collect();
+    let mut rows: Vec<_> = answer.messages.iter().map(|message| row(message, &Params::default(), &path)).collect();
+    rows.sort_by_key(|row| context.params.text("message").split(',').position(|position| position == row.position));
     render(&Table { rows, has_checkboxes: false })
 }
 
-fn question(params: &Params) -> Result<MessagesQuestion, Failure> {
-    let selection = flags::selection(params)?;
-    let cursor = params.get("before").map(String::from);
+async fn question(context: &RequestContext) -> Result<MessagesQuestion, Failure> {
+    let mut selection = flags::selection(&context.params)?;
+    let names_topics =
+        |selection: &Selection| !selection.source_offsets.is_empty() || !selection.exclude_source_offsets.is_empty();
+    if selection.as_ref().is_some_and(names_topics) {
+        selection = context.cluster.queue(&context.name).await?.resolve(selection)?;
+    }
+    let cursor = context.params.get("before").map(String::from);
     Ok(MessagesQuestion { selection, cursor, limit: Some(MAX_ROWS), ..MessagesQuestion::default() })
 }
 
@@ -113,17 +121,19 @@ fn row(message: &Message, params: &Params, path: &str) -> Row {
         key: message.key.as_ref().map_or(absent.into(), line),
         value: message.value.as_ref().map_or(absent.into(), line),
         state_label: state_label(message),
-        source: message.source.topic.clone(),
-        failed: view::utc_time(message.dead_lettered_at.0),
+        source: message.first_source.as_ref().unwrap_or(&message.source).to_string(),
+        failed: view::utc_time(message.first_failed_at.as_ref().unwrap_or(&message.dead_lettered_at).0),
     }
 }
 
 fn state_label(message: &Message) -> &'static str {
     match message.state {
+        MessageState::Open if message.origin == Origin::Gone => "lost",
         MessageState::Open if message.returns > 0 => "returned",
         MessageState::Open => "",
         MessageState::Replayed => "replayed",
         MessageState::Dismissed => "dismissed",
+        MessageState::Uncertain if message.unconfirmed.is_some() => "unconfirmed",
         MessageState::Uncertain => "possibly sent",
     }
 }

@@ -7,13 +7,15 @@ use super::{actions, events, messages, view};
 use crate::api::{Permission, QueueView, status};
 use crate::args::OffsetRange;
 use crate::failure::{Failure, unless_forbidden};
-use crate::format::text;
+use crate::format::{open, text};
 use askama::Template;
 use jiff::SignedDuration;
 use redrive_api::dlq_query::GroupsQuestion;
-use redrive_api::{Action, DLQReplay, DLQReplaySpec, Preview, Selection, Strategy};
+use redrive_api::{Action, DLQReplay, DLQReplaySpec, KeyHash, Partitioning, Preview, Selection, Strategy};
 
 const SAMPLE_SIZE: usize = 5;
+/// A selection of up to this many messages is listed in full.
+const MAX_LISTED: usize = 10;
 
 #[derive(Template)]
 #[template(path = "preview.html")]
@@ -30,7 +32,19 @@ struct PreviewPage<'a> {
     disabled_reason: Option<String>,
     preview_denial: Option<String>,
     properties: Vec<(&'static str, String)>,
-    settings: [(&'static str, &'static str, String); 7],
+    settings: [(&'static str, &'static str, String); 8],
+    partitioning: Partitioning,
+    key_hash: KeyHash,
+    /// A warning that messages were failing when the preview was taken.
+    failing_now: Option<String>,
+    received: Option<Received>,
+    /// Whether the selection takes messages that consumers may have processed already.
+    resends_unconfirmed: bool,
+    /// How many open messages are not selected, and the URL of the queue.
+    others: Option<(String, String)>,
+    sample_heading: &'static str,
+    /// The sources of the listed messages, which need no permission to read messages.
+    sources: Vec<&'a str>,
     sample: Option<String>,
     /// The version of the fragment that counts newer messages. `None` if there cannot be any.
     newer_version: Option<String>,
@@ -39,22 +53,34 @@ struct PreviewPage<'a> {
     commands: [String; 1],
 }
 
+/// Selected messages that the group has received through another group's replay.
+struct Received {
+    count: String,
+    replay: String,
+    dismiss_url: String,
+    denial: Option<String>,
+}
+
 pub async fn page(context: &RequestContext, replay: &DLQReplay, preview: &Preview) -> Result<Page, Failure> {
     let cluster = &context.cluster;
     let spec = &replay.spec;
     let intent = actions::intent(&context.params);
     let name = &spec.dlq_ref.name;
     let is_dismissal = intent == Action::Dismiss;
-    let (start_denial, preview_denial, read_denial, queue) = tokio::try_join!(
+    let (start_denial, preview_denial, dismiss_denial, read_denial, queue) = tokio::try_join!(
         context.missing_permission(Permission::for_action(intent, spec), name),
         context.missing_permission(Permission::Preview, name),
+        context.missing_permission(Permission::Dismiss, name),
         context.missing_permission(Permission::ReadMessages, name),
         async { unless_forbidden(cluster.queue(name).await) }
     )?;
     let problems = if is_dismissal { Vec::new() } else { problems::list(spec, preview) };
     let can_read = read_denial.is_none();
     let newest = queue.as_ref().and_then(QueueView::newest_time);
-    let sample = preview.sample.iter().take(if can_read { SAMPLE_SIZE } else { 0 });
+    let is_fully_listed = preview.messages <= MAX_LISTED.min(preview.sample.len()) as i64;
+    let sample = preview.sample.iter().take(if is_fully_listed { MAX_LISTED } else { SAMPLE_SIZE });
+    let queue_path = view::queue_path(&cluster.namespace, name);
+    let target = spec.target.clone().unwrap_or_default();
     let delay = if is_dismissal { None } else { queue.as_ref().and_then(QueueView::delay_warning) };
     let flags = if is_dismissal { " --dismiss".into() } else { problems::as_flags(&problems) };
     let page = PreviewPage {
@@ -73,10 +99,24 @@ pub async fn page(context: &RequestContext, replay: &DLQReplay, preview: &Previe
         preview_denial,
         properties: properties(spec, preview, is_dismissal),
         settings: settings(spec),
-        sample: messages::sample_url(
-            &view::queue_path(&cluster.namespace, name),
-            sample.map(|entry| (entry.partition, entry.offset)),
-        ),
+        partitioning: target.partitioning,
+        key_hash: target.key_hash.unwrap_or(KeyHash::Murmur2),
+        failing_now: failing_now(preview, is_dismissal),
+        received: preview.received.as_ref().filter(|_| !is_dismissal).map(|received| Received {
+            count: view::messages(received.messages),
+            replay: received.replay.clone(),
+            dismiss_url: actions::url(replay, "received", Action::Dismiss),
+            denial: dismiss_denial,
+        }),
+        resends_unconfirmed: !is_dismissal && spec.selection.as_ref().is_some_and(|selection| selection.unconfirmed),
+        others: others(preview).map(|sentence| (sentence, queue_path.clone())),
+        sample_heading: if is_fully_listed { "Selected messages" } else { "First messages" },
+        sources: sample.clone().filter_map(|entry| entry.origin.as_deref().or(entry.source.as_deref())).collect(),
+        sample: if can_read {
+            messages::sample_url(&queue_path, sample.map(|entry| (entry.partition, entry.offset)))
+        } else {
+            None
+        },
         newer_version: newest
             .filter(|time| can_read && *time >= preview.evaluation_time.0)
             .map(|time| time.to_string()),
@@ -85,6 +125,27 @@ pub async fn page(context: &RequestContext, replay: &DLQReplay, preview: &Previe
         commands: [cluster.command(&format!("start {} --token {}{flags}", context.name, preview.token))],
     };
     Page::new(&format!("{}?", page.action_label), events::url_for_replay(cluster, replay), &page)
+}
+
+fn failing_now(preview: &Preview, is_dismissal: bool) -> Option<String> {
+    if !preview.is_failing_now() {
+        return None;
+    }
+    let gap = text::duration(preview.taken_at.0.duration_since(preview.last_failure_time.as_ref()?.0));
+    let effect = if is_dismissal {
+        "Later ones stay open."
+    } else {
+        "If the cause is not fixed, replayed messages will return."
+    };
+    Some(format!("The last one failed {gap} before this preview. {effect}"))
+}
+
+fn others(preview: &Preview) -> Option<String> {
+    let others = open::others(preview.other_open?);
+    Some(match preview.other_unconfirmed {
+        Some(count @ 1..) => format!("{others} That includes {} unconfirmed.", text::number(count)),
+        _ => others,
+    })
 }
 
 fn disabled_reason(preview: &Preview, problems: &[ProblemView]) -> Option<&'static str> {
@@ -112,6 +173,8 @@ fn properties(spec: &DLQReplaySpec, preview: &Preview, is_dismissal: bool) -> Ve
         .map(|target| format!("{} reading {}", target.live_consumers, target.topic));
     let sending = [
         ("Steps", steps(spec, preview.messages)),
+        ("Tolerance", view::tolerance(spec)),
+        ("Partitioning", partitioning(spec)),
         ("Rate", format!("Up to {} per second, so about {min_duration} or longer", text::number(rate))),
         ("Consumers", consumers.collect::<Vec<_>>().join(", ")),
         ("Other allowed groups", spec.allow_other_readers.join(", ")),
@@ -127,14 +190,25 @@ fn steps(spec: &DLQReplaySpec, messages: i64) -> String {
         [_, second, third, _] => format!("{second}, {third} and so on"),
         [_, rest @ ..] => rest.join(" and "),
     };
-    format!("{} first, then {then}. If a message returns, nothing more is sent.", sizes[0])
+    let limit = if spec.canary.max_returned.is_zero() { "a message returns" } else { "more return than tolerated" };
+    format!("{} first, then {then}. If {limit}, nothing more is sent.", sizes[0])
+}
+
+fn partitioning(spec: &DLQReplaySpec) -> String {
+    match &spec.target {
+        Some(target) if target.partitioning == Partitioning::Key => {
+            format!("By key, with {:?}", target.key_hash.unwrap_or(KeyHash::Murmur2))
+        }
+        _ => String::new(),
+    }
 }
 
 /// Returns the name, label and value of each field under "Replay settings".
-fn settings(spec: &DLQReplaySpec) -> [(&'static str, &'static str, String); 7] {
+fn settings(spec: &DLQReplaySpec) -> [(&'static str, &'static str, String); 8] {
     let target = spec.target.clone().unwrap_or_default();
     let limit = spec.selection.as_ref().and_then(|selection| selection.limit);
     [
+        ("tolerate", "Tolerate", spec.canary.max_returned.to_string()),
         ("to", "Target topic", target.topic.unwrap_or_default()),
         ("group", "Target share group", target.group_id.unwrap_or_default()),
         ("limit", "Message limit", limit.map(|limit| limit.to_string()).unwrap_or_default()),

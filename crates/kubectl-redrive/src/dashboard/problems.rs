@@ -3,16 +3,25 @@
 use super::view;
 use crate::api::status;
 use crate::format::text;
-use redrive_api::{DLQReplaySpec, Preview, Problem, ProblemType};
+use redrive_api::{DLQReplaySpec, KeyHash, Preview, Problem, ProblemType};
 use std::collections::BTreeSet;
+
+pub const KEY_HASHES: [KeyHash; 3] = [KeyHash::Murmur2, KeyHash::Crc32, KeyHash::Fnv1a];
 
 pub struct ProblemView {
     pub title: String,
     pub message: String,
     pub blocks: bool,
     pub acknowledgments: Vec<Acknowledgment>,
-    /// The source topic that the operator suspects was recreated.
-    pub suspect_topic: Option<String>,
+    pub fix: Option<Fix>,
+}
+
+/// A button that previews again with changed settings.
+#[derive(Debug, PartialEq, Eq)]
+pub struct Fix {
+    pub label: String,
+    /// The name and value of each form field.
+    pub fields: Vec<(&'static str, String)>,
 }
 
 /// A checkbox that the user must check before starting.
@@ -36,9 +45,9 @@ impl ProblemView {
 pub fn list(spec: &DLQReplaySpec, preview: &Preview) -> Vec<ProblemView> {
     let view = |problem: &Problem| ProblemView {
         title: title(problem),
-        message: view::sentence(&problem.message),
+        message: message(problem),
         blocks: problem.blocking,
-        suspect_topic: suspect_topic(problem).map(String::from),
+        fix: fix(problem, spec),
         acknowledgments: acknowledgments(problem, spec, preview),
     };
     let mut all: Vec<_> = preview.problems.iter().map(view).collect();
@@ -53,9 +62,45 @@ fn title(problem: &Problem) -> String {
     view::capitalize(spaced.collect::<String>().trim())
 }
 
-fn suspect_topic(problem: &Problem) -> Option<&str> {
-    let (topic, _) = problem.message.split_once("spec.trustSources: [")?.1.split_once(']')?;
-    (problem.type_ == ProblemType::SourceRecreated).then_some(topic)
+/// Returns the operator's message, without a remedy in YAML that a button replaces.
+fn message(problem: &Problem) -> String {
+    match problem.message.rsplit_once("; ") {
+        Some((cause, remedy)) if remedy.contains("target.") && partitioning_fix(problem).is_some() => {
+            format!("{}.", view::sentence(cause))
+        }
+        _ => view::sentence(&problem.message),
+    }
+}
+
+fn fix(problem: &Problem, spec: &DLQReplaySpec) -> Option<Fix> {
+    let skips_superseded = spec.selection.as_ref().is_some_and(|selection| selection.skip_superseded);
+    match problem.type_ {
+        ProblemType::SourceRecreated => {
+            let (topic, _) = problem.message.split_once("spec.trustSources: [")?.1.split_once(']')?;
+            let label = format!("{topic} is the same topic: preview again");
+            Some(Fix { label, fields: vec![("trust-source", topic.into())] })
+        }
+        ProblemType::NewerRecordSameKey if !skips_superseded => Some(Fix {
+            label: "Leave out superseded messages: preview again".into(),
+            fields: vec![("skip-superseded", "on".into())],
+        }),
+        _ => partitioning_fix(problem),
+    }
+}
+
+/// Only the problem's message names the settings that match the producer's partitioning.
+fn partitioning_fix(problem: &Problem) -> Option<Fix> {
+    if !matches!(problem.type_, ProblemType::PartitionsDiffer | ProblemType::KeyHashDiffers) {
+        return None;
+    }
+    let hash = KEY_HASHES.into_iter().find(|hash| problem.message.contains(&format!("keyHash: {hash:?}")));
+    let mut fields = Vec::new();
+    if problem.message.contains("partitioning: Key") {
+        fields.push(("partitioning", "key".into()));
+    }
+    fields.extend(hash.map(|hash| ("key-hash", format!("{hash:?}"))));
+    let with_hash = hash.map(|hash| format!(" with {hash:?}")).unwrap_or_default();
+    (!fields.is_empty()).then(|| Fix { label: format!("Partition by key{with_hash}: preview again"), fields })
 }
 
 fn acknowledgments(problem: &Problem, spec: &DLQReplaySpec, preview: &Preview) -> Vec<Acknowledgment> {
@@ -105,4 +150,27 @@ pub fn sendable(preview: &Preview) -> String {
         .filter(|problem| problem.type_ == ProblemType::Superseded || status::is_skippable(problem, preview));
     let left = view::messages(preview.messages - skipped.clone().map(|problem| problem.messages).max().unwrap_or(0));
     if skipped.count() > 1 { format!("up to {left}") } else { left }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn fields(type_: ProblemType, message: &str) -> Vec<String> {
+        let fix = fix(&Problem::new(type_, 12, message), &DLQReplaySpec::preview_of("orders"));
+        fix.into_iter().flat_map(|fix| fix.fields).map(|(name, value)| format!("{name}={value}")).collect()
+    }
+
+    #[test]
+    fn partitioning_warning_offers_its_fix_instead_of_yaml() {
+        let text = "keys would move; create a DLQReplay with target.partitioning: Key and target.keyHash: Crc32";
+        assert_eq!(fields(ProblemType::PartitionsDiffer, text), ["partitioning=key", "key-hash=Crc32"]);
+        assert_eq!(message(&Problem::new(ProblemType::PartitionsDiffer, 12, text)), "Keys would move.");
+        assert_eq!(fields(ProblemType::KeyHashDiffers, "wrong hash; use target.keyHash: Fnv1a"), ["key-hash=Fnv1a"]);
+    }
+
+    #[test]
+    fn unknown_partitioner_has_no_fix() {
+        assert!(fields(ProblemType::KeyHashDiffers, "the partitioning matches no known hash").is_empty());
+    }
 }

@@ -1,6 +1,7 @@
 //! The page of one queue. Its causes, message list and message detail load as fragments.
 
 use super::context::RequestContext;
+use super::open::OpenHeadline;
 use super::page::Page;
 use super::params::Params;
 use super::view::{self, Tone};
@@ -15,11 +16,18 @@ use redrive_api::DLQReplay;
 
 const MAX_REPLAYS: usize = 5;
 /// The name, label and placeholder of each field under "More filters".
-const MORE_FILTERS: [(&str, &str, &str); 4] = [
+const MORE_FILTERS: [(&str, &str, &str); 5] = [
+    ("message", "Message", "orders-1@81 or 0@3"),
     ("key", "Exact key", ""),
     ("header", "Header", "name=value"),
     ("until", "Failed before", "1h, or 2026-11-30 08:00"),
     ("source-partition", "Source partition", ""),
+];
+/// The name and label of each checkbox under "More filters".
+const STATE_FILTERS: [(&str, &str); 3] = [
+    ("returned", "Only returned messages"),
+    ("unconfirmed", "Only unconfirmed messages"),
+    ("include-replayed", "Include replayed and dismissed messages"),
 ];
 
 #[derive(Template)]
@@ -27,8 +35,7 @@ const MORE_FILTERS: [(&str, &str, &str); 4] = [
 struct QueuePage<'a> {
     context: &'a RequestContext,
     path: String,
-    headline: String,
-    detail: String,
+    open: OpenHeadline,
     problem: Option<(&'static str, String)>,
     warning: Option<String>,
     /// Why the messages are not shown.
@@ -62,8 +69,7 @@ pub async fn page(context: RequestContext) -> Result<Page, Failure> {
     let page = QueuePage {
         context: &context,
         path: view::queue_path(&cluster.namespace, name),
-        headline: headline(&queue),
-        detail: health::last_failure(&queue),
+        open: OpenHeadline::from_status(&queue, Timestamp::now()),
         problem: problem.map(|message| (health::problem_title(&queue), sentence(message))),
         warning: queue.warning().filter(|warning| problem != Some(warning)).map(sentence),
         denial,
@@ -77,31 +83,16 @@ pub async fn page(context: RequestContext) -> Result<Page, Failure> {
     Page::new(name, events::url_for_queue(cluster, name), &page)
 }
 
-fn headline(queue: &QueueView) -> String {
-    match queue.open_count() {
-        None => "The number of open messages is unknown.".into(),
-        Some(0) => "No messages are open.".into(),
-        Some(1) => "1 message is open.".into(),
-        Some(many) => format!("{} are open.", view::messages(many)),
-    }
-}
-
 /// Returns a value that changes whenever the messages may have changed.
-fn version(queue: &QueueView, replays: &[DLQReplay]) -> String {
-    let ended = queue.replays(replays).into_iter().filter(|replay| status::is_finished(replay)).count();
-    format!(
-        "{:?} {ended}",
-        queue.backlog().map(|backlog| (backlog.messages, backlog.not_replayed, &backlog.newest_time))
-    )
+pub fn version(queue: &QueueView, replays: &[DLQReplay]) -> String {
+    let started = queue.replays(replays);
+    let ended = started.iter().filter(|replay| status::is_finished(replay)).count();
+    let backlog = queue.backlog().map(|backlog| (backlog.messages, &backlog.newest_time));
+    format!("{backlog:?} {:?} {ended}/{}", queue.open(None, false), started.len())
 }
 
 fn properties(queue: &QueueView) -> Vec<(&'static str, String)> {
-    vec![
-        ("Share group", queue.group_id().into()),
-        ("Topic", queue.topic().unwrap_or_default().into()),
-        ("Oldest open", queue.oldest_open_time().map(view::ago).unwrap_or_default()),
-        ("Oldest expires", health::expiry(queue, Timestamp::now())),
-    ]
+    vec![("Share group", queue.group_id().into()), ("Topic", queue.topic().unwrap_or_default().into())]
 }
 
 fn replay(replay: &DLQReplay) -> ReplayItem {

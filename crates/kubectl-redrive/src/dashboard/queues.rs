@@ -7,7 +7,7 @@ use super::health::{self, Health};
 use super::page::Page;
 use super::params::Params;
 use super::view::{self, Pager, Tone};
-use crate::api::{QueueView, groups_without_dlq, status};
+use crate::api::{Freshness, OpenSummary, QueueView, groups_without_dlq, status};
 use crate::failure::Failure;
 use crate::format::text;
 use askama::Template;
@@ -15,6 +15,7 @@ use jiff::Timestamp;
 use redrive_api::{DLQReplay, clip};
 
 const MAX_DETAIL_LENGTH: usize = 200;
+const MAX_TOPIC_LENGTH: usize = 30;
 const MAX_LISTED_GROUPS: usize = 20;
 
 #[derive(Template)]
@@ -40,10 +41,14 @@ struct Row {
     detail: String,
     bar: Option<Bar>,
     open: String,
+    /// Parts of the open count, and a caveat if it may be out of date.
+    open_notes: Vec<String>,
     last_hour: String,
     trend: Option<Trend>,
     oldest: String,
     expiry: String,
+    /// The topic that sets the deadline, and whether its size limit may come first.
+    expiry_notes: Vec<String>,
 }
 
 type RankedQueue<'a> = (Health, &'a QueueView, Option<&'a DLQReplay>);
@@ -100,6 +105,7 @@ fn row((health, queue, replay): RankedQueue<'_>, now: Timestamp) -> Row {
     let (headline, detail) = health.describe(queue, replay, now);
     let running = if matches!(health, Health::Replaying | Health::ReplayStalled) { replay } else { None };
     let new = backlog.and_then(|backlog| backlog.last_hour).filter(|count| *count > 0);
+    let open = queue.open(None, false);
     Row {
         id: queue.uid().into(),
         link: running.map_or_else(|| view::queue_path(queue.namespace(), queue.name()), view::replay_path),
@@ -110,7 +116,9 @@ fn row((health, queue, replay): RankedQueue<'_>, now: Timestamp) -> Row {
         bar: running.map(status::progress).map(|progress| {
             Bar::new(progress.selected, progress.sent, progress.settled, progress.returned, progress.selected)
         }),
-        open: queue.open_count().map_or("?".into(), text::number),
+        open: open.as_ref().map_or("?".into(), |open| text::number(open.messages)),
+        open_notes: open.as_ref().map(open_notes).unwrap_or_default(),
+        expiry_notes: open.as_ref().map(expiry_notes).unwrap_or_default(),
         last_hour: new.map(|count| format!("+{}", text::number(count))).unwrap_or_default(),
         trend: backlog
             .filter(|backlog| backlog.not_replayed.is_some())
@@ -118,6 +126,22 @@ fn row((health, queue, replay): RankedQueue<'_>, now: Timestamp) -> Row {
         oldest: queue.oldest_open_time().map(|time| text::duration(now.duration_since(time))).unwrap_or_default(),
         expiry: health::expiry(queue, now),
     }
+}
+
+fn open_notes(open: &OpenSummary) -> Vec<String> {
+    let part = |count, state| (count > 0).then(|| format!("{} {state}", text::number(count)));
+    let caveat = match open.freshness {
+        Freshness::Provisional => Some("provisional".into()),
+        Freshness::Stale => Some("may be stale".into()),
+        Freshness::Live | Freshness::Status => None,
+    };
+    [caveat, part(open.unconfirmed, "unconfirmed"), part(open.lost, "lost")].into_iter().flatten().collect()
+}
+
+fn expiry_notes(open: &OpenSummary) -> Vec<String> {
+    let topic = open.expiry_topic.as_ref().map(|topic| clip(topic, MAX_TOPIC_LENGTH));
+    let size_limit = open.size_limited_topic.as_ref().map(|_| "retention.bytes may come first".into());
+    topic.into_iter().chain(size_limit).collect()
 }
 
 fn without_dlq(queues: &[QueueView]) -> String {

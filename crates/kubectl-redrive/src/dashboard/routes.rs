@@ -3,8 +3,8 @@
 use super::auth::{self, Auth};
 use super::page::{self, Layout};
 use super::{
-    actions, activity, assets, check, events, groups, message, messages, operator, preview, queue, queues, replay,
-    security,
+    actions, activity, assets, check, ending, events, groups, message, messages, operator, preview, queue, queues,
+    replay, security,
 };
 use crate::failure::FailureKind;
 use axum::Router;
@@ -45,12 +45,16 @@ fn pages() -> Router<Arc<Auth>> {
         .route("/queues/{namespace}/{name}/message", get(message::fragment))
         .route("/queues/{namespace}/{name}/value", get(message::download))
         .route("/queues/{namespace}/{name}/preview", post(actions::preview))
+        .route("/queues/{namespace}/{name}/lost", post(actions::dismiss_lost))
         .route("/replays/{namespace}/{name}", get(replay::page))
         .route("/replays/{namespace}/{name}/newer", get(preview::newer))
         .route("/replays/{namespace}/{name}/again", post(actions::preview_again))
         .route("/replays/{namespace}/{name}/start", post(actions::start))
         .route("/replays/{namespace}/{name}/steer", post(actions::control))
         .route("/replays/{namespace}/{name}/rest", post(actions::rest))
+        .route("/replays/{namespace}/{name}/ending", get(ending::fragment))
+        .route("/replays/{namespace}/{name}/unconfirmed", post(actions::unconfirmed))
+        .route("/replays/{namespace}/{name}/received", post(actions::dismiss_received))
         .route("/activity", get(activity::page))
         .route("/activity/ledger", get(activity::fragment))
         .route("/check", get(check::page))

@@ -6,7 +6,7 @@ use crate::format::text;
 use jiff::Timestamp;
 use kube::ResourceExt;
 use redrive_api::outcome::{Reason, Stage};
-use redrive_api::{Cause, DLQReplay, Preview};
+use redrive_api::{Cause, DLQReplay, DLQReplaySpec, Preview};
 
 /// Rows per page of a list.
 const PAGE_SIZE: usize = 50;
@@ -27,7 +27,7 @@ pub enum Tone {
 impl Tone {
     pub fn for_reason(reason: Option<Reason>) -> Self {
         match reason.map(|reason| (reason, reason.stage())) {
-            Some((Reason::AllSettled, _)) => Self::Good,
+            Some((Reason::AllSettled | Reason::WithinTolerance, _)) => Self::Good,
             Some((Reason::Suspended | Reason::DLQNotReady | Reason::WaitingForDLQ | Reason::KafkaUnreachable, _)) => {
                 Self::Attention
             }
@@ -90,6 +90,15 @@ pub fn to_topics(topics: &[String]) -> String {
 
 pub fn targets(replay: &DLQReplay) -> Vec<String> {
     status::preview(replay).iter().flat_map(|preview| &preview.targets).map(|target| target.topic.clone()).collect()
+}
+
+pub fn target_topic(spec: &DLQReplaySpec) -> Option<&str> {
+    spec.target.as_ref()?.topic.as_deref()
+}
+
+pub fn tolerance(spec: &DLQReplaySpec) -> String {
+    let tolerance = spec.canary.max_returned;
+    if tolerance.is_zero() { "No returns".into() } else { format!("Up to {tolerance} may return") }
 }
 
 #[derive(askama::Template)]

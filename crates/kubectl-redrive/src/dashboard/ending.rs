@@ -1,0 +1,233 @@
+//! What an ended replay has left open, and what else is open in its queue. The page starts with the counts in the
+//! replay's status. A fragment replaces them with live ones, because the messages may have been handled since.
+
+use super::choices::{self, Choice, Leftovers};
+use super::context::RequestContext;
+use super::page::{Fragment, render};
+use super::params::Params;
+use super::{queue, view};
+use crate::api::{OpenSummary, Permission, QueueView, Scope, Successor, status, successor};
+use crate::failure::{Failure, FailureKind, unless_forbidden};
+use crate::format::{open, summary, text};
+use askama::Template;
+use kube::ResourceExt;
+use redrive_api::dlq_query::{GroupsAnswer, GroupsQuestion, MessagesQuestion, OpenCount, QueryPager};
+use redrive_api::{Action, DLQReplay, Selection};
+
+pub struct Ending {
+    /// Whether later replays have taken everything that this one left.
+    pub is_taken_over: bool,
+    /// The URL and version of the fragment. `None` if there are no live counts for this replay or user.
+    pub live: Option<(String, String)>,
+    pub next: NextSteps,
+    pub others: OtherOpen,
+}
+
+#[derive(Template)]
+#[template(path = "next_steps.html")]
+pub struct NextSteps {
+    later: Option<LaterReplay>,
+    choices: Vec<Choice>,
+    /// Whether the replay left messages, and all of them are closed now.
+    is_resolved: bool,
+    preview_denial: Option<String>,
+    dismiss_denial: Option<String>,
+    commands: Vec<String>,
+}
+
+struct LaterReplay {
+    name: String,
+    link: String,
+    /// How much of the remainder it took.
+    share: &'static str,
+    brief: String,
+}
+
+#[derive(Template)]
+#[template(path = "other_open.html")]
+pub struct OtherOpen {
+    /// Whether the fragment sends this panel.
+    is_in_fragment: bool,
+    headline: String,
+    note: &'static str,
+    /// The label and URL of each part of the count that needs a decision.
+    parts: Vec<(String, String)>,
+    link_label: String,
+    link: String,
+}
+
+/// The replay's queue and the namespace's replays, as far as they exist and the user may read them.
+struct Neighbors {
+    queue: Option<QueueView>,
+    replays: Vec<DLQReplay>,
+}
+
+/// Returns `None` unless the replay was started and has ended.
+pub async fn from_objects(context: &RequestContext, replay: &DLQReplay) -> Result<Option<Ending>, Failure> {
+    if !status::is_finished(replay) || replay.spec.action == Action::Preview {
+        return Ok(None);
+    }
+    let (neighbors, read_denial) = tokio::try_join!(
+        neighbors(context, replay),
+        context.missing_permission(Permission::ReadMessages, &replay.spec.dlq_ref.name)
+    )?;
+    let later = successor(replay, &neighbors.replays);
+    let live = match &neighbors.queue {
+        Some(queue) if read_denial.is_none() && is_countable(replay) => {
+            let version = format!("{} {:?}", queue::version(queue, &neighbors.replays), Leftovers::at_end(replay));
+            Some((format!("{}/ending", view::replay_path(replay)), version))
+        }
+        _ => None,
+    };
+    let at_end = Leftovers::at_end(replay);
+    let left = match later {
+        None => at_end,
+        // The objects do not say which of the messages a later replay took, so wait for the live counts.
+        Some(_) if live.is_some() => Leftovers::default(),
+        Some(later) => Leftovers { unsent: later.left, returned: 0, ..at_end },
+    };
+    Ok(Some(Ending {
+        is_taken_over: at_end.unconfirmed == 0 && later.is_some_and(|later| later.left == 0),
+        live,
+        next: next_steps(context, replay, left, later).await?,
+        others: OtherOpen::at_end(replay),
+    }))
+}
+
+pub async fn fragment(context: RequestContext) -> Fragment {
+    let replay = context.cluster.replay(&context.name).await?;
+    if !status::is_finished(&replay) || !is_countable(&replay) {
+        return Err(Failure::new(format!("{} has changed. Reload the page.", context.name)));
+    }
+    let (neighbors, (counted, live)) = tokio::try_join!(neighbors(&context, &replay), count(&context, &replay))?;
+    let later = successor(&replay, &neighbors.replays);
+    let at_end = Leftovers::at_end(&replay);
+    let mut next = next_steps(&context, &replay, counted.unwrap_or(at_end).without_taken(later), later).await?;
+    next.is_resolved = at_end.total() > 0 && counted.is_some_and(|left| left.total() == 0) && later.is_none();
+    let open = live.zip(neighbors.queue).and_then(|(live, queue)| queue.open(Some(&live), false));
+    let others = match (open, counted) {
+        (Some(open), Some(left)) => OtherOpen::live(&replay, &open, left),
+        _ => OtherOpen::at_end(&replay),
+    };
+    let mut html = render(&next)?;
+    html.0 += &render(&OtherOpen { is_in_fragment: true, ..others })?.0;
+    Ok(html)
+}
+
+async fn neighbors(context: &RequestContext, replay: &DLQReplay) -> Result<Neighbors, Failure> {
+    let (queue, replays) =
+        tokio::join!(context.cluster.queue(&replay.spec.dlq_ref.name), context.cluster.replays(Scope::Namespace));
+    let queue = match queue {
+        Err(failure) if failure.kind == FailureKind::NotFound => None,
+        result => unless_forbidden(result)?,
+    };
+    Ok(Neighbors { queue, replays: unless_forbidden(replays)?.unwrap_or_default() })
+}
+
+/// Returns whether a query can count the leftovers. That needs the replay's ledger entries, and a query knows no target.
+fn is_countable(replay: &DLQReplay) -> bool {
+    let progress = status::progress(replay);
+    let is_in_ledger = progress.sent + progress.uncertain + progress.dismissed.unwrap_or(0) > 0;
+    is_in_ledger
+        && view::target_topic(&replay.spec).is_none()
+        && Leftovers::at_end(replay).total() >= status::left_over(replay)
+}
+
+/// Counts the leftovers and the queue's open messages. The former are `None` if the queue is too long to scan in time.
+async fn count(
+    context: &RequestContext,
+    replay: &DLQReplay,
+) -> Result<(Option<Leftovers>, Option<OpenCount>), Failure> {
+    let queue = &replay.spec.dlq_ref.name;
+    let at_end = Leftovers::at_end(replay);
+    if at_end.total() == 0 {
+        let question = MessagesQuestion { limit: Some(1), max_value_bytes: Some(0), ..MessagesQuestion::default() };
+        let mut pager = QueryPager::new(queue, question);
+        context.cluster.query_page(&mut pager, |_| ()).await?;
+        return Ok((Some(at_end), pager.answer.and_then(|answer| answer.open)));
+    }
+    let remainder = Selection { remainder_of: replay.uid(), ..Selection::default() };
+    let answers = tokio::try_join!(
+        count_matching(context, queue, (at_end.unsent + at_end.returned > 0).then_some(remainder)),
+        count_matching(context, queue, (at_end.unconfirmed > 0).then(|| choices::unconfirmed_selection(replay)))
+    )?;
+    let (Some(remainder), Some(unconfirmed)) = answers else { return Ok((None, None)) };
+    let returned: u64 = remainder.groups.iter().map(|group| group.returned).sum();
+    let left = Leftovers {
+        unsent: (remainder.messages - returned).cast_signed(),
+        returned: returned.cast_signed(),
+        unconfirmed: unconfirmed.messages.cast_signed(),
+    };
+    Ok((Some(left), remainder.open.or(unconfirmed.open)))
+}
+
+/// Returns an empty result without a selection, and `None` if the scan did not finish.
+async fn count_matching(
+    context: &RequestContext,
+    queue: &str,
+    selection: Option<Selection>,
+) -> Result<Option<GroupsAnswer>, Failure> {
+    if selection.is_none() {
+        return Ok(Some(GroupsAnswer::default()));
+    }
+    let search = context.search(queue, GroupsQuestion { selection, ..GroupsQuestion::default() }).await?;
+    Ok(if search.cursor.is_none() { search.answer } else { None })
+}
+
+async fn next_steps(
+    context: &RequestContext,
+    replay: &DLQReplay,
+    left: Leftovers,
+    later: Option<Successor<'_>>,
+) -> Result<NextSteps, Failure> {
+    let queue = &replay.spec.dlq_ref.name;
+    let (preview_denial, dismiss_denial) = tokio::try_join!(
+        context.missing_permission(Permission::Preview, queue),
+        context.missing_permission(Permission::Dismiss, queue)
+    )?;
+    let choices = choices::list(replay, left);
+    let commands = choices.iter().filter_map(|choice| choice.command.as_deref());
+    Ok(NextSteps {
+        later: later.map(|later| LaterReplay {
+            name: later.replay.name_any(),
+            link: view::replay_path(later.replay),
+            share: if later.left == 0 { "what was left" } else { "some of what was left" },
+            brief: summary::brief(later.replay),
+        }),
+        commands: commands.map(|words| context.cluster.command(words)).collect(),
+        is_resolved: false,
+        preview_denial,
+        dismiss_denial: if choices.iter().any(|choice| choice.is_dismissal) { dismiss_denial } else { None },
+        choices,
+    })
+}
+
+impl OtherOpen {
+    fn at_end(replay: &DLQReplay) -> Self {
+        let queue = &replay.spec.dlq_ref.name;
+        let (headline, note) = match status::progress(replay).other_open {
+            Some(count) => (open::others(count), "This is the count from when it ended."),
+            None => ("Other messages may be open.".into(), "They were not counted when it ended."),
+        };
+        let link = view::queue_path(&replay.namespace().unwrap_or_default(), queue);
+        Self { is_in_fragment: false, headline, note, parts: Vec::new(), link_label: format!("Show {queue}"), link }
+    }
+
+    fn live(replay: &DLQReplay, open: &OpenSummary, left: Leftovers) -> Self {
+        let mut panel = Self::at_end(replay);
+        let others = (open.messages - left.total()).max(0);
+        panel.headline = open::others(others);
+        panel.note = if others > 0 { "Nothing on this page sends or dismisses them." } else { "" };
+        if open.unconfirmed > left.unconfirmed {
+            let link = Params::default().with("unconfirmed", "on").url(&panel.link);
+            panel.parts.push((format!("{} unconfirmed", text::number(open.unconfirmed - left.unconfirmed)), link));
+        }
+        if open.lost > 0 {
+            panel.parts.push((format!("{} lost in all", text::number(open.lost)), panel.link.clone()));
+        }
+        if open.messages > 0 {
+            panel.link_label = format!("Show all {} open in {}", text::number(open.messages), replay.spec.dlq_ref.name);
+        }
+        panel
+    }
+}

@@ -1,0 +1,182 @@
+//! The title and the first sentences of a replay's page. No I/O.
+
+use super::view::{self, Tone};
+use crate::api::{Diagnosis, diagnose, status};
+use crate::format::summary;
+use crate::format::text::{duration, number};
+use jiff::Timestamp;
+use redrive_api::{Action, DLQReplay, Progress, Step, outcome::Reason};
+
+pub struct Headline {
+    pub tone: Tone,
+    /// Screen readers announce this on every change.
+    pub lead: String,
+    pub detail: String,
+}
+
+pub fn title(replay: &DLQReplay) -> String {
+    let Progress { selected, skipped, sent, returned, dismissed, .. } = status::progress(replay);
+    let to = view::to_topics(&view::targets(replay));
+    match (replay.spec.action, status::is_finished(replay)) {
+        (_, false) if status::preview(replay).is_none() => "Preparing the preview".into(),
+        (Action::Preview, true) => "This preview has ended".into(),
+        (Action::Dismiss, false) => format!("Dismissing {}", view::messages(selected)),
+        (Action::Dismiss, true) => format!("Dismissed {}", view::messages(dismissed.unwrap_or(0))),
+        (_, false) => format!("Replaying {}{to}", view::messages(selected - skipped)),
+        (_, true) if blame(replay).is_some() => format!("Replay stopped: {} returned", view::messages(returned)),
+        (_, true) if is_unconfirmed(replay) => {
+            format!("Replay stopped: {} unconfirmed", view::messages(status::unconfirmed(replay)))
+        }
+        (_, true) if sent == selected => format!("Replayed {}{to}", view::messages(sent)),
+        (_, true) => format!("Replayed {} of {}{to}", number(sent), view::messages(selected)),
+    }
+}
+
+/// Returns the diagnosis, unless the returns were tolerated and the replay stopped for another reason.
+pub fn blame(replay: &DLQReplay) -> Option<Diagnosis> {
+    let is_cause =
+        status::reason(replay) == Some(Reason::MessagesReturned) || replay.spec.canary.max_returned.is_zero();
+    diagnose(replay).filter(|_| is_cause)
+}
+
+fn is_unconfirmed(replay: &DLQReplay) -> bool {
+    matches!(status::reason(replay), Some(Reason::Unconfirmed | Reason::Expired))
+}
+
+/// Returns whether the headline says all that the operator's status message would.
+pub fn explains_ending(replay: &DLQReplay) -> bool {
+    is_unconfirmed(replay) || matches!(status::reason(replay), Some(Reason::MessagesReturned | Reason::WithinTolerance))
+}
+
+impl Headline {
+    pub fn new(replay: &DLQReplay, now: Timestamp) -> Self {
+        let progress = status::progress(replay);
+        if let Some(diagnosis) = blame(replay) {
+            return Self::advice(diagnosis, &progress);
+        }
+        let plain = |lead: &str, detail: &str| (lead.to_owned(), detail.to_owned());
+        let (lead, detail) = match (status::reason(replay), status::steps(replay).last()) {
+            _ if !status::is_observed(replay) && replay.spec.cancel => {
+                plain("Waiting for the operator.", "Cancellation was requested.")
+            }
+            _ if !status::is_observed(replay) => plain("Waiting for the operator.", ""),
+            (Some(Reason::Previewing), _) => plain("Nothing is sent yet.", ""),
+            (Some(Reason::Suspended), _) => plain("Paused.", "Nothing more is sent until the replay is resumed."),
+            (Some(Reason::AllSettled), _) => plain("Done.", "No messages returned."),
+            (Some(Reason::WithinTolerance), _) => {
+                let returned = view::messages(progress.returned);
+                plain(
+                    "Done.",
+                    &format!("{returned} returned, within the tolerance of {}.", replay.spec.canary.max_returned),
+                )
+            }
+            (Some(Reason::Unconfirmed), _) => plain(
+                "Nothing shows that a consumer received them.",
+                "The group's offsets moved past them, as they do when the group is reset.",
+            ),
+            (Some(Reason::Expired), _) => plain(
+                "Kafka deleted them before the group processed them.",
+                "Check the target topic's retention, and that consumers are running.",
+            ),
+            (Some(Reason::Sending | Reason::Settling), Some(step)) => {
+                (format!("Step {}.", step_position(replay, step)), current_step(step, now))
+            }
+            (Some(reason), _) => (format!("{}.", view::capitalize(summary::reason_label(reason))), String::new()),
+            (None, _) => (format!("{}.", view::capitalize(&summary::brief(replay))), String::new()),
+        };
+        Self { tone: Tone::for_reason(status::reason(replay)), lead, detail }
+    }
+
+    fn advice(diagnosis: Diagnosis, progress: &Progress) -> Self {
+        let [settled, returned] = [progress.settled, progress.returned].map(number);
+        let these = if progress.returned == 1 { "this message" } else { "these messages" };
+        let (lead, detail) = match diagnosis {
+            Diagnosis::Messages { .. } => (
+                format!("The problem is probably {these}, not the consumer."),
+                format!("The consumer processed {settled} others."),
+            ),
+            Diagnosis::Consumer if progress.settled > progress.returned => (
+                "Fix the consumer first.".into(),
+                format!("It processed {settled}, but nearly all messages of the last step returned."),
+            ),
+            Diagnosis::Consumer => {
+                ("Fix the consumer first.".into(), format!("{returned} returned, and it processed {settled}."))
+            }
+            Diagnosis::Unclear => (
+                format!("The problem may be the consumer or {these}."),
+                format!("{returned} returned, and it processed {settled}. Its log should show why."),
+            ),
+        };
+        Self { tone: Tone::Attention, lead, detail }
+    }
+
+    /// Replaces the advice once later replays have taken everything that it was about.
+    pub fn taken_over() -> Self {
+        Self {
+            tone: Tone::Plain,
+            lead: "Nothing is left to do here.".into(),
+            detail: "This page shows how the replay ended.".into(),
+        }
+    }
+}
+
+/// Formats `4 of 5`.
+pub fn step_position(replay: &DLQReplay, step: &Step) -> String {
+    let progress = status::progress(replay);
+    let all = status::planned_steps(&replay.spec, progress.selected - progress.skipped).count() as i64;
+    format!("{} of {}", step.number, number(all.max(step.number.into())))
+}
+
+fn current_step(step: &Step, now: Timestamp) -> String {
+    match (step.deadline.as_ref().filter(|deadline| deadline.0 > now), step.sent - step.settled - step.returned) {
+        (Some(deadline), pending @ 1..) if step.sent == step.size => {
+            format!(
+                "The consumers have {} left for {}.",
+                duration(deadline.0.duration_since(now)),
+                view::messages(pending)
+            )
+        }
+        _ => format!("{} of its {} sent.", number(step.sent), view::messages(step.size)),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::api::fixtures::replay;
+    use serde_json::{Value, json};
+
+    fn headline(spec: Value, reason: &str, progress: Value) -> (Tone, String) {
+        let headline = Headline::new(&replay("a", spec, reason, progress), Timestamp::UNIX_EPOCH);
+        (headline.tone, headline.lead)
+    }
+
+    #[test]
+    fn advice_follows_the_ratio() {
+        for (settled, returned, expected) in [
+            (119, 1, "The problem is probably this message, not the consumer."),
+            (0, 10, "Fix the consumer first."),
+            (5, 5, "The problem may be the consumer or these messages."),
+        ] {
+            let progress = json!({"settled": settled, "returned": returned});
+            assert_eq!(headline(json!({}), "MessagesReturned", progress), (Tone::Attention, expected.into()));
+        }
+    }
+
+    #[test]
+    fn tolerated_returns_are_not_blamed() {
+        let spec = json!({"canary": {"maxReturned": "5%"}});
+        let progress = json!({"settled": 98, "returned": 2});
+        assert_eq!(headline(spec.clone(), "WithinTolerance", progress.clone()), (Tone::Good, "Done.".into()));
+        assert_eq!(headline(spec.clone(), "Cancelled", progress.clone()).1, "Canceled.");
+        assert_eq!(headline(spec, "Settling", progress).0, Tone::Running);
+    }
+
+    #[test]
+    fn unconfirmed_and_expired_messages_need_attention() {
+        for (reason, progress) in [("Unconfirmed", json!({"unconfirmed": 5})), ("Expired", json!({"expired": 5}))] {
+            assert_eq!(headline(json!({}), reason, progress.clone()).0, Tone::Attention);
+            assert_eq!(title(&replay("a", json!({}), reason, progress)), "Replay stopped: 5 messages unconfirmed");
+        }
+    }
+}

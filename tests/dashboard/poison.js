@@ -1,0 +1,96 @@
+// Gets past malformed messages with a healthy consumer, using only what the pages offer.
+
+const assert = require("node:assert/strict");
+const { BrowserUser, flow } = require("./browser");
+const { base64, get, grant, produce, request, runCommand, startDashboard } = require("./harness");
+
+const NAME = "dashboard-poison";
+const QUEUE = `/queues/${NAME}/${NAME}`;
+// The first of these is in the second step, and the other is beyond it.
+const MALFORMED = [29, 45];
+let user, stopped;
+
+function orders(from, count) {
+  const order = (n) => [`order-${n}`, `{"order":${n}}`, { shape: MALFORMED.includes(n) ? "malformed" : "valid" }];
+  return Array.from({ length: count }, (_, i) => order(from + i));
+}
+
+async function previewNamesOtherAndCurrentFailures() {
+  await request("consume", { default: "REJECT" });
+  await grant(NAME, "admin", `--user ${NAME}`);
+  user = await BrowserUser.visit(await (await startDashboard(["dashboard", "-n", NAME, "--as", NAME])).loginUrl(0));
+  await produce(NAME, orders(0, 63));
+  await user.open(QUEUE);
+  await user.sees("all 63 open");
+  assert.match(await user.text("#open-count"), /^63 messages are open/);
+  await request("rules", { default: "ACCEPT", rules: [{ then: "REJECT", header: ["shape", base64("malformed")] }] });
+  await user.press("More filters");
+  await user.type("Message", `${NAME}-0@0-59`, "Enter");
+  await user.press("Preview replay of all 60 that match");
+  await user.sees("Messages are failing right now", "3 other messages are still open", "Tolerance No returns");
+}
+
+async function stoppedReplayBlamesTheMessage() {
+  await user.press("Replay 60 messages");
+  await user.sees("Replay stopped: 1 message returned", "probably this message, not the consumer");
+  await user.sees("order-29 returned", `${NAME}-0@29`, "3 other messages are still open", `Show all 34 open in ${NAME}`);
+  await user.audit("stopped-by-message");
+  stopped = user.name;
+  assert.equal((await user.command("rest")).split(" -n ")[0], `kubectl redrive rest ${stopped} --skip-returned --tolerate 10%`);
+}
+
+async function restIsSentWithinTolerance() {
+  await user.type("Tolerate", "some", "Enter");
+  await user.sees("for 'Tolerate': write a count");
+  await user.type("Tolerate", "5%");
+  await user.press("Replay 30…");
+  await user.sees("Tolerance Up to 5% may return");
+  await user.press("Replay 30 messages");
+  await user.sees("Done. 1 message returned, within the tolerance of 5%", "order-45 returned", "4 other messages are still open");
+  await user.audit("within-tolerance");
+  assert.equal((await request("replayed", NAME, user.name)).length, 30);
+}
+
+async function stoppedReplayKeepsOnlyChoicesThatApply() {
+  const later = user.name;
+  await user.open(`/replays/${NAME}/${stopped}`);
+  await user.sees(`${later} took over some of what was left`, "Dismiss the returned message");
+  assert.equal(await user.button("Replay 30…").count(), 0);
+  await user.press("Dismiss 1…");
+  await user.sees("Selected messages", "order-29", `${NAME}-0@29`);
+  await user.press("Dismiss 1 message");
+  await user.sees("Dismissed 1 message");
+  await user.open(`/replays/${NAME}/${stopped}`);
+  await user.sees("Nothing is left to do here", "took over what was left");
+}
+
+async function returnedMessageIsFoundByItsSource() {
+  await user.open(`${QUEUE}?open=${NAME}-0@45`);
+  await user.sees(`Source ${NAME}-0@45 First failed`, "Failed again");
+  await user.press("More filters");
+  await user.check("Only returned messages");
+  await user.press(/^Find$/);
+  await user.sees("all 1 that match", "order-45 returned");
+  assert.match(await runCommand(await user.command("messages")), /order-45/);
+}
+
+async function lostMessagesCanBeDismissed() {
+  await request("stop reader", NAME);
+  await request("kafka", "deleteRecords", { topic: NAME, partition: 0, before: 62 });
+  await user.open(QUEUE);
+  await user.sees("4 messages are open. 2 lost", `from ${NAME}`);
+  await user.audit("lost");
+  await user.press("Dismiss lost messages");
+  await user.sees("Dismiss 2 messages", `${NAME}-0@60`, `${NAME}-0@61`);
+  assert.equal((await get(`dlqreplay ${user.name} -n ${NAME}`)).status.preview.otherOpen, 2);
+  await user.close();
+}
+
+flow(
+  previewNamesOtherAndCurrentFailures,
+  stoppedReplayBlamesTheMessage,
+  restIsSentWithinTolerance,
+  stoppedReplayKeepsOnlyChoicesThatApply,
+  returnedMessageIsFoundByItsSource,
+  lostMessagesCanBeDismissed,
+);
