@@ -2,7 +2,7 @@
 
 use super::context::RequestContext;
 use super::params::Params;
-use super::{choices, flags, view};
+use super::{flags, view};
 use crate::api::{Control, narrow_remainder, status};
 use crate::args::{Filters, OffsetRange, Overrides, StepFlags, TargetFlags, by_partition};
 use crate::failure::Failure;
@@ -148,22 +148,6 @@ pub async fn rest(context: RequestContext, form: String) -> ActionResult {
     flags::parse::<StepFlags>(&Params::parse(&form))?.apply(&mut spec);
     let intent = if context.params.has("do") { intent(&context.params) } else { earlier.spec.action };
     show_preview(&context, spec, intent).await
-}
-
-/// Previews sending or dismissing the replay's unconfirmed messages.
-pub async fn unconfirmed(context: RequestContext) -> ActionResult {
-    let earlier = displayed_replay(&context).await?;
-    let spec = DLQReplaySpec {
-        selection: Some(choices::unconfirmed_selection(&earlier)),
-        target: context.cluster.previewed_spec(&earlier).await?.target,
-        action: Action::Preview,
-        preview_token: None,
-        reason: None,
-        suspend: false,
-        cancel: false,
-        ..earlier.spec
-    };
-    show_preview(&context, spec, intent(&context.params)).await
 }
 
 pub fn url(replay: &DLQReplay, action: &str, intent: Action) -> String {

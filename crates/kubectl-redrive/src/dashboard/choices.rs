@@ -3,17 +3,13 @@
 use super::params::Params;
 use super::{actions, headline, view};
 use crate::api::{Diagnosis, Successor, status};
-use crate::args::by_partition;
 use crate::format::text::number;
-use crate::format::uncertain;
 use kube::ResourceExt;
 use redrive_api::outcome::Reason;
-use redrive_api::{Action, DLQReplay, Selection, Tolerance};
+use redrive_api::{Action, DLQReplay, Tolerance};
 
 /// The tolerance to offer when the results do not suggest one.
 const FALLBACK_TOLERANCE: Tolerance = Tolerance::BasisPoints(2000);
-/// A command with a longer list of offsets is not shown.
-const MAX_COMMAND_LENGTH: usize = 500;
 
 /// The messages of an ended replay that are still open.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -35,7 +31,7 @@ pub struct Choice {
     pub is_primary: bool,
     pub is_dismissal: bool,
     /// The equivalent plugin command, without `kubectl redrive`.
-    pub command: Option<String>,
+    pub command: String,
 }
 
 impl Leftovers {
@@ -66,17 +62,6 @@ fn is_remainder_known(replay: &DLQReplay) -> bool {
     let has_limit = replay.spec.selection.as_ref().is_some_and(|selection| selection.limit.is_some());
     let has_owner = replay.status.as_ref().is_some_and(|status| status.owner.is_some());
     status::reason(replay) != Some(Reason::LedgerLost) && (has_owner || !has_limit)
-}
-
-/// Selects the replay's unconfirmed messages, or those of the whole queue if the status does not list all that it sent.
-pub fn unconfirmed_selection(replay: &DLQReplay) -> Selection {
-    let offsets = match &replay.status {
-        Some(status) if status.sent_truncated != Some(true) => {
-            by_partition(status.sent.iter().chain(&status.uncertain).cloned())
-        }
-        _ => Vec::new(),
-    };
-    Selection { offsets, unconfirmed: true, ..Selection::default() }
 }
 
 /// Returns the choices that apply to `left`, the most likely one first.
@@ -110,13 +95,13 @@ fn remainder(replay: &DLQReplay, id: &'static str, count: i64) -> Choice {
     Choice {
         id,
         title: if is_dismissal { "Dismiss the rest" } else { "Send the rest" }.into(),
-        text: format!("Continue with the {} that this one did not reach.", view::messages(count)),
+        text: format!("Continue with the remaining {}.", view::messages(count)),
         label: label(replay.spec.action, count),
         url: actions::url(replay, "rest", replay.spec.action),
         tolerance: None,
         is_primary: false,
         is_dismissal,
-        command: Some(format!("rest {}", replay.name_any())),
+        command: format!("rest {}", replay.name_any()),
     }
 }
 
@@ -126,7 +111,6 @@ fn label(action: Action, count: i64) -> String {
 
 fn unsent(replay: &DLQReplay, left: Leftovers, diagnosis: Option<Diagnosis>) -> Choice {
     let mut choice = remainder(replay, "unsent", left.unsent);
-    let mut command = format!("rest {}", replay.name_any());
     choice.is_primary = left.unconfirmed == 0 && diagnosis != Some(Diagnosis::Unclear);
     choice.tolerance = diagnosis.map(|diagnosis| match diagnosis {
         Diagnosis::Messages { tolerance } => tolerance,
@@ -139,12 +123,12 @@ fn unsent(replay: &DLQReplay, left: Leftovers, diagnosis: Option<Diagnosis>) -> 
         choice.text +=
             if left.returned == 1 { " The returned one stays open." } else { " The returned ones stay open." };
         choice.url = actions::url_with(replay, "rest", Params::default().with("skip-returned", "on"));
-        command += " --skip-returned";
+        choice.command += " --skip-returned";
     }
     if let Some(tolerance) = choice.tolerance {
-        command += &format!(" --tolerate {tolerance}");
+        choice.command += &format!(" --tolerate {tolerance}");
     }
-    Choice { command: Some(command), ..choice }
+    choice
 }
 
 /// Sends the returned messages together with the unsent ones, which keeps them in order.
@@ -178,7 +162,7 @@ fn dismiss_returned(replay: &DLQReplay, count: i64, diagnosis: Option<Diagnosis>
         tolerance: None,
         is_primary: false,
         is_dismissal: true,
-        command: Some(format!("dismiss {} --remainder-of {} --returned", replay.spec.dlq_ref.name, replay.name_any())),
+        command: format!("dismiss {} --remainder-of {} --returned", replay.spec.dlq_ref.name, replay.name_any()),
     }
 }
 
@@ -192,21 +176,17 @@ fn unconfirmed(replay: &DLQReplay, action: Action, count: i64) -> Choice {
         let text = format!("A consumer that did receive {them} will process {them} a second time.");
         ("send-unconfirmed", "replay", format!("Send the unconfirmed {noun} again"), text)
     };
-    let mut command = format!("{verb} {} --unconfirmed", replay.spec.dlq_ref.name);
-    let offsets = unconfirmed_selection(replay).offsets;
-    if !offsets.is_empty() {
-        command += &format!(" --message {}", uncertain::message_list(&offsets));
-    }
+    let params = Params::default().with("do", verb).with("unconfirmed", "on");
     Choice {
         id,
         title,
         text,
         label: label(action, count),
-        url: actions::url(replay, "unconfirmed", action),
+        url: actions::url_with(replay, "rest", params),
         tolerance: None,
         is_primary: !is_dismissal && status::reason(replay) == Some(Reason::Expired),
         is_dismissal,
-        command: (command.len() <= MAX_COMMAND_LENGTH).then_some(command),
+        command: format!("{verb} {} --remainder-of {} --unconfirmed", replay.spec.dlq_ref.name, replay.name_any()),
     }
 }
 
@@ -219,7 +199,7 @@ mod tests {
     /// Returns the command of each choice. An asterisk marks the primary one.
     fn offered(replay: &DLQReplay, left: Leftovers) -> Vec<String> {
         let describe = |choice: Choice| {
-            format!("{}{}", if choice.is_primary { "*" } else { "" }, choice.command.expect("a command"))
+            format!("{}{}", if choice.is_primary { "*" } else { "" }, choice.command)
         };
         list(replay, left).into_iter().map(describe).collect()
     }
@@ -253,7 +233,7 @@ mod tests {
 
     #[test]
     fn unconfirmed_and_expired_messages_can_be_sent_or_dismissed() {
-        let expected = ["replay orders --unconfirmed", "dismiss orders --unconfirmed"];
+        let expected = ["replay orders --remainder-of a --unconfirmed", "dismiss orders --remainder-of a --unconfirmed"];
         assert_eq!(offered_at_end("Unconfirmed", json!({"unconfirmed": 5})), expected);
         assert_eq!(offered_at_end("Expired", json!({"expired": 5}))[0], format!("*{}", expected[0]));
     }

@@ -146,10 +146,10 @@ async fn count(
         context.cluster.query_page(&mut pager, |_| ()).await?;
         return Ok((Some(at_end), pager.answer.and_then(|answer| answer.open)));
     }
-    let remainder = Selection { remainder_of: replay.uid(), ..Selection::default() };
+    let remainder = || Selection { remainder_of: replay.uid(), ..Selection::default() };
     let answers = tokio::try_join!(
-        count_matching(context, queue, (at_end.unsent + at_end.returned > 0).then_some(remainder)),
-        count_matching(context, queue, (at_end.unconfirmed > 0).then(|| choices::unconfirmed_selection(replay)))
+        count_matching(context, queue, (at_end.unsent + at_end.returned > 0).then(remainder)),
+        count_matching(context, queue, (at_end.unconfirmed > 0).then(|| Selection { unconfirmed: true, ..remainder() }))
     )?;
     let (Some(remainder), Some(unconfirmed)) = answers else { return Ok((None, None)) };
     let returned: u64 = remainder.groups.iter().map(|group| group.returned).sum();
@@ -186,7 +186,7 @@ async fn next_steps(
         context.missing_permission(Permission::Dismiss, queue)
     )?;
     let choices = choices::list(replay, left);
-    let commands = choices.iter().filter_map(|choice| choice.command.as_deref());
+    let commands = choices.iter().map(|choice| &choice.command);
     Ok(NextSteps {
         later: later.map(|later| LaterReplay {
             name: later.replay.name_any(),

@@ -70,10 +70,7 @@ impl Headline {
                     &format!("{returned} returned, within the tolerance of {}.", replay.spec.canary.max_returned),
                 )
             }
-            (Some(Reason::Unconfirmed), _) => plain(
-                "Nothing shows that a consumer received them.",
-                "The group's offsets moved past them, as they do when the group is reset.",
-            ),
+            (Some(Reason::Unconfirmed), _) => plain("They may never have been processed.", &unconfirmed_cause(replay)),
             (Some(Reason::Expired), _) => plain(
                 "Kafka deleted them before the group processed them.",
                 "Check the target topic's retention, and that consumers are running.",
@@ -117,6 +114,13 @@ impl Headline {
             lead: "Nothing is left to do here.".into(),
             detail: "This page shows how the replay ended.".into(),
         }
+    }
+}
+
+fn unconfirmed_cause(replay: &DLQReplay) -> String {
+    match replay.status.as_ref().and_then(|status| status.watch.as_ref()?.doubt.as_ref()) {
+        Some(doubt) => format!("{}.", view::sentence(doubt.trim_end_matches('.'))),
+        None => "Nothing shows that a consumer received them, as after an offset reset or a recreated topic.".into(),
     }
 }
 

@@ -13,7 +13,7 @@ pub struct ProblemView {
     pub message: String,
     pub blocks: bool,
     pub acknowledgments: Vec<Acknowledgment>,
-    pub fix: Option<Fix>,
+    pub fixes: Vec<Fix>,
 }
 
 /// A button that previews again with changed settings.
@@ -47,10 +47,10 @@ pub fn list(spec: &DLQReplaySpec, preview: &Preview) -> Vec<ProblemView> {
         title: title(problem),
         message: message(problem),
         blocks: problem.blocking,
-        fix: fix(problem, spec),
+        fixes: fixes(problem, spec),
         acknowledgments: acknowledgments(problem, spec, preview),
     };
-    let mut all: Vec<_> = preview.problems.iter().map(view).collect();
+    let mut all: Vec<_> = preview.problems.iter().filter(|problem| !is_about_received(problem, preview)).map(view).collect();
     all.sort_by_key(|view| (view.is_warning(), !view.is_unresolvable()));
     all
 }
@@ -65,42 +65,57 @@ fn title(problem: &Problem) -> String {
 /// Returns the operator's message, without a remedy in YAML that a button replaces.
 fn message(problem: &Problem) -> String {
     match problem.message.rsplit_once("; ") {
-        Some((cause, remedy)) if remedy.contains("target.") && partitioning_fix(problem).is_some() => {
+        Some((cause, remedy)) if remedy.contains("target.") && !partitioning_fixes(problem).is_empty() => {
             format!("{}.", view::sentence(cause))
         }
         _ => view::sentence(&problem.message),
     }
 }
 
-fn fix(problem: &Problem, spec: &DLQReplaySpec) -> Option<Fix> {
+/// The page builds that warning from `preview.received`, with a button.
+fn is_about_received(problem: &Problem, preview: &Preview) -> bool {
+    preview.received.is_some() && !problem.blocking && problem.message.contains("of the messages since, through the replay")
+}
+
+fn fixes(problem: &Problem, spec: &DLQReplaySpec) -> Vec<Fix> {
     let skips_superseded = spec.selection.as_ref().is_some_and(|selection| selection.skip_superseded);
     match problem.type_ {
-        ProblemType::SourceRecreated => {
-            let (topic, _) = problem.message.split_once("spec.trustSources: [")?.1.split_once(']')?;
-            let label = format!("{topic} is the same topic: preview again");
-            Some(Fix { label, fields: vec![("trust-source", topic.into())] })
-        }
-        ProblemType::NewerRecordSameKey if !skips_superseded => Some(Fix {
+        ProblemType::SourceRecreated => Vec::from_iter(trust_fix(problem)),
+        ProblemType::NewerRecordSameKey if !skips_superseded => vec![Fix {
             label: "Leave out superseded messages: preview again".into(),
             fields: vec![("skip-superseded", "on".into())],
-        }),
-        _ => partitioning_fix(problem),
+        }],
+        _ => partitioning_fixes(problem),
     }
 }
 
-/// Only the problem's message names the settings that match the producer's partitioning.
-fn partitioning_fix(problem: &Problem) -> Option<Fix> {
-    if !matches!(problem.type_, ProblemType::PartitionsDiffer | ProblemType::KeyHashDiffers) {
-        return None;
+fn trust_fix(problem: &Problem) -> Option<Fix> {
+    let (topic, _) = problem.message.split_once("spec.trustSources: [")?.1.split_once(']')?;
+    Some(Fix { label: format!("{topic} is the same topic: preview again"), fields: vec![("trust-source", topic.into())] })
+}
+
+/// Only the problem's message names the producer's hash. If it names none, the user chooses by client library.
+fn partitioning_fixes(problem: &Problem) -> Vec<Fix> {
+    let is_partitioning = matches!(problem.type_, ProblemType::PartitionsDiffer | ProblemType::KeyHashDiffers);
+    if !is_partitioning || !problem.message.contains("target.keyHash") {
+        return Vec::new();
     }
-    let hash = KEY_HASHES.into_iter().find(|hash| problem.message.contains(&format!("keyHash: {hash:?}")));
-    let mut fields = Vec::new();
-    if problem.message.contains("partitioning: Key") {
-        fields.push(("partitioning", "key".into()));
+    let fix = |hash: KeyHash| {
+        let mut fields = vec![("key-hash", format!("{hash:?}"))];
+        if problem.message.contains("target.partitioning: Key") {
+            fields.push(("partitioning", "key".into()));
+        }
+        let clients = match hash {
+            KeyHash::Murmur2 => "Java, KafkaJS",
+            KeyHash::Crc32 => "librdkafka",
+            KeyHash::Fnv1a => "Sarama",
+        };
+        Fix { label: format!("Partition by key with {hash:?} ({clients})…"), fields }
+    };
+    match KEY_HASHES.into_iter().find(|hash| problem.message.contains(&format!("target.keyHash: {hash:?}"))) {
+        Some(hash) => vec![fix(hash)],
+        None => KEY_HASHES.map(fix).into(),
     }
-    fields.extend(hash.map(|hash| ("key-hash", format!("{hash:?}"))));
-    let with_hash = hash.map(|hash| format!(" with {hash:?}")).unwrap_or_default();
-    (!fields.is_empty()).then(|| Fix { label: format!("Partition by key{with_hash}: preview again"), fields })
 }
 
 fn acknowledgments(problem: &Problem, spec: &DLQReplaySpec, preview: &Preview) -> Vec<Acknowledgment> {
@@ -157,16 +172,22 @@ mod tests {
     use super::*;
 
     fn fields(type_: ProblemType, message: &str) -> Vec<String> {
-        let fix = fix(&Problem::new(type_, 12, message), &DLQReplaySpec::preview_of("orders"));
-        fix.into_iter().flat_map(|fix| fix.fields).map(|(name, value)| format!("{name}={value}")).collect()
+        let fixes = fixes(&Problem::new(type_, 12, message), &DLQReplaySpec::preview_of("orders"));
+        fixes.into_iter().flat_map(|fix| fix.fields).map(|(name, value)| format!("{name}={value}")).collect()
     }
 
     #[test]
     fn partitioning_warning_offers_its_fix_instead_of_yaml() {
         let text = "keys would move; create a DLQReplay with target.partitioning: Key and target.keyHash: Crc32";
-        assert_eq!(fields(ProblemType::PartitionsDiffer, text), ["partitioning=key", "key-hash=Crc32"]);
+        assert_eq!(fields(ProblemType::PartitionsDiffer, text), ["key-hash=Crc32", "partitioning=key"]);
         assert_eq!(message(&Problem::new(ProblemType::PartitionsDiffer, 12, text)), "Keys would move.");
         assert_eq!(fields(ProblemType::KeyHashDiffers, "wrong hash; use target.keyHash: Fnv1a"), ["key-hash=Fnv1a"]);
+    }
+
+    #[test]
+    fn ambiguous_hash_is_left_to_the_user() {
+        let fields = fields(ProblemType::PartitionsDiffer, "keys would move; use the target.keyHash of its producers");
+        assert_eq!(fields, ["key-hash=Murmur2", "key-hash=Crc32", "key-hash=Fnv1a"]);
     }
 
     #[test]

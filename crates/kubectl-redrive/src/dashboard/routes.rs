@@ -53,7 +53,6 @@ fn pages() -> Router<Arc<Auth>> {
         .route("/replays/{namespace}/{name}/steer", post(actions::control))
         .route("/replays/{namespace}/{name}/rest", post(actions::rest))
         .route("/replays/{namespace}/{name}/ending", get(ending::fragment))
-        .route("/replays/{namespace}/{name}/unconfirmed", post(actions::unconfirmed))
         .route("/replays/{namespace}/{name}/received", post(actions::dismiss_received))
         .route("/activity", get(activity::page))
         .route("/activity/ledger", get(activity::fragment))
