@@ -198,9 +198,7 @@ mod tests {
 
     /// Returns the command of each choice. An asterisk marks the primary one.
     fn offered(replay: &DLQReplay, left: Leftovers) -> Vec<String> {
-        let describe = |choice: Choice| {
-            format!("{}{}", if choice.is_primary { "*" } else { "" }, choice.command)
-        };
+        let describe = |choice: Choice| format!("{}{}", if choice.is_primary { "*" } else { "" }, choice.command);
         list(replay, left).into_iter().map(describe).collect()
     }
 
@@ -213,35 +211,41 @@ mod tests {
 
     #[test]
     fn bad_message_is_skipped_with_a_tolerance() {
-        let choices = offered_at_end("MessagesReturned", json!({"settled": 119, "returned": 1, "remaining": 97}));
+        let choices =
+            offered_at_end("MessagesReturned", json!({"sent": 120, "settled": 119, "returned": 1, "remaining": 97}));
         assert_eq!(choices, ["*rest a --skip-returned --tolerate 5%", "rest a", DISMISS_RETURNED]);
     }
 
     #[test]
     fn broken_consumer_is_offered_no_tolerance() {
-        let choices = offered_at_end("MessagesReturned", json!({"returned": 10, "remaining": 97}));
+        let choices = offered_at_end("MessagesReturned", json!({"sent": 10, "returned": 10, "remaining": 97}));
         assert_eq!(choices, ["*rest a", DISMISS_RETURNED]);
     }
 
     #[test]
     fn tolerated_returns_can_be_retried_or_dismissed() {
         assert_eq!(
-            offered_at_end("WithinTolerance", json!({"settled": 98, "returned": 2})),
+            offered_at_end("WithinTolerance", json!({"sent": 100, "settled": 98, "returned": 2})),
             ["rest a", DISMISS_RETURNED]
         );
     }
 
     #[test]
     fn unconfirmed_and_expired_messages_can_be_sent_or_dismissed() {
-        let expected = ["replay orders --remainder-of a --unconfirmed", "dismiss orders --remainder-of a --unconfirmed"];
+        let expected =
+            ["replay orders --remainder-of a --unconfirmed", "dismiss orders --remainder-of a --unconfirmed"];
         assert_eq!(offered_at_end("Unconfirmed", json!({"unconfirmed": 5})), expected);
         assert_eq!(offered_at_end("Expired", json!({"expired": 5}))[0], format!("*{}", expected[0]));
     }
 
     #[test]
     fn messages_that_a_later_replay_took_are_not_offered() {
-        let stopped =
-            replay("a", json!({}), "MessagesReturned", json!({"settled": 119, "returned": 1, "remaining": 97}));
+        let stopped = replay(
+            "a",
+            json!({}),
+            "MessagesReturned",
+            json!({"sent": 120, "settled": 119, "returned": 1, "remaining": 97}),
+        );
         let after = |left| Leftovers::at_end(&stopped).without_taken(Some(Successor { replay: &stopped, left }));
         assert_eq!(offered(&stopped, after(1)), ["rest a", DISMISS_RETURNED]);
         assert!(offered(&stopped, after(0)).is_empty());

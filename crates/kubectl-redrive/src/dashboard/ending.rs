@@ -149,7 +149,11 @@ async fn count(
     let remainder = || Selection { remainder_of: replay.uid(), ..Selection::default() };
     let answers = tokio::try_join!(
         count_matching(context, queue, (at_end.unsent + at_end.returned > 0).then(remainder)),
-        count_matching(context, queue, (at_end.unconfirmed > 0).then(|| Selection { unconfirmed: true, ..remainder() }))
+        count_matching(
+            context,
+            queue,
+            (at_end.unconfirmed > 0).then(|| Selection { unconfirmed: true, ..remainder() })
+        )
     )?;
     let (Some(remainder), Some(unconfirmed)) = answers else { return Ok((None, None)) };
     let returned: u64 = remainder.groups.iter().map(|group| group.returned).sum();

@@ -162,7 +162,7 @@ mod tests {
             (0, 10, "Fix the consumer first."),
             (5, 5, "The problem may be the consumer or these messages."),
         ] {
-            let progress = json!({"settled": settled, "returned": returned});
+            let progress = json!({"sent": settled + returned, "settled": settled, "returned": returned});
             assert_eq!(headline(json!({}), "MessagesReturned", progress), (Tone::Attention, expected.into()));
         }
     }
@@ -170,7 +170,7 @@ mod tests {
     #[test]
     fn tolerated_returns_are_not_blamed() {
         let spec = json!({"canary": {"maxReturned": "5%"}});
-        let progress = json!({"settled": 98, "returned": 2});
+        let progress = json!({"sent": 100, "settled": 98, "returned": 2});
         assert_eq!(headline(spec.clone(), "WithinTolerance", progress.clone()), (Tone::Good, "Done.".into()));
         assert_eq!(headline(spec.clone(), "Cancelled", progress.clone()).1, "Canceled.");
         assert_eq!(headline(spec, "Settling", progress).0, Tone::Running);

@@ -50,7 +50,8 @@ pub fn list(spec: &DLQReplaySpec, preview: &Preview) -> Vec<ProblemView> {
         fixes: fixes(problem, spec),
         acknowledgments: acknowledgments(problem, spec, preview),
     };
-    let mut all: Vec<_> = preview.problems.iter().filter(|problem| !is_about_received(problem, preview)).map(view).collect();
+    let mut all: Vec<_> =
+        preview.problems.iter().filter(|problem| !is_about_received(problem, preview)).map(view).collect();
     all.sort_by_key(|view| (view.is_warning(), !view.is_unresolvable()));
     all
 }
@@ -74,7 +75,9 @@ fn message(problem: &Problem) -> String {
 
 /// The page builds that warning from `preview.received`, with a button.
 fn is_about_received(problem: &Problem, preview: &Preview) -> bool {
-    preview.received.is_some() && !problem.blocking && problem.message.contains("of the messages since, through the replay")
+    preview.received.is_some()
+        && !problem.blocking
+        && problem.message.contains("of the messages since, through the replay")
 }
 
 fn fixes(problem: &Problem, spec: &DLQReplaySpec) -> Vec<Fix> {
@@ -91,7 +94,10 @@ fn fixes(problem: &Problem, spec: &DLQReplaySpec) -> Vec<Fix> {
 
 fn trust_fix(problem: &Problem) -> Option<Fix> {
     let (topic, _) = problem.message.split_once("spec.trustSources: [")?.1.split_once(']')?;
-    Some(Fix { label: format!("{topic} is the same topic: preview again"), fields: vec![("trust-source", topic.into())] })
+    Some(Fix {
+        label: format!("{topic} is the same topic: preview again"),
+        fields: vec![("trust-source", topic.into())],
+    })
 }
 
 /// Only the problem's message names the producer's hash. If it names none, the user chooses by client library.
