@@ -102,6 +102,11 @@ impl OffsetSet {
         Self(within)
     }
 
+    /// Counts the members that are not in `other`.
+    pub fn len_without(&self, other: &Self) -> u64 {
+        self.0.difference_len(&other.0)
+    }
+
     pub fn is_disjoint(&self, other: &Self) -> bool {
         self.0.is_disjoint(&other.0)
     }

@@ -1,4 +1,4 @@
-//! Caches recently read histories, so that the next reader fetches only new entries.
+//! Caches what was recently read from the ledger, so that the next reader fetches only new entries.
 //!
 //! A preview, its start, a takeover and each page of a query all need the same history. Committed entries never change, and every
 //! call still asks Kafka for the ledger's current end.
@@ -6,6 +6,7 @@
 use super::codec::{self, DecodeError};
 use super::error::LedgerError;
 use super::history::History;
+use super::lineage::Lineage;
 use super::topic::Ledger;
 use parking_lot::Mutex;
 use redrive_kafka::admin::Admin;
@@ -19,13 +20,12 @@ use std::time::Duration;
 /// Counted from the last use. This is long enough for a user to read a preview before starting it.
 const TTL: Duration = Duration::from_secs(300);
 
-/// The key includes the credentials, so that one principal never gets what only another may read.
-type Key = (Settings, Ledger, TopicId);
-type Slot = tokio::sync::Mutex<CachedHistory>;
-
 /// Clones share the cache.
 #[derive(Clone, Default)]
-pub struct HistoryCache(Arc<Mutex<HashMap<Key, Weak<Slot>>>>);
+pub struct HistoryCache {
+    histories: Arc<Views<History>>,
+    lineages: Arc<Views<Lineage>>,
+}
 
 impl HistoryCache {
     /// Returns everything committed about a dead-letter topic, up to the ledger's current end. If the call is canceled, the next one
@@ -39,21 +39,70 @@ impl HistoryCache {
         settings: &Settings,
         dlq: TopicId,
     ) -> Result<Arc<History>, LedgerError> {
+        let add = |history: &mut Arc<History>, record: &Record| {
+            if let Some(entry) = codec::decode(dlq, record.key.as_deref(), record.value.as_deref())? {
+                Arc::make_mut(history).add(entry);
+            }
+            Ok(())
+        };
+        self.histories.read((settings.clone(), ledger.clone(), Some(dlq)), admin, add).await
+    }
+
+    /// Returns the replayed records of all dead-letter topics, up to the ledger's current end.
+    ///
+    /// An invalid entry fails the history of its own topic. It is only logged here, so that it does not block every other queue.
+    pub async fn lineage(
+        &self,
+        ledger: &Ledger,
+        admin: &Admin,
+        settings: &Settings,
+    ) -> Result<Arc<Lineage>, LedgerError> {
+        let add = |lineage: &mut Arc<Lineage>, record: &Record| {
+            match codec::decode_kinds(
+                &["start", "outcome", "uncertain"],
+                record.key.as_deref(),
+                record.value.as_deref(),
+            ) {
+                Ok(Some((dlq, entry))) => Arc::make_mut(lineage).add(dlq, &entry),
+                Ok(None) => {}
+                Err(error) => tracing::warn!(record.partition, record.offset, %error, "cannot decode a ledger entry"),
+            }
+            Ok(())
+        };
+        self.lineages.read((settings.clone(), ledger.clone(), None), admin, add).await
+    }
+}
+
+/// The key includes the credentials, so that one principal never gets what only another may read.
+type Key = (Settings, Ledger, Option<TopicId>);
+type Slot<T> = tokio::sync::Mutex<View<T>>;
+
+#[derive(Default)]
+struct Views<T>(Mutex<HashMap<Key, Weak<Slot<T>>>>);
+
+impl<T: Default + Send + Sync + 'static> Views<T> {
+    async fn read(
+        &self,
+        key: Key,
+        admin: &Admin,
+        add: impl Fn(&mut Arc<T>, &Record) -> Result<(), DecodeError>,
+    ) -> Result<Arc<T>, LedgerError> {
+        let (settings, ledger, _) = &key;
         // This comes before the lock, so that callers don't each wait in turn while Kafka is unreachable.
         let mut spans = ledger.spans(admin).await?;
-        let slot = self.slot((settings.clone(), ledger.clone(), dlq));
-        let mut cached = slot.lock().await;
-        if !cached.is_prefix_of(&spans) {
+        let slot = self.slot(key.clone());
+        let mut view = slot.lock().await;
+        if !view.is_prefix_of(&spans) {
             // Another caller has probably read further while this one waited for the lock.
             spans = ledger.spans(admin).await?;
         }
-        let history = cached.catch_up(ledger, settings, dlq, spans).await?;
-        drop(cached);
+        let value = view.catch_up(ledger, settings, spans, add).await?;
+        drop(view);
         ledger.check_not_recreated(admin).await?;
-        Ok(history)
+        Ok(value)
     }
 
-    fn slot(&self, key: Key) -> Arc<Slot> {
+    fn slot(&self, key: Key) -> Arc<Slot<T>> {
         let mut slots = self.0.lock();
         slots.retain(|_, slot| slot.strong_count() > 0);
         let slot = slots.get(&key).and_then(Weak::upgrade).unwrap_or_default();
@@ -63,18 +112,18 @@ impl HistoryCache {
     }
 }
 
-async fn keep_alive(_slot: Arc<Slot>) {
+async fn keep_alive<T>(_slot: Arc<Slot<T>>) {
     tokio::time::sleep(TTL).await;
 }
 
-/// A history, and the range of each ledger partition that it was built from.
+/// A value, and the range of each ledger partition that it was built from.
 #[derive(Default)]
-struct CachedHistory {
-    history: Arc<History>,
+struct View<T> {
+    value: Arc<T>,
     read: BTreeMap<i32, Span>,
 }
 
-impl CachedHistory {
+impl<T: Default> View<T> {
     /// Returns whether the ledger still holds everything that was read. Compaction moves neither end of a log.
     fn is_prefix_of(&self, spans: &[Span]) -> bool {
         let fits = |read: &Span, span: &Span| read.from == span.from && read.until <= span.until;
@@ -85,9 +134,9 @@ impl CachedHistory {
         &mut self,
         ledger: &Ledger,
         settings: &Settings,
-        dlq: TopicId,
         spans: Vec<Span>,
-    ) -> Result<Arc<History>, LedgerError> {
+        add: impl Fn(&mut Arc<T>, &Record) -> Result<(), DecodeError>,
+    ) -> Result<Arc<T>, LedgerError> {
         if !self.is_prefix_of(&spans) {
             *self = Self::default();
         }
@@ -95,23 +144,16 @@ impl CachedHistory {
         while let Some(batch) = reader.next_batch().await {
             for record in batch? {
                 let position = || Coordinates::new(&ledger.topic, record.partition, record.offset);
-                self.add(dlq, &record).map_err(|source| LedgerError::DecodeFailed { at: position(), source })?;
+                add(&mut self.value, &record).map_err(|source| LedgerError::DecodeFailed { at: position(), source })?;
+                self.read.entry(record.partition).and_modify(|read| read.until = record.offset + 1);
             }
         }
         self.read.extend(spans.into_iter().map(|span| (span.partition, span)));
-        Ok(self.history.clone())
+        Ok(self.value.clone())
     }
 
     fn unread(&mut self, span: Span) -> Span {
         let read = self.read.entry(span.partition).or_insert(Span { until: span.from, ..span });
         Span { from: read.until, ..span }
-    }
-
-    fn add(&mut self, dlq: TopicId, record: &Record) -> Result<(), DecodeError> {
-        if let Some(entry) = codec::decode(dlq, record.key.as_deref(), record.value.as_deref())? {
-            Arc::make_mut(&mut self.history).add(entry);
-        }
-        self.read.entry(record.partition).and_modify(|read| read.until = record.offset + 1);
-        Ok(())
     }
 }

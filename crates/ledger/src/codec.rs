@@ -2,11 +2,13 @@
 //! a new [`VERSION`].
 
 use super::entry::Entry;
+use super::moves::Move;
 use redrive_kafka::TopicId;
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 
-pub const VERSION: u32 = 1;
+/// The newest format. Each entry is written in the oldest format that holds it, so that a rollback stays possible for longer.
+pub const VERSION: u32 = 2;
 
 /// Why a ledger record can't be decoded. Reading stops at the first error, because an owner that can't read the whole ledger doesn't
 /// know what was sent.
@@ -47,23 +49,36 @@ struct Body<T> {
 
 /// Returns the record value for an entry.
 pub fn encode(entry: &Entry) -> Vec<u8> {
-    let kind = entry.kind();
+    let header = (version_of(entry), entry.kind());
     match entry {
-        Entry::Claim(claim) => envelope(kind, claim),
-        Entry::Start(start) => envelope(kind, start),
-        Entry::Intent(intent) => envelope(kind, intent),
-        Entry::Outcome(outcome) => envelope(kind, outcome),
-        Entry::Uncertain(uncertain) => envelope(kind, uncertain),
-        Entry::Unconfirmed(unconfirmed) => envelope(kind, unconfirmed),
-        Entry::Dismissed(dismissed) => envelope(kind, dismissed),
-        Entry::Release(release) => envelope(kind, release),
-        Entry::End(end) => envelope(kind, end),
-        Entry::Owned(owned) => envelope(kind, owned),
+        Entry::Claim(claim) => envelope(header, claim),
+        Entry::Start(start) => envelope(header, start),
+        Entry::Intent(intent) => envelope(header, intent),
+        Entry::Outcome(outcome) => envelope(header, outcome),
+        Entry::Uncertain(uncertain) => envelope(header, uncertain),
+        Entry::Unconfirmed(unconfirmed) => envelope(header, unconfirmed),
+        Entry::Dismissed(dismissed) => envelope(header, dismissed),
+        Entry::Release(release) => envelope(header, release),
+        Entry::End(end) => envelope(header, end),
+        Entry::Owned(owned) => envelope(header, owned),
     }
 }
 
-fn envelope<T: Serialize>(kind: &str, entry: &T) -> Vec<u8> {
-    let json = serde_json::to_vec(&Envelope { v: VERSION, kind, entry });
+/// A reader of format 1 would pair reordered dead letters with the wrong records, and would count a tolerated return as settled.
+fn version_of(entry: &Entry) -> u32 {
+    let is_reordered = |moves: &[Move]| moves.iter().any(|sent| !sent.dlq_order.is_empty());
+    let needs_format_2 = match entry {
+        Entry::Outcome(outcome) => is_reordered(&outcome.moves),
+        Entry::Uncertain(uncertain) => is_reordered(&uncertain.moves),
+        Entry::Intent(intent) => intent.settled.as_ref().is_some_and(|settled| !settled.returned.is_empty()),
+        Entry::Unconfirmed(_) => true,
+        _ => false,
+    };
+    if needs_format_2 { 2 } else { 1 }
+}
+
+fn envelope<T: Serialize>((v, kind): (u32, &str), entry: &T) -> Vec<u8> {
+    let json = serde_json::to_vec(&Envelope { v, kind, entry });
     json.expect("every entry can be serialized as JSON")
 }
 
@@ -85,11 +100,15 @@ pub fn decode(dlq: TopicId, key: Option<&[u8]>, value: Option<&[u8]>) -> Result<
     decode_entry(dlq, key_text, value).map(Some)
 }
 
-/// Decodes only the kinds of entry that close dead letters or record topic ownership, for any dead-letter topic.
-pub fn decode_for_summary(key: Option<&[u8]>, value: Option<&[u8]>) -> Result<Option<(TopicId, Entry)>, DecodeError> {
+/// Decodes an entry about any dead-letter topic. Returns `None` unless it has one of these kinds.
+pub fn decode_kinds(
+    kinds: &[&str],
+    key: Option<&[u8]>,
+    value: Option<&[u8]>,
+) -> Result<Option<(TopicId, Entry)>, DecodeError> {
     let (topic, key_text) = read_key(key)?;
     match key_text.split('/').nth(1) {
-        Some("start" | "outcome" | "dismissed" | "owned") => Ok(Some((topic, decode_entry(topic, key_text, value)?))),
+        Some(kind) if kinds.contains(&kind) => Ok(Some((topic, decode_entry(topic, key_text, value)?))),
         _ => Ok(None),
     }
 }
@@ -114,7 +133,7 @@ fn decode_entry(dlq: TopicId, key_text: &str, value: Option<&[u8]>) -> Result<En
 
 /// Reads the kind from a value that starts exactly as [`encode`] writes it, which saves parsing the JSON twice.
 fn peek_kind(value: &[u8]) -> Option<&str> {
-    let rest = value.strip_prefix(br#"{"v":1,"kind":""#)?;
+    let rest = value.strip_prefix(br#"{"v":1,"kind":""#).or_else(|| value.strip_prefix(br#"{"v":2,"kind":""#))?;
     let (kind, rest) = rest.split_at(rest.iter().position(|byte| !byte.is_ascii_lowercase())?);
     if !rest.starts_with(b"\"") {
         return None;
@@ -127,7 +146,7 @@ fn decode_value(value: &[u8]) -> Result<Entry, DecodeError> {
         return decode_kind(kind, value);
     }
     let header: VersionAndKind = serde_json::from_slice(value)?;
-    if header.v != VERSION {
+    if !(1..=VERSION).contains(&header.v) {
         return Err(DecodeError::UnsupportedVersion { found: header.v });
     }
     decode_kind(&header.kind, value)

@@ -1,5 +1,7 @@
-//! The ledger's entry types. Their JSON names are part of ledger format 1 and never change.
+//! The ledger's entry types. Their JSON names are part of the ledger format and never change.
 
+use super::moves::{Move, Origins};
+use super::position::Partition;
 use redrive_kafka::offset_set::{OffsetSet, PartitionSets, by_partition};
 use redrive_kafka::{TopicId, TopicPartition};
 use serde::{Deserialize, Serialize};
@@ -58,7 +60,7 @@ pub struct Start {
     /// Selected dead letters that can't be sent.
     #[serde(default, skip_serializing_if = "PartitionSets::is_empty")]
     pub skipped: PartitionSets,
-    /// Dead letters whose source topic was recreated since. Another message is, or will be, at their source offsets.
+    /// Dead letters that may not come from the current source topic. Another message may be at their source offsets.
     #[serde(default, skip_serializing_if = "PartitionSets::is_empty")]
     pub replaced: PartitionSets,
     /// Duplicates and malformed records, which no replay will ever select. They are not open.
@@ -188,59 +190,11 @@ impl Outcome {
         self.batch = later.batch;
         self.at = later.at;
         for new_move in later.moves {
-            if !self.moves.iter_mut().any(|existing| existing.extend(&new_move)) {
+            if !Move::merge_into(self.moves.iter_mut(), &new_move) {
                 self.moves.push(new_move);
             }
         }
         by_partition::add(&mut self.skipped, &later.skipped);
-    }
-}
-
-/// Messages that share a dead-letter partition, a source partition and a target partition.
-///
-/// Dead letters and target offsets pair up by rank, because a move is sent in ascending order of dead-letter offset. The source
-/// offsets are only a set, because dead letters are not in source order.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Move {
-    #[serde(rename = "letter_partition")]
-    pub dlq_partition: i32,
-    #[serde(rename = "letters")]
-    pub dlq_offsets: OffsetSet,
-    pub source: TopicPartition,
-    pub source_id: TopicId,
-    pub source_offsets: OffsetSet,
-    pub target: TopicPartition,
-    pub target_id: TopicId,
-    pub target_offsets: OffsetSet,
-    /// 1 for the first replay of a message, 2 if that replayed record was dead-lettered and sent again, and so on.
-    pub attempt: u32,
-}
-
-impl Move {
-    /// Returns whether the messages went to `topic`. `None` means their source topic.
-    pub fn is_to(&self, topic: Option<&str>) -> bool {
-        self.target.topic == topic.unwrap_or(&self.source.topic)
-    }
-
-    /// Merges a later move along the same route. Returns false and changes nothing if the route differs, or if dead letters and
-    /// target offsets would no longer pair up by rank.
-    pub fn extend(&mut self, later: &Self) -> bool {
-        let same_route = self.dlq_partition == later.dlq_partition
-            && self.source_id == later.source_id
-            && self.target_id == later.target_id
-            && self.attempt == later.attempt
-            && self.source == later.source
-            && self.target == later.target;
-        let ascends = |first: &OffsetSet, second: &OffsetSet| first.last() < second.first();
-        let can_merge = same_route
-            && ascends(&self.dlq_offsets, &later.dlq_offsets)
-            && ascends(&self.target_offsets, &later.target_offsets);
-        if can_merge {
-            self.dlq_offsets.union_with(&later.dlq_offsets);
-            self.source_offsets.union_with(&later.source_offsets);
-            self.target_offsets.union_with(&later.target_offsets);
-        }
-        can_merge
     }
 }
 
@@ -306,6 +260,15 @@ pub struct Dismissal {
     pub source: TopicPartition,
     pub source_id: TopicId,
     pub source_offsets: OffsetSet,
+    /// Set if the records that failed are replayed ones.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub origins: Option<Origins>,
+}
+
+impl Dismissal {
+    pub fn source_partition(&self) -> Partition<'_> {
+        Partition { topic: &self.source.topic, id: self.source_id, partition: self.source.partition }
+    }
 }
 
 /// The owner stopped gracefully between two batches, so the next owner can continue without recovery.

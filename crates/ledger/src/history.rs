@@ -1,7 +1,7 @@
 //! Folds the ledger's entries about one dead-letter topic into the history of what was sent.
 
-use super::entry::{Claim, Dismissed, End, Entry, Intent, Move, Outcome, Start, Uncertain, Unconfirmed};
-use redrive_kafka::TopicId;
+use super::entry::{Claim, Dismissed, End, Entry, Intent, Outcome, Start, Uncertain, Unconfirmed};
+use super::moves::Move;
 use redrive_kafka::offset_set::{PartitionSets, by_partition};
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -27,7 +27,7 @@ pub struct ReplayHistory {
     /// The position of that intent among the history's entries.
     pub(super) intent_position: usize,
     /// The positions of the start, and of the latest entry that sent or dismissed messages.
-    start_position: usize,
+    pub(super) start_position: usize,
     last_action_position: usize,
     /// Sorted by step and batch.
     pub outcomes: Vec<Outcome>,
@@ -84,21 +84,14 @@ impl History {
         self.starts().flat_map(|start| start.topics.keys().cloned()).collect()
     }
 
-    /// For each recreated topic, returns the last time a replay saw its old ID. `current` holds the current IDs.
-    pub fn recreated_topics(&self, current: &BTreeMap<String, TopicId>) -> BTreeMap<String, i64> {
-        let mut times = BTreeMap::new();
-        for start in self.starts() {
-            for (topic, id) in &start.topics {
-                if current.get(topic).is_some_and(|current_id| current_id != id) {
-                    let last = times.entry(topic.clone()).or_insert(start.at);
-                    *last = start.at.max(*last);
-                }
-            }
-        }
-        times
+    /// Finds a replay of `group` by UID, or the latest one with that name.
+    pub fn find(&self, group: &str, name: &str) -> Option<(&Start, &ReplayHistory)> {
+        let replays = self.replays.values().filter_map(|replay| Some((replay.start.as_ref()?, replay)));
+        let named = replays.filter(|(start, _)| start.group == group && (start.uid == name || start.name == name));
+        named.max_by_key(|(start, _)| start.at)
     }
 
-    fn starts(&self) -> impl Iterator<Item = &Start> {
+    pub fn starts(&self) -> impl Iterator<Item = &Start> {
         self.replays.values().filter_map(|replay| replay.start.as_ref())
     }
 }
@@ -166,6 +159,13 @@ impl ReplayHistory {
     /// Returns whether this replay sent or dismissed anything after `other` started.
     pub fn has_acted_since(&self, other: &Self) -> bool {
         self.last_action_position > other.start_position
+    }
+
+    /// Returns when this replay last sent or dismissed anything, or learned that a send was interrupted.
+    pub fn last_action_time(&self) -> Option<i64> {
+        let sent = self.outcomes.last().map(|outcome| outcome.at);
+        let uncertain = self.uncertain.last().map(|entry| entry.at);
+        sent.max(uncertain).max(self.dismissed.last().map(|entry| entry.at))
     }
 
     /// Merges the outcomes, because nothing needs the batches of a finished replay and one outcome takes far less memory.

@@ -1,214 +1,194 @@
-//! Indexes a history to look up, for each dead letter, whether and by which replay it was handled.
+//! Indexes a history to look up what was last done with a dead letter or its message.
 
-use super::dead_letter::DeadLetter;
-use super::entry::{Dismissed, Move, Start};
 use super::history::{History, ReplayHistory, may_have_sent_to};
-use super::recreated::{Candidate, HandledRange, RecreatedSources};
-use super::replay_ref::{ReplayRef, ReplaysByPartition, add_offsets, latest, replays_at_source};
+use super::moves::Move;
+use super::position::{Partition, PartitionMap, Position};
+use super::replay_ref::ReplayRef;
 use redrive_kafka::offset_set::{OffsetSet, PartitionSets, by_partition};
-use redrive_kafka::{Coordinates, TopicId, TopicPartition};
+use redrive_kafka::{Coordinates, TopicId};
 use std::collections::{BTreeMap, HashMap};
 use std::sync::Arc;
 
-/// What one group's replays sent to one target. Sending messages to another topic doesn't count as replaying them to their source.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum ActionKind {
+    Sent,
+    Dismissed,
+    /// The transaction that was sending the message was aborted.
+    Interrupted,
+    /// The replayed record was deleted before the group processed it.
+    Expired,
+    /// The group's offsets passed the replayed record without showing that a consumer received it.
+    Skipped,
+}
+
+/// What one replay did with some messages.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Action {
+    pub kind: ActionKind,
+    pub replay: Arc<ReplayRef>,
+    /// When the replay last sent or dismissed anything, in milliseconds since the epoch.
+    pub at: i64,
+    /// The replay's position in the ledger, then the action's position within the replay.
+    pub order: (usize, u8),
+}
+
+/// What one group's replays dismissed, or sent to one target. Sending messages to another topic doesn't count as replaying them
+/// to their source.
 #[derive(Clone, Debug, Default)]
 pub struct ReplayIndex {
-    sent: ReplaysByPartition,
-    uncertain: ReplaysByPartition,
-    recreated: RecreatedSources,
-    dismissed: ReplaysByPartition,
-    /// The records that replays wrote, by target partition.
-    replayed_records: ReplaysByPartition,
-    /// Replayed records on targets that were later recreated.
-    lost_records: ReplaysByPartition,
-    /// The end offsets of the dead-letter topic before each replay's first send, by replay UID.
-    ends_before: HashMap<Arc<str>, BTreeMap<i32, i64>>,
-    /// Dead letters that were sent or are uncertain.
-    sent_dead_letters: ReplaysByDlqPartition,
-    /// The uncertain dead letters that no replay has committed.
-    interrupted: PartitionSets,
-    /// Dead letters that were dismissed.
-    dismissed_dead_letters: ReplaysByDlqPartition,
+    by_dead_letter: BTreeMap<i32, Actions>,
+    /// Holds each message under its origin, and under the record that failed, which is all that older versions recorded.
+    by_position: PartitionMap<Actions>,
+    /// The position of each replay in the ledger, by UID.
+    order: HashMap<String, usize>,
     /// Dead letters whose send began, and whose outcome no owner has determined yet.
     in_doubt: PartitionSets,
-    /// Maps replayed records on topics other than the target back to their dead letters.
-    origins: HashMap<TopicPartition, Vec<Origin>>,
-    /// The offsets of replayed records, by attempt number.
-    attempts: HashMap<TopicPartition, BTreeMap<u32, OffsetSet>>,
+    /// Dead letters that a replay found to be duplicates, or to name an offset without a record.
+    redundant: PartitionSets,
 }
 
-/// Replayed records on one target partition, and the dead letters that they pair up with by rank.
-#[derive(Clone, Debug)]
-struct Origin {
-    replayed_records: OffsetSet,
-    partition: i32,
-    dlq_offsets: OffsetSet,
+/// The actions on one partition, oldest first.
+#[derive(Clone, Debug, Default)]
+struct Actions {
+    /// There may be thousands of replays, and one lookup here rules them all out.
+    all: OffsetSet,
+    list: Vec<(OffsetSet, Action)>,
 }
 
-/// For each partition of the dead-letter topic, the offsets that each replay handled.
-type ReplaysByDlqPartition = HashMap<i32, Vec<(OffsetSet, ReplayRef)>>;
-
-impl History {
-    /// Indexes the replays of `group` to `target_topic`, where `None` means the source topics.
-    ///
-    /// `current` holds the current topic IDs. Offsets in a topic that was recreated are indexed separately, because it restarted at 0.
-    /// A topic that is missing from `current` was deleted or is not authorized, so nothing new can have come from it. Its entries
-    /// still count, or a message with two dead letters could be sent twice.
-    pub fn replay_index(
-        &self,
-        group: &str,
-        target_topic: Option<&str>,
-        current: &BTreeMap<String, TopicId>,
-    ) -> ReplayIndex {
-        ReplayIndex::build(self, group, target_topic, |(topic, id)| {
-            current.get(topic).is_none_or(|current_id| *current_id == id)
-        })
+impl Actions {
+    fn add(&mut self, offsets: &OffsetSet, action: &Action) {
+        self.all.union_with(offsets);
+        match self.list.last_mut() {
+            Some((earlier, last)) if last.order == action.order => earlier.union_with(offsets),
+            _ => self.list.push((offsets.clone(), action.clone())),
+        }
     }
 
-    /// Returns the dead letters that only `read_uncommitted` consumers of the target can have received.
-    fn interrupted(&self, group: &str, target_topic: Option<&str>) -> PartitionSets {
-        let replays = || self.replays.values().filter(|replay| replay.is_for_group(group));
-        let mut dlq_offsets = PartitionSets::new();
-        for replay in replays().filter(|replay| !replay.uncertain.is_empty()) {
-            by_partition::add(&mut dlq_offsets, &replay.sent_or_uncertain_to(target_topic));
-        }
-        for (sent_move, ..) in
-            replays().flat_map(ReplayHistory::sent_moves).filter(|(sent_move, ..)| sent_move.is_to(target_topic))
-        {
-            dlq_offsets.entry(sent_move.dlq_partition).and_modify(|set| set.subtract(&sent_move.dlq_offsets));
-        }
-        dlq_offsets
+    /// Returns the latest action first.
+    fn at(&self, offset: i64) -> impl Iterator<Item = &Action> {
+        let list = if self.all.contains(offset) { self.list.as_slice() } else { &[] };
+        list.iter().rev().filter(move |(offsets, _)| offsets.contains(offset)).map(|(_, action)| action)
     }
 }
 
 impl ReplayIndex {
-    pub(super) fn build(
-        history: &History,
-        group: &str,
-        target_topic: Option<&str>,
-        is_current_topic: impl Fn((&str, TopicId)) -> bool,
-    ) -> Self {
-        let mut index = Self {
-            in_doubt: history.in_doubt(group),
-            interrupted: history.interrupted(group, target_topic),
-            ..Self::default()
-        };
-        for replay in history.replays.values().filter(|replay| replay.is_for_group(group)) {
-            index.add(replay, target_topic, &is_current_topic);
+    /// Indexes the replays of `group` to `target`, where `None` means the source topics.
+    pub fn new(history: &History, dlq: TopicId, group: &str, target: Option<&str>) -> Self {
+        let mut index = Self { in_doubt: history.in_doubt(group), ..Self::default() };
+        let mut replays: Vec<_> = history.replays.values().filter(|replay| replay.is_for_group(group)).collect();
+        replays.sort_by_key(|replay| replay.start_position);
+        for replay in replays {
+            index.add(replay, dlq, target);
         }
         index
     }
 
-    fn add(
-        &mut self,
-        replay: &ReplayHistory,
-        target_topic: Option<&str>,
-        is_current_topic: &impl Fn((&str, TopicId)) -> bool,
-    ) {
+    fn add(&mut self, replay: &ReplayHistory, dlq: TopicId, target: Option<&str>) {
         let Some(start) = &replay.start else { return };
-        let replay_ref = ReplayRef {
-            at: 0,
-            replay: format!("{}/{}", start.namespace, start.name).into(),
-            uid: start.uid.as_str().into(),
-        };
-        self.ends_before.insert(replay_ref.uid.clone(), start.dead_letter_ends.clone());
-        let sent = || replay.sent_moves().filter(|(sent_move, ..)| sent_move.is_to(target_topic));
-        let uncertain = || replay.uncertain_moves().filter(|(sent_move, ..)| sent_move.is_to(target_topic));
-        for (sent_move, _, at) in sent().chain(uncertain()) {
-            add_offsets(
-                &mut self.sent_dead_letters,
-                (&sent_move.dlq_partition, &sent_move.dlq_offsets),
-                at,
-                &replay_ref,
-            );
+        self.order.insert(start.uid.clone(), replay.start_position);
+        by_partition::add(&mut self.redundant, &start.redundant);
+        let replay_ref = Arc::new(ReplayRef::new(dlq, start));
+        let at = replay.last_action_time().unwrap_or(start.at);
+        let action = |kind| Action { kind, replay: replay_ref.clone(), at, order: (replay.start_position, kind as u8) };
+        let sent = || replay.sent_moves().map(|(sent, ..)| sent).filter(|sent| sent.is_to(target));
+
+        sent().for_each(|sent| self.add_move(sent, &action(ActionKind::Sent)));
+        self.add_dismissals(replay, &action(ActionKind::Dismissed));
+        let interrupted = self.without_sent(replay.uncertain_offsets());
+        for (aborted, ..) in replay.uncertain_moves().filter(|(aborted, ..)| aborted.is_to(target)) {
+            self.add_part(aborted, &interrupted, &action(ActionKind::Interrupted));
         }
-        if may_have_sent_to(start, target_topic) {
+        if may_have_sent_to(start, target) {
             for entry in &replay.uncertain {
-                for unlocated in &entry.unlocated {
-                    add_offsets(&mut self.sent_dead_letters, unlocated, entry.at, &replay_ref);
-                }
+                let unlocated = self.without_sent(entry.unlocated.clone());
+                self.add_dead_letters(&unlocated, &action(ActionKind::Interrupted));
             }
         }
-        let is_current = |sent_move: &Move| is_current_topic((&sent_move.source.topic, sent_move.source_id));
-        for (sent_move, _, at) in sent().filter(|(sent_move, ..)| is_current(sent_move)) {
-            add_offsets(&mut self.sent, (&sent_move.source, &sent_move.source_offsets), at, &replay_ref);
-        }
-        for (sent_move, _, at) in uncertain().filter(|(sent_move, ..)| is_current(sent_move)) {
-            add_offsets(&mut self.uncertain, (&sent_move.source, &sent_move.source_offsets), at, &replay_ref);
-        }
-        for (sent_move, _, at) in sent().chain(uncertain()).filter(|(sent_move, ..)| !is_current(sent_move)) {
-            let dlq_offsets = (sent_move.dlq_partition, &sent_move.dlq_offsets);
-            let source = (&sent_move.source, &sent_move.source_offsets);
-            self.recreated.add(
-                start,
-                HandledRange { dlq_offsets, source, source_id: sent_move.source_id },
-                at,
-                &replay_ref,
-            );
-        }
-        replay.dismissed.iter().for_each(|entry| self.add_dismissed(start, entry, &replay_ref, is_current_topic));
-        for (sent_move, _, at) in replay.sent_moves().chain(replay.uncertain_moves()) {
-            if is_current_topic((&sent_move.target.topic, sent_move.target_id)) {
-                let attempts = self.attempts.entry(sent_move.target.clone()).or_default();
-                attempts.entry(sent_move.attempt).or_default().union_with(&sent_move.target_offsets);
-                add_offsets(
-                    &mut self.replayed_records,
-                    (&sent_move.target, &sent_move.target_offsets),
-                    at,
-                    &replay_ref,
-                );
-                if target_topic.is_some_and(|target_topic| target_topic != sent_move.target.topic) {
-                    let origin = Origin {
-                        replayed_records: sent_move.target_offsets.clone(),
-                        partition: sent_move.dlq_partition,
-                        dlq_offsets: sent_move.dlq_offsets.clone(),
-                    };
-                    self.origins.entry(sent_move.target.clone()).or_default().push(origin);
-                }
-            } else {
-                add_offsets(&mut self.lost_records, (&sent_move.target, &sent_move.target_offsets), at, &replay_ref);
-            }
+        if let Some(unconfirmed) = &replay.unconfirmed {
+            sent().for_each(|sent| self.add_part(sent, &unconfirmed.expired, &action(ActionKind::Expired)));
+            sent().for_each(|sent| self.add_part(sent, &unconfirmed.skipped, &action(ActionKind::Skipped)));
         }
     }
 
-    fn add_dismissed(
-        &mut self,
-        start: &Start,
-        entry: &Dismissed,
-        replay_ref: &ReplayRef,
-        is_current_topic: &impl Fn((&str, TopicId)) -> bool,
-    ) {
-        entry.gone.iter().for_each(|gone| add_offsets(&mut self.dismissed_dead_letters, gone, entry.at, replay_ref));
-        for dismissal in &entry.dismissals {
-            let dlq_offsets = (dismissal.dlq_partition, &dismissal.dlq_offsets);
-            let source = (&dismissal.source, &dismissal.source_offsets);
-            add_offsets(
-                &mut self.dismissed_dead_letters,
-                (&dismissal.dlq_partition, &dismissal.dlq_offsets),
-                entry.at,
-                replay_ref,
-            );
-            if is_current_topic((&dismissal.source.topic, dismissal.source_id)) {
-                add_offsets(&mut self.dismissed, source, entry.at, replay_ref);
-            } else {
-                self.recreated.add(
-                    start,
-                    HandledRange { dlq_offsets, source, source_id: dismissal.source_id },
-                    entry.at,
-                    replay_ref,
-                );
+    /// An interrupted attempt to send a message a second time does not reopen it.
+    fn without_sent(&self, mut dead_letters: PartitionSets) -> PartitionSets {
+        for (partition, offsets) in &mut dead_letters {
+            let is_sent =
+                |offset| self.of_dead_letter(*partition, offset).is_some_and(|last| last.kind == ActionKind::Sent);
+            *offsets = offsets.iter().filter(|offset| !is_sent(*offset)).collect();
+        }
+        dead_letters
+    }
+
+    fn add_move(&mut self, sent: &Move, action: &Action) {
+        self.by_dead_letter.entry(sent.dlq_partition).or_default().add(&sent.dlq_offsets, action);
+        self.add_positions(sent.source_partition(), &sent.source_offsets, action);
+        if let Some(origins) = &sent.origins {
+            self.add_positions(origins.partition(), &origins.offsets, action);
+        }
+    }
+
+    /// Adds the messages of a move whose dead letters are among `dead_letters`.
+    fn add_part(&mut self, sent: &Move, dead_letters: &PartitionSets, action: &Action) {
+        let Some(wanted) = dead_letters.get(&sent.dlq_partition) else { return };
+        let part: OffsetSet = sent.dlq_offsets.iter().filter(|offset| wanted.contains(*offset)).collect();
+        if part.is_empty() {
+            return;
+        }
+        if part == sent.dlq_offsets {
+            return self.add_move(sent, action);
+        }
+        self.by_dead_letter.entry(sent.dlq_partition).or_default().add(&part, action);
+        if let Some(origins) = &sent.origins {
+            let messages = sent.pairs().zip(origins.offsets.iter());
+            let offsets = messages.filter(|((dlq_offset, _), _)| part.contains(*dlq_offset)).map(|(_, origin)| origin);
+            self.add_positions(origins.partition(), &offsets.collect(), action);
+        }
+    }
+
+    fn add_dismissals(&mut self, replay: &ReplayHistory, action: &Action) {
+        self.add_dead_letters(&replay.dismissed(), action);
+        for dismissal in replay.dismissed.iter().flat_map(|entry| &entry.dismissals) {
+            self.add_positions(dismissal.source_partition(), &dismissal.source_offsets, action);
+            if let Some(origins) = &dismissal.origins {
+                self.add_positions(origins.partition(), &origins.offsets, action);
             }
         }
     }
 
-    /// Returns the latest replay that sent this exact dead letter, or left it uncertain.
-    pub fn dead_letter_sent_by(&self, partition: i32, offset: i64) -> Option<ReplayRef> {
-        latest(self.sent_dead_letters.get(&partition)?, offset)
+    fn add_dead_letters(&mut self, dead_letters: &PartitionSets, action: &Action) {
+        for (partition, offsets) in dead_letters {
+            self.by_dead_letter.entry(*partition).or_default().add(offsets, action);
+        }
     }
 
-    /// Returns the dead letters whose send was interrupted, and that no replay has committed.
-    pub fn interrupted(&self) -> &PartitionSets {
-        &self.interrupted
+    fn add_positions(&mut self, partition: Partition<'_>, offsets: &OffsetSet, action: &Action) {
+        self.by_position.get_or_default(partition).add(offsets, action);
+    }
+
+    /// Returns the latest action on this exact dead letter.
+    pub fn of_dead_letter(&self, partition: i32, offset: i64) -> Option<&Action> {
+        self.by_dead_letter.get(&partition)?.at(offset).next()
+    }
+
+    /// Returns the latest action on the message of this record. Without a topic ID, a position identifies no message.
+    pub fn of_record(&self, record: Position<'_>) -> Option<&Action> {
+        if record.id.is_nil() {
+            return None;
+        }
+        self.by_position.get(record.partition())?.at(record.offset).next()
+    }
+
+    /// Returns the actions on messages at these coordinates, in every topic that has had the name, each with that topic's ID.
+    pub fn of_any_id(&self, at: &Coordinates) -> impl Iterator<Item = (TopicId, &Action)> + use<'_> {
+        let offset = at.offset;
+        let topics = self.by_position.of_any_id(&at.topic, at.partition);
+        topics.flat_map(move |(id, actions)| actions.at(offset).map(move |action| (id, action)))
+    }
+
+    /// Returns whether the replay with this UID is the action's own replay or a later one.
+    pub fn is_at_or_after(&self, uid: &str, action: &Action) -> bool {
+        self.order.get(uid).is_some_and(|position| *position >= action.order.0)
     }
 
     /// Returns whether the dead letter may be on its target without any owner having checked yet.
@@ -216,89 +196,7 @@ impl ReplayIndex {
         by_partition::contains(&self.in_doubt, partition, offset)
     }
 
-    /// Returns the latest replay that sent the message at `source`.
-    pub fn sent_by(&self, source: &Coordinates) -> Option<ReplayRef> {
-        latest(self.sent.get(&source.topic_partition())?, source.offset)
-    }
-
-    /// Returns the latest replay that left the message at `source` uncertain.
-    pub fn left_uncertain_by(&self, source: &Coordinates) -> Option<ReplayRef> {
-        latest(self.uncertain.get(&source.topic_partition())?, source.offset)
-    }
-
-    /// If the source topic was recreated, returns the replays that may have handled this message through another dead letter.
-    pub fn recreated_source_candidates(&self, dead_letter: &DeadLetter) -> impl Iterator<Item = Candidate<'_>> {
-        // A returned record has the same payload as the message that was once at its offset. Only a later replay can have handled it.
-        let follows_replayed_records = |replay_ref: &ReplayRef| {
-            self.writers_before_recreation(dead_letter)
-                .all(|writer| writer.uid != replay_ref.uid && writer.at < replay_ref.at)
-        };
-        self.recreated.candidates(dead_letter).filter(move |candidate| {
-            candidate.replay.at >= dead_letter.timestamp || follows_replayed_records(candidate.replay)
-        })
-    }
-
-    /// Returns the latest replay that dismissed the message at `source`.
-    pub fn dismissed_by(&self, source: &Coordinates) -> Option<ReplayRef> {
-        latest(self.dismissed.get(&source.topic_partition())?, source.offset)
-    }
-
-    /// Returns the latest replay that dismissed this exact dead letter.
-    pub fn dead_letter_dismissed_by(&self, partition: i32, offset: i64) -> Option<ReplayRef> {
-        latest(self.dismissed_dead_letters.get(&partition)?, offset)
-    }
-
-    /// Returns the replay that wrote the record at `target`.
-    pub fn written_by(&self, target: &Coordinates) -> Option<ReplayRef> {
-        latest(self.replayed_records.get(&target.topic_partition())?, target.offset)
-    }
-
-    /// Returns whether a replay wrote the record at the dead letter's source after the dead letter was written. That means the topic
-    /// was recreated: the record may be the same message, but it has not returned.
-    pub fn predates_replayed_record(&self, dead_letter: &DeadLetter) -> bool {
-        // This cheap check comes first, because there may be thousands of replays and most records were not replayed.
-        if self.attempt_of(&dead_letter.source) == 0 {
-            return false;
-        }
-        self.written_by(&dead_letter.source)
-            .is_some_and(|replay_ref| self.predates_replay(dead_letter, &replay_ref.uid))
-    }
-
-    /// Returns the replays that wrote a record at the dead letter's source before it was written, in a topic that was later recreated.
-    pub fn writers_before_recreation(&self, dead_letter: &DeadLetter) -> impl Iterator<Item = &ReplayRef> {
-        replays_at_source(&self.lost_records, dead_letter)
-            .filter(|replay_ref| !self.predates_replay(dead_letter, &replay_ref.uid))
-    }
-
-    /// Returns whether the dead letter was written before the first send of the replay with this UID.
-    fn predates_replay(&self, dead_letter: &DeadLetter, uid: &str) -> bool {
-        self.ends_before
-            .get(uid)
-            .and_then(|ends| ends.get(&dead_letter.partition))
-            .is_some_and(|end| dead_letter.offset < *end)
-    }
-
-    /// Returns the partition and offset of the dead letter that the record at `position` was replayed from. For a target other than
-    /// that record's topic, both dead letters stand for the same message.
-    pub fn origin_of(&self, position: &Coordinates) -> Option<(i32, i64)> {
-        let origins = self.origins.get(&position.topic_partition())?;
-        // There may be thousands of origins, and most records were not replayed.
-        self.written_by(position)?;
-        let dead_letter = |origin: &Origin| {
-            Some((origin.partition, origin.dlq_offsets.nth(origin.replayed_records.rank_of(position.offset)?)?))
-        };
-        origins.iter().rev().find_map(dead_letter)
-    }
-
-    /// Returns whether [`Self::origin_of`] can find anything.
-    pub fn has_origins(&self) -> bool {
-        !self.origins.is_empty()
-    }
-
-    /// Returns the attempt number of the record at `target`, or 0 if no replay wrote it.
-    pub fn attempt_of(&self, target: &Coordinates) -> u32 {
-        let Some(attempts) = self.attempts.get(&target.topic_partition()) else { return 0 };
-        let latest = attempts.iter().rev().find(|(_, offsets)| offsets.contains(target.offset));
-        latest.map_or(0, |(attempt, _)| *attempt)
+    pub fn is_redundant(&self, partition: i32, offset: i64) -> bool {
+        by_partition::contains(&self.redundant, partition, offset)
     }
 }

@@ -11,7 +11,9 @@ mod entry;
 mod error;
 mod history;
 mod index;
-mod recreated;
+mod lineage;
+mod moves;
+mod position;
 mod replay_ref;
 mod summary;
 #[cfg(test)]
@@ -21,13 +23,15 @@ mod topic;
 pub use cache::HistoryCache;
 pub use codec::{DecodeError, VERSION};
 pub use entry::{
-    Claim, Destination, Dismissal, Dismissed, End, Entry, Intent, IntentTarget, Invalidation, Move, Outcome, Owned,
-    Release, Settled, Start, Uncertain, Unconfirmed, WatchStart,
+    Claim, Destination, Dismissal, Dismissed, End, Entry, Intent, IntentTarget, Invalidation, Outcome, Owned, Release,
+    Settled, Start, Uncertain, Unconfirmed, WatchStart,
 };
 pub use error::LedgerError;
 pub use history::{History, ReplayHistory};
-pub use index::ReplayIndex;
-pub use recreated::Candidate;
+pub use index::{Action, ActionKind, ReplayIndex};
+pub use lineage::{Lineage, Link};
+pub use moves::{Move, Origins};
+pub use position::{Origin, Partition, PartitionMap, Position, PositionSet};
 pub use replay_ref::ReplayRef;
 pub use summary::LedgerSummary;
 pub use topic::{Completeness, Ledger, LedgerSpec, MAX_ENTRY_BYTES};

@@ -87,7 +87,11 @@ impl LedgerSummary {
             for record in batch? {
                 record_count += 1;
                 let position = || Coordinates::new(&ledger.topic, record.partition, record.offset);
-                let entry = codec::decode_for_summary(record.key.as_deref(), record.value.as_deref());
+                let entry = codec::decode_kinds(
+                    &["start", "outcome", "dismissed", "owned"],
+                    record.key.as_deref(),
+                    record.value.as_deref(),
+                );
                 if let Some((dlq, entry)) =
                     entry.map_err(|source| LedgerError::DecodeFailed { at: position(), source })?
                 {

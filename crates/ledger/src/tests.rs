@@ -2,8 +2,8 @@ use super::*;
 use proptest::collection::{btree_map, vec};
 use proptest::option;
 use proptest::prelude::*;
+use redrive_kafka::TopicPartition;
 use redrive_kafka::offset_set::{OffsetSet, PartitionSets};
-use redrive_kafka::{Coordinates, TopicPartition};
 use std::collections::BTreeMap;
 
 const DLQ: TopicId = TopicId::from_u128(7);
@@ -46,6 +46,7 @@ fn sent(dlq_offsets: &str, sources: &str, targets: &str, attempt: u32) -> Move {
     Move {
         dlq_partition: 0,
         dlq_offsets: offsets(dlq_offsets),
+        origins: None,
         source: TopicPartition::new("orders", 3),
         source_id: TopicId::from_u128(1),
         source_offsets: offsets(sources),
@@ -53,7 +54,19 @@ fn sent(dlq_offsets: &str, sources: &str, targets: &str, attempt: u32) -> Move {
         target_id: TopicId::from_u128(1),
         target_offsets: offsets(targets),
         attempt,
+        dlq_order: Vec::new(),
     }
+}
+
+fn at(offset: i64) -> Position<'static> {
+    Position { topic: "orders", id: TopicId::from_u128(1), partition: 3, offset }
+}
+
+/// Builds a move of these dead letters, in this order, with the given origins.
+fn ordered(dlq_offsets: &[i64], origins: &str, targets: &str) -> Move {
+    let mut sent = sent("", origins, targets, 1);
+    sent.set_dlq_offsets(dlq_offsets);
+    Move { origins: Some(Origins { offsets: offsets(origins), ..Origins::new(at(0).partition()) }), ..sent }
 }
 
 fn outcome(uid: &str, step: u32, batch: u32, moves: Vec<Move>) -> Outcome {
@@ -64,6 +77,7 @@ fn dismissed(uid: &str, number: u32, dlq_offsets: &str, sources: &str) -> Entry 
     let dismissal = Dismissal {
         dlq_partition: 0,
         dlq_offsets: offsets(dlq_offsets),
+        origins: None,
         source: TopicPartition::new("orders", 3),
         source_id: TopicId::from_u128(1),
         source_offsets: offsets(sources),
@@ -149,8 +163,8 @@ fn invalid_record_names_the_cause() {
     assert!(matches!(codec::decode(DLQ, None, Some(b"{}")), Err(DecodeError::InvalidKey(_))));
     assert!(matches!(codec::decode(DLQ, Some(key.as_bytes()), None), Err(DecodeError::MissingValue)));
     assert!(matches!(decode(&format!("{DLQ}/start/u"), &valid), Err(DecodeError::KeyMismatch { .. })));
-    let newer = valid.replace("\"v\":1", "\"v\":2");
-    assert!(matches!(decode(&key, &newer), Err(DecodeError::UnsupportedVersion { found: 2 })));
+    let newer = valid.replace("\"v\":1", "\"v\":3");
+    assert!(matches!(decode(&key, &newer), Err(DecodeError::UnsupportedVersion { found: 3 })));
     let other = valid.replace("\"claim\",", "\"future\",");
     assert!(matches!(decode(&key, &other), Err(DecodeError::UnknownKind(kind)) if kind == "future"));
     assert!(matches!(decode(&key, "{\"v\":1,\"kind\":\"claim\",\"entry\":{}}"), Err(DecodeError::InvalidValue(_))));
@@ -212,9 +226,9 @@ fn unlocated_records_count_for_every_possible_target() {
         let start = Start { destination, ..start("u", "g") };
         let history = history(vec![Entry::Start(start), Entry::Uncertain(uncertain.clone())]);
         [None, Some("scratch"), Some("other")].map(|topic| {
-            let index = history.replay_index("g", topic, &BTreeMap::new());
+            let index = ReplayIndex::new(&history, DLQ, "g", topic);
             let is_handled = !history.replays["u"].sent_or_uncertain_to(topic).is_empty();
-            assert_eq!(is_handled, index.dead_letter_sent_by(0, 5).is_some(), "the preview and the start see the same");
+            assert_eq!(is_handled, index.of_dead_letter(0, 5).is_some(), "the preview and the start see the same");
             is_handled
         })
     };
@@ -248,13 +262,10 @@ fn dismissals_are_indexed_by_source() {
     let history = history(entries);
     let both = PartitionSets::from([(0, offsets("0-1")), (1, offsets("7"))]);
     assert_eq!(history.replays["u"].dismissed(), both);
-    let index = history.replay_index("g", None, &BTreeMap::new());
-    let by =
-        |offset| index.dismissed_by(&Coordinates::new("orders", 3, offset)).map(|replay| replay.replay.to_string());
-    assert_eq!((by(12), by(11)), (Some("shop/replay-u".into()), None));
-    assert_eq!(index.sent_by(&Coordinates::new("orders", 3, 12)), None);
-    let other_group = history.replay_index("h", None, &BTreeMap::new());
-    assert!(other_group.dismissed_by(&Coordinates::new("orders", 3, 12)).is_none());
+    let index = ReplayIndex::new(&history, DLQ, "g", None);
+    let by = |offset| index.of_record(at(offset)).map(|action| (action.kind, action.replay.name.as_str()));
+    assert_eq!((by(12), by(11)), (Some((ActionKind::Dismissed, "shop/replay-u")), None));
+    assert!(ReplayIndex::new(&history, DLQ, "h", None).of_record(at(12)).is_none());
 }
 
 #[test]
@@ -304,45 +315,59 @@ fn finished_replay_merges_its_outcomes() {
 }
 
 #[test]
-fn index_reports_sender_and_attempt() {
-    let second_attempt = Move { source_offsets: offsets("100"), ..sent("40", "100", "200", 2) };
+fn index_reports_the_latest_action() {
+    use ActionKind::{Expired, Interrupted, Sent, Skipped};
+    let unconfirmed = Unconfirmed { uid: "z".into(), expired: sets(0, "2"), skipped: sets(0, "0,3"), at: 9 };
+    let moves = vec![ordered(&[1, 4], "12,14", "201-202")];
     let history = history(vec![
-        Entry::Start(start("one", "g")),
-        Entry::Outcome(outcome("one", 1, 0, vec![sent("0-1", "10,12", "100-101", 1)])),
-        Entry::Start(start("two", "g")),
-        Entry::Outcome(outcome("two", 3, 0, vec![second_attempt])),
-        Entry::Uncertain(Uncertain {
-            uid: "two".into(),
-            step: 3,
-            number: 0,
-            moves: vec![sent("41", "12", "203", 2)],
-            unlocated: PartitionSets::new(),
-            at: 300,
-        }),
-        Entry::Start(start("other", "h")),
-        Entry::Outcome(outcome("other", 1, 0, vec![sent("0", "77", "500", 1)])),
+        Entry::Start(start("z", "g")),
+        Entry::Outcome(outcome("z", 1, 0, vec![ordered(&[2, 0, 1, 3], "10-13", "100-103")])),
+        Entry::Start(start("a", "g")),
+        Entry::Outcome(outcome("a", 1, 0, vec![ordered(&[3], "13", "200")])),
+        Entry::Uncertain(Uncertain { uid: "a".into(), step: 1, number: 0, moves, unlocated: sets(0, ""), at: 3 }),
+        // The first replay's watch reports after the second replay has sent one of the messages again.
+        Entry::Unconfirmed(unconfirmed),
     ]);
-    let at = |offset| Coordinates::new("orders", 3, offset);
-    let index = history.replay_index("g", None, &BTreeMap::new());
-    let replay = index.sent_by(&at(10)).unwrap();
-    assert_eq!((replay.at, &*replay.replay, &*replay.uid), (100, "shop/replay-one", "one"));
-    assert_eq!(index.sent_by(&at(100)).map(|replay| replay.uid.to_string()), Some("two".into()));
-    assert_eq!((index.sent_by(&at(11)), index.sent_by(&at(77))), (None, None));
-    assert_eq!(index.left_uncertain_by(&at(12)).map(|replay| replay.uid.to_string()), Some("two".into()));
-    assert_eq!(index.left_uncertain_by(&at(10)), None);
-    let writer = index.written_by(&at(101)).map(|replay| replay.uid.to_string());
-    assert_eq!((writer, index.written_by(&at(10))), (Some("one".into()), None));
-    let elsewhere = history.replay_index("g", Some("elsewhere"), &BTreeMap::new());
-    let origins =
-        [100, 101, 200, 203, 10].map(|offset| elsewhere.origin_of(&at(offset)).map(|(_, dlq_offset)| dlq_offset));
-    assert_eq!(origins, [Some(0), Some(1), Some(40), Some(41), None]);
-    assert_eq!(index.origin_of(&at(100)), None, "on its own topic, the record is replayed separately");
-    let attempts = [100, 101, 200, 203, 10, 500].map(|offset| index.attempt_of(&at(offset)));
-    assert_eq!(attempts, [1, 1, 2, 2, 0, 0]);
+    let index = ReplayIndex::new(&history, DLQ, "g", None);
+    let kinds = [10, 11, 12, 13, 14].map(|offset| index.of_record(at(offset)).map(|action| action.kind));
+    assert_eq!(kinds, [Expired, Skipped, Sent, Sent, Interrupted].map(Some));
+    assert!(index.of_record(Position { id: TopicId::from_u128(2), ..at(10) }).is_none());
+    assert!(ReplayIndex::new(&history, DLQ, "g", Some("scratch")).of_record(at(10)).is_none());
+}
 
-    let current = BTreeMap::from([("orders".to_owned(), TopicId::from_u128(2))]);
-    let index = history.replay_index("g", None, &current);
-    assert_eq!((index.sent_by(&at(10)), index.attempt_of(&at(200))), (None, 0));
+#[test]
+fn lineage_pairs_records_with_origins_and_dead_letters() {
+    let mut lineage = Lineage::default();
+    let moves = vec![ordered(&[2, 0, 1], "10-11,15", "100,102-103"), sent("7-8", "20-21", "104-105", 1)];
+    // Compaction can leave a rewritten start after the outcomes.
+    lineage.add(DLQ, &Entry::Outcome(outcome("u", 1, 0, moves)));
+    lineage.add(DLQ, &Entry::Start(start("u", "g")));
+    let trace = |offset| {
+        let link = lineage.link(at(offset))?;
+        Some((link.origin().map(|origin| origin.offset), link.dead_letter()?.1))
+    };
+    assert_eq!([100, 101, 103, 105].map(trace), [Some((Some(10), 2)), None, Some((Some(15), 1)), Some((None, 8))]);
+    assert!(lineage.link(Position { id: TopicId::from_u128(2), ..at(100) }).is_none());
+}
+
+#[test]
+fn format_2_is_written_only_where_format_1_would_mislead() {
+    let version = |entry| serde_json::from_slice::<serde_json::Value>(&codec::encode(&entry)).unwrap()["v"].as_u64();
+    let sent = |dlq_offsets| Entry::Outcome(outcome("u", 1, 0, vec![ordered(dlq_offsets, "10-11", "100-101")]));
+    let checkpoint = |returned| {
+        Entry::Intent(Intent { settled: Some(Settled { returned, ..Settled::default() }), ..intent("u", 1, "1") })
+    };
+    assert_eq!([sent(&[0, 1]), checkpoint(PartitionSets::new())].map(version), [Some(1); 2]);
+    let newer = [sent(&[1, 0]), checkpoint(sets(0, "1")), Entry::Unconfirmed(Unconfirmed::default())];
+    assert_eq!(newer.map(version), [Some(2); 3]);
+}
+
+#[test]
+fn origin_header_round_trips() {
+    for position in [at(81), Position { id: TopicId::nil(), topic: "a-1.b", ..at(0) }] {
+        assert_eq!(Origin::parse(&position.to_string()), Some(position.into()));
+    }
+    assert_eq!(["", "orders-1@2/", "orders@2"].map(Origin::parse), [None, None, None]);
 }
 
 fn any_sets() -> impl Strategy<Value = PartitionSets> {
@@ -356,6 +381,8 @@ fn any_move() -> impl Strategy<Value = Move> {
             Move {
                 dlq_partition: partition,
                 dlq_offsets: set.clone(),
+                dlq_order: (0..attempt - 1).rev().collect(),
+                origins: (partition > 3).then(|| Origins { offsets: set.clone(), ..Origins::new(at(0).partition()) }),
                 source: TopicPartition::new(&topic, partition),
                 source_id: TopicId::from_u128(id),
                 source_offsets: set.clone(),
@@ -409,6 +436,7 @@ fn any_entry() -> impl Strategy<Value = Entry> {
             source: sent_move.source,
             source_id: sent_move.source_id,
             source_offsets: sent_move.source_offsets,
+            origins: sent_move.origins,
         };
         Entry::Dismissed(Dismissed { uid, number, dismissals: moves.into_iter().map(dismissal).collect(), gone, at: 3 })
     });
@@ -419,7 +447,9 @@ fn any_entry() -> impl Strategy<Value = Entry> {
     let release = (text(), any::<i64>()).prop_map(|(uid, at)| Entry::Release(Release { uid, at }));
     let end = (text(), text(), text(), btree_map(text(), any::<u64>(), 0..3), any::<i64>())
         .prop_map(|(uid, reason, message, counts, at)| Entry::End(End { uid, reason, message, counts, at }));
-    prop_oneof![claim, start, intent, outcome, uncertain, dismissed, release, end]
+    let unconfirmed = (text(), any_sets(), any_sets())
+        .prop_map(|(uid, expired, skipped)| Entry::Unconfirmed(Unconfirmed { uid, expired, skipped, at: 3 }));
+    prop_oneof![claim, start, intent, outcome, uncertain, unconfirmed, dismissed, release, end]
 }
 
 proptest! {
@@ -428,6 +458,24 @@ proptest! {
         let dlq = TopicId::from_u128(dlq);
         let (key, value) = (entry.key(dlq), codec::encode(&entry));
         prop_assert_eq!(codec::decode(dlq, Some(key.as_bytes()), Some(&value)).unwrap(), Some(entry));
+    }
+
+    /// However the dead letters are ordered and split into batches, merged moves pair each with the record that it was sent to.
+    #[test]
+    fn merging_keeps_the_pairing(order in Just(Vec::from_iter(0..40i64)).prop_shuffle(), size in 1..9usize) {
+        let mut moves: Vec<Move> = Vec::new();
+        for (batch, dlq_offsets) in order.chunks(size).enumerate() {
+            let range = format!("{}-{}", batch * size, batch * size + dlq_offsets.len() - 1);
+            let sent = ordered(dlq_offsets, &range, &range);
+            if !Move::merge_into(moves.iter_mut(), &sent) {
+                moves.push(sent);
+            }
+        }
+        let expected: Vec<_> = order.iter().copied().zip(0..).collect();
+        prop_assert_eq!(&moves.iter().flat_map(Move::pairs).collect::<Vec<_>>(), &expected);
+        for (dlq_offset, target) in expected {
+            prop_assert_eq!(moves.iter().find_map(|sent| sent.dead_letter_sent_to(target)), Some(dlq_offset));
+        }
     }
 
     /// However a step is split into batches, each dead letter is either sent or unresolved.

@@ -1,6 +1,7 @@
 //! Set operations on the offsets of several partitions.
 
 use super::OffsetSet;
+use crate::Span;
 use std::collections::BTreeMap;
 
 /// Offsets by partition.
@@ -33,6 +34,14 @@ pub fn subtract(from: &mut PartitionSets, removed: &PartitionSets) {
         }
     }
     from.retain(|_, remaining| !remaining.is_empty());
+}
+
+/// Returns the range from the first to the last offset of each partition.
+pub fn spans(sets: &PartitionSets) -> Vec<Span> {
+    let span = |(partition, set): (&i32, &OffsetSet)| {
+        Some(Span { partition: *partition, from: set.first()?, until: set.last()? + 1 })
+    };
+    sets.iter().filter_map(span).collect()
 }
 
 pub fn count<P>(sets: &BTreeMap<P, OffsetSet>) -> u64 {
