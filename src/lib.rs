@@ -1,5 +1,6 @@
 //! Redrive: the dead-letter queues of Kafka share groups (KIP-1191), declared and replayed safely.
 
+pub mod backlog;
 pub mod connect;
 pub mod controllers;
 pub mod engine;

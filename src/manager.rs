@@ -2,6 +2,7 @@
 //! gracefully on SIGTERM.
 
 use crate::api::{DLQReplay, ShareGroupDLQ};
+use crate::backlog::Backlogs;
 use crate::connect::{AdminPool, ConnectionResolver};
 use crate::controllers::context::Context;
 use crate::controllers::share_group_dlq;
@@ -237,6 +238,8 @@ impl Manager {
             connections: self.connections.clone(),
             corrections: self.corrections.clone(),
             histories: Default::default(),
+            observations: Default::default(),
+            backlogs: Backlogs::new(&self.config.ledger_topic),
             ownerships: self.ownerships.clone(),
         }
     }

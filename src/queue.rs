@@ -11,6 +11,7 @@ use crate::kafka::TopicId;
 use crate::kafka::admin::Admin;
 use crate::kafka::settings::Settings;
 use crate::ledger::Ledger;
+use crate::runtime::Millis;
 use kube::ResourceExt;
 use std::sync::Arc;
 
@@ -27,6 +28,8 @@ pub struct Queue {
     pub cluster_id: String,
     /// The recorded IDs of the topics that the group reads.
     pub sources: Vec<SourceStatus>,
+    /// When this process last saw those IDs in Kafka.
+    pub sources_checked_at: Option<Millis>,
     /// The ledger's topic ID when it was last seen.
     pub recorded_ledger_id: Option<String>,
     /// The topic ID of a ledger that a user has accepted despite lost entries.
@@ -47,6 +50,7 @@ impl Queue {
         let status = dlq.status.as_ref()?;
         let broker = status.broker.as_ref();
         Some(Self {
+            sources_checked_at: dlq.uid().and_then(|uid| services.observations.get(&uid)),
             admin: services.clusters.admin(&settings),
             settings,
             connector: Connector {

@@ -1,11 +1,13 @@
-//! Reads dead letters: parses them, selects among them and resolves each to the record that a replay would send.
+//! Reads dead letters: identifies their messages, decides the state of each, and selects among them.
 
-pub mod classify;
-pub mod fingerprints;
+pub mod classifier;
 pub mod format;
 pub mod identity;
+pub mod message;
 pub mod newer_records;
+pub mod past;
 pub mod prepare;
+pub mod received;
 pub mod record_summary;
 pub mod resolve;
 pub mod result;
@@ -15,4 +17,5 @@ pub mod scanner;
 pub mod scope;
 pub mod select;
 pub mod selected;
+pub mod timeline;
 pub mod topics;

@@ -2,11 +2,12 @@
 //!
 //! It is separate from the manager, so that controllers know nothing about leader election, probes or signals.
 
+use crate::backlog::Backlogs;
 use crate::connect::{AdminPool, ConnectionResolver};
 use crate::engine::ownership::registry::Ownerships;
 use crate::ledger::HistoryCache;
 use crate::queue::corrections::Corrections;
-use crate::queue::handle::Services;
+use crate::queue::handle::{Observations, Services};
 use crate::runtime::{Config, Events, Leadership, Metrics};
 use kube::core::NamespaceResourceScope;
 use kube::core::error_boundary::InvalidObject;
@@ -28,6 +29,8 @@ pub struct Context {
     pub connections: ConnectionResolver,
     pub corrections: Corrections,
     pub histories: HistoryCache,
+    pub observations: Observations,
+    pub backlogs: Backlogs,
     pub ownerships: Ownerships,
 }
 
@@ -38,6 +41,7 @@ impl Context {
             connections: self.connections.clone(),
             clusters: self.clusters.clone(),
             histories: self.histories.clone(),
+            observations: self.observations.clone(),
         }
     }
 

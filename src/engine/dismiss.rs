@@ -2,13 +2,12 @@
 //! is self-contained, so after a crash the next owner continues with the remaining messages.
 
 use super::send::dead_letters::{DeadLetterReader, PendingDeadLetter};
-use super::send::moves::TopicIds;
 use super::steps::POLL_INTERVAL;
 use super::{Run, RunError};
 use crate::api::outcome::Reason;
 use crate::kafka::offset_set::by_partition::{self, count};
 use crate::kafka::offset_set::{OffsetSet, PartitionSets};
-use crate::ledger::{Dismissal, Dismissed, Entry};
+use crate::ledger::{Dismissal, Dismissed, Entry, Origins};
 use crate::runtime::now;
 use crate::runtime::plural::pluralize;
 use std::collections::BTreeMap;
@@ -61,7 +60,7 @@ impl Run {
             return Ok(());
         }
         let number = dismissing.next_entry;
-        let entry = dismissal_entry(&self.job.start.uid, number, &pending, self.job.route.topic_ids());
+        let entry = dismissal_entry(&self.job.start.uid, number, &pending);
         let marked = entry.dlq_offsets();
         let handled = pending.len();
         self.record(vec![Entry::Dismissed(entry)]).await?;
@@ -74,23 +73,31 @@ impl Run {
     }
 }
 
-fn dismissal_entry(uid: &str, number: u32, pending: &[PendingDeadLetter], ids: TopicIds<'_>) -> Dismissed {
+fn dismissal_entry(uid: &str, number: u32, pending: &[PendingDeadLetter]) -> Dismissed {
     let mut by_source = BTreeMap::new();
     let mut gone = PartitionSets::new();
-    for PendingDeadLetter { partition, offset, parsed } in pending {
+    for PendingDeadLetter { partition, offset, parsed, .. } in pending {
         let Ok(parsed) = parsed else {
             gone.entry(*partition).or_default().insert(*offset);
             continue;
         };
-        let source = parsed.dead_letter.source.topic_partition();
-        let source_id = ids.source_id(&source.topic, *partition, *offset);
-        let dismissal = by_source.entry((*partition, source.clone(), source_id)).or_insert_with(|| Dismissal {
-            dlq_partition: *partition,
-            dlq_offsets: OffsetSet::default(),
-            source,
-            source_id,
-            source_offsets: OffsetSet::default(),
-        });
+        let dead_letter = &parsed.dead_letter;
+        let source = dead_letter.source.topic_partition();
+        let source_id = dead_letter.source_id;
+        let origin = dead_letter.replayed_from.as_deref();
+        let origin_key = origin.map(|origin| (&origin.at.topic, origin.at.partition, origin.id));
+        let dismissal =
+            by_source.entry((*partition, source.clone(), source_id, origin_key)).or_insert_with(|| Dismissal {
+                dlq_partition: *partition,
+                dlq_offsets: OffsetSet::default(),
+                source,
+                source_id,
+                source_offsets: OffsetSet::default(),
+                origins: origin.map(|origin| Origins::new(origin.position().partition())),
+            });
+        if let (Some(origins), Some(origin)) = (&mut dismissal.origins, origin) {
+            origins.offsets.insert(origin.at.offset);
+        }
         dismissal.dlq_offsets.insert(*offset);
         dismissal.source_offsets.insert(parsed.dead_letter.source.offset);
     }
@@ -103,39 +110,28 @@ mod tests {
     use crate::engine::send::dead_letters::ParsedDeadLetter;
     use crate::engine::send::unsendable::UnsendableReason;
     use crate::kafka::{Coordinates, TopicId, TopicPartition};
-    use crate::ledger::dead_letter::Cause;
     use crate::scan::selected::SelectedDeadLetter;
     use std::sync::Arc;
 
     fn pending(offset: i64, source: Option<(i32, i64)>) -> PendingDeadLetter {
         let parsed = source.map(|(partition, source_offset)| {
-            let dead_letter = SelectedDeadLetter {
-                partition: 0,
-                offset,
-                timestamp: 0,
-                source: Coordinates::new("orders", partition, source_offset),
-                cause: Cause::Rejected,
-                deliveries: None,
-                attempt: 1,
-                has_embedded_payload: false,
-                error_headers: Default::default(),
-            };
+            let source = Coordinates::new("orders", partition, source_offset);
+            let dead_letter = SelectedDeadLetter::new(0, offset, source, TopicId::from_u128(4));
             ParsedDeadLetter { dead_letter: Arc::new(dead_letter), embedded: None }
         });
-        PendingDeadLetter { partition: 0, offset, parsed: parsed.ok_or(UnsendableReason::DeadLetterDeleted) }
+        PendingDeadLetter {
+            partition: 0,
+            offset,
+            timestamp: 0,
+            parsed: parsed.ok_or(UnsendableReason::DeadLetterDeleted),
+        }
     }
 
     #[test]
     fn entry_groups_dead_letters_by_source() {
-        let topics = BTreeMap::from([("orders".to_string(), TopicId::from_u128(4))]);
         let dead_letters =
             [pending(0, Some((1, 30))), pending(1, Some((2, 7))), pending(2, Some((1, 9))), pending(3, None)];
-        let entry = dismissal_entry(
-            "u",
-            5,
-            &dead_letters,
-            TopicIds { topics: &topics, source_recreated: &PartitionSets::new() },
-        );
+        let entry = dismissal_entry("u", 5, &dead_letters);
         assert_eq!((entry.number, entry.dismissals.len()), (5, 2));
         let first = &entry.dismissals[0];
         assert_eq!((&first.source, first.source_id), (&TopicPartition::new("orders", 1), TopicId::from_u128(4)));

@@ -159,6 +159,7 @@ impl ReadDeadLettersError {
         match self {
             Self::Admin(error) => error.kind(),
             Self::ReadTopic(error) => error.kind(),
+            Self::Trace(_) => ErrorKind::Transient,
             Self::ReadStart { broker_error, .. } => offset_error_kind(broker_error),
             Self::DescribeDenied { .. } => ErrorKind::Denied,
             Self::TopicGone { .. } => ErrorKind::Terminal,

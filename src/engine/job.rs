@@ -8,12 +8,13 @@ use super::send::route::Route;
 use super::settle::returns::SentIndex;
 use super::settle::sampler::SettlingGroup;
 use crate::kafka::TopicId;
-use crate::ledger::{ReplayIndex, Start};
+use crate::ledger::{Lineage, Start};
 use crate::queue::corrections::Corrections;
 use crate::queue::handle::QueueHandle;
 use crate::runtime::Leadership;
 use crate::runtime::Millis;
 use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
 
 pub struct Job {
     pub queue: QueueHandle,
@@ -45,8 +46,8 @@ pub struct Job {
     /// Whether unsendable messages are skipped instead of failing the replay.
     pub skip_unsendable: bool,
     pub include_replayed: bool,
-    /// The messages that earlier replays had sent when the selection was scanned.
-    pub replayed: ReplayIndex,
+    /// The records that earlier replays wrote, to find the origin of a returned message.
+    pub lineage: Arc<Lineage>,
 }
 
 impl Job {

@@ -5,7 +5,8 @@ use crate::connect::{AdminPool, ConnectionResolver};
 use crate::kafka::TopicId;
 use crate::kafka::admin::Admin;
 use crate::kafka::settings::Settings;
-use crate::ledger::{History, HistoryCache, Ledger, LedgerError};
+use crate::ledger::{History, HistoryCache, Ledger, LedgerError, Lineage};
+use crate::runtime::{IdleCache, Millis};
 use parking_lot::Mutex;
 use std::sync::Arc;
 
@@ -14,7 +15,11 @@ pub struct Services {
     pub connections: ConnectionResolver,
     pub clusters: AdminPool,
     pub histories: HistoryCache,
+    pub observations: Observations,
 }
+
+/// When each queue was last reconciled against Kafka, by UID. Its status does not say, because it is written only on a change.
+pub type Observations = IdleCache<String, Millis>;
 
 /// A connection to one dead-letter topic, identified by its ID, and to its ledger.
 #[derive(Clone)]
@@ -34,6 +39,10 @@ impl QueueHandle {
             .histories
             .read(&self.ledger, &self.admin, &self.settings, self.dead_letter_topic_id)
             .await
+    }
+
+    pub async fn lineage(&self) -> Result<Arc<Lineage>, LedgerError> {
+        self.connector.services.histories.lineage(&self.ledger, &self.admin, &self.settings).await
     }
 
     /// Switches to the latest connection settings. Returns whether they changed.

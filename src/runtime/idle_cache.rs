@@ -12,18 +12,27 @@ const IDLE_TIMEOUT: Duration = Duration::from_secs(15 * 60);
 /// Clones share the entries.
 pub struct IdleCache<K, V> {
     entries: Arc<Mutex<HashMap<K, (V, Instant)>>>,
+    last_eviction: Arc<Mutex<Instant>>,
     idle_timeout: Duration,
 }
 
 impl<K, V> Clone for IdleCache<K, V> {
     fn clone(&self) -> Self {
-        Self { entries: self.entries.clone(), idle_timeout: self.idle_timeout }
+        Self {
+            entries: self.entries.clone(),
+            last_eviction: self.last_eviction.clone(),
+            idle_timeout: self.idle_timeout,
+        }
     }
 }
 
 impl<K, V> Default for IdleCache<K, V> {
     fn default() -> Self {
-        Self { entries: Arc::default(), idle_timeout: IDLE_TIMEOUT }
+        Self {
+            entries: Arc::default(),
+            last_eviction: Arc::new(Mutex::new(Instant::now())),
+            idle_timeout: IDLE_TIMEOUT,
+        }
     }
 }
 
@@ -54,7 +63,12 @@ impl<K: Eq + Hash, V: Clone> IdleCache<K, V> {
 
     fn lock_and_evict(&self) -> MutexGuard<'_, HashMap<K, (V, Instant)>> {
         let mut entries = self.entries.lock();
-        entries.retain(|_, (_, last_used)| last_used.elapsed() < self.idle_timeout);
+        let mut last_eviction = self.last_eviction.lock();
+        // Evicting on every insert would take quadratic time with one entry for each of thousands of queues.
+        if last_eviction.elapsed() >= self.idle_timeout / 10 {
+            *last_eviction = Instant::now();
+            entries.retain(|_, (_, last_used)| last_used.elapsed() < self.idle_timeout);
+        }
         entries
     }
 }

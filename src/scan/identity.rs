@@ -1,75 +1,83 @@
-//! A compact set of messages, used to detect several dead letters of the same message. Pure.
+//! A compact set of messages, in which several dead letters of one message count once. Pure.
 //!
-//! A recreated topic restarts its offsets at 0, so two messages can have had the same coordinates. A message that is still
-//! in the topic is identified by its coordinates. The others are distinguished by the fingerprint of their embedded payload.
+//! If it is unknown which topic of a name a dead letter comes from, two messages can have had its coordinates. The fingerprints
+//! of their embedded payloads distinguish them.
 
-use super::resolve::{Fingerprint, PayloadSource};
-use crate::kafka::offset_set::OffsetSet;
-use crate::kafka::{Coordinates, TopicPartition};
-use std::collections::{BTreeMap, HashMap, HashSet};
-
-/// Offsets in source topics.
-pub type SourceOffsets = BTreeMap<TopicPartition, OffsetSet>;
-
-/// The low bits of an offset share a 64-bit word with the fingerprint. That leaves 52 bits for the fingerprint, which must
-/// be enough: a collision means that a message is never sent.
-const LOW_BITS: u32 = 12;
+use super::message::Message;
+use super::resolve::Fingerprint;
+use crate::ledger::{PartitionMap, Position, PositionSet};
+use std::collections::HashSet;
 
 #[derive(Clone, Debug, Default)]
 pub struct MessageSet {
-    offsets: HashMap<PayloadSource, SourceOffsets>,
-    /// Keyed by partition and the high bits of the offset.
-    fingerprints: HashMap<(TopicPartition, i64), HashSet<u64>>,
+    positions: PositionSet,
+    /// Holds one word per message, which combines its offset and its fingerprint.
+    fingerprints: PartitionMap<HashSet<u64>>,
 }
 
 impl MessageSet {
-    /// Adds a message and returns whether it is new.
-    pub fn insert(&mut self, source: &Coordinates, payload: PayloadSource, fingerprint: Option<&Fingerprint>) -> bool {
-        if let Some(fingerprint) = fingerprint {
-            return self.fingerprints.entry(block(source)).or_default().insert(pack(source, fingerprint));
+    /// Returns whether the message is new.
+    pub fn insert(&mut self, message: &Message) -> bool {
+        let position = message.identity();
+        match word(position, message.embedded.as_ref()) {
+            Some(word) => self.fingerprints.get_or_default(position.partition()).insert(word),
+            None => self.positions.insert(position),
         }
-        self.offsets.entry(payload).or_default().entry(source.topic_partition()).or_default().insert(source.offset)
     }
 
-    pub fn contains(&self, source: &Coordinates, payload: PayloadSource, fingerprint: Option<&Fingerprint>) -> bool {
-        let offsets = || self.offsets.get(&payload)?.get(&source.topic_partition());
-        match fingerprint {
-            Some(fingerprint) => {
-                self.fingerprints.get(&block(source)).is_some_and(|words| words.contains(&pack(source, fingerprint)))
-            }
-            None => offsets().is_some_and(|offsets| offsets.contains(source.offset)),
+    pub fn contains(&self, message: &Message) -> bool {
+        let position = message.identity();
+        match word(position, message.embedded.as_ref()) {
+            Some(word) => self.fingerprints.get(position.partition()).is_some_and(|words| words.contains(&word)),
+            None => self.positions.contains(position),
         }
+    }
+
+    /// The messages that their position identifies.
+    pub fn positions(&self) -> &PositionSet {
+        &self.positions
+    }
+
+    /// Whether any of the messages may be at one of these positions, in any topic of the same name.
+    pub fn may_include(&self, positions: &PositionSet) -> bool {
+        let mut partitions = self.fingerprints.iter();
+        self.positions.may_overlap(positions)
+            || partitions.any(|(at, _)| positions.of_any_id(at.topic, at.partition).next().is_some())
+    }
+
+    pub fn add(&mut self, other: &Self) {
+        for (partition, offsets) in other.positions.iter() {
+            self.positions.add(partition, offsets);
+        }
+        for (partition, words) in other.fingerprints.iter() {
+            self.fingerprints.get_or_default(partition).extend(words);
+        }
+    }
+
+    pub fn count(&self) -> u64 {
+        self.count_without(&Self::default())
+    }
+
+    /// Counts the messages that are not in `other`.
+    pub fn count_without(&self, other: &Self) -> u64 {
+        let mut count = 0;
+        for (partition, offsets) in self.positions.iter() {
+            count += other.positions.get(partition).map_or(offsets.len(), |others| offsets.len_without(others));
+        }
+        for (partition, words) in self.fingerprints.iter() {
+            let others = other.fingerprints.get(partition);
+            count += others.map_or(words.len(), |others| words.difference(others).count()) as u64;
+        }
+        count
     }
 }
 
-fn block(source: &Coordinates) -> (TopicPartition, i64) {
-    (source.topic_partition(), source.offset >> LOW_BITS)
-}
-
-fn pack(source: &Coordinates, fingerprint: &Fingerprint) -> u64 {
-    let content = u64::from_le_bytes(std::array::from_fn(|index| fingerprint[index]));
-    (content << LOW_BITS) | (source.offset.cast_unsigned() % (1 << LOW_BITS))
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-    use sha2::{Digest, Sha256};
-
-    #[test]
-    fn distinguishes_fingerprints_at_the_same_offset() {
-        let mut seen = MessageSet::default();
-        for offset in [0, 1, 4095, 4096, 1 << 51, i64::MAX] {
-            let source = Coordinates::new("orders", 0, offset);
-            for content in 0..1000_u32 {
-                let fingerprint: Fingerprint = Sha256::digest(content.to_be_bytes()).into();
-                assert!(!seen.contains(&source, PayloadSource::Embedded, Some(&fingerprint)), "{content} at {offset}");
-                assert!(seen.insert(&source, PayloadSource::Embedded, Some(&fingerprint)));
-                assert!(
-                    seen.contains(&source, PayloadSource::Embedded, Some(&fingerprint))
-                        && !seen.insert(&source, PayloadSource::Embedded, Some(&fingerprint))
-                );
-            }
-        }
+/// Returns `None` if the position alone identifies the message. The fingerprint is a cryptographic hash, so 64 bits of it make a
+/// collision unlikely even among hundreds of millions of messages.
+fn word(position: Position<'_>, embedded: Option<&Fingerprint>) -> Option<u64> {
+    if !position.id.is_nil() {
+        return None;
     }
+    let fingerprint = embedded?;
+    Some(u64::from_le_bytes(std::array::from_fn(|index| fingerprint[index])) ^ position.offset.cast_unsigned())
 }

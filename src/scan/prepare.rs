@@ -18,6 +18,7 @@ pub const REDRIVE_PREFIX: &[u8] = b"redrive.";
 /// The prefix of the context headers that the broker writes into a dead letter (KIP-1191).
 pub const CONTEXT_PREFIX: &[u8] = b"__dlq.errors.";
 
+pub const ORIGIN: &str = "redrive.origin";
 pub const REPLAYED_FROM: &str = "redrive.replayed_from";
 pub const DEAD_LETTER: &str = "redrive.dead_letter";
 pub const REPLAY: &str = "redrive.replay";
@@ -53,13 +54,11 @@ impl<'p> RecordBuilder<'p> {
         original: Record,
         to: Arc<TopicPartition>,
     ) -> OutgoingRecord {
-        let timestamp = original.timestamp;
+        let timestamp = original_timestamp(dead_letter, &original);
         let is_overridden = |key: &[u8]| {
             key.starts_with(CONTEXT_PREFIX) && dead_letter.error_headers.iter().any(|header| header.key == key)
         };
-        self.build(dead_letter, original, Some(timestamp), to, |key| {
-            !key.starts_with(REDRIVE_PREFIX) && !is_overridden(key)
-        })
+        self.build(dead_letter, original, timestamp, to, |key| !key.starts_with(REDRIVE_PREFIX) && !is_overridden(key))
     }
 
     /// Builds the record from the dead letter itself. The broker embeds the key and value but no headers, so every context
@@ -90,7 +89,8 @@ impl<'p> RecordBuilder<'p> {
         self.add(DEAD_LETTER, format_args!("{dead_letter_topic}-{}@{}", dead_letter.partition, dead_letter.offset));
         self.add(REPLAY, format_args!("{replay}"));
         self.add(ATTEMPT, format_args!("{}", dead_letter.attempt));
-        if let Some(time @ 0..) = timestamp {
+        self.add(ORIGIN, format_args!("{}", dead_letter.origin()));
+        if let Some(time) = timestamp {
             self.add(ORIGINAL_TIMESTAMP, format_args!("{time}"));
         }
         OutgoingRecord { headers: self.headers.take(), ..OutgoingRecord::new(to, record.key, record.value) }
@@ -104,17 +104,27 @@ impl<'p> RecordBuilder<'p> {
     }
 }
 
+/// When a producer first wrote the message, if that is known. `record` is the one that failed. Its header is trusted only if the
+/// ledger says that a replay wrote it.
+pub fn original_timestamp(dead_letter: &SelectedDeadLetter, record: &Record) -> Option<i64> {
+    let timestamp = match dead_letter.replayed_from {
+        Some(_) => str::from_utf8(record.header(ORIGINAL_TIMESTAMP)?).ok()?.parse().ok()?,
+        None => record.timestamp,
+    };
+    (timestamp >= 0).then_some(timestamp)
+}
+
 /// The context headers of a dead letter.
 pub fn context_headers(dead_letter: &Record) -> impl Iterator<Item = Header<'_>> {
     dead_letter.headers.iter().filter(|header| header.key.starts_with(CONTEXT_PREFIX))
 }
 
 /// An upper bound on how much a replay grows a record that is sent alone: the record batch overhead plus the provenance
-/// headers. `name_lengths` are those of the dead-letter topic, the source topic and the replay.
-pub fn max_overhead(name_lengths: [usize; 3]) -> usize {
-    const KEYS: [&str; 5] = [REPLAYED_FROM, DEAD_LETTER, REPLAY, ATTEMPT, ORIGINAL_TIMESTAMP];
-    /// Covers two partitions and offsets, the replay's UID, the attempt, a timestamp and the length fields of five headers.
-    const NUMBERS: usize = 200;
+/// headers. `name_lengths` are those of the dead-letter topic, the source topic, the origin's topic and the replay.
+pub fn max_overhead(name_lengths: [usize; 4]) -> usize {
+    const KEYS: [&str; 6] = [REPLAYED_FROM, DEAD_LETTER, REPLAY, ATTEMPT, ORIGIN, ORIGINAL_TIMESTAMP];
+    /// Covers three partitions and offsets, a topic ID, the replay's UID, the attempt, a timestamp and the length fields.
+    const NUMBERS: usize = 240;
     let text: usize = KEYS.iter().map(|key| key.len()).chain(name_lengths).sum();
     BATCH_OVERHEAD + NUMBERS + text
 }
@@ -122,21 +132,14 @@ pub fn max_overhead(name_lengths: [usize; 3]) -> usize {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::kafka::Coordinates;
-    use crate::ledger::dead_letter::Cause;
+    use crate::kafka::{Coordinates, TopicId};
+    use crate::ledger::Origin;
     use bytes::Bytes;
 
     fn dead_letter() -> SelectedDeadLetter {
         SelectedDeadLetter {
-            partition: 1,
-            offset: 9,
-            timestamp: 1_000,
-            source: Coordinates::new("orders", 2, 77),
-            cause: Cause::Rejected,
-            deliveries: Some(1),
             attempt: 2,
-            has_embedded_payload: true,
-            error_headers: Default::default(),
+            ..SelectedDeadLetter::new(1, 9, Coordinates::new("orders", 2, 77), TopicId::from_u128(1))
         }
     }
 
@@ -182,10 +185,27 @@ mod tests {
             ("redrive.dead_letter", "dlq.orders-1@9"),
             ("redrive.replay", "shop/fixed/u1"),
             ("redrive.attempt", "2"),
+            ("redrive.origin", "orders-2@77/AAAAAAAAAAAAAAAAAAAAAQ"),
             ("redrive.original_timestamp", "500"),
         ];
         let expected: Vec<_> = expected.map(|(k, v)| (k.to_string(), Some(v.to_string()))).into();
         assert_eq!(text(&sent)[4..], expected);
+    }
+
+    #[test]
+    fn origin_and_timestamp_pass_through_only_if_the_ledger_confirms_the_replay() {
+        let headers = || vec![Header::new(ORIGIN, Some(b"forged-0@1")), Header::new(ORIGINAL_TIMESTAMP, Some(b"7"))];
+        let origin = Origin { at: Coordinates::new("orders", 2, 5), id: TopicId::nil() };
+        let returned = SelectedDeadLetter { replayed_from: Some(Box::new(origin)), ..dead_letter() };
+        for (dead_letter, origin, time) in
+            [(returned, "orders-2@5", "7"), (dead_letter(), "orders-2@77/AAAAAAAAAAAAAAAAAAAAAQ", "500")]
+        {
+            let sent =
+                RecordBuilder::new(&provenance()).build_from_original(&dead_letter, record(headers()), to("orders"));
+            let expected =
+                [(ORIGIN, origin), (ORIGINAL_TIMESTAMP, time)].map(|(key, value)| (key.into(), Some(value.into())));
+            assert_eq!(text(&sent)[4..], expected);
+        }
     }
 
     #[test]
@@ -196,7 +216,7 @@ mod tests {
         ]);
         let sent = RecordBuilder::new(&provenance()).build_from_embedded(&dead_letter(), embedded, to("orders"));
         let keys: Vec<_> = text(&sent).into_iter().map(|(key, _)| key).collect();
-        assert_eq!(keys, [REPLAYED_FROM, DEAD_LETTER, REPLAY, ATTEMPT], "the original timestamp is unknown");
+        assert_eq!(keys, [REPLAYED_FROM, DEAD_LETTER, REPLAY, ATTEMPT, ORIGIN], "the original timestamp is unknown");
     }
 
     #[test]

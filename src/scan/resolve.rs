@@ -4,6 +4,7 @@
 //! things detect that: the embedded payload, the topic IDs that the ledger and the queue recorded earlier, and, failing
 //! those, timestamps: a message is older than its dead letter unless a clock is wrong.
 
+use super::timeline::Age;
 use crate::kafka::record::Record;
 use crate::runtime::Millis;
 use sha2::{Digest, Sha256};
@@ -81,10 +82,7 @@ pub struct Evidence {
     pub timestamp: Millis,
     /// The fingerprint of the embedded payload, if there is one.
     pub embedded: Option<Fingerprint>,
-    /// The source topic is known to have been recreated since, or never had this offset.
-    pub source_recreated: bool,
-    /// The source topic is known not to have been recreated since.
-    pub source_unchanged: bool,
+    pub age: Age,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -121,16 +119,18 @@ pub fn choose_payload(embedded: Option<Fingerprint>, source: SourceRecord, known
 /// Resolves a dead letter during a scan, given the record at its source coordinates. Timestamps count as evidence only if
 /// neither an embedded payload nor topic IDs settle the question.
 pub fn resolve(dead_letter: Evidence, record: Option<&RecordInfo>, now: Millis) -> Resolution {
-    let needs_timestamps = dead_letter.embedded.is_none() && !dead_letter.source_unchanged;
-    let is_too_new =
-        needs_timestamps && record.is_some_and(|record| is_newer(record.timestamp, dead_letter.timestamp, now));
+    // Right around a known recreation, a newer record is far more likely to be another message than a sign of clock skew.
+    let skew = if dead_letter.age == Age::DuringRecreation { 0 } else { MAX_CLOCK_SKEW };
+    let needs_timestamps = dead_letter.embedded.is_none() && dead_letter.age != Age::Current;
+    let is_newer = |record: &RecordInfo| is_newer(record.timestamp, dead_letter.timestamp.saturating_add(skew), now);
+    let is_too_new = needs_timestamps && record.is_some_and(is_newer);
     let source = record.map_or(SourceRecord::Missing, |record| SourceRecord::Present(record.fingerprint));
-    choose_payload(dead_letter.embedded, source, dead_letter.source_recreated || is_too_new)
+    choose_payload(dead_letter.embedded, source, dead_letter.age == Age::Earlier || is_too_new)
 }
 
 /// Whether a record is newer than the dead letter that names it. An impossible timestamp only shows that a clock is wrong.
 fn is_newer(record: Millis, dead_letter: Millis, now: Millis) -> bool {
-    record > dead_letter.saturating_add(MAX_CLOCK_SKEW) && !is_implausible(record, now) && !is_too_early(dead_letter)
+    record > dead_letter && !is_implausible(record, now) && !is_too_early(dead_letter)
 }
 
 /// Whether a dead letter's timestamp is before 2020, when no broker wrote dead letters.
@@ -169,8 +169,7 @@ mod tests {
         Evidence {
             timestamp: START + 500_000,
             embedded: embedded.and_then(|value| record(0, value).fingerprint),
-            source_recreated: false,
-            source_unchanged: false,
+            age: Age::Unknown,
         }
     }
 
@@ -184,14 +183,21 @@ mod tests {
             (dead_letter(None), Some(record(2_000_000, "a")), Original, false),
             (Evidence { timestamp: 5, ..dead_letter(None) }, Some(record(499_000, "a")), Original, false),
             (dead_letter(None), None, Unavailable, false),
+            (Evidence { age: Age::DuringRecreation, ..dead_letter(None) }, Some(record(499_000, "a")), Original, false),
+            (
+                Evidence { age: Age::DuringRecreation, ..dead_letter(None) },
+                Some(record(505_000, "a")),
+                Unavailable,
+                true,
+            ),
             (dead_letter(Some("a")), Some(record(499_000, "a")), Original, false),
             (dead_letter(Some("a")), Some(record(499_000, "b")), Embedded, true),
             (dead_letter(Some("a")), Some(record(511_000, "a")), Original, false),
             (dead_letter(Some("a")), None, Embedded, false),
-            (Evidence { source_unchanged: true, ..dead_letter(None) }, Some(record(511_000, "a")), Original, false),
-            (Evidence { source_unchanged: true, ..dead_letter(Some("a")) }, Some(record(511_000, "b")), Embedded, true),
-            (Evidence { source_recreated: true, ..dead_letter(None) }, Some(record(499_000, "a")), Unavailable, true),
-            (Evidence { source_recreated: true, ..dead_letter(Some("a")) }, None, Embedded, true),
+            (Evidence { age: Age::Current, ..dead_letter(None) }, Some(record(511_000, "a")), Original, false),
+            (Evidence { age: Age::Current, ..dead_letter(Some("a")) }, Some(record(511_000, "b")), Embedded, true),
+            (Evidence { age: Age::Earlier, ..dead_letter(None) }, Some(record(499_000, "a")), Unavailable, true),
+            (Evidence { age: Age::Earlier, ..dead_letter(Some("a")) }, None, Embedded, true),
         ];
         for (dead_letter, source, payload, replaced) in rows {
             assert_eq!(

@@ -9,6 +9,7 @@ use crate::kafka::reader::ReadError;
 use crate::kafka::settings::Settings;
 use crate::ledger::LedgerError;
 use crate::queue::Queue;
+use crate::runtime::Millis;
 
 #[derive(Debug, thiserror::Error)]
 pub enum ScanError {
@@ -30,6 +31,10 @@ pub enum ScanError {
         "the dead letters name more than {topics} source topics or {partitions} partitions, and may be forged. Narrow the selection in a new preview: selection.sourceTopics (--source-topic), sourcePartitions or limit"
     )]
     TooManySources { topics: usize, partitions: usize },
+    #[error(
+        "selection.remainderOf names {0}, but the ledger has no replay of this queue with that name or UID. A DLQReplay that never started has no remainder"
+    )]
+    ReplayNotFound(String),
     #[error("cannot read the configs of group {group}: {error}. Grant DescribeConfigs on the group")]
     ReadConfigs { group: String, error: BrokerError },
 }
@@ -42,6 +47,8 @@ pub struct Scope<'a> {
     pub group: &'a str,
     /// The recorded IDs of the source topics.
     pub sources: &'a [SourceStatus],
+    /// When those IDs were last seen to be current, if that is known.
+    pub sources_checked_at: Option<Millis>,
     /// The source topics that the user declares were not recreated.
     pub trusted_sources: &'a [String],
     /// Set if the scan is for a replay, so that records are checked against their target.
@@ -79,6 +86,7 @@ impl<'a> Scope<'a> {
             dead_letter_topic: &queue.dead_letter_topic,
             group: &queue.group,
             sources: &queue.sources,
+            sources_checked_at: queue.sources_checked_at,
             trusted_sources: &[],
             send: None,
             skipped: PreviewSkips::default(),

@@ -1,20 +1,23 @@
 //! Matches dead letters against a selection. Pure.
 
+mod addresses;
 pub mod misses;
 pub mod search;
 
+use self::addresses::Addresses;
 use self::search::Search;
+use super::message::{Message, State};
 use super::prepare::{CONTEXT_PREFIX, REDRIVE_PREFIX};
 use crate::api::{self, Cause, KeyEncoding};
-use crate::kafka::offset_set::{ParseOffsetsError, PartitionSets, parse_ranges};
+use crate::kafka::offset_set::{ParseOffsetsError, PartitionSets};
 use crate::kafka::record::Record;
 use crate::kafka::{Coordinates, Span};
+use crate::ledger::Lineage;
 use crate::ledger::dead_letter;
 use crate::ledger::dead_letter::DeadLetter;
 use base64::Engine;
 use base64::prelude::BASE64_STANDARD_NO_PAD;
-use std::collections::{BTreeMap, BTreeSet};
-use std::ops::RangeInclusive;
+use std::collections::BTreeSet;
 
 #[derive(Debug, thiserror::Error)]
 pub enum ParseSelectionError {
@@ -32,7 +35,9 @@ pub enum ParseSelectionError {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Filter {
     Offsets,
+    SourceOffsets,
     ExcludeOffsets,
+    ExcludeSourceOffsets,
     Causes,
     MessageContains,
     ErrorContains,
@@ -41,6 +46,9 @@ pub enum Filter {
     SourcePartitions,
     DeadLettered,
     MaxAttempts,
+    Remainder,
+    Returned,
+    Unconfirmed,
     Keys,
     HeaderNames,
     HeaderValues,
@@ -51,24 +59,22 @@ pub enum Filter {
 #[derive(Clone, Debug, Default)]
 pub struct Matcher {
     selection: api::Selection,
-    offsets: Option<Ranges>,
-    excluded: Ranges,
+    offsets: Addresses,
+    excluded: Addresses,
     keys: BTreeSet<Vec<u8>>,
     in_payload: Option<Search>,
     in_error: Option<Search>,
 }
 
-/// Sorted, non-overlapping offset ranges by partition.
-type Ranges = BTreeMap<i32, Vec<RangeInclusive<i64>>>;
-
 impl Matcher {
     pub fn new(selection: Option<&api::Selection>) -> Result<Self, ParseSelectionError> {
         let selection = selection.cloned().unwrap_or_default();
-        let offsets = parse("offsets", &selection.offsets)?;
-        let excluded = parse("excludeOffsets", &selection.exclude_offsets)?;
         Ok(Self {
-            offsets: (!offsets.is_empty()).then_some(offsets),
-            excluded,
+            offsets: Addresses::parse(("offsets", &selection.offsets), ("sourceOffsets", &selection.source_offsets))?,
+            excluded: Addresses::parse(
+                ("excludeOffsets", &selection.exclude_offsets),
+                ("excludeSourceOffsets", &selection.exclude_source_offsets),
+            )?,
             keys: decode_keys(&selection)?,
             in_payload: search("payloadContains", selection.payload_contains.as_deref())?,
             in_error: search("errorContains", selection.error_contains.as_deref())?,
@@ -81,20 +87,39 @@ impl Matcher {
         self.selection.include_replayed
     }
 
+    pub fn may_resend(&self) -> bool {
+        self.selection.may_resend()
+    }
+
+    pub fn remainder_of(&self) -> Option<&str> {
+        self.selection.remainder_of.as_deref()
+    }
+
+    pub fn matches_state(&self, state: State) -> bool {
+        state.is_selected_by_default()
+            || self.selection.include_replayed
+            || (self.selection.unconfirmed && state.is_open())
+    }
+
+    /// Whether the selection takes every message that a default one does.
+    pub fn selects_all(&self) -> bool {
+        self.selection == api::Selection { include_replayed: self.includes_replayed(), ..api::Selection::default() }
+    }
+
     /// The maximum number of messages to select.
     pub fn limit(&self) -> Option<u64> {
         self.selection.limit.map(|limit| limit.unsigned_abs().into())
     }
 
-    /// The first filter that rejects the dead letter, among those that need only its context headers.
-    pub fn miss(&self, dead_letter: &DeadLetter) -> Option<Filter> {
+    /// The first filter that rejects the dead letter, among those that need only its context headers. If a replay may have written
+    /// its record, the origin may still match `sourceOffsets`.
+    pub fn miss(&self, dead_letter: &DeadLetter, may_be_replayed: bool) -> Option<Filter> {
         let selection = &self.selection;
-        let within = |by_partition: &Ranges| {
-            by_partition.get(&dead_letter.partition).is_some_and(|ranges| contains(ranges, dead_letter.offset))
-        };
+        let may_match_origin = may_be_replayed && !selection.source_offsets.is_empty();
         first_miss([
-            (Filter::Offsets, self.offsets.as_ref().is_none_or(within)),
-            (Filter::ExcludeOffsets, !within(&self.excluded)),
+            (self.offsets_filter(), self.offsets.is_empty() || self.offsets.contains(dead_letter) || may_match_origin),
+            (Filter::ExcludeOffsets, !self.excluded.has_dead_letter(dead_letter)),
+            (Filter::ExcludeSourceOffsets, !self.excluded.has_record(&dead_letter.source)),
             (Filter::Causes, allows(&selection.causes, &cause(dead_letter.cause))),
             (
                 Filter::MessageContains,
@@ -117,24 +142,39 @@ impl Matcher {
             && allows(&self.selection.source_partitions, &source.partition)
     }
 
-    /// Whether a message that has returned `attempts` times matches.
-    pub fn matches_attempts(&self, attempts: u32) -> bool {
-        self.selection.max_attempts.is_none_or(|max| attempts < max.unsigned_abs())
+    /// The first filter that rejects the message, among those that need its origin or its state.
+    pub fn message_miss(&self, message: &Message) -> Option<Filter> {
+        let selection = &self.selection;
+        let has_origin = |addresses: &Addresses| {
+            message.replayed.as_ref().is_some_and(|replayed| addresses.has_record(&replayed.origin.at))
+        };
+        let is_addressed =
+            self.offsets.is_empty() || self.offsets.contains(&message.dead_letter) || has_origin(&self.offsets);
+        first_miss([
+            (self.offsets_filter(), is_addressed),
+            (Filter::ExcludeSourceOffsets, !has_origin(&self.excluded)),
+            (Filter::MaxAttempts, selection.max_attempts.is_none_or(|max| message.returns() < max.unsigned_abs())),
+            (Filter::Returned, selection.returned.is_none_or(|returned| returned == (message.returns() > 0))),
+            (Filter::Unconfirmed, !selection.unconfirmed || matches!(message.state, State::Unconfirmed(_))),
+        ])
+    }
+
+    fn offsets_filter(&self) -> Filter {
+        if self.selection.source_offsets.is_empty() { Filter::Offsets } else { Filter::SourceOffsets }
     }
 
     /// The parts of `spans` that `excludeOffsets` covers.
     pub fn excluded(&self, spans: &[Span]) -> Vec<Span> {
-        let mut excluded = Vec::new();
-        for span in spans {
-            for range in self.excluded.get(&span.partition).into_iter().flatten() {
-                let from = span.from.max(*range.start());
-                let until = span.until.min(range.end().saturating_add(1));
-                if from < until {
-                    excluded.push(Span { partition: span.partition, from, until });
-                }
-            }
-        }
-        excluded
+        self.excluded.clip(spans)
+    }
+
+    pub fn is_excluded(&self, dead_letter: &DeadLetter) -> bool {
+        self.excluded.contains(dead_letter)
+    }
+
+    /// Whether `excludeSourceOffsets` names a record that a replay wrote.
+    pub fn excludes_replayed_record(&self, lineage: &Lineage) -> bool {
+        self.excluded.has_replayed_record(lineage)
     }
 
     /// Whether the selection filters by key, headers or payload, which requires the record itself.
@@ -235,32 +275,6 @@ fn decode_key(text: &str, encoding: KeyEncoding) -> Option<Vec<u8>> {
     }
 }
 
-fn parse(field: &'static str, list: &[api::PartitionRanges]) -> Result<Ranges, ParseSelectionError> {
-    let parse = |entry: &api::PartitionRanges| {
-        let error = |source| ParseSelectionError::InvalidRanges { field, partition: entry.partition, source };
-        Ok((entry.partition, merged(parse_ranges(&entry.ranges).map_err(error)?)))
-    };
-    list.iter().map(parse).collect()
-}
-
-/// Merges overlapping ranges, so that one binary search finds an offset.
-fn merged(mut ranges: Vec<RangeInclusive<i64>>) -> Vec<RangeInclusive<i64>> {
-    ranges.sort_by_key(|range| *range.start());
-    let mut merged: Vec<RangeInclusive<i64>> = Vec::new();
-    for range in ranges {
-        match merged.last_mut() {
-            Some(last) if range.start() <= last.end() => *last = *last.start()..=*last.end().max(range.end()),
-            _ => merged.push(range),
-        }
-    }
-    merged
-}
-
-fn contains(ranges: &[RangeInclusive<i64>], offset: i64) -> bool {
-    let index = ranges.partition_point(|range| *range.end() < offset);
-    ranges.get(index).is_some_and(|range| range.contains(&offset))
-}
-
 fn allows<T: PartialEq>(list: &[T], value: &T) -> bool {
     list.is_empty() || list.contains(value)
 }
@@ -318,7 +332,7 @@ mod tests {
     fn matches(selection: Value) -> bool {
         let selection: api::Selection = serde_json::from_value(selection).expect("a selection");
         let matcher = Matcher::new(Some(&selection)).expect("a valid selection");
-        matcher.miss(&dead_letter()).is_none() && matcher.matches_attempts(1)
+        matcher.miss(&dead_letter(), false).is_none()
     }
 
     #[test]
@@ -339,8 +353,9 @@ mod tests {
             (json!({"messageContains": "timed out"}), false),
             (json!({"minDeliveries": 2}), true),
             (json!({"minDeliveries": 3}), false),
-            (json!({"maxAttempts": 2}), true),
-            (json!({"maxAttempts": 1}), false),
+            (json!({"sourceOffsets": [{"topic": "orders", "partition": 1, "ranges": "70"}]}), true),
+            (json!({"sourceOffsets": [{"topic": "orders", "partition": 0, "ranges": "7,70"}]}), false),
+            (json!({"excludeSourceOffsets": [{"topic": "orders", "partition": 1, "ranges": "60-70"}]}), false),
             (json!({"sourceTopics": ["orders", "x"]}), true),
             (json!({"sourceTopics": ["x"]}), false),
             (json!({"sourcePartitions": [0]}), false),

@@ -7,6 +7,7 @@ use crate::kafka::config;
 use crate::kafka::{Coordinates, Isolation, Span, TopicPartition};
 use std::collections::{BTreeMap, BTreeSet};
 
+#[derive(Clone)]
 pub struct TopicInfo {
     pub lookup: TopicLookup,
     /// `None` if the configs cannot be read.

@@ -26,6 +26,8 @@ fn earlier_replay(index: usize, source_id: TopicId) -> Vec<Entry> {
         let sent = offsets(batch, batch + 1);
         let partition = TopicPartition::new(NAME, 0);
         let moved = Move {
+            dlq_order: Vec::new(),
+            origins: None,
             dlq_partition: 0,
             dlq_offsets: sent.clone(),
             source: partition.clone(),

@@ -79,6 +79,8 @@ fn start(uid: &str) -> Entry {
 fn outcome(uid: &str, step: u32) -> Entry {
     let base = i64::from(step) * 100;
     let moved = Move {
+        dlq_order: Vec::new(),
+        origins: None,
         dlq_partition: 0,
         dlq_offsets: OffsetSet::from_iter(base..base + 100),
         source: TopicPartition::new("orders", 1),

@@ -150,6 +150,8 @@ fn sent(step: u32, offsets: std::ops::Range<i64>) -> Entry {
     let partition = TopicPartition::new("orders", 0);
     let set = || OffsetSet::from_iter(offsets.clone());
     let moved = Move {
+        dlq_order: Vec::new(),
+        origins: None,
         dlq_partition: 1,
         dlq_offsets: set(),
         source: partition.clone(),

@@ -113,6 +113,8 @@ fn moves(appended: &[(i64, i64)]) -> Vec<Move> {
     }
     let partition = || TopicPartition::new("orders", 0);
     vec![Move {
+        dlq_order: Vec::new(),
+        origins: None,
         dlq_partition: 0,
         dlq_offsets: appended.iter().map(|(dlq_offset, _)| *dlq_offset).collect(),
         source: partition(),

@@ -193,6 +193,8 @@ fn context(identity: &str, operators: &Operators, api: &ApiServer) -> Context {
     let client = api.client();
     let metrics = Metrics::default();
     Context {
+        backlogs: redrive::backlog::Backlogs::new(&operators.config.ledger_topic),
+        observations: Default::default(),
         leadership: Leadership::new(identity, "simulation", 0, Duration::ZERO),
         events: Events::new(client.clone(), identity, metrics.clone()),
         watch_client: client.clone(),

@@ -180,7 +180,7 @@ impl Controller {
 async fn read(context: &Context, dlq: &ShareGroupDLQ, spec: &DLQQuerySpec) -> Result<Page, QueryError> {
     let recipient = spec.answer_to.as_deref().map(Recipient::new).transpose()?;
     let queue = resolve_queue(context, dlq).await?;
-    let snapshot = &Snapshot::read(&queue, &context.config.ledger_topic, &context.histories).await?;
+    let snapshot = &Snapshot::read(&queue, context).await?;
     match (spec, recipient.as_ref()) {
         (DLQQuerySpec { messages: Some(request), .. }, Some(recipient)) => {
             messages::answer(snapshot, request, recipient).await

@@ -12,8 +12,8 @@ use crate::api::dlq_query::{
 use crate::kafka::Coordinates;
 use crate::kafka::offset_set::by_partition;
 use crate::kafka::record::{Header, Record};
-use crate::ledger::dead_letter::DeadLetter;
 use crate::ledger::{Move, ReplayHistory, Start};
+use crate::scan::message::Message;
 use crate::scan::resolve::PayloadSource;
 use crate::scan::scanner::incremental::{IncrementalScanner, ResolvedMessage};
 use crate::scan::select::Matcher;
@@ -31,11 +31,11 @@ pub async fn answer(
     let at = snapshot.coordinates(request.partition, request.offset);
     let not_found = |cause| QueryError::MessageNotFound { group: snapshot.scope.group.into(), at: at.clone(), cause };
     check_in_log(snapshot, &at).map_err(not_found)?;
-    let mut scanner = snapshot.scanner(Matcher::default());
+    let mut scanner = snapshot.scanner(Matcher::default())?;
     let resolved = scanner.resolve(std::slice::from_ref(&at), Record::clone).await?.pop().flatten();
     let resolved =
         resolved.ok_or_else(|| not_found("the record belongs to another group or is not a dead letter".into()))?;
-    let mut full_message = full_message(snapshot, &resolved);
+    let mut full_message = full_message(&resolved);
     if request.cursor.is_none() {
         full_message.attempts = attempts(snapshot, &mut scanner, &resolved).await?;
     }
@@ -56,15 +56,15 @@ fn check_in_log(snapshot: &Snapshot<'_>, at: &Coordinates) -> Result<(), String>
     }
 }
 
-fn full_message(snapshot: &Snapshot<'_>, resolved: &ResolvedMessage<Record>) -> MessageAnswer {
+fn full_message(resolved: &ResolvedMessage<Record>) -> MessageAnswer {
     let record = resolved.record.as_ref();
-    let original = if resolved.resolution.payload == PayloadSource::Original { record } else { None };
+    let original = if resolved.message.resolution.payload == PayloadSource::Original { record } else { None };
     let header = |header: Header<'_>| MessageHeader {
         name: String::from_utf8_lossy(header.key).into(),
         value: header.value.map(|value| Content::excerpt(value, usize::MAX)),
     };
     MessageAnswer {
-        message: row(snapshot, resolved, record.map(|record| excerpts(record, usize::MAX, usize::MAX))),
+        message: row(resolved, record.map(|record| excerpts(record, usize::MAX, usize::MAX))),
         produced_at: original.filter(|record| record.timestamp >= 0).map(|record| time(record.timestamp)),
         headers: original.iter().flat_map(|record| record.headers.iter()).map(header).collect(),
         attempts: Vec::new(),
@@ -97,22 +97,22 @@ async fn attempts(
     scanner: &mut IncrementalScanner<'_>,
     resolved: &ResolvedMessage<Record>,
 ) -> Result<Vec<Attempt>, QueryError> {
-    let mut attempts =
-        attempts_at(snapshot, &snapshot.coordinates(resolved.dead_letter.partition, resolved.dead_letter.offset), None);
-    let mut current = (!resolved.resolution.replaced).then(|| resolved.dead_letter.clone());
+    let dead_letter = &resolved.message.dead_letter;
+    let mut attempts = attempts_at(snapshot, &snapshot.coordinates(dead_letter.partition, dead_letter.offset), None);
+    let mut current = Some(resolved.message.clone());
     for _ in 0..MAX_RETURNS {
-        let Some(dead_letter) = current else { break };
-        let Some(previous) = previous_dead_letter(snapshot, &dead_letter) else { break };
-        attempts.splice(..0, attempts_at(snapshot, &previous, Some(&record_location(&dead_letter.source))));
-        current = scanner.resolve(&[previous], |_| ()).await?.pop().flatten().map(|resolved| resolved.dead_letter);
+        let Some(message) = current else { break };
+        let Some(previous) = previous_dead_letter(snapshot, &message) else { break };
+        attempts.splice(..0, attempts_at(snapshot, &previous, Some(&record_location(&message.dead_letter.source))));
+        current = scanner.resolve(&[previous], |_| ()).await?.pop().flatten().map(|resolved| resolved.message);
     }
     attempts.sort_by_key(|attempt| attempt.at.0);
     Ok(attempts)
 }
 
-fn previous_dead_letter(snapshot: &Snapshot<'_>, dead_letter: &DeadLetter) -> Option<Coordinates> {
-    let (_, replay) = snapshot.replay(&snapshot.past_replays.returned_from(dead_letter)?.uid).ok()?;
-    dead_letter_sent_to(snapshot, replay, &dead_letter.source)
+fn previous_dead_letter(snapshot: &Snapshot<'_>, message: &Message) -> Option<Coordinates> {
+    let (_, replay) = snapshot.replay(&message.returned_from()?.uid).ok()?;
+    dead_letter_sent_to(snapshot, replay, &message.dead_letter.source)
 }
 
 /// The replays and dismissals of one dead letter. `returned_record` is its replayed record that is known to have returned.
@@ -133,9 +133,9 @@ fn attempts_at(snapshot: &Snapshot<'_>, at: &Coordinates, returned_record: Optio
 }
 
 fn target_of(sent: &Move, dead_letter: &Coordinates) -> Option<RecordLocation> {
-    if sent.dlq_partition != dead_letter.partition {
+    if sent.dlq_partition != dead_letter.partition || !sent.dlq_offsets.contains(dead_letter.offset) {
         return None;
     }
-    let offset = sent.target_offsets.nth(sent.dlq_offsets.rank_of(dead_letter.offset)?)?;
+    let (_, offset) = sent.pairs().find(|(dlq_offset, _)| *dlq_offset == dead_letter.offset)?;
     Some(RecordLocation { topic: sent.target.topic.clone(), partition: sent.target.partition, offset })
 }

@@ -11,6 +11,7 @@ use crate::api::dlq_query::{
 use crate::api::{MAX_QUOTED_CHARS, Selection, clip};
 use crate::kafka::Coordinates;
 use crate::kafka::record::Record;
+use crate::scan::message::State;
 use crate::scan::resolve::PayloadSource;
 use crate::scan::scanner::incremental::ResolvedMessage;
 use crate::scan::select::cause;
@@ -25,6 +26,25 @@ pub async fn answer(
     request: &MessagesQuestion,
     recipient: &Recipient,
 ) -> Result<Page, QueryError> {
+    let (listed, (open, uncertain)) = tokio::join!(list(snapshot, request), snapshot.count_open());
+    let (rows, end) = listed?;
+    fit(Some(recipient), rows.len(), |count| {
+        let position = if count < rows.len() { &rows[count - 1].1 } else { &end };
+        let messages = rows[..count].iter().filter_map(|(row, _)| row.clone()).collect();
+        position.page(MessagesAnswer {
+            messages,
+            unsearchable: position.unsearchable,
+            uncertain: uncertain.clone(),
+            open: open.clone(),
+        })
+    })
+}
+
+/// A message and the scan's position after it. The message is `None` if retention deleted its dead letter after the scan, or if it
+/// turned out not to have returned.
+type Row = (Option<Message>, Position);
+
+async fn list(snapshot: &Snapshot<'_>, request: &MessagesQuestion) -> Result<(Vec<Row>, Position), QueryError> {
     let max_bytes = request.max_value_bytes.map_or(EXCERPT_BYTES, |max_bytes| max_bytes as usize);
     let limit =
         (request.limit.unwrap_or(DEFAULT_LIMIT) as usize).min(MAX_PAGE_EXCERPT_BYTES / (EXCERPT_BYTES + max_bytes));
@@ -33,10 +53,10 @@ pub async fn answer(
     let mut offsets = Vec::new();
     let mut positions = Vec::new();
     while offsets.len() < limit
-        && let Some(dead_letter) = scan.next().await?
+        && let Some(message) = scan.next().await?
     {
-        if replay.is_none_or(|(start, _)| snapshot.past_replays.may_have_returned_from(&dead_letter, &start.uid)) {
-            offsets.push(snapshot.coordinates(dead_letter.partition, dead_letter.offset));
+        if replay.is_none_or(|(start, _)| scan.scanner.rules().may_have_returned_from(&message, &start.uid)) {
+            offsets.push(snapshot.coordinates(message.dead_letter.partition, message.dead_letter.offset));
             positions.push(scan.position());
         }
     }
@@ -45,13 +65,8 @@ pub async fn answer(
     if let Some((_, replay)) = replay {
         returned::confirm(snapshot, &mut scan.scanner, replay, &mut resolved).await?;
     }
-    let rows: Vec<_> = resolved
-        .iter()
-        .map(|message| message.as_ref().map(|message| row(snapshot, message, message.record.clone())))
-        .collect();
-    fit(Some(recipient), rows.len(), |count| {
-        page(snapshot, &rows[..count], if count < rows.len() { &positions[count - 1] } else { &end })
-    })
+    let rows = resolved.iter().map(|message| message.as_ref().map(|message| row(message, message.record.clone())));
+    Ok((rows.zip(positions).collect(), end))
 }
 
 fn selection(request: &MessagesQuestion) -> Result<Selection, QueryError> {
@@ -63,17 +78,6 @@ fn selection(request: &MessagesQuestion) -> Result<Selection, QueryError> {
     }
 }
 
-/// A row is `None` if retention deleted its dead letter after the scan, or if it turned out not to have returned.
-fn page(snapshot: &Snapshot<'_>, rows: &[Option<Message>], position: &Position) -> Page<MessagesAnswer> {
-    let messages = rows.iter().flatten().cloned().collect();
-    position.page(MessagesAnswer {
-        messages,
-        unsearchable: position.unsearchable,
-        uncertain: snapshot.uncertain(),
-        open: None,
-    })
-}
-
 /// Excerpts of the key and the value.
 type Excerpts = (Option<Content>, Option<Content>);
 
@@ -82,23 +86,25 @@ pub fn excerpts(record: &Record, max_key_bytes: usize, max_value_bytes: usize) -
     (excerpt(record.key.as_deref(), max_key_bytes), excerpt(record.value.as_deref(), max_value_bytes))
 }
 
-pub fn row<T>(snapshot: &Snapshot<'_>, resolved: &ResolvedMessage<T>, excerpts: Option<Excerpts>) -> Message {
-    let ResolvedMessage { dead_letter, resolution, .. } = resolved;
+pub fn row<T>(resolved: &ResolvedMessage<T>, excerpts: Option<Excerpts>) -> Message {
+    let message = &resolved.message;
+    let dead_letter = &message.dead_letter;
+    let replayed = message.replayed.as_ref();
     let (key, value) = excerpts.unwrap_or_default();
     Message {
         partition: dead_letter.partition,
         offset: dead_letter.offset,
         dead_lettered_at: time(dead_letter.timestamp),
         source: record_location(&dead_letter.source),
-        first_source: None,
-        first_failed_at: None,
-        unconfirmed: None,
+        first_source: replayed.map(|replayed| record_location(&replayed.origin.at)),
+        first_failed_at: replayed.and_then(|replayed| replayed.first_failed_at).map(time),
         cause: cause(dead_letter.cause),
         error: clip(&dead_letter.message, MAX_QUOTED_CHARS),
         deliveries: dead_letter.deliveries,
-        returns: if resolution.replaced { 0 } else { snapshot.past_replays.attempts(dead_letter) },
-        state: state(snapshot, resolved),
-        origin: match resolution.payload {
+        returns: message.returns(),
+        state: state(message.state),
+        unconfirmed: if let State::Unconfirmed(cause) = message.state { Some(cause) } else { None },
+        origin: match message.resolution.payload {
             PayloadSource::Original => Origin::Source,
             PayloadSource::Embedded => Origin::Copy,
             PayloadSource::Unavailable if resolved.is_read_denied => Origin::Forbidden,
@@ -113,14 +119,12 @@ pub fn record_location(at: &Coordinates) -> RecordLocation {
     RecordLocation { topic: at.topic.clone(), partition: at.partition, offset: at.offset }
 }
 
-fn state<T>(snapshot: &Snapshot<'_>, resolved: &ResolvedMessage<T>) -> MessageState {
-    if snapshot.past_replays.is_in_doubt(&resolved.dead_letter) {
-        return MessageState::Uncertain;
-    }
-    match &resolved.earlier {
-        Some(prior) if prior.dismissed => MessageState::Dismissed,
-        Some(prior) if prior.uncertain => MessageState::Uncertain,
-        Some(_) => MessageState::Replayed,
-        None => MessageState::Open,
+fn state(state: State) -> MessageState {
+    match state {
+        State::Pending | State::Lost => MessageState::Open,
+        State::InDoubt | State::Unconfirmed(_) => MessageState::Uncertain,
+        State::Sent | State::Duplicate => MessageState::Replayed,
+        // The API has no state for an offset without a record, which needs no more attention than a dismissed message.
+        State::Dismissed | State::NotAMessage => MessageState::Dismissed,
     }
 }

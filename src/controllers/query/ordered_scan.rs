@@ -12,7 +12,7 @@ use crate::api::{PartitionRanges, Selection};
 use crate::kafka::admin::OffsetSpec;
 use crate::kafka::offset_set::parse_ranges;
 use crate::kafka::{Isolation, Span, TopicPartition};
-use crate::ledger::dead_letter::DeadLetter;
+use crate::scan::message::Message;
 use crate::scan::scanner::incremental::{CandidateBatch, IncrementalScanner, Slot};
 use crate::scan::scope::ScanError;
 use crate::scan::select::Matcher;
@@ -70,7 +70,7 @@ impl<'a> OrderedScan<'a> {
         order: Order,
         cursor: Option<&str>,
     ) -> Result<Self, QueryError> {
-        let mut scanner = snapshot.scanner(Matcher::new(Some(selection))?);
+        let mut scanner = snapshot.scanner(Matcher::new(Some(selection))?)?;
         let cursor = Cursor::new(order, spans(snapshot, selection).await?, cursor)?;
         scanner.load_exclusions(&snapshot.spans).await?;
         let buffers = cursor.spans.iter().map(|_| VecDeque::new()).collect();
@@ -90,10 +90,10 @@ impl<'a> OrderedScan<'a> {
     }
 
     /// Returns `None` at the end of the topic or when the page's time is up.
-    pub async fn next(&mut self) -> Result<Option<DeadLetter>, ScanError> {
+    pub async fn next(&mut self) -> Result<Option<Message>, ScanError> {
         loop {
-            if let Some(dead_letter) = self.next_in_round() {
-                return Ok(Some(dead_letter));
+            if let Some(message) = self.next_in_round() {
+                return Ok(Some(message));
             }
             self.round = None;
             if self.cursor.remaining() == 0 {
@@ -121,13 +121,13 @@ impl<'a> OrderedScan<'a> {
         }
     }
 
-    fn next_in_round(&mut self) -> Option<DeadLetter> {
+    fn next_in_round(&mut self) -> Option<Message> {
         let round = self.round.as_mut()?;
         while let Some((index, has_candidate)) = round.steps.pop_front() {
             self.cursor.advance(index);
             self.scanned += 1;
-            if has_candidate && let Some(dead_letter) = self.scanner.evaluate_next(&mut round.candidates) {
-                return Some(dead_letter);
+            if has_candidate && let Some(message) = self.scanner.evaluate_next(&mut round.candidates) {
+                return Some(message);
             }
         }
         None
@@ -141,7 +141,7 @@ impl<'a> OrderedScan<'a> {
         let has_room = self.buffered_bytes() < MAX_BUFFERED_BYTES / 4;
         let merged = self.merge();
         let steps = merged.iter().map(|(index, slot)| (*index, slot.has_candidate())).collect();
-        let candidates = self.scanner.fetch_originals(merged.into_iter().map(|(_, slot)| slot).collect()).await?;
+        let candidates = self.scanner.classify(merged.into_iter().map(|(_, slot)| slot).collect()).await?;
         let growth = if has_room && started.elapsed() < FAST_ROUND { 4 } else { 1 };
         self.window = (self.window * growth).min(MAX_WINDOW);
         Ok(Round { steps, candidates })
@@ -202,7 +202,9 @@ impl<'a> OrderedScan<'a> {
 
 /// Narrows each partition to the offsets in which the selection can match.
 async fn spans(snapshot: &Snapshot<'_>, selection: &Selection) -> Result<Vec<Span>, ScanError> {
-    let mut spans: Vec<_> = snapshot.spans.iter().map(|span| narrow(&selection.offsets, *span)).collect();
+    // A message that sourceOffsets names can be anywhere.
+    let offsets = if selection.source_offsets.is_empty() { selection.offsets.as_slice() } else { &[] };
+    let mut spans: Vec<_> = snapshot.spans.iter().map(|span| narrow(offsets, *span)).collect();
     let Some(since) = selection.dead_lettered.as_ref().and_then(|period| period.from.as_ref()) else {
         return Ok(spans);
     };

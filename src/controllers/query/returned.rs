@@ -17,10 +17,9 @@ pub fn dead_letter_sent_to(
     replay: &ReplayHistory,
     target: &Coordinates,
 ) -> Option<Coordinates> {
-    moves(replay).filter(|sent| sent.target == target.topic_partition()).find_map(|sent| {
-        let rank = sent.target_offsets.rank_of(target.offset)?;
-        Some(snapshot.coordinates(sent.dlq_partition, sent.dlq_offsets.nth(rank)?))
-    })
+    moves(replay)
+        .filter(|sent| sent.target == target.topic_partition())
+        .find_map(|sent| Some(snapshot.coordinates(sent.dlq_partition, sent.dead_letter_sent_to(target.offset)?)))
 }
 
 /// Keeps only the dead letters that really returned from the replay, among those that name an offset it wrote. In a recreated
@@ -31,28 +30,17 @@ pub async fn confirm<T>(
     replay: &ReplayHistory,
     resolved: &mut [Option<ResolvedMessage<T>>],
 ) -> Result<(), QueryError> {
-    let is_certain = |message: &ResolvedMessage<T>| {
-        snapshot
-            .past_replays
-            .returned_from(&message.dead_letter)
-            .zip(replay.start.as_ref())
-            .is_some_and(|(from, start)| from.uid == start.uid)
-    };
-    let origin = |message: &ResolvedMessage<T>| {
-        if message.resolution.replaced {
-            dead_letter_sent_to(snapshot, replay, &message.dead_letter.source)
-        } else {
-            None
-        }
-    };
+    let is_certain = |resolved: &ResolvedMessage<T>| !resolved.message.source_id.is_nil();
+    let origin =
+        |resolved: &ResolvedMessage<T>| dead_letter_sent_to(snapshot, replay, &resolved.message.dead_letter.source);
     let origins: BTreeSet<_> =
         resolved.iter().flatten().filter(|message| !is_certain(message)).filter_map(origin).collect();
     let origins = Vec::from_iter(origins);
     let sent = scanner.resolve(&origins, |_| ()).await?;
     let fingerprints: BTreeMap<_, _> =
-        origins.iter().zip(sent).filter_map(|(at, message)| Some((at, message?.embedded?))).collect();
+        origins.iter().zip(sent).filter_map(|(at, message)| Some((at, message?.message.embedded?))).collect();
     let has_same_payload = |message: &ResolvedMessage<T>| {
-        origin(message).and_then(|at| fingerprints.get(&at)).is_some_and(|sent| message.embedded == Some(*sent))
+        origin(message).and_then(|at| fingerprints.get(&at)).is_some_and(|sent| message.message.embedded == Some(*sent))
     };
     for slot in resolved {
         slot.take_if(|message| !is_certain(message) && !has_same_payload(message));

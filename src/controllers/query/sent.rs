@@ -7,7 +7,7 @@ use super::snapshot::Snapshot;
 use crate::api::PartitionRanges;
 use crate::api::dlq_query::{Recipient, SentAnswer, SentMessages, SentQuestion};
 use crate::kafka::Span;
-use crate::kafka::offset_set::{PartitionSets, by_partition};
+use crate::kafka::offset_set::{OffsetSet, PartitionSets, by_partition};
 use crate::ledger::{Move, ReplayHistory};
 
 /// Limits the dead letters per page.
@@ -33,7 +33,7 @@ pub fn answer(
         let (spans, cursor) = first_page(&pending, page_size as u64);
         let sent = spans
             .iter()
-            .flat_map(|span| replay.sent_moves().filter_map(|(entry, ..)| sent_within(entry, span)))
+            .flat_map(|span| replay.sent_moves().flat_map(|(entry, ..)| sent_within(entry, span)))
             .collect();
         let answer = SentAnswer { sent, unsent: ranges(&unsent, &spans), uncertain: ranges(&uncertain, &spans) };
         Page { answer, cursor, scanned: page_size as i64, remaining: count as i64 - page_size as i64 }
@@ -63,20 +63,29 @@ fn first_page(offsets: &PartitionSets, mut count: u64) -> (Vec<Span>, Option<Str
     (spans, None)
 }
 
-fn sent_within(entry: &Move, span: &Span) -> Option<SentMessages> {
-    if entry.dlq_partition != span.partition {
-        return None;
+/// In an answer, dead letters and target offsets pair up by rank. A reordered move is split into ascending runs to allow that.
+fn sent_within(entry: &Move, span: &Span) -> Vec<SentMessages> {
+    if entry.dlq_partition != span.partition || entry.dlq_offsets.within(span.from, span.until).is_empty() {
+        return Vec::new();
     }
-    let offsets = entry.dlq_offsets.within(span.from, span.until);
-    let target = |offset| entry.target_offsets.nth(entry.dlq_offsets.rank_of(offset)?);
-    let targets = entry.target_offsets.within(target(offsets.first()?)?, target(offsets.last()?)? + 1);
-    Some(SentMessages {
+    let mut runs: Vec<(OffsetSet, OffsetSet)> = Vec::new();
+    for (offset, target) in entry.pairs().filter(|(offset, _)| (span.from..span.until).contains(offset)) {
+        // The runs' last offsets descend, so this finds the closest run that the dead letter can extend.
+        let index = runs.partition_point(|(offsets, _)| offsets.last() > Some(offset));
+        if index == runs.len() {
+            runs.push(Default::default());
+        }
+        runs[index].0.insert(offset);
+        runs[index].1.insert(target);
+    }
+    let to_answer = |(offsets, targets): (OffsetSet, OffsetSet)| SentMessages {
         partition: span.partition,
         ranges: offsets.to_ranges(),
         target_topic: entry.target.topic.clone(),
         target_partition: entry.target.partition,
         target_ranges: targets.to_ranges(),
-    })
+    };
+    runs.into_iter().map(to_answer).collect()
 }
 
 fn ranges(sets: &PartitionSets, spans: &[Span]) -> Vec<PartitionRanges> {

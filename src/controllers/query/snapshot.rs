@@ -2,28 +2,34 @@
 
 use super::error::QueryError;
 use super::page::first_ranges;
-use crate::api::dlq_query::Uncertain;
-use crate::api::{ShareGroupDLQ, conditions};
+use super::time;
+use crate::api::dlq_query::{OpenCount, Uncertain};
+use crate::api::{ShareGroupDLQ, Time, conditions};
+use crate::backlog::Backlogs;
 use crate::controllers::context::Context;
-use crate::kafka::offset_set::{PartitionSets, by_partition};
 use crate::kafka::{Coordinates, Span};
-use crate::ledger::{History, HistoryCache, Ledger, ReplayHistory, Start};
+use crate::ledger::{Ledger, ReplayHistory, Start};
 use crate::queue::Queue;
-use crate::scan::classify::PastReplays;
+use crate::scan::past::Past;
 use crate::scan::scanner::incremental::IncrementalScanner;
 use crate::scan::scope::{ScanError, Scope};
 use crate::scan::select::Matcher;
 use crate::scan::topics::{find_dead_letter_topic, full_spans, log_ranges};
+use jiff::Timestamp;
 use kube::ResourceExt;
 use std::collections::BTreeSet;
-use std::sync::Arc;
+use std::time::Duration;
+
+/// The count runs alongside the query, and normally takes a few requests.
+const COUNT_TIMEOUT: Duration = Duration::from_secs(2);
 
 pub struct Snapshot<'a> {
     pub scope: Scope<'a>,
     /// The offset range of each partition, from log start to log end.
     pub spans: Vec<Span>,
-    pub past_replays: PastReplays,
-    history: Arc<History>,
+    pub past: Past,
+    queue: &'a Queue,
+    backlogs: &'a Backlogs,
     /// The topics that the group reads or has read.
     sources: BTreeSet<String>,
 }
@@ -53,22 +59,23 @@ async fn source_topics(queue: &Queue) -> Result<BTreeSet<String>, ScanError> {
 }
 
 impl<'a> Snapshot<'a> {
-    pub async fn read(queue: &'a Queue, ledger_topic: &str, histories: &HistoryCache) -> Result<Self, ScanError> {
+    pub async fn read(queue: &'a Queue, context: &'a Context) -> Result<Self, ScanError> {
         let admin = &queue.admin;
         let scope = Scope::new(queue);
         let topic = find_dead_letter_topic(&scope).await?;
-        let history = async {
-            let Some(ledger) = Ledger::find(admin, ledger_topic).await? else { return Ok(Arc::default()) };
-            Ok(histories.read(&ledger, admin, &queue.settings, topic.id).await?)
+        let past = async {
+            let ledger = Ledger::find(admin, &context.config.ledger_topic).await?;
+            Past::read(&scope, topic.id, ledger.as_ref(), &context.histories).await
         };
-        let (log, sources, history) = tokio::try_join!(log_ranges(admin, &topic), source_topics(queue), history)?;
-        let topic_names = sources.iter().cloned().chain(history.topics()).collect();
-        let past_replays = PastReplays::new(&scope, &history, &admin.topic_ids(&topic_names).await?);
-        Ok(Self { scope, spans: full_spans(&log), past_replays, history, sources })
+        let (log, sources, past) = tokio::try_join!(log_ranges(admin, &topic), source_topics(queue), past)?;
+        Ok(Self { scope, spans: full_spans(&log), past, queue, backlogs: &context.backlogs, sources })
     }
 
-    pub fn scanner(&self, matcher: Matcher) -> IncrementalScanner<'_> {
-        IncrementalScanner::new(&self.scope, matcher, &self.past_replays, &self.sources)
+    pub fn scanner(&self, matcher: Matcher) -> Result<IncrementalScanner<'_>, QueryError> {
+        IncrementalScanner::new(&self.scope, matcher, &self.past, &self.sources).map_err(|error| match error {
+            ScanError::ReplayNotFound(name) => QueryError::ReplayNotFound(name),
+            error => error.into(),
+        })
     }
 
     /// The coordinates of an offset in the dead-letter topic.
@@ -78,31 +85,35 @@ impl<'a> Snapshot<'a> {
 
     /// The replays of this queue's group. Other groups may share the topic.
     pub fn replays(&self) -> impl Iterator<Item = (&Start, &ReplayHistory)> {
-        let replays = self.history.replays.values().filter(|replay| replay.is_for_group(self.scope.group));
+        let replays = self.past.history.replays.values().filter(|replay| replay.is_for_group(self.scope.group));
         replays.filter_map(|replay| Some((replay.start.as_ref()?, replay)))
     }
 
-    /// The uncertain dead letters that retention has not deleted and no replay has dismissed.
-    pub fn uncertain(&self) -> Option<Uncertain> {
-        let interrupted = self.past_replays.interrupted();
-        if interrupted.is_empty() {
-            return None;
-        }
-        let in_log =
-            |span: &Span| Some((span.partition, interrupted.get(&span.partition)?.within(span.from, span.until)));
-        let mut uncertain: PartitionSets = self.spans.iter().filter_map(in_log).collect();
-        for (start, replay) in self.replays() {
-            by_partition::subtract(&mut uncertain, &replay.dismissed());
-            by_partition::subtract(&mut uncertain, &start.redundant);
-        }
-        let count = by_partition::count(&uncertain);
-        let (offsets, offsets_complete) = first_ranges(&uncertain);
-        (count > 0).then_some(Uncertain { count, offsets, offsets_complete })
+    /// Counts the open and the unconfirmed messages. Both are `None` if that would hold up the query.
+    pub async fn count_open(&self) -> (Option<OpenCount>, Option<Uncertain>) {
+        let Some(open) = self.backlogs.count_within(self.queue, COUNT_TIMEOUT).await else { return (None, None) };
+        let count = OpenCount {
+            messages: open.count,
+            unconfirmed: open.unconfirmed,
+            lost: open.lost,
+            oldest_open_time: open.oldest_failure.map(time),
+            expiry_time: open
+                .deadline
+                .as_ref()
+                .and_then(|deadline| Timestamp::from_millisecond(deadline.at).ok())
+                .map(Time),
+            expiry_topic: open.deadline.as_ref().map(|deadline| deadline.topic.clone()),
+            size_limited_topic: open.size_limited_topic.clone(),
+        };
+        let (offsets, offsets_complete) = first_ranges(&open.unconfirmed_dead_letters);
+        (
+            Some(count),
+            (open.unconfirmed > 0).then_some(Uncertain { count: open.unconfirmed, offsets, offsets_complete }),
+        )
     }
 
     /// Finds a replay by UID, or the latest one with that name.
     pub fn replay(&self, name: &str) -> Result<(&Start, &ReplayHistory), QueryError> {
-        let named = self.replays().filter(|(start, _)| start.uid == name || start.name == name);
-        named.max_by_key(|(start, _)| start.at).ok_or_else(|| QueryError::ReplayNotFound(name.into()))
+        self.past.history.find(self.scope.group, name).ok_or_else(|| QueryError::ReplayNotFound(name.into()))
     }
 }

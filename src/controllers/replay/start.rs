@@ -241,7 +241,7 @@ pub fn explain_change(before: &Preview, after: &Preview, observed: &Observed) ->
         "some could not be selected then, because another replay was about to send them or reading their records was denied"
             .to_string()
     } else if let Some(last) = later_replay {
-        format!("{} has replayed or dismissed some since", last.replay)
+        format!("{} has replayed or dismissed some since", last.replay.name)
     } else {
         "some were replayed, dismissed or deleted by retention since, or a source topic was recreated or became readable"
             .to_string()

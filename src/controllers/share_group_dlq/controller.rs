@@ -268,6 +268,9 @@ impl Controller {
         let observed = observe::observe(&self.context, &self.caches, object, &self.index, recent).await;
         if matches!(observed.kafka, KafkaObservation::Reached(_)) {
             self.states.record_observation(object, started_at.as_millisecond());
+            self.context
+                .observations
+                .insert(object.metadata.uid.clone().unwrap_or_default(), started_at.as_millisecond());
         }
         observed
     }

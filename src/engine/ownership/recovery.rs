@@ -4,17 +4,18 @@
 //! the target's log for Redrive's headers: a message that is found is uncertain, and one that is not was never sent. If the
 //! log is no longer complete, every message of the intent that has no outcome is uncertain.
 
-use crate::engine::send::moves::{MovesBuilder, SentRecord, TopicIds};
+use crate::engine::send::moves::{MovesBuilder, TopicIds};
 use crate::kafka::admin::{AdminError, OffsetSpec, Topic, TopicLookup};
 use crate::kafka::config;
 use crate::kafka::offset_set::{PartitionSets, by_partition};
 use crate::kafka::reader::{Order, ReadError, Reader};
 use crate::kafka::record::Record;
 use crate::kafka::{Coordinates, Isolation, Span, TopicId, TopicPartition};
-use crate::ledger::{Entry, History, Intent, IntentTarget, Uncertain};
+use crate::ledger::{Entry, History, Intent, IntentTarget, Origin, Uncertain};
 use crate::queue::handle::QueueHandle;
 use crate::runtime::now;
-use crate::scan::prepare::{ATTEMPT, DEAD_LETTER, REPLAY, REPLAYED_FROM};
+use crate::scan::prepare::{ATTEMPT, DEAD_LETTER, ORIGIN, REPLAY, REPLAYED_FROM};
+use crate::scan::selected::SelectedDeadLetter;
 use std::collections::{BTreeMap, BTreeSet};
 
 #[derive(Debug, thiserror::Error)]
@@ -90,7 +91,7 @@ async fn resolve_one(queue: &QueueHandle, unresolved: UnresolvedIntent) -> Resul
             None => search.log_is_incomplete = true,
         }
     }
-    let sources = search.records.iter().map(|record| record.source.topic.clone());
+    let sources = search.records.iter().map(|record| record.dead_letter.source.topic.clone());
     let ids = queue.admin.topic_ids(&sources.chain(names).collect()).await?;
     // Requests address topics by name, so a target that was recreated during the scan would look as if nothing was sent.
     search.log_is_incomplete |=
@@ -149,9 +150,9 @@ async fn scan(
 
 /// A record of the interrupted replay that was found on a target.
 struct AbortedRecord {
-    dead_letter: Coordinates,
-    source: Coordinates,
-    attempt: u32,
+    dead_letter: SelectedDeadLetter,
+    /// `None` if an older version wrote the record.
+    origin: Option<Origin>,
     target: TopicPartition,
     offset: i64,
 }
@@ -181,29 +182,37 @@ impl TargetSearch {
         }
         let attempt = text(ATTEMPT).and_then(|attempt| attempt.parse().ok()).unwrap_or(1);
         self.records.push(AbortedRecord {
-            dead_letter,
-            source,
-            attempt,
+            dead_letter: SelectedDeadLetter {
+                attempt,
+                ..SelectedDeadLetter::new(dead_letter.partition, dead_letter.offset, source, TopicId::nil())
+            },
+            origin: text(ORIGIN).and_then(Origin::parse),
             target: TopicPartition::new(topic, record.partition),
             offset: record.offset,
         });
     }
 
-    fn into_uncertain(self, unresolved: UnresolvedIntent, source_ids: &BTreeMap<String, TopicId>) -> Option<Uncertain> {
+    fn into_uncertain(
+        mut self,
+        unresolved: UnresolvedIntent,
+        source_ids: &BTreeMap<String, TopicId>,
+    ) -> Option<Uncertain> {
         let mut ids = source_ids.clone();
         ids.extend(unresolved.intent.targets.iter().map(|target| (target.topic.clone(), target.id)));
-        let mut moves = MovesBuilder::new(TopicIds { topics: &ids, source_recreated: &unresolved.source_recreated });
-        for record in &self.records {
-            moves.add(SentRecord {
-                dlq_partition: record.dead_letter.partition,
-                dlq_offset: record.dead_letter.offset,
-                source: &record.source,
-                target: &record.target,
-                offset: record.offset,
-                attempt: record.attempt,
-            });
+        let ids = TopicIds { topics: &ids, source_recreated: &unresolved.source_recreated };
+        let has_origins = self.records.iter().all(|record| record.origin.is_some());
+        for AbortedRecord { dead_letter, origin, .. } in &mut self.records {
+            dead_letter.source_id = ids.source_id(&dead_letter.source.topic, dead_letter.partition, dead_letter.offset);
+            dead_letter.replayed_from = origin.take().map(Box::new);
         }
-        let moves = moves.finish();
+        let mut moves = MovesBuilder::new(ids);
+        for record in &self.records {
+            moves.add(&record.dead_letter, &record.target, record.offset);
+        }
+        let mut moves = moves.finish();
+        if !has_origins {
+            moves.iter_mut().for_each(|aborted| aborted.origins = None);
+        }
         let mut unlocated = if self.log_is_incomplete { unresolved.dlq_offsets } else { PartitionSets::new() };
         let located = self.records.iter().map(|record| (record.dead_letter.partition, record.dead_letter.offset));
         by_partition::subtract(&mut unlocated, &by_partition::from_pairs(located));

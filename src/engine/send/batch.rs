@@ -1,7 +1,7 @@
 //! Builds a batch, the records of one transaction, before the transaction begins, and builds its ledger entries afterward.
 
 use super::dead_letters::{DeadLetterReader, ParsedDeadLetter, PendingDeadLetter, ReadDeadLettersError};
-use super::moves::{MovesBuilder, SentRecord};
+use super::moves::MovesBuilder;
 use super::route::{LimitsByTopic, Route};
 use super::unsendable::{Unsendable, UnsendableReason, offsets_of};
 use crate::kafka::offset_set::{PartitionSets, by_partition};
@@ -11,7 +11,7 @@ use crate::kafka::sender::{Acknowledgment, OutgoingRecord};
 use crate::kafka::settings::Settings;
 use crate::kafka::{Coordinates, TopicPartition};
 use crate::ledger::Move;
-use crate::scan::prepare::RecordBuilder;
+use crate::scan::prepare::{RecordBuilder, original_timestamp};
 use crate::scan::resolve::{PayloadSource, SourceRecord, choose_payload, fingerprint};
 use crate::scan::selected::SelectedDeadLetter;
 use std::collections::{BTreeMap, BTreeSet};
@@ -185,7 +185,7 @@ impl BatchBuilder {
         batch: &mut Batch,
     ) {
         let mut builder = RecordBuilder::new(&routing.route.provenance);
-        for PendingDeadLetter { partition, offset, parsed } in pending {
+        for PendingDeadLetter { partition, offset, parsed, .. } in pending {
             let parsed = match self.rejected.get(&(partition, offset)) {
                 Some(reason) => Err(reason.clone()),
                 None => parsed,
@@ -315,7 +315,7 @@ fn build_record(
     let (Content::Original(record) | Content::Embedded(record)) = &content;
     let to = routing.route.choose(dead_letter, record.key.as_deref())?;
     let codec = record.codec;
-    let timestamp = (routing.route.keep_timestamp && record.timestamp >= 0).then_some(record.timestamp);
+    let timestamp = if routing.route.keep_timestamp { original_timestamp(dead_letter, record) } else { None };
     let record = match content {
         Content::Original(original) => {
             OutgoingRecord { timestamp, ..builder.build_from_original(dead_letter, original, to) }
@@ -336,15 +336,7 @@ pub fn unsent(dead_letters: &[Arc<SelectedDeadLetter>], acknowledged: &[Acknowle
 pub fn moves(route: &Route, dead_letters: &[Arc<SelectedDeadLetter>], acknowledged: &[Acknowledgment]) -> Vec<Move> {
     let mut moves = MovesBuilder::new(route.topic_ids());
     for acknowledged in acknowledged {
-        let dead_letter = &dead_letters[acknowledged.index];
-        moves.add(SentRecord {
-            dlq_partition: dead_letter.partition,
-            dlq_offset: dead_letter.offset,
-            source: &dead_letter.source,
-            target: &acknowledged.to,
-            offset: acknowledged.offset,
-            attempt: dead_letter.attempt,
-        });
+        moves.add(&dead_letters[acknowledged.index], &acknowledged.to, acknowledged.offset);
     }
     moves.finish()
 }
@@ -353,7 +345,6 @@ pub fn moves(route: &Route, dead_letters: &[Arc<SelectedDeadLetter>], acknowledg
 mod tests {
     use super::*;
     use crate::engine::send::route::samples;
-    use crate::ledger::dead_letter::Cause;
 
     fn source() -> Coordinates {
         Coordinates::new("orders", 0, 7)
@@ -365,17 +356,7 @@ mod tests {
     }
 
     fn parsed(embedded: Option<&str>) -> ParsedDeadLetter {
-        let dead_letter = SelectedDeadLetter {
-            partition: 1,
-            offset: 9,
-            timestamp: 100_000,
-            source: source(),
-            cause: Cause::Rejected,
-            deliveries: None,
-            attempt: 1,
-            has_embedded_payload: embedded.is_some(),
-            error_headers: Default::default(),
-        };
+        let dead_letter = SelectedDeadLetter::new(1, 9, source(), Default::default());
         ParsedDeadLetter {
             dead_letter: Arc::new(dead_letter),
             embedded: embedded.map(|value| fingerprint(&record(value))),

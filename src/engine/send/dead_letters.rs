@@ -1,18 +1,18 @@
-//! Rereads the selected dead letters in the order in which they are sent, oldest first. Only their offsets stay in memory
-//! for the whole replay.
+//! Rereads the selected dead letters in the order in which they are sent. Only their offsets stay in memory for the whole
+//! replay.
 
+use super::parse::Parser;
+use super::reorder::Reorder;
 use super::unsendable::UnsendableReason;
 use crate::engine::Job;
 use crate::kafka::admin::{Admin, AdminError, BrokerError, OffsetSpec, TopicLookup};
-use crate::kafka::offset_set::{OffsetSet, PartitionSets, by_partition};
+use crate::kafka::offset_set::{PartitionSets, by_partition};
 use crate::kafka::reader::{Order, ReadError, Reader};
-use crate::kafka::record::{Header, HeadersWriter, Record};
+use crate::kafka::record::Record;
 use crate::kafka::settings::Settings;
-use crate::kafka::{Isolation, Span, TopicId, TopicPartition};
-use crate::ledger::ReplayIndex;
-use crate::scan::format::{self, MAX_CONTEXT_BYTES};
-use crate::scan::prepare::context_headers;
-use crate::scan::resolve::{Fingerprint, fingerprint};
+use crate::kafka::{Isolation, TopicId, TopicPartition};
+use crate::scan::resolve::Fingerprint;
+use crate::scan::scope::ScanError;
 use crate::scan::selected::SelectedDeadLetter;
 use std::collections::{BTreeSet, VecDeque};
 use std::sync::Arc;
@@ -23,6 +23,8 @@ pub enum ReadDeadLettersError {
     ReadTopic(#[from] ReadError),
     #[error("cannot look up the dead-letter topic: {0}")]
     Admin(#[from] AdminError),
+    #[error("cannot trace a returned message to its origin: {0}")]
+    Trace(#[from] Box<ScanError>),
     #[error("cannot read the start offset of {partition}: {broker_error}")]
     ReadStart { partition: TopicPartition, broker_error: BrokerError },
     #[error("topic {topic} was deleted or recreated since the replay was previewed")]
@@ -36,6 +38,8 @@ pub enum ReadDeadLettersError {
 pub struct PendingDeadLetter {
     pub partition: i32,
     pub offset: i64,
+    /// Milliseconds since the epoch, or 0 if the dead letter is gone.
+    pub timestamp: i64,
     /// The parsed dead letter, or why it is no longer usable.
     pub parsed: Result<ParsedDeadLetter, UnsendableReason>,
 }
@@ -57,15 +61,15 @@ pub struct DeadLetterReader {
     reader: Option<Reader>,
     /// The previous reader failed with an offset out of range.
     was_out_of_range: bool,
-    /// The offsets that have not been read yet.
+    /// The offsets that have not been read yet in this pass.
     unread: PartitionSets,
     /// The offsets that are no longer in the log.
     deleted: PartitionSets,
-    index: ReplayIndex,
-    /// The dead letters whose source topic was recreated. Their coordinates may now hold other replayed records.
-    replaced: PartitionSets,
-    /// `None` unless context headers are forwarded.
-    error_headers: Option<HeadersWriter>,
+    /// Records that were read but not parsed yet, which can take further fetches.
+    unparsed: Vec<Record>,
+    parser: Parser,
+    /// `None` for a dismissal, whose order does not matter.
+    reorder: Option<Reorder>,
     buffered: VecDeque<PendingDeadLetter>,
 }
 
@@ -80,11 +84,11 @@ impl DeadLetterReader {
             topic_id: job.queue.dead_letter_topic_id,
             reader: None,
             was_out_of_range: false,
+            reorder: (!job.start.dismisses).then(|| Reorder::new(by_partition::count(&unread))),
             unread,
             deleted: PartitionSets::new(),
-            index: job.replayed.clone(),
-            replaced: job.route.replaced.clone(),
-            error_headers: job.route.keep_error_headers.then(HeadersWriter::default),
+            unparsed: Vec::new(),
+            parser: Parser::new(job),
             buffered: VecDeque::new(),
         }
     }
@@ -111,14 +115,26 @@ impl DeadLetterReader {
             self.buffered.push_back(PendingDeadLetter {
                 partition,
                 offset,
+                timestamp: 0,
                 parsed: Err(UnsendableReason::DeadLetterDeleted),
             });
-        } else if self.unread.is_empty() {
-            return Ok(false);
-        } else {
+        } else if !self.unparsed.is_empty() {
+            self.buffer_unparsed().await?;
+        } else if !self.unread.is_empty() {
             self.fetch_next().await?;
+        } else {
+            return Ok(self.end_pass());
         }
         Ok(true)
+    }
+
+    /// Returns whether that has buffered more dead letters or started another pass.
+    fn end_pass(&mut self) -> bool {
+        let Some(reorder) = &mut self.reorder else { return false };
+        let buffered = self.buffered.len();
+        self.unread = reorder.end_pass(&mut self.buffered);
+        self.reader = None;
+        self.buffered.len() > buffered || !self.unread.is_empty()
     }
 
     fn next_deleted(&mut self) -> Option<(i32, i64)> {
@@ -145,9 +161,10 @@ impl DeadLetterReader {
     async fn fetch_next(&mut self) -> Result<(), ReadDeadLettersError> {
         let Some(reader) = &mut self.reader else { return self.open().await };
         match reader.next_batch().await {
-            Some(Ok(records)) => {
+            Some(Ok(mut records)) => {
                 self.was_out_of_range = false;
-                records.into_iter().for_each(|record| self.buffer(record));
+                records.retain(|record| self.mark_read(record.partition, record.offset));
+                self.unparsed = records;
             }
             // Retention probably overtook the reader, and reopening finds out what is gone. A second failure means that the offset
             // is past the log end, because a leader lags briefly or the log was truncated, and is reported.
@@ -180,7 +197,7 @@ impl DeadLetterReader {
             self.deleted.entry(partition.partition).or_default().union_with(&deleted);
         }
         self.unread.retain(|_, set| !set.is_empty());
-        let spans = self.unread.iter().filter_map(|(partition, set)| span(*partition, set)).collect();
+        let spans = by_partition::spans(&self.unread);
         let reader = Reader::open(&self.settings, &self.topic, spans, Isolation::ReadUncommitted, Order::ByTime);
         self.reader = Some(reader);
         Ok(())
@@ -199,12 +216,14 @@ impl DeadLetterReader {
         }
     }
 
-    fn buffer(&mut self, record: Record) {
-        let Record { partition, offset, .. } = record;
-        if self.mark_read(partition, offset) {
-            let parsed = self.parse(record);
-            self.buffered.push_back(PendingDeadLetter { partition, offset, parsed });
+    async fn buffer_unparsed(&mut self) -> Result<(), ReadDeadLettersError> {
+        let parsed = self.parser.parse(&self.unparsed).await.map_err(Box::new)?;
+        self.unparsed.clear();
+        match &mut self.reorder {
+            Some(reorder) => parsed.into_iter().for_each(|pending| reorder.push(pending, &mut self.buffered)),
+            None => self.buffered.extend(parsed),
         }
+        Ok(())
     }
 
     fn mark_read(&mut self, partition: i32, offset: i64) -> bool {
@@ -214,63 +233,5 @@ impl DeadLetterReader {
             self.unread.remove(&partition);
         }
         was_unread
-    }
-
-    fn parse(&mut self, record: Record) -> Result<ParsedDeadLetter, UnsendableReason> {
-        let dead_letter = format::parse(&record).map_err(UnsendableReason::InvalidDeadLetter)?;
-        let embedded = dead_letter.has_payload.then(|| fingerprint(&record));
-        let is_replaced = by_partition::contains(&self.replaced, dead_letter.partition, dead_letter.offset);
-        let attempt = if is_replaced { 1 } else { self.index.attempt_of(&dead_letter.source) + 1 };
-        let mut dead_letter = SelectedDeadLetter::new(dead_letter, attempt);
-        if let Some(writer) = &mut self.error_headers {
-            if record.framed_size() > MAX_CONTEXT_BYTES
-                && context_headers(&record).map(Header::framed_size).sum::<usize>() > MAX_CONTEXT_BYTES
-            {
-                return Err(UnsendableReason::ContextTooLarge);
-            }
-            context_headers(&record).for_each(|header| writer.push(header));
-            dead_letter.error_headers = writer.take();
-        }
-        Ok(ParsedDeadLetter { dead_letter: Arc::new(dead_letter), embedded })
-    }
-}
-
-fn span(partition: i32, set: &OffsetSet) -> Option<Span> {
-    Some(Span { partition, from: set.first()?, until: set.last()? + 1 })
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-    use crate::scan::samples;
-    use std::collections::BTreeMap;
-
-    fn reader() -> DeadLetterReader {
-        let settings = Settings::plaintext("nowhere:9092");
-        DeadLetterReader {
-            admin: Admin::connect(&settings),
-            settings,
-            topic: "dlq.orders".into(),
-            topic_id: TopicId::nil(),
-            reader: None,
-            was_out_of_range: false,
-            unread: PartitionSets::new(),
-            deleted: PartitionSets::new(),
-            index: samples::sent_to(7).replay_index("orders", None, &BTreeMap::new()),
-            replaced: by_partition::from_pairs([(0, 1)]),
-            error_headers: None,
-            buffered: VecDeque::new(),
-        }
-    }
-
-    #[test]
-    fn replaced_message_does_not_inherit_attempts() {
-        let context = [("topic", "orders"), ("partition", "0"), ("offset", "7"), ("group", "orders")];
-        let context = context.map(|(name, value)| (format!("__dlq.errors.{name}"), value));
-        for (offset, attempt) in [(1, 1), (2, 2)] {
-            let headers = context.iter().map(|(key, value)| Header::new(key, Some(value.as_bytes()))).collect();
-            let record = Record { partition: 0, offset, timestamp: 0, key: None, value: None, headers, codec: None };
-            assert_eq!(reader().parse(record).expect("a dead letter").dead_letter.attempt, attempt);
-        }
     }
 }

@@ -1,32 +1,29 @@
-//! Groups sent messages into the ledger's `Move`s: one for each combination of dead-letter, source and target partition.
+//! Groups sent messages into the ledger's `Move`s: one for each combination of dead-letter, source, origin and target partition.
 
 use crate::kafka::offset_set::{OffsetSet, PartitionSets, by_partition};
-use crate::kafka::{Coordinates, TopicId, TopicPartition};
-use crate::ledger::Move;
+use crate::kafka::{TopicId, TopicPartition};
+use crate::ledger::{Move, Origins};
+use crate::scan::selected::SelectedDeadLetter;
 use std::collections::BTreeMap;
 
-/// One message that was sent to a target, or found there during recovery.
-pub struct SentRecord<'a> {
-    pub dlq_partition: i32,
-    pub dlq_offset: i64,
-    pub source: &'a Coordinates,
-    pub target: &'a TopicPartition,
-    /// The offset on the target.
-    pub offset: i64,
-    pub attempt: u32,
-}
-
-/// Builds `Move`s. Within a move, records are sent in ascending order of their dead-letter offsets, so the nth dead-letter
-/// offset pairs with the nth target offset.
 pub struct MovesBuilder<'a> {
     ids: TopicIds<'a>,
     /// Interned topic names. Keys hold an index into this list, because comparing names for every message is slow.
     topics: Vec<&'a str>,
-    moves: BTreeMap<MoveKey, Move>,
+    open: BTreeMap<MoveKey, OpenMove>,
+    closed: Vec<Move>,
 }
 
-/// The dead-letter partition, the source partition, the target partition and the attempt.
-type MoveKey = (i32, (usize, i32, TopicId), (usize, i32), u32);
+/// The dead-letter partition, the source partition, the origin partition, the target partition and the attempt.
+type MoveKey = (i32, (usize, i32, TopicId), (usize, i32, TopicId), (usize, i32), u32);
+
+struct OpenMove {
+    sent: Move,
+    /// In the order of sending.
+    dlq_offsets: Vec<i64>,
+    origins: Origins,
+    last_origin: i64,
+}
 
 /// Resolves topic names to the topic IDs that the replay was started with.
 #[derive(Clone, Copy)]
@@ -51,28 +48,47 @@ impl TopicIds<'_> {
 
 impl<'a> MovesBuilder<'a> {
     pub fn new(ids: TopicIds<'a>) -> Self {
-        Self { ids, topics: Vec::new(), moves: BTreeMap::new() }
+        Self { ids, topics: Vec::new(), open: BTreeMap::new(), closed: Vec::new() }
     }
 
-    pub fn add(&mut self, sent: SentRecord<'a>) {
-        let SentRecord { dlq_partition, dlq_offset, source, target, offset, attempt } = sent;
-        let source_id = self.ids.source_id(&source.topic, dlq_partition, dlq_offset);
-        let source_key = (self.intern(&source.topic), source.partition, source_id);
-        let key = (dlq_partition, source_key, (self.intern(&target.topic), target.partition), attempt);
-        let sent_move = self.moves.entry(key).or_insert_with(|| Move {
-            dlq_partition,
-            dlq_offsets: OffsetSet::default(),
-            source: source.topic_partition(),
-            source_id,
-            source_offsets: OffsetSet::default(),
-            target: target.clone(),
-            target_id: self.ids.topic_id(&target.topic),
-            target_offsets: OffsetSet::default(),
-            attempt,
+    /// Records of one target partition must be added in the order of their offsets.
+    pub fn add(&mut self, dead_letter: &'a SelectedDeadLetter, target: &'a TopicPartition, offset: i64) {
+        let SelectedDeadLetter { source, source_id, attempt, .. } = dead_letter;
+        let origin = dead_letter.origin();
+        let key = (
+            dead_letter.partition,
+            (self.intern(&source.topic), source.partition, *source_id),
+            (self.intern(origin.topic), origin.partition, origin.id),
+            (self.intern(&target.topic), target.partition),
+            *attempt,
+        );
+        // Origins pair up by rank, so one that does not ascend needs a new move. Messages of two deleted topics can cause that.
+        if self.open.get(&key).is_some_and(|open| origin.offset <= open.last_origin) {
+            self.closed.extend(self.open.remove(&key).map(OpenMove::close));
+        }
+        let open = self.open.entry(key).or_insert_with(|| OpenMove {
+            dlq_offsets: Vec::new(),
+            last_origin: origin.offset,
+            origins: Origins::new(origin.partition()),
+            sent: Move {
+                dlq_partition: dead_letter.partition,
+                dlq_offsets: OffsetSet::new(),
+                dlq_order: Vec::new(),
+                source: source.topic_partition(),
+                source_id: *source_id,
+                source_offsets: OffsetSet::new(),
+                origins: None,
+                target: target.clone(),
+                target_id: self.ids.topic_id(&target.topic),
+                target_offsets: OffsetSet::new(),
+                attempt: *attempt,
+            },
         });
-        sent_move.dlq_offsets.insert(dlq_offset);
-        sent_move.source_offsets.insert(source.offset);
-        sent_move.target_offsets.insert(offset);
+        open.dlq_offsets.push(dead_letter.offset);
+        open.last_origin = origin.offset;
+        open.origins.offsets.insert(origin.offset);
+        open.sent.source_offsets.insert(source.offset);
+        open.sent.target_offsets.insert(offset);
     }
 
     fn intern(&mut self, topic: &'a str) -> usize {
@@ -82,7 +98,38 @@ impl<'a> MovesBuilder<'a> {
         })
     }
 
-    pub fn finish(self) -> Vec<Move> {
-        self.moves.into_values().collect()
+    pub fn finish(mut self) -> Vec<Move> {
+        self.closed.extend(self.open.into_values().map(OpenMove::close));
+        self.closed
+    }
+}
+
+impl OpenMove {
+    fn close(mut self) -> Move {
+        self.sent.set_dlq_offsets(&self.dlq_offsets);
+        Move { origins: Some(self.origins), ..self.sent }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::kafka::Coordinates;
+
+    #[test]
+    fn moves_pair_dead_letters_and_origins_with_their_records() {
+        let sent = [(5, 1), (3, 2), (4, 2), (9, 7)];
+        let dead_letters = sent.map(|(offset, origin)| {
+            SelectedDeadLetter::new(0, offset, Coordinates::new("orders", 0, origin), TopicId::nil())
+        });
+        let target = TopicPartition::new("orders", 0);
+        let (topics, source_recreated) = Default::default();
+        let mut builder = MovesBuilder::new(TopicIds { topics: &topics, source_recreated: &source_recreated });
+        dead_letters.iter().zip(100..).for_each(|(dead_letter, offset)| builder.add(dead_letter, &target, offset));
+        let mut recorded = Vec::new();
+        for sent in builder.finish() {
+            recorded.extend(sent.pairs().zip(sent.origins.iter().flat_map(|origins| origins.offsets.iter())));
+        }
+        assert_eq!(recorded, [((5, 100), 1), ((3, 101), 2), ((4, 102), 2), ((9, 103), 7)]);
     }
 }

@@ -168,20 +168,9 @@ pub mod samples {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::ledger::dead_letter::Cause;
 
     fn dead_letter(partition: i32) -> SelectedDeadLetter {
-        SelectedDeadLetter {
-            partition: 0,
-            offset: 0,
-            timestamp: 0,
-            source: Coordinates::new("orders", partition, 7),
-            cause: Cause::Rejected,
-            deliveries: None,
-            attempt: 1,
-            has_embedded_payload: false,
-            error_headers: Default::default(),
-        }
+        SelectedDeadLetter::new(0, 0, Coordinates::new("orders", partition, 7), TopicId::nil())
     }
 
     fn route(partitioning: Partitioning, target: Option<&str>) -> Route {

@@ -20,7 +20,7 @@ use crate::engine::requests::DlqState;
 use crate::kafka::admin::AdminError;
 use crate::kafka::offset_set::PartitionSets;
 use crate::kafka::offset_set::by_partition::{self, count};
-use crate::ledger::{LedgerError, ReplayHistory, ReplayIndex};
+use crate::ledger::{LedgerError, ReplayHistory};
 use crate::runtime::{Millis, now};
 
 /// The key, in the counts of the ledger's `End` entry, for messages whose settlement the group's offsets could not prove.
@@ -84,8 +84,8 @@ pub struct PostRunWatch {
 impl PostRunWatch {
     pub fn new(mut job: Job, history: &ReplayHistory, mut checkpoint: Checkpoint) -> Self {
         let (account, index) = std::mem::take(&mut job.prior_progress);
-        // Only sending needs this index, and a watch may last for days.
-        job.replayed = ReplayIndex::default();
+        // Only sending needs the lineage, and a watch may last for days.
+        job.lineage = Default::default();
         let outstanding = &mut checkpoint.outstanding;
         if !checkpoint.is_complete {
             outstanding.unsettled = account.unresolved();

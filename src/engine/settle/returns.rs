@@ -31,7 +31,7 @@ impl SentIndex {
     pub fn add(&mut self, sent_move: &Move) {
         let target_moves = self.moves.entry(sent_move.target.clone()).or_default();
         target_moves.all.union_with(&sent_move.target_offsets);
-        if !target_moves.moves.iter_mut().any(|existing| existing.extend(sent_move)) {
+        if !Move::merge_into(target_moves.moves.iter_mut(), sent_move) {
             target_moves.moves.push(sent_move.clone());
         }
     }
@@ -41,7 +41,8 @@ impl SentIndex {
         let requested = self.all_moves().filter_map(|sent_move| Some((sent_move, offsets.get(&sent_move.target)?)));
         let overlapping = requested.filter(|(sent_move, offsets)| !offsets.is_disjoint(&sent_move.target_offsets));
         by_partition::from_pairs(overlapping.flat_map(|(sent_move, offsets)| {
-            pairs(sent_move)
+            sent_move
+                .pairs()
                 .filter(|(_, offset)| offsets.contains(*offset))
                 .map(|(dlq_offset, _)| (sent_move.dlq_partition, dlq_offset))
         }))
@@ -51,7 +52,8 @@ impl SentIndex {
     pub fn offsets_of(&self, dlq_offsets: &PartitionSets) -> Offsets {
         let mut offsets = Offsets::new();
         for sent_move in self.all_moves() {
-            let requested = pairs(sent_move)
+            let requested = sent_move
+                .pairs()
                 .filter(|(dlq_offset, _)| by_partition::contains(dlq_offsets, sent_move.dlq_partition, *dlq_offset));
             offsets
                 .entry(sent_move.target.clone())
@@ -73,16 +75,11 @@ impl SentIndex {
             .moves
             .get(&target.topic_partition())
             .filter(|target_moves| target_moves.all.contains(target.offset))?;
-        target_moves.moves.iter().find_map(|sent_move| {
-            let rank = sent_move.target_offsets.rank_of(target.offset)?;
-            Some((sent_move.dlq_partition, sent_move.dlq_offsets.nth(rank)?))
-        })
+        target_moves
+            .moves
+            .iter()
+            .find_map(|sent_move| Some((sent_move.dlq_partition, sent_move.dead_letter_sent_to(target.offset)?)))
     }
-}
-
-/// Pairs each dead-letter offset with its target offset.
-fn pairs(sent_move: &Move) -> impl Iterator<Item = (i64, i64)> {
-    sent_move.dlq_offsets.iter().zip(sent_move.target_offsets.iter())
 }
 
 /// A replayed message that became a dead letter again.
@@ -309,6 +306,8 @@ mod tests {
     fn only_exact_coordinates_match_a_dead_letter() {
         let set = |text: &str| OffsetSet::parse(text).expect("ranges");
         let sent_move = |dlq_offsets: &str, targets: &str| Move {
+            dlq_order: Vec::new(),
+            origins: None,
             dlq_partition: 2,
             dlq_offsets: set(dlq_offsets),
             source: TopicPartition::new("orders", 0),

@@ -132,6 +132,8 @@ mod tests {
         let partition = TopicPartition::new("orders", 0);
         let set = OffsetSet::from_iter(from..from + 10);
         let sent_move = Move {
+            dlq_order: Vec::new(),
+            origins: None,
             dlq_partition: 0,
             dlq_offsets: set.clone(),
             source: partition.clone(),

@@ -1,17 +1,22 @@
 //! Runs a scan step by step for a DLQQuery, which chooses its own order and may stop anywhere, but must select exactly as
 //! a preview does.
 
-use super::{
-    Candidate, Matcher, Originals, PastReplays, RecordSummary, ScanError, Scanner, Scope, SummaryOptions, TopicInfo,
-};
+use super::{Batch, Candidate, Scanner};
 use crate::kafka::admin::TopicLookup;
 use crate::kafka::reader::Fetcher;
 use crate::kafka::record::Record;
 use crate::kafka::{Coordinates, Span};
+use crate::ledger::PositionSet;
 use crate::ledger::dead_letter::DeadLetter;
+use crate::scan::classifier::{Fetch, Originals, Rules};
 use crate::scan::format;
-use crate::scan::resolve::{Fingerprint, PayloadSource, Resolution, fingerprint};
-use crate::scan::result::EarlierReplay;
+use crate::scan::message::Message;
+use crate::scan::past::Past;
+use crate::scan::record_summary::{RecordSummary, SummaryOptions};
+use crate::scan::resolve::{PayloadSource, fingerprint};
+use crate::scan::scope::{ScanError, Scope};
+use crate::scan::select::Matcher;
+use crate::scan::topics::TopicInfo;
 use bytes::BytesMut;
 use parking_lot::Mutex;
 use std::collections::{BTreeMap, BTreeSet};
@@ -22,6 +27,8 @@ pub struct IncrementalScanner<'a> {
     fetcher: Fetcher,
     /// The only topics whose records may be shown or searched.
     sources: &'a BTreeSet<String>,
+    /// The records of the closed dead letters that were returned. A list shows each attempt of a message, but none twice.
+    closed: PositionSet,
 }
 
 /// One offset of the dead-letter topic. It holds a candidate if it passes the filters that need only context headers.
@@ -32,21 +39,13 @@ pub struct Slot {
     candidate: Option<Box<Candidate>>,
 }
 
-/// Candidates whose original records have been fetched, ready for evaluation.
-pub struct CandidateBatch {
-    candidates: std::vec::IntoIter<Candidate>,
-    originals: Originals,
-}
+/// Classified candidates, ready for evaluation.
+pub struct CandidateBatch(Batch);
 
-/// A dead letter together with an extract of the record that a replay would send for it.
+/// A message together with an extract of the record that a replay would send for it.
 pub struct ResolvedMessage<T> {
-    pub dead_letter: DeadLetter,
-    pub resolution: Resolution,
+    pub message: Message,
     pub record: Option<T>,
-    /// The fingerprint of the embedded payload.
-    pub embedded: Option<Fingerprint>,
-    /// The replay that sent or dismissed the message, through this dead letter or another.
-    pub earlier: Option<EarlierReplay>,
     /// Whether reading the source topic is denied.
     pub is_read_denied: bool,
 }
@@ -54,7 +53,7 @@ pub struct ResolvedMessage<T> {
 impl Slot {
     /// The size of the embedded payload held in memory.
     pub fn size(&self) -> usize {
-        self.candidate.as_ref().and_then(|candidate| candidate.embedded.as_ref()).map_or(0, Record::size)
+        self.candidate.as_ref().and_then(|candidate| candidate.1.embedded.as_ref()).map_or(0, Record::size)
     }
 
     pub fn has_candidate(&self) -> bool {
@@ -66,15 +65,20 @@ impl<'a> IncrementalScanner<'a> {
     pub fn new(
         scope: &'a Scope<'a>,
         matcher: Matcher,
-        past_replays: &'a PastReplays,
+        past: &'a Past,
         sources: &'a BTreeSet<String>,
-    ) -> Self {
-        Self { scanner: Scanner::new(scope, matcher, past_replays), fetcher: Fetcher::new(scope.settings), sources }
+    ) -> Result<Self, ScanError> {
+        let scanner = Scanner::new(scope, matcher, past)?;
+        Ok(Self { scanner, fetcher: Fetcher::new(scope.settings), sources, closed: PositionSet::default() })
+    }
+
+    pub fn rules(&self) -> Rules<'_> {
+        self.scanner.classifier.rules()
     }
 
     /// Determines which messages are excluded. Call it before anything else.
     pub async fn load_exclusions(&mut self, spans: &[Span]) -> Result<(), ScanError> {
-        self.scanner.scan_excluded(self.scanner.matcher.excluded(spans)).await
+        self.scanner.scan_excluded(spans).await
     }
 
     /// Returns one slot for each offset, or `None` if the embedded payloads exceed `max_bytes`.
@@ -83,9 +87,9 @@ impl<'a> IncrementalScanner<'a> {
         let over_budget = Notify::new();
         let to_slot = |record: Record, buffer: &mut BytesMut| {
             let (scanner, bytes) = &mut *shared.lock();
-            let candidate = scanner.prefilter(&record).map(|mut candidate| {
-                candidate.embedded = candidate.embedded.map(|embedded| embedded.detached(buffer));
-                Box::new(candidate)
+            let candidate = scanner.prefilter(&record).map(|(dead_letter, mut content)| {
+                content.embedded = content.embedded.map(|embedded| embedded.detached(buffer));
+                Box::new((dead_letter, content))
             });
             let slot = Slot { time: Some(record.timestamp), candidate };
             *bytes += slot.size();
@@ -102,14 +106,12 @@ impl<'a> IncrementalScanner<'a> {
         Ok(Some(offsets.iter().map(|at| slots.take(at).unwrap_or_default()).collect()))
     }
 
-    /// Fetches the original records of the candidates among `slots`.
-    pub async fn fetch_originals(&mut self, slots: Vec<Slot>) -> Result<CandidateBatch, ScanError> {
+    /// Classifies the candidates among `slots`.
+    pub async fn classify(&mut self, slots: Vec<Slot>) -> Result<CandidateBatch, ScanError> {
         let candidates: Vec<_> = slots.into_iter().filter_map(|slot| Some(*slot.candidate?)).collect();
-        self.look_up_sources(&candidates).await?;
-        Ok(CandidateBatch {
-            originals: self.scanner.fetch_evidence(&candidates).await?,
-            candidates: candidates.into_iter(),
-        })
+        candidates.iter().for_each(|(dead_letter, _)| self.deny_unless_source(dead_letter));
+        let fetch = if self.scanner.matcher.needs_content() { Fetch::All } else { Fetch::Needed };
+        Ok(CandidateBatch(self.scanner.classify(candidates, fetch).await?))
     }
 
     /// The number of messages so far that the content filters could not be applied to.
@@ -118,10 +120,19 @@ impl<'a> IncrementalScanner<'a> {
     }
 
     /// Evaluates the next candidate and returns it if it is selected.
-    pub fn evaluate_next(&mut self, batch: &mut CandidateBatch) -> Option<DeadLetter> {
-        let candidate = batch.candidates.next()?;
-        let dead_letter = candidate.dead_letter.clone();
-        self.scanner.add(candidate, &batch.originals).then_some(dead_letter)
+    pub fn evaluate_next(&mut self, CandidateBatch(batch): &mut CandidateBatch) -> Option<Message> {
+        let (message, content) = batch.messages.next()?;
+        let record = self.scanner.record_to_send(&message, &content, &batch.originals, batch.options);
+        if !self.scanner.matches(&message, &content, record) {
+            return None;
+        }
+        let is_closed_attempt = !message.state.is_open() && !message.source_id.is_nil();
+        let is_new = if is_closed_attempt {
+            self.closed.insert(message.source())
+        } else {
+            self.scanner.result.seen.insert(&message)
+        };
+        is_new.then_some(message)
     }
 
     /// Resolves the message at each offset, ignoring the selection. An offset without a dead letter of the group gives `None`.
@@ -130,64 +141,55 @@ impl<'a> IncrementalScanner<'a> {
         offsets: &[Coordinates],
         extract: impl Fn(&Record) -> T + Sync,
     ) -> Result<Vec<Option<ResolvedMessage<T>>>, ScanError> {
+        let group = self.scanner.classifier.scope.group;
         let read = |record: Record, _: &mut BytesMut| {
-            let dead_letter =
-                format::parse(&record).ok().filter(|dead_letter| dead_letter.group == self.scanner.scope.group)?;
+            let dead_letter = format::parse(&record).ok().filter(|dead_letter| dead_letter.group == group)?;
             let embedded = dead_letter.has_payload.then(|| fingerprint(&record));
-            Some((
-                Candidate { dead_letter, embedded: None, earlier: None, context_bytes: 0 },
-                (embedded, extract(&record)),
-            ))
+            Some((dead_letter, (embedded, extract(&record))))
         };
         let mut fetched = self.fetcher.fetch_as(offsets, read).await?;
         let present: Vec<_> = offsets.iter().map(|at| fetched.get(at).is_some_and(Option::is_some)).collect();
-        let (candidates, extracts): (Vec<_>, Vec<_>) = offsets.iter().filter_map(|at| fetched.take(at)?).unzip();
-        self.look_up_sources(&candidates).await?;
-        let sources = candidates.iter().map(|candidate| &candidate.dead_letter.source);
-        let sources: Vec<_> = sources.filter(|source| self.scanner.can_be_read(source)).collect();
+        let (dead_letters, embedded): (Vec<_>, Vec<_>) = offsets.iter().filter_map(|at| fetched.take(at)?).unzip();
+        dead_letters.iter().for_each(|dead_letter| self.deny_unless_source(dead_letter));
+        self.scanner.classifier.look_up_sources(&dead_letters).await?;
+
+        let rules = self.rules();
+        let sources: Vec<_> = dead_letters
+            .iter()
+            .map(|dead_letter| &dead_letter.source)
+            .filter(|source| rules.can_be_read(source))
+            .collect();
         let options = SummaryOptions { fingerprint: true, hashes: false, max_bytes: usize::MAX };
         let read = |record: Record, _: &mut BytesMut| (RecordSummary::new(&record, None, options), extract(&record));
-        let originals = self.scanner.uncommitted.fetch_as(sources, read).await?;
-        let mut resolved = Vec::new();
-        for (Candidate { dead_letter, .. }, (embedded, extracted)) in candidates.into_iter().zip(extracts) {
-            let source_record = originals.get(&dead_letter.source);
-            let resolution = self.scanner.resolve(&dead_letter, embedded, source_record.map(|(summary, _)| summary));
-            let record = match resolution.payload {
-                PayloadSource::Original => source_record.map(|(_, original)| original.clone()),
-                PayloadSource::Embedded => Some(extracted),
+        let records = self.fetcher.fetch_as(sources, read).await?;
+        let uncommitted = records.iter().map(|(at, (summary, _))| (at, *summary)).collect();
+        let originals = Originals { uncommitted, ..Originals::default() };
+        let identify = |(dead_letter, (embedded, _)): (_, &(_, _))| {
+            rules.identify(dead_letter, || *embedded, &originals, Fetch::All)
+        };
+        let mut messages: Vec<_> = dead_letters.into_iter().zip(&embedded).map(identify).collect();
+        let classifier = &mut self.scanner.classifier;
+        classifier.traces_first_failure = true;
+        classifier.classify(&mut messages, &originals, Fetch::All).await?;
+
+        let mut resolved = messages.into_iter().zip(embedded).map(|(message, (_, embedded))| {
+            let source = &message.dead_letter.source;
+            let record = match message.resolution.payload {
+                PayloadSource::Original => records.get(source).map(|(_, original)| original.clone()),
+                PayloadSource::Embedded => Some(embedded),
                 PayloadSource::Unavailable => None,
             };
-            let is_read_denied =
-                self.scanner.topics.get(&dead_letter.source.topic).is_some_and(TopicInfo::is_read_denied);
-            let earlier = self.handled_by(&dead_letter, resolution, embedded).await?;
-            resolved.push(ResolvedMessage { dead_letter, resolution, record, embedded, earlier, is_read_denied });
-        }
-        let mut resolved = resolved.into_iter();
+            let is_read_denied = classifier.topics.get(&source.topic).is_some_and(TopicInfo::is_read_denied);
+            ResolvedMessage { message, record, is_read_denied }
+        });
         Ok(present.into_iter().map(|is_present| if is_present { resolved.next() } else { None }).collect())
     }
 
-    async fn handled_by(
-        &mut self,
-        dead_letter: &DeadLetter,
-        resolution: Resolution,
-        embedded: Option<Fingerprint>,
-    ) -> Result<Option<EarlierReplay>, ScanError> {
-        let direct = self.scanner.past_replays.handled_by(dead_letter);
-        if direct.is_none() && resolution.replaced && embedded.is_some() {
-            self.scanner.read_handled_fingerprints(dead_letter).await?;
-        }
-        Ok(direct.or_else(|| self.scanner.message_handled_by(dead_letter, resolution, embedded)))
-    }
-
     /// A forged dead letter can name any topic that the operator may read, so topics the group does not read count as denied.
-    async fn look_up_sources(&mut self, candidates: &[Candidate]) -> Result<(), ScanError> {
-        for Candidate { dead_letter, .. } in candidates {
-            if !self.sources.contains(&dead_letter.source.topic) {
-                let denied =
-                    TopicInfo { lookup: TopicLookup::NotAuthorized, configs: None, log_ranges: BTreeMap::new() };
-                self.scanner.topics.insert(dead_letter.source.topic.clone(), denied);
-            }
+    fn deny_unless_source(&mut self, dead_letter: &DeadLetter) {
+        if !self.sources.contains(&dead_letter.source.topic) {
+            let denied = TopicInfo { lookup: TopicLookup::NotAuthorized, configs: None, log_ranges: BTreeMap::new() };
+            self.scanner.classifier.topics.insert(dead_letter.source.topic.clone(), denied);
         }
-        self.scanner.look_up_sources(candidates).await
     }
 }

@@ -1,25 +1,31 @@
 use super::*;
-use crate::api;
+use crate::api::dlq_query::UnconfirmedCause;
 use crate::kafka::admin::Admin;
+use crate::kafka::offset_set::OffsetSet;
+use crate::kafka::record::Header;
 use crate::kafka::settings::Settings;
-use crate::ledger::History;
+use crate::kafka::{Coordinates, TopicId, TopicPartition};
+use crate::ledger::{Entry, History, Lineage, Move, Origins, Outcome, Start, Unconfirmed};
+use crate::scan::samples::{self, TOPIC_ID};
 use crate::scan::scope::{PreviewSkips, SendOptions};
-use crate::scan::{newer_records, samples};
+use crate::scan::topics::TopicInfo;
 use serde_json::{Value, json};
-use std::collections::BTreeSet;
+use std::collections::BTreeMap;
 
 const REJECTED: &str = "Offset rejected by client.";
 const DELIVERY_LIMIT: &str = "Offset delivery count exceeded the threshold.";
 
 /// When the dead letters were written.
 const WRITTEN_AT: i64 = 1_700_000_000_000;
+const DLQ_ID: TopicId = TopicId::from_u128(9);
 
-/// The input of a scan: dead letters of messages from `orders-0`, that topic, and the records that it still has.
+/// The input of a scan: dead letters of messages from `orders-0`, that topic, the records that it still has, and the ledger.
 struct Fixture {
     dead_letters: Vec<Record>,
     topic: TopicInfo,
     source_records: Vec<Record>,
     history: History,
+    lineage: Lineage,
     skipped: PreviewSkips,
 }
 
@@ -54,23 +60,65 @@ fn dead_letter(offset: i64, source: i64, message: &str, embedded: Option<&'stati
 }
 
 fn fixture(dead_letters: Vec<Record>) -> Fixture {
-    let topic = samples::topic_info("orders", 0..100, &[]);
     Fixture {
         dead_letters,
-        topic,
+        topic: samples::topic_info("orders", 0..100, &[]),
         source_records: Vec::new(),
         history: History::default(),
+        lineage: Lineage::default(),
         skipped: PreviewSkips::default(),
     }
 }
 
+/// Consecutive dead letters for these source offsets, whose records all exist.
+fn failures(sources: &[i64]) -> Fixture {
+    let dead_letters = sources.iter().zip(0..).map(|(source, offset)| dead_letter(offset, *source, REJECTED, None));
+    let source_records = (0..100).map(|offset| record(offset, WRITTEN_AT, Some("k"))).collect();
+    Fixture { source_records, ..fixture(dead_letters.collect()) }
+}
+
 impl Fixture {
-    fn scan(self, selection: &Value) -> ScanResult {
-        self.scan_with_topics(selection).0
+    /// Adds a replay that selected the dead letters `selected`, and sent one message: `[dead letter, origin, target offset]`.
+    fn replay(self, uid: &str, group: &str, selected: &str, sent: [i64; 3]) -> Self {
+        self.replay_in(TOPIC_ID, uid, group, selected, sent)
     }
 
-    /// Returns the scan result and the topics that were looked up.
-    fn scan_with_topics(self, selection: &Value) -> (ScanResult, BTreeMap<String, TopicInfo>) {
+    fn replay_in(
+        mut self,
+        id: TopicId,
+        uid: &str,
+        group: &str,
+        selected: &str,
+        [dead_letter, origin, target]: [i64; 3],
+    ) -> Self {
+        let only = |offset: i64| OffsetSet::from_iter([offset]);
+        let partition = TopicPartition::new("orders", 0);
+        let sent = Move {
+            dlq_partition: 0,
+            dlq_offsets: only(dead_letter),
+            dlq_order: Vec::new(),
+            source: partition.clone(),
+            source_id: id,
+            source_offsets: only(origin),
+            origins: Some(Origins { topic: "orders".into(), id, partition: 0, offsets: only(origin) }),
+            target: partition,
+            target_id: id,
+            target_offsets: only(target),
+            attempt: 1,
+        };
+        let selected = PartitionSets::from([(0, OffsetSet::parse(selected).expect("ranges"))]);
+        let start = Start { uid: uid.into(), name: uid.into(), group: group.into(), selected, ..Start::default() };
+        for entry in
+            [Entry::Start(start), Entry::Outcome(Outcome { uid: uid.into(), moves: vec![sent], ..Outcome::default() })]
+        {
+            self.lineage.add(DLQ_ID, &entry);
+            self.history.add(entry);
+        }
+        self
+    }
+
+    /// Runs the passes of a scan with the fetches replaced by the fixture's records.
+    fn scan(&self, selection: &Value) -> ScanResult {
         let settings = Settings::plaintext("nowhere:9092");
         let send =
             SendOptions { replay: "shop/a", target: None, forwards_error_headers: false, may_partition_by_key: false };
@@ -80,35 +128,63 @@ impl Fixture {
             dead_letter_topic: "dlq.orders",
             group: "orders",
             sources: &[],
+            sources_checked_at: None,
             trusted_sources: &[],
             send: Some(send),
-            skipped: self.skipped,
+            skipped: self.skipped.clone(),
         };
-        let past_replays = PastReplays::new(&scope, &self.history, &BTreeMap::new());
-        let selection: api::Selection = serde_json::from_value(selection.clone()).expect("a selection");
+        let past =
+            Past::new(&scope, DLQ_ID, self.history.clone().into(), self.lineage.clone().into(), &BTreeMap::new());
+        let selection = serde_json::from_value(selection.clone()).expect("a selection");
         let matcher = Matcher::new(Some(&selection)).expect("a valid selection");
+        let mut scanner = Scanner::new(&scope, matcher, &past).expect("a scanner");
+        scanner.classifier.topics.insert("orders".into(), self.topic.clone());
+
+        let excluded = self.dead_letters.iter().filter_map(|record| scanner.read_excluded(record)).collect();
+        for (message, _) in self.classify(&scanner, excluded).messages {
+            scanner.excluded.insert(&message);
+        }
+        if let Some(limit) = scanner.matcher.limit() {
+            let mut planner = LimitPlanner::new(limit);
+            let batch = self.read(&mut scanner, None);
+            scanner.add_to_plan(batch, &mut planner);
+            scanner.result = ScanResult::default();
+            scanner.limit = planner.finish();
+        }
+        for priority in 0..3 {
+            let deferred = (priority > 0).then(|| scanner.deferred[priority - 1].clone());
+            let batch = self.read(&mut scanner, deferred.as_ref());
+            scanner.add_batch(batch, priority).expect("few sources");
+        }
+        scanner.result
+    }
+
+    fn read(&self, scanner: &mut Scanner<'_>, only: Option<&PartitionSets>) -> Batch {
+        let is_wanted = |record: &&Record| only.is_none_or(|only| by_partition::contains(only, 0, record.offset));
+        let candidates =
+            self.dead_letters.iter().filter(is_wanted).filter_map(|record| scanner.prefilter(record)).collect();
+        self.classify(scanner, candidates)
+    }
+
+    fn classify(&self, scanner: &Scanner<'_>, candidates: Vec<Candidate>) -> Batch {
         let options = SummaryOptions { fingerprint: true, hashes: false, max_bytes: usize::MAX };
-        let summarize = |record: &Record| {
-            (
-                Coordinates::new("orders", 0, record.offset),
-                RecordSummary::new(record, matcher.content_miss(record), options),
-            )
+        let summarize =
+            |record: &Record| (Coordinates::new("orders", 0, record.offset), scanner.summarize(record, options));
+        let originals =
+            Originals { committed: self.source_records.iter().map(summarize).collect(), ..Originals::default() };
+        let rules = scanner.classifier.rules();
+        let classify = |(dead_letter, content): Candidate| {
+            let mut message =
+                rules.identify(dead_letter, || content.embedded.as_ref().map(fingerprint), &originals, Fetch::All);
+            rules.decide(&mut message, &originals, Fetch::All);
+            (message, content)
         };
-        let committed = self.source_records.iter().map(summarize).collect();
-        let originals = Originals { committed, uncommitted: Fetched::default(), options };
-        let mut scanner = Scanner::new(&scope, matcher, &past_replays);
-        scanner.topics.insert("orders".into(), self.topic);
-        let excluded = scanner.matcher.excluded(&[Span { partition: 0, from: 0, until: 100 }]);
-        let is_excluded =
-            |dead_letter: &&Record| excluded.iter().any(|span| (span.from..span.until).contains(&dead_letter.offset));
-        for dead_letter in self.dead_letters.iter().filter(is_excluded) {
-            let candidate = scanner.read_excluded(dead_letter).expect("a dead letter of the group");
-            scanner.exclude(&candidate, &originals);
-        }
-        for candidate in scanner.candidates(self.dead_letters) {
-            scanner.add(candidate, &originals);
-        }
-        (scanner.result, scanner.topics)
+        let (messages, contents): (Vec<_>, Vec<_>) = candidates.into_iter().map(classify).unzip();
+        Batch { messages: messages.into_iter().zip(contents), originals, options }
+    }
+
+    fn selects(&self, selection: Value) -> String {
+        selected(&self.scan(&selection))
     }
 }
 
@@ -116,10 +192,106 @@ fn selected(result: &ScanResult) -> String {
     result.selected.get(&0).map(ToString::to_string).unwrap_or_default()
 }
 
+fn source_offsets(field: &str, ranges: &str) -> Value {
+    json!({field: [{"topic": "orders", "partition": 0, "ranges": ranges}]})
+}
+
+#[test]
+fn duplicate_dead_letters_are_one_message() {
+    let result = failures(&[7, 8, 7]).scan(&json!({}));
+    assert_eq!((selected(&result).as_str(), result.dead_letters, result.messages), ("0-1", 3, 2));
+}
+
+#[test]
+fn another_groups_replay_is_the_same_message() {
+    let both = || failures(&[7, 50]).replay("theirs", "mail", "0", [0, 7, 50]);
+    assert_eq!(both().selects(json!({})), "0");
+    assert_eq!(both().selects(source_offsets("excludeSourceOffsets", "50")), "");
+    assert_eq!(
+        both().replay("ours", "orders", "0", [0, 7, 60]).selects(json!({})),
+        "",
+        "sending covers both dead letters"
+    );
+}
+
+#[test]
+fn sendable_dead_letter_is_preferred_to_a_lost_one() {
+    let mut fixture = failures(&[7, 50, 8]).replay("theirs", "mail", "0", [0, 7, 50]);
+    fixture.topic = samples::topic_info("orders", 20..100, &[]);
+    fixture.source_records.drain(..20);
+    fixture.history.add(Entry::Start(Start { topics: [("orders".into(), TOPIC_ID)].into(), ..Start::default() }));
+    let result = fixture.scan(&json!({}));
+    assert_eq!((selected(&result).as_str(), result.unavailable[&0].to_string().as_str()), ("1-2", "2"));
+}
+
+#[test]
+fn returned_message_is_open_until_it_is_sent_again() {
+    let returned = || failures(&[7, 8, 50]).replay("first", "orders", "0-1", [0, 7, 50]);
+    let rows = [
+        (json!({}), "1-2"),
+        (json!({"includeReplayed": true}), "1-2"),
+        (json!({"returned": true}), "2"),
+        (json!({"returned": false}), "1"),
+        (json!({"maxAttempts": 1}), "1"),
+        (json!({"limit": 1}), "2"),
+        (source_offsets("sourceOffsets", "7"), "2"),
+        (source_offsets("sourceOffsets", "50"), "2"),
+        (source_offsets("excludeSourceOffsets", "7"), "1"),
+    ];
+    for (selection, expected) in rows {
+        assert_eq!(returned().selects(selection.clone()), expected, "{selection}");
+    }
+    assert_eq!(returned().replay("second", "orders", "2", [2, 7, 60]).selects(json!({})), "1");
+}
+
+#[test]
+fn remainder_is_what_a_replay_left_or_got_back() {
+    let fixture = failures(&[7, 8, 9, 50]).replay("first", "orders", "0-1", [0, 7, 50]);
+    assert_eq!(fixture.selects(json!({"remainderOf": "first"})), "1,3");
+    assert_eq!(fixture.selects(json!({"remainderOf": "first", "returned": false, "includeReplayed": true})), "1");
+}
+
+#[test]
+fn limit_takes_the_lowest_origins() {
+    assert_eq!(failures(&[9, 8, 3, 8, 5]).selects(json!({"limit": 2})), "2,4");
+}
+
+#[test]
+fn unconfirmed_message_is_selected_only_on_request() {
+    let mut fixture = failures(&[7, 8, 7]).replay("first", "orders", "0", [0, 7, 50]);
+    let skipped = by_partition::from_pairs([(0, 0)]);
+    fixture.history.add(Entry::Unconfirmed(Unconfirmed { uid: "first".into(), skipped, ..Unconfirmed::default() }));
+    assert_eq!(fixture.selects(json!({})), "1");
+    assert_eq!(fixture.selects(json!({"unconfirmed": true})), "0");
+    assert_eq!(fixture.selects(json!({"unconfirmed": true, "remainderOf": "first"})), "0");
+}
+
+#[test]
+fn collision_in_a_deleted_topic_is_left_to_the_user() {
+    let dead_letters = vec![dead_letter(0, 7, REJECTED, Some("a")), dead_letter(1, 7, REJECTED, Some("b"))];
+    let recreated = |selected| {
+        let topic = samples::topic_info("orders", 0..0, &[]);
+        Fixture { topic, ..fixture(dead_letters.clone()) }.replay_in(
+            TopicId::from_u128(77),
+            "first",
+            "orders",
+            selected,
+            [0, 7, 50],
+        )
+    };
+    assert_eq!(recreated("0").selects(json!({})), "");
+    let result = recreated("0").scan(&json!({"unconfirmed": true}));
+    assert_eq!(
+        (selected(&result).as_str(), result.samples[0].state),
+        ("1", State::Unconfirmed(UnconfirmedCause::Ambiguous))
+    );
+    assert_eq!(recreated("0-1").selects(json!({})), "1", "that replay had found two messages");
+}
+
 #[test]
 fn unsearchable_messages_are_counted_by_reason() {
-    let (keys, headers) = (json!({"keys": ["k"]}), json!({"headers": [{"name": "tenant", "value": "acme"}]}));
-    let dead_letters = || vec![dead_letter(0, 7, REJECTED, None), dead_letter(1, 8, REJECTED, Some("k"))];
+    let keys = json!({"keys": ["k"]});
+    let headers = json!({"headers": [{"name": "tenant", "value": "acme"}]});
     // Expected: the selected offsets, the count with a missing record, and the count with Read denied.
     let rows = [
         (&keys, false, ("1", 1, 0)),
@@ -128,7 +300,7 @@ fn unsearchable_messages_are_counted_by_reason() {
         (&headers, true, ("", 0, 2)),
     ];
     for (selection, is_denied, expected) in rows {
-        let mut fixture = fixture(dead_letters());
+        let mut fixture = fixture(vec![dead_letter(0, 7, REJECTED, None), dead_letter(1, 8, REJECTED, Some("k"))]);
         if is_denied {
             fixture.topic = samples::deny_read(fixture.topic);
         }
@@ -151,8 +323,9 @@ fn newer_records_are_searched_only_in_readable_compacted_source() {
     ];
     for (topic, target, expected) in rows {
         let fixture = Fixture { topic, ..fixture(vec![dead_letter(0, 7, REJECTED, Some("k"))]) };
-        let (result, topics) = fixture.scan_with_topics(&json!({}));
-        let spans = newer_records::spans(&topics, &result, &BTreeSet::from([target.to_owned()]));
+        let result = fixture.scan(&json!({}));
+        let topics = BTreeMap::from([("orders".to_owned(), fixture.topic)]);
+        let spans = crate::scan::newer_records::spans(&topics, &result, &[target.to_owned()].into());
         assert_eq!(spans.contains_key("orders"), expected, "to {target}");
     }
 }
@@ -160,35 +333,32 @@ fn newer_records_are_searched_only_in_readable_compacted_source() {
 #[test]
 fn exclusion_covers_all_dead_letters_of_the_message() {
     // The message at offset 7 has three dead letters. A fourth is of the message that was there before the topic was recreated.
-    let dead_letters = || {
-        let duplicate = |offset| dead_letter(offset, 7, REJECTED, Some("new"));
-        vec![
-            duplicate(0),
-            dead_letter(1, 7, REJECTED, Some("old")),
-            dead_letter(2, 8, REJECTED, Some("other")),
-            duplicate(3),
-            duplicate(4),
-        ]
-    };
+    let duplicate = |offset| dead_letter(offset, 7, REJECTED, Some("new"));
+    let others = [dead_letter(1, 7, REJECTED, Some("old")), dead_letter(2, 8, REJECTED, Some("other"))];
+    let dead_letters = [&[duplicate(0)][..], &others, &[duplicate(3), duplicate(4)]].concat();
+    let source_records = vec![record(7, WRITTEN_AT, Some("new")), record(8, WRITTEN_AT, Some("other"))];
+    let fixture = Fixture { source_records, ..fixture(dead_letters) };
     for (excluded, expected) in [("3", "1-2"), ("1", "0,2"), ("2", "0-1")] {
-        let source_records = vec![record(7, WRITTEN_AT, Some("new")), record(8, WRITTEN_AT, Some("other"))];
-        let selection = json!({"excludeOffsets": [{"partition": 0, "ranges": excluded}]});
-        let result = Fixture { source_records, ..fixture(dead_letters()) }.scan(&selection);
-        assert_eq!(selected(&result), expected, "without {excluded}");
+        assert_eq!(
+            fixture.selects(json!({"excludeOffsets": [{"partition": 0, "ranges": excluded}]})),
+            expected,
+            "without {excluded}"
+        );
     }
 }
 
 #[test]
 fn replaced_message_does_not_inherit_attempts() {
     // Either the record replayed to offset 7 returned, or it was written long after the dead letter.
-    for (written, attempt) in [(WRITTEN_AT, 2), (WRITTEN_AT + 60_000, 1)] {
-        let scan = |selection: Value| {
-            let source_records = vec![record(7, written, Some("k"))];
-            let history = samples::sent_to(7);
-            Fixture { source_records, history, ..fixture(vec![dead_letter(1, 7, REJECTED, None)]) }.scan(&selection)
-        };
-        assert_eq!(scan(json!({})).samples[0].dead_letter.attempt, attempt);
-        assert_eq!(scan(json!({"maxAttempts": 1})).messages, u64::from(attempt == 1));
+    for (written, returns) in [(WRITTEN_AT, 1), (WRITTEN_AT + 60_000, 0)] {
+        let source_records = vec![record(7, written, Some("k"))];
+        let fixture = Fixture { source_records, ..fixture(vec![dead_letter(1, 7, REJECTED, None)]) }.replay(
+            "u",
+            "orders",
+            "0",
+            [0, 0, 7],
+        );
+        assert_eq!(fixture.scan(&json!({})).samples[0].returns(), returns);
     }
 }
 
@@ -214,11 +384,10 @@ fn recorded_phantom_stays_skipped_after_retention() {
 }
 
 #[test]
-fn dead_letter_in_doubt_at_preview_is_skipped_without_recovery() {
+fn dead_letter_in_doubt_at_preview_holds_back_its_duplicates() {
     let in_doubt = by_partition::from_pairs([(0, 0)]);
     let skipped = PreviewSkips { in_doubt: in_doubt.clone(), ..PreviewSkips::default() };
-    let dead_letters = vec![dead_letter(0, 7, REJECTED, None), dead_letter(1, 8, REJECTED, None)];
-    let result = Fixture { skipped, ..fixture(dead_letters) }.scan(&json!({}));
+    let result = Fixture { skipped, ..failures(&[7, 8, 7]) }.scan(&json!({}));
     assert_eq!((selected(&result).as_str(), result.needs_recovery), ("1", false));
     assert_eq!(result.in_doubt_offsets, in_doubt);
 }

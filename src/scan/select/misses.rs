@@ -57,6 +57,11 @@ impl Misses {
         let similar = self.similar_header.as_ref().map(|name| format!("; some have {name:?}")).unwrap_or_default();
         match filter {
             Filter::Offsets => ("offsets", format!(", such as {examples} (partition@offset in the dead-letter topic)")),
+            Filter::SourceOffsets => ("sourceOffsets", format!(", such as {examples}")),
+            Filter::ExcludeSourceOffsets => ("excludeSourceOffsets", String::new()),
+            Filter::Remainder => ("remainderOf", ": that replay sent them or did not select them".into()),
+            Filter::Returned => ("returned", String::new()),
+            Filter::Unconfirmed => ("unconfirmed", ": they are not unconfirmed".into()),
             Filter::ExcludeOffsets => ("excludeOffsets", String::new()),
             Filter::Causes => ("causes", format!(": their cause is {examples}")),
             Filter::MessageContains => ("messageContains", error(" (case-sensitive)")),
@@ -79,6 +84,7 @@ impl Misses {
 fn example(filter: Filter, dead_letter: &DeadLetter) -> Option<String> {
     Some(match filter {
         Filter::Offsets => format!("{}@{}", dead_letter.partition, dead_letter.offset),
+        Filter::SourceOffsets => dead_letter.source.to_string(),
         Filter::Causes => format!("{:?}", dead_letter.cause),
         Filter::MessageContains | Filter::ErrorContains => format!("{:?}", clip(&dead_letter.message, 80)),
         Filter::MinDeliveries => dead_letter.deliveries.map_or("unknown".into(), |count| count.to_string()),

@@ -142,9 +142,13 @@ fn check_ledger_lists_sent(kafka: &Kafka) {
     let mut listed = BTreeSet::new();
     for outcome in kafka.outcomes() {
         for moved in &outcome.moves {
-            let sources = moved.dlq_offsets.iter().map(|offset| (moved.dlq_partition, offset));
-            let targets = moved.target_offsets.iter().map(|offset| (moved.target.partition as usize, offset));
-            listed.extend(sources.zip(targets).map(|(source, target)| (outcome.uid.clone(), source, target)));
+            for (dlq_offset, offset) in moved.pairs() {
+                listed.insert((
+                    outcome.uid.clone(),
+                    (moved.dlq_partition, dlq_offset),
+                    (moved.target.partition as usize, offset),
+                ));
+            }
         }
     }
     let mut sent = BTreeSet::new();

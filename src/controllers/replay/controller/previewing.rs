@@ -38,7 +38,7 @@ impl Controller {
         let (observed, planned) = match self.scan(object, queue, &spec, purpose).await {
             Ok(result) => result,
             // A retry would only read the same dead letters again.
-            Err(StartError::Scan(error @ ScanError::TooManySources { .. })) => {
+            Err(StartError::Scan(error @ (ScanError::TooManySources { .. } | ScanError::ReplayNotFound(_)))) => {
                 return self.finish(object, Reason::Blocked, &error.to_string()).await;
             }
             Err(error) => return self.report_preview_error(object, &error).await,

@@ -22,17 +22,25 @@ pub fn restore(left_out: &LeftOut) -> Option<PreviewSkips> {
 }
 
 fn encode(offsets: &PartitionSets) -> Option<Vec<PartitionRanges>> {
+    let (list, is_complete) = first_ranges(offsets);
+    is_complete.then_some(list)
+}
+
+/// Returns as many ranges as fit in a status, and whether that is all of them.
+pub fn first_ranges(offsets: &PartitionSets) -> (Vec<PartitionRanges>, bool) {
     let mut list = Vec::new();
     let mut bytes_left = MAX_RANGE_BYTES;
-    for (&partition, set) in offsets {
+    for (&partition, set) in offsets.iter().take(MAX_PARTITIONS) {
         let (ranges, is_complete) = set.ranges_within(bytes_left);
-        if !is_complete || list.len() == MAX_PARTITIONS {
-            return None;
-        }
         bytes_left = bytes_left.saturating_sub(ranges.len());
-        list.push(PartitionRanges { partition, ranges });
+        if !ranges.is_empty() {
+            list.push(PartitionRanges { partition, ranges });
+        }
+        if !is_complete {
+            return (list, false);
+        }
     }
-    Some(list)
+    (list, offsets.len() <= MAX_PARTITIONS)
 }
 
 fn decode(list: &[PartitionRanges]) -> Option<PartitionSets> {

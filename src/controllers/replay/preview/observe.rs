@@ -4,16 +4,21 @@ mod dormant;
 #[cfg(test)]
 pub mod samples;
 
+use crate::backlog::OpenMessages;
+use crate::controllers::context::Context;
 use crate::kafka::admin::{Admin, AdminError, BrokerError, Configs, Topic};
 use crate::kafka::config;
 use crate::kafka::offset_set::by_partition;
 use crate::kafka::share_groups::{GroupKind, Reader as GroupReader, ShareGroup};
 use crate::kafka::{Span, TopicPartition};
-use crate::ledger::{History, HistoryCache, Ledger, LedgerSpec};
+use crate::ledger::{History, Ledger, Lineage};
+use crate::queue::Queue;
 use crate::queue::internal_topics::{UncreatableTopic, uncreatable_topics};
 use crate::queue::loss::{BrokerState, Loss, losses_with_broker_state, read_broker_state};
-use crate::scan::classify::PastReplays;
+use crate::runtime::Millis;
 use crate::scan::newer_records;
+use crate::scan::past::Past;
+use crate::scan::received::Received;
 use crate::scan::result::ScanResult;
 use crate::scan::scanner::Scanner;
 use crate::scan::scope::{ScanError, Scope};
@@ -22,6 +27,10 @@ use crate::scan::topics::{LogRange, TopicInfo, find_dead_letter_topic, full_span
 use jiff::{SignedDuration, SpanRelativeTo};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
+use std::time::Duration;
+
+/// How long a preview waits for the number of open messages, which is normally known already.
+const COUNT_TIMEOUT: Duration = Duration::from_secs(10);
 
 pub struct Request<'a> {
     pub scope: Scope<'a>,
@@ -30,7 +39,6 @@ pub struct Request<'a> {
     pub bounds: Option<Vec<Span>>,
     /// The settling group, if the spec names one.
     pub settling_group: Option<&'a str>,
-    pub ledger_topic: &'a str,
 }
 
 /// The state of Kafka that a preview is planned from.
@@ -41,7 +49,11 @@ pub struct Observed {
     pub bounds: Vec<Span>,
     pub ledger: Option<Ledger>,
     pub history: Arc<History>,
+    pub lineage: Arc<Lineage>,
     pub scan: ScanResult,
+    /// `None` if the queue's open messages could not be counted in time.
+    pub others: Option<OtherMessages>,
+    pub received: Option<Received>,
     /// The number of selected keys that have newer records, or `None` if there was too much to search.
     pub newer_keys: Option<u64>,
     /// The topics that dead letters name, and the target.
@@ -58,6 +70,15 @@ pub struct Observed {
     pub brokers_without_verification: Vec<i32>,
     /// Topics that a replay needs and that the cluster would refuse to create.
     pub uncreatable_topics: Vec<UncreatableTopic>,
+}
+
+/// The open messages that are not selected.
+#[derive(Clone, Copy, Debug, Default)]
+pub struct OtherMessages {
+    pub open: u64,
+    pub unconfirmed: u64,
+    /// When the group's newest dead letter was written.
+    pub newest_failure: Option<Millis>,
 }
 
 /// A group that may settle messages.
@@ -90,32 +111,32 @@ impl GroupInfo {
     }
 }
 
-/// `new_ledger` describes the ledger that would be created if there is none.
-pub async fn observe(
-    request: Request<'_>,
-    histories: &HistoryCache,
-    new_ledger: &LedgerSpec,
-) -> Result<Observed, ScanError> {
-    let Request { mut scope, matcher, bounds, settling_group, ledger_topic } = request;
+pub async fn observe(request: Request<'_>, context: &Context, queue: &Queue) -> Result<Observed, ScanError> {
+    let Request { mut scope, matcher, bounds, settling_group } = request;
     let admin = scope.admin;
     let cluster = admin.cluster().await?;
     let dead_letter_topic = find_dead_letter_topic(&scope).await?;
-    let ledger = Ledger::find(admin, ledger_topic).await?;
-    let history = match &ledger {
-        Some(ledger) => histories.read(ledger, admin, scope.settings, dead_letter_topic.id).await?,
-        None => Arc::default(),
-    };
-    keep_unsent_skips(&mut scope, &history);
+    let ledger = Ledger::find(admin, &context.config.ledger_topic).await?;
+    // The log comes first, so that the ledger explains every returned message in it.
     let log = log_ranges(admin, &dead_letter_topic).await?;
+    let past = Past::read(&scope, dead_letter_topic.id, ledger.as_ref(), &context.histories).await?;
+    keep_unsent_skips(&mut scope, &past.history);
     let bounds = bounds.unwrap_or_else(|| full_spans(&log));
-    let topic_names = scope.sources.iter().map(|source| source.topic.clone()).chain(history.topics()).collect();
-    let past_replays = PastReplays::new(&scope, &history, &admin.topic_ids(&topic_names).await?);
-    let mut scanner = Scanner::new(&scope, matcher, &past_replays);
+    let spans = clip(&bounds, &log);
+    let scans_all = matcher.selects_all() && scope.target().is_none() && spans == clip(&full_spans(&log), &log);
+    let mut scanner = Scanner::new(&scope, matcher, &past)?;
     if let Some(target) = scope.target() {
-        scanner.topics.extend(look_up(admin, &BTreeSet::from([target.to_string()])).await?);
+        scanner.classifier.topics.extend(look_up(admin, &BTreeSet::from([target.to_string()])).await?);
     }
-    scanner.scan(clip(&bounds, &log)).await?;
-    let Scanner { result: scan, topics, .. } = scanner;
+    scanner.scan(spans).await?;
+    let topics = scanner.classifier.topics;
+    let scan = scanner.result;
+    let received = scanner.deliveries.received(&scope, &past.lineage, &topics).await?;
+    let others = if scans_all && scan.unconfirmed_before + scan.in_doubt == 0 {
+        Some(OtherMessages { newest_failure: scan.newest_failure, ..OtherMessages::default() })
+    } else {
+        context.backlogs.count_within(queue, COUNT_TIMEOUT).await.map(|open| other_messages(&open, &scan))
+    };
     let targets = targets(&scope, &scan);
     let newer_keys = newer_records::count(scope.settings, &topics, &scan, &targets).await?;
     let readers = if targets.is_empty() { Vec::new() } else { admin.readers(&targets).await? };
@@ -127,17 +148,26 @@ pub async fn observe(
         dormant: dormant::find(admin, &readers, &partitions).await?,
         brokers_without_verification: brokers_without_verification(admin).await?,
         dead_letter_topics: look_up(admin, &dead_letter_topic_names).await?,
-        uncreatable_topics: uncreatable_topics(admin, new_ledger).await?,
+        uncreatable_topics: uncreatable_topics(admin, &context.config.ledger()).await?,
         groups,
         dead_letter_topic,
         bounds,
         ledger,
-        history,
+        history: past.history,
+        lineage: past.lineage,
         scan,
+        others,
+        received,
         newer_keys,
         topics,
         readers,
     })
+}
+
+fn other_messages(open: &OpenMessages, scan: &ScanResult) -> OtherMessages {
+    let others = open.messages.count_without(&scan.seen);
+    let unconfirmed = open.unconfirmed.saturating_sub(scan.unconfirmed).min(others);
+    OtherMessages { open: others, unconfirmed, newest_failure: open.newest_failure }
 }
 
 /// Dead letters that were in doubt at the preview stay skipped only while an unfinished replay has yet to send them.

@@ -12,6 +12,7 @@ mod truncate;
 pub use input::{PreviewRequest, key_hash, target_topic};
 pub use problems::ledger_unwritable_message;
 
+use super::left_out;
 use super::observe::Observed;
 use super::token::{self, TokenInput};
 use crate::api::{self, Preview, Problem, Time};
@@ -21,7 +22,9 @@ use crate::kafka::offset_set::PartitionSets;
 use crate::kafka::offset_set::by_partition::count;
 use crate::kafka::{Span, TopicId};
 use crate::runtime::signed;
-use crate::scan::result::{Sample, ScanResult};
+use crate::scan::message::Message;
+use crate::scan::received::Received;
+use crate::scan::result::{EarlierReplay, ScanResult};
 use crate::scan::select;
 use serde_json::json;
 use std::collections::BTreeMap;
@@ -61,7 +64,7 @@ pub fn plan(request: &PreviewRequest<'_>, observed: &Observed) -> Result<Preview
     let problems = truncate::problems(problems);
     let selection = describe::selection(request.spec, &observed.scan, &targets);
     let includes_ledger = observed.ledger.is_some() && request.token_includes_ledger();
-    let preview = Preview {
+    let mut preview = Preview {
         token: token(request, observed)?,
         taken_at: Time(request.now),
         evaluation_time: Time(request.now),
@@ -69,15 +72,19 @@ pub fn plan(request: &PreviewRequest<'_>, observed: &Observed) -> Result<Preview
         ledger_as_of: includes_ledger.then_some(Time(request.now)),
         bounds: observed.bounds.iter().map(bounds).collect(),
         left_out: None,
-        summary: summary::summary(&observed.scan, &problems, &selection, &skipped, sendable, request.running_replay),
+        summary: String::new(),
         selection: Some(selection),
         destination: describe::destination(&targets),
         messages: signed(observed.scan.messages),
         entries: signed(observed.scan.dead_letters),
-        other_open: None,
-        other_unconfirmed: None,
-        last_failure_time: None,
-        received: None,
+        other_open: observed.others.map(|others| signed(others.open)),
+        other_unconfirmed: observed.others.map(|others| signed(others.unconfirmed)).filter(|count| *count > 0),
+        last_failure_time: observed
+            .others
+            .and_then(|others| others.newest_failure)
+            .or(observed.scan.newest_failure)
+            .map(time),
+        received: observed.received.as_ref().map(received),
         breakdown: breakdown(&observed.scan),
         already_replayed: already_replayed(&observed.scan),
         payload: Some(payload(&observed.scan)),
@@ -85,6 +92,7 @@ pub fn plan(request: &PreviewRequest<'_>, observed: &Observed) -> Result<Preview
         problems,
         targets: truncate::targets(targets),
     };
+    preview.summary = summary::summary(&observed.scan, &preview, &skipped, sendable, request.running_replay);
     Ok(PreviewPlan { preview, settling_group, policy, skipped })
 }
 
@@ -131,7 +139,7 @@ fn token(request: &PreviewRequest<'_>, observed: &Observed) -> Result<String, se
     let names =
         observed.scan.selected_by_source.keys().map(|partition| &partition.topic).chain(target_topic(request.spec));
     let source_topics: BTreeMap<String, Option<TopicId>> = names.map(|name| (name.clone(), id(name))).collect();
-    let includes_replayed = request.spec.selection.as_ref().is_some_and(|selection| selection.include_replayed);
+    let includes_replayed = request.spec.selection.as_ref().is_some_and(api::Selection::may_resend);
     let ledger = if request.token_includes_ledger() { observed.ledger.as_ref().map(|ledger| ledger.id) } else { None };
     token::token(&TokenInput {
         cluster_id: &observed.cluster_id,
@@ -170,8 +178,16 @@ fn already_replayed(scan: &ScanResult) -> Option<api::AlreadyReplayed> {
     Some(api::AlreadyReplayed {
         messages: signed(scan.selected_again()),
         last_time: Some(time(last.at)),
-        last_replay: Some(last.replay.clone()),
+        last_replay: Some(last.replay.name.clone()),
     })
+}
+
+fn received(received: &Received) -> api::Received {
+    api::Received {
+        messages: signed(count(&received.dead_letters)),
+        replay: received.replay.clone(),
+        offsets: left_out::first_ranges(&received.dead_letters).0,
+    }
 }
 
 fn payload(scan: &ScanResult) -> api::Payload {
@@ -182,19 +198,19 @@ fn payload(scan: &ScanResult) -> api::Payload {
     }
 }
 
-fn sample_message(request: &PreviewRequest<'_>, sample: &Sample) -> api::SampleMessage {
+fn sample_message(request: &PreviewRequest<'_>, sample: &Message) -> api::SampleMessage {
     let dead_letter = &sample.dead_letter;
     api::SampleMessage {
         partition: dead_letter.partition,
         offset: dead_letter.offset,
         source: Some(dead_letter.source.to_string()),
-        origin: None,
+        origin: sample.replayed.as_ref().map(|replayed| replayed.origin.at.to_string()),
         target: target_topic(request.spec).unwrap_or(&dead_letter.source.topic).clone(),
         cause: select::cause(dead_letter.cause),
-        message: api::clip(&sample.message, api::MAX_QUOTED_CHARS),
+        message: api::clip(&dead_letter.message, api::MAX_QUOTED_CHARS),
         deliveries: dead_letter.deliveries,
-        attempt: i32::try_from(dead_letter.attempt).unwrap_or(i32::MAX),
+        attempt: i32::try_from(sample.returns() + 1).unwrap_or(i32::MAX),
         dead_lettered_at: time(dead_letter.timestamp),
-        replayed_at: sample.earlier.as_ref().map(|earlier| time(earlier.at)),
+        replayed_at: EarlierReplay::of(sample).map(|earlier| time(earlier.at)),
     }
 }

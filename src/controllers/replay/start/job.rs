@@ -15,14 +15,14 @@ use crate::engine::settle::sampler::SettlingGroup;
 use crate::engine::{Job, Route, TargetPartitions};
 use crate::kafka::TopicId;
 use crate::kafka::admin::AdminError;
-use crate::kafka::offset_set::{PartitionSets, by_partition};
-use crate::ledger::{Destination, History, Ledger, Start};
+use crate::kafka::offset_set::PartitionSets;
+use crate::ledger::{Destination, History, Ledger, Lineage, Start};
 use crate::queue::Queue;
 use crate::queue::handle::QueueHandle;
 use crate::scan::prepare::Provenance;
-use crate::scan::result::ScanResult;
 use kube::ResourceExt;
 use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
 
 /// Builds the job of a replay that starts now. `start` holds the fields that come from the object alone.
 pub async fn new_job(
@@ -55,7 +55,7 @@ pub async fn new_job(
     let start = Start {
         selected: observed.scan.selected.clone(),
         skipped: planned.skipped,
-        replaced: replaced(&observed.scan),
+        replaced: observed.scan.from_other_topics.clone(),
         redundant: if closes_redundant { observed.scan.redundant.clone() } else { PartitionSets::new() },
         topics: ids.clone(),
         destination: Destination {
@@ -66,8 +66,15 @@ pub async fn new_job(
         ..start
     };
     let settling_group = find_settling_group(queue, settling_group.as_deref()).await?;
-    let inputs =
-        JobInputs { ids, partitions, settling_group, policy: planned.policy, is_resumed: false, is_cancelled: false };
+    let inputs = JobInputs {
+        lineage: observed.lineage.clone(),
+        ids,
+        partitions,
+        settling_group,
+        policy: planned.policy,
+        is_resumed: false,
+        is_cancelled: false,
+    };
     let queue_handle = queue.bind(ledger, observed.dead_letter_topic.id);
     Ok(job(context, queue, spec, queue_handle, start, &observed.history, inputs))
 }
@@ -92,7 +99,7 @@ pub async fn resumed_job(
         start.destination = destination(spec);
     }
     tracing::info!(replay = %object.name_any(), "found the replay in the ledger; an earlier owner started it");
-    let inputs = resumed_inputs(queue, object, &start).await?;
+    let inputs = resumed_inputs(queue, object, &start, queue_handle.lineage().await?).await?;
     Ok(Some(job(context, queue, spec, queue_handle, start, &history, inputs)))
 }
 
@@ -111,7 +118,12 @@ async fn find_start(queue: &Queue, ledger: Ledger, uid: &str) -> Result<Option<Q
     Ok(topic.map(|topic| queue.bind(ledger, topic)))
 }
 
-async fn resumed_inputs(queue: &Queue, object: &DLQReplay, start: &Start) -> Result<JobInputs, StartError> {
+async fn resumed_inputs(
+    queue: &Queue,
+    object: &DLQReplay,
+    start: &Start,
+    lineage: Arc<Lineage>,
+) -> Result<JobInputs, StartError> {
     let names: BTreeSet<String> = start.topics.keys().cloned().collect();
     let settling_group = find_settling_group(queue, Some(&start.settling_group)).await?;
     let groups = settling_group.iter().map(|settling| settling.group.clone()).collect();
@@ -120,6 +132,7 @@ async fn resumed_inputs(queue: &Queue, object: &DLQReplay, start: &Start) -> Res
         topics.into_iter().filter_map(|(name, lookup)| Some((name, lookup.found()?.partitions.len() as i32)));
     let configs = configs.into_values().find_map(Result::ok);
     Ok(JobInputs {
+        lineage,
         ids: start.topics.clone(),
         partitions: partitions.collect(),
         settling_group,
@@ -131,6 +144,7 @@ async fn resumed_inputs(queue: &Queue, object: &DLQReplay, start: &Start) -> Res
 
 /// The parts of a job that are determined differently for a new and a resumed replay.
 struct JobInputs {
+    lineage: Arc<Lineage>,
     ids: BTreeMap<String, TopicId>,
     partitions: BTreeMap<String, i32>,
     settling_group: Option<SettlingGroup>,
@@ -178,14 +192,14 @@ fn job(
         route,
         policy: inputs.policy,
         consumer_wait: ConsumerWait::from_spec(&spec.canary),
-        replayed: history.replay_index(&start.group, start.destination.topic.as_deref(), &start.topics),
+        lineage: inputs.lineage,
         start,
         is_started: inputs.is_resumed,
         is_cancelled: inputs.is_cancelled,
         skip_unsendable: spec.on_unsendable == OnUnsendable::Skip,
         resume_on_interruption: spec.on_interruption == OnInterruption::Resume,
         has_preview_token: spec.preview_token.is_some(),
-        include_replayed: spec.selection.as_ref().is_some_and(|selection| selection.include_replayed),
+        include_replayed: spec.selection.as_ref().is_some_and(|selection| selection.may_resend()),
     }
 }
 
@@ -200,13 +214,6 @@ fn recorded_progress(history: &History, start: &Start) -> (Account, SentIndex) {
         }
     }
     (account, index)
-}
-
-/// The dead letters whose source coordinates no longer refer to their message.
-fn replaced(scan: &ScanResult) -> PartitionSets {
-    let mut all = scan.replaced.clone();
-    by_partition::add(&mut all, &scan.replaced_with_embedded);
-    all
 }
 
 async fn find_settling_group(queue: &Queue, group: Option<&str>) -> Result<Option<SettlingGroup>, AdminError> {

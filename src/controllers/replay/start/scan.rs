@@ -106,9 +106,8 @@ impl PreviewScan<'_> {
             matcher: Matcher::new(spec.selection.as_ref()).map_err(ScanError::from)?,
             bounds: earlier.map(|preview| preview.bounds.iter().map(span).collect()),
             settling_group: spec.target.as_ref().and_then(|target| target.settling_group()),
-            ledger_topic: &context.config.ledger_topic,
         };
-        let observed = observe::observe(request, &context.histories, &context.config.ledger()).await?;
+        let observed = observe::observe(request, context, queue).await?;
         let input = PreviewRequest {
             spec,
             group: &queue.group,

@@ -28,8 +28,17 @@ fn describe_filters(selection: &Selection) -> String {
     let if_any = |count: usize, phrase: &str| (count > 0).then(|| phrase.to_owned());
     let period = selection.dead_lettered.clone().unwrap_or_default();
     let parts = [
-        if_any(selection.offsets.len(), "at the given offsets"),
-        if_any(selection.exclude_offsets.len(), "outside the excluded offsets"),
+        selection.remainder_of.as_ref().map(|replay| format!("left by {replay}")),
+        if_any(selection.offsets.len() + selection.source_offsets.len(), "at the given offsets"),
+        if_any(
+            selection.exclude_offsets.len() + selection.exclude_source_offsets.len(),
+            "outside the excluded offsets",
+        ),
+        selection.returned.map(|returned| {
+            if returned { "that returned from a replay" } else { "that did not return from a replay" }.into()
+        }),
+        selection.unconfirmed.then(|| "that are unconfirmed".into()),
+        selection.skip_superseded.then(|| "without a newer record of their key".into()),
         any_of("with cause", &selection.causes),
         any_of("from topic", &selection.source_topics),
         any_of("from partition", &selection.source_partitions),

@@ -39,7 +39,7 @@ const MESSAGE_RULES: [fn(&RuleInput<'_>) -> Vec<MessageProblem>; 9] = [
 ];
 
 /// Rules for problems with the replay as a whole. They run only if at least one message is selected.
-const REPLAY_RULES: [fn(&RuleInput<'_>) -> Vec<Problem>; 23] = [
+const REPLAY_RULES: [fn(&RuleInput<'_>) -> Vec<Problem>; 24] = [
     safety::target_is_dead_letter_topic,
     readers::other_readers,
     groups::dead_letters_would_be_lost,
@@ -51,6 +51,7 @@ const REPLAY_RULES: [fn(&RuleInput<'_>) -> Vec<Problem>; 23] = [
     safety::not_fenceable,
     safety::ledger_unwritable,
     warnings::already_replayed,
+    warnings::received_since,
     warnings::headers_lost,
     warnings::payload_expires_soon,
     warnings::duplicate_entries,
@@ -76,7 +77,6 @@ pub fn find(input: &RuleInput<'_>) -> Evaluation {
     let mut always_skipped = PartitionSets::new();
     if spec.action != Action::Dismiss {
         by_partition::add(&mut always_skipped, &input.observed.scan.compacted_away);
-        by_partition::add(&mut always_skipped, &warnings::older_dead_letters(input));
     }
     let mut unsendable = always_skipped.clone();
     for entry in &message_problems {

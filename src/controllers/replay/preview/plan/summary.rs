@@ -1,6 +1,6 @@
 //! The one-line summary of a preview, which starts with its problems.
 
-use crate::api::{Problem, clip};
+use crate::api::{Preview, clip};
 use crate::kafka::offset_set::PartitionSets;
 use crate::kafka::offset_set::by_partition::count;
 use crate::runtime::plural::{counted, pluralize};
@@ -13,12 +13,14 @@ const MAX_SUMMARY_CHARS: usize = 4096;
 /// replay that is currently sending from the same topic.
 pub fn summary(
     scan: &ScanResult,
-    problems: &[Problem],
-    selection: &str,
+    preview: &Preview,
     skipped: &PartitionSets,
     sendable: Option<u64>,
     running_replay: Option<&str>,
 ) -> String {
+    let problems = &preview.problems;
+    let selection = preview.selection.as_deref().unwrap_or_default();
+    let other_open = preview.other_open.unwrap_or(0).unsigned_abs();
     let mut parts = Vec::new();
     let problem_text = problems.iter().map(|problem| problem.message.as_str()).collect::<Vec<_>>().join("; ");
     if !problem_text.is_empty() {
@@ -27,7 +29,10 @@ pub fn summary(
     }
     let total = counted(scan.messages, "message");
     parts.push(match (scan.messages, count(skipped)) {
-        (0, _) if problems.is_empty() && scan.uncertain_before == 0 => "no dead letter matches: nothing to do".into(),
+        (0, _) if problems.is_empty() && scan.unconfirmed_before + other_open == 0 => {
+            "no dead letter matches: nothing to do".into()
+        }
+        (0, _) if problems.is_empty() && scan.unconfirmed_before == 0 => "no dead letter matches".into(),
         (0, _) => "no other dead letter matches".into(),
         (_, 0) => format!("{total}: {selection}"),
         (messages, skipped) => {
@@ -35,13 +40,16 @@ pub fn summary(
             format!("{} of {total}: {selection}; the other {skipped} {are} skipped", messages - skipped)
         }
     });
-    if scan.messages + scan.already_handled() == 0 {
+    if scan.messages == 0 && (scan.already_handled() == 0 || other_open > 0) {
         parts.extend(scan.misses.explain());
     }
     if let Some(count) = sendable {
         parts.push(format!("set spec.onUnsendable: Skip to replay the {count} that can be sent"));
     }
     parts.extend(exclusions(scan, running_replay));
+    if other_open > 0 {
+        parts.push(pluralize(other_open, &format!("{other_open} other <message is|messages are> still open")));
+    }
     clip(&parts.join("; "), MAX_SUMMARY_CHARS)
 }
 
@@ -54,8 +62,8 @@ fn exclusions(scan: &ScanResult, running_replay: Option<&str>) -> Vec<String> {
     let exclusions = [
         (scan.replayed_before, "dead letter<|s> whose <message was|messages were> already replayed"),
         (
-            scan.uncertain_before,
-            "uncertain dead letter<|s>: a replay was interrupted, and consumers with read_committed did not receive <it|them>. To send or dismiss <it|them>, select <its offset|their offsets> with selection.includeReplayed",
+            scan.unconfirmed_before,
+            "unconfirmed dead letter<|s> whose <message|messages> may or may not have been processed. To send or dismiss <it|them>, set selection.unconfirmed",
         ),
         (scan.dismissed_before, "dead letter<|s> that <was|were> dismissed"),
         (scan.in_doubt, in_doubt.as_str()),
@@ -79,7 +87,10 @@ mod tests {
     fn in_doubt_messages_are_attributed_to_running_replay() {
         let mut scan = ScanResult::default();
         scan.in_doubt = 7;
-        let text = |running_replay| summary(&scan, &[], "", &PartitionSets::new(), None, running_replay);
+        let time = "2026-01-01T00:00:00Z";
+        let preview = serde_json::json!({"token": "", "takenAt": time, "evaluationTime": time, "summary": "", "messages": 0, "entries": 0});
+        let preview = serde_json::from_value(preview).expect("a preview");
+        let text = |running_replay| summary(&scan, &preview, &PartitionSets::new(), None, running_replay);
         assert!(
             text(Some("shop/a")).ends_with("skipped 7 dead letters that the running replay shop/a is about to send")
         );

@@ -4,29 +4,20 @@ use super::groups::age_when_sent;
 use super::rule::{RuleInput, if_any, problem};
 use crate::api::{Canary, Problem, ProblemType, Target};
 use crate::engine::canary::Policy;
-use crate::kafka::offset_set::by_partition::{self, count};
-use crate::kafka::offset_set::{PartitionSets, parse_ranges};
+use crate::kafka::offset_set::by_partition::count;
+use crate::kafka::offset_set::parse_ranges;
 use crate::runtime::plural::pluralize;
 use crate::scan::topics::TopicInfo;
 
 pub(super) fn already_replayed(input: &RuleInput<'_>) -> Vec<Problem> {
     let scan = &input.observed.scan;
-    let older = older_dead_letters(input);
-    let mut uncertain = scan.uncertain.clone();
-    by_partition::subtract(&mut uncertain, &older);
-    let older = count(&older);
-    let uncertain = count(&uncertain);
     if_any(scan.selected_again(), |count| {
         let categories = [
             (
-                scan.repeated.saturating_sub(older + uncertain),
+                scan.repeated,
                 "already replayed: consumers would receive <it|them> A SECOND TIME. If a message returned, select its newer dead letter instead, which is still open",
             ),
-            (
-                uncertain,
-                "in an aborted transaction: consumers with read_committed did not receive <it|them>, but others may get a duplicate",
-            ),
-            (older, "also selected through an older dead letter, which is skipped"),
+            (scan.unconfirmed, "sent without confirmation: a consumer that did process <it|them> gets a duplicate"),
             (scan.previously_dismissed, "already dismissed"),
             (scan.returned, "already replayed and dead-lettered again; check that the cause is fixed"),
         ];
@@ -37,30 +28,15 @@ pub(super) fn already_replayed(input: &RuleInput<'_>) -> Vec<Problem> {
     })
 }
 
-/// Returns the selected dead letters whose message was replayed, returned, and is also selected through its newer dead letter.
-pub(super) fn older_dead_letters(input: &RuleInput<'_>) -> PartitionSets {
-    let observed = input.observed;
-    let scan = &observed.scan;
-    if scan.repeated == 0 {
-        return PartitionSets::new();
-    }
-    let current_id = |topic: &str| Some(observed.topics.get(topic)?.found()?.id);
-    let mut older = PartitionSets::new();
-    for replay in observed.history.replays.values() {
-        for (sent, ..) in replay.sent_moves().chain(replay.uncertain_moves()) {
-            if current_id(&sent.target.topic) != Some(sent.target_id) {
-                continue;
-            }
-            let Some(returns) = scan.returned_offsets.get(&sent.target) else { continue };
-            for (offset, target_offset) in sent.dlq_offsets.iter().zip(sent.target_offsets.iter()) {
-                if returns.contains(target_offset) && by_partition::contains(&scan.selected, sent.dlq_partition, offset)
-                {
-                    older.entry(sent.dlq_partition).or_default().insert(offset);
-                }
-            }
-        }
-    }
-    older
+pub(super) fn received_since(input: &RuleInput<'_>) -> Vec<Problem> {
+    let Some(received) = &input.observed.received else { return Vec::new() };
+    if_any(count(&received.dead_letters), |count| {
+        let message = format!(
+            "group {} has received {count} of the messages since, through the replay {}, and <it|they> did not fail again. Replaying would deliver <it|them> A SECOND TIME; dismiss <it|them> instead",
+            input.request.group, received.replay
+        );
+        problem(ProblemType::AlreadyReplayed, count, pluralize(count, &message))
+    })
 }
 
 /// A mistyped offset would send the very message that the user meant to exclude. An open-ended range is not reported, because

@@ -1,0 +1,83 @@
+//! What is open in one range of a dead-letter partition. Pure.
+
+use crate::kafka::Span;
+use crate::kafka::offset_set::OffsetSet;
+use crate::ledger::PositionSet;
+use crate::runtime::Millis;
+use crate::scan::identity::MessageSet;
+use crate::scan::message::{Message, State};
+use crate::scan::resolve::PayloadSource;
+
+#[derive(Debug)]
+pub struct Chunk {
+    pub span: Span,
+    pub scanned_at: Millis,
+    /// A message can be in several of these three sets. The first one counts.
+    pub pending: MessageSet,
+    pub unconfirmed: MessageSet,
+    pub lost: MessageSet,
+    pub dead_letters: OffsetSet,
+    pub unconfirmed_dead_letters: OffsetSet,
+    /// The records without which an open message can't be sent.
+    pub needed_originals: PositionSet,
+    pub oldest_failure: Option<Millis>,
+    /// The time of the oldest open dead letter whose message can still be sent.
+    pub oldest_sendable: Option<Millis>,
+    pub newest_failure: Option<Millis>,
+}
+
+impl Chunk {
+    pub fn new(span: Span, scanned_at: Millis) -> Self {
+        Self {
+            span,
+            scanned_at,
+            pending: MessageSet::default(),
+            unconfirmed: MessageSet::default(),
+            lost: MessageSet::default(),
+            dead_letters: OffsetSet::new(),
+            unconfirmed_dead_letters: OffsetSet::new(),
+            needed_originals: PositionSet::default(),
+            oldest_failure: None,
+            oldest_sendable: None,
+            newest_failure: None,
+        }
+    }
+
+    /// Must see every dead letter of the group.
+    pub fn note_failure(&mut self, time: Millis) {
+        self.newest_failure = self.newest_failure.max(Some(time));
+    }
+
+    pub fn add(&mut self, message: &Message) {
+        let dead_letter = &message.dead_letter;
+        match message.state {
+            State::Pending | State::InDoubt => self.pending.insert(message),
+            State::Lost => self.lost.insert(message),
+            State::Unconfirmed(_) => {
+                self.unconfirmed_dead_letters.insert(dead_letter.offset);
+                self.unconfirmed.insert(message)
+            }
+            State::Sent | State::Dismissed | State::Duplicate | State::NotAMessage => return,
+        };
+        self.dead_letters.insert(dead_letter.offset);
+        keep_oldest(&mut self.oldest_failure, message.first_failed_at());
+        let payload = message.resolution.payload;
+        if message.state == State::Pending || payload != PayloadSource::Unavailable {
+            keep_oldest(&mut self.oldest_sendable, dead_letter.timestamp);
+        }
+        if payload == PayloadSource::Original && !dead_letter.has_payload {
+            self.needed_originals.insert(message.source());
+        }
+    }
+
+    pub fn open_sets(&self) -> [&MessageSet; 3] {
+        [&self.pending, &self.unconfirmed, &self.lost]
+    }
+}
+
+/// A negative time stands for a record without a timestamp.
+fn keep_oldest(oldest: &mut Option<Millis>, time: Millis) {
+    if time >= 0 && oldest.is_none_or(|oldest| time < oldest) {
+        *oldest = Some(time);
+    }
+}

@@ -1,0 +1,89 @@
+//! Turns the records of selected dead letters into what a replay sends, with the origin and attempt of each message.
+
+use super::dead_letters::{ParsedDeadLetter, PendingDeadLetter};
+use super::route::Route;
+use super::unsendable::UnsendableReason;
+use crate::engine::Job;
+use crate::kafka::record::{Header, HeadersWriter, Record};
+use crate::ledger::{Lineage, Position};
+use crate::scan::classifier::trace::Tracer;
+use crate::scan::format::{self, MAX_CONTEXT_BYTES};
+use crate::scan::prepare::context_headers;
+use crate::scan::resolve::fingerprint;
+use crate::scan::scope::ScanError;
+use crate::scan::selected::SelectedDeadLetter;
+use std::sync::Arc;
+
+pub struct Parser {
+    group: String,
+    route: Route,
+    lineage: Arc<Lineage>,
+    tracer: Tracer,
+    /// `None` unless context headers are forwarded.
+    error_headers: Option<HeadersWriter>,
+}
+
+impl Parser {
+    pub fn new(job: &Job) -> Self {
+        Self {
+            group: job.start.group.clone(),
+            route: job.route.clone(),
+            lineage: job.lineage.clone(),
+            tracer: Tracer::new(&job.queue.admin, &job.queue.settings, &job.dead_letter_topic),
+            error_headers: job.route.keep_error_headers.then(HeadersWriter::default),
+        }
+    }
+
+    pub async fn parse(&mut self, records: &[Record]) -> Result<Vec<PendingDeadLetter>, ScanError> {
+        let mut parsed: Vec<_> = records.iter().map(|record| self.parse_headers(record)).collect();
+        let mut untraced = Vec::new();
+        let mut links = Vec::new();
+        for dead_letter in parsed.iter_mut().flatten().map(|parsed| &mut parsed.0) {
+            let record = Position::new(&dead_letter.source, dead_letter.source_id);
+            let Some(link) = self.lineage.link(record) else { continue };
+            if link.replay.group == self.group {
+                dead_letter.attempt = link.sent.attempt + 1;
+            }
+            if let Some(origin) = link.origin() {
+                dead_letter.replayed_from = Some(Box::new(origin.into()));
+            } else {
+                links.push((link, record.into()));
+                untraced.push(dead_letter);
+            }
+        }
+        let traces = self.tracer.trace(&self.lineage, &self.group, links).await?;
+        for (dead_letter, trace) in untraced.into_iter().zip(traces) {
+            dead_letter.replayed_from = Some(Box::new(trace.origin));
+        }
+        let pending = records.iter().zip(parsed).map(|(record, parsed)| {
+            let parsed = parsed.map(|(dead_letter, has_payload)| ParsedDeadLetter {
+                dead_letter: Arc::new(dead_letter),
+                embedded: has_payload.then(|| fingerprint(record)),
+            });
+            PendingDeadLetter {
+                partition: record.partition,
+                offset: record.offset,
+                timestamp: record.timestamp,
+                parsed,
+            }
+        });
+        Ok(pending.collect())
+    }
+
+    /// Also returns whether the dead letter embeds a payload.
+    fn parse_headers(&mut self, record: &Record) -> Result<(SelectedDeadLetter, bool), UnsendableReason> {
+        let parsed = format::parse(record).map_err(UnsendableReason::InvalidDeadLetter)?;
+        let source_id = self.route.topic_ids().source_id(&parsed.source.topic, parsed.partition, parsed.offset);
+        let mut dead_letter = SelectedDeadLetter::new(parsed.partition, parsed.offset, parsed.source, source_id);
+        if let Some(writer) = &mut self.error_headers {
+            if record.framed_size() > MAX_CONTEXT_BYTES
+                && context_headers(record).map(Header::framed_size).sum::<usize>() > MAX_CONTEXT_BYTES
+            {
+                return Err(UnsendableReason::ContextTooLarge);
+            }
+            context_headers(record).for_each(|header| writer.push(header));
+            dead_letter.error_headers = writer.take();
+        }
+        Ok((dead_letter, parsed.has_payload))
+    }
+}

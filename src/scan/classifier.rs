@@ -1,0 +1,143 @@
+//! Gathers the facts about a batch of dead letters from Kafka, and turns each into a [`Message`].
+
+mod rules;
+pub mod trace;
+
+pub use self::rules::Rules;
+use self::trace::Tracer;
+use super::message::Message;
+use super::past::Past;
+use super::record_summary::RecordSummary;
+use super::scope::{ScanError, Scope};
+use super::topics::{TopicInfo, look_up};
+use crate::kafka::Coordinates;
+use crate::kafka::reader::{Fetched, Fetcher};
+use crate::kafka::record::Record;
+use crate::ledger::dead_letter::DeadLetter;
+use crate::runtime::{Millis, now};
+use bytes::BytesMut;
+use std::collections::{BTreeMap, BTreeSet};
+
+/// Anyone who can write a dead letter can name any source, and each source costs memory and a metadata lookup.
+pub const MAX_SOURCE_TOPICS: usize = 1000;
+pub const MAX_SOURCE_PARTITIONS: usize = 50_000;
+
+/// Which original records to fetch.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Fetch {
+    All,
+    /// Only those that a state depends on, which is normally few or none.
+    Needed,
+}
+
+/// Summaries of the records at the dead letters' source coordinates.
+#[derive(Default)]
+pub struct Originals {
+    pub committed: Fetched<RecordSummary>,
+    /// Records of open or aborted transactions.
+    pub uncommitted: Fetched<RecordSummary>,
+}
+
+impl Originals {
+    pub fn get(&self, source: &Coordinates) -> Option<&RecordSummary> {
+        self.committed.get(source).or_else(|| self.uncommitted.get(source))
+    }
+}
+
+pub struct Classifier<'a> {
+    pub scope: &'a Scope<'a>,
+    pub past: &'a Past,
+    /// The topics that were looked up so far.
+    pub topics: BTreeMap<String, TopicInfo>,
+    /// Whether to look up when a returned message first failed, which costs a fetch for each of its returns.
+    pub traces_first_failure: bool,
+    now: Millis,
+    committed: Fetcher,
+    uncommitted: Fetcher,
+    tracer: Tracer,
+}
+
+impl<'a> Classifier<'a> {
+    pub fn new(scope: &'a Scope<'a>, past: &'a Past) -> Self {
+        Self {
+            scope,
+            past,
+            topics: BTreeMap::new(),
+            traces_first_failure: false,
+            now: now(),
+            committed: Fetcher::read_committed(scope.settings),
+            uncommitted: Fetcher::new(scope.settings),
+            tracer: Tracer::new(scope.admin, scope.settings, scope.dead_letter_topic),
+        }
+    }
+
+    pub fn rules(&self) -> Rules<'_> {
+        Rules {
+            group: self.scope.group,
+            target: self.scope.target(),
+            past: self.past,
+            topics: &self.topics,
+            now: self.now,
+        }
+    }
+
+    /// Must be called for each batch before [`Self::classify`].
+    pub async fn look_up_sources(&mut self, dead_letters: &[DeadLetter]) -> Result<(), ScanError> {
+        let names = dead_letters.iter().map(|dead_letter| &dead_letter.source.topic);
+        let new_topics: BTreeSet<_> = names.filter(|name| !self.topics.contains_key(*name)).cloned().collect();
+        if !new_topics.is_empty() && self.topics.len() + new_topics.len() > MAX_SOURCE_TOPICS {
+            return Err(ScanError::TooManySources { topics: MAX_SOURCE_TOPICS, partitions: MAX_SOURCE_PARTITIONS });
+        }
+        self.topics.extend(look_up(self.scope.admin, &new_topics).await?);
+        Ok(())
+    }
+
+    /// Fetches the records at the source coordinates. An offset within the log may still hold none, because it is a transaction
+    /// marker or compaction has removed it.
+    pub async fn fetch_originals(
+        &self,
+        dead_letters: &[DeadLetter],
+        fetch: Fetch,
+        summarize: impl Fn(&Record) -> RecordSummary + Sync,
+    ) -> Result<Originals, ScanError> {
+        let rules = self.rules();
+        let wanted = dead_letters.iter().filter(|dead_letter| rules.fetches(dead_letter, fetch));
+        let sources: Vec<_> = wanted.map(|dead_letter| &dead_letter.source).collect();
+        let summarize = |record: Record, _: &mut BytesMut| summarize(&record);
+        let stable: Vec<_> = sources.iter().copied().filter(|source| rules.is_stable(source)).collect();
+        let committed = self.committed.fetch_as(stable, summarize).await?;
+        let others: Vec<_> = sources.into_iter().filter(|source| committed.get(source).is_none()).collect();
+        let uncommitted = self.uncommitted.fetch_as(others, summarize).await?;
+        Ok(Originals { committed, uncommitted })
+    }
+
+    /// Completes messages that [`Rules::identify`] has built: follows the ledger where it needs more than one step, then decides
+    /// each state.
+    pub async fn classify(
+        &mut self,
+        messages: &mut [Message],
+        originals: &Originals,
+        fetch: Fetch,
+    ) -> Result<(), ScanError> {
+        let lineage = &*self.past.lineage;
+        let mut traced = Vec::new();
+        let mut links = Vec::new();
+        for (index, message) in messages.iter().enumerate().filter(|(_, message)| message.replayed.is_some()) {
+            let Some(link) = lineage.link(message.source()) else { continue };
+            if link.origin().is_none() || (self.traces_first_failure && message.returns() > 0) {
+                traced.push(index);
+                links.push((link, message.source().into()));
+            }
+        }
+        let traces = self.tracer.trace(lineage, self.scope.group, links).await?;
+        for (index, trace) in traced.into_iter().zip(traces) {
+            if let Some(replayed) = &mut messages[index].replayed {
+                replayed.origin = trace.origin;
+                replayed.first_failed_at = trace.first_failed_at;
+            }
+        }
+        let rules = self.rules();
+        messages.iter_mut().for_each(|message| rules.decide(message, originals, fetch));
+        Ok(())
+    }
+}

@@ -1,0 +1,107 @@
+//! Inspects the record that a replay would send for a selected message. Pure.
+
+use super::{Content, Scanner};
+use crate::kafka::Coordinates;
+use crate::kafka::record::{Header, Record};
+use crate::ledger::dead_letter::DeadLetter;
+use crate::runtime::Millis;
+use crate::scan::classifier::Originals;
+use crate::scan::format::{MAX_CONTEXT_BYTES, MAX_TOPIC_NAME_BYTES};
+use crate::scan::message::Message;
+use crate::scan::prepare::{self, TargetLimits};
+use crate::scan::record_summary::{RecordSummary, SummaryOptions};
+use crate::scan::resolve::{PayloadSource, is_implausible, is_too_early};
+use crate::scan::result::Findings;
+use crate::scan::timeline::Age;
+use crate::scan::topics::TopicInfo;
+
+impl Scanner<'_> {
+    /// Collects the findings about the `record` that would be sent, or about its absence.
+    pub(super) fn examine(
+        &self,
+        message: &Message,
+        content: &Content,
+        record: Option<RecordSummary>,
+        originals: &Originals,
+    ) -> Findings {
+        let Message { dead_letter, resolution, .. } = message;
+        let source = &dead_letter.source;
+        let rules = self.classifier.rules();
+        let mut findings = Findings {
+            context_too_large: content.context_bytes > MAX_CONTEXT_BYTES,
+            implausible: is_implausible(dead_letter.timestamp, rules.now) || is_too_early(dead_letter.timestamp),
+            ..Findings::default()
+        };
+        let Some(record) = record else {
+            let source_record = originals.get(source);
+            findings.compacted_away =
+                source_record.is_none() && rules.can_be_read(source) && rules.is_compacted(source);
+            if resolution.replaced && rules.age(dead_letter) != Age::Earlier {
+                findings.newer_timestamp = source_record.map(|record| record.info.timestamp);
+            }
+            return findings;
+        };
+        if resolution.payload == PayloadSource::Original {
+            let timestamp = record.info.timestamp;
+            findings.original_timestamp = Some(timestamp);
+            findings.aborted = originals.committed.get(source).is_none() && rules.is_stable(source);
+            findings.implausible |= is_implausible(timestamp, rules.now);
+            findings.expires_soon = self.expires_soon(source, timestamp, rules.now);
+        }
+        if !resolution.replaced {
+            findings.key = record.info.key;
+        }
+        findings.hash_matches = record.hashes.and_then(|hashes| self.match_hashes(source, hashes));
+        if let Some(target) = self.target_limits(dead_letter) {
+            let context = if findings.context_too_large { 0 } else { content.context_bytes };
+            let overhead = self.overhead(source.topic.len(), message.origin().topic.len());
+            findings.too_large = !record.fits(&target, overhead + context);
+            findings.keyless = target.requires_key && record.info.key.is_none();
+        }
+        findings
+    }
+
+    pub(super) fn forwarded_context_bytes(&self, record: &Record) -> usize {
+        if !self.classifier.scope.send.is_some_and(|send| send.forwards_error_headers) {
+            return 0;
+        }
+        prepare::context_headers(record).map(Header::framed_size).sum()
+    }
+
+    pub(super) fn summary_options(&self, contents: &[Content]) -> SummaryOptions {
+        let fingerprint = contents.iter().any(|content| content.embedded.is_some());
+        let Some(send) = self.classifier.scope.send else {
+            return SummaryOptions { fingerprint, hashes: false, max_bytes: usize::MAX };
+        };
+        let context = contents.iter().map(|content| content.context_bytes.min(MAX_CONTEXT_BYTES)).max().unwrap_or(0);
+        let overhead = self.overhead(MAX_TOPIC_NAME_BYTES, MAX_TOPIC_NAME_BYTES) + context;
+        let smallest_limit = self.classifier.topics.values().filter_map(TopicInfo::max_message_bytes).min();
+        let max_bytes = smallest_limit.map_or(usize::MAX, |limit| (limit as usize).saturating_sub(overhead));
+        SummaryOptions { fingerprint, hashes: send.may_partition_by_key, max_bytes }
+    }
+
+    /// An upper bound on the bytes that a replay adds to a record, given the lengths of two topic names.
+    fn overhead(&self, source_len: usize, origin_len: usize) -> usize {
+        let scope = self.classifier.scope;
+        let replay_len = scope.send.map_or(0, |send| send.replay.len());
+        prepare::max_overhead([scope.dead_letter_topic.len(), source_len, origin_len, replay_len])
+    }
+
+    /// For each hash, whether it maps the key to the message's source partition.
+    fn match_hashes(&self, source: &Coordinates, hashes: [u32; 3]) -> Option<[bool; 3]> {
+        let partitions = self.classifier.topics.get(&source.topic)?.log_ranges.len() as u32;
+        (partitions > 1).then(|| hashes.map(|hash| (hash % partitions).cast_signed() == source.partition))
+    }
+
+    /// `None` if the scan is not for a replay, or if the target's configs are unknown.
+    fn target_limits(&self, dead_letter: &DeadLetter) -> Option<TargetLimits> {
+        let target = self.classifier.scope.send?.target.unwrap_or(&dead_letter.source.topic);
+        self.classifier.topics.get(target)?.target_limits()
+    }
+
+    /// Whether the original record is in the last tenth of its retention time.
+    fn expires_soon(&self, source: &Coordinates, timestamp: Millis, now: Millis) -> bool {
+        let retention = self.classifier.topics.get(&source.topic).and_then(TopicInfo::retention);
+        retention.is_some_and(|retention| timestamp >= 0 && now - timestamp >= retention - retention / 10)
+    }
+}

@@ -1,0 +1,103 @@
+//! The messages that a selection names by offset, in the dead-letter topic or in a source topic. Pure.
+
+use super::ParseSelectionError;
+use crate::api::{PartitionRanges, SourceRanges};
+use crate::kafka::offset_set::parse_ranges;
+use crate::kafka::{Coordinates, Span};
+use crate::ledger::Lineage;
+use crate::ledger::dead_letter::DeadLetter;
+use std::collections::BTreeMap;
+use std::ops::RangeInclusive;
+
+/// Sorted, non-overlapping offset ranges by partition. They stay ranges, because a user's may span every possible offset.
+type Ranges = BTreeMap<i32, Vec<RangeInclusive<i64>>>;
+
+#[derive(Clone, Debug, Default)]
+pub struct Addresses {
+    dead_letters: Ranges,
+    /// By topic.
+    records: BTreeMap<String, Ranges>,
+}
+
+impl Addresses {
+    /// Each list comes with the name of its field, for errors.
+    pub fn parse(
+        (dlq_field, dead_letters): (&'static str, &[PartitionRanges]),
+        (source_field, records): (&'static str, &[SourceRanges]),
+    ) -> Result<Self, ParseSelectionError> {
+        let mut addresses = Self::default();
+        for entry in dead_letters {
+            addresses.dead_letters.insert(entry.partition, parse(dlq_field, entry.partition, &entry.ranges)?);
+        }
+        for entry in records {
+            let ranges = parse(source_field, entry.partition, &entry.ranges)?;
+            addresses.records.entry(entry.topic.clone()).or_default().insert(entry.partition, ranges);
+        }
+        Ok(addresses)
+    }
+
+    pub fn is_empty(&self) -> bool {
+        self.dead_letters.is_empty() && self.records.is_empty()
+    }
+
+    /// Whether the dead letter or the record that failed is named.
+    pub fn contains(&self, dead_letter: &DeadLetter) -> bool {
+        self.has_dead_letter(dead_letter) || self.has_record(&dead_letter.source)
+    }
+
+    pub fn has_dead_letter(&self, dead_letter: &DeadLetter) -> bool {
+        contains(&self.dead_letters, dead_letter.partition, dead_letter.offset)
+    }
+
+    pub fn has_record(&self, at: &Coordinates) -> bool {
+        self.records.get(&at.topic).is_some_and(|ranges| contains(ranges, at.partition, at.offset))
+    }
+
+    pub fn has_replayed_record(&self, lineage: &Lineage) -> bool {
+        for (topic, partitions) in &self.records {
+            for partition in partitions.keys() {
+                let mut replayed = lineage.offsets_of_any_id(topic, *partition).flat_map(|offsets| offsets.iter());
+                if replayed.any(|offset| contains(partitions, *partition, offset)) {
+                    return true;
+                }
+            }
+        }
+        false
+    }
+
+    /// The parts of the dead-letter topic's `spans` that are named.
+    pub fn clip(&self, spans: &[Span]) -> Vec<Span> {
+        let mut clipped = Vec::new();
+        for span in spans {
+            for range in self.dead_letters.get(&span.partition).into_iter().flatten() {
+                let from = span.from.max(*range.start());
+                let until = span.until.min(range.end().saturating_add(1));
+                if from < until {
+                    clipped.push(Span { partition: span.partition, from, until });
+                }
+            }
+        }
+        clipped
+    }
+}
+
+/// Merges overlapping ranges, so that one binary search finds an offset.
+fn parse(field: &'static str, partition: i32, text: &str) -> Result<Vec<RangeInclusive<i64>>, ParseSelectionError> {
+    let mut ranges =
+        parse_ranges(text).map_err(|source| ParseSelectionError::InvalidRanges { field, partition, source })?;
+    ranges.sort_by_key(|range| *range.start());
+    let mut merged: Vec<RangeInclusive<i64>> = Vec::new();
+    for range in ranges {
+        match merged.last_mut() {
+            Some(last) if range.start() <= last.end() => *last = *last.start()..=*last.end().max(range.end()),
+            _ => merged.push(range),
+        }
+    }
+    Ok(merged)
+}
+
+fn contains(by_partition: &Ranges, partition: i32, offset: i64) -> bool {
+    let Some(ranges) = by_partition.get(&partition) else { return false };
+    let index = ranges.partition_point(|range| *range.end() < offset);
+    ranges.get(index).is_some_and(|range| range.contains(&offset))
+}
