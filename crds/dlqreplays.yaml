@@ -111,7 +111,7 @@ spec:
                   initialStepSize: 10
                   maxStepSize: 1000
                   stepTimeoutSeconds: 60
-                description: Step sizes and timeouts.
+                description: Step sizes, timeouts, and how many messages may return.
                 properties:
                   consumerWaitSeconds:
                     description: >-
@@ -128,6 +128,15 @@ spec:
                     maximum: 1000000
                     minimum: 1
                     type: integer
+                  maxReturned:
+                    description: "How many messages may be dead-lettered again before the replay stops: a count such as 20, or a percentage such as 5%. A percentage applies to the number sent so far, or to 100 while fewer were sent. With a percentage, a step of five or more in which every message returns stops the replay regardless. Defaults to 0, which stops at the first."
+                    maxLength: 16
+                    maximum: 1000000000
+                    minimum: 0
+                    pattern: >-
+                      ^(write a count like 20 or a percentage like
+                      5%){0}([0-9]{1,9}|(100|[0-9]{1,2}(\.[0-9]{1,2})?) ?%)$
+                    x-kubernetes-int-or-string: true
                   maxStepSize:
                     default: 1000
                     description: "Maximum number of messages in a step. The step size doubles until it reaches this limit. Default: 1000."
@@ -310,6 +319,42 @@ spec:
                     x-kubernetes-list-map-keys:
                     - partition
                     x-kubernetes-list-type: map
+                  excludeSourceOffsets:
+                    description: Offsets in the source topics to exclude.
+                    items:
+                      properties:
+                        partition:
+                          description: Partition of the source topic.
+                          format: int32
+                          maximum: 1000000
+                          minimum: 0
+                          type: integer
+                        ranges:
+                          description: "Comma-separated offsets and inclusive ranges. Example: 0-99,120."
+                          maxLength: 65536
+                          minLength: 1
+                          minimum: 0
+                          pattern: >-
+                            ^(write offsets like
+                            0-99,120){0}(\s*[0-9]{1,19}\s*(-\s*[0-9]{1,19}\s*)?(,\s*|$))+$
+                          x-kubernetes-int-or-string: true
+                        topic:
+                          description: Name of the source topic.
+                          maxLength: 249
+                          minLength: 1
+                          type: string
+                      required:
+                      - partition
+                      - ranges
+                      - topic
+                      type: object
+                    maxItems: 1000
+                    minItems: 1
+                    type: array
+                    x-kubernetes-list-map-keys:
+                    - topic
+                    - partition
+                    x-kubernetes-list-type: map
                   headers:
                     description: "Headers that the original record must all have. Example: [{name: tenant, value: acme}]."
                     items:
@@ -364,7 +409,9 @@ spec:
                     type: array
                     x-kubernetes-list-type: set
                   limit:
-                    description: Maximum number of messages to select, starting with the oldest dead letter.
+                    description: >-
+                      Maximum number of messages to select. Within a source partition, the lowest
+                      offsets come first.
                     format: int32
                     maximum: 1000000000
                     minimum: 1
@@ -391,7 +438,7 @@ spec:
                     minimum: 1
                     type: integer
                   offsets:
-                    description: "Offsets in the dead-letter topic. Example: [{partition: 0, ranges: \"0-99,120\"}]."
+                    description: "Offsets in the dead-letter topic. Example: [{partition: 0, ranges: \"0-99,120\"}]. If sourceOffsets is set too, a message must match one of the two."
                     items:
                       properties:
                         partition:
@@ -431,6 +478,58 @@ spec:
                         must be a string; put it in quotes, or YAML reads it as a number and 007
                         becomes 7
                       rule: type(self) in [string]
+                  remainderOf:
+                    description: "Select only what an earlier DLQReplay left: the messages that it did not send, and those that returned from it. Give its name or UID; it may already be deleted. Nothing else is inherited, so repeat its target if it had one."
+                    maxLength: 253
+                    minLength: 1
+                    pattern: ^[a-z0-9]([-a-z0-9]*[a-z0-9])?(\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*$
+                    type: string
+                  returned:
+                    description: >-
+                      If true, select only messages that returned from a replay. If false, leave
+                      those out.
+                    type: boolean
+                  skipSuperseded:
+                    description: >-
+                      Leave out messages whose key has a newer record in the source partition. This
+                      reads the source to its end.
+                    type: boolean
+                  sourceOffsets:
+                    description: "Offsets in the source topics, as a consumer's log shows them. Example: [{topic: orders, partition: 1, ranges: \"81\"}]. A message matches by the record that a producer first wrote, or by the replayed record that failed."
+                    items:
+                      properties:
+                        partition:
+                          description: Partition of the source topic.
+                          format: int32
+                          maximum: 1000000
+                          minimum: 0
+                          type: integer
+                        ranges:
+                          description: "Comma-separated offsets and inclusive ranges. Example: 0-99,120."
+                          maxLength: 65536
+                          minLength: 1
+                          minimum: 0
+                          pattern: >-
+                            ^(write offsets like
+                            0-99,120){0}(\s*[0-9]{1,19}\s*(-\s*[0-9]{1,19}\s*)?(,\s*|$))+$
+                          x-kubernetes-int-or-string: true
+                        topic:
+                          description: Name of the source topic.
+                          maxLength: 249
+                          minLength: 1
+                          type: string
+                      required:
+                      - partition
+                      - ranges
+                      - topic
+                      type: object
+                    maxItems: 1000
+                    minItems: 1
+                    type: array
+                    x-kubernetes-list-map-keys:
+                    - topic
+                    - partition
+                    x-kubernetes-list-type: map
                   sourcePartitions:
                     description: Partitions the messages came from.
                     items:
@@ -452,10 +551,13 @@ spec:
                     minItems: 1
                     type: array
                     x-kubernetes-list-type: set
+                  unconfirmed:
+                    description: "Select only unconfirmed messages: they were sent, but may never have been processed. They count as open, and a default selection leaves them out, because consumers may receive them a second time."
+                    type: boolean
                 type: object
               strategy:
                 default: Canary
-                description: "Canary sends a few messages first, doubles the size of each step, and stops if a message is dead-lettered again. AllAtOnce sends everything in one step. Default: Canary."
+                description: "Canary sends a few messages first, doubles the size of each step, and stops if more messages are dead-lettered again than canary.maxReturned allows. AllAtOnce sends everything in one step. Default: Canary."
                 enum:
                 - Canary
                 - AllAtOnce
@@ -885,6 +987,10 @@ spec:
                     description: The same as takenAt.
                     format: date-time
                     type: string
+                  lastFailureTime:
+                    description: When the group's newest dead letter was written.
+                    format: date-time
+                    type: string
                   ledgerAsOf:
                     description: The time up to which the ledger was read. Absent if there is no ledger yet.
                     format: date-time
@@ -953,6 +1059,20 @@ spec:
                     type: object
                   messages:
                     description: The number of distinct messages selected.
+                    format: int64
+                    maximum: 9007199254740991
+                    minimum: 0
+                    type: integer
+                  otherOpen:
+                    description: >-
+                      Open messages of the queue that are not selected, including unconfirmed ones.
+                      Omitted if they could not be counted.
+                    format: int64
+                    maximum: 9007199254740991
+                    minimum: 0
+                    type: integer
+                  otherUnconfirmed:
+                    description: The unconfirmed messages among otherOpen. Omitted if there are none.
                     format: int64
                     maximum: 9007199254740991
                     minimum: 0
@@ -1051,6 +1171,52 @@ spec:
                       are used.
                     maxLength: 253
                     type: string
+                  received:
+                    description: >-
+                      Selected messages that the group has received since they failed, through
+                      another group's replay.
+                    properties:
+                      messages:
+                        description: The number of messages.
+                        format: int64
+                        maximum: 9007199254740991
+                        minimum: 0
+                        type: integer
+                      offsets:
+                        description: Their offsets in the dead-letter topic. A long list is truncated.
+                        items:
+                          properties:
+                            partition:
+                              description: Partition of the dead-letter topic.
+                              format: int32
+                              maximum: 1000000
+                              minimum: 0
+                              type: integer
+                            ranges:
+                              description: "Comma-separated offsets and inclusive ranges. Example: 0-99,120."
+                              maxLength: 65536
+                              minLength: 1
+                              minimum: 0
+                              pattern: >-
+                                ^(write offsets like
+                                0-99,120){0}(\s*[0-9]{1,19}\s*(-\s*[0-9]{1,19}\s*)?(,\s*|$))+$
+                              x-kubernetes-int-or-string: true
+                          required:
+                          - partition
+                          - ranges
+                          type: object
+                        maxItems: 256
+                        minItems: 1
+                        type: array
+                        x-kubernetes-list-type: atomic
+                      replay:
+                        description: The latest DLQReplay that delivered any of them, as namespace/name.
+                        maxLength: 512
+                        type: string
+                    required:
+                    - messages
+                    - replay
+                    type: object
                   sample:
                     description: A sample of at most 20 selected messages.
                     items:
@@ -1088,6 +1254,10 @@ spec:
                           maximum: 9007199254740991
                           minimum: 0
                           type: integer
+                        origin:
+                          description: The record that a producer first wrote, if source is a replayed record.
+                          maxLength: 300
+                          type: string
                         partition:
                           description: Partition of its dead letter.
                           format: int32
@@ -1244,6 +1414,14 @@ spec:
                     maximum: 9007199254740991
                     minimum: 0
                     type: integer
+                  otherOpen:
+                    description: >-
+                      Open messages of the queue that this replay did not select, as of when it
+                      finished.
+                    format: int64
+                    maximum: 9007199254740991
+                    minimum: 0
+                    type: integer
                   remaining:
                     description: Selected messages that have not been sent, dismissed or skipped.
                     format: int64
@@ -1291,10 +1469,18 @@ spec:
                     maximum: 9007199254740991
                     minimum: 0
                     type: integer
+                  unconfirmed:
+                    description: >-
+                      Messages that were sent but may never have been processed, including uncertain
+                      and expired ones. They stay open. Omitted if there are none.
+                    format: int64
+                    maximum: 9007199254740991
+                    minimum: 0
+                    type: integer
                   unsettled:
                     description: >-
-                      Sent messages that have not been seen to settle, return or expire. Set once the
-                      replay has finished.
+                      Sent messages that have not been seen to settle or return, and are not
+                      unconfirmed. Set once the replay has finished.
                     format: int64
                     maximum: 9007199254740991
                     minimum: 0
@@ -1630,6 +1816,14 @@ spec:
                       The group's start offset moved past messages while the group had no members, so
                       they may have been skipped.
                     type: boolean
+                  idleGroupEpoch:
+                    description: >-
+                      The share group's epoch, while it has no members and has passed none of the
+                      unsettled messages. After a restart, an unchanged epoch shows the operator that no
+                      consumer can have received them in the meantime.
+                    format: int32
+                    maximum: 2147483647
+                    type: integer
                   stoppedBecause:
                     description: The message that the replay reported when it stopped.
                     maxLength: 2048

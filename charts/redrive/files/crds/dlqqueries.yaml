@@ -169,6 +169,42 @@ spec:
                         x-kubernetes-list-map-keys:
                         - partition
                         x-kubernetes-list-type: map
+                      excludeSourceOffsets:
+                        description: Offsets in the source topics to exclude.
+                        items:
+                          properties:
+                            partition:
+                              description: Partition of the source topic.
+                              format: int32
+                              maximum: 1000000
+                              minimum: 0
+                              type: integer
+                            ranges:
+                              description: "Comma-separated offsets and inclusive ranges. Example: 0-99,120."
+                              maxLength: 65536
+                              minLength: 1
+                              minimum: 0
+                              pattern: >-
+                                ^(write offsets like
+                                0-99,120){0}(\s*[0-9]{1,19}\s*(-\s*[0-9]{1,19}\s*)?(,\s*|$))+$
+                              x-kubernetes-int-or-string: true
+                            topic:
+                              description: Name of the source topic.
+                              maxLength: 249
+                              minLength: 1
+                              type: string
+                          required:
+                          - partition
+                          - ranges
+                          - topic
+                          type: object
+                        maxItems: 1000
+                        minItems: 1
+                        type: array
+                        x-kubernetes-list-map-keys:
+                        - topic
+                        - partition
+                        x-kubernetes-list-type: map
                       headers:
                         description: "Headers that the original record must all have. Example: [{name: tenant, value: acme}]."
                         items:
@@ -223,7 +259,9 @@ spec:
                         type: array
                         x-kubernetes-list-type: set
                       limit:
-                        description: Maximum number of messages to select, starting with the oldest dead letter.
+                        description: >-
+                          Maximum number of messages to select. Within a source partition, the lowest
+                          offsets come first.
                         format: int32
                         maximum: 1000000000
                         minimum: 1
@@ -250,7 +288,7 @@ spec:
                         minimum: 1
                         type: integer
                       offsets:
-                        description: "Offsets in the dead-letter topic. Example: [{partition: 0, ranges: \"0-99,120\"}]."
+                        description: "Offsets in the dead-letter topic. Example: [{partition: 0, ranges: \"0-99,120\"}]. If sourceOffsets is set too, a message must match one of the two."
                         items:
                           properties:
                             partition:
@@ -290,6 +328,58 @@ spec:
                             must be a string; put it in quotes, or YAML reads it as a number and 007
                             becomes 7
                           rule: type(self) in [string]
+                      remainderOf:
+                        description: "Select only what an earlier DLQReplay left: the messages that it did not send, and those that returned from it. Give its name or UID; it may already be deleted. Nothing else is inherited, so repeat its target if it had one."
+                        maxLength: 253
+                        minLength: 1
+                        pattern: ^[a-z0-9]([-a-z0-9]*[a-z0-9])?(\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*$
+                        type: string
+                      returned:
+                        description: >-
+                          If true, select only messages that returned from a replay. If false, leave
+                          those out.
+                        type: boolean
+                      skipSuperseded:
+                        description: >-
+                          Leave out messages whose key has a newer record in the source partition. This
+                          reads the source to its end.
+                        type: boolean
+                      sourceOffsets:
+                        description: "Offsets in the source topics, as a consumer's log shows them. Example: [{topic: orders, partition: 1, ranges: \"81\"}]. A message matches by the record that a producer first wrote, or by the replayed record that failed."
+                        items:
+                          properties:
+                            partition:
+                              description: Partition of the source topic.
+                              format: int32
+                              maximum: 1000000
+                              minimum: 0
+                              type: integer
+                            ranges:
+                              description: "Comma-separated offsets and inclusive ranges. Example: 0-99,120."
+                              maxLength: 65536
+                              minLength: 1
+                              minimum: 0
+                              pattern: >-
+                                ^(write offsets like
+                                0-99,120){0}(\s*[0-9]{1,19}\s*(-\s*[0-9]{1,19}\s*)?(,\s*|$))+$
+                              x-kubernetes-int-or-string: true
+                            topic:
+                              description: Name of the source topic.
+                              maxLength: 249
+                              minLength: 1
+                              type: string
+                          required:
+                          - partition
+                          - ranges
+                          - topic
+                          type: object
+                        maxItems: 1000
+                        minItems: 1
+                        type: array
+                        x-kubernetes-list-map-keys:
+                        - topic
+                        - partition
+                        x-kubernetes-list-type: map
                       sourcePartitions:
                         description: Partitions the messages came from.
                         items:
@@ -311,6 +401,9 @@ spec:
                         minItems: 1
                         type: array
                         x-kubernetes-list-type: set
+                      unconfirmed:
+                        description: "Select only unconfirmed messages: they were sent, but may never have been processed. They count as open, and a default selection leaves them out, because consumers may receive them a second time."
+                        type: boolean
                     type: object
                     x-kubernetes-validations:
                     - message: groups counts all matching messages; remove selection.limit
@@ -458,6 +551,42 @@ spec:
                         x-kubernetes-list-map-keys:
                         - partition
                         x-kubernetes-list-type: map
+                      excludeSourceOffsets:
+                        description: Offsets in the source topics to exclude.
+                        items:
+                          properties:
+                            partition:
+                              description: Partition of the source topic.
+                              format: int32
+                              maximum: 1000000
+                              minimum: 0
+                              type: integer
+                            ranges:
+                              description: "Comma-separated offsets and inclusive ranges. Example: 0-99,120."
+                              maxLength: 65536
+                              minLength: 1
+                              minimum: 0
+                              pattern: >-
+                                ^(write offsets like
+                                0-99,120){0}(\s*[0-9]{1,19}\s*(-\s*[0-9]{1,19}\s*)?(,\s*|$))+$
+                              x-kubernetes-int-or-string: true
+                            topic:
+                              description: Name of the source topic.
+                              maxLength: 249
+                              minLength: 1
+                              type: string
+                          required:
+                          - partition
+                          - ranges
+                          - topic
+                          type: object
+                        maxItems: 1000
+                        minItems: 1
+                        type: array
+                        x-kubernetes-list-map-keys:
+                        - topic
+                        - partition
+                        x-kubernetes-list-type: map
                       headers:
                         description: "Headers that the original record must all have. Example: [{name: tenant, value: acme}]."
                         items:
@@ -512,7 +641,9 @@ spec:
                         type: array
                         x-kubernetes-list-type: set
                       limit:
-                        description: Maximum number of messages to select, starting with the oldest dead letter.
+                        description: >-
+                          Maximum number of messages to select. Within a source partition, the lowest
+                          offsets come first.
                         format: int32
                         maximum: 1000000000
                         minimum: 1
@@ -539,7 +670,7 @@ spec:
                         minimum: 1
                         type: integer
                       offsets:
-                        description: "Offsets in the dead-letter topic. Example: [{partition: 0, ranges: \"0-99,120\"}]."
+                        description: "Offsets in the dead-letter topic. Example: [{partition: 0, ranges: \"0-99,120\"}]. If sourceOffsets is set too, a message must match one of the two."
                         items:
                           properties:
                             partition:
@@ -579,6 +710,58 @@ spec:
                             must be a string; put it in quotes, or YAML reads it as a number and 007
                             becomes 7
                           rule: type(self) in [string]
+                      remainderOf:
+                        description: "Select only what an earlier DLQReplay left: the messages that it did not send, and those that returned from it. Give its name or UID; it may already be deleted. Nothing else is inherited, so repeat its target if it had one."
+                        maxLength: 253
+                        minLength: 1
+                        pattern: ^[a-z0-9]([-a-z0-9]*[a-z0-9])?(\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*$
+                        type: string
+                      returned:
+                        description: >-
+                          If true, select only messages that returned from a replay. If false, leave
+                          those out.
+                        type: boolean
+                      skipSuperseded:
+                        description: >-
+                          Leave out messages whose key has a newer record in the source partition. This
+                          reads the source to its end.
+                        type: boolean
+                      sourceOffsets:
+                        description: "Offsets in the source topics, as a consumer's log shows them. Example: [{topic: orders, partition: 1, ranges: \"81\"}]. A message matches by the record that a producer first wrote, or by the replayed record that failed."
+                        items:
+                          properties:
+                            partition:
+                              description: Partition of the source topic.
+                              format: int32
+                              maximum: 1000000
+                              minimum: 0
+                              type: integer
+                            ranges:
+                              description: "Comma-separated offsets and inclusive ranges. Example: 0-99,120."
+                              maxLength: 65536
+                              minLength: 1
+                              minimum: 0
+                              pattern: >-
+                                ^(write offsets like
+                                0-99,120){0}(\s*[0-9]{1,19}\s*(-\s*[0-9]{1,19}\s*)?(,\s*|$))+$
+                              x-kubernetes-int-or-string: true
+                            topic:
+                              description: Name of the source topic.
+                              maxLength: 249
+                              minLength: 1
+                              type: string
+                          required:
+                          - partition
+                          - ranges
+                          - topic
+                          type: object
+                        maxItems: 1000
+                        minItems: 1
+                        type: array
+                        x-kubernetes-list-map-keys:
+                        - topic
+                        - partition
+                        x-kubernetes-list-type: map
                       sourcePartitions:
                         description: Partitions the messages came from.
                         items:
@@ -600,6 +783,9 @@ spec:
                         minItems: 1
                         type: array
                         x-kubernetes-list-type: set
+                      unconfirmed:
+                        description: "Select only unconfirmed messages: they were sent, but may never have been processed. They count as open, and a default selection leaves them out, because consumers may receive them a second time."
+                        type: boolean
                     type: object
                     x-kubernetes-validations:
                     - message: use messages.limit instead of selection.limit

@@ -428,12 +428,24 @@ spec:
                 properties:
                   expiryTime:
                     description: >-
-                      When retention.ms allows Kafka to delete the oldest open dead letter.
-                      retention.bytes may delete it sooner. Omitted if none is open or retention is unlimited.
+                      The earliest time at which retention.ms makes an open message impossible to
+                      replay. Omitted if no open message can be replayed or retention is unlimited.
                     format: date-time
+                    type: string
+                  expiryTopic:
+                    description: "The topic whose retention sets expiryTime: the dead-letter topic, or a source topic if no payload is embedded."
+                    maxLength: 249
                     type: string
                   lastHour:
                     description: Dead letters that arrived in the last hour, open or not.
+                    format: int64
+                    maximum: 9007199254740991
+                    minimum: 0
+                    type: integer
+                  lost:
+                    description: >-
+                      Open messages whose original record is gone and whose dead letter has no
+                      payload. Omitted if there are none.
                     format: int64
                     maximum: 9007199254740991
                     minimum: 0
@@ -451,20 +463,29 @@ spec:
                     format: date-time
                     type: string
                   notReplayed:
-                    description: "Open dead letters: those neither replayed to their source topic nor dismissed. Includes uncertain ones, and duplicates that no replay has skipped yet. Omitted while the ledger cannot be read."
+                    description: "Open messages: those neither replayed to their source topic nor dismissed, including unconfirmed and lost ones. A message with several dead letters counts once. Omitted while the ledger cannot be read."
                     format: int64
                     maximum: 9007199254740991
                     minimum: 0
                     type: integer
                   oldestOpenTime:
                     description: >-
-                      Timestamp of the oldest open dead letter. Omitted if none is open or the time
+                      When the oldest open message first failed. Omitted if none is open or the time
                       is unknown.
                     format: date-time
                     type: string
                   oldestTime:
                     description: Timestamp of the oldest dead letter, open or not.
                     format: date-time
+                    type: string
+                  provisional:
+                    description: >-
+                      True while the operator is still counting, as after a restart. The numbers of
+                      open messages may then be out of date.
+                    type: boolean
+                  sizeLimitedTopic:
+                    description: A topic whose retention.bytes may delete an open message before expiryTime.
+                    maxLength: 249
                     type: string
                   trend:
                     description: >-
@@ -497,6 +518,14 @@ spec:
                     minItems: 1
                     type: array
                     x-kubernetes-list-type: atomic
+                  unconfirmed:
+                    description: >-
+                      Open messages that were sent but may never have been processed. Omitted if
+                      there are none.
+                    format: int64
+                    maximum: 9007199254740991
+                    minimum: 0
+                    type: integer
                 required:
                 - messages
                 type: object
@@ -629,6 +658,32 @@ spec:
                   uses these topic IDs to detect recreation.
                 items:
                   properties:
+                    earlier:
+                      description: The IDs that the topic had before, oldest first. At most the last 10 are kept.
+                      items:
+                        properties:
+                          id:
+                            description: Topic ID, as kafka-topics.sh prints it.
+                            maxLength: 64
+                            minLength: 1
+                            type: string
+                          since:
+                            description: When it was first seen.
+                            format: date-time
+                            type: string
+                          until:
+                            description: When it was last seen.
+                            format: date-time
+                            type: string
+                        required:
+                        - id
+                        - since
+                        - until
+                        type: object
+                      maxItems: 10
+                      minItems: 1
+                      type: array
+                      x-kubernetes-list-type: atomic
                     id:
                       description: Topic ID, as kafka-topics.sh prints it.
                       maxLength: 64
