@@ -11,7 +11,7 @@ async fn queues_and_messages_are_listed_filtered_and_paged() {
     user.expect_output(
         "show kr-look",
         0,
-        &["25 open in kr-look. The oldest failed", "Kafka may delete it in", "25 rejected kr-look"],
+        &["25 open in kr-look. The oldest failed", "Kafka may delete the first one", "25 rejected kr-look"],
     )
     .await;
     assert_eq!(user.json("show kr-look", 0).await["groups"][0]["count"], 25);

@@ -9,17 +9,17 @@ use serde_json::{Value, json};
 const STALE_WARNING: &str = "No recent updates";
 
 /// Sets up a queue with `count` dead letters, and a user in its namespace.
-async fn set_up(name: &str, count: usize) -> (Scenario, User) {
+pub(super) async fn set_up(name: &str, count: usize) -> (Scenario, User) {
     (Scenario::with_one_partition(name, count).await, User::in_namespace(name).await)
 }
 
-async fn replay_names(scenario: &Scenario) -> Vec<String> {
+pub(super) async fn replay_names(scenario: &Scenario) -> Vec<String> {
     let replays = scenario.replays().list(&Default::default()).await.expect("the replays are listed");
     replays.iter().map(ResourceExt::name_any).collect()
 }
 
 /// Counts how often each of the keys k0, k1, ... was replayed, as seen by an independent consumer.
-async fn times_sent(scenario: &Scenario, keys: usize) -> Vec<usize> {
+pub(super) async fn times_sent(scenario: &Scenario, keys: usize) -> Vec<usize> {
     let mut records = scenario.clients.read(&scenario.name, "read_uncommitted").await;
     records.retain(|record| record.header("redrive.replay").is_some());
     (0..keys).map(|key| records.iter().filter(|record| record.key == Some(format!("k{key}").into())).count()).collect()
@@ -48,7 +48,7 @@ async fn suggested_commands_resolve_an_incident() {
     let screen = terminal.wait_for_exit(0).await;
     let progress: Vec<_> = screen.lines().skip_while(|line| !line.ends_with("[y/N] yes")).skip(3).collect();
     let steps = ["  10   ██████████   settled", "  20   ██████████   settled", "  10   ██████████   settled"];
-    assert_eq!(progress, [&steps[..], &["Done: 40 messages. None returned."]].concat());
+    assert_eq!(progress, [&steps[..], &["Done: 40 messages. None returned.", "No other messages are open."]].concat());
     assert_eq!(times_sent(&scenario, 40).await, [vec![2], vec![1; 39]].concat());
 
     user.shell("kubectl delete dlqreplays --all", 0).await;
@@ -202,7 +202,8 @@ async fn commands_report_that_the_operator_is_down() {
     assert!(!contains_phrase(&user.run("status running", 3).await, "Still running"));
     let operator_down = ["The operator is not responding.", "kubectl get pods"];
     tokio::join!(
-        user.expect_output("", 0, &["kr-down"]),
+        user.expect_output("", 0, &["kr-down", "these numbers may be stale"]),
+        user.expect_output("show kr-down", 1, &["it may be stale"]),
         user.expect_output("messages kr-down", 1, &operator_down),
         user.expect_output("replay kr-down --yes", 1, &operator_down),
         user.expect_output("check", 1, &operator_down),
@@ -211,9 +212,12 @@ async fn commands_report_that_the_operator_is_down() {
     let status = user.run("status running", 3).await;
     assert!(!contains_phrase(&status, "Still running"), "{status}");
     assert_contains(&status, &[STALE_WARNING, "pause request is saved, but the operator has not confirmed it"]);
-    let watched = user.run("status running --watch --timeout 1s", 3).await;
-    assert_eq!(watched.matches(STALE_WARNING).count(), 2, "expected a warning at the start and at the end: {watched}");
-    user.expect_output("", 0, &[&format!("The replay of kr-down/kr-down: {STALE_WARNING}")]).await;
+    let list_warning = format!("The replay of kr-down/kr-down: {STALE_WARNING}");
+    let list_warning = [list_warning.as_str()];
+    tokio::join!(
+        user.expect_output("status running --watch --timeout 1s", 3, &[STALE_WARNING]),
+        user.expect_output("", 0, &list_warning),
+    );
     assert_eq!(replay_names(&scenario).await, ["running"]);
 }
 
@@ -316,7 +320,6 @@ async fn rest_keeps_source_topics_and_distinguishes_embedded_payloads() {
 
 #[tokio::test]
 async fn uncertain_messages_are_reported_until_sent_or_dismissed() {
-    const NOT_RECEIVED: &str = "Consumers with read_committed did not receive them";
     let (scenario, user) = set_up("kr-crash", 12).await;
     scenario.apply_dlq(json!({"groupConfig": {"share.isolation.level": "read_committed"}})).await;
     let generation =
@@ -326,8 +329,8 @@ async fn uncertain_messages_are_reported_until_sent_or_dismissed() {
     let _successor = Operator::start(&scenario.namespace, &[]).await;
     assert_eq!(scenario.until_finished("cut").await.0, "Interrupted");
     scenario.start_consumer(accept()).await;
-    user.expect_output("rest cut --yes", 0, &["interrupted while sending 10 messages", "Done: 2 messages."]).await;
-    user.expect_output("preview kr-crash", 0, &["No other dead letter matches", "skipped 10 uncertain dead letters"])
+    user.expect_output("rest cut --yes", 0, &["left 10 messages unconfirmed", "Done: 2 messages."]).await;
+    user.expect_output("preview kr-crash", 0, &["No other dead letter matches", "messages kr-crash --unconfirmed"])
         .await;
     user.expect_output(
         "message kr-crash 0@0",
@@ -335,11 +338,11 @@ async fn uncertain_messages_are_reported_until_sent_or_dismissed() {
         &["Interrupted while sending to kr-crash", "did not receive that record"],
     )
     .await;
-    user.expect_output("messages kr-crash", 0, &["while sending 10 messages", NOT_RECEIVED, "--message 0@0-9"]).await;
+    user.expect_output("messages kr-crash", 0, &["10 open messages are unconfirmed", "--unconfirmed"]).await;
 
     user.run("dismiss kr-crash --include-replayed --message 0@4 --yes", 0).await;
     let queue = user.run("show kr-crash", 0).await;
-    assert_contains(&queue, &["while sending 9 messages", NOT_RECEIVED, "--message 0@0-3,0@5-9"]);
+    assert_contains(&queue, &["9 open in kr-crash.", "9 open messages are unconfirmed"]);
     let sent = user.run(&format!("{} --yes", suggested_command(&queue, "replay")), 0).await;
     assert_contains(&sent, &["9 messages were in an aborted transaction", "Done: 9 messages."]);
     assert!(!sent.contains("SECOND TIME"), "{sent}");
@@ -350,25 +353,33 @@ async fn uncertain_messages_are_reported_until_sent_or_dismissed() {
 }
 
 #[tokio::test]
-async fn waiting_for_a_paused_replay_is_not_reported_as_stale() {
+async fn waiting_replay_is_not_reported_as_stale() {
     let (scenario, user) = set_up("kr-waits", 30).await;
     scenario.create_replay("first", json!({"action": "Replay", "selection": {"limit": 20}})).await;
     scenario.until_sent("first", 10).await;
+    backdate(&scenario, &user, "first").await;
+    let within_step = user.run("status first", 3).await;
+    assert!(!contains_phrase(&within_step, STALE_WARNING), "{within_step}");
+
     user.run("pause first", 0).await;
     scenario.create_replay("second", json!({"action": "Replay"})).await;
     let is_waiting = |output: &String| contains_phrase(output, "waiting for another replay");
     until("the second replay to wait", || user.run("show kr-waits", 0), is_waiting).await;
-    // Replacing the managed fields makes the replay look as if it was last updated long ago.
-    let entry = json!({"manager": "old", "operation": "Update", "apiVersion": "redrive.dev/v1alpha1",
-        "time": "2026-01-01T00:00:00Z", "fieldsType": "FieldsV1", "fieldsV1": {"f:spec": {"f:action": {}}}});
-    let patch = json!({"metadata": {"managedFields": [entry]}});
-    let backdate = || async {
-        user.shell(&format!("kubectl patch dlqreplay second --type merge -p '{patch}'"), 0).await;
-        scenario.replay("second").await.managed_fields().len()
-    };
-    until("the backdated entry to be the only one", backdate, |managers| *managers == 1).await;
+    backdate(&scenario, &user, "second").await;
     let status = user.run("status second", 3).await;
     let list = user.run("", 0).await;
     assert!(!contains_phrase(&status, STALE_WARNING) && !contains_phrase(&list, STALE_WARNING), "{status}{list}");
     assert_contains(&list, &["paused, 10 of 20 sent"]);
+}
+
+/// Replaces the managed fields, which makes the replay look as if it was last updated long ago.
+async fn backdate(scenario: &Scenario, user: &User, replay: &str) {
+    let entry = json!({"manager": "old", "operation": "Update", "apiVersion": "redrive.dev/v1alpha1",
+        "time": "2026-01-01T00:00:00Z", "fieldsType": "FieldsV1", "fieldsV1": {"f:spec": {"f:action": {}}}});
+    let patch = json!({"metadata": {"managedFields": [entry]}});
+    let replace = || async {
+        user.shell(&format!("kubectl patch dlqreplay {replay} --type merge -p '{patch}'"), 0).await;
+        scenario.replay(replay).await.managed_fields().len()
+    };
+    until("the backdated entry to be the only one", replace, |managers| *managers == 1).await;
 }

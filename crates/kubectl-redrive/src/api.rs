@@ -5,6 +5,7 @@ mod cluster;
 mod diagnosis;
 #[cfg(test)]
 pub mod fixtures;
+mod live;
 mod open;
 mod permissions;
 mod query;
@@ -18,6 +19,7 @@ mod watch;
 
 pub use cluster::{Cluster, OPERATOR_TIMEOUT, Object, Scope, call, object_json, qualified_name};
 pub use diagnosis::{Diagnosis, diagnose};
+pub use live::Liveness;
 pub use open::{Freshness, OpenSummary};
 pub use permissions::Permission;
 pub use queue::{QueueView, groups_without_dlq};

@@ -156,9 +156,9 @@ pub struct MessagesArgs {
 pub struct MessageArgs {
     #[command(flatten)]
     pub queue: QueueArg,
-    /// Partition and offset from the MESSAGE column, such as 0@4711
+    /// The message as in the MESSAGE column (0@4711), or as in a consumer's log (orders-1@81)
     #[arg(value_name = "P@OFFSET")]
-    pub offset: OffsetRange,
+    pub address: Address,
     /// Print only the raw value, for a file or a pipe
     #[arg(long, conflicts_with = "hex")]
     pub raw: bool,

@@ -1,10 +1,14 @@
 //! The commands. Each calls the [`Cluster`] and prints the result as a [`Page`] or as structured data.
 
+mod advice;
 mod check;
 pub mod complete;
 mod control;
+mod ending;
 mod follow;
+mod hints;
 mod log;
+mod lost;
 mod message;
 mod messages;
 mod output;
@@ -12,18 +16,26 @@ mod preview;
 mod progress;
 mod queues;
 mod replay;
+mod sample;
 mod show;
+mod stale;
 
-use crate::api::{Cluster, Control, Scope, status};
+use crate::api::{Cluster, Control, Liveness, Scope, status};
 use crate::args::{Cli, Command, ConnectionFlags, Output};
 use crate::dashboard;
 use crate::failure::Failure;
+use crate::format::flags;
 use crate::format::terminal::{LiveView, Page, Stream};
 use crate::format::text::number;
 use output::Printer;
 use redrive_api::DLQReplay;
 use redrive_api::dlq_query::{QueryPager, Question};
 use redrive_api::outcome::{Reason, Stage};
+use std::cell::Cell;
+use std::time::{Duration, Instant};
+
+/// How long the result of a liveness check is reused.
+const LIVENESS_TTL: Duration = Duration::from_secs(20);
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Exit {
@@ -38,7 +50,7 @@ pub enum Exit {
 impl Exit {
     fn for_replay(replay: &DLQReplay) -> Self {
         match status::reason(replay).map(Reason::stage) {
-            _ if status::is_finished(replay) && status::progress(replay).returned > 0 => Self::Returned,
+            _ if status::has_stopped_with_returns(replay) => Self::Returned,
             Some(Stage::Succeeded) => Self::Success,
             _ if status::is_finished(replay) => Self::Incomplete,
             // Right after a start, the status still describes the preview.
@@ -58,6 +70,7 @@ struct Session {
     cluster: Cluster,
     scope: Scope,
     printer: Printer,
+    last_liveness: Cell<Option<(Instant, Liveness)>>,
 }
 
 pub async fn run(cli: Cli) -> Result<Exit, Failure> {
@@ -113,7 +126,29 @@ impl Session {
     async fn open(connection: &ConnectionFlags, scope: Scope, printer: Printer) -> Result<Self, Failure> {
         // Pinning the context makes a reconnect reach the same cluster, even if the user switches contexts meanwhile.
         let pinned = ConnectionFlags { context: connection.context_name()?, ..connection.clone() };
-        Ok(Self { cluster: Cluster::connect(connection).await?, connection: pinned, scope, printer })
+        Ok(Self {
+            cluster: Cluster::connect(connection).await?,
+            connection: pinned,
+            scope,
+            printer,
+            last_liveness: Cell::new(None),
+        })
+    }
+
+    /// Returns a warning if the replay has had no update for `idle` and the operator may be down.
+    async fn stale_warning(&self, cluster: &Cluster, replay: &DLQReplay, idle: Duration) -> Option<String> {
+        if !stale::is_quiet(replay, idle) {
+            return None;
+        }
+        let liveness = match self.last_liveness.get() {
+            Some((checked, liveness)) if checked.elapsed() < LIVENESS_TTL => liveness,
+            _ => {
+                let liveness = cluster.liveness().await;
+                self.last_liveness.set(Some((Instant::now(), liveness)));
+                liveness
+            }
+        };
+        stale::warning(cluster, replay, liveness)
     }
 
     /// Runs a query and returns its result and continuation cursor. Shows scan progress on a terminal.
@@ -122,7 +157,8 @@ impl Session {
         let mut live = LiveView::on(Stream::Err);
         // The result is still useful if stderr cannot be written.
         let mut note = |text: &str| drop(live.show(Page::new().text(text)));
-        while self.cluster.query_page(&mut pager, &mut note).await? {
+        let with_flags = |failure: Failure| failure.kind.with_message(flags::instead_of_fields(&failure.message));
+        while self.cluster.query_page(&mut pager, &mut note).await.map_err(with_flags)? {
             if Stream::Err.can_redraw() && pager.remaining > 0 {
                 note(&format!("Scanned {} of {}.", number(pager.scanned), number(pager.scanned + pager.remaining)));
             }
@@ -132,7 +168,33 @@ impl Session {
     }
 }
 
+/// Adapts a message of the operator to this command line.
+fn operator_text(cluster: &Cluster, message: &str) -> String {
+    cluster.with_connection_flags(&flags::instead_of_fields(message))
+}
+
 /// Formats an optional table cell.
 fn or_dash(text: Option<impl Into<String>>) -> String {
     text.map_or_else(|| "-".into(), Into::into)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::api::fixtures::replay;
+    use serde_json::json;
+
+    #[test]
+    fn exit_code_follows_the_outcome() {
+        for (reason, returned, expected) in [
+            ("WithinTolerance", 3, Exit::Success),
+            ("Settling", 3, Exit::StillRunning),
+            ("MessagesReturned", 3, Exit::Returned),
+            ("Unconfirmed", 0, Exit::Incomplete),
+            ("Expired", 0, Exit::Incomplete),
+        ] {
+            let replay = replay("a", json!({}), reason, json!({"returned": returned}));
+            assert_eq!(Exit::for_replay(&replay), expected, "{reason}");
+        }
+    }
 }

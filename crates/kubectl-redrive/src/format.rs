@@ -1,5 +1,6 @@
 //! Formatting: text that the commands and the dashboard share, and terminal output.
 
+pub mod flags;
 pub mod open;
 pub mod payload;
 pub mod summary;

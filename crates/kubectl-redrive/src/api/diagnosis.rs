@@ -1,7 +1,7 @@
 //! Decides whether the consumer or the messages are at fault when messages return from a replay. No I/O.
 
 use super::status;
-use redrive_api::{DLQReplay, Tolerance};
+use redrive_api::{DLQReplay, Progress, Tolerance};
 
 /// Fewer results than this prove nothing about the consumer.
 const MIN_EVIDENCE: i64 = 5;
@@ -27,19 +27,21 @@ pub fn diagnose(replay: &DLQReplay) -> Option<Diagnosis> {
     let progress = status::progress(replay);
     let last_step_failed = status::steps(replay).last().is_some_and(|step| is_nearly_all(step.returned, step.sent));
     let only_returned = replay.spec.selection.as_ref().is_some_and(|selection| selection.returned == Some(true));
-    Some(match by_ratio(progress.settled, progress.returned, last_step_failed) {
+    Some(match by_ratio(&progress, last_step_failed) {
         // Malformed messages fail again with a healthy consumer too.
         Diagnosis::Consumer if only_returned => Diagnosis::Unclear,
         diagnosis => diagnosis,
     })
 }
 
-fn by_ratio(settled: i64, returned: i64, last_step_failed: bool) -> Diagnosis {
-    let results = settled + returned;
-    if last_step_failed || is_nearly_all(returned, results) {
+fn by_ratio(progress: &Progress, last_step_failed: bool) -> Diagnosis {
+    let Progress { sent, settled, returned, .. } = *progress;
+    // Pending messages may yet return, as they would if the consumer has just broken.
+    let pending = sent - settled - returned;
+    if last_step_failed || is_nearly_all(returned, sent) {
         Diagnosis::Consumer
-    } else if is_nearly_all(settled, results) {
-        Diagnosis::Messages { tolerance: suggest_tolerance(returned, results) }
+    } else if is_nearly_all(settled, sent) && pending < MIN_EVIDENCE {
+        Diagnosis::Messages { tolerance: suggest_tolerance(returned, sent) }
     } else {
         Diagnosis::Unclear
     }
@@ -50,9 +52,9 @@ fn is_nearly_all(count: i64, total: i64) -> bool {
 }
 
 /// Allows twice the observed share, because bad messages are rarely spread evenly.
-fn suggest_tolerance(returned: i64, results: i64) -> Tolerance {
+fn suggest_tolerance(returned: i64, sent: i64) -> Tolerance {
     let [.., largest] = SUGGESTED_PERCENTAGES;
-    let is_enough = |percent: &u32| i64::from(*percent) * results >= 2 * 100 * returned;
+    let is_enough = |percent: &u32| i64::from(*percent) * sent >= 2 * 100 * returned;
     Tolerance::BasisPoints(SUGGESTED_PERCENTAGES.into_iter().find(is_enough).unwrap_or(largest) * 100)
 }
 
@@ -61,6 +63,10 @@ mod tests {
     use super::*;
     use crate::api::fixtures::replay;
     use serde_json::json;
+
+    fn progress(settled: i64, returned: i64, pending: i64) -> Progress {
+        Progress { sent: settled + returned + pending, settled, returned, ..Progress::default() }
+    }
 
     fn messages(percent: u32) -> Diagnosis {
         Diagnosis::Messages { tolerance: Tolerance::BasisPoints(percent * 100) }
@@ -78,13 +84,18 @@ mod tests {
             (0, 1, Diagnosis::Unclear),
             (2, 1, Diagnosis::Unclear),
         ] {
-            assert_eq!(by_ratio(settled, returned, false), expected, "{settled} settled, {returned} returned");
+            assert_eq!(
+                by_ratio(&progress(settled, returned, 0), false),
+                expected,
+                "{settled} settled, {returned} returned"
+            );
         }
     }
 
     #[test]
     fn consumer_that_breaks_late_is_at_fault() {
-        assert_eq!(by_ratio(5000, 100, true), Diagnosis::Consumer);
+        assert_eq!(by_ratio(&progress(5000, 100, 0), true), Diagnosis::Consumer);
+        assert_eq!(by_ratio(&progress(5000, 1, 99), false), Diagnosis::Unclear);
     }
 
     #[test]

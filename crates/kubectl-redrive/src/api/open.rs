@@ -2,7 +2,7 @@
 
 use jiff::Timestamp;
 use redrive_api::Backlog;
-use redrive_api::dlq_query::OpenCount;
+use redrive_api::dlq_query::{GroupsAnswer, OpenCount};
 use serde::Serialize;
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
@@ -42,6 +42,23 @@ impl OpenSummary {
             Some(live) => Some(Self::from_live(live)),
             None => Self::from_status(backlog?, is_stale),
         }
+    }
+
+    /// Makes the summary agree with a complete, unfiltered table of causes on the same screen. Messages can arrive
+    /// between two counts, and the operator reports no live count while it catches up.
+    pub fn agreeing_with(summary: Option<Self>, table: &GroupsAnswer) -> Self {
+        let mut open = summary.unwrap_or_else(|| Self::from_live(&OpenCount::default()));
+        open.unconfirmed = table.uncertain.as_ref().map_or(0, |uncertain| uncertain.count.cast_signed());
+        open.messages = table.messages.cast_signed() + open.unconfirmed;
+        if open.messages == 0 {
+            return Self::from_live(&OpenCount::default());
+        }
+        open.lost = open.lost.min(open.messages);
+        open.oldest_time = open.oldest_time.into_iter().chain(table.groups.iter().map(|group| group.first.0)).min();
+        if open.freshness != Freshness::Provisional {
+            open.freshness = Freshness::Live;
+        }
+        open
     }
 
     fn from_live(live: &OpenCount) -> Self {
@@ -92,6 +109,16 @@ mod tests {
         let backlog = Backlog { not_replayed: Some(15), provisional: true, ..Backlog::default() };
         assert_eq!(count(Some(0), &backlog, true), Some((0, Freshness::Live)));
         assert_eq!(count(Some(31), &Backlog::default(), false), Some((31, Freshness::Live)));
+    }
+
+    #[test]
+    fn summary_never_contradicts_the_table() {
+        for (in_status, in_table) in [(Some(0), 31), (Some(15), 0), (None, 4)] {
+            let backlog = Backlog { not_replayed: in_status, lost: in_status, ..Backlog::default() };
+            let table = GroupsAnswer { messages: in_table, ..GroupsAnswer::default() };
+            let open = OpenSummary::agreeing_with(OpenSummary::new(None, Some(&backlog), false), &table);
+            assert_eq!((open.messages, open.lost), (in_table.cast_signed(), 0));
+        }
     }
 
     #[test]

@@ -81,6 +81,15 @@ pub fn start_time(replay: &DLQReplay) -> Option<Timestamp> {
     started.or(replay.metadata.creation_timestamp.as_ref()).map(|time| time.0)
 }
 
+/// Returns whether `other` is another replay or dismissal of the same queue that did not start before `replay`.
+pub fn has_started_after(other: &DLQReplay, replay: &DLQReplay) -> bool {
+    other.metadata.uid != replay.metadata.uid
+        && other.metadata.namespace == replay.metadata.namespace
+        && other.spec.dlq_ref == replay.spec.dlq_ref
+        && other.spec.action != Action::Preview
+        && start_time(other) >= start_time(replay)
+}
+
 pub fn requested_by(replay: &DLQReplay) -> Option<&str> {
     replay.metadata.annotations.as_ref()?.get(REPLAY_REQUESTED_BY).map(String::as_str)
 }
@@ -100,16 +109,20 @@ pub fn is_skippable(problem: &Problem, preview: &Preview) -> bool {
 /// Returns the partition and offset of a returned message in the replay's own queue. If the message returned to another
 /// queue, this is its original dead letter.
 pub fn returned_dead_letter(replay: &DLQReplay, returned: &Returned) -> (i32, i64) {
+    if is_in_same_queue(replay, returned) {
+        (returned.dead_letter_partition, returned.dead_letter_offset)
+    } else {
+        (returned.partition, returned.offset)
+    }
+}
+
+pub fn is_in_same_queue(replay: &DLQReplay, returned: &Returned) -> bool {
     // Older operators do not set `inSameQueue`.
     let went_to_source = || {
         replay.spec.target.as_ref().is_none_or(|target| target.topic.is_none() && target.group_id.is_none())
             && preview(replay).is_some_and(|preview| preview.quotes.is_none())
     };
-    if returned.in_same_queue.unwrap_or_else(went_to_source) {
-        (returned.dead_letter_partition, returned.dead_letter_offset)
-    } else {
-        (returned.partition, returned.offset)
-    }
+    returned.in_same_queue.unwrap_or_else(went_to_source)
 }
 
 /// Returns the finished steps that the status still lists, followed by the current step.

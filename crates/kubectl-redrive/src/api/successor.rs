@@ -29,14 +29,10 @@ pub fn successor<'r>(earlier: &DLQReplay, all: &'r [DLQReplay]) -> Option<Succes
 }
 
 fn takes_from(other: &DLQReplay, earlier: &DLQReplay) -> bool {
-    let is_later_in_queue = other.metadata.uid != earlier.metadata.uid
-        && other.metadata.namespace == earlier.metadata.namespace
-        && other.spec.dlq_ref == earlier.spec.dlq_ref
-        && status::start_time(other) >= status::start_time(earlier);
     let has_effect = status::is_running(other) || handled(other) > 0;
     // A replay to another topic leaves the messages open.
     let has_same_goal = other.spec.action == Action::Dismiss || target_topic(other) == target_topic(earlier);
-    is_later_in_queue && has_effect && has_same_goal && selects_remainder(other, earlier)
+    status::has_started_after(other, earlier) && has_effect && has_same_goal && selects_remainder(other, earlier)
 }
 
 fn selects_remainder(other: &DLQReplay, earlier: &DLQReplay) -> bool {
@@ -46,7 +42,10 @@ fn selects_remainder(other: &DLQReplay, earlier: &DLQReplay) -> bool {
         let is_fresh = |preview: &redrive_api::Preview| ended.is_some_and(|ended| preview.taken_at >= *ended);
         return status::preview(other).is_some_and(|preview| preview.quotes.is_none() && is_fresh(preview));
     };
-    selection.remainder_of.is_some()
+    // The unconfirmed messages of a replay are not among those that it left, unless it selected only such messages.
+    let is_same_kind = !selection.unconfirmed || earlier.spec.selection.as_ref().is_some_and(|own| own.unconfirmed);
+    is_same_kind
+        && selection.remainder_of.is_some()
         && [&earlier.metadata.uid, &earlier.metadata.name].contains(&&selection.remainder_of)
 }
 
@@ -100,6 +99,7 @@ mod tests {
         let others = [
             rest(json!({"remainderOf": "z"}), 105),
             rest(json!({"limit": 5}), 5),
+            rest(json!({"remainderOf": "a", "unconfirmed": true}), 5),
             replay("b", json!({"selection": selection}), "Blocked", json!({"selected": 105})),
             replay("b", json!({"selection": selection, "action": "Preview"}), "AwaitingReplay", json!({})),
             replay("b", json!({"selection": selection, "target": {"topic": "x"}}), "AllSettled", json!({"sent": 105})),

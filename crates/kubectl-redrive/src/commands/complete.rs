@@ -116,6 +116,8 @@ impl<'a> CommandLine<'a> {
     fn applies_to(&self, replay: &DLQReplay) -> bool {
         let is_preview = replay.spec.action == Action::Preview;
         match self.command.get_name() {
+            // The only flag that takes a replay is --remainder-of.
+            _ if self.pending_flag.is_some() => !is_preview && status::is_finished(replay),
             "status" => true,
             "start" => is_preview && !status::is_finished(replay),
             "rest" => !is_preview && status::is_finished(replay),

@@ -1,7 +1,7 @@
 //! The `pause`, `resume`, `rate` and `cancel` commands. Each reports success only after the operator confirms the
 //! change.
 
-use super::{Exit, Session};
+use super::{Exit, Session, progress};
 use crate::api::{Cluster, Control, OPERATOR_TIMEOUT, Scope, status};
 use crate::failure::{Failure, FailureKind};
 use crate::format::summary;
@@ -18,7 +18,12 @@ pub async fn control(session: &Session, name: &str, control: Control) -> Result<
     while !is_confirmed(&replay, control) && started.elapsed() < OPERATOR_TIMEOUT {
         replay = cluster.wait_for_change(&replay).await?;
     }
-    session.printer.print_object(&page(cluster, &replay, control), &replay)?;
+    let page = if status::is_finished(&replay) {
+        progress::report(session, &replay, false).await
+    } else {
+        page(cluster, &replay, control)
+    };
+    session.printer.print_object(&page, &replay)?;
     Ok(if is_confirmed(&replay, control) { Exit::Success } else { Exit::StillRunning })
 }
 
@@ -84,7 +89,6 @@ fn page(cluster: &Cluster, replay: &DLQReplay, control: Control) -> Page {
     let counts = summary::counts(&status::progress(replay));
     let watch = cluster.command(&format!("status {name} --watch"));
     match control {
-        _ if status::is_finished(replay) => return super::progress::draw(cluster, replay, false),
         _ if !is_confirmed(replay, control) => page.colored(
             Tone::Warning,
             format!("The change is saved, but the operator has not confirmed it yet.\n  {watch}"),

@@ -1,7 +1,7 @@
 //! Watches a replay. The replay runs in the operator, so it continues however the watch ends.
 
 use super::{Exit, Session, control, progress};
-use crate::api::{Cluster, OPERATOR_TIMEOUT, status};
+use crate::api::{Cluster, status};
 use crate::args::StatusArgs;
 use crate::failure::{Failure, FailureKind};
 use crate::format::terminal::{LiveView, Page, Tone};
@@ -10,14 +10,11 @@ use futures::future::{BoxFuture, Shared, pending};
 use jiff::Timestamp;
 use kube::ResourceExt;
 use redrive_api::DLQReplay;
-use redrive_api::outcome::Reason;
 use std::time::{Duration, Instant};
 use tokio::time::{sleep, timeout};
 
 /// Delay between reconnect attempts. Each attempt may run the user's credential plugin.
 const RETRY_DELAY: Duration = Duration::from_secs(3);
-/// This is longer than the default step timeout.
-const STALE_AFTER: Duration = Duration::from_secs(90);
 
 /// Listens for Ctrl-C and remembers it, so that a press between two waits is not lost.
 pub struct Interrupt(Shared<BoxFuture<'static, ()>>);
@@ -52,7 +49,7 @@ pub async fn status(session: &Session, args: &StatusArgs) -> Result<Exit, Failur
     if args.watch {
         follow(session, replay, idle, args.timeout, &Interrupt::listen()).await
     } else {
-        print_result(session, &replay)
+        print_result(session, &replay).await
     }
 }
 
@@ -75,17 +72,20 @@ pub async fn follow(
             Ok(Exit::Incomplete)
         }
         Some(Ok(Err(failure))) => Err(Failure::new(format!("{failure}\n{} keeps running.", replay.name_any()))),
-        _ => live.clear().and_then(|()| print_result(session, &replay)),
+        _ => {
+            live.clear()?;
+            print_result(session, &replay).await
+        }
     }
 }
 
-pub fn print_result(session: &Session, replay: &DLQReplay) -> Result<Exit, Failure> {
-    let mut page = progress::draw(&session.cluster, replay, session.printer.stream().can_redraw());
+pub async fn print_result(session: &Session, replay: &DLQReplay) -> Result<Exit, Failure> {
+    let mut page = progress::report(session, replay, session.printer.stream().can_redraw()).await;
     if Exit::for_replay(replay) == Exit::StillRunning {
         let watch = session.cluster.command(&format!("status {} --watch", replay.name_any()));
-        match check_stale(&session.cluster, replay) {
+        match session.stale_warning(&session.cluster, replay, status::idle_time(replay, Timestamp::now())).await {
             Some(warning) => page.colored(Tone::Warning, warning).text(format!("Watch it:   {watch}")),
-            None if progress::unconfirmed(replay).is_some() => page.text(format!("Watch it:   {watch}")),
+            None if progress::pending_request(replay).is_some() => page.text(format!("Watch it:   {watch}")),
             None => page.text(format!("Still running. Watch it:   {watch}")),
         };
     }
@@ -101,19 +101,22 @@ async fn watch(
 ) -> Result<(), Failure> {
     let mut cluster = session.cluster.clone();
     let mut last_update = Instant::now();
-    let mut last_error = None;
+    let mut last_error: Option<Failure> = None;
+    let mut stale_note = None;
     while Exit::for_replay(replay) == Exit::StillRunning {
-        let note = match &last_error {
-            Some(failure) => Some(format!("Retrying; the replay is not affected. {failure}")),
-            None => stale_warning(&cluster, replay, idle + last_update.elapsed()),
-        };
-        live.show(&live_page(session, replay, note))?;
+        let retry_note = last_error.as_ref().map(|failure| format!("Retrying; the replay is not affected. {failure}"));
+        live.show(&live_page(session, replay, retry_note.or(stale_note.clone())))?;
+        // The check can take seconds, so it comes after drawing.
+        if last_error.is_none() {
+            stale_note = session.stale_warning(&cluster, replay, idle + last_update.elapsed()).await;
+        }
         match poll(session, &mut cluster, replay, last_error.take().is_some()).await {
             Ok(current) if current.status == replay.status => *replay = current,
             Ok(current) => {
                 *replay = current;
                 last_update = Instant::now();
                 idle = Duration::ZERO;
+                stale_note = None;
             }
             Err(failure) if matches!(failure.kind, FailureKind::Unavailable | FailureKind::Unauthenticated) => {
                 last_error = Some(failure)
@@ -136,27 +139,6 @@ async fn poll(
         cluster.client = Cluster::connect(&session.connection).await?.client;
     }
     cluster.wait_for_change(replay).await
-}
-
-/// Returns a warning if a replay should be progressing but has not been updated for a long time.
-pub fn check_stale(cluster: &Cluster, replay: &DLQReplay) -> Option<String> {
-    if Exit::for_replay(replay) != Exit::StillRunning {
-        return None;
-    }
-    stale_warning(cluster, replay, status::idle_time(replay, Timestamp::now()))
-}
-
-fn stale_warning(cluster: &Cluster, replay: &DLQReplay, idle: Duration) -> Option<String> {
-    let threshold = match status::reason(replay) {
-        _ if !status::is_observed(replay) => OPERATOR_TIMEOUT,
-        // The status does not change while a replay waits for one of these.
-        Some(Reason::WaitingForReplay | Reason::WaitingForDLQ | Reason::DLQNotReady | Reason::KafkaUnreachable) => {
-            return None;
-        }
-        _ => STALE_AFTER,
-    };
-    (idle > threshold)
-        .then(|| format!("No recent updates. Check that the operator is running:   {}", cluster.command("check")))
 }
 
 fn live_page(session: &Session, replay: &DLQReplay, note: Option<String>) -> Page {

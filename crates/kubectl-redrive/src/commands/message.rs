@@ -2,22 +2,24 @@
 
 use super::messages::{content_line, name};
 use super::{Exit, Session};
-use crate::args::{MessageArgs, OffsetRange};
+use crate::args::{Address, MessageArgs, OffsetRange};
 use crate::failure::Failure;
-use crate::format::payload;
 use crate::format::terminal::{Column::*, Page, Stream, Table, Tone};
 use crate::format::text::{ago, sanitize};
+use crate::format::{payload, uncertain};
 use jiff::Timestamp;
 use redrive_api::Cause;
 use redrive_api::dlq_query::{Attempt, Message, MessageAnswer, MessageQuestion, MessageState, Origin, RecordLocation};
 use serde_json::json;
 
 pub async fn show(session: &Session, args: &MessageArgs) -> Result<Exit, Failure> {
-    let OffsetRange { partition, first: offset, last } = args.offset;
-    if offset != last {
-        return Err(Failure::new(format!("Specify a single message, such as {partition}@{offset}.")));
+    let Address { topic, range } = args.address.clone();
+    if range.first != range.last {
+        let first = Address { topic, range: OffsetRange { last: range.first, ..range } };
+        return Err(Failure::new(format!("Specify a single message, such as {first}.")));
     }
-    session.cluster.queue(&args.queue.name).await?;
+    let queue = session.cluster.queue(&args.queue.name).await?;
+    let (partition, offset) = session.cluster.locate(&queue, &args.address).await?;
     let (answer, _) = session.query(&args.queue.name, MessageQuestion { partition, offset, cursor: None }).await?;
     if args.raw {
         raw(&answer.message)?;
@@ -46,10 +48,7 @@ fn page(answer: &MessageAnswer, as_hex: bool) -> Page {
         page.text(sanitize(&describe_attempt(attempt, now)));
     }
     if message.state == MessageState::Uncertain {
-        page.colored(
-            Tone::Warning,
-            "A replay was interrupted while sending this message. Consumers may have received it.",
-        );
+        page.colored(Tone::Warning, uncertain::cause(message.unconfirmed));
     }
     page.colored(Tone::Warning, origin_note(message.origin));
     page.verbatim(format!("Key: {}", content_line(message.key.as_ref(), message.origin)));
@@ -69,7 +68,7 @@ fn page(answer: &MessageAnswer, as_hex: bool) -> Page {
 }
 
 fn describe_failure(message: &Message, now: Timestamp) -> String {
-    let RecordLocation { topic, partition, offset } = &message.source;
+    let RecordLocation { topic, partition, offset } = message.first_source.as_ref().unwrap_or(&message.source);
     let cause = match message.cause {
         Cause::Rejected => "Rejected".into(),
         Cause::DeliveryLimit => "Reached the delivery limit".into(),
@@ -77,8 +76,12 @@ fn describe_failure(message: &Message, now: Timestamp) -> String {
         Cause::Other => format!("Dead-lettered ({})", message.error),
     };
     let delivery = message.deliveries.map(|count| format!(", on delivery attempt {count}")).unwrap_or_default();
+    let first_failure = message.first_failed_at.as_ref().map(|time| format!(" First failed {}.", ago(time.0, now)));
+    let replayed_as = message.first_source.as_ref().map(|_| format!(" Replayed as {}.", message.source));
+    let history: String = first_failure.into_iter().chain(replayed_as).collect();
     format!(
-        "From {topic}, partition {partition}, offset {offset}. {cause} {}{delivery}.",
+        "{}: from {topic}, partition {partition}, offset {offset}.{history} {cause} {}{delivery}.",
+        name(message),
         ago(message.dead_lettered_at.0, now)
     )
 }

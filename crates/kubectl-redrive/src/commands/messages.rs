@@ -1,17 +1,14 @@
 //! The `messages` command, which lists a queue's messages one per line.
 
-use super::{Exit, Session};
-use crate::api::Cluster;
+use super::{Exit, Session, hints};
 use crate::args::{Filters, MessagesArgs};
 use crate::failure::Failure;
+use crate::format::payload;
 use crate::format::terminal::{Column::*, Page, Table, Tone};
 use crate::format::text::{self, age, number, plural, shell_quote};
-use crate::format::{payload, uncertain};
 use jiff::Timestamp;
 use redrive_api::Selection;
-use redrive_api::dlq_query::{
-    Content, GroupsQuestion, Message, MessageState, MessagesQuestion, Origin, QueryPager, Uncertain,
-};
+use redrive_api::dlq_query::{Content, GroupsQuestion, Message, MessageState, MessagesQuestion, Origin, QueryPager};
 use serde_json::json;
 
 const DEFAULT_LIMIT: i32 = 20;
@@ -20,7 +17,7 @@ pub async fn list(session: &Session, args: &MessagesArgs) -> Result<Exit, Failur
     let queue = &args.queue.name;
     let now = Timestamp::now();
     let selection = Filters { limit: None, ..args.filters.clone() }.selection(now)?;
-    session.cluster.queue(queue).await?;
+    let selection = session.cluster.queue(queue).await?.resolve(selection)?;
     let question = MessagesQuestion {
         selection: selection.clone(),
         limit: args.filters.limit.or(Some(DEFAULT_LIMIT)),
@@ -34,7 +31,7 @@ pub async fn list(session: &Session, args: &MessagesArgs) -> Result<Exit, Failur
     let before = if matching == Some(shown) { None } else { before };
     let mut page = Page::new();
     match shown {
-        0 if args.filters.include_replayed => page.text("No messages match."),
+        0 if args.filters.include_replayed || args.filters.unconfirmed => page.text("No messages match."),
         0 if answer.uncertain.is_some() => page.text("No messages match, except any listed below."),
         0 => page.text("No open messages match. Add --include-replayed to show replayed and dismissed messages."),
         _ => page.table(table(&answer.messages, now, session.printer.is_wide())),
@@ -55,9 +52,10 @@ pub async fn list(session: &Session, args: &MessagesArgs) -> Result<Exit, Failur
         );
     }
     if !args.filters.include_replayed
+        && !args.filters.unconfirmed
         && let Some(uncertain) = &answer.uncertain
     {
-        warn_about_uncertain(&mut page, &session.cluster, queue, uncertain);
+        hints::add_unconfirmed(&mut page, &session.cluster, queue, uncertain.count.cast_signed());
     }
     let data = json!({
         "items": answer.messages,
@@ -68,15 +66,6 @@ pub async fn list(session: &Session, args: &MessagesArgs) -> Result<Exit, Failur
     });
     session.printer.print(&page, &data, answer.messages.iter().map(name))?;
     Ok(Exit::Success)
-}
-
-pub fn warn_about_uncertain(page: &mut Page, cluster: &Cluster, queue: &str, uncertain: &Uncertain) {
-    let replay =
-        cluster.command(&format!("replay {queue} --include-replayed --message {}", uncertain::ranges(uncertain)));
-    let more =
-        if uncertain.offsets_complete { "" } else { "\nThis list is truncated. Check again afterward for the others." };
-    page.blank_line().colored(Tone::Warning, uncertain::warning(uncertain));
-    page.text(format!("Once the group has caught up, replay those that were not processed:\n  {replay}{more}"));
 }
 
 /// Counts the matches if one query page is enough. Listing twenty messages should not wait for a scan of a million.
@@ -91,20 +80,31 @@ async fn count(session: &Session, queue: &str, selection: Option<Selection>) -> 
 
 fn table(messages: &[Message], now: Timestamp, is_wide: bool) -> Table {
     let state = Name("STATE").only_if(messages.iter().any(|message| message.state != MessageState::Open));
-    let columns =
-        [Name("MESSAGE"), Optional("AGE"), Optional("CAUSE"), state, Wide("FROM"), Text("KEY"), Text("VALUE")];
+    // The user needs the first source to recognize a message that has a new dead letter.
+    let from = if messages.iter().any(|message| message.first_source.is_some()) { Name("FROM") } else { Wide("FROM") };
+    let columns = [Name("MESSAGE"), Optional("AGE"), Optional("CAUSE"), state, from, Text("KEY"), Text("VALUE")];
     let row = |message: &Message| {
         [
             name(message),
-            age(message.dead_lettered_at.0, now),
+            age(message.first_failed_at.as_ref().unwrap_or(&message.dead_lettered_at).0, now),
             text::cause(message.cause).into(),
-            format!("{:?}", message.state).to_lowercase(),
-            message.source.to_string(),
+            state_label(message).into(),
+            message.first_source.as_ref().unwrap_or(&message.source).to_string(),
             content_line(message.key.as_ref(), message.origin),
             content_line(message.value.as_ref(), message.origin),
         ]
     };
     Table::new(columns, messages.iter().map(row), is_wide)
+}
+
+fn state_label(message: &Message) -> &'static str {
+    match message.state {
+        MessageState::Open => "open",
+        MessageState::Replayed => "replayed",
+        MessageState::Dismissed => "dismissed",
+        MessageState::Uncertain if message.unconfirmed.is_some() => "unconfirmed",
+        MessageState::Uncertain => "uncertain",
+    }
 }
 
 pub fn name(message: &Message) -> String {

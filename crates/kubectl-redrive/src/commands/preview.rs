@@ -1,18 +1,21 @@
 //! Renders a preview, problems first.
 
+use super::{hints, operator_text, sample};
 use crate::api::{Cluster, status};
 use crate::format::terminal::{Page, Tone};
 use crate::format::text::{ago, number, plural, sentence};
+use crate::format::{flags, open, uncertain};
 use jiff::{SignedDuration, Timestamp};
 use kube::ResourceExt;
-use redrive_api::{Action, DLQReplay, DLQReplaySpec, OnUnsendable, Preview, Problem, ProblemType};
+use redrive_api::dlq_query::Message;
+use redrive_api::{Action, DLQReplay, DLQReplaySpec, OnUnsendable, Preview, Problem, ProblemType, Received};
 
 /// Older previews are shown with their age, because their problems may have been fixed since.
 const RECENT: SignedDuration = SignedDuration::from_secs(10);
 
 /// Renders the preview and the command that starts it.
-pub fn with_start_command(cluster: &Cluster, replay: &DLQReplay) -> Page {
-    let mut page = describe(cluster, replay, Action::Replay);
+pub fn with_start_command(cluster: &Cluster, replay: &DLQReplay, listed: &[Message]) -> Page {
+    let mut page = describe(cluster, replay, Action::Replay, listed);
     // A replay's target is immutable, so this problem cannot be fixed.
     let is_unresolvable = |problem: &Problem| problem.type_ == ProblemType::TargetIsDeadLetterTopic;
     if let Some(preview) = startable(replay).filter(|preview| !preview.problems.iter().any(is_unresolvable)) {
@@ -28,24 +31,72 @@ pub fn startable(replay: &DLQReplay) -> Option<&Preview> {
     if status::is_finished(replay) { None } else { status::preview(replay) }
 }
 
-pub fn describe(cluster: &Cluster, replay: &DLQReplay, action: Action) -> Page {
+/// `listed` holds the result of [`sample::read`], or nothing to leave out the keys.
+pub fn describe(cluster: &Cluster, replay: &DLQReplay, action: Action, listed: &[Message]) -> Page {
     let mut page = Page::new();
-    let now = Timestamp::now();
-    if let Some(old) = startable(replay).filter(|preview| now.duration_since(preview.taken_at.0) > RECENT) {
-        page.text(format!("As previewed {}:", ago(old.taken_at.0, now)));
-    }
-    match startable(replay) {
-        None => page.text(sentence(&cluster.with_connection_flags(status::message(replay)))),
-        // A dismissal sends nothing, so sending problems do not apply.
-        Some(preview) if action == Action::Dismiss => page.text(dismissal(&replay.spec, preview)),
-        Some(preview) => {
-            for problem in &preview.problems {
-                add_problem(&mut page, cluster, problem, preview);
-            }
-            page.text(cluster.with_connection_flags(&scope_summary(preview))).text(steps(&replay.spec, preview))
-        }
+    let Some(preview) = startable(replay) else {
+        page.text(operator_text(cluster, &without_other_open(status::message(replay))));
+        add_others(&mut page, cluster, replay);
+        return page;
     };
+    let now = Timestamp::now();
+    if now.duration_since(preview.taken_at.0) > RECENT {
+        page.text(format!("As previewed {}:", ago(preview.taken_at.0, now)));
+    }
+    if action == Action::Dismiss {
+        // A dismissal sends nothing, so of the problems only this one applies.
+        for problem in preview.problems.iter().filter(|problem| problem.type_ == ProblemType::ExclusionUnused) {
+            add_problem(&mut page, cluster, problem, preview);
+        }
+        page.text(dismissal(&replay.spec, preview));
+    } else {
+        for problem in &preview.problems {
+            add_problem(&mut page, cluster, problem, preview);
+        }
+        if let Some(received) = &preview.received {
+            add_received(&mut page, cluster, &replay.spec.dlq_ref.name, received);
+        }
+        page.text(operator_text(cluster, &scope_summary(preview)));
+    }
+    sample::add(&mut page, preview, listed);
+    add_others(&mut page, cluster, replay);
+    if action == Action::Replay {
+        page.text(steps(&replay.spec, preview));
+    }
     page
+}
+
+fn add_received(page: &mut Page, cluster: &Cluster, queue: &str, received: &Received) {
+    let Received { messages, replay, offsets } = received;
+    let warning = format!(
+        "Warning: the group has received {} of these messages since they failed, through the replay {replay}. Sending them again would process them twice.",
+        number(*messages)
+    );
+    page.colored(Tone::Warning, warning);
+    if !offsets.is_empty() {
+        let dismiss = format!("dismiss {queue} --message {}", uncertain::message_list(offsets));
+        hints::add(page, cluster, &[("  Dismiss them instead", dismiss)]);
+    }
+}
+
+/// Reports the open messages that the preview does not select, and whether more are on their way.
+pub fn add_others(page: &mut Page, cluster: &Cluster, replay: &DLQReplay) {
+    let Some(preview) = status::preview(replay) else { return };
+    let queue = &replay.spec.dlq_ref.name;
+    if let Some(others) = preview.other_open {
+        page.text(open::others(others));
+    }
+    if let Some(unconfirmed @ 1..) = preview.other_unconfirmed {
+        let list = cluster.command(&format!("messages {queue} --unconfirmed"));
+        page.text(format!("Unconfirmed among them: {}.   {list}", number(unconfirmed)));
+    }
+    if let Some(last) = preview.last_failure_time.as_ref().filter(|_| preview.is_failing_now()) {
+        let last = ago(last.0, preview.taken_at.0);
+        page.colored(
+            Tone::Warning,
+            format!("Messages are failing right now, the last one {last}. Later ones are not included."),
+        );
+    }
 }
 
 fn dismissal(spec: &DLQReplaySpec, preview: &Preview) -> String {
@@ -64,36 +115,55 @@ fn dismissal(spec: &DLQReplaySpec, preview: &Preview) -> String {
 
 fn add_problem(page: &mut Page, cluster: &Cluster, problem: &Problem, preview: &Preview) {
     let (tone, label) = if problem.blocking { (Tone::Bad, "Blocked") } else { (Tone::Warning, "Warning") };
-    page.colored(tone, format!("{label}: {}", cluster.with_connection_flags(&problem.message)));
-    page.text(match problem.type_ {
-        ProblemType::StepTimeoutShort => "  To wait longer: add --step-timeout TIME",
-        ProblemType::KeyHashDiffers => "  To choose the hash: add --key-hash HASH",
-        _ if !problem.blocking => "",
-        ProblemType::OtherReaders => "  To allow them: add --allow-reader GROUP for each",
-        ProblemType::NoSettlingGroup => "  Add --group GROUP, or --strategy all-at-once",
-        ProblemType::UnknownSource => "  Use --exclude or --source-topic",
-        _ if problem.message.contains("trustSources") => "  If it is the same topic: add --trust-source TOPIC",
-        _ if problem.message.contains("errorHeaders") => "  Use --exclude or --error-headers drop",
-        _ if status::is_skippable(problem, preview) => "  To send the others: add --skip-unsendable",
-        _ => "",
-    });
+    page.colored(tone, format!("{label}: {}", operator_text(cluster, &problem.message)));
+    page.verbatim(remedy(problem, preview));
+}
+
+/// Returns a line with the flags that fix the problem, unless its message already makes them clear.
+fn remedy(problem: &Problem, preview: &Preview) -> String {
+    let fix = flags::suggested_in(&problem.message);
+    match problem.type_ {
+        ProblemType::KeyHashDiffers | ProblemType::PartitionsDiffer if !fix.is_empty() => {
+            // The operator names no hash if the keys fit several, or none.
+            let hash = if fix.contains("--key-hash") { "" } else { " --key-hash HASH" };
+            format!("  To keep each key in its partition: add {fix}{hash}")
+        }
+        ProblemType::KeyHashDiffers => "  To choose the hash: add --key-hash HASH".into(),
+        ProblemType::StepTimeoutShort => "  To wait longer: add --step-timeout TIME".into(),
+        ProblemType::NoSettlingGroup if problem.blocking => "  Add --group GROUP, or --strategy all-at-once".into(),
+        _ if problem.blocking && status::is_skippable(problem, preview) && !fix.contains("--trust-source") => {
+            "  To send the others: add --skip-unsendable".into()
+        }
+        _ => String::new(),
+    }
 }
 
 /// Returns the operator's summary without the problem messages: how many messages go where, and which are skipped.
 fn scope_summary(preview: &Preview) -> String {
     let rest =
         preview.problems.iter().fold(preview.summary.clone(), |rest, problem| rest.replacen(&problem.message, "", 1));
-    let parts = rest.split("; ").filter(|part| !part.is_empty());
+    without_other_open(&rest)
+}
+
+/// Removes the count that [`add_others`] shows on its own line.
+fn without_other_open(summary: &str) -> String {
+    let parts = summary.split("; ").filter(|part| !part.is_empty() && !part.ends_with(" still open"));
     sentence(&parts.collect::<Vec<_>>().join("; "))
 }
 
 fn steps(spec: &DLQReplaySpec, preview: &Preview) -> String {
     let sizes: Vec<_> = status::planned_steps(spec, preview.messages).take(2).collect();
+    let tolerance = spec.canary.max_returned;
+    let unless = if tolerance.is_zero() {
+        "unless a message returns".into()
+    } else {
+        format!("unless more than {tolerance} return")
+    };
     let plan = match sizes[..] {
         [first, _] if first >= spec.canary.max_step_size.into() => {
-            format!("Sends {} at a time unless a message returns", number(first))
+            format!("Sends {} at a time {unless}", number(first))
         }
-        [first, _] => format!("Sends {} first, then doubles each step unless a message returns", number(first)),
+        [first, _] => format!("Sends {} first, then doubles each step {unless}", number(first)),
         _ => "Sends all in one step".into(),
     };
     format!("{plan}, up to {} per second.", number(spec.messages_per_second.into()))
@@ -107,5 +177,30 @@ pub fn confirmation_prompt(spec: &DLQReplaySpec, preview: &Preview, action: Acti
         (Action::Dismiss, _) => format!("Dismiss {messages} of {}?", spec.dlq_ref.name),
         (_, true) => format!("Send up to {messages} to {topics}?"),
         (_, false) => format!("Send {messages} to {topics}?"),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use serde_json::json;
+
+    #[test]
+    fn partitioning_warning_names_the_flags() {
+        let hint = |message: &str| {
+            let preview = json!({"token": "t", "takenAt": "2026-12-24T12:00:00Z", "evaluationTime": "2026-12-24T12:00:00Z", "summary": "", "messages": 3, "entries": 3});
+            remedy(
+                &Problem::new(ProblemType::PartitionsDiffer, 3, message),
+                &serde_json::from_value(preview).expect("a preview"),
+            )
+        };
+        assert!(
+            hint("use target.partitioning: Key and target.keyHash: Crc32")
+                .ends_with("--partitioning key --key-hash crc32")
+        );
+        assert!(
+            hint("use target.partitioning: Key and the target.keyHash of its producers")
+                .ends_with("--partitioning key --key-hash HASH")
+        );
     }
 }

@@ -1,32 +1,40 @@
-//! Renders the progress or result of a replay.
+//! Renders the steps and progress of a replay.
 
-use super::{Exit, preview};
+use super::ending::{self, Aftermath};
+use super::{Exit, Session, operator_text, preview};
 use crate::api::{Cluster, status};
 use crate::format::summary;
 use crate::format::terminal::{Page, Tone};
-use crate::format::text::{self, ago, duration, number, plural, sanitize};
+use crate::format::text::{self, ago, duration, number, sanitize};
 use jiff::Timestamp;
 use kube::ResourceExt;
 use redrive_api::outcome::Reason;
-use redrive_api::{Action, DLQReplay, Progress, Step, StepVerdict};
+use redrive_api::{Action, DLQReplay, Step, StepVerdict};
 
 /// How many of the latest steps are shown.
 const MAX_STEPS: usize = 8;
 const BAR_WIDTH: i64 = 10;
-/// How many returned messages are listed.
-const MAX_RETURNED: usize = 3;
 /// Phrases in the operator's status message during a normal step. Only the text after the phrase is shown.
 const ROUTINE_PHRASES: [&str; 3] = ["preparing to send", "sent: sending", "waiting for the group to settle it"];
 
+/// Renders a replay in any state. For a finished one, this looks up what has happened since.
+pub async fn report(session: &Session, replay: &DLQReplay, show_bars: bool) -> Page {
+    let cluster = &session.cluster;
+    let mut page = draw(cluster, replay, show_bars);
+    if status::is_finished(replay) && replay.spec.action != Action::Preview && session.printer.is_text() {
+        ending::add(&mut page, cluster, replay, &Aftermath::read(cluster, replay).await);
+    }
+    page
+}
+
+/// Renders everything but the ending.
 pub fn draw(cluster: &Cluster, replay: &DLQReplay, show_bars: bool) -> Page {
     if replay.spec.action == Action::Preview && status::is_previewed(replay) {
-        return preview::with_start_command(cluster, replay);
+        return preview::with_start_command(cluster, replay, &[]);
     }
     let mut page = Page::new();
     page.text(heading(replay)).verbatim(steps(replay, show_bars).join("\n"));
-    if status::is_finished(replay) {
-        add_result(&mut page, cluster, replay);
-    } else {
+    if !status::is_finished(replay) {
         add_progress(&mut page, cluster, replay);
     }
     page
@@ -68,8 +76,8 @@ fn bar(step: &Step) -> String {
 
 fn step_status(step: &Step, unsent: &str) -> String {
     let pending_label = match step.verdict {
-        Some(StepVerdict::Settled) => return "settled".into(),
-        Some(StepVerdict::Unchecked) => return "sent".into(),
+        Some(StepVerdict::Settled) if step.returned == 0 => return "settled".into(),
+        Some(StepVerdict::Unchecked) if step.returned == 0 => return "sent".into(),
         Some(_) => "still pending when the step ended",
         None => "not settled yet",
     };
@@ -87,9 +95,7 @@ fn step_status(step: &Step, unsent: &str) -> String {
 fn counts(replay: &DLQReplay) -> String {
     let progress = status::progress(replay);
     match replay.spec.action {
-        Action::Dismiss => {
-            format!("{} of {} dismissed.", number(progress.dismissed.unwrap_or(0)), number(progress.selected))
-        }
+        Action::Dismiss => summary::dismissed(&progress),
         Action::Replay => format!("{}.", summary::counts(&progress)),
         Action::Preview => "The preview is not ready yet.".into(),
     }
@@ -113,7 +119,7 @@ fn add_progress(page: &mut Page, cluster: &Cluster, replay: &DLQReplay) {
 /// Returns the part of the operator's message that adds something to the counts.
 fn status_note(cluster: &Cluster, replay: &DLQReplay) -> Option<String> {
     use Reason::*;
-    if let Some(request) = unconfirmed(replay) {
+    if let Some(request) = pending_request(replay) {
         return Some(format!("The {request} request is saved, but the operator has not confirmed it yet."));
     }
     let message = status::message(replay);
@@ -122,11 +128,11 @@ fn status_note(cluster: &Cluster, replay: &DLQReplay) -> Option<String> {
         _ => ROUTINE_PHRASES.iter().find_map(|routine| message.split_once(routine)).map_or(message, |(_, after)| after),
     };
     (!note.is_empty())
-        .then(|| text::sentence(&cluster.with_connection_flags(note.trim_start_matches(['.', ';', ',', ':', ' ']))))
+        .then(|| text::sentence(&operator_text(cluster, note.trim_start_matches(['.', ';', ',', ':', ' ']))))
 }
 
 /// Returns a pause or cancel request that the operator has not observed yet.
-pub fn unconfirmed(replay: &DLQReplay) -> Option<&'static str> {
+pub fn pending_request(replay: &DLQReplay) -> Option<&'static str> {
     if status::is_observed(replay) {
         None
     } else if replay.spec.cancel {
@@ -136,56 +142,4 @@ pub fn unconfirmed(replay: &DLQReplay) -> Option<&'static str> {
     } else {
         None
     }
-}
-
-fn add_result(page: &mut Page, cluster: &Cluster, replay: &DLQReplay) {
-    let progress = status::progress(replay);
-    let message = text::sentence(&cluster.with_connection_flags(status::message(replay)));
-    // If the result is in doubt, show the operator's message, which explains why.
-    let watch = replay.status.as_ref().and_then(|status| status.watch.clone()).unwrap_or_default();
-    let is_certain = !watch.group_was_empty && watch.doubt.is_none();
-    match status::reason(replay) {
-        Some(Reason::AllSettled) if is_certain && progress.settled == progress.selected => {
-            page.colored(Tone::Good, format!("Done: {}. None returned.", plural(progress.sent, "message")))
-        }
-        Some(Reason::Dismissed) => page.colored(Tone::Good, counts(replay)),
-        Some(Reason::MessagesReturned) if is_certain => page.colored(Tone::Bad, stopped_summary(&progress)),
-        _ => page.colored(if Exit::for_replay(replay) == Exit::Success { Tone::Plain } else { Tone::Warning }, message),
-    };
-    if progress.returned > 0 {
-        add_returned(page, cluster, replay);
-    }
-}
-
-fn stopped_summary(progress: &Progress) -> String {
-    let others = [
-        (progress.sent - progress.settled - progress.returned - progress.expired, "Not confirmed settled"),
-        (progress.expired, "Deleted before they settled"),
-        (progress.uncertain + progress.in_doubt, "Possibly sent"),
-        (progress.remaining + progress.skipped, "Not sent"),
-    ];
-    let others =
-        others.iter().filter(|(count, _)| *count > 0).map(|(count, label)| format!("{label}: {}.", number(*count)));
-    let main = format!("Stopped: {} of {} returned.", number(progress.returned), plural(progress.sent, "message"));
-    [main].into_iter().chain(others).collect::<Vec<_>>().join(" ")
-}
-
-fn add_returned(page: &mut Page, cluster: &Cluster, replay: &DLQReplay) {
-    let name = |(partition, offset)| format!("{partition}@{offset}");
-    let listed = replay.status.iter().flat_map(|status| &status.returned).take(MAX_RETURNED);
-    let listed: Vec<_> =
-        listed.map(|returned| (name(status::returned_dead_letter(replay, returned)), returned.cause)).collect();
-    for (dead_letter, cause) in &listed {
-        page.text(format!("  {dead_letter}   {}", text::cause(*cause)));
-    }
-    if let more @ 1.. = status::progress(replay).returned - listed.len() as i64 {
-        page.text(format!("  and {} more", number(more)));
-    }
-    if let Some((dead_letter, _)) = listed.first() {
-        page.text(format!(
-            "Inspect one:     {}",
-            cluster.command(&format!("message {} {dead_letter}", replay.spec.dlq_ref.name))
-        ));
-    }
-    page.text(format!("After the fix:   {}", cluster.command(&format!("rest {}", replay.name_any()))));
 }

@@ -1,24 +1,29 @@
 //! The `queues` command, which lists all queues, most urgent first.
 
-use super::{Exit, Session, follow, or_dash};
-use crate::api::{Cluster, QueueView, Scope, groups_without_dlq, object_json};
+use super::{Exit, Session, or_dash, stale};
+use crate::api::{
+    Cluster, Freshness, Liveness, OpenSummary, QueueView, Scope, groups_without_dlq, object_json, status,
+};
 use crate::failure::Failure;
 use crate::format::summary;
 use crate::format::terminal::{Column::*, Page, Table, Tone};
 use crate::format::text::{self, age, ago, number};
 use futures::future::join_all;
 use jiff::Timestamp;
-use redrive_api::dlq_query::GroupsQuestion;
+use redrive_api::dlq_query::{GroupsQuestion, OpenCount};
 use redrive_api::{Cause, DLQReplay};
 use serde_json::{Value, json};
+use std::collections::BTreeMap;
 use std::time::Duration;
 
-/// The list must be fast even if the operator is down, so only the first queues are queried for their main cause.
-const MAX_CAUSE_QUERIES: usize = 10;
+/// The list must be fast even if the operator is down, so only the first queues are queried.
+const MAX_QUERIED: usize = 10;
 const CAUSE_TIMEOUT: Duration = Duration::from_secs(3);
 
 struct Row<'a> {
     queue: &'a QueueView,
+    open: Option<OpenSummary>,
+    liveness: Liveness,
     cause: Option<Cause>,
     replay: Option<&'a DLQReplay>,
 }
@@ -27,9 +32,18 @@ pub async fn list(session: &Session) -> Result<Exit, Failure> {
     let Session { cluster, scope, .. } = session;
     let (mut queues, replays) = tokio::try_join!(cluster.queues(*scope), cluster.replays(*scope))?;
     queues.sort_by_cached_key(QueueView::urgency);
-    let mut causes =
-        join_all(queues.iter().take(MAX_CAUSE_QUERIES).map(|queue| main_cause(cluster, queue))).await.into_iter();
-    let row = |queue| Row { queue, cause: causes.next().flatten(), replay: QueueView::latest_replay(queue, &replays) };
+    let queried = &queues[..queues.len().min(MAX_QUERIED)];
+    let (details, liveness) = tokio::join!(
+        join_all(queried.iter().map(|queue| count_and_cause(cluster, queue))),
+        liveness_by_namespace(cluster, &queues)
+    );
+    let mut details = details.into_iter();
+    let row = |queue| {
+        let (live, cause) = details.next().unwrap_or_default();
+        let liveness = liveness.get(QueueView::namespace(queue)).copied().unwrap_or(Liveness::Unknown);
+        let open = queue.open(live.as_ref(), liveness == Liveness::Silent);
+        Row { queue, open, liveness, cause, replay: queue.latest_replay(&replays) }
+    };
     let rows: Vec<_> = queues.iter().map(row).collect();
     let without_dlq = groups_without_dlq(&queues);
     let data = json!({"items": rows.iter().map(Row::data).collect::<Value>(), "groupsWithoutDLQ": without_dlq});
@@ -37,10 +51,32 @@ pub async fn list(session: &Session) -> Result<Exit, Failure> {
     Ok(Exit::Success)
 }
 
+/// Checks the namespaces of the most urgent queues. Each may be served by a different operator.
+async fn liveness_by_namespace<'q>(cluster: &Cluster, queues: &'q [QueueView]) -> BTreeMap<&'q str, Liveness> {
+    let mut namespaces = Vec::new();
+    for queue in queues {
+        if namespaces.len() < MAX_QUERIED && !namespaces.contains(&queue.namespace()) {
+            namespaces.push(queue.namespace());
+        }
+    }
+    let check = async |namespace: &'q str| (namespace, cluster.in_namespace(namespace).liveness().await);
+    join_all(namespaces.into_iter().map(&check)).await.into_iter().collect()
+}
+
+async fn count_and_cause(cluster: &Cluster, queue: &QueueView) -> (Option<OpenCount>, Option<Cause>) {
+    let cluster = cluster.in_namespace(queue.namespace());
+    if queue.open(None, false).is_some_and(|open| open.messages > 0) {
+        return tokio::join!(cluster.live_count(queue.name()), main_cause(&cluster, queue));
+    }
+    // Finding the cause means scanning the topic, so it waits for proof that something is open.
+    match cluster.live_count(queue.name()).await {
+        Some(live) if live.messages > 0 => (Some(live), main_cause(&cluster, queue).await),
+        live => (live, None),
+    }
+}
+
 /// Returns the most frequent cause. Errors become `None`, which is shown as `?`; the `show` command reports them.
 async fn main_cause(cluster: &Cluster, queue: &QueueView) -> Option<Cause> {
-    queue.open_count().filter(|open| *open > 0)?;
-    let cluster = cluster.in_namespace(queue.namespace());
     let query = cluster.query_pages(queue.name(), GroupsQuestion::default());
     let result = tokio::time::timeout(CAUSE_TIMEOUT, query).await.ok()?.ok()?;
     if result.cursor.is_some() {
@@ -61,8 +97,9 @@ fn page(session: &Session, rows: &[Row<'_>], without_dlq: &[&str]) -> Page {
         }
         _ => page.table(table(session, rows)),
     };
+    add_freshness(&mut page, &session.cluster, rows);
     for row in rows {
-        add_problems(&mut page, &session.cluster.in_namespace(row.queue.namespace()), row.queue);
+        add_problems(&mut page, &session.cluster.in_namespace(row.queue.namespace()), row);
     }
     for row in rows {
         add_stale_replay(&mut page, &session.cluster.in_namespace(row.queue.namespace()), row);
@@ -89,22 +126,51 @@ fn table(session: &Session, rows: &[Row<'_>]) -> Table {
     Table::new(columns, rows.iter().map(|row| row.cells(Timestamp::now())), session.printer.is_wide())
 }
 
-fn add_problems(page: &mut Page, cluster: &Cluster, queue: &QueueView) {
+fn add_freshness(page: &mut Page, cluster: &Cluster, rows: &[Row<'_>]) {
+    let has = |row: &&Row<'_>, freshness| row.open.as_ref().is_some_and(|open| open.freshness == freshness);
+    if let Some(row) = rows.iter().find(|row| row.liveness == Liveness::Silent) {
+        let check = cluster.in_namespace(row.queue.namespace()).command("check");
+        let warning = format!("The operator is not responding, so these numbers may be stale.\n  {check}");
+        page.blank_line().colored(Tone::Warning, warning);
+    } else if rows.iter().any(|row| has(&row, Freshness::Provisional)) {
+        page.blank_line().text("A number with ~ is provisional: the operator is still counting.");
+    }
+}
+
+fn add_problems(page: &mut Page, cluster: &Cluster, row: &Row<'_>) {
+    let queue = row.queue;
     let name = format!("{}/{}", cluster.namespace, queue.name());
-    match (queue.not_ready_message(), queue.warning()) {
-        (Some(reason), _) => page
-            .blank_line()
-            .colored(Tone::Bad, format!("{name} is not ready: {}", cluster.with_connection_flags(reason))),
-        (None, Some(reason)) => page
-            .blank_line()
-            .colored(Tone::Warning, format!("{name} has a warning: {}", cluster.with_connection_flags(reason))),
-        (None, None) => return,
+    let condition = match (queue.not_ready_message(), queue.warning()) {
+        (Some(reason), _) => {
+            Some((Tone::Bad, format!("{name} is not ready: {}", cluster.with_connection_flags(reason))))
+        }
+        (None, Some(reason)) => {
+            Some((Tone::Warning, format!("{name} has a warning: {}", cluster.with_connection_flags(reason))))
+        }
+        (None, None) => None,
     };
+    let counts = row.open.iter().flat_map(|open| [(open.unconfirmed, "unconfirmed"), (open.lost, "lost")]);
+    let counts: Vec<_> =
+        counts.filter(|(count, _)| *count > 0).map(|(count, state)| format!("{} {state}", number(count))).collect();
+    if condition.is_none() && counts.is_empty() {
+        return;
+    }
+    page.blank_line();
+    if let Some((tone, text)) = condition {
+        page.colored(tone, text);
+    }
+    if !counts.is_empty() {
+        page.colored(
+            Tone::Warning,
+            format!("{name} needs attention: {} among its open messages.", counts.join(" and ")),
+        );
+    }
     page.text(format!("  {}", cluster.command(&format!("show {}", queue.name()))));
 }
 
 fn add_stale_replay(page: &mut Page, cluster: &Cluster, row: &Row<'_>) {
-    let Some(warning) = row.replay.and_then(|replay| follow::check_stale(cluster, replay)) else { return };
+    let quiet = row.replay.filter(|replay| stale::is_quiet(replay, status::idle_time(replay, Timestamp::now())));
+    let Some(warning) = quiet.and_then(|replay| stale::warning(cluster, replay, row.liveness)) else { return };
     page.blank_line()
         .colored(Tone::Warning, format!("The replay of {}/{}: {warning}", cluster.namespace, row.queue.name()));
 }
@@ -112,13 +178,18 @@ fn add_stale_replay(page: &mut Page, cluster: &Cluster, row: &Row<'_>) {
 impl Row<'_> {
     fn cells(&self, now: Timestamp) -> [String; 8] {
         let queue = self.queue;
-        let open = queue.open_count();
+        let open = self.open.as_ref();
+        let count = open.map(|open| {
+            let mark = if open.freshness == Freshness::Provisional { "~" } else { "" };
+            format!("{mark}{}", number(open.messages))
+        });
+        let has_cause = open.is_some_and(|open| open.messages > open.unconfirmed);
         [
             queue.namespace().into(),
             queue.name().into(),
-            open.map_or("?".into(), number),
-            or_dash(queue.oldest_open_time().map(|time| age(time, now))),
-            self.cause.map_or(if open > Some(0) { "?" } else { "-" }, text::cause).into(),
+            count.unwrap_or_else(|| "?".into()),
+            or_dash(open.and_then(|open| open.oldest_time).map(|time| age(time, now))),
+            self.cause.map_or(if has_cause { "?" } else { "-" }, text::cause).into(),
             or_dash(self.replay.map(|replay| last_replay(replay, now))),
             queue.group_id().into(),
             or_dash(queue.topic()),
@@ -128,11 +199,14 @@ impl Row<'_> {
     fn data(&self) -> Value {
         json!({
             "namespace": self.queue.namespace(),
-        "name": self.queue.name(),
-        "open": self.queue.open_count(),
-        "mainCause": self.cause,
-        "queue": self.queue.to_json(),
-        "lastReplay": self.replay.map(object_json),
+            "name": self.queue.name(),
+            "open": self.open.as_ref().map(|open| open.messages),
+            "unconfirmed": self.open.as_ref().map(|open| open.unconfirmed),
+            "lost": self.open.as_ref().map(|open| open.lost),
+            "freshness": self.open.as_ref().map(|open| open.freshness),
+            "mainCause": self.cause,
+            "queue": self.queue.to_json(),
+            "lastReplay": self.replay.map(object_json),
         })
     }
 }

@@ -1,8 +1,8 @@
 //! The commands that start a replay or dismissal: preview, confirm, then run exactly what was shown.
 
 use super::follow::{self, Interrupt};
-use super::{Exit, Session, control, preview};
-use crate::api::{Cluster, OPERATOR_TIMEOUT, QueueView, status};
+use super::{Exit, Session, control, operator_text, preview, sample};
+use crate::api::{Cluster, OPERATOR_TIMEOUT, QueueView, narrow_remainder, status};
 use crate::args::{DismissArgs, Filters, Overrides, ReplayArgs, RestArgs, ScriptFlags, StartArgs};
 use crate::failure::{Failure, FailureKind, unless_forbidden};
 use crate::format::terminal::{self, LiveView, Page, Stream, Tone};
@@ -25,7 +25,8 @@ pub async fn preview(session: &Session, args: &ReplayArgs) -> Result<Exit, Failu
     }
     let Some(ready) = ready.transpose()? else { return report_aborted() };
     warn_about_delay(cluster, &ready).await?;
-    session.printer.print_object(&preview::with_start_command(cluster, &ready), &ready)?;
+    let listed = if session.printer.is_text() { sample::read(cluster, &ready).await? } else { Vec::new() };
+    session.printer.print_object(&preview::with_start_command(cluster, &ready, &listed), &ready)?;
     Ok(if preview::startable(&ready).is_some_and(|preview| !status::is_blocked(preview)) {
         Exit::Success
     } else {
@@ -34,48 +35,67 @@ pub async fn preview(session: &Session, args: &ReplayArgs) -> Result<Exit, Failu
 }
 
 pub async fn replay(session: &Session, args: &ReplayArgs, script: ScriptFlags) -> Result<Exit, Failure> {
-    preview_and_start(session, build_spec(&session.cluster, args).await?, Action::Replay, script).await
+    preview_and_start(session, build_spec(&session.cluster, args).await?, Action::Replay, script, None).await
 }
 
 pub async fn dismiss(session: &Session, args: &DismissArgs) -> Result<Exit, Failure> {
     let mut spec = selection_spec(&session.cluster, &args.queue.name, &args.filters).await?;
     Overrides { reason: args.reason.clone(), ..Overrides::default() }.apply(&mut spec);
-    preview_and_start(session, spec, Action::Dismiss, args.script).await
+    preview_and_start(session, spec, Action::Dismiss, args.script, None).await
 }
 
 pub async fn rest(session: &Session, args: &RestArgs) -> Result<Exit, Failure> {
     let cluster = &session.cluster;
     let is_replay = |replay: &DLQReplay| replay.spec.action == Action::Replay;
     let earlier = control::find_among(cluster, &args.replay.name, is_replay).await?;
-    let queue = &earlier.spec.dlq_ref.name;
+    let filters = args.filters.selection(Timestamp::now())?;
     let spec = cluster.remainder(&earlier).await?;
-    let show = cluster.command(&format!("show {queue}"));
-    if let uncertain @ 1.. = status::progress(&earlier).uncertain {
-        let name = earlier.name_any();
-        let message = format!(
-            "{name} was interrupted while sending {}. This command does NOT send those. See what is open:\n  {show}",
-            plural(uncertain, "message")
-        );
-        Stream::Err.show(Page::new().colored(Tone::Warning, message))?;
-    }
+    Stream::Err.show(&left_out_of_rest(cluster, &earlier, &args.filters))?;
     let Some(mut spec) = spec else {
-        let message =
-            format!("{} has no remaining messages. Other messages may be open:\n  {show}", earlier.name_any());
-        return session.printer.print_object(Page::new().text(message), &earlier).map(|()| Exit::Success);
+        let page = nothing_remains(&earlier, false);
+        return session.printer.print_object(&page, &earlier).map(|()| Exit::Success);
     };
-    let message = format!("Selecting the remaining and returned messages of {}.", earlier.name_any());
-    session.printer.stream().show(Page::new().text(message))?;
-    if earlier.spec.selection.as_ref().is_some_and(|selection| selection.include_replayed) {
-        let list = cluster.command(&format!("messages {queue} --include-replayed"));
-        let message = format!(
-            "That replay also selected messages that were already dismissed or replayed. This command does NOT send those. To select them again:\n  {list}"
-        );
-        session.printer.stream().show(Page::new().colored(Tone::Warning, message))?;
-    }
-    crate::api::narrow_remainder(&mut spec, args.filters.selection(Timestamp::now())?)?;
+    let origin = RestOrigin { earlier: &earlier, is_filtered: filters.is_some() };
+    narrow_remainder(&mut spec, filters)?;
     args.steps.apply(&mut spec);
     args.overrides.apply(&mut spec);
-    preview_and_start(session, spec, earlier.spec.action, args.script).await
+    preview_and_start(session, spec, earlier.spec.action, args.script, Some(origin)).await
+}
+
+/// Warns about the messages that a user may expect `rest` to send, but that need an explicit flag.
+fn left_out_of_rest(cluster: &Cluster, earlier: &DLQReplay, filters: &Filters) -> Page {
+    let mut page = Page::new();
+    let name = earlier.name_any();
+    if let unconfirmed @ 1.. = status::unconfirmed(earlier)
+        && !filters.unconfirmed
+    {
+        let rest = cluster.command(&format!("rest {name} --unconfirmed"));
+        let count = plural(unconfirmed, "message");
+        page.colored(
+            Tone::Warning,
+            format!("{name} left {count} unconfirmed. This command does NOT send those. If they were not processed:\n  {rest}"),
+        );
+    }
+    let selection = earlier.spec.selection.clone().unwrap_or_default();
+    if selection.may_resend() && !filters.include_replayed && !filters.unconfirmed {
+        let flag = if selection.unconfirmed { "--unconfirmed" } else { "--include-replayed" };
+        let rest = cluster.command(&format!("rest {name} {flag}"));
+        let warning = format!(
+            "{name} also selected messages that had been sent or dismissed before. This command does NOT send those. To send the ones that it did not reach:\n  {rest}"
+        );
+        page.colored(Tone::Warning, warning);
+    }
+    page
+}
+
+fn nothing_remains(earlier: &DLQReplay, is_filtered: bool) -> Page {
+    let mut page = Page::new();
+    page.text(format!(
+        "{} has no remaining messages{}.",
+        earlier.name_any(),
+        if is_filtered { " that match" } else { "" }
+    ));
+    page
 }
 
 pub async fn start(session: &Session, args: &StartArgs) -> Result<Exit, Failure> {
@@ -88,6 +108,7 @@ pub async fn start(session: &Session, args: &StartArgs) -> Result<Exit, Failure>
         token: args.token.as_deref(),
         overrides: &args.overrides,
         owns_preview: false,
+        rest_of: None,
     };
     launch.run(updated).await
 }
@@ -111,9 +132,10 @@ async fn preview_and_start(
     spec: DLQReplaySpec,
     action: Action,
     script: ScriptFlags,
+    rest_of: Option<RestOrigin<'_>>,
 ) -> Result<Exit, Failure> {
     let created = session.cluster.create_preview(spec).await?;
-    Launch { session, action, script, token: None, overrides: &Overrides::default(), owns_preview: true }
+    Launch { session, action, script, token: None, overrides: &Overrides::default(), owns_preview: true, rest_of }
         .run(created)
         .await
 }
@@ -127,6 +149,24 @@ struct Launch<'a> {
     overrides: &'a Overrides,
     /// Whether this command created the preview. If so, it deletes the preview unless it is started.
     owns_preview: bool,
+    rest_of: Option<RestOrigin<'a>>,
+}
+
+/// The replay that `rest` continues.
+#[derive(Clone, Copy)]
+struct RestOrigin<'a> {
+    earlier: &'a DLQReplay,
+    is_filtered: bool,
+}
+
+impl RestOrigin<'_> {
+    /// `rest` selects by UID, because a name can be reused, but the user knows the replay by its name.
+    fn name_in_summary(self, ready: &mut DLQReplay) {
+        let preview = ready.status.as_mut().and_then(|status| status.preview.as_mut());
+        if let (Some(preview), Some(uid)) = (preview, self.earlier.uid()) {
+            preview.summary = preview.summary.replace(&uid, &self.earlier.name_any());
+        }
+    }
 }
 
 enum Confirmation {
@@ -154,8 +194,20 @@ impl Launch<'_> {
         let Session { cluster, printer, .. } = self.session;
         // The problems of an older preview may be fixed by now, and the operator checks again before it sends.
         let stop_if_blocked = !status::is_previewed(&object) && self.action == Action::Replay;
-        let ready = await_preview(cluster, object).await?;
-        let mut page = preview::describe(cluster, &ready, self.action);
+        let mut ready = await_preview(cluster, object).await?;
+        if let Some(origin) = self.rest_of {
+            origin.name_in_summary(&mut ready);
+        }
+        if let Some(RestOrigin { earlier, is_filtered }) = self.rest_of
+            && status::reason(&ready) == Some(Reason::NothingSelected)
+        {
+            let mut page = nothing_remains(earlier, is_filtered);
+            preview::add_others(&mut page, cluster, &ready);
+            return printer.print_object(&page, earlier).map(|()| Confirmation::NotStartable(Exit::Success));
+        }
+        // Keys are payload data, so they stay out of the logs of unattended runs.
+        let listed = if self.script.yes { Vec::new() } else { sample::read(cluster, &ready).await? };
+        let mut page = preview::describe(cluster, &ready, self.action, &listed);
         let Some(shown) = preview::startable(&ready).filter(|shown| !(stop_if_blocked && status::is_blocked(shown)))
         else {
             return printer.print_object(&page, &ready).map(|()| Confirmation::NotStartable(Exit::for_replay(&ready)));
@@ -183,7 +235,7 @@ impl Launch<'_> {
         // Ctrl-C does not interrupt this request, or the user would not know whether the replay has started.
         let started = self.session.cluster.start(preview, token, self.action, self.overrides).await?;
         if self.script.no_wait {
-            follow::print_result(self.session, &started).map(|_| Exit::Success)
+            follow::print_result(self.session, &started).await.map(|_| Exit::Success)
         } else {
             follow::follow(self.session, started, Duration::ZERO, self.script.timeout, interrupt).await
         }
@@ -226,7 +278,7 @@ async fn poll_preview(cluster: &Cluster, mut object: DLQReplay, live: &mut LiveV
             status::reason(&object),
             Some(Reason::WaitingForDLQ | Reason::DLQNotReady | Reason::KafkaUnreachable)
         ) {
-            let reason = sentence(&cluster.with_connection_flags(status::message(&object)));
+            let reason = sentence(&operator_text(cluster, status::message(&object)));
             if waiting_since.get_or_insert_with(Instant::now).elapsed() > OPERATOR_TIMEOUT {
                 return Err(Failure::new(format!("{reason}\nTimed out. Nothing was changed.")));
             }

@@ -1,14 +1,14 @@
 //! The `show` command: a queue's open messages by cause, and its replays.
 
-use super::{Exit, Session, or_dash};
-use crate::api::{Cluster, QueueView, Scope, object_json, status};
+use super::{Exit, Session, hints, lost, or_dash};
+use crate::api::{Cluster, OpenSummary, QueueView, Scope, object_json, status};
 use crate::failure::{Failure, FailureKind};
-use crate::format::summary;
-use crate::format::terminal::{Column::*, Page, Stream, Table, Tone};
-use crate::format::text::{self, ago, duration, number};
+use crate::format::terminal::{Column::*, LiveView, Page, Stream, Table, Tone};
+use crate::format::text::{self, ago, number};
+use crate::format::{open, summary};
 use jiff::Timestamp;
 use kube::ResourceExt;
-use redrive_api::dlq_query::{Group, GroupsQuestion};
+use redrive_api::dlq_query::{Group, GroupsAnswer, GroupsQuestion};
 use redrive_api::{Cause, DLQReplay};
 use serde_json::{Value, json};
 
@@ -21,16 +21,23 @@ pub async fn show(session: &Session, name: &str) -> Result<Exit, Failure> {
     let now = Timestamp::now();
     let queue = cluster.queue(name).await?;
     let all = cluster.replays(Scope::Namespace).await?;
-    // Print the heading first, because counting can take a while.
+    // Print the problems first, because counting can take a while.
     if session.printer.is_text() {
-        Stream::Out.show(&heading(cluster, &queue, now))?;
+        Stream::Out.show(&problems(cluster, &queue))?;
+    }
+    let mut live = LiveView::on(Stream::Err);
+    if Stream::Err.can_redraw() {
+        live.show(Page::new().text("Counting the open messages."))?;
     }
     let result = session.query(name, GroupsQuestion::default()).await;
+    live.clear()?;
+    let open = open_summary(&queue, &result);
     let is_truncated = matches!(result, Ok((_, Some(_))));
     let uncertain = result.as_ref().ok().and_then(|(answer, _)| answer.uncertain.clone());
     let groups = result.map(|(answer, _)| answer.groups);
     let replays = queue.replays(&all);
     let mut page = Page::new();
+    page.text(heading(name, open.as_ref(), now));
     match &groups {
         Ok(groups) if groups.is_empty() => &mut page,
         Ok(groups) => page.blank_line().table(causes(groups, now, is_wide)).text(truncation_note(groups, is_truncated)),
@@ -42,48 +49,47 @@ pub async fn show(session: &Session, name: &str) -> Result<Exit, Failure> {
     if groups.as_ref().is_ok_and(|groups| !groups.is_empty()) {
         page.blank_line().text(format!("List them:   {}", cluster.command(&format!("messages {name}"))));
     }
-    if let Some(uncertain) = &uncertain {
-        super::messages::warn_about_uncertain(&mut page, cluster, name, uncertain);
+    if let Some(open) = open.as_ref().filter(|_| session.printer.is_text()) {
+        hints::add_unconfirmed(&mut page, cluster, name, open.unconfirmed);
+        lost::add(&mut page, cluster, name, open, groups.is_ok()).await;
     }
     let data = json!({
-    "queue": queue.to_json(),
+        "queue": queue.to_json(),
+        "open": open,
         "groups": groups.as_ref().ok(),
         "groupsTruncated": is_truncated,
         "groupsError": groups.as_ref().err().map(|failure| &failure.message),
         "uncertain": uncertain,
-    "replays": replays.into_iter().map(object_json).collect::<Value>(),
+        "replays": replays.into_iter().map(object_json).collect::<Value>(),
     });
     session.printer.print(&page, &data, [queue.qualified_name()])?;
     Ok(if groups.is_err_and(|failure| failure.kind == FailureKind::Unavailable) { Exit::Error } else { Exit::Success })
 }
 
-fn heading(cluster: &Cluster, queue: &QueueView, now: Timestamp) -> Page {
+fn open_summary(queue: &QueueView, result: &Result<(GroupsAnswer, Option<String>), Failure>) -> Option<OpenSummary> {
+    match result {
+        Ok((table, None)) => Some(OpenSummary::agreeing_with(queue.open(table.open.as_ref(), false), table)),
+        Ok((truncated, Some(_))) => queue.open(truncated.open.as_ref(), false),
+        Err(failure) => queue.open(None, failure.kind == FailureKind::Unavailable),
+    }
+}
+
+fn problems(cluster: &Cluster, queue: &QueueView) -> Page {
     let mut page = Page::new();
-    let name = queue.name();
     if let Some(reason) = queue.not_ready_message() {
         page.colored(Tone::Bad, format!("Not ready: {}", cluster.with_connection_flags(reason)));
     }
     if let Some(reason) = queue.warning() {
         page.colored(Tone::Warning, format!("Warning: {}", cluster.with_connection_flags(reason)));
     }
-    page.text(match queue.open_count() {
-        None => format!("The number of open messages in {name} is unknown."),
-        Some(0) if queue.not_ready_message().is_some() => {
-            format!("Nothing was open in {name} when it was last counted.")
-        }
-        Some(0) => format!("Nothing is open in {name}."),
-        Some(open) => format!("{} open in {name}.{}", number(open), oldest(queue, now).unwrap_or_default()),
-    });
     page
 }
 
-fn oldest(queue: &QueueView, now: Timestamp) -> Option<String> {
-    let expiry = match queue.expiry_time() {
-        Some(time) if time > now => format!("; Kafka may delete it in {}", duration(time.duration_since(now))),
-        Some(_) => "; Kafka may delete it at any moment".into(),
-        None => String::new(),
-    };
-    Some(format!(" The oldest failed {}{expiry}.", ago(queue.oldest_open_time()?, now)))
+fn heading(queue: &str, open: Option<&OpenSummary>, now: Timestamp) -> String {
+    let Some(open) = open else { return format!("The number of open messages in {queue} is unknown.") };
+    let oldest = open.oldest_time.map(|time| format!("The oldest failed {}.", ago(time, now)));
+    let sentences = [Some(open::total(open, queue)), oldest, open::deadline(open, now)];
+    sentences.into_iter().flatten().collect::<Vec<_>>().join(" ")
 }
 
 fn causes(groups: &[Group], now: Timestamp, is_wide: bool) -> Table {

@@ -4,6 +4,16 @@ use super::text::{duration, number, plural};
 use crate::api::{Freshness, OpenSummary};
 use jiff::Timestamp;
 
+/// Counts all open messages of the queue.
+pub fn total(open: &OpenSummary, queue: &str) -> String {
+    let count = match (open.messages, open.freshness) {
+        (0, Freshness::Live) => format!("Nothing is open in {queue}."),
+        (0, _) => format!("Nothing was open in {queue} when it was last counted."),
+        (count, _) => format!("{} open in {queue}.", number(count)),
+    };
+    freshness_note(open.freshness).map_or(count.clone(), |note| format!("{count} {note}"))
+}
+
 /// Says when retention makes the first open message impossible to replay, and which topic's retention that is.
 pub fn deadline(open: &OpenSummary, now: Timestamp) -> Option<String> {
     let by_time = open.expiry_time.map(|time| {

@@ -22,6 +22,10 @@ pub fn counts(progress: &Progress) -> String {
     [main].into_iter().chain(others).collect::<Vec<_>>().join(", ")
 }
 
+pub fn dismissed(progress: &Progress) -> String {
+    format!("{} of {} dismissed.", number(progress.dismissed.unwrap_or(0)), number(progress.selected))
+}
+
 /// Summarizes a replay in a few words, for a table cell.
 pub fn brief(replay: &DLQReplay) -> String {
     match conditions::find(conditions(replay), conditions::SUCCEEDED) {

@@ -34,10 +34,6 @@ pub fn cause(cause: Option<UnconfirmedCause>) -> &'static str {
     }
 }
 
-pub fn ranges(uncertain: &Uncertain) -> String {
-    message_list(&uncertain.offsets)
-}
-
 /// Formats offsets as a value for `--message`.
 pub fn message_list(offsets: &[PartitionRanges]) -> String {
     let ranges =

@@ -1,0 +1,117 @@
+//! What to do about the messages that a finished replay left. No I/O.
+
+use super::hints::Hint;
+use crate::api::{Diagnosis, diagnose, status};
+use kube::ResourceExt;
+use redrive_api::outcome::Reason;
+use redrive_api::{Action, DLQReplay, Tolerance};
+
+/// Suggested when the consumer may be at fault, so that a broken one still stops the replay early.
+const CAUTIOUS_TOLERANCE: Tolerance = Tolerance::BasisPoints(500);
+
+#[derive(Debug, Default)]
+pub struct Advice {
+    pub finding: &'static str,
+    pub hints: Vec<Hint>,
+}
+
+pub fn after(replay: &DLQReplay) -> Advice {
+    let progress = status::progress(replay);
+    if progress.returned == 0 || status::reason(replay) == Some(Reason::LedgerLost) {
+        return Advice { finding: "", hints: Vec::from_iter(send_remaining(replay)) };
+    }
+    let queue = &replay.spec.dlq_ref.name;
+    let name = replay.name_any();
+    let returned = replay.status.as_ref().map(|status| status.returned.as_slice()).unwrap_or_default();
+    let inspect = returned.first().map(|first| {
+        let (partition, offset) = status::returned_dead_letter(replay, first);
+        ("Inspect one", format!("message {queue} {partition}@{offset}"))
+    });
+    // A dead letter in another queue cannot be selected from this one.
+    let are_here = returned.iter().all(|entry| status::is_in_same_queue(replay, entry));
+    let for_returned =
+        |label, verb| are_here.then(|| (label, format!("{verb} {queue} --returned --remainder-of {name}")));
+    let send_others = |tolerance: Tolerance| {
+        (progress.remaining > 0)
+            .then(|| ("Send the others", format!("rest {name} --skip-returned --tolerate {tolerance}")))
+    };
+    let after_fix = Some(("After the fix", format!("rest {name}")));
+    let dismiss = for_returned("Dismiss them", "dismiss");
+    let (finding, hints) = match diagnose(replay) {
+        None => ("The returned messages stay open.", vec![inspect, for_returned("List them", "messages"), dismiss]),
+        Some(Diagnosis::Consumer) => {
+            ("Nearly all of the latest messages returned, so fix the consumer first.", vec![inspect, after_fix])
+        }
+        Some(Diagnosis::Messages { tolerance }) => (
+            "Nearly all settled, so the fault is probably in the returned messages, not in the consumer.",
+            vec![inspect, dismiss, send_others(tolerance)],
+        ),
+        Some(Diagnosis::Unclear) => (
+            "It is unclear whether the consumer or the returned messages are at fault.",
+            vec![inspect, after_fix, dismiss, send_others(CAUTIOUS_TOLERANCE)],
+        ),
+    };
+    Advice { finding, hints: hints.into_iter().flatten().collect() }
+}
+
+fn send_remaining(replay: &DLQReplay) -> Option<Hint> {
+    let progress = status::progress(replay);
+    if replay.spec.action != Action::Replay || progress.remaining == 0 {
+        return None;
+    }
+    let label = match status::reason(replay)? {
+        // The operator's message has the remedy for these.
+        Reason::LedgerLost | Reason::TargetChanged | Reason::Failed | Reason::Blocked => return None,
+        Reason::Interrupted => "Send the rest",
+        _ if progress.sent + progress.uncertain == 0 => return None,
+        Reason::DLQGone => "Once the queue is recreated",
+        Reason::NoneSettled | Reason::Unsettled | Reason::Expired | Reason::Unconfirmed => "After the fix",
+        _ => "Send the rest",
+    };
+    Some((label, format!("rest {}", replay.name_any())))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::api::fixtures::replay;
+    use crate::args::Cli;
+    use clap::Parser;
+    use serde_json::json;
+
+    const DISMISS: &str = "dismiss orders --returned --remainder-of a";
+
+    fn commands(reason: &str, settled: i64, returned: i64, remaining: i64) -> Vec<String> {
+        let progress =
+            json!({"sent": settled + returned, "settled": settled, "returned": returned, "remaining": remaining});
+        let commands: Vec<_> =
+            after(&replay("a", json!({}), reason, progress)).hints.into_iter().map(|(_, words)| words).collect();
+        for words in &commands {
+            assert!(Cli::try_parse_from(["redrive"].into_iter().chain(words.split(' '))).is_ok(), "{words}");
+        }
+        commands
+    }
+
+    #[test]
+    fn bad_messages_are_not_offered_for_resending() {
+        assert_eq!(commands("MessagesReturned", 119, 1, 0), [DISMISS]);
+        assert_eq!(commands("MessagesReturned", 119, 1, 50), [DISMISS, "rest a --skip-returned --tolerate 5%"]);
+        assert_eq!(commands("WithinTolerance", 119, 1, 0), ["messages orders --returned --remainder-of a", DISMISS]);
+    }
+
+    #[test]
+    fn broken_consumer_is_not_offered_a_dismissal() {
+        assert_eq!(commands("MessagesReturned", 0, 10, 50), ["rest a"]);
+    }
+
+    #[test]
+    fn unclear_ratio_offers_both_remedies() {
+        assert_eq!(commands("MessagesReturned", 5, 5, 50), ["rest a", DISMISS, "rest a --skip-returned --tolerate 5%"]);
+    }
+
+    #[test]
+    fn rest_is_offered_only_if_it_is_safe() {
+        assert_eq!(commands("Cancelled", 10, 0, 50), ["rest a"]);
+        assert_eq!(commands("LedgerLost", 10, 0, 50), [""; 0]);
+    }
+}

@@ -1,0 +1,58 @@
+//! Lists the messages of a small preview, so that the user sees which ones a command is about to affect.
+
+use super::messages::content_line;
+use super::or_dash;
+use crate::api::{Cluster, status};
+use crate::args::{OffsetRange, by_partition};
+use crate::failure::{Failure, unless_forbidden};
+use crate::format::terminal::{Column::*, Page, Stream, Table};
+use crate::format::text;
+use redrive_api::dlq_query::{Message, MessagesQuestion};
+use redrive_api::{DLQReplay, Preview, SampleMessage, Selection};
+
+const MAX_LISTED: i64 = 10;
+
+fn listed(preview: &Preview) -> &[SampleMessage] {
+    if preview.messages <= MAX_LISTED { &preview.sample } else { &[] }
+}
+
+/// Reads the listed messages for their keys, which a status never contains. Returns none if they cannot be read.
+pub async fn read(cluster: &Cluster, replay: &DLQReplay) -> Result<Vec<Message>, Failure> {
+    let samples = status::preview(replay).map(listed).unwrap_or_default();
+    if samples.is_empty() || status::is_finished(replay) {
+        return Ok(Vec::new());
+    }
+    let range =
+        |sample: &SampleMessage| OffsetRange { partition: sample.partition, first: sample.offset, last: sample.offset };
+    let offsets = by_partition(samples.iter().map(|sample| range(sample).ranges()));
+    let question = MessagesQuestion {
+        selection: Some(Selection { offsets, include_replayed: true, ..Selection::default() }),
+        max_value_bytes: Some(0),
+        ..MessagesQuestion::default()
+    };
+    match unless_forbidden(cluster.query(&replay.spec.dlq_ref.name, question).await) {
+        Ok(answer) => Ok(answer.map(|answer| answer.messages).unwrap_or_default()),
+        Err(failure) => {
+            Stream::Err.show(Page::new().text(format!("Could not read the keys. {failure}"))).map(|()| Vec::new())
+        }
+    }
+}
+
+pub fn add(page: &mut Page, preview: &Preview, messages: &[Message]) {
+    let samples = listed(preview);
+    if samples.is_empty() {
+        return;
+    }
+    let row = |sample: &SampleMessage| {
+        let message =
+            messages.iter().find(|message| (message.partition, message.offset) == (sample.partition, sample.offset));
+        [
+            format!("{}@{}", sample.partition, sample.offset),
+            or_dash(sample.origin.as_ref().or(sample.source.as_ref())),
+            text::cause(sample.cause).into(),
+            or_dash(message.map(|message| content_line(message.key.as_ref(), message.origin))),
+        ]
+    };
+    let columns = [Name("MESSAGE"), Name("FROM"), Optional("CAUSE"), Text("KEY").only_if(!messages.is_empty())];
+    page.table(Table::new(columns, samples.iter().map(row), false));
+}
