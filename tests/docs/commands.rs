@@ -16,12 +16,11 @@ const EXEMPT: [(&str, &str); 7] = [
 ];
 
 /// Patterns for the commands that a test runs without a pattern list of its own, each with that test's module.
-const RUN_ELSEWHERE: [(&str, &str); 9] = [
+const RUN_ELSEWHERE: [(&str, &str); 8] = [
     ("README.md: kubectl ", "plugin::manual"),
     ("docs/tutorial/first-replay.md: kubectl ", "docs::tutorial"),
     ("docs/reference/kubectl-redrive.md: ", "plugin::replaying"),
     ("kubectl redrive dashboard$", "dashboard"),
-    ("kubectl redrive dismiss orders --include-replayed$", "queue::backlog"),
     ("kubectl .*ACCEPT_CLUSTER", "queue::states"),
     ("kubectl .*ACCEPT_LEDGER", "replay::fencing"),
     ("kubectl -n shop patch dlqreplay orders .* -p '.patch.'$", "replay::ordinary::selections"),

@@ -1,4 +1,4 @@
-//! Runs the commands that alerts, runbooks and status messages suggest for a queue and its replay.
+//! Runs the commands that alerts, runbooks, incident guides and status messages suggest for a queue and its replay.
 
 use super::extract::commands;
 use crate::plugin::user::User;
@@ -18,11 +18,15 @@ pub const AFTER_REPLAY: &[&str] = &[
     "text: kubectl redrive (-n|messages|show|log|version)",
     "text: kubectl redrive rest ",
     "text: kubectl redrive replay ",
+    "text: kubectl redrive dismiss ",
+    "docs/how-to/(selection|poison-messages|unconfirmed-messages).md: kubectl redrive ",
     "text: kubectl (-n shop )?(get|describe|explain|edit) ",
     "text: kubectl -n shop annotate .*/orphan=",
 ];
 
-const SUBSTITUTIONS: [(&str, &str); 8] = [
+const SUBSTITUTIONS: [(&str, &str); 10] = [
+    ("orders-first", "running"),
+    ("-1@81", "-0@8"),
     ("dlqreplay orders", "dlqreplay running"),
     ("{{", "{"),
     ("}}", "}"),
@@ -46,9 +50,11 @@ async fn documented_on_call_commands_succeed() {
     assert_eq!(scenario.until_finished("running").await.0, "Cancelled");
     scenario.start_consumer(accept()).await;
     for command in commands(AFTER_REPLAY, &SUBSTITUTIONS) {
-        let prompts = command.contains("redrive rest ") || command.contains("redrive replay ");
+        // A status message appends the tolerance to its command at run time.
+        let tolerance = if command.ends_with(" --tolerate") { " 5%" } else { "" };
+        let prompts = ["rest", "replay", "dismiss"].iter().any(|verb| command.contains(&format!("redrive {verb} ")));
         let yes = if prompts { " --yes" } else { "" };
-        user.shell(&format!("EDITOR=true {command}{yes}"), 0).await;
+        user.shell(&format!("EDITOR=true {command}{tolerance}{yes}"), 0).await;
     }
     scenario.clients.stop_share_consumer(NAME).await;
     assert_eq!(scenario.clients.read(NAME, "read_committed").await.len(), 60);
