@@ -8,8 +8,9 @@ mod chunk;
 mod counter;
 mod deadline;
 
+pub use self::changes::COMPACTION_CHECK_INTERVAL;
 use self::counter::Counter;
-pub use self::deadline::Deadline;
+pub use self::deadline::{Deadline, UNLIMITED_RETENTION};
 use crate::kafka::offset_set::PartitionSets;
 use crate::queue::Queue;
 use crate::runtime::{IdleCache, Millis};
@@ -49,6 +50,10 @@ pub struct OpenMessages {
 /// The cluster ID, the dead-letter topic and the group. It includes the queue's namespace, because credentials differ by namespace.
 type Key = (String, String, String, String);
 
+fn key(queue: &Queue) -> Key {
+    (queue.connector.namespace.clone(), queue.cluster_id.clone(), queue.dead_letter_topic.clone(), queue.group.clone())
+}
+
 /// Clones share the counts.
 #[derive(Clone)]
 pub struct Backlogs {
@@ -68,15 +73,14 @@ impl Backlogs {
 
     /// Counts what is open now. If the call is canceled, the next one continues from where it stopped.
     pub async fn count(&self, queue: &Queue) -> Result<Arc<OpenMessages>, ScanError> {
-        let key = (
-            queue.connector.namespace.clone(),
-            queue.cluster_id.clone(),
-            queue.dead_letter_topic.clone(),
-            queue.group.clone(),
-        );
-        let counter = self.counters.get_or_insert_with(key, Arc::default);
+        let counter = self.counters.get_or_insert_with(key(queue), Arc::default);
         let mut counter = counter.lock().await;
         counter.refresh(queue, &self.ledger_topic, &self.readers).await
+    }
+
+    /// Keeps what has been counted in memory, so that the next count does not start over.
+    pub fn keep_alive(&self, queue: &Queue) {
+        self.counters.get(&key(queue));
     }
 
     /// Counts for a caller that can do without the number. After `timeout` it returns `None`, and counting goes on in the

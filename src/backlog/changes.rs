@@ -6,9 +6,10 @@ use crate::ledger::{History, Lineage, PositionSet, ReplayHistory};
 use crate::runtime::Millis;
 use crate::scan::topics::{LogRange, TopicInfo};
 use std::collections::BTreeMap;
+use std::time::Duration;
 
 /// Compaction removes records without moving any offset, so the only way to notice is to fetch them again.
-const COMPACTION_CHECK_INTERVAL: Millis = 10 * 60_000;
+pub const COMPACTION_CHECK_INTERVAL: Duration = Duration::from_secs(600);
 
 /// Changes whenever a replay handles more messages or learns more about them.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -98,10 +99,11 @@ pub fn has_lost_records(
     if chunk.span.until > dlq.end || chunk.dead_letters.first().is_some_and(|first| first < dlq.start) {
         return true;
     }
+    let age = Duration::from_millis(u64::try_from(now - chunk.scanned_at).unwrap_or(0));
     chunk.needed_originals.iter().any(|(at, offsets)| {
         let Some(topic) = topics.get(at.topic) else { return true };
         let start = topic.log_ranges.get(&at.partition).map_or(i64::MAX, |log| log.start);
         offsets.first().is_some_and(|first| first < start)
-            || (topic.is_compacted() && now - chunk.scanned_at > COMPACTION_CHECK_INTERVAL)
+            || (topic.is_compacted() && age > COMPACTION_CHECK_INTERVAL)
     })
 }

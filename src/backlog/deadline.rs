@@ -9,6 +9,9 @@ use crate::scan::scope::ScanError;
 use crate::scan::topics::TopicInfo;
 use std::collections::{BTreeMap, BTreeSet};
 
+/// A retention of fifty years or more is treated as unlimited.
+pub const UNLIMITED_RETENTION: Millis = 50 * 365 * 24 * 3_600_000;
+
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Deadline {
     pub at: Millis,
@@ -46,7 +49,7 @@ pub fn earliest<'a>(
     topics: &BTreeMap<String, TopicInfo>,
 ) -> Option<Deadline> {
     let deadline = |(topic, time): (&str, Millis)| {
-        let retention = topics.get(topic)?.retention()?;
+        let retention = topics.get(topic)?.retention().filter(|retention| *retention < UNLIMITED_RETENTION)?;
         Some(Deadline { at: time.checked_add(retention)?, topic: topic.to_owned(), retention })
     };
     records.filter(|(_, time)| *time >= 0).filter_map(deadline).min_by_key(|deadline| deadline.at)

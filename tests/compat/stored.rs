@@ -7,7 +7,7 @@ use base64::prelude::BASE64_URL_SAFE_NO_PAD;
 use redrive::api::{DLQQuery, DLQReplay, ShareGroupDLQ};
 use redrive::kafka::TopicId;
 use redrive::kafka::admin::Admin;
-use redrive::kafka::offset_set::PartitionSets;
+use redrive::kafka::offset_set::{PartitionSets, by_partition};
 use redrive::ledger::{HistoryCache, Ledger, LedgerSpec, LedgerSummary};
 use serde_json::{Value, json};
 use sha2::{Digest, Sha256};
@@ -113,9 +113,19 @@ async fn assert_ledger_matches_statuses(release: Release, topic: &str, handled: 
     let dismissed: Vec<_> = history.replays.values().flat_map(|replay| ids(&replay.dismissed())).collect();
     assert_eq!(dismissed, ids(&[(0, (20..25).collect())].into()));
 
+    let mut closed = PartitionSets::new();
+    for replay in history.replays.values() {
+        for (sent, ..) in replay.sent_moves().filter(|(sent, ..)| sent.is_to(None)) {
+            closed.entry(sent.dlq_partition).or_default().union_with(&sent.dlq_offsets);
+        }
+        by_partition::add(&mut closed, &replay.dismissed());
+        replay.start.iter().for_each(|start| by_partition::add(&mut closed, &start.redundant));
+    }
+    assert_eq!(ids(&closed), ids(&handled));
+
     let mut done = LedgerSummary::default();
     done.catch_up(&ledger, &admin, &settings).await.expect("the ledger is readable");
-    assert_eq!(done.closed(dlq).map(ids), Some(ids(&handled)));
+    assert!(done.revision(dlq) > 0);
     assert_eq!(done.owned(dlq).map(|owned| (owned.topic.as_str(), owned.adopted)), Some((topic, false)));
 }
 

@@ -197,8 +197,7 @@ async fn ledger_index_reads_incrementally() {
         .await;
     write(first_dlq, &[sent(3, 25..30)]).await;
     read_more(2).await;
-    let ranges =
-        |dlq, partition| done.closed(dlq).and_then(|partitions| partitions.get(&partition)).map(OffsetSet::to_ranges);
-    assert_eq!(ranges(first_dlq, 1).as_deref(), Some("0-9,20-29"));
-    assert_eq!((ranges(second_dlq, 0).as_deref(), ranges(second_dlq, 1)), (Some("7-8"), None));
+    assert!(done.revision(first_dlq) > 3, "three entries and a transaction marker precede it");
+    assert!(done.revision(second_dlq) > 0);
+    assert_eq!(done.revision(TopicId::from_u128(4)), 0);
 }

@@ -1,28 +1,29 @@
-//! A summary of the whole ledger: which dead letters are closed, and which topics Redrive manages. It is updated incrementally.
+//! A summary of the whole ledger: which topics have new entries, and which Redrive manages. It is updated incrementally.
 
 use super::codec;
 use super::entry::{Entry, Owned};
 use super::error::LedgerError;
 use super::topic::Ledger;
 use redrive_kafka::admin::Admin;
-use redrive_kafka::offset_set::PartitionSets;
 use redrive_kafka::reader::{Order, Reader};
 use redrive_kafka::settings::Settings;
 use redrive_kafka::{Coordinates, Isolation, Span, TopicId};
 use std::collections::{BTreeMap, HashMap};
 
-/// A dead letter is closed once a replay committed it to its source, dismissed it or found it redundant. An uncertain one stays open.
+/// The kinds of entry that can close or reopen a message, and `owned`.
+const KINDS: [&str; 6] = ["start", "outcome", "uncertain", "unconfirmed", "dismissed", "owned"];
+
 #[derive(Clone, Debug, Default)]
 pub struct LedgerSummary {
     /// The next offset to read, by ledger partition.
     read_until: BTreeMap<i32, i64>,
-    closed: HashMap<TopicId, PartitionSets>,
+    revisions: HashMap<TopicId, i64>,
     owned: HashMap<TopicId, Owned>,
 }
 
 impl LedgerSummary {
     /// Reads what was committed since the last call, and returns the number of records. It stops at open transactions instead of
-    /// waiting. An entry only ever replaces one with the same or fewer offsets, so a union is enough.
+    /// waiting.
     pub async fn catch_up(
         &mut self,
         ledger: &Ledger,
@@ -40,9 +41,10 @@ impl LedgerSummary {
         Ok(record_count)
     }
 
-    /// Returns the closed offsets of a dead-letter topic.
-    pub fn closed(&self, dlq: TopicId) -> Option<&PartitionSets> {
-        self.closed.get(&dlq)
+    /// Returns a number that rises with each entry that can close or reopen a message of this dead-letter topic. It is the ledger
+    /// offset after the last such entry, so all summaries of one ledger agree on it.
+    pub fn revision(&self, dlq: TopicId) -> i64 {
+        self.revisions.get(&dlq).copied().unwrap_or(0)
     }
 
     /// Returns the ownership entry if Redrive manages this dead-letter topic.
@@ -50,34 +52,8 @@ impl LedgerSummary {
         self.owned.get(&dlq)
     }
 
-    pub fn add(&mut self, dlq: TopicId, entry: Entry) {
-        let mut close = |partition, offsets| {
-            self.closed.entry(dlq).or_default().entry(partition).or_default().union_with(offsets);
-        };
-        match entry {
-            Entry::Start(start) => {
-                for (partition, offsets) in &start.redundant {
-                    close(*partition, offsets);
-                }
-            }
-            Entry::Outcome(outcome) => {
-                for sent in outcome.moves.iter().filter(|sent| sent.is_to(None)) {
-                    close(sent.dlq_partition, &sent.dlq_offsets);
-                }
-            }
-            Entry::Dismissed(dismissed) => {
-                for dismissal in &dismissed.dismissals {
-                    close(dismissal.dlq_partition, &dismissal.dlq_offsets);
-                }
-                for (partition, offsets) in &dismissed.gone {
-                    close(*partition, offsets);
-                }
-            }
-            Entry::Owned(owned) => {
-                self.owned.insert(dlq, owned);
-            }
-            _ => {}
-        }
+    pub fn set_owned(&mut self, dlq: TopicId, owned: Owned) {
+        self.owned.insert(dlq, owned);
     }
 
     async fn read(&mut self, ledger: &Ledger, settings: &Settings, spans: Vec<Span>) -> Result<usize, LedgerError> {
@@ -87,15 +63,13 @@ impl LedgerSummary {
             for record in batch? {
                 record_count += 1;
                 let position = || Coordinates::new(&ledger.topic, record.partition, record.offset);
-                let entry = codec::decode_kinds(
-                    &["start", "outcome", "dismissed", "owned"],
-                    record.key.as_deref(),
-                    record.value.as_deref(),
-                );
-                if let Some((dlq, entry)) =
-                    entry.map_err(|source| LedgerError::DecodeFailed { at: position(), source })?
-                {
-                    self.add(dlq, entry);
+                let entry = codec::decode_kinds(&KINDS, record.key.as_deref(), record.value.as_deref());
+                match entry.map_err(|source| LedgerError::DecodeFailed { at: position(), source })? {
+                    Some((dlq, Entry::Owned(owned))) => self.set_owned(dlq, owned),
+                    Some((dlq, _)) => {
+                        self.revisions.insert(dlq, record.offset + 1);
+                    }
+                    None => {}
                 }
             }
         }

@@ -111,9 +111,9 @@ fn ownership_entry_is_not_a_send() {
     let decoded = codec::decode(DLQ, Some(owned().key(DLQ).as_bytes()), Some(&codec::encode(&owned())));
     assert_eq!(decoded.unwrap(), Some(owned()));
     let mut summary = LedgerSummary::default();
-    summary.add(DLQ, owned());
+    summary.set_owned(DLQ, Owned { topic: "dlq.orders".into(), adopted: false, at: 0 });
     assert_eq!(summary.owned(DLQ).map(|owned| owned.topic.as_str()), Some("dlq.orders"));
-    assert_eq!((summary.owned(TopicId::from_u128(8)), summary.closed(DLQ)), (None, None));
+    assert_eq!((summary.owned(TopicId::from_u128(8)), summary.revision(DLQ)), (None, 0));
 }
 
 #[test]

@@ -200,7 +200,7 @@ fn publish_deletion(context: &Context, object: &ShareGroupDLQ, plan: &Plan, reas
         StatusUpdate::Keep => object.status.as_ref().and_then(|status| status.backlog.as_ref()),
         StatusUpdate::Clear => None,
     };
-    let lost = match backlog.map(|backlog| (backlog.messages, backlog.not_replayed)) {
+    let lost = match backlog.map(|backlog| (backlog.messages, backlog.not_replayed.filter(|_| !backlog.provisional))) {
         None | Some((0, _) | (_, Some(0))) => None,
         Some((_, Some(open))) => Some(format!("{open} dead letters that were neither replayed nor dismissed")),
         Some((total, None)) => Some(format!("{total} dead letters, an unknown number of which were replayed")),

@@ -1,11 +1,13 @@
 //! Reconciles each ShareGroupDLQ when its spec changes, and at least once per resync interval.
 
+mod count_triggers;
 mod finalizer;
 mod object_state;
 
 use self::object_state::ObjectStates;
 use super::apply::{self, Applied};
 use super::observe::object_index::{Guarded, ObjectIndex, ObjectKey};
+use super::observe::open_counts::OpenCounts;
 use super::observe::snapshot::{KafkaObservation, Observed};
 use super::observe::{self, Caches};
 use super::plan::{self, Plan, Requeue};
@@ -118,9 +120,10 @@ pub async fn run(context: Arc<Context>, shutdown: Shutdown) {
         watches.push(Watch { api, store, writer, requests });
     }
     context.metrics.watch_queues(stores.clone());
+    let (outdated_sender, outdated) = mpsc::unbounded_channel();
     let controller = Arc::new(Controller {
         context,
-        caches: Caches::default(),
+        caches: Caches::new(OpenCounts::new(outdated_sender)),
         states: ObjectStates::default(),
         new_spec_permits: Semaphore::new(MAX_NEW_SPECS),
         status_write_permits: Semaphore::new(MAX_STATUS_WRITES),
@@ -132,7 +135,11 @@ pub async fn run(context: Arc<Context>, shutdown: Shutdown) {
         .into_iter()
         .enumerate()
         .map(|(watch, input)| controller.clone().run_watch(watch, input, shutdown.clone()));
-    futures::future::join_all(tasks).await;
+    // The triggers keep running during the last reconciles, which may be waiting for a ledger poll's lock.
+    tokio::select! {
+        _ = futures::future::join_all(tasks) => {}
+        () = controller.run_count_triggers(outdated) => {}
+    }
 }
 
 impl Controller {
@@ -335,6 +342,7 @@ impl Controller {
             Err(controller::Error::ObjectNotFound(deleted)) => {
                 let namespace = deleted.namespace.clone().unwrap_or_default();
                 self.states.forget(&namespace, &deleted.name);
+                self.caches.open_counts.forget(&namespace, &deleted.name);
             }
             Err(controller::Error::ReconcilerFailed(error, object)) => {
                 tracing::warn!(%error, %object, "reconcile failed, retrying");

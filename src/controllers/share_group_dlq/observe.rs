@@ -2,11 +2,13 @@
 
 mod backlog;
 pub mod cluster;
+pub mod count_inputs;
+mod count_state;
 pub mod dlq_routes;
 mod kafka_topics;
 mod ledger_cache;
 pub mod object_index;
-mod oldest_open;
+pub mod open_counts;
 pub mod related_objects;
 pub mod snapshot;
 mod source_topics;
@@ -14,8 +16,9 @@ mod source_topics;
 use self::cluster::{ClusterCache, ClusterInfo};
 use self::ledger_cache::{LedgerCache, LedgerView};
 use self::object_index::ObjectIndex;
-use self::oldest_open::OldestOpenCache;
-use self::snapshot::{KafkaObservation, KafkaState, Observed, Ownership, RecentActivity, TopicUsers};
+use self::open_counts::{OpenCounts, QueueName};
+use self::count_inputs::{CountInputs, Retention};
+use self::snapshot::{KafkaObservation, KafkaState, Observed, OpenCount, OpenSummary, Ownership, RecentActivity, TopicUsers};
 use self::source_topics::SourceTopicCache;
 use super::CONTROLLER;
 use super::plan::{self, topic_name};
@@ -27,8 +30,9 @@ use crate::kafka::admin::{Admin, AdminError, BrokerError, ConfigNames, Configs, 
 use crate::kafka::config;
 use crate::kafka::settings::Settings;
 use crate::kafka::share_groups::GroupKind;
-use crate::kafka::{Span, TopicId, topic_id_text};
+use crate::kafka::{TopicId, topic_id_text};
 use crate::ledger::LedgerError;
+use crate::queue::Queue;
 use futures::future::try_join_all;
 use kube::ResourceExt;
 use std::collections::{BTreeMap, BTreeSet};
@@ -38,17 +42,27 @@ use tokio::time::timeout;
 
 /// The timeout for reading the backlog of an object that is being deleted.
 const DELETION_BACKLOG_TIMEOUT: Duration = Duration::from_secs(3);
-/// The timeout for reading the oldest open dead letter. Corrections wait for this read.
-const OLDEST_OPEN_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// The caches that all objects share.
-#[derive(Clone, Default)]
+#[derive(Clone)]
 pub struct Caches {
     pub clusters: ClusterCache,
     pub ledgers: LedgerCache,
-    pub oldest_open: OldestOpenCache,
+    pub open_counts: OpenCounts,
     pub source_topics: SourceTopicCache,
     pub kafka_topics: KafkaTopicFinder,
+}
+
+impl Caches {
+    pub fn new(open_counts: OpenCounts) -> Self {
+        Self {
+            clusters: ClusterCache::default(),
+            ledgers: LedgerCache::default(),
+            open_counts,
+            source_topics: SourceTopicCache::default(),
+            kafka_topics: KafkaTopicFinder::default(),
+        }
+    }
 }
 
 /// Reads everything that is needed to plan for one object.
@@ -91,44 +105,66 @@ async fn observe_kafka(context: &Context, caches: &Caches, object: &ShareGroupDL
         Ok(kafka) => Box::new(kafka),
         Err(error) => return KafkaObservation::Failed(Arc::new(error)),
     };
-    if let TopicLookup::Found(topic) = &kafka.topic {
-        let ledger = &context.config.ledger_topic;
-        let read_ledger = async |spans: &[Span]| {
-            let view = caches.ledgers.view(&settings, &admin, ledger, topic.id, spans).await;
-            view.inspect_err(|error| log_ledger_error(context, &topic.name, error)).ok()
-        };
-        let (all, expiring) =
-            kafka.backlog.as_ref().map_or((&[][..], &[][..]), |stats| (&stats.spans, &stats.expiring));
-        let view = read_ledger(all).await;
-        let expiring_view = if expiring.is_empty() || view.is_none() { None } else { read_ledger(expiring).await };
-        let oldest_open = oldest_open(context, caches, &settings, &kafka, view.as_ref()).await;
-        kafka.add_ledger_view(view.as_ref(), expiring_view, oldest_open);
+    let Some(dlq_id) = kafka.topic_id() else {
+        forget_count(caches, object);
+        return KafkaObservation::Reached(kafka);
+    };
+    match caches.ledgers.view(&settings, &admin, &context.config.ledger_topic, dlq_id).await {
+        Ok(view) => {
+            // If the ledger was deleted after the cluster was read, ownership is unknown. That keeps it from being silently recreated.
+            let is_gone = view.ledger_id.is_none() && kafka.cluster.ledger.is_some();
+            kafka.ownership = if is_gone { Ownership::Unknown } else { view.ownership };
+            let open = open_count(context, caches, object, settings, &kafka, &view).await;
+            if let Some(stats) = &mut kafka.backlog {
+                stats.open = open;
+            }
+        }
+        Err(error) => log_ledger_error(context, &kafka.topic_name, &error),
     }
     KafkaObservation::Reached(kafka)
 }
 
-async fn oldest_open(
+async fn open_count(
     context: &Context,
     caches: &Caches,
-    settings: &Settings,
+    object: &ShareGroupDLQ,
+    settings: Settings,
     kafka: &KafkaState,
-    view: Option<&LedgerView>,
-) -> Option<i64> {
-    let topic = kafka.topic.found()?;
-    let stats = kafka.backlog.as_ref()?;
-    let view = view.filter(|view| view.not_replayed > 0)?;
-    if view.not_replayed == stats.messages {
-        return stats.oldest;
+    view: &LedgerView,
+) -> OpenCount {
+    let (Some(stats), Some(dlq_id)) = (&kafka.backlog, kafka.topic_id()) else { return OpenCount::Unknown };
+    if stats.messages == 0 {
+        forget_count(caches, object);
+        return OpenCount::Counted { summary: OpenSummary::default(), is_provisional: false };
     }
-    let lookup = Box::pin(caches.oldest_open.oldest(settings, topic, &view.first_open));
-    let error = match timeout(OLDEST_OPEN_TIMEOUT, lookup).await {
-        Ok(Ok(time)) => return time,
-        Ok(Err(error)) => error.to_string(),
-        Err(elapsed) => elapsed.to_string(),
+    // A mistyped name may lead to a large topic of ordinary records, which must not be scanned.
+    let is_enabled = kafka.readable_topic_configs().and_then(|configs| configs.value(config::DLQ_ENABLED)) == Some("true");
+    if !is_enabled && object.status.as_ref().is_none_or(|status| status.backlog.is_none()) {
+        return OpenCount::Unknown;
+    }
+    let count = async {
+        let Some(mut queue) = Queue::resolve(object, kafka.topic_name.clone(), settings, context.services()) else {
+            return OpenCount::Counting;
+        };
+        queue.cluster_id.clone_from(&kafka.cluster.id);
+        let inputs = CountInputs {
+            spans: stats.spans.clone(),
+            ledger_id: view.ledger_id,
+            ledger_revision: view.revision,
+            retention: Retention::of_dead_letter_topic(kafka),
+            recorded_sources: queue.sources.clone(),
+            source_ids: kafka.source_ids.clone(),
+            needed_sources: BTreeMap::new(),
+        };
+        let namespace = object.namespace().unwrap_or_default();
+        let name = QueueName { namespace, name: object.name_any(), group: queue.group.clone() };
+        caches.open_counts.get(context, name, queue, dlq_id, inputs).await
     };
-    tracing::warn!(topic = topic.name, error, "cannot read the timestamp of the oldest open dead letter");
-    context.metrics.failed(CONTROLLER, "ReadDeadLetter");
-    None
+    Box::pin(count).await
+}
+
+fn forget_count(caches: &Caches, object: &ShareGroupDLQ) {
+    caches.open_counts.forget(&object.namespace().unwrap_or_default(), &object.name_any());
 }
 
 /// Resolves the connection settings. The Secrets of a deleted object may be gone already, so it falls back to the cached ones.
@@ -152,23 +188,6 @@ fn log_ledger_error(context: &Context, topic: &str, error: &LedgerError) {
 impl KafkaState {
     fn topic_id(&self) -> Option<TopicId> {
         self.topic.found().map(|topic| topic.id)
-    }
-
-    /// Adds the ledger's data. The arguments are `None` if the ledger could not be read.
-    fn add_ledger_view(
-        &mut self,
-        view: Option<&LedgerView>,
-        expiring_view: Option<LedgerView>,
-        oldest_open: Option<i64>,
-    ) {
-        // If the ledger was deleted after the cluster was read, ownership is unknown. That keeps it from being silently recreated.
-        let is_gone = |view: &LedgerView| !view.exists && self.cluster.ledger.is_some();
-        self.ownership = view.filter(|view| !is_gone(view)).map_or(Ownership::Unknown, |view| view.ownership);
-        if let Some(stats) = &mut self.backlog {
-            stats.not_replayed = view.map(|view| view.not_replayed);
-            stats.oldest_open = oldest_open;
-            stats.open_expiring = expiring_view.map(|view| view.not_replayed);
-        }
     }
 }
 
@@ -198,10 +217,7 @@ async fn read_kafka_state(
                     Some(_) => Ok(timeout(DELETION_BACKLOG_TIMEOUT, stats).await.ok().and_then(Result::ok).flatten()),
                 }
             };
-            let (configs, mut backlog) = tokio::try_join!(configs, backlog)?;
-            if let (Ok(configs), Some(stats), None) = (&configs, &mut backlog, &object.metadata.deletion_timestamp) {
-                stats.expiring = backlog::expiring(admin, metrics, topic, configs, stats).await;
-            }
+            let (configs, backlog) = tokio::try_join!(configs, backlog)?;
             (Some(configs), backlog)
         }
         _ => (None, None),
@@ -269,7 +285,7 @@ async fn topic_users(admin: &Admin, object: &ShareGroupDLQ, topic: &str) -> Resu
 }
 
 async fn source_configs(admin: &Admin, sources: &BTreeSet<String>) -> Result<BTreeMap<String, Configs>, AdminError> {
-    let names = ConfigNames::only([config::MAX_MESSAGE, config::RETENTION]);
+    let names = ConfigNames::only([config::MAX_MESSAGE, config::CLEANUP, config::RETENTION]);
     let configs = try_join_all(sources.iter().map(|topic| admin.topic_config(topic, names.clone()))).await?;
     Ok(sources
         .iter()

@@ -9,6 +9,7 @@ mod config_validation;
 mod config_values;
 mod cycle;
 pub mod deletion;
+mod expiry;
 #[cfg(test)]
 pub mod fixtures;
 mod group;
@@ -30,7 +31,6 @@ pub use crate::api::DlqReason as Reason;
 pub use checks::{Check, Checks, Health, Warning, is_pending};
 pub use config_values::format_changes;
 pub use group::{changes_to_validate, group_keys};
-pub use limits::expiry_threshold;
 pub use reverts::Restores;
 pub use topic::topic_keys;
 
@@ -221,12 +221,18 @@ fn plan_with_state(object: &ShareGroupDLQ, observed: &Observed, kafka: &KafkaSta
     let topic_check =
         if actions.is_empty() && pending { topic::on_hold(topic, hold.as_ref(), &deviations) } else { topic };
     let requeue = requeue(hold.as_ref(), awaits_external, pending);
+    let topic_check = deletion::with_deletion_warning(topic_check, object, kafka);
+    let backlog = if topic::has_no_backlog(object, observed, kafka, &topic_check) {
+        StatusUpdate::Clear
+    } else {
+        backlog::status(object, kafka, observed.now)
+    };
     let checks = Checks {
         supported,
-        topic: deletion::with_deletion_warning(topic_check, object, kafka),
+        topic: topic_check,
         group,
         conflict: hold.as_ref().and_then(conflict),
-        warnings: warnings::collect(object, observed, kafka),
+        warnings: warnings::collect(object, observed, kafka, backlog::after(object, &backlog)),
         suspended: object.spec.suspend,
         summary: summary(object, kafka),
     };
@@ -236,11 +242,6 @@ fn plan_with_state(object: &ShareGroupDLQ, observed: &Observed, kafka: &KafkaSta
         actions.extend(topic::record_ownership(object, observed, kafka));
     }
     let topic = topic::status(object, observed, kafka, changes_topic);
-    let backlog = if topic::has_no_backlog(object, observed, kafka, &checks.topic) {
-        StatusUpdate::Clear
-    } else {
-        backlog::status(object, kafka, observed.now)
-    };
     let sources = Some(source_ids::status(object, observed, kafka));
     let loss = topic_loss(object, kafka);
     let has_ledger = kafka.cluster.hidden_ledger.is_none() && accepted_ledger(object, kafka) == kafka.cluster.ledger;

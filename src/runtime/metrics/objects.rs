@@ -16,13 +16,22 @@ pub type Stores<K> = Vec<Store<DeserializeGuard<K>>>;
 type Labels = Vec<(&'static str, String)>;
 type BacklogValue = fn(&Backlog) -> Option<i64>;
 
-const BACKLOG_GAUGES: [(&str, &str, BacklogValue); 4] = [
+const BACKLOG_GAUGES: [(&str, &str, BacklogValue); 7] = [
     ("backlog_messages", "Dead letters in the topic of a ShareGroupDLQ.", |backlog| Some(backlog.messages)),
-    ("open_messages", "Dead letters that are neither replayed nor dismissed.", |backlog| backlog.not_replayed),
-    ("oldest_open_timestamp_seconds", "When the oldest open dead letter was written.", |backlog| {
+    ("open_messages", "Messages that are neither replayed nor dismissed.", |backlog| backlog.not_replayed),
+    ("unconfirmed_messages", "Open messages that were sent but may never have been processed.", |backlog| {
+        backlog.not_replayed.map(|_| backlog.unconfirmed.unwrap_or(0))
+    }),
+    ("lost_messages", "Open messages whose original is gone and whose dead letter has no payload.", |backlog| {
+        backlog.not_replayed.map(|_| backlog.lost.unwrap_or(0))
+    }),
+    ("open_count_provisional", "1 while the numbers of open messages may be out of date.", |backlog| {
+        Some(backlog.provisional.into())
+    }),
+    ("oldest_open_timestamp_seconds", "When the oldest open message first failed.", |backlog| {
         backlog.oldest_open_time.as_ref().map(seconds)
     }),
-    ("open_expiry_timestamp_seconds", "When retention may delete the oldest open dead letter.", |backlog| {
+    ("open_expiry_timestamp_seconds", "When retention may make an open message impossible to replay.", |backlog| {
         backlog.expiry_time.as_ref().map(seconds)
     }),
 ];
@@ -71,6 +80,8 @@ fn encode_queues(encoder: &mut DescriptorEncoder, queues: &[&ShareGroupDLQ]) -> 
             queues.iter().filter_map(|queue| Some((queue_labels(queue), value(backlog(queue)?)?))),
         )?;
     }
+    let help = "Always 1. The topic is the one whose retention sets the expiry time.";
+    gauge(encoder, "open_expiry_info", help, queues.iter().filter_map(|queue| expiry_topic(queue)))?;
     for (name, help, type_) in CONDITION_GAUGES {
         gauge(encoder, name, help, queues.iter().filter_map(|queue| condition(queue, type_)))?;
     }
@@ -83,6 +94,15 @@ fn backlog(queue: &ShareGroupDLQ) -> Option<&Backlog> {
         return None;
     }
     queue.status.as_ref()?.backlog.as_ref()
+}
+
+fn expiry_topic(queue: &ShareGroupDLQ) -> Option<(Labels, i64)> {
+    let topic = backlog(queue)?.expiry_topic.as_ref()?;
+    let mut labels = queue_labels(queue);
+    // The encoder does not escape label values.
+    let is_legal = |character: &char| character.is_ascii_alphanumeric() || "._-".contains(*character);
+    labels.push(("topic", topic.chars().filter(is_legal).collect()));
+    Some((labels, 1))
 }
 
 fn condition(queue: &ShareGroupDLQ, type_: &str) -> Option<(Labels, i64)> {

@@ -73,6 +73,10 @@ pub enum DlqReason {
     DeadLetterCycle,
     SharedTopic,
     BacklogExpiresSoon,
+    /// Open messages can't be replayed, because their original records are gone and their dead letters have no payload.
+    MessagesLost,
+    /// A source topic has a shorter retention than the dead-letter topic, and `copyRecords` is off.
+    SourceExpiresFirst,
     LedgerLost,
     NoWarnings,
     // Reconciling

@@ -2,8 +2,7 @@
 
 use super::snapshot::BacklogStats;
 use crate::controllers::share_group_dlq::CONTROLLER;
-use crate::controllers::share_group_dlq::plan;
-use crate::kafka::admin::{Admin, AdminError, BrokerError, Configs, OffsetSpec, Position, Topic};
+use crate::kafka::admin::{Admin, AdminError, BrokerError, OffsetSpec, Position, Topic};
 use crate::kafka::{Span, TopicPartition};
 use crate::runtime::Metrics;
 use std::collections::{BTreeMap, BTreeSet};
@@ -37,8 +36,7 @@ async fn with_times(admin: &Admin, topic: &Topic, stats: &BacklogStats) -> Resul
 }
 
 /// Timestamp lookups are batched across a cluster's queues, so one topic with large record batches can make them all time out.
-/// The status then omits only the times. That silences the age and expiry alerts, so the failure is counted for the alert on
-/// stale metrics.
+/// The status then omits only those times, and the failure is counted for the alert on stale metrics.
 fn ok_or_log<T>(metrics: &Metrics, topic: &Topic, result: Result<T, AdminError>) -> Option<T> {
     if let Err(error) = &result {
         tracing::warn!(topic = topic.name, %error, "cannot look up dead-letter timestamps");
@@ -49,20 +47,6 @@ fn ok_or_log<T>(metrics: &Metrics, topic: &Topic, result: Result<T, AdminError>)
 
 fn partitions(topic: &Topic) -> BTreeSet<TopicPartition> {
     topic.partitions.iter().map(|partition| TopicPartition::new(&topic.name, partition.id)).collect()
-}
-
-/// Returns the offset ranges that retention will delete soon.
-pub async fn expiring(
-    admin: &Admin,
-    metrics: &Metrics,
-    topic: &Topic,
-    configs: &Configs,
-    stats: &BacklogStats,
-) -> Vec<Span> {
-    let Some(threshold) = plan::expiry_threshold(configs, jiff::Timestamp::now().as_millisecond()) else {
-        return vec![];
-    };
-    ok_or_log(metrics, topic, spans_before(threshold, admin, topic, stats).await).unwrap_or_default()
 }
 
 async fn spans_before(time: i64, admin: &Admin, topic: &Topic, stats: &BacklogStats) -> Result<Vec<Span>, AdminError> {

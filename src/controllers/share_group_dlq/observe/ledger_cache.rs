@@ -1,11 +1,9 @@
-//! Caches each cluster's ledger, which shows how many dead letters are still open and which topics Redrive owns.
+//! Caches each cluster's ledger, which shows which queues need a new count and which topics Redrive owns.
 
-use super::oldest_open::FirstOpen;
 use super::snapshot::Ownership;
 use crate::kafka::admin::Admin;
-use crate::kafka::offset_set::OffsetSet;
 use crate::kafka::settings::Settings;
-use crate::kafka::{Span, TopicId};
+use crate::kafka::TopicId;
 use crate::ledger::{Entry, Ledger, LedgerError, LedgerSpec, LedgerSummary, Owned};
 use crate::runtime::IdleCache;
 use std::sync::Arc;
@@ -21,12 +19,11 @@ const UNREACHABLE_RETRY_DELAY: Duration = Duration::from_secs(15);
 /// The ledger's data on one dead-letter topic.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct LedgerView {
-    /// The number of dead letters that no replay has sent or dismissed. Without a ledger, that is all of them.
-    pub not_replayed: i64,
-    pub first_open: FirstOpen,
+    /// `None` if there is no ledger.
+    pub ledger_id: Option<TopicId>,
+    /// Rises whenever an entry may have closed or reopened a message.
+    pub revision: i64,
     pub ownership: Ownership,
-    /// Whether there is a ledger.
-    pub exists: bool,
 }
 
 #[derive(Default)]
@@ -61,21 +58,34 @@ pub struct LedgerCache {
 }
 
 impl LedgerCache {
-    /// Returns the ledger's data on the `spans` of topic `dlq`. The ledger is read incrementally, once for all objects.
+    /// Returns the ledger's data on topic `dlq`. The ledger is read incrementally, once for all objects.
     pub async fn view(
         &self,
         settings: &Settings,
         admin: &Admin,
         ledger: &str,
         dlq: TopicId,
-        spans: &[Span],
     ) -> Result<LedgerView, Arc<LedgerError>> {
         let slot = self.slot(settings);
         let mut entry = slot.lock().await;
         Box::pin(entry.refresh(settings, admin, ledger)).await?;
-        let not_replayed = spans.iter().map(|span| entry.count_open(dlq, span)).sum();
-        let first_open = spans.iter().filter_map(|span| Some((span.partition, entry.first_open(dlq, span)?))).collect();
-        Ok(LedgerView { not_replayed, first_open, ownership: entry.ownership(dlq), exists: entry.ledger.is_some() })
+        let ledger_id = entry.ledger.as_ref().map(|ledger| ledger.id);
+        Ok(LedgerView { ledger_id, revision: entry.summary.revision(dlq), ownership: entry.ownership(dlq) })
+    }
+
+    /// Calls `inspect` with the current summary of the whole ledger.
+    pub async fn inspect(
+        &self,
+        settings: &Settings,
+        admin: &Admin,
+        ledger: &str,
+        inspect: impl FnOnce(&LedgerSummary),
+    ) -> Result<(), Arc<LedgerError>> {
+        let slot = self.slot(settings);
+        let mut entry = slot.lock().await;
+        Box::pin(entry.refresh(settings, admin, ledger)).await?;
+        inspect(&entry.summary);
+        Ok(())
     }
 
     /// Records that Redrive owns the topic, creating the ledger if needed. Returns the ledger's ID.
@@ -91,7 +101,7 @@ impl LedgerCache {
         let written = write(&slot, admin, spec, dlq, owned.clone()).await;
         let mut entry = slot.lock().await;
         match &written {
-            Ok(_) => entry.summary.add(dlq, Entry::Owned(owned)),
+            Ok(_) => entry.summary.set_owned(dlq, owned),
             Err(error) => {
                 entry.retry_after = Some(
                     Instant::now()
@@ -153,22 +163,6 @@ impl CacheEntry {
             self.summary.catch_up(ledger, admin, settings).await?;
         }
         Ok(())
-    }
-
-    fn count_open(&self, dlq: TopicId, span: &Span) -> i64 {
-        (span.until - span.from).saturating_sub_unsigned(self.closed_within(dlq, span).len())
-    }
-
-    fn first_open(&self, dlq: TopicId, span: &Span) -> Option<i64> {
-        let mut open = OffsetSet::new();
-        open.insert_range(span.from..=span.until - 1);
-        open.subtract(&self.closed_within(dlq, span));
-        open.first()
-    }
-
-    fn closed_within(&self, dlq: TopicId, span: &Span) -> OffsetSet {
-        let offsets = self.summary.closed(dlq).and_then(|partitions| partitions.get(&span.partition));
-        offsets.map(|offsets| offsets.within(span.from, span.until)).unwrap_or_default()
     }
 
     fn ownership(&self, dlq: TopicId) -> Ownership {

@@ -2,6 +2,7 @@
 
 use super::cluster::ClusterInfo;
 use super::related_objects::Relation;
+use crate::backlog::{Deadline, OpenMessages};
 use crate::connect::ConnectError;
 use crate::controllers::share_group_dlq::plan::Restores;
 use crate::controllers::share_group_dlq::strimzi::client::{KafkaTopicError, KafkaTopicLookup};
@@ -76,7 +77,7 @@ pub struct KafkaState {
     pub sources: BTreeSet<String>,
     /// The authorization error, if ACLs hide the source topics.
     pub hidden_sources: Option<String>,
-    /// The size limit and retention of each source topic that can be described. The entry of a deleted topic is empty.
+    /// The size limit, cleanup policy and retention of each source topic that can be described. The entry of a deleted topic is empty.
     pub source_configs: BTreeMap<String, Configs>,
     /// The ID of each source topic that can be described.
     pub source_ids: BTreeMap<String, TopicId>,
@@ -85,6 +86,11 @@ pub struct KafkaState {
 }
 
 impl KafkaState {
+    pub fn readable_topic_configs(&self) -> Option<&Configs> {
+        self.topic.found()?;
+        self.topic_configs.as_ref()?.as_ref().ok()
+    }
+
     /// Returns whether the KafkaTopic, and therefore the topic, was created for this object.
     pub fn has_own_kafka_topic(&self) -> bool {
         matches!(&self.kafka_topic, Some(Ok(KafkaTopicLookup::Found { topic, .. })) if topic.is_owned)
@@ -116,16 +122,46 @@ pub struct BacklogStats {
     pub messages: i64,
     /// The offset range of each partition, from log start to log end.
     pub spans: Vec<Span>,
-    /// The number that no replay has sent or dismissed. `None` if the ledger is unreadable.
-    pub not_replayed: Option<i64>,
-    /// The offset ranges that retention will delete soon.
-    pub expiring: Vec<Span>,
-    /// The number of open dead letters in `expiring`. `None` if the ledger is unreadable or nothing is expiring.
-    pub open_expiring: Option<i64>,
-    /// This and the next two timestamps are in milliseconds since the epoch.
+    pub open: OpenCount,
+    /// This and the next timestamp are in milliseconds since the epoch.
     pub oldest: Option<i64>,
-    pub oldest_open: Option<i64>,
     pub newest: Option<i64>,
     /// The number of dead letters written in the last hour.
     pub last_hour: Option<i64>,
+}
+
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub enum OpenCount {
+    /// The ledger is unreadable, or the topic is not a dead-letter topic.
+    #[default]
+    Unknown,
+    /// This process has not finished a count yet.
+    Counting,
+    Counted { summary: OpenSummary, is_provisional: bool },
+}
+
+/// [`OpenMessages`] without its sets of messages, which are too large to keep for every queue.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct OpenSummary {
+    pub count: u64,
+    pub unconfirmed: u64,
+    pub lost: u64,
+    pub oldest_failure: Option<i64>,
+    pub deadline: Option<Deadline>,
+    pub size_limited_topic: Option<String>,
+    pub needed_sources: BTreeSet<String>,
+}
+
+impl OpenSummary {
+    pub fn new(open: &OpenMessages) -> Self {
+        Self {
+            count: open.count,
+            unconfirmed: open.unconfirmed,
+            lost: open.lost,
+            oldest_failure: open.oldest_failure,
+            deadline: open.deadline.clone(),
+            size_limited_topic: open.size_limited_topic.clone(),
+            needed_sources: open.needed_sources.clone(),
+        }
+    }
 }

@@ -1,9 +1,10 @@
 //! Builds `status.backlog`.
 
-use super::{StatusUpdate, accepted_ledger, limits, to_time};
+use super::{StatusUpdate, accepted_ledger, previous_status, to_time};
 use crate::api::{Backlog, ShareGroupDLQ, TrendPoint};
-use crate::controllers::share_group_dlq::observe::snapshot::{BacklogStats, KafkaState};
+use crate::controllers::share_group_dlq::observe::snapshot::{BacklogStats, KafkaState, OpenCount, OpenSummary};
 use crate::kafka::admin::TopicLookup;
+use crate::kafka::topic_id_text;
 
 const HOUR: i64 = 3_600_000;
 
@@ -15,23 +16,57 @@ pub fn status(object: &ShareGroupDLQ, kafka: &KafkaState, now: i64) -> StatusUpd
     }
 }
 
-/// If the ledger was lost, nothing shows what was replayed, so the fields on open dead letters are omitted.
+/// Returns the backlog that the status has once `update` is applied.
+pub fn after<'a>(object: &'a ShareGroupDLQ, update: &'a StatusUpdate<Backlog>) -> Option<&'a Backlog> {
+    match update {
+        StatusUpdate::Set(backlog) => Some(backlog),
+        StatusUpdate::Keep => object.status.as_ref()?.backlog.as_ref(),
+        StatusUpdate::Clear => None,
+    }
+}
+
+/// If the ledger was lost, nothing shows what was replayed, so the fields on open messages are omitted.
 fn build(object: &ShareGroupDLQ, kafka: &KafkaState, stats: &BacklogStats, now: i64) -> Backlog {
     let has_ledger = accepted_ledger(object, kafka) == kafka.cluster.ledger;
-    let oldest_open = if has_ledger { stats.oldest_open } else { None };
-    let not_replayed = if has_ledger { stats.not_replayed } else { None };
+    let open = match &stats.open {
+        OpenCount::Counted { summary, is_provisional } if has_ledger => counted(summary, *is_provisional),
+        OpenCount::Counting if has_ledger => Backlog { provisional: true, ..previous(object, kafka).unwrap_or_default() },
+        _ => Backlog::default(),
+    };
     let before = object.status.as_ref().and_then(|status| status.backlog.clone()).unwrap_or_default();
     Backlog {
         messages: stats.messages,
-        not_replayed,
-        oldest_open_time: oldest_open.and_then(to_time),
-        expiry_time: oldest_open.and_then(|oldest| to_time(oldest.checked_add(limits::dlq_retention(kafka)?)?)),
         last_hour: stats.last_hour,
         oldest_time: stats.oldest.and_then(to_time),
         newest_time: stats.newest.and_then(to_time),
-        trend: trend(before, not_replayed, now),
+        trend: trend(before, open.not_replayed, now),
+        ..open
+    }
+}
+
+fn counted(summary: &OpenSummary, provisional: bool) -> Backlog {
+    let unless_zero = |count: u64| (count > 0).then_some(count.cast_signed());
+    let deadline = summary.deadline.as_ref();
+    Backlog {
+        not_replayed: Some(summary.count.cast_signed()),
+        unconfirmed: unless_zero(summary.unconfirmed),
+        lost: unless_zero(summary.lost),
+        provisional,
+        oldest_open_time: summary.oldest_failure.and_then(to_time),
+        expiry_time: deadline.and_then(|deadline| to_time(deadline.at)),
+        expiry_topic: deadline.map(|deadline| deadline.topic.clone()),
+        size_limited_topic: summary.size_limited_topic.clone(),
         ..Backlog::default()
     }
+}
+
+/// Returns the backlog in the status, unless it describes another topic.
+fn previous(object: &ShareGroupDLQ, kafka: &KafkaState) -> Option<Backlog> {
+    let status = previous_status(object, kafka)?;
+    if *status.topic.as_ref()?.id.as_ref()? != topic_id_text(kafka.topic.found()?.id) {
+        return None;
+    }
+    status.backlog.clone()
 }
 
 /// The trend changes only when the open count does, so that it causes no status writes for an idle queue.
@@ -54,6 +89,22 @@ fn trend(before: Backlog, open: Option<i64>, now: i64) -> Vec<TrendPoint> {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::api::TopicStatus;
+    use crate::controllers::share_group_dlq::plan::fixtures;
+
+    #[test]
+    fn previous_numbers_are_provisional_until_the_first_count() {
+        let counting = BacklogStats { messages: 9, open: OpenCount::Counting, ..BacklogStats::default() };
+        for (topic_id, expected) in [(fixtures::TOPIC_ID, (Some(7), Some(2))), (fixtures::SOURCE_ID, (None, None))] {
+            let mut object = fixtures::object();
+            let status = object.status.get_or_insert_default();
+            status.topic = Some(TopicStatus { id: Some(topic_id_text(topic_id)), ..TopicStatus::default() });
+            status.backlog = Some(Backlog { not_replayed: Some(7), lost: Some(2), ..Backlog::default() });
+            let backlog = build(&object, &fixtures::kafka(), &counting, 0);
+            assert_eq!((backlog.not_replayed, backlog.lost), expected);
+            assert_eq!((backlog.messages, backlog.provisional), (9, true));
+        }
+    }
 
     /// Turns `(hour, open)` samples into `(hour, open, peak)` points.
     fn after(samples: impl IntoIterator<Item = (i64, i64)>) -> Vec<(i64, i64, i64)> {

@@ -3,7 +3,7 @@
 use crate::api::ShareGroupDLQ;
 use crate::controllers::share_group_dlq::observe::cluster::{ClusterInfo, ClusterInventory};
 use crate::controllers::share_group_dlq::observe::snapshot::{
-    BacklogStats, KafkaObservation, KafkaState, Observed, Ownership, RecentActivity,
+    BacklogStats, KafkaObservation, KafkaState, Observed, OpenCount, OpenSummary, Ownership, RecentActivity,
 };
 use crate::kafka::TopicId;
 use crate::kafka::admin::{
@@ -87,11 +87,11 @@ pub fn kafka() -> KafkaState {
         backlog: Some(BacklogStats {
             messages: 40,
             spans: vec![],
-            not_replayed: Some(30),
-            expiring: vec![],
-            open_expiring: None,
+            open: OpenCount::Counted {
+                summary: OpenSummary { count: 30, oldest_failure: Some(2_000), ..OpenSummary::default() },
+                is_provisional: false,
+            },
             oldest: Some(1_001),
-            oldest_open: Some(2_000),
             last_hour: Some(40),
             newest: Some(2_999),
         }),

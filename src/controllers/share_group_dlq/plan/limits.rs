@@ -1,19 +1,11 @@
-//! Compares the dead-letter topic's size limit and retention with those of the source topics, and warns about expiry.
+//! Compares the dead-letter topic's size limit and retention with those of the source topics.
 
 use super::{Reason, Warning};
 use crate::api::ShareGroupDLQ;
+use crate::backlog::UNLIMITED_RETENTION;
 use crate::controllers::share_group_dlq::observe::snapshot::KafkaState;
 use crate::kafka::admin::Configs;
-use crate::kafka::admin::TopicLookup;
 use crate::kafka::config;
-
-/// The expiry warning starts when one tenth of the retention is left.
-const EXPIRY_WARNING_DIVISOR: i64 = 10;
-
-const MINUTE: i64 = 60_000;
-
-/// A retention of fifty years or more is treated as unlimited.
-const UNLIMITED_RETENTION: i64 = 50 * 365 * 24 * 60 * MINUTE;
 
 /// The bytes that a dead letter needs beyond its embedded payload, with the longest possible group and topic names in its headers.
 const HEADER_ALLOWANCE: i64 = 2048;
@@ -36,7 +28,7 @@ pub fn size_below_source(object: &ShareGroupDLQ, kafka: &KafkaState) -> Option<W
     if !object.spec.copy_records {
         return None;
     }
-    let limit = configs(kafka)?.number(config::MAX_MESSAGE)?;
+    let limit = kafka.readable_topic_configs()?.number(config::MAX_MESSAGE)?;
     let required_limit = |source_value: i64| source_value.saturating_add(HEADER_ALLOWANCE).min(i32::MAX.into());
     let larger = sources_exceeding(kafka, config::MAX_MESSAGE, |source_value| required_limit(source_value) > limit)?;
     let source_limits = kafka.source_configs.iter().filter(|(topic, _)| **topic != kafka.topic_name);
@@ -69,47 +61,13 @@ pub fn retention_below_source(kafka: &KafkaState) -> Option<Warning> {
     })
 }
 
-/// Returns the time, in milliseconds since the epoch, before which records are in the last tenth of their retention. It is
-/// rounded to whole minutes so that concurrent reconciles can share one request. Returns `None` if records do not expire.
-pub fn expiry_threshold(configs: &Configs, now: i64) -> Option<i64> {
-    let retention_ms = retention(configs)?;
-    Some(now.saturating_sub(retention_ms - retention_ms / EXPIRY_WARNING_DIVISOR).div_euclid(MINUTE) * MINUTE)
-}
-
-/// Warns about dead letters that expire soon. The message has no count or countdown, which would cause constant status writes.
-pub fn expiring(kafka: &KafkaState) -> Option<Warning> {
-    let retention_ms = dlq_retention(kafka)?;
-    let stats = kafka.backlog.as_ref().filter(|stats| !stats.expiring.is_empty())?;
-    let qualifier = match stats.open_expiring {
-        Some(0) => return None,
-        Some(_) => "that no replay has sent or dismissed",
-        None => "(it is unknown whether they were replayed)",
-    };
-    Some(Warning {
-        reason: Reason::BacklogExpiresSoon,
-        message: format!(
-            "Kafka will soon delete dead letters in {topic} {qualifier}: they are in the last tenth of {name} ({retention_ms}). Replay or \
-             dismiss them, or raise {name} in spec.topic.config",
-            topic = kafka.topic_name,
-            name = config::RETENTION
-        ),
-    })
-}
-
 /// Returns the retention of the dead-letter topic.
 pub fn dlq_retention(kafka: &KafkaState) -> Option<i64> {
-    retention(configs(kafka)?)
-}
-
-fn configs(kafka: &KafkaState) -> Option<&Configs> {
-    match (&kafka.topic, &kafka.topic_configs) {
-        (TopicLookup::Found(_), Some(Ok(configs))) => Some(configs),
-        _ => None,
-    }
+    retention(kafka.readable_topic_configs()?)
 }
 
 /// Returns the retention in milliseconds, or `None` if records do not expire.
-fn retention(configs: &Configs) -> Option<i64> {
+pub fn retention(configs: &Configs) -> Option<i64> {
     let deletes = configs.value(config::CLEANUP).is_none_or(|policy| policy.contains("delete"));
     configs.number(config::RETENTION).filter(|retention_ms| deletes && (0..UNLIMITED_RETENTION).contains(retention_ms))
 }
@@ -122,24 +80,4 @@ fn sources_exceeding(kafka: &KafkaState, name: &str, exceeds: impl Fn(i64) -> bo
         .map(|(topic, value)| format!("{topic} ({value})"))
         .collect();
     (!entries.is_empty()).then(|| entries.join(", "))
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-    use crate::controllers::share_group_dlq::plan::fixtures::configs;
-
-    #[test]
-    fn expiry_threshold_is_last_tenth_in_whole_minutes() {
-        let expiry_threshold = |retention_ms: &str, policy: &str, now| {
-            expiry_threshold(&configs(&[(config::RETENTION, retention_ms), (config::CLEANUP, policy)]), now)
-        };
-        let hour = 60 * MINUTE;
-        assert_eq!(expiry_threshold("3600000", "delete", hour + MINUTE / 2), Some(6 * MINUTE));
-        assert_eq!(expiry_threshold("3600000", "delete", hour + MINUTE), Some(7 * MINUTE));
-        assert_eq!(
-            (expiry_threshold("-1", "delete", hour), expiry_threshold("3600000", "compact", hour)),
-            (None, None)
-        );
-    }
 }

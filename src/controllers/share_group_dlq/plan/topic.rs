@@ -6,6 +6,7 @@ use super::{Action, Check, Hold, Reason, StatusUpdate};
 use super::{limits, losses, reverts};
 use crate::api::conditions;
 use crate::api::{CreatePolicy, Provisioner, ShareGroupDLQ, TopicOrigin, TopicStatus};
+use crate::controllers::share_group_dlq::observe::count_inputs::RETENTION_BYTES;
 use crate::controllers::share_group_dlq::observe::related_objects::Relation;
 use crate::controllers::share_group_dlq::observe::snapshot::{KafkaState, Observed, Ownership};
 use crate::controllers::share_group_dlq::strimzi::client::KafkaTopicLookup;
@@ -123,7 +124,8 @@ pub fn topic_keys(object: &ShareGroupDLQ, topic: &Topic) -> ConfigNames {
         return ConfigNames::All;
     }
     let loss_configs = [config::CLEANUP, config::MAX_MESSAGE, config::RETENTION, config::MIN_IN_SYNC];
-    ConfigNames::only(desired_configs(object).map(|(name, _)| name).chain(loss_configs).chain(removed_configs(object)))
+    let names = desired_configs(object).map(|(name, _)| name).chain(loss_configs).chain([RETENTION_BYTES]);
+    ConfigNames::only(names.chain(removed_configs(object)))
 }
 
 fn tracked_configs(object: &ShareGroupDLQ) -> &[String] {

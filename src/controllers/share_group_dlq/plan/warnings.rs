@@ -1,7 +1,7 @@
 //! Collects warnings: problems that leave the object Ready but may lose dead letters or surprise a user.
 
-use super::{Reason, Warning, cycle, limits, losses, replicas, unlisted_group};
-use crate::api::{ACCEPT_LEDGER, FIELD_MANAGER_FLAG, ShareGroupDLQ};
+use super::{Reason, Warning, cycle, expiry, limits, losses, replicas, unlisted_group};
+use crate::api::{ACCEPT_LEDGER, Backlog, FIELD_MANAGER_FLAG, ShareGroupDLQ};
 use crate::controllers::share_group_dlq::observe::related_objects::Relation;
 use crate::controllers::share_group_dlq::observe::snapshot::{KafkaState, Observed};
 use crate::kafka::config;
@@ -12,7 +12,7 @@ use kube::ResourceExt;
 use std::collections::{BTreeMap, BTreeSet};
 
 /// Returns the warnings, most severe first. The first one provides the reason of the Degraded condition.
-pub fn collect(object: &ShareGroupDLQ, observed: &Observed, kafka: &KafkaState) -> Vec<Warning> {
+pub fn collect(object: &ShareGroupDLQ, observed: &Observed, kafka: &KafkaState, backlog: Option<&Backlog>) -> Vec<Warning> {
     let warnings = [
         brokers_denied(object, kafka),
         uncreatable_topics(
@@ -30,9 +30,11 @@ pub fn collect(object: &ShareGroupDLQ, observed: &Observed, kafka: &KafkaState) 
         broker_acls_unclear(object, kafka),
         prefixes_differ(kafka),
         dead_letter_cycle(object, kafka),
-        limits::expiring(kafka),
+        backlog.and_then(|backlog| expiry::expires_soon(object, kafka, backlog, observed.now)),
+        backlog.and_then(|backlog| expiry::messages_lost(object, backlog)),
         cleartext_credentials(kafka),
         limits::size_below_source(object, kafka),
+        expiry::source_expires_first(object, kafka),
         limits::retention_below_source(kafka),
         shared_topic(object, observed, kafka),
     ];
@@ -177,8 +179,8 @@ fn shared_topic(object: &ShareGroupDLQ, observed: &Observed, kafka: &KafkaState)
     (!users.is_empty()).then(|| Warning {
         reason: Reason::SharedTopic,
         message: format!(
-            "{} also send dead letters to {}, and the backlog includes them. To count them separately, replay the open dead letters, \
-             then give each group its own topic",
+            "{} also send dead letters to {}, so they share its retention and whoever reads it sees all of their \
+             dead letters. To separate them, replay the open messages, then give each group its own topic",
             users.join(", "),
             kafka.topic_name
         ),

@@ -2,7 +2,8 @@
 
 use super::*;
 use crate::controllers::share_group_dlq::observe::dlq_routes::Route;
-use crate::kafka::Span;
+use crate::backlog::Deadline;
+use crate::controllers::share_group_dlq::observe::snapshot::{OpenCount, OpenSummary};
 
 #[test]
 fn warnings_set_degraded_and_keep_ready() {
@@ -30,12 +31,15 @@ fn set_config(kafka: &mut KafkaState, name: &str, value: &str) {
     kafka.topic_configs = Some(Ok(configs(&defaults)));
 }
 
-fn set_expiring(kafka: &mut KafkaState, open_expiring: Option<i64>) {
-    set_config(kafka, config::RETENTION, "2200");
-    if let Some(stats) = &mut kafka.backlog {
-        stats.expiring = vec![Span { partition: 0, from: 0, until: 9 }];
-        stats.open_expiring = open_expiring;
-    }
+fn set_open(kafka: &mut KafkaState, summary: OpenSummary) {
+    kafka.backlog.get_or_insert_default().open = OpenCount::Counted { summary, is_provisional: false };
+}
+
+/// Both topics have a retention of 1,000 ms, and the time is 3,000.
+fn set_deadline(kafka: &mut KafkaState, topic: &str, at: i64) {
+    set_config(kafka, config::RETENTION, "1000");
+    let deadline = Some(Deadline { at, topic: topic.into(), retention: 1000 });
+    set_open(kafka, OpenSummary { count: 1, deadline, ..OpenSummary::default() });
 }
 
 fn route(group: &str, reads: &str, to: &str) -> Route {
@@ -127,8 +131,29 @@ const WARNING_ROWS: &[WarningRow] = &[
         },
         Some((Reason::RetentionBelowSource, "is 999, below that of orders (1000)")),
     ),
-    ("sufficient retention", |_, kafka| set_config(kafka, config::RETENTION, "1000000"), None),
-    ("unlimited retention", |_, kafka| set_config(kafka, config::RETENTION, "-1"), None),
+    ("equal retention", |_, kafka| set_config(kafka, config::RETENTION, "1000"), None),
+    (
+        "source expires first",
+        |_, kafka| set_config(kafka, config::RETENTION, "-1"),
+        Some((Reason::SourceExpiresFirst, "spec.copyRecords")),
+    ),
+    (
+        "source expires first, but payloads are embedded",
+        |object, kafka| {
+            object.spec.copy_records = true;
+            set_config(kafka, config::RETENTION, "1000000");
+        },
+        None,
+    ),
+    (
+        "compacted source never expires",
+        |_, kafka| {
+            set_config(kafka, config::RETENTION, "1000000");
+            let source = configs(&[(config::RETENTION, "1000"), (config::CLEANUP, "compact")]);
+            kafka.source_configs.insert("orders".into(), source);
+        },
+        None,
+    ),
     (
         "unlimited source retention",
         |_, kafka| {
@@ -137,18 +162,28 @@ const WARNING_ROWS: &[WarningRow] = &[
         },
         Some((Reason::RetentionBelowSource, "orders (-1)")),
     ),
-    ("expiring but replayed", |_, kafka| set_expiring(kafka, Some(0)), None),
+    ("distant deadline", |_, kafka| set_deadline(kafka, "orders", 4_000), None),
     (
-        "expiring and open",
-        |_, kafka| set_expiring(kafka, Some(1)),
-        Some((
-            Reason::BacklogExpiresSoon,
-            "no replay has sent or dismissed: they are in the last tenth of retention.ms (2200)",
-        )),
+        "dead letters expire soon",
+        |_, kafka| set_deadline(kafka, "dlq.orders", 3_000),
+        Some((Reason::BacklogExpiresSoon, "dead letters in dlq.orders")),
+    ),
+    (
+        "originals expire soon",
+        |_, kafka| set_deadline(kafka, "orders", 3_000),
+        Some((Reason::BacklogExpiresSoon, "raise retention.ms of orders; set spec.copyRecords")),
+    ),
+    (
+        "originals are gone",
+        |_, kafka| set_open(kafka, OpenSummary { count: 3, lost: 1, ..OpenSummary::default() }),
+        Some((Reason::MessagesLost, "spec.copyRecords")),
     ),
     (
         "expiring, replay state unknown",
-        |_, kafka| set_expiring(kafka, None),
+        |_, kafka| {
+            set_config(kafka, config::RETENTION, "1000");
+            kafka.backlog.get_or_insert_default().open = OpenCount::Unknown;
+        },
         Some((Reason::BacklogExpiresSoon, "(it is unknown whether they were replayed)")),
     ),
     (

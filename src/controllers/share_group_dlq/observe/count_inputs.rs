@@ -1,0 +1,91 @@
+//! What a queue's count of open messages depends on. Counting is expensive, so it is repeated only when one of these changes.
+
+use super::snapshot::KafkaState;
+use crate::api::SourceStatus;
+use crate::kafka::admin::{Admin, AdminError, ConfigNames, Configs, OffsetSpec};
+use crate::kafka::{Span, TopicId, TopicPartition, config};
+use futures::future::try_join_all;
+use std::collections::{BTreeMap, BTreeSet};
+
+pub const RETENTION_BYTES: &str = "retention.bytes";
+const RETENTION_CONFIGS: [&str; 3] = [config::CLEANUP, config::RETENTION, RETENTION_BYTES];
+
+#[derive(Clone, Debug, Default, PartialEq)]
+pub struct CountInputs {
+    /// The offset range of each dead-letter partition.
+    pub spans: Vec<Span>,
+    pub ledger_id: Option<TopicId>,
+    pub ledger_revision: i64,
+    pub retention: Retention,
+    pub recorded_sources: Vec<SourceStatus>,
+    pub source_ids: BTreeMap<String, TopicId>,
+    /// The source topics that open messages depend on. `None` stands for one that is deleted or hidden.
+    pub needed_sources: BTreeMap<String, Option<SourceLog>>,
+}
+
+impl CountInputs {
+    /// Whether there are the same dead letters and ledger entries. Other changes rarely affect the numbers.
+    pub fn has_same_records(&self, other: &Self) -> bool {
+        self.spans == other.spans && self.ledger_id == other.ledger_id && self.ledger_revision == other.ledger_revision
+    }
+
+    /// Whether a count that was made from these inputs still holds. A source that is no longer needed makes no difference.
+    pub fn covers(&self, current: &Self) -> bool {
+        self.has_same_records(current)
+            && self.retention == current.retention
+            && self.recorded_sources == current.recorded_sources
+            && self.source_ids == current.source_ids
+            && current.needed_sources.iter().all(|(name, log)| self.needed_sources.get(name) == Some(log))
+    }
+
+    pub fn needs_compacted_source(&self) -> bool {
+        self.needed_sources.values().flatten().any(|log| log.is_compacted)
+    }
+}
+
+/// The values of [`RETENTION_CONFIGS`].
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct Retention([Option<String>; 3]);
+
+impl Retention {
+    fn new(configs: Option<&Configs>) -> Self {
+        Self(RETENTION_CONFIGS.map(|name| configs?.value(name).map(str::to_owned)))
+    }
+
+    pub fn of_dead_letter_topic(kafka: &KafkaState) -> Self {
+        Self::new(kafka.readable_topic_configs())
+    }
+}
+
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct SourceLog {
+    pub id: TopicId,
+    pub retention: Retention,
+    pub is_compacted: bool,
+    /// The log start of each partition, or `None` if it is unavailable.
+    pub starts: Vec<Option<i64>>,
+}
+
+/// All requests are batched with those of other queues.
+pub async fn read_sources(
+    admin: &Admin,
+    names: &BTreeSet<String>,
+) -> Result<BTreeMap<String, Option<SourceLog>>, AdminError> {
+    let logs = try_join_all(names.iter().map(|name| read_source(admin, name))).await?;
+    Ok(names.iter().cloned().zip(logs).collect())
+}
+
+async fn read_source(admin: &Admin, name: &str) -> Result<Option<SourceLog>, AdminError> {
+    let (lookup, configs) =
+        tokio::try_join!(admin.topic(name), admin.topic_config(name, ConfigNames::only(RETENTION_CONFIGS)))?;
+    let Some(topic) = lookup.found() else { return Ok(None) };
+    let partitions = topic.partitions.iter().map(|partition| TopicPartition::new(name, partition.id)).collect();
+    let starts = admin.batched_positions(partitions, OffsetSpec::Earliest).await?;
+    let configs = configs.as_ref().ok();
+    Ok(Some(SourceLog {
+        id: topic.id,
+        retention: Retention::new(configs),
+        is_compacted: configs.and_then(|configs| configs.value(config::CLEANUP)).is_some_and(config::compacts),
+        starts: starts.into_values().map(|start| start.ok().map(|start| start.offset)).collect(),
+    }))
+}
