@@ -140,7 +140,7 @@ prometheusRule:
   disabled: []
   # Alert when a dead letter has been open this long.
   openForSeconds: 14400
-  # Alert when retention will delete an open dead letter this soon.
+  # Alert when retention will make an open message impossible to replay this soon.
   expiresWithinSeconds: 86400
   runbookUrl: https://github.com/redrive/redrive/blob/main/docs/monitoring.md
 

@@ -103,7 +103,6 @@ pub fn has_lost_records(
     chunk.needed_originals.iter().any(|(at, offsets)| {
         let Some(topic) = topics.get(at.topic) else { return true };
         let start = topic.log_ranges.get(&at.partition).map_or(i64::MAX, |log| log.start);
-        offsets.first().is_some_and(|first| first < start)
-            || (topic.is_compacted() && age > COMPACTION_CHECK_INTERVAL)
+        offsets.first().is_some_and(|first| first < start) || (topic.is_compacted() && age > COMPACTION_CHECK_INTERVAL)
     })
 }

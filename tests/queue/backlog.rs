@@ -1,8 +1,8 @@
 //! The backlog in a ShareGroupDLQ's status: how many dead letters exist, and how many are still open.
 
-use crate::plugin::user::User;
+use super::world::World;
 use crate::support::proxy::{Gate, Side};
-use crate::support::{Kafka, Scenario, WAIT_TIMEOUT, accept, forged_dead_letter, until};
+use crate::support::{Cluster, Kafka, Operator, Scenario, WAIT_TIMEOUT, accept, base64, forged_dead_letter, until};
 use redrive::api::{Backlog, conditions};
 use redrive::kafka::admin::Admin;
 use redrive::kafka::offset_set::{OffsetSet, PartitionSets};
@@ -19,8 +19,14 @@ impl Scenario {
     }
 
     async fn until_backlog(&self, messages: i64, not_replayed: i64) {
-        let matches = |backlog: &Backlog| (backlog.messages, backlog.not_replayed) == (messages, Some(not_replayed));
+        let matches = |backlog: &Backlog| {
+            (backlog.messages, backlog.not_replayed, backlog.provisional) == (messages, Some(not_replayed), false)
+        };
         until(&format!("{not_replayed} of {messages}"), || self.backlog(), matches).await;
+    }
+
+    async fn world(&self) -> World {
+        World { client: Cluster::shared().await.client().await, namespace: self.namespace.clone() }
     }
 }
 
@@ -39,27 +45,78 @@ async fn replayed_and_dismissed_dead_letters_are_not_open() {
     // A restarted operator must rebuild the counts from the ledger.
     scenario.operator.kill();
     scenario.operator.until_exited().await;
-    let _second = crate::support::Operator::start(&scenario.namespace, &["--identity", "second"]).await;
+    // It must also notice the replay without a resync.
+    let _second = Operator::start(&scenario.namespace, &["--identity", "second", "--resync-seconds", "3600"]).await;
     scenario.create_replay("rest", json!({"action": "Replay"})).await;
     assert_eq!(scenario.until_finished("rest").await.0, "AllSettled");
     scenario.until_backlog(12, 0).await;
 }
 
 #[tokio::test]
-async fn duplicate_of_replayed_dead_letter_is_not_open() {
+async fn duplicate_dead_letters_count_once() {
     let name = "dlq-doubled";
     let scenario = Scenario::with_dead_letters(name, 4).await;
     let second = forged_dead_letter(name, name, 0, 0, json!({}));
     scenario.clients.request("produce", json!({"topic": scenario.dead_letter_topic(), "records": [&second]})).await;
+    scenario.until_backlog(5, 4).await;
     scenario.start_consumer(accept()).await;
     scenario.create_replay("all", json!({"action": "Replay"})).await;
     assert_eq!(scenario.until_finished("all").await.1.progress.map(|progress| progress.sent), Some(4));
     scenario.until_backlog(5, 0).await;
-    // A duplicate that arrives after the replay stays open, because no replay has skipped it.
+    // Sending a message also covers a duplicate that arrives later.
     scenario.clients.request("produce", json!({"topic": scenario.dead_letter_topic(), "records": [second]})).await;
-    scenario.until_backlog(6, 1).await;
-    User::in_namespace(name).await.run("dismiss dlq-doubled --include-replayed --yes", 0).await;
     scenario.until_backlog(6, 0).await;
+}
+
+#[tokio::test]
+async fn groups_that_share_a_topic_count_their_own_messages() {
+    let name = "dlq-ours";
+    let other = "dlq-theirs";
+    let scenario = Scenario::with_one_partition(name, 4).await;
+    let topic = scenario.dead_letter_topic();
+    let world = scenario.world().await;
+    world.apply(other, &scenario.kafka.direct(), json!({"topic": {"name": topic}})).await;
+    let records = [0, 1].map(|offset| forged_dead_letter(other, name, 0, offset, json!({})));
+    scenario.clients.request("produce", json!({"topic": topic, "records": records})).await;
+    scenario.until_backlog(6, 4).await;
+    let open = async || world.get(other).await.status?.backlog?.not_replayed;
+    until("the other group's count", open, |open| *open == Some(2)).await;
+}
+
+#[tokio::test]
+async fn source_retention_sets_the_deadline_unless_the_payload_is_embedded() {
+    const HOUR: i64 = 3600;
+    let name = "dlq-brief";
+    let kafka = Kafka::shared().await;
+    kafka.clients().create_topic(name, 1, json!({"retention.ms": "3600000", "retention.bytes": "900000000"})).await;
+    let scenario = Scenario::start_with_topic(kafka, name, 1).await.add_dead_letters(3, json!({})).await;
+    let world = scenario.world().await;
+    let seconds_left = |backlog: &Backlog| {
+        backlog.expiry_time.as_ref().expect("a deadline").0.as_second() - jiff::Timestamp::now().as_second()
+    };
+    scenario.until_backlog(3, 3).await;
+    let backlog = scenario.backlog().await;
+    assert_eq!((backlog.expiry_topic.as_deref(), backlog.size_limited_topic.as_deref()), (Some(name), Some(name)));
+    assert!((HOUR / 2..=HOUR).contains(&seconds_left(&backlog)), "{backlog:?}");
+    world.wait_for_warning(name, "SourceExpiresFirst", &["copyRecords"]).await;
+
+    scenario.clients.request("deleteRecords", json!({"topic": name, "partition": 0, "before": 3})).await;
+    let backlog = until("lost messages", || scenario.backlog(), |backlog| backlog.lost == Some(3)).await;
+    assert_eq!((backlog.not_replayed, backlog.expiry_time), (Some(3), None));
+    world.wait_for_warning(name, "MessagesLost", &["copyRecords"]).await;
+    let lost = format!(r#"redrive_lost_messages{{namespace="{name}",name="{name}"}} 3"#);
+    let metrics = async || scenario.operator.get("/metrics").await.expect("the metrics page");
+    until("the metric", metrics, |page| page.contains(&lost)).await;
+
+    scenario.apply_dlq(json!({"copyRecords": true})).await;
+    world.reaches(name, "Ready").await;
+    scenario.clients.produce(name, 1, 1).await;
+    scenario.reject_until(4).await;
+    scenario.clients.request("deleteRecords", json!({"topic": name, "partition": 0, "before": 4})).await;
+    scenario.until_backlog(4, 4).await;
+    let backlog = scenario.backlog().await;
+    assert!(seconds_left(&backlog) > 24 * HOUR, "{backlog:?}");
+    assert_eq!((backlog.lost, backlog.expiry_topic), (Some(3), Some(scenario.dead_letter_topic())));
 }
 
 #[tokio::test]
@@ -86,7 +143,7 @@ async fn dismissal_clears_expiry_warning() {
     scenario.until_dlq("Ready", "True").await;
     // This dead letter expires in three minutes.
     let time = jiff::Timestamp::now().as_millisecond() - 57 * 60_000;
-    let old = forged_dead_letter(name, name, 0, 5, json!({"timestamp": time}));
+    let old = forged_dead_letter(name, name, 0, 5, json!({"timestamp": time, "value": base64("payload")}));
     scenario.clients.request("produce", json!({"topic": scenario.dead_letter_topic(), "records": [old]})).await;
     scenario.clients.produce(name, 2, 2).await;
     scenario.reject_until(3).await;
@@ -113,7 +170,7 @@ async fn backlog_times_follow_oldest_open_dead_letter() {
     scenario.apply_dlq(json!({"topic": topic})).await;
     scenario.until_dlq("Ready", "True").await;
     let old = [5, 3, 0]
-        .map(|hours| forged_dead_letter(name, name, 0, hours, json!({"timestamp": (now - hours * HOUR) * 1000})));
+        .map(|hours| forged_dead_letter(name, name, 0, hours, json!({"timestamp": (now - hours * HOUR) * 1000, "value": base64("payload")})));
     scenario.clients.request("produce", json!({"topic": scenario.dead_letter_topic(), "records": old})).await;
     let hours = |time: Option<redrive::api::Time>| time.map(|time| (time.0.as_second() - now) / HOUR);
     let times = async || {

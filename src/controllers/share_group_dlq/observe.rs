@@ -14,11 +14,13 @@ pub mod snapshot;
 mod source_topics;
 
 use self::cluster::{ClusterCache, ClusterInfo};
+use self::count_inputs::{CountInputs, Retention};
 use self::ledger_cache::{LedgerCache, LedgerView};
 use self::object_index::ObjectIndex;
 use self::open_counts::{OpenCounts, QueueName};
-use self::count_inputs::{CountInputs, Retention};
-use self::snapshot::{KafkaObservation, KafkaState, Observed, OpenCount, OpenSummary, Ownership, RecentActivity, TopicUsers};
+use self::snapshot::{
+    KafkaObservation, KafkaState, Observed, OpenCount, OpenSummary, Ownership, RecentActivity, TopicUsers,
+};
 use self::source_topics::SourceTopicCache;
 use super::CONTROLLER;
 use super::plan::{self, topic_name};
@@ -138,7 +140,8 @@ async fn open_count(
         return OpenCount::Counted { summary: OpenSummary::default(), is_provisional: false };
     }
     // A mistyped name may lead to a large topic of ordinary records, which must not be scanned.
-    let is_enabled = kafka.readable_topic_configs().and_then(|configs| configs.value(config::DLQ_ENABLED)) == Some("true");
+    let is_enabled =
+        kafka.readable_topic_configs().and_then(|configs| configs.value(config::DLQ_ENABLED)) == Some("true");
     if !is_enabled && object.status.as_ref().is_none_or(|status| status.backlog.is_none()) {
         return OpenCount::Unknown;
     }

@@ -21,6 +21,14 @@ tests:
   # Dead letters arrive in a topic with one day of retention.
   - {series: 'redrive_oldest_open_timestamp_seconds{namespace="shop",name="orders"}', values: _x5 300x55}
   - {series: 'redrive_open_expiry_timestamp_seconds{namespace="shop",name="orders"}', values: _x5 86700x55}
+  - {series: 'redrive_open_expiry_info{namespace="shop",name="orders",topic="dlq.orders"}', values: _x5 1x55}
+  # The new leader counts them again, and an unconfirmed message is soon sent again.
+  - {series: 'redrive_open_count_provisional{namespace="shop",name="orders"}', values: 0x31 1x5 0x23}
+  - {series: 'redrive_unconfirmed_messages{namespace="shop",name="orders"}', values: 0x10 1x7 0x42}
+  - {series: 'redrive_lost_messages{namespace="shop",name="orders"}', values: 0x60}
+  # A later replay with a tolerance makes up for a failed one.
+  - {series: 'redrive_replay_end_timestamp_seconds{namespace="shop",name="mail",state="Failed",reason="MessagesReturned"}', values: _x10 600x50}
+  - {series: 'redrive_replay_end_timestamp_seconds{namespace="shop",name="mail",state="Succeeded",reason="WithinTolerance"}', values: _x18 1080x42}
   # A canary returns, the next replay settles, a stale preview is rejected, and another preview is never started.
   - {series: 'redrive_replay_end_timestamp_seconds{namespace="shop",name="orders",state="Failed",reason="MessagesReturned"}', values: _x10 600x50}
   - {series: 'redrive_replay_end_timestamp_seconds{namespace="shop",name="orders",state="Succeeded",reason="AllSettled"}', values: _x18 1080x42}
@@ -48,6 +56,12 @@ tests:
   - {series: 'redrive_open_expiry_timestamp_seconds{name="old"}', values: 204800x60}
   - {series: 'redrive_oldest_open_timestamp_seconds{name="short-retention"}', values: 0x60}
   - {series: 'redrive_open_expiry_timestamp_seconds{name="short-retention"}', values: 3600x60}
+  - {series: 'redrive_open_expiry_info{name="old",topic="dlq.old"}', values: 1x60}
+  - {series: 'redrive_open_expiry_info{name="short-retention",topic="orders"}', values: 1x60}
+  - {series: 'redrive_lost_messages{name="gone"}', values: 3x60}
+  - {series: 'redrive_unconfirmed_messages{name="reset"}', values: 5x60}
+  - {series: 'redrive_replay_end_timestamp_seconds{name="reset",state="Failed",reason="Unconfirmed"}', values: 0x60}
+  - {series: 'redrive_open_count_provisional{name="uncounted"}', values: 1x60}
   - {series: 'redrive_replay_end_timestamp_seconds{name="returned",state="Succeeded",reason="AllSettled"}', values: -60x60}
   - {series: 'redrive_replay_end_timestamp_seconds{name="returned",state="Failed",reason="MessagesReturned"}', values: 0x60}
   - {series: 'redrive_replay_end_timestamp_seconds{name="yesterday",state="Failed",reason="Unsettled"}', values: -86400x60}
@@ -55,7 +69,7 @@ tests:
   - {series: 'redrive_errors_total{kind="WriteStatus"}', values: 0+1x60}
   - {series: 'redrive_errors_total{kind="SearchByTime"}', values: 0+1x60}
   promql_expr_test:
-  - expr: count by (alertname, name) (ALERTS{alertstate="firing"})
+  - expr: count by (alertname, name, topic) (ALERTS{alertstate="firing"})
     eval_time: 40m
     exp_samples:
     - {value: 1, labels: '{alertname="RedriveDeadLettersLost",name="prefix"}'}
@@ -65,7 +79,11 @@ tests:
     - {value: 1, labels: '{alertname="RedriveQueueNotReady",name="unreachable"}'}
     - {value: 1, labels: '{alertname="RedriveQueueDegraded",name="ledger"}'}
     - {value: 1, labels: '{alertname="RedriveDeadLettersWaiting",name="old"}'}
-    - {value: 1, labels: '{alertname="RedriveDeadLettersExpireSoon",name="short-retention"}'}
+    - {value: 1, labels: '{alertname="RedriveDeadLettersExpireSoon",name="short-retention",topic="orders"}'}
+    - {value: 1, labels: '{alertname="RedriveMessagesLost",name="gone"}'}
+    - {value: 1, labels: '{alertname="RedriveMessagesUnconfirmed",name="reset"}'}
+    - {value: 1, labels: '{alertname="RedriveReplayFailed",name="reset"}'}
+    - {value: 1, labels: '{alertname="RedriveOpenCountStale",name="uncounted"}'}
     - {value: 1, labels: '{alertname="RedriveReplayFailed",name="returned"}'}
     - {value: 1, labels: '{alertname="RedriveReplayStuck",name="stuck"}'}
     - {value: 2, labels: '{alertname="RedriveStatusStale"}'}

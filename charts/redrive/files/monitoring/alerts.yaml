@@ -12,16 +12,42 @@
 
 - alert: RedriveDeadLettersExpireSoon
   # This waits for half of the retention to pass, because a short retention would otherwise page on every new dead letter.
+  # `topk` keeps the match unique while an old and a new leader name different topics.
   expr: |-
     min by (namespace, name) (
       redrive_open_expiry_timestamp_seconds - time()
       < clamp_max(time() - redrive_oldest_open_timestamp_seconds, EXPIRES_WITHIN_SECONDS)
     )
+    * on (namespace, name) group_left (topic) topk by (namespace, name) (1, redrive_open_expiry_info)
   for: 5m
   labels: {severity: critical}
   annotations:
-    summary: Retention is about to delete open dead letters.
-    description: "Replay them, or raise retention.ms: kubectl redrive show {{ $labels.name }} -n {{ $labels.namespace }}"
+    summary: Retention is about to make open messages impossible to replay.
+    description: "Replay them, or raise retention.ms of {{ $labels.topic }}: kubectl redrive show {{ $labels.name }} -n {{ $labels.namespace }}"
+
+- alert: RedriveMessagesLost
+  expr: max by (namespace, name) (redrive_lost_messages) > 0
+  for: 5m
+  labels: {severity: warning}
+  annotations:
+    summary: Open messages can't be replayed, because their original records are gone.
+    description: "Recover them elsewhere or dismiss them, and set spec.copyRecords: kubectl redrive show {{ $labels.name }} -n {{ $labels.namespace }}"
+
+- alert: RedriveMessagesUnconfirmed
+  expr: max by (namespace, name) (redrive_unconfirmed_messages) > 0
+  for: 15m
+  labels: {severity: warning}
+  annotations:
+    summary: Replayed messages may never have been processed.
+    description: "Check whether they were, then replay or dismiss them: kubectl redrive show {{ $labels.name }} -n {{ $labels.namespace }}"
+
+- alert: RedriveOpenCountStale
+  expr: max by (namespace, name) (redrive_open_count_provisional) == 1
+  for: 30m
+  labels: {severity: warning}
+  annotations:
+    summary: The operator can't finish counting a queue's open messages, so its other alerts may be wrong.
+    description: "It is catching up with {{ $labels.name }}, or its log in the namespace RELEASE_NAMESPACE has the error."
 
 - alert: RedriveDeadLettersWaiting
   expr: time() - min by (namespace, name) (redrive_oldest_open_timestamp_seconds) > OPEN_FOR_SECONDS
@@ -29,7 +55,7 @@
   labels: {severity: warning}
   annotations:
     summary: Dead letters are waiting to be replayed or dismissed.
-    description: "The oldest arrived {{ $value | humanizeDuration }} ago: kubectl redrive show {{ $labels.name }} -n {{ $labels.namespace }}"
+    description: "The oldest first failed {{ $value | humanizeDuration }} ago: kubectl redrive show {{ $labels.name }} -n {{ $labels.namespace }}"
 
 - alert: RedriveQueueNotReady
   expr: |-
@@ -60,7 +86,7 @@
       redrive_replay_end_timestamp_seconds{state="Failed", reason!~"Blocked|TokenUnknown|SelectionChanged"}
     ) > time() - 3600
     unless on (namespace, name) (
-      max by (namespace, name) (redrive_replay_end_timestamp_seconds{reason="AllSettled"})
+      max by (namespace, name) (redrive_replay_end_timestamp_seconds{reason=~"AllSettled|WithinTolerance"})
       > max by (namespace, name) (redrive_replay_end_timestamp_seconds{state="Failed", reason!~"Blocked|TokenUnknown|SelectionChanged"})
     )
   for: 10m

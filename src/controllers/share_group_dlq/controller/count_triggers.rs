@@ -44,7 +44,9 @@ impl Controller {
         let counts = &self.caches.open_counts;
         let admin = self.context.clusters.admin(&settings);
         let note = |summary: &LedgerSummary| counts.note_revisions(&cluster_id, |dlq| summary.revision(dlq));
-        if let Err(error) = self.caches.ledgers.inspect(&settings, &admin, &self.context.config.ledger_topic, note).await {
+        if let Err(error) =
+            self.caches.ledgers.inspect(&settings, &admin, &self.context.config.ledger_topic, note).await
+        {
             // The next reconcile reports the error if it persists.
             tracing::debug!(cluster_id, %error, "cannot poll the ledger");
             counts.suspend_polling(&cluster_id);

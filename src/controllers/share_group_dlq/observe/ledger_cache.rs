@@ -1,9 +1,9 @@
 //! Caches each cluster's ledger, which shows which queues need a new count and which topics Redrive owns.
 
 use super::snapshot::Ownership;
+use crate::kafka::TopicId;
 use crate::kafka::admin::Admin;
 use crate::kafka::settings::Settings;
-use crate::kafka::TopicId;
 use crate::ledger::{Entry, Ledger, LedgerError, LedgerSpec, LedgerSummary, Owned};
 use crate::runtime::IdleCache;
 use std::sync::Arc;

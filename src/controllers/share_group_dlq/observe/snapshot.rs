@@ -137,7 +137,10 @@ pub enum OpenCount {
     Unknown,
     /// This process has not finished a count yet.
     Counting,
-    Counted { summary: OpenSummary, is_provisional: bool },
+    Counted {
+        summary: OpenSummary,
+        is_provisional: bool,
+    },
 }
 
 /// [`OpenMessages`] without its sets of messages, which are too large to keep for every queue.

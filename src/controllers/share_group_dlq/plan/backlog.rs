@@ -30,7 +30,9 @@ fn build(object: &ShareGroupDLQ, kafka: &KafkaState, stats: &BacklogStats, now: 
     let has_ledger = accepted_ledger(object, kafka) == kafka.cluster.ledger;
     let open = match &stats.open {
         OpenCount::Counted { summary, is_provisional } if has_ledger => counted(summary, *is_provisional),
-        OpenCount::Counting if has_ledger => Backlog { provisional: true, ..previous(object, kafka).unwrap_or_default() },
+        OpenCount::Counting if has_ledger => {
+            Backlog { provisional: true, ..previous(object, kafka).unwrap_or_default() }
+        }
         _ => Backlog::default(),
     };
     let before = object.status.as_ref().and_then(|status| status.backlog.clone()).unwrap_or_default();

@@ -12,7 +12,12 @@ use kube::ResourceExt;
 use std::collections::{BTreeMap, BTreeSet};
 
 /// Returns the warnings, most severe first. The first one provides the reason of the Degraded condition.
-pub fn collect(object: &ShareGroupDLQ, observed: &Observed, kafka: &KafkaState, backlog: Option<&Backlog>) -> Vec<Warning> {
+pub fn collect(
+    object: &ShareGroupDLQ,
+    observed: &Observed,
+    kafka: &KafkaState,
+    backlog: Option<&Backlog>,
+) -> Vec<Warning> {
     let warnings = [
         brokers_denied(object, kafka),
         uncreatable_topics(

@@ -1,8 +1,8 @@
 //! Tests of the warnings, which set Degraded but leave the object Ready.
 
 use super::*;
-use crate::controllers::share_group_dlq::observe::dlq_routes::Route;
 use crate::backlog::Deadline;
+use crate::controllers::share_group_dlq::observe::dlq_routes::Route;
 use crate::controllers::share_group_dlq::observe::snapshot::{OpenCount, OpenSummary};
 
 #[test]
