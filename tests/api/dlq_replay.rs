@@ -170,6 +170,8 @@ async fn invalid_spec_is_rejected_with_a_message() {
         ("a token of another version", token("pv2-0123456789abcdef"), not_a_token),
         ("a short token", token("pv1-0123"), not_a_token),
         ("an uppercase token", token("pv1-0123456789ABCDEF"), not_a_token),
+        ("a negative tolerance", json!({"canary": {"maxReturned": -1}}), "spec.canary.maxReturned"),
+        ("a tolerance above 100%", json!({"canary": {"maxReturned": "101%"}}), "a percentage like 5%"),
         ("an empty reason", json!({"reason": ""}), "spec.reason"),
         (
             "no offsets",
@@ -294,6 +296,8 @@ async fn valid_spec_is_accepted() {
     let rows = vec![
         ("the minimal spec", json!({}), ACCEPTED),
         ("every field", full_spec(), ACCEPTED),
+        ("a tolerated count", json!({"canary": {"maxReturned": 20}}), ACCEPTED),
+        ("a tolerated percentage", json!({"canary": {"maxReturned": "0.5%"}}), ACCEPTED),
         ("a replay without a token", json!({"action": "Replay"}), ACCEPTED),
         ("a dismissal with a token", json!({"action": "Dismiss", "previewToken": TOKEN}), ACCEPTED),
         (

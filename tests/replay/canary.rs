@@ -167,14 +167,15 @@ async fn start_offset_past_log_end_settles_nothing() {
     scenario.create_replay("during", spec.clone()).await;
     until_reason(&scenario, "during", "Settling").await;
     move_past_end().await;
-    let during = scenario.until_finished("during").await;
+    let (reason, status) = scenario.until_finished("during").await;
+    assert_eq!(reason, "Unconfirmed", "{}", message(&status));
     // The second replay starts with the group already past the end of the log.
     scenario.create_replay("after", spec).await;
-    for (reason, status) in [during, scenario.until_finished("after").await] {
-        let progress = status.progress.clone().unwrap_or_default();
-        assert_eq!((reason.as_str(), progress.sent, progress.settled), ("Unsettled", 10, 0), "{}", message(&status));
-        assert!(message(&status).contains("BeyondEnd 1000"), "{}", message(&status));
-    }
+    let (reason, status) = scenario.until_finished("after").await;
+    let progress = status.progress.clone().unwrap_or_default();
+    let actual = (reason.as_str(), progress.sent, progress.settled, progress.unconfirmed);
+    assert_eq!(actual, ("Unsettled", 10, 0, Some(10)), "{}", message(&status));
+    assert!(message(&status).contains("BeyondEnd 1000"), "{}", message(&status));
 }
 
 #[tokio::test]

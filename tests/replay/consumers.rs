@@ -328,20 +328,15 @@ async fn offset_reset_backward_settles_nothing() {
 }
 
 #[tokio::test]
-async fn offset_reset_past_step_is_reported_and_halts_growth() {
+async fn offset_reset_past_step_stops_the_replay() {
     let scenario = set_up("consumers-skipped", 30, LONG_LOCK_MS).await;
     scenario.create_replay("try", with_step_timeout(NO_STEP_TIMEOUT)).await;
     until_step_sent(&scenario, "try").await;
     let skip = json!({"group": scenario.name, "topic": scenario.name, "partition": 0, "offset": 41});
     scenario.clients.request("alterShareOffsets", skip).await;
-    let second = |status: &DLQReplayStatus| status.step.as_ref().is_some_and(|step| step.number == 2);
-    let second = scenario.until_replay("try", "the second step", second).await;
-    assert_eq!(second.status.and_then(|status| status.step).map(|step| step.size), Some(10));
-    scenario.start_consumer(accept()).await;
     let (reason, status) = scenario.until_finished("try").await;
-    assert_eq!(reason, "AllSettled", "{}", message(&status));
-    assert!(message(&status).contains("GroupWasEmpty"), "{}", message(&status));
-    assert_eq!(counts(&status), (30, 30, 0, 0));
+    assert_eq!((reason.as_str(), counts(&status)), ("Unconfirmed", (10, 0, 0, 20)), "{}", message(&status));
+    assert_eq!(verdicts(&status), [StepVerdict::Stopped]);
 }
 
 #[tokio::test]

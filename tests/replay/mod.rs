@@ -24,6 +24,8 @@ pub mod status;
 pub mod takeover;
 pub mod targets;
 pub mod token;
+pub mod tolerance;
 pub mod topics;
+pub mod unconfirmed;
 pub mod unsendable;
 pub mod watching;

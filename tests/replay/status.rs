@@ -175,3 +175,28 @@ async fn rejected_preview_is_reported_in_an_event() {
     let events = until("an event", || scenario.events("StatusRefused"), |events| !events.is_empty()).await;
     assert!(events[0].contains("denied request"), "{events:?}");
 }
+
+#[tokio::test]
+async fn mistyped_start_command_starts_nothing() {
+    let scenario = Scenario::with_one_partition("status-mistyped", 3).await;
+    scenario.create_replay("plan", json!({})).await;
+    let token = scenario.until_previewed("plan").await.token;
+    let text = message(&until_reason(&scenario, "plan", "AwaitingReplay").await);
+    let command = text.split_once("without the plugin: kubectl ").expect("a command").1;
+    let [arguments, patch, ""] = command.split('"').collect::<Vec<_>>()[..] else { panic!("{command}") };
+    let cluster = Cluster::shared().await;
+    let run =
+        async |patch: &str| cluster.kubectl(&arguments.split_whitespace().chain([patch]).collect::<Vec<_>>()).await;
+    let mistakes = [
+        patch.replace(&format!(" {token}"), &token),
+        patch.replace(&token, ""),
+        patch.replace(&token, "pv1-0123456789abcdef"),
+        patch.replacen("/spec/previewToken", "/spec/previewTokn", 1),
+        patch.replacen("from: ", "from:", 1),
+    ];
+    for mistake in mistakes {
+        run(&mistake).await.expect_err(&mistake);
+    }
+    run(patch).await.expect("the printed command succeeds");
+    assert_eq!(scenario.replay("plan").await.spec.preview_token, Some(token));
+}

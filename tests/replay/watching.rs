@@ -122,10 +122,10 @@ async fn counts_keep_updating_after_cancel_or_interruption() {
 async fn expired_messages_are_listed_and_can_be_selected() {
     let scenario = timed_out_replay("watching-expired", 10).await;
     scenario.clients.request("deleteRecords", json!({"topic": scenario.name, "partition": 0, "before": 14})).await;
-    let status = until_message(&scenario, "which messages in status.expired").await;
+    let status = until_message(&scenario, "4 messages are unconfirmed").await;
     assert_eq!((reason(&status).as_str(), counts(&status)), ("Expired", (10, 0, 0, Some(6))));
     assert_eq!((ranges(&status.expired), ranges(&status.unsettled)), (vec!["0-3"], vec!["4-9"]));
-    scenario.create_replay("again", json!({"selection": {"offsets": status.expired, "includeReplayed": true}})).await;
+    scenario.create_replay("again", json!({"selection": {"unconfirmed": true, "remainderOf": "try"}})).await;
     assert_eq!(scenario.until_previewed("again").await.messages, 4);
 }
 

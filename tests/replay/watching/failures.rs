@@ -5,7 +5,12 @@ use super::{
 };
 use crate::support::secured::{PASSWORD, SecuredKafka, USER};
 use crate::support::{Cluster, Kafka, KafkaOptions, Scenario, accept, message, reason, reject};
+use redrive::api::DLQReplayStatus;
 use serde_json::json;
+
+fn unconfirmed(status: &DLQReplayStatus) -> Option<i64> {
+    status.progress.as_ref()?.unconfirmed
+}
 
 #[tokio::test]
 async fn messages_never_settle_once_dead_letters_may_be_dropped() {
@@ -19,7 +24,7 @@ async fn messages_never_settle_once_dead_letters_may_be_dropped() {
     restart_operator(&mut scenario).await;
     scenario.start_consumer(accept()).await;
     let status = until_watch_ends(&scenario).await;
-    assert_eq!(counts(&status), (10, 0, 0, Some(10)));
+    assert_eq!((counts(&status), unconfirmed(&status)), ((10, 0, 0, Some(0)), Some(10)));
     assert!(status.watch.and_then(|watch| watch.doubt).is_some_and(|doubt| doubt.contains("DeadLettersDropped")));
 }
 
@@ -56,11 +61,11 @@ async fn target_groups_dlq_may_appear_late_but_needs_the_prefix() {
     assert!(message(&blocked).contains("dlq.scratch-lost"), "{}", message(&blocked));
     scenario.clients.change_rules("scratch-lost", reject()).await;
     scenario.patch_replay("try", json!({"cancel": true})).await;
-    assert_eq!(
-        counts(&until_watch_ends(&scenario).await),
-        (10, 0, 0, Some(10)),
-        "lost messages must not count as settled"
-    );
+    let status = until_status(&scenario, "unconfirmed messages", |status| {
+        status.completion_time.is_some() && unconfirmed(status) == Some(10)
+    })
+    .await;
+    assert_eq!(counts(&status), (10, 0, 0, Some(0)), "lost messages must not count as settled");
 }
 
 #[tokio::test]

@@ -21,6 +21,7 @@ pub fn append_to(message: &str, reason: Reason, status: &DLQReplayStatus, object
     let sentences = match reason {
         Reason::Suspended => vec![resume(object)],
         _ if reason.is_final() && object.spec.action == Action::Replay => after_finish(reason, status, object),
+        Reason::Dismissed => status.progress.iter().filter_map(|progress| other_open(progress, object)).collect(),
         _ => Vec::new(),
     };
     // A sentence is kept whole or left out, because a command that is cut short would select more messages.
@@ -108,8 +109,11 @@ fn unconfirmed(reason: Reason, progress: &Progress, watch: &Watch, object: &DLQR
     } else {
         let name = &object.spec.dlq_ref.name;
         let namespace = object.namespace().unwrap_or_default();
+        let send = format!("kubectl redrive replay {name} -n {namespace} --unconfirmed");
+        let dismiss = format!("kubectl redrive dismiss {name} -n {namespace} --unconfirmed");
+        let replay = object.name_any();
         sentences.push(format!(
-            "{count} <message is|messages are> unconfirmed and <stays|stay> open. Check in your application whether <it was|they were> processed. To send <it|them> again: kubectl redrive replay {name} -n {namespace} --unconfirmed; to close <it|them>: kubectl redrive dismiss {name} -n {namespace} --unconfirmed (in a DLQReplay: selection.unconfirmed)"
+            "{count} <message is|messages are> unconfirmed and <stays|stay> open. Check in your application whether <it was|they were> processed. To send <it|them> again: {send} --remainder-of {replay}; to close <it|them>: {dismiss} --remainder-of {replay} (in a DLQReplay: selection.unconfirmed with selection.remainderOf)"
         ));
     }
     Some(pluralize(count.unsigned_abs(), &sentences.join(". ")))

@@ -1,0 +1,124 @@
+//! A sent message that no consumer received is open again, whether the replay learns that while it runs or afterward.
+
+use super::helpers::{replay_spec, until_reason};
+use crate::support::{Operator, Scenario, accept, message, reason, until};
+use redrive::api::DLQReplayStatus;
+use serde_json::json;
+
+const MESSAGES: i64 = 5;
+
+/// Starts a replay named `try`, which has sent all messages and waits for a consumer.
+async fn waiting_replay(name: &str) -> Scenario {
+    let scenario = Scenario::with_one_partition(name, MESSAGES as usize).await;
+    scenario.create_replay("try", replay_spec(json!({}))).await;
+    until_reason(&scenario, "try", "Settling").await;
+    scenario
+}
+
+/// Runs a replay named `try` that has timed out for lack of a consumer and is still watched.
+async fn timed_out_replay(name: &str) -> Scenario {
+    let scenario = Scenario::with_one_partition(name, MESSAGES as usize).await;
+    let canary = json!({"stepTimeoutSeconds": 1, "consumerWaitSeconds": 0});
+    scenario.create_replay("try", replay_spec(json!({"canary": canary}))).await;
+    assert_eq!(scenario.until_finished("try").await.0, "NoneSettled");
+    scenario
+}
+
+/// The offset after the last replayed record.
+async fn end_of_replayed(scenario: &Scenario) -> i64 {
+    scenario.clients.read(&scenario.name, "read_committed").await.last().expect("a record").offset + 1
+}
+
+async fn reset_past_replayed(scenario: &Scenario) {
+    let offset = end_of_replayed(scenario).await;
+    let reset = json!({"group": scenario.name, "topic": scenario.name, "partition": 0, "offset": offset});
+    scenario.clients.request("alterShareOffsets", reset).await;
+}
+
+async fn delete_replayed(scenario: &Scenario) {
+    let before = end_of_replayed(scenario).await;
+    scenario.clients.request("deleteRecords", json!({"topic": scenario.name, "partition": 0, "before": before})).await;
+}
+
+/// Waits until `try` reports every message as unconfirmed, and checks that the ledger knew first.
+async fn until_unconfirmed(scenario: &Scenario, expected_reason: &str) {
+    let is_reported = |status: &DLQReplayStatus| {
+        let unconfirmed = status.progress.as_ref().and_then(|progress| progress.unconfirmed);
+        status.completion_time.is_some() && unconfirmed == Some(MESSAGES)
+    };
+    let status = scenario.until_replay("try", "unconfirmed messages", is_reported).await.status.expect("a status");
+    let progress = status.progress.clone().unwrap_or_default();
+    let actual = (reason(&status), progress.settled, progress.unsettled);
+    assert_eq!(actual, (expected_reason.to_owned(), 0, Some(0)), "{}", message(&status));
+    assert!(message(&status).contains("selection.unconfirmed"), "{}", message(&status));
+    let entries = scenario.clients.read(&scenario.ledger(), "read_committed").await;
+    let mut keys = entries.iter().flat_map(|entry| &entry.key);
+    assert!(keys.any(|key| String::from_utf8_lossy(key).contains("/unconfirmed/")));
+}
+
+/// Deletes `try`, and checks that only a selection of unconfirmed messages finds its messages.
+async fn assert_open_without_the_replay(scenario: &Scenario) {
+    scenario.replays().delete("try", &Default::default()).await.expect("the delete is accepted");
+    scenario.create_replay("default", json!({})).await;
+    assert_eq!(scenario.until_previewed("default").await.messages, 0);
+    scenario.create_replay("again", json!({"selection": {"unconfirmed": true}})).await;
+    assert_eq!(scenario.until_previewed("again").await.messages, MESSAGES);
+}
+
+#[tokio::test]
+async fn messages_skipped_by_a_reset_can_be_sent_again() {
+    let scenario = waiting_replay("unconfirmed-reset").await;
+    reset_past_replayed(&scenario).await;
+    until_unconfirmed(&scenario, "Unconfirmed").await;
+    assert_open_without_the_replay(&scenario).await;
+    scenario.start_consumer(accept()).await;
+    scenario.patch_replay("again", json!({"action": "Replay"})).await;
+    let (reason, status) = scenario.until_finished("again").await;
+    assert_eq!(reason, "AllSettled", "{}", message(&status));
+}
+
+#[tokio::test]
+async fn reset_after_the_end_is_noticed_even_across_a_restart() {
+    let mut scenario = timed_out_replay("unconfirmed-restart").await;
+    scenario.operator.terminate();
+    scenario.operator.until_exited().await;
+    reset_past_replayed(&scenario).await;
+    scenario.operator = Operator::start(&scenario.namespace, &[]).await;
+    until_unconfirmed(&scenario, "Unconfirmed").await;
+    assert_open_without_the_replay(&scenario).await;
+}
+
+#[tokio::test]
+async fn reset_after_a_cancel_raises_a_warning() {
+    let scenario = waiting_replay("unconfirmed-cancel").await;
+    scenario.patch_replay("try", json!({"cancel": true})).await;
+    scenario.until_finished("try").await;
+    reset_past_replayed(&scenario).await;
+    until_unconfirmed(&scenario, "Cancelled").await;
+    until("the Event", || scenario.events("Unconfirmed"), |notes| !notes.is_empty()).await;
+}
+
+#[tokio::test]
+async fn messages_deleted_during_the_run_are_open() {
+    let scenario = waiting_replay("unconfirmed-deleted").await;
+    delete_replayed(&scenario).await;
+    until_unconfirmed(&scenario, "Expired").await;
+    assert_open_without_the_replay(&scenario).await;
+}
+
+#[tokio::test]
+async fn messages_deleted_after_the_end_are_open() {
+    let scenario = timed_out_replay("unconfirmed-late").await;
+    delete_replayed(&scenario).await;
+    until_unconfirmed(&scenario, "Expired").await;
+    assert_open_without_the_replay(&scenario).await;
+}
+
+#[tokio::test]
+async fn messages_lost_with_their_target_are_unconfirmed() {
+    let (running, ended) = tokio::join!(waiting_replay("unconfirmed-lost"), timed_out_replay("unconfirmed-gone"));
+    for (scenario, expected_reason) in [(running, "TargetChanged"), (ended, "Unconfirmed")] {
+        scenario.clients.request("deleteTopic", json!({"topic": scenario.name})).await;
+        until_unconfirmed(&scenario, expected_reason).await;
+    }
+}
