@@ -41,7 +41,7 @@ impl Controller {
         let error = match start::unfinished_job(&self.context, &queue, object, &referenced).await {
             Ok(Some(job)) => {
                 let requests = requests::from_spec(&object.spec, requests::dlq_state(Some(dlq)));
-                self.runs.start(self.context.clone(), object.clone(), slot, job, requests);
+                self.runs.start(self.context.clone(), object.clone(), queue, slot, job, requests);
                 return Ok(Action::requeue(RUNNING_REQUEUE));
             }
             Ok(None) => match start::may_have_sent(&self.context, &queue, object).await {

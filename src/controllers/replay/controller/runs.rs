@@ -6,6 +6,7 @@ use crate::controllers::replay::Guarded;
 use crate::controllers::replay::status::writer::{StatusWriter, WriterExit, emit_transition};
 use crate::engine::requests;
 use crate::engine::{self, DlqState, Job, Requests, Snapshot};
+use crate::queue::Queue;
 use crate::queue::handle::SharedKafkaSpec;
 use futures::FutureExt;
 use kube::ResourceExt;
@@ -155,13 +156,13 @@ impl Runs {
     }
 
     /// Spawns a task that runs the job.
-    pub fn start(&self, context: Arc<Context>, object: DLQReplay, slot: Slot, job: Job, requests: Requests) {
+    pub fn start(&self, context: Arc<Context>, object: DLQReplay, queue: Queue, slot: Slot, job: Job, requests: Requests) {
         let (requests_tx, requests_rx) = watch::channel(requests);
         let (snapshots_tx, snapshots_rx) = watch::channel(None);
         let generation = Arc::new(AtomicI64::new(object.metadata.generation.unwrap_or_default()));
         let kafka = job.queue.connector.spec.clone();
         self.register(&slot, RunHandle { requests: requests_tx, generation: generation.clone(), kafka });
-        let writer = StatusWriter { context, object, generation };
+        let writer = StatusWriter { context, object, generation, queue, handle: job.queue.clone() };
         let mut tasks = self.tasks.lock();
         // A finished task keeps its memory until it is joined.
         while tasks.try_join_next().is_some() {}

@@ -50,7 +50,7 @@ impl Controller {
             }
         };
         match start::decide(&self.context, queue, object, &referenced).boxed().await {
-            Ok(Decision::Run(job)) => self.launch(object, dlq, slot, *job, referenced).await,
+            Ok(Decision::Run(job)) => self.launch(object, dlq, queue, slot, *job, referenced).await,
             Ok(Decision::Finish(reason, message)) => self.finish(object, reason, &message).await,
             Err(error) => self.report_start_error(object, &error).await,
         }
@@ -71,6 +71,7 @@ impl Controller {
         &self,
         object: &DLQReplay,
         dlq: &ShareGroupDLQ,
+        queue: &Queue,
         slot: Slot,
         job: engine::Job,
         referenced: ReferencedPreview,
@@ -92,7 +93,7 @@ impl Controller {
         let object = self.write(object, status, reason, message).await?;
         self.backoff.reset(&object.uid().unwrap_or_default());
         let requests = requests::from_spec(&object.spec, requests::dlq_state(Some(dlq)));
-        self.runs.start(self.context.clone(), object, slot, job, requests);
+        self.runs.start(self.context.clone(), object, queue.clone(), slot, job, requests);
         Ok(Action::requeue(RUNNING_REQUEUE))
     }
 

@@ -1,12 +1,15 @@
 //! Writes DLQReplay statuses: immediately when the reason changes, otherwise at most once per second.
 
-use super::{advice, report, watch};
+use super::{advice, other_open, report, watch};
 use crate::api::outcome::{self, Reason};
 use crate::api::{DLQReplay, DLQReplayStatus};
 use crate::controllers::context::Context;
 use crate::controllers::replay::CONTROLLER;
 use crate::engine::Snapshot;
-use crate::runtime::apply_status;
+use crate::queue::Queue;
+use crate::queue::handle::QueueHandle;
+use crate::runtime::{apply_status, signed};
+use futures::FutureExt;
 use jiff::Timestamp;
 use kube::{Resource, ResourceExt};
 use std::sync::Arc;
@@ -47,6 +50,8 @@ pub struct StatusWriter {
     pub object: DLQReplay,
     /// The generation of the spec that was last passed to the run.
     pub generation: Arc<AtomicI64>,
+    pub queue: Queue,
+    pub handle: QueueHandle,
 }
 
 /// Why the status writer stopped.
@@ -102,11 +107,12 @@ impl StatusWriter {
     /// Returns false if the writer should stop. Conflicts and transient errors are retried, which is safe because the ledger,
     /// not the status, is the record of what was sent. If the API server rejects the status, only the conditions are updated.
     async fn write_with_retry(&mut self, snapshot: &Snapshot) -> bool {
+        let other_open = self.count_other_open(snapshot).await;
         let mut rejection = None;
         let mut delay = RETRY_DELAY;
         while self.context.leadership.is_held() {
             let before = self.object.status.clone().unwrap_or_default();
-            let status = self.status(&before, snapshot, rejection.as_deref());
+            let status = self.status(&before, snapshot, other_open, rejection.as_deref());
             match write(&self.context, &self.object, None, &status).await {
                 Ok(written) => {
                     self.record_change(&before, &status, snapshot);
@@ -145,12 +151,24 @@ impl StatusWriter {
         false
     }
 
+    /// Counts once, when the replay finishes. A cancel that Kafka has not confirmed must be reported without waiting for it.
+    async fn count_other_open(&self, snapshot: &Snapshot) -> Option<u64> {
+        let is_reported = self.reason().is_some_and(Reason::is_final);
+        if !snapshot.reason.is_final() || snapshot.is_unconfirmed || is_reported {
+            return None;
+        }
+        other_open::find(&self.context, &self.queue, &self.handle, &self.object.uid()?).boxed().await
+    }
+
     /// Builds the full status or, after a rejection, new conditions on top of the last accepted status.
-    fn status(&self, before: &DLQReplayStatus, snapshot: &Snapshot, rejection: Option<&str>) -> DLQReplayStatus {
+    fn status(&self, before: &DLQReplayStatus, snapshot: &Snapshot, other_open: Option<u64>, rejection: Option<&str>) -> DLQReplayStatus {
         let generation = Some(self.generation.load(Ordering::Relaxed));
         let now = Timestamp::now();
         let Some(rejection) = rejection else {
             let mut status = report::with_snapshot(before.clone(), snapshot, generation, now);
+            if let Some(other_open) = other_open {
+                status.progress.get_or_insert_default().other_open = Some(signed(other_open));
+            }
             if snapshot.reason.is_final() {
                 watch::begin(&mut status, snapshot);
             }

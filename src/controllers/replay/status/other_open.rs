@@ -1,0 +1,43 @@
+//! Counts the open messages that a replay did not select, so that its result does not suggest that the queue is empty.
+
+use crate::backlog::OpenMessages;
+use crate::controllers::context::Context;
+use crate::kafka::offset_set::by_partition::{self, count};
+use crate::ledger::{PositionSet, ReplayHistory};
+use crate::queue::Queue;
+use crate::queue::handle::QueueHandle;
+use std::time::Duration;
+
+/// The final status waits for the count, so it is left out if it takes longer than this.
+const COUNT_TIMEOUT: Duration = Duration::from_secs(2);
+
+pub async fn find(context: &Context, queue: &Queue, handle: &QueueHandle, uid: &str) -> Option<u64> {
+    let history = tokio::time::timeout(COUNT_TIMEOUT, handle.history());
+    let (open, history) = tokio::join!(context.backlogs.count_within(queue, COUNT_TIMEOUT), history);
+    let history = history.ok()?.inspect_err(|error| tracing::warn!(%error, "cannot count the other open messages")).ok()?;
+    let open = open?;
+    Some(open.count.saturating_sub(count_own(&open, history.replays.get(uid)?)))
+}
+
+/// Counts the open messages that the replay selected. Sent ones are matched by origin, because one that returned has a new
+/// dead letter, which the replay may not have seen yet.
+fn count_own(open: &OpenMessages, replay: &ReplayHistory) -> u64 {
+    let mut unsent = replay.start.as_ref().map(|start| start.selected.clone()).unwrap_or_default();
+    let mut origins = PositionSet::default();
+    for (sent_move, ..) in replay.sent_moves().chain(replay.uncertain_moves()) {
+        unsent.entry(sent_move.dlq_partition).or_default().subtract(&sent_move.dlq_offsets);
+        match &sent_move.origins {
+            Some(sent) => origins.add(sent.partition(), &sent.offsets),
+            None => origins.add(sent_move.source_partition(), &sent_move.source_offsets),
+        }
+    }
+    let mut closed = unsent.clone();
+    by_partition::subtract(&mut closed, &open.dead_letters);
+    let mut own = count(&unsent) - count(&closed);
+    for (partition, offsets) in origins.iter() {
+        if let Some(open) = open.messages.positions().get(partition) {
+            own += offsets.len() - offsets.len_without(open);
+        }
+    }
+    own
+}
