@@ -139,6 +139,7 @@ pub struct Watch {
     /// The share group's epoch, while it has no members and has passed none of the unsettled messages. After a restart, an
     /// unchanged epoch shows the operator that no consumer can have received them in the meantime.
     #[serde(skip_serializing_if = "Option::is_none")]
+    #[schemars(range(min = 0))]
     pub idle_group_epoch: Option<i32>,
 }
 
