@@ -156,7 +156,15 @@ impl Runs {
     }
 
     /// Spawns a task that runs the job.
-    pub fn start(&self, context: Arc<Context>, object: DLQReplay, queue: Queue, slot: Slot, job: Job, requests: Requests) {
+    pub fn start(
+        &self,
+        context: Arc<Context>,
+        object: DLQReplay,
+        queue: Queue,
+        slot: Slot,
+        job: Job,
+        requests: Requests,
+    ) {
         let (requests_tx, requests_rx) = watch::channel(requests);
         let (snapshots_tx, snapshots_rx) = watch::channel(None);
         let generation = Arc::new(AtomicI64::new(object.metadata.generation.unwrap_or_default()));

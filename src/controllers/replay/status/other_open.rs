@@ -14,7 +14,8 @@ const COUNT_TIMEOUT: Duration = Duration::from_secs(2);
 pub async fn find(context: &Context, queue: &Queue, handle: &QueueHandle, uid: &str) -> Option<u64> {
     let history = tokio::time::timeout(COUNT_TIMEOUT, handle.history());
     let (open, history) = tokio::join!(context.backlogs.count_within(queue, COUNT_TIMEOUT), history);
-    let history = history.ok()?.inspect_err(|error| tracing::warn!(%error, "cannot count the other open messages")).ok()?;
+    let history =
+        history.ok()?.inspect_err(|error| tracing::warn!(%error, "cannot count the other open messages")).ok()?;
     let open = open?;
     Some(open.count.saturating_sub(count_own(&open, history.replays.get(uid)?)))
 }

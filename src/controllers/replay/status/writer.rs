@@ -161,7 +161,13 @@ impl StatusWriter {
     }
 
     /// Builds the full status or, after a rejection, new conditions on top of the last accepted status.
-    fn status(&self, before: &DLQReplayStatus, snapshot: &Snapshot, other_open: Option<u64>, rejection: Option<&str>) -> DLQReplayStatus {
+    fn status(
+        &self,
+        before: &DLQReplayStatus,
+        snapshot: &Snapshot,
+        other_open: Option<u64>,
+        rejection: Option<&str>,
+    ) -> DLQReplayStatus {
         let generation = Some(self.generation.load(Ordering::Relaxed));
         let now = Timestamp::now();
         let Some(rejection) = rejection else {
