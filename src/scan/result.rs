@@ -5,6 +5,7 @@
 
 use super::identity::MessageSet;
 use super::message::{Message, State};
+use super::newer_records::KeyedMessages;
 use super::resolve::{KeyDigest, PayloadSource};
 use super::select::misses::Misses;
 use crate::kafka::offset_set::PartitionSets;
@@ -19,8 +20,6 @@ const MAX_SAMPLES: usize = 20;
 /// Limits the breakdown groups (hour, cause and topic). Messages of further groups are not broken down.
 const MAX_GROUPS: usize = 10_000;
 const HOUR: i64 = 3_600_000;
-/// Limits the keys tracked for the search for newer records to a few MiB.
-const MAX_KEYS: usize = 200_000;
 
 /// An earlier replay of a message.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -167,8 +166,7 @@ pub struct ScanResult {
     pub aborted: u64,
     pub implausible: u64,
     pub expires_soon: u64,
-    /// The newest selected offset of each tracked key, for the search for newer records.
-    pub keys: NewestOffsets,
+    pub keys: KeyedMessages,
     groups: HashMap<BreakdownGroup, u64>,
     pub samples: Vec<Message>,
 }
@@ -188,7 +186,9 @@ impl ScanResult {
         if !message.is_source_current {
             insert(&mut self.from_other_topics, dead_letter);
         }
-        self.keys.insert(&dead_letter.source, findings.key);
+        if let Some(key) = findings.key {
+            self.keys.insert(message, key);
+        }
         self.count_group(dead_letter);
         if self.samples.len() < MAX_SAMPLES {
             self.samples.push(message.clone());
@@ -342,37 +342,4 @@ impl ScanResult {
 
 fn insert(sets: &mut PartitionSets, dead_letter: &DeadLetter) {
     sets.entry(dead_letter.partition).or_default().insert(dead_letter.offset);
-}
-
-/// The newest selected offset of each key by source partition, for at most `MAX_KEYS` keys.
-#[derive(Clone, Debug, Default)]
-pub struct NewestOffsets {
-    by_partition: BTreeMap<TopicPartition, HashMap<KeyDigest, i64>>,
-    count: usize,
-    /// Whether some keys were dropped.
-    pub overflowed: bool,
-}
-
-impl NewestOffsets {
-    fn insert(&mut self, source: &Coordinates, key: Option<KeyDigest>) {
-        let Some(key) = key else { return };
-        if self.count >= MAX_KEYS {
-            self.overflowed = true;
-            return;
-        }
-        let keys = self.by_partition.entry(source.topic_partition()).or_default();
-        let newest = keys.entry(key).or_insert_with(|| {
-            self.count += 1;
-            source.offset
-        });
-        *newest = source.offset.max(*newest);
-    }
-
-    pub fn in_partition(&self, partition: &TopicPartition) -> Option<&HashMap<KeyDigest, i64>> {
-        self.by_partition.get(partition)
-    }
-
-    pub fn partitions(&self) -> impl Iterator<Item = &TopicPartition> {
-        self.by_partition.keys()
-    }
 }

@@ -90,7 +90,22 @@ impl<'a> Scanner<'a> {
         if let Some(limit) = self.matcher.limit() {
             self.limit = self.plan_limit(spans.clone(), limit).await?;
         }
-        let mut reader = self.open(spans, if self.limit.is_some() { Order::ByTime } else { Order::ByPartition });
+        if self.limit.is_some() {
+            self.scan_spans(spans, Order::ByTime).await?;
+        } else {
+            for spans in read_groups(spans) {
+                self.scan_spans(spans, Order::ByPartition).await?;
+            }
+        }
+        for priority in 1..=self.deferred.len() {
+            self.scan_deferred(priority).await?;
+        }
+        self.result.misses.similar_header = self.similar_header.take();
+        Ok(())
+    }
+
+    async fn scan_spans(&mut self, spans: Vec<Span>, order: Order) -> Result<(), ScanError> {
+        let mut reader = self.open(spans, order);
         while !self.is_full()
             && let Some(records) = reader.next_batch().await
         {
@@ -98,10 +113,6 @@ impl<'a> Scanner<'a> {
             let batch = self.classify(candidates, Fetch::All).await?;
             self.add_batch(batch, 0)?;
         }
-        for priority in 1..=self.deferred.len() {
-            self.scan_deferred(priority).await?;
-        }
-        self.result.misses.similar_header = self.similar_header.take();
         Ok(())
     }
 
@@ -114,6 +125,26 @@ impl<'a> Scanner<'a> {
         self.limit.as_ref().is_some_and(Limit::is_reached)
     }
 
+    /// Excludes the messages of these dead letters from the scan that follows.
+    pub async fn exclude(&mut self, offsets: &PartitionSets) -> Result<(), ScanError> {
+        let mut reader = self.open(by_partition::spans(offsets), Order::ByPartition);
+        while let Some(records) = reader.next_batch().await {
+            let mut records = records?;
+            records.retain(|record| by_partition::contains(offsets, record.partition, record.offset));
+            let excluded =
+                records.iter().filter_map(|record| Some((format::parse(record).ok()?, self.content(record))));
+            self.add_excluded(excluded.collect()).await?;
+        }
+        Ok(())
+    }
+
+    async fn add_excluded(&mut self, candidates: Vec<Candidate>) -> Result<(), ScanError> {
+        for (message, _) in self.classify(candidates, Fetch::All).await?.messages {
+            self.excluded.insert(&message);
+        }
+        Ok(())
+    }
+
     /// Reads the excluded dead letters first. Excluding one excludes its message, which may have earlier dead letters too.
     async fn scan_excluded(&mut self, spans: &[Span]) -> Result<(), ScanError> {
         // An excluded origin shows on every dead letter of its message, but an excluded replayed record only on its own.
@@ -122,9 +153,7 @@ impl<'a> Scanner<'a> {
         let mut reader = self.open(spans, Order::ByPartition);
         while let Some(records) = reader.next_batch().await {
             let excluded = records?.iter().filter_map(|record| self.read_excluded(record)).collect();
-            for (message, _) in self.classify(excluded, Fetch::All).await?.messages {
-                self.excluded.insert(&message);
-            }
+            self.add_excluded(excluded).await?;
         }
         Ok(())
     }
@@ -347,6 +376,15 @@ impl<'a> Scanner<'a> {
             || message.resolution.payload == PayloadSource::Original
             || content.embedded.as_ref().is_some_and(|embedded| self.matcher.matches_embedded(embedded).is_some())
     }
+}
+
+/// Splits the spans so that only a few long ones are read at once. A reader of many partitions yields a few hundred dead letters
+/// of each at a time, and most of every fetch of their originals would be thrown away.
+fn read_groups(spans: Vec<Span>) -> Vec<Vec<Span>> {
+    const LONG_SPAN: i64 = 5000;
+    const MAX_LONG_SPANS: usize = 2;
+    let (long, short): (Vec<_>, Vec<_>) = spans.into_iter().partition(|span| span.until - span.from >= LONG_SPAN);
+    long.chunks(MAX_LONG_SPANS).map(<[Span]>::to_vec).chain([short]).collect()
 }
 
 /// Of several dead letters of one message, the one with the lowest number is selected. Those with 0 share a partition, so the

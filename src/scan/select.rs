@@ -91,6 +91,14 @@ impl Matcher {
         self.selection.may_resend()
     }
 
+    pub fn skips_superseded(&self) -> bool {
+        self.selection.skip_superseded
+    }
+
+    pub fn without_limit(&self) -> Self {
+        Self { selection: api::Selection { limit: None, ..self.selection.clone() }, ..self.clone() }
+    }
+
     pub fn remainder_of(&self) -> Option<&str> {
         self.selection.remainder_of.as_deref()
     }

@@ -6,6 +6,7 @@ mod declaring;
 mod painting;
 mod querying;
 mod queues;
+mod reordering;
 mod soak;
 mod takeover;
 mod transactions;

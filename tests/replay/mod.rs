@@ -12,6 +12,7 @@ pub mod failover;
 pub mod fencing;
 pub mod helpers;
 pub mod librdkafka;
+pub mod messages;
 pub mod order;
 pub mod ordinary;
 pub mod outages;

@@ -13,6 +13,8 @@ pub enum QueryError {
     InvalidSelection(#[from] ParseSelectionError),
     #[error("contains and selection.payloadContains are the same filter: set only one of them")]
     DuplicateSearch,
+    #[error("superseded messages can only be skipped in a replay or a dismissal. Preview one to see which they are")]
+    SkipSupersededUnsupported,
     #[error("the cursor is not valid for this query. Use the value from the previous page, such as 0@117, or omit it")]
     InvalidCursor,
     #[error("spec.answerTo is not usable: {0}. Generate a new X25519 key")]
@@ -45,6 +47,7 @@ impl QueryError {
             Self::InvalidSpec(_)
             | Self::InvalidSelection(_)
             | Self::DuplicateSearch
+            | Self::SkipSupersededUnsupported
             | Self::InvalidCursor
             | Self::InvalidRecipient(_) => QueryReason::InvalidQuery,
             Self::QueueNotFound { .. } => QueryReason::DLQNotFound,

@@ -72,6 +72,9 @@ impl<'a> Snapshot<'a> {
     }
 
     pub fn scanner(&self, matcher: Matcher) -> Result<IncrementalScanner<'_>, QueryError> {
+        if matcher.skips_superseded() {
+            return Err(QueryError::SkipSupersededUnsupported);
+        }
         IncrementalScanner::new(&self.scope, matcher, &self.past, &self.sources).map_err(|error| match error {
             ScanError::ReplayNotFound(name) => QueryError::ReplayNotFound(name),
             error => error.into(),

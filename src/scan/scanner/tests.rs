@@ -311,26 +311,6 @@ fn unsearchable_messages_are_counted_by_reason() {
 }
 
 #[test]
-fn newer_records_are_searched_only_in_readable_compacted_source() {
-    let topic = |log| samples::topic_info("orders", log, &[("cleanup.policy", "compact")]);
-    let rows = [
-        (topic(0..100), "orders", true),
-        (topic(0..100), "scratch", false),
-        (samples::topic_info("orders", 0..100, &[]), "orders", false),
-        (samples::deny_read(topic(0..100)), "orders", false),
-        // The log ends before the message, so the topic has been recreated.
-        (topic(0..5), "orders", false),
-    ];
-    for (topic, target, expected) in rows {
-        let fixture = Fixture { topic, ..fixture(vec![dead_letter(0, 7, REJECTED, Some("k"))]) };
-        let result = fixture.scan(&json!({}));
-        let topics = BTreeMap::from([("orders".to_owned(), fixture.topic)]);
-        let spans = crate::scan::newer_records::spans(&topics, &result, &[target.to_owned()].into());
-        assert_eq!(spans.contains_key("orders"), expected, "to {target}");
-    }
-}
-
-#[test]
 fn exclusion_covers_all_dead_letters_of_the_message() {
     // The message at offset 7 has three dead letters. A fourth is of the message that was there before the topic was recreated.
     let duplicate = |offset| dead_letter(offset, 7, REJECTED, Some("new"));

@@ -16,7 +16,7 @@ use crate::queue::Queue;
 use crate::queue::internal_topics::{UncreatableTopic, uncreatable_topics};
 use crate::queue::loss::{BrokerState, Loss, losses_with_broker_state, read_broker_state};
 use crate::runtime::Millis;
-use crate::scan::newer_records;
+use crate::scan::newer_records::{Search, Superseded};
 use crate::scan::past::Past;
 use crate::scan::received::Received;
 use crate::scan::result::ScanResult;
@@ -54,8 +54,8 @@ pub struct Observed {
     /// `None` if the queue's open messages could not be counted in time.
     pub others: Option<OtherMessages>,
     pub received: Option<Received>,
-    /// The number of selected keys that have newer records, or `None` if there was too much to search.
-    pub newer_keys: Option<u64>,
+    /// The messages whose key has a newer record. They are selected unless the selection has `skipSuperseded`.
+    pub superseded: Superseded,
     /// The topics that dead letters name, and the target.
     pub topics: BTreeMap<String, TopicInfo>,
     /// The groups that read the targets.
@@ -124,7 +124,12 @@ pub async fn observe(request: Request<'_>, context: &Context, queue: &Queue) -> 
     let bounds = bounds.unwrap_or_else(|| full_spans(&log));
     let spans = clip(&bounds, &log);
     let scans_all = matcher.selects_all() && scope.target().is_none() && spans == clip(&full_spans(&log), &log);
+    let skipped =
+        if matcher.skips_superseded() { Some(find_superseded(&scope, &matcher, &past, &spans).await?) } else { None };
     let mut scanner = Scanner::new(&scope, matcher, &past)?;
+    if let Some(skipped) = &skipped {
+        scanner.exclude(&skipped.dead_letters).await?;
+    }
     if let Some(target) = scope.target() {
         scanner.classifier.topics.extend(look_up(admin, &BTreeSet::from([target.to_string()])).await?);
     }
@@ -138,7 +143,10 @@ pub async fn observe(request: Request<'_>, context: &Context, queue: &Queue) -> 
         context.backlogs.count_within(queue, COUNT_TIMEOUT).await.map(|open| other_messages(&open, &scan))
     };
     let targets = targets(&scope, &scan);
-    let newer_keys = newer_records::count(scope.settings, &topics, &scan, &targets).await?;
+    let superseded = match skipped {
+        Some(skipped) => skipped,
+        None => scan.keys.superseded(scope.settings, &topics, &past.lineage, Search::Compacted(&targets)).await?,
+    };
     let readers = if targets.is_empty() { Vec::new() } else { admin.readers(&targets).await? };
     let partitions = partitions(&topics, &targets);
     let groups = groups(&scope, settling_group, &readers, &partitions).await?;
@@ -158,10 +166,22 @@ pub async fn observe(request: Request<'_>, context: &Context, queue: &Queue) -> 
         scan,
         others,
         received,
-        newer_keys,
+        superseded,
         topics,
         readers,
     })
+}
+
+/// Ignores the limit, because every skipped message makes room for another one that has to be checked too.
+async fn find_superseded(
+    scope: &Scope<'_>,
+    matcher: &Matcher,
+    past: &Past,
+    spans: &[Span],
+) -> Result<Superseded, ScanError> {
+    let mut scanner = Scanner::new(scope, matcher.without_limit(), past)?;
+    scanner.scan(spans.to_vec()).await?;
+    scanner.result.keys.superseded(scope.settings, &scanner.classifier.topics, &past.lineage, Search::Full).await
 }
 
 fn other_messages(open: &OpenMessages, scan: &ScanResult) -> OtherMessages {

@@ -37,7 +37,7 @@ pub fn observed(selected: &[(&str, Range<i64>)]) -> Observed {
         scan,
         others: None,
         received: None,
-        newer_keys: None,
+        superseded: Default::default(),
         topics,
         readers: Vec::new(),
         dormant: [].into(),

@@ -73,6 +73,9 @@ pub fn find(input: &RuleInput<'_>) -> Evaluation {
     let mut replay_problems = Vec::new();
     if messages > 0 {
         replay_problems.extend(REPLAY_RULES.iter().flat_map(|rule| rule(input)));
+    } else {
+        // This explains an empty selection if every message is superseded.
+        replay_problems.extend(warnings::newer_record_same_key(input));
     }
     let mut always_skipped = PartitionSets::new();
     if spec.action != Action::Dismiss {

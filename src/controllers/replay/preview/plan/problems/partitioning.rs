@@ -74,7 +74,7 @@ impl<'a> Placement<'a> {
             let Some(target_partitions) = partitions(target) else { continue };
             let flow = Flow {
                 messages: count(dead_letters),
-                has_keys: scan.keys.overflowed || scan.keys.in_partition(source).is_some(),
+                has_keys: scan.keys.may_have_any(source),
                 source_partition: source.partition as usize,
                 source_partitions: partitions(&source.topic),
                 target,

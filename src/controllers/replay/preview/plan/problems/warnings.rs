@@ -1,4 +1,4 @@
-//! Warnings, which do not block a replay. Only `original_timestamps` can also block.
+//! Warnings, which do not block a replay. Only `original_timestamps` and `newer_record_same_key` can also block.
 
 use super::groups::age_when_sent;
 use super::rule::{RuleInput, if_any, problem};
@@ -7,6 +7,7 @@ use crate::engine::canary::Policy;
 use crate::kafka::offset_set::by_partition::count;
 use crate::kafka::offset_set::parse_ranges;
 use crate::runtime::plural::pluralize;
+use crate::scan::newer_records::MAX_MESSAGES;
 use crate::scan::topics::TopicInfo;
 
 pub(super) fn already_replayed(input: &RuleInput<'_>) -> Vec<Problem> {
@@ -183,12 +184,36 @@ pub(super) fn timestamps_implausible(input: &RuleInput<'_>) -> Vec<Problem> {
     })
 }
 
+/// Blocks if the user asked to skip superseded messages and not all could be checked.
 pub(super) fn newer_record_same_key(input: &RuleInput<'_>) -> Vec<Problem> {
-    if_any(input.observed.newer_keys.unwrap_or(0), |count| {
+    let superseded = &input.observed.superseded;
+    let skips = input.request.spec.selection.as_ref().is_some_and(|selection| selection.skip_superseded);
+    if skips && superseded.is_incomplete {
         let message = format!(
-            "the source topic is compacted and has newer records for {count} of the keys; a replayed record would overwrite the newer value"
+            "selection.skipSuperseded cannot check every message: it needs Read on the source topics, and at most {MAX_MESSAGES} matching messages. Grant that, or narrow the selection with sourcePartitions or deadLettered"
         );
-        problem(ProblemType::NewerRecordSameKey, count, message)
+        return vec![Problem { blocking: true, ..problem(ProblemType::NewerRecordSameKey, 0, message) }];
+    }
+    if_any(count(&superseded.dead_letters), |count| {
+        let mut names: Vec<_> = superseded.examples.iter().map(ToString::to_string).collect();
+        if count > names.len() as u64 {
+            names.push("...".into());
+        }
+        let found =
+            format!("{count} <message has|messages have> a newer record with the same key ({})", names.join(", "));
+        let (type_, message) = if skips {
+            (
+                ProblemType::Superseded,
+                format!("{found}. <It is|They are> left out, and stay<s|> open until you dismiss <it|them>"),
+            )
+        } else {
+            let consequence = "The source topic is compacted, so a replayed record would overwrite the newer value";
+            (
+                ProblemType::NewerRecordSameKey,
+                format!("{found}. {consequence}; leave <it|them> out with selection.skipSuperseded"),
+            )
+        };
+        problem(type_, count, pluralize(count, &message))
     })
 }
 
