@@ -166,7 +166,7 @@ async fn listed_values(scenario: &Scenario, request: Value, state: MessageState)
 }
 
 #[tokio::test]
-async fn same_offsets_of_two_deleted_sources_are_each_sent_once() {
+async fn same_offsets_of_two_deleted_sources_wait_for_the_user() {
     let scenario = with_recreated_source("sources-thrice").await;
     forge_duplicate(&scenario, 0).await;
     recreate_source(&scenario).await;
@@ -176,10 +176,11 @@ async fn same_offsets_of_two_deleted_sources_are_each_sent_once() {
     assert_eq!(reason, "AllSettled", "{}", message(&status));
     assert_eq!(sent_values(&scenario, "older").await, ["v0", "v1", "v2", "v3"]);
     let newer = ["new0", "new1", "new2", "new3"];
-    for request in [json!({}), json!({"selection": {"includeReplayed": true}})] {
-        assert_eq!(listed_values(&scenario, request, MessageState::Open).await, newer);
-    }
-    scenario.create_replay("newer", json!({"action": "Replay"})).await;
+    assert!(listed_values(&scenario, json!({}), MessageState::Open).await.is_empty());
+    let unconfirmed = json!({"selection": {"unconfirmed": true}});
+    assert_eq!(listed_values(&scenario, unconfirmed, MessageState::Uncertain).await, [&newer[..], &["v0"]].concat());
+    let selection = json!({"unconfirmed": true, "payloadContains": "new"});
+    scenario.create_replay("newer", json!({"action": "Replay", "selection": selection})).await;
     let (reason, status) = scenario.until_finished("newer").await;
     assert_eq!(reason, "AllSettled", "{}", message(&status));
     assert_eq!(sent_values(&scenario, "newer").await, newer);
@@ -205,7 +206,7 @@ async fn duplicate_stays_replayed_after_the_first_dead_letter_expires() {
 }
 
 #[tokio::test]
-async fn duplicate_stays_replayed_or_dismissed_after_recreation() {
+async fn late_duplicate_is_unconfirmed_after_recreation() {
     let cases = [("Replay", MessageState::Replayed), ("Dismiss", MessageState::Dismissed)];
     for (action, state) in cases {
         let name = format!("sources-second-{}", action.to_lowercase());
@@ -215,12 +216,13 @@ async fn duplicate_stays_replayed_or_dismissed_after_recreation() {
         scenario.until_finished("first").await;
         assert_eq!(count_open_after_duplicate_and_recreate(&scenario, 0).await, 0, "{action}");
         let all = json!({"selection": {"includeReplayed": true}});
-        assert_eq!(listed_values(&scenario, all, state).await, ["v0"]);
+        assert_eq!(listed_values(&scenario, all.clone(), state).await, ["v0"]);
+        assert_eq!(listed_values(&scenario, all, MessageState::Uncertain).await, ["v0"]);
     }
 }
 
 #[tokio::test]
-async fn duplicate_of_a_return_stays_closed_after_recreation() {
+async fn duplicate_of_a_return_is_not_selected_after_recreation() {
     for action in ["Replay", "Dismiss"] {
         let name = format!("sources-back-{}", action.to_lowercase());
         let scenario = Scenario::start(&name).await.add_dead_letters(1, json!({"copyRecords": true})).await;
@@ -249,7 +251,6 @@ async fn return_is_distinct_from_later_failures_at_its_offset() {
     let replacements = ["new0", "new1"].map(|value| json!({"partition": 0, "value": base64(value)}));
     scenario.clients.request("produce", json!({"topic": scenario.name, "records": replacements})).await;
     scenario.reject_until(4).await;
-    // Until the ShareGroupDLQ has seen the new topic ID, all dead letters are attributed to the old topic.
     until_source_status(&scenario, |source| source.id != before.id).await;
     assert_eq!(listed_values(&scenario, json!({"returnedFrom": "first"}), MessageState::Open).await, ["v0"]);
     recreate_source(&scenario).await;

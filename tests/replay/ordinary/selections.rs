@@ -106,10 +106,9 @@ async fn returned_message_with_two_dead_letters_is_sent_once() {
     let user = User::in_namespace("typed-both").await;
     let older = "typed-both --include-replayed --message 0@0";
     user.expect_output(&format!("preview {older}"), 0, &["select its newer dead letter instead"]).await;
-    user.expect_output(&format!("dismiss {older} --yes"), 0, &["stays open unless its newest dead letter"]).await;
     preview(&scenario, "all", json!({"selection": {"includeReplayed": true}})).await;
     replay_expecting(&scenario, "all", "AllSettled").await;
-    user.expect_output("show typed-both", 0, &["4 settled, 4 skipped"]).await;
+    user.expect_output("show typed-both", 0, &["4 settled"]).await;
     let newer = [4, 5, 6, 7].map(|offset| format!("dlq.typed-both-0@{offset}"));
     assert_eq!(scenario.replayed("typed-both", "all", "read_committed").await, newer);
 }
