@@ -13,6 +13,7 @@ use super::send::dead_letters::DeadLetterReader;
 use super::send::rate::RateLimiter;
 use super::send::unsendable::Unsendable;
 use super::settle::loss_detection::LossDetector;
+use super::settle::marker_wait::MarkerWait;
 use super::settle::offsets::{Cause, Sample, Settlement, WatchedMessages};
 use super::settle::returns::{ReturnWatcher, SentIndex};
 use super::settle::targets::sample;
@@ -78,6 +79,7 @@ pub(super) struct ActiveSteps {
     finished_steps: Vec<Step>,
     pub loss_detector: LossDetector,
     pub consumer_wait: ConsumerWait,
+    pub marker_wait: MarkerWait,
     /// Kafka could not be polled for a while, and that time does not count against the step's deadline.
     pub missed_polls: bool,
     /// The previous poll was slow.
@@ -131,6 +133,7 @@ impl ActiveSteps {
             finished_steps: Vec::new(),
             loss_detector: LossDetector::new(),
             consumer_wait: job.consumer_wait,
+            marker_wait: MarkerWait::new(job.policy.redelivery_time),
             missed_polls: false,
             was_slow: false,
             last_observation: None,

@@ -44,3 +44,14 @@ async fn read_committed_group_settles_without_a_warning() {
     let preview = replay_to_librdkafka("rdkafka-committed", config, json!({})).await;
     assert_eq!(stall_warning(&preview), None);
 }
+
+/// As with the defaults, a marker outlasts the step timeout.
+#[tokio::test]
+async fn unacknowledged_markers_do_not_stop_the_replay() {
+    let config = json!({
+        "share.record.lock.duration.ms": "4000", "share.delivery.count.limit": "3", "share.heartbeat.interval.ms": "500",
+    });
+    let canary = json!({"initialStepSize": 20, "stepTimeoutSeconds": 6});
+    let preview = replay_to_librdkafka("rdkafka-markers", config, canary).await;
+    assert!(stall_warning(&preview).is_some_and(|warning| warning.contains("share.isolation.level")), "{preview:?}");
+}

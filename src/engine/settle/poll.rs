@@ -69,6 +69,8 @@ impl ActiveSteps {
             self.note_settled(job, account);
         }
         self.consumer_wait.update(self.lacks_consumer(), self.clock.now());
+        let possible_markers = self.watched.possible_markers(&self.last_sample);
+        self.marker_wait.update(&job.queue.settings, possible_markers, self.clock.now()).await;
         let is_slow = started.elapsed() > SLOW_POLL;
         // Only the first slow poll extends the deadline; otherwise a slow cluster would never time out.
         let is_first_slow_poll = !std::mem::replace(&mut self.was_slow, is_slow) && is_slow;
@@ -80,7 +82,8 @@ impl ActiveSteps {
             dlq_ready: self.is_dlq_ready(requests),
             extends_deadline: std::mem::take(&mut self.missed_polls)
                 || is_first_slow_poll
-                || self.consumer_wait.is_waiting(),
+                || self.consumer_wait.is_waiting()
+                || self.marker_wait.is_waiting(),
         };
         self.last_observation = Some((observation.clone(), Instant::now()));
         Ok(observation)

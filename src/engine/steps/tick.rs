@@ -129,6 +129,9 @@ impl Run {
                 ". Group {group} has no consumer: waiting up to {seconds} s for one (canary.consumerWaitSeconds)"
             );
         }
+        if let Some(note) = steps.marker_wait.note() {
+            return format!(". {note}");
+        }
         match steps.watched.invalidation() {
             Some(cause) => format!(", or for messages to return as dead letters ({cause})"),
             None => String::new(),
