@@ -1,5 +1,6 @@
 //! Reads dead letters: identifies their messages, decides the state of each, and selects among them.
 
+pub mod added_partitions;
 pub mod classifier;
 pub mod format;
 pub mod identity;

@@ -3,6 +3,7 @@
 //! The sets are compressed, so memory grows with the number of partitions, causes and hours, not of dead letters. The
 //! exception is a message of which only the embedded payload is left, which takes about twenty bytes.
 
+use super::added_partitions::{AddedPartitions, HashedKey};
 use super::identity::MessageSet;
 use super::message::{Message, State};
 use super::newer_records::KeyedMessages;
@@ -61,8 +62,7 @@ pub struct Findings {
     pub original_timestamp: Option<i64>,
     /// The timestamp of the record at the source coordinates, if it is the only evidence that the record was replaced.
     pub newer_timestamp: Option<i64>,
-    /// For each key hash, whether it maps the key to the source partition.
-    pub hash_matches: Option<[bool; 3]>,
+    pub hashed_key: Option<HashedKey>,
     /// Compaction has removed the original record.
     pub compacted_away: bool,
     /// The original record belongs to an aborted transaction.
@@ -156,6 +156,7 @@ pub struct ScanResult {
     pub compacted_away: PartitionSets,
     /// For each key hash, the number of keys that it does not map to their source partition.
     pub hash_mismatches: [u64; 3],
+    pub added_partitions: AddedPartitions,
     /// The timestamp of the oldest original record, in milliseconds since the epoch.
     pub oldest_timestamp: Option<i64>,
     /// Messages that reached the group's delivery limit.
@@ -277,8 +278,11 @@ impl ScanResult {
         self.at_delivery_limit += u64::from(dead_letter.cause == Cause::DeliveryLimit);
         self.oldest_timestamp =
             findings.original_timestamp.filter(|time| *time >= 0).into_iter().chain(self.oldest_timestamp).min();
-        for (mismatches, matches) in self.hash_mismatches.iter_mut().zip(findings.hash_matches.into_iter().flatten()) {
-            *mismatches += u64::from(!matches);
+        if let Some(key) = findings.hashed_key {
+            for (mismatches, hash) in self.hash_mismatches.iter_mut().zip(key.hashes) {
+                *mismatches += u64::from((hash % key.partitions).cast_signed() != dead_letter.source.partition);
+            }
+            self.added_partitions.observe(&dead_letter.source, key);
         }
         if let Some(record_time) = findings.newer_timestamp {
             let first = SuspectedReplacements {

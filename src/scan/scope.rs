@@ -64,7 +64,6 @@ pub struct SendOptions<'a> {
     /// The target topic, or `None` to send each message back to its source.
     pub target: Option<&'a str>,
     pub forwards_error_headers: bool,
-    pub may_partition_by_key: bool,
 }
 
 /// Dead letters that a preview skipped for a reason that may no longer be visible. Its replay must skip them too, or it

@@ -284,3 +284,16 @@ async fn preview_warns_when_keys_would_move_or_be_reordered() {
     let [warning] = &warnings[..] else { panic!("{warnings:?}") };
     assert_eq!((warning.type_, warning.messages), (ProblemType::NewerRecordSameKey, 30));
 }
+
+#[tokio::test]
+async fn preview_warns_when_the_source_has_gained_partitions() {
+    let scenario = with_crc32_keys("targets-grown").await;
+    assert_eq!(key_warnings(&scenario, "before", json!({})).await, []);
+    scenario.clients.request("growPartitions", json!({"topic": scenario.name, "partitions": 12})).await;
+    let warnings = key_warnings(&scenario, "after", json!({})).await;
+    let [warning] = &warnings[..] else { panic!("{warnings:?}") };
+    assert_eq!(warning.type_, ProblemType::PartitionsDiffer);
+    assert!(warning.message.contains("target.partitioning: Key and target.keyHash: Crc32"), "{}", warning.message);
+    let target = json!({"partitioning": "Key", "keyHash": "Crc32"});
+    assert_eq!(key_warnings(&scenario, "hashed", json!({"target": target})).await, []);
+}

@@ -5,6 +5,7 @@ use crate::kafka::Coordinates;
 use crate::kafka::record::{Header, Record};
 use crate::ledger::dead_letter::DeadLetter;
 use crate::runtime::Millis;
+use crate::scan::added_partitions::HashedKey;
 use crate::scan::classifier::Originals;
 use crate::scan::format::{MAX_CONTEXT_BYTES, MAX_TOPIC_NAME_BYTES};
 use crate::scan::message::Message;
@@ -51,7 +52,7 @@ impl Scanner<'_> {
         if !resolution.replaced {
             findings.key = record.info.key;
         }
-        findings.hash_matches = record.hashes.and_then(|hashes| self.match_hashes(source, hashes));
+        findings.hashed_key = record.hashes.and_then(|hashes| self.hashed_key(source, hashes));
         if let Some(target) = self.target_limits(dead_letter) {
             let context = if findings.context_too_large { 0 } else { content.context_bytes };
             let overhead = self.overhead(source.topic.len(), message.origin().topic.len());
@@ -70,14 +71,14 @@ impl Scanner<'_> {
 
     pub(super) fn summary_options(&self, contents: &[Content]) -> SummaryOptions {
         let fingerprint = contents.iter().any(|content| content.embedded.is_some());
-        let Some(send) = self.classifier.scope.send else {
+        if self.classifier.scope.send.is_none() {
             return SummaryOptions { fingerprint, hashes: false, max_bytes: usize::MAX };
-        };
+        }
         let context = contents.iter().map(|content| content.context_bytes.min(MAX_CONTEXT_BYTES)).max().unwrap_or(0);
         let overhead = self.overhead(MAX_TOPIC_NAME_BYTES, MAX_TOPIC_NAME_BYTES) + context;
         let smallest_limit = self.classifier.topics.values().filter_map(TopicInfo::max_message_bytes).min();
         let max_bytes = smallest_limit.map_or(usize::MAX, |limit| (limit as usize).saturating_sub(overhead));
-        SummaryOptions { fingerprint, hashes: send.may_partition_by_key, max_bytes }
+        SummaryOptions { fingerprint, hashes: true, max_bytes }
     }
 
     /// An upper bound on the bytes that a replay adds to a record, given the lengths of two topic names.
@@ -87,10 +88,10 @@ impl Scanner<'_> {
         prepare::max_overhead([scope.dead_letter_topic.len(), source_len, origin_len, replay_len])
     }
 
-    /// For each hash, whether it maps the key to the message's source partition.
-    fn match_hashes(&self, source: &Coordinates, hashes: [u32; 3]) -> Option<[bool; 3]> {
+    /// `None` if the source has one partition, which every hash fits.
+    fn hashed_key(&self, source: &Coordinates, hashes: [u32; 3]) -> Option<HashedKey> {
         let partitions = self.classifier.topics.get(&source.topic)?.log_ranges.len() as u32;
-        (partitions > 1).then(|| hashes.map(|hash| (hash % partitions).cast_signed() == source.partition))
+        (partitions > 1).then_some(HashedKey { hashes, partitions })
     }
 
     /// `None` if the scan is not for a replay, or if the target's configs are unknown.

@@ -120,8 +120,7 @@ impl Fixture {
     /// Runs the passes of a scan with the fetches replaced by the fixture's records.
     fn scan(&self, selection: &Value) -> ScanResult {
         let settings = Settings::plaintext("nowhere:9092");
-        let send =
-            SendOptions { replay: "shop/a", target: None, forwards_error_headers: false, may_partition_by_key: false };
+        let send = SendOptions { replay: "shop/a", target: None, forwards_error_headers: false };
         let scope = Scope {
             admin: &Admin::connect(&settings),
             settings: &settings,

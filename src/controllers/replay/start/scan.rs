@@ -98,7 +98,6 @@ impl PreviewScan<'_> {
             replay: self.replay,
             target: plan::target_topic(spec).map(String::as_str),
             forwards_error_headers: spec.target.as_ref().is_some_and(|target| target.keeps_error_headers()),
-            may_partition_by_key: spec.target.is_some(),
         };
         let span = |bounds: &api::Bounds| Span { partition: bounds.partition, from: bounds.from, until: bounds.until };
         let request = observe::Request {

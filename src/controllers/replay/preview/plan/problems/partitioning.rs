@@ -35,7 +35,7 @@ struct Flow<'a> {
     messages: u64,
     has_keys: bool,
     source_partition: usize,
-    /// The source topic's partition count, unless the topic is gone.
+    /// The source topic's partition count when the messages were written, unless the topic is gone.
     source_partitions: Option<usize>,
     target: &'a str,
     target_partitions: usize,
@@ -68,15 +68,23 @@ impl<'a> Placement<'a> {
         let spec = input.request.spec;
         let scan = &input.observed.scan;
         let partitions = |topic: &str| Some(input.observed.topics.get(topic)?.found()?.partitions.len());
+        let earlier_layouts = scan.added_partitions.earlier_layouts();
+        let mut hash_mismatches = scan.hash_mismatches;
+        // These keys did match the hash when they were written.
+        for layout in earlier_layouts.values() {
+            hash_mismatches[layout.hash as usize] -= layout.moved;
+        }
         let mut flows = Vec::new();
         for (source, dead_letters) in &scan.selected_by_source {
             let target = target_topic(spec).unwrap_or(&source.topic);
             let Some(target_partitions) = partitions(target) else { continue };
+            let earlier_count = earlier_layouts.get(source.topic.as_str()).map(|layout| layout.partitions as usize);
+            let earlier_count = earlier_count.filter(|count| (source.partition as usize) < *count);
             let flow = Flow {
                 messages: count(dead_letters),
                 has_keys: scan.keys.may_have_any(source),
                 source_partition: source.partition as usize,
-                source_partitions: partitions(&source.topic),
+                source_partitions: earlier_count.or(partitions(&source.topic)),
                 target,
                 target_partitions,
             };
@@ -89,7 +97,7 @@ impl<'a> Placement<'a> {
             flows,
             by_key: spec.target.as_ref().is_some_and(|target| target.partitioning == Partitioning::Key),
             chosen_hash: key_hash(spec).unwrap_or_default(),
-            hash_mismatches: scan.hash_mismatches,
+            hash_mismatches,
         }
     }
 
@@ -127,7 +135,7 @@ impl<'a> Placement<'a> {
             _ => format!("the target.keyHash of its producers ({CLIENT_HASHES})"),
         };
         let message = format!(
-            "{messages} <message keeps its|messages keep their> partition number, but the partition count is {target_partitions} in {target} and {} in the source, so a producer may put the same key on a different partition; to keep records with the same key together, create a DLQReplay with target.partitioning: Key and {hash}",
+            "{messages} <message keeps its|messages keep their> partition number, but {target} has {target_partitions} partitions and the source had {} when <it was|they were> written, so a producer may now put the same key on a different partition; to keep records with the same key together, create a DLQReplay with target.partitioning: Key and {hash}",
             (*source_partitions)?
         );
         Some(problem(ProblemType::PartitionsDiffer, messages, pluralize(messages, &message)))
