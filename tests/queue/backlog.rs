@@ -169,8 +169,15 @@ async fn backlog_times_follow_oldest_open_dead_letter() {
     let topic = json!({"create": "Always", "partitions": 1, "config": {"retention.ms": 24 * HOUR * 1000}});
     scenario.apply_dlq(json!({"topic": topic})).await;
     scenario.until_dlq("Ready", "True").await;
-    let old = [5, 3, 0]
-        .map(|hours| forged_dead_letter(name, name, 0, hours, json!({"timestamp": (now - hours * HOUR) * 1000, "value": base64("payload")})));
+    let old = [5, 3, 0].map(|hours| {
+        forged_dead_letter(
+            name,
+            name,
+            0,
+            hours,
+            json!({"timestamp": (now - hours * HOUR) * 1000, "value": base64("payload")}),
+        )
+    });
     scenario.clients.request("produce", json!({"topic": scenario.dead_letter_topic(), "records": old})).await;
     let hours = |time: Option<redrive::api::Time>| time.map(|time| (time.0.as_second() - now) / HOUR);
     let times = async || {

@@ -83,7 +83,8 @@ async fn imminent_expiry_is_reported() {
     world.reaches("expiring", "Ready").await;
     // Three minutes of retention remain, so the broker does not delete the record before the operator sees it.
     let time = jiff::Timestamp::now().as_millisecond() - 57 * 60_000;
-    let dead_letter = forged_dead_letter("expiring", "expiring", 0, 0, json!({"timestamp": time, "value": base64("payload")}));
+    let dead_letter =
+        forged_dead_letter("expiring", "expiring", 0, 0, json!({"timestamp": time, "value": base64("payload")}));
     clients.request("produce", json!({"topic": "dlq.expiring", "records": [dead_letter]})).await;
     let phrases = ["Kafka will soon delete dead letters in dlq.expiring", "no replay has sent or dismissed"];
     world.wait_for_warning("expiring", "BacklogExpiresSoon", &phrases).await;
