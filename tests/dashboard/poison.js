@@ -2,7 +2,7 @@
 
 const assert = require("node:assert/strict");
 const { BrowserUser, flow } = require("./browser");
-const { base64, get, grant, produce, request, runCommand, startDashboard } = require("./harness");
+const { base64, get, grant, produce, request, runCommand, startDashboard, until } = require("./harness");
 
 const NAME = "dashboard-poison";
 const QUEUE = `/queues/${NAME}/${NAME}`;
@@ -20,8 +20,12 @@ async function previewNamesOtherAndCurrentFailures() {
   await grant(NAME, "admin", `--user ${NAME}`);
   user = await BrowserUser.visit(await (await startDashboard(["dashboard", "-n", NAME, "--as", NAME])).loginUrl(0));
   await produce(NAME, orders(0, 63));
-  await user.open(QUEUE);
-  await user.sees("all 63 open");
+  // Reloading does not wait for the queue's status, so the headline has to come from the live count.
+  await until("all dead letters", async () => {
+    await user.open(QUEUE);
+    await user.page.locator("#open-count[data-filled-by]").waitFor();
+    return (await user.text()).includes("all 63 open");
+  });
   assert.match(await user.text("#open-count"), /^63 messages are open/);
   await request("rules", { default: "ACCEPT", rules: [{ then: "REJECT", header: ["shape", base64("malformed")] }] });
   await user.press("More filters");
