@@ -133,7 +133,7 @@ fn unsent(replay: &DLQReplay, left: Leftovers, diagnosis: Option<Diagnosis>) -> 
 
 /// Sends the returned messages together with the unsent ones, which keeps them in order.
 fn after_fix(replay: &DLQReplay, left: Leftovers) -> Choice {
-    let returned = view::messages(left.returned);
+    let returned = if left.returned == 1 { "message".into() } else { view::messages(left.returned) };
     let what = match (left.returned, left.unsent) {
         (0, unsent) => format!("the other {}", number(unsent)),
         (_, 0) => format!("the {returned} again"),

@@ -11,7 +11,7 @@ use crate::failure::{Failure, FailureKind, unless_forbidden};
 use crate::format::{open, summary, text};
 use askama::Template;
 use kube::ResourceExt;
-use redrive_api::dlq_query::{GroupsAnswer, GroupsQuestion, MessagesQuestion, OpenCount, QueryPager};
+use redrive_api::dlq_query::{GroupsAnswer, GroupsQuestion, OpenCount};
 use redrive_api::{Action, DLQReplay, Selection};
 
 pub struct Ending {
@@ -104,9 +104,9 @@ pub async fn fragment(context: RequestContext) -> Fragment {
     let at_end = Leftovers::at_end(&replay);
     let mut next = next_steps(&context, &replay, counted.unwrap_or(at_end).without_taken(later), later).await?;
     next.is_resolved = at_end.total() > 0 && counted.is_some_and(|left| left.total() == 0) && later.is_none();
-    let open = live.zip(neighbors.queue).and_then(|(live, queue)| queue.open(Some(&live), false));
+    let open = neighbors.queue.and_then(|queue| queue.open(live.as_ref(), false));
     let others = match (open, counted) {
-        (Some(open), Some(left)) => OtherOpen::live(&replay, &open, left),
+        (Some(open), Some(left)) => OtherOpen::current(&replay, &open, left),
         _ => OtherOpen::at_end(&replay),
     };
     let mut html = render(&next)?;
@@ -141,10 +141,7 @@ async fn count(
     let queue = &replay.spec.dlq_ref.name;
     let at_end = Leftovers::at_end(replay);
     if at_end.total() == 0 {
-        let question = MessagesQuestion { limit: Some(1), max_value_bytes: Some(0), ..MessagesQuestion::default() };
-        let mut pager = QueryPager::new(queue, question);
-        context.cluster.query_page(&mut pager, |_| ()).await?;
-        return Ok((Some(at_end), pager.answer.and_then(|answer| answer.open)));
+        return Ok((Some(at_end), context.cluster.live_count(queue).await));
     }
     let remainder = || Selection { remainder_of: replay.uid(), ..Selection::default() };
     let answers = tokio::try_join!(
@@ -217,11 +214,12 @@ impl OtherOpen {
         Self { is_in_fragment: false, headline, note, parts: Vec::new(), link_label: format!("Show {queue}"), link }
     }
 
-    fn live(replay: &DLQReplay, open: &OpenSummary, left: Leftovers) -> Self {
+    fn current(replay: &DLQReplay, open: &OpenSummary, left: Leftovers) -> Self {
         let mut panel = Self::at_end(replay);
         let others = (open.messages - left.total()).max(0);
         panel.headline = open::others(others);
-        panel.note = if others > 0 { "Nothing on this page sends or dismisses them." } else { "" };
+        let note = if others > 0 { "Nothing on this page sends or dismisses them." } else { "" };
+        panel.note = open::freshness_note(open.freshness).unwrap_or(note);
         if open.unconfirmed > left.unconfirmed {
             let link = Params::default().with("unconfirmed", "on").url(&panel.link);
             panel.parts.push((format!("{} unconfirmed", text::number(open.unconfirmed - left.unconfirmed)), link));

@@ -7,12 +7,12 @@ use super::open::OpenHeadline;
 use super::page::{Fragment, render};
 use super::params::Params;
 use super::view;
-use crate::api::{Freshness, OpenSummary, Permission};
+use crate::api::{OpenSummary, Permission};
 use crate::args::Filters;
 use crate::format::{open, text, uncertain};
 use askama::Template;
 use jiff::Timestamp;
-use redrive_api::dlq_query::{Group, GroupsAnswer, GroupsQuestion};
+use redrive_api::dlq_query::{Group, GroupsQuestion};
 
 const MAX_ROWS: usize = 20;
 
@@ -73,10 +73,18 @@ pub async fn fragment(context: RequestContext) -> Fragment {
         context.search(name, GroupsQuestion { selection, bucket_seconds: Some(bucket_seconds), cursor: None }).await?;
     let answer = search.answer.unwrap_or_default();
     let mut open = queue.open(answer.open.as_ref(), false);
-    if !is_filtered && search.cursor.is_none() {
-        open = open.map(|open| recounted(open, &answer));
+    // While the operator is still counting, its answer does not report the unconfirmed messages.
+    let knows_unconfirmed =
+        answer.open.is_some() || answer.uncertain.is_some() || open.as_ref().is_none_or(|open| open.unconfirmed == 0);
+    if !is_filtered && !is_unknown && knows_unconfirmed && search.cursor.is_none() {
+        open = Some(OpenSummary::agreeing_with(open, &answer));
     }
-    let unconfirmed = answer.uncertain.as_ref().filter(|_| !filters.include_replayed && !filters.unconfirmed);
+    let unconfirmed = match (&answer.uncertain, &open) {
+        _ if filters.include_replayed || filters.unconfirmed => None,
+        (Some(uncertain), _) => Some(uncertain::warning(uncertain)),
+        (None, Some(open)) if open.unconfirmed > 0 => Some(uncertain::describe(open.unconfirmed)),
+        (None, _) => None,
+    };
     let lost = open.as_ref().map_or(0, |open| open.lost);
 
     let path = view::queue_path(&cluster.namespace, name);
@@ -106,9 +114,7 @@ pub async fn fragment(context: RequestContext) -> Fragment {
         rows: answer.groups.iter().take(MAX_ROWS).map(row).collect(),
         notes: notes(answer.groups.len(), search.cursor.map(|_| search.remaining)),
         open: OpenHeadline::for_fragment(&queue, open.as_ref(), now),
-        unconfirmed: unconfirmed.map(|unconfirmed| {
-            (uncertain::warning(unconfirmed), Params::default().with("unconfirmed", "on").url(&path))
-        }),
+        unconfirmed: unconfirmed.map(|warning| (warning, Params::default().with("unconfirmed", "on").url(&path))),
         lists_unconfirmed: filters.unconfirmed && answer.messages > 0,
         lost: (lost > 0).then(|| (open::lost(lost), format!("{path}/lost"))),
         chosen,
@@ -117,21 +123,6 @@ pub async fn fragment(context: RequestContext) -> Fragment {
         dismiss_denial,
         commands: ["messages", "replay", "dismiss"].map(command).into(),
     })
-}
-
-/// Takes the count from a complete, unfiltered scan, so that the headline agrees with the table even if the operator's
-/// own count is behind or still provisional.
-fn recounted(open: OpenSummary, scan: &GroupsAnswer) -> OpenSummary {
-    let unconfirmed = scan.uncertain.as_ref().map_or(0, |uncertain| uncertain.count.cast_signed());
-    let messages = scan.messages.cast_signed() + unconfirmed;
-    let mut open =
-        OpenSummary { messages, unconfirmed, lost: open.lost.min(messages), freshness: Freshness::Live, ..open };
-    if messages == 0 {
-        open.oldest_time = None;
-        open.expiry_time = None;
-        open.size_limited_topic = None;
-    }
-    open
 }
 
 fn is_chosen(group: &Group, filters: &Filters) -> bool {

@@ -52,7 +52,7 @@ pub fn counts(replay: &DLQReplay) -> Vec<(Tone, &'static str, String)> {
 /// Returns rows for the latest and the upcoming steps, and the number of steps after those.
 pub fn steps(replay: &DLQReplay) -> (Vec<StepRow>, usize) {
     let progress = status::progress(replay);
-    let past = status::steps(replay);
+    let past = with_late_results(replay);
     let past = &past[past.len().saturating_sub(MAX_PAST_STEPS)..];
     let last = past.last().map_or(0, |step| step.number);
     let has_remaining = replay.spec.action == Action::Replay && progress.remaining > 0;
@@ -77,6 +77,23 @@ pub fn steps(replay: &DLQReplay) -> (Vec<StepRow>, usize) {
     (past_rows.chain(upcoming).collect(), planned.count())
 }
 
+/// A step's counts stop when the replay ends, but the totals keep changing. Later results belong to the last step.
+fn with_late_results(replay: &DLQReplay) -> Vec<Step> {
+    let progress = status::progress(replay);
+    let mut steps: Vec<Step> = status::steps(replay).into_iter().cloned().collect();
+    let is_complete = steps.first().is_some_and(|first| first.number == 1);
+    if status::is_finished(replay)
+        && (is_complete || replay.spec.canary.max_returned.is_zero())
+        && let Some((last, earlier)) = steps.split_last_mut()
+    {
+        let returned_earlier: i64 = earlier.iter().map(|step| step.returned).sum();
+        let without_result = progress.sent - progress.settled - progress.returned;
+        last.returned = last.returned.max(progress.returned - returned_earlier).min(last.sent);
+        last.settled = last.settled.max(last.sent - last.returned - without_result);
+    }
+    steps
+}
+
 fn results(step: &Step) -> Vec<(Tone, String)> {
     let tone = match step.verdict {
         Some(StepVerdict::Settled) if step.returned == 0 => return vec![(Tone::Plain, "Settled".into())],
@@ -99,6 +116,19 @@ mod tests {
     use super::*;
     use crate::api::fixtures::replay;
     use serde_json::json;
+
+    #[test]
+    fn last_step_includes_late_results() {
+        let progress = json!({"selected": 30, "sent": 30, "settled": 28, "returned": 2});
+        let mut stopped = replay("a", json!({}), "MessagesReturned", progress);
+        let steps = json!([
+            {"number": 1, "size": 10, "sent": 10, "settled": 10, "returned": 0},
+            {"number": 2, "size": 20, "sent": 20, "settled": 0, "returned": 1},
+        ]);
+        stopped.status.as_mut().expect("a status").steps = serde_json::from_value(steps).expect("steps");
+        let results: Vec<_> = with_late_results(&stopped).iter().map(|step| (step.settled, step.returned)).collect();
+        assert_eq!(results, [(10, 0), (18, 2)]);
+    }
 
     #[test]
     fn unconfirmed_messages_are_counted_once() {
