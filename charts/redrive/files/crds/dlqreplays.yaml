@@ -1823,6 +1823,7 @@ spec:
                       consumer can have received them in the meantime.
                     format: int32
                     maximum: 2147483647
+                    minimum: 0
                     type: integer
                   stoppedBecause:
                     description: The message that the replay reported when it stopped.
