@@ -74,7 +74,10 @@ async fn maximum_retention_means_no_expiry() {
     let scenario = Scenario::start_with_topic(kafka, name, 1).await.add_dead_letters(1, json!({})).await;
     scenario.until_dlq("Degraded", "True").await;
     scenario.apply_dlq(json!({"topic": {"create": "Always", "config": {"retention.ms": i64::MAX.to_string()}}})).await;
-    let backlog =
-        scenario.until_dlq("Degraded", "False").await.status.and_then(|status| status.backlog).unwrap_or_default();
-    assert!(backlog.oldest_open_time.is_some() && backlog.expiry_time.is_none(), "{backlog:?}");
+    scenario.until_dlq("Degraded", "False").await;
+    let backlog = async || {
+        let dlq = scenario.dlqs().get(name).await.expect("the ShareGroupDLQ");
+        dlq.status.and_then(|status| status.backlog).unwrap_or_default()
+    };
+    until("no deadline", backlog, |backlog| backlog.oldest_open_time.is_some() && backlog.expiry_time.is_none()).await;
 }

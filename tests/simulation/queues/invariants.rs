@@ -4,6 +4,7 @@
 use super::round::deletes_topic;
 use super::user::INVALID_LIMIT;
 use super::{Queues, is_deleted, ready, topic_of, wins_conflict};
+use crate::simulation::kafka::GROUP;
 use crate::simulation::kafka::configs::Resource;
 use crate::simulation::system::trace;
 use crate::simulation::world::World;
@@ -51,10 +52,12 @@ impl World<Queues> {
         let actual = topic.map(|topic| (Some(topic_id_text(topic.id)), Some(topic.partitions.len() as i32)));
         assert_eq!(reported, actual, "accurate status: {name} has the wrong topic ID or partition count");
         let backlog = topic.map(|topic| topic.partitions.iter().map(|log| log.end - log.start).sum::<i64>());
-        let reported = status.backlog.as_ref().map(|backlog| (backlog.messages, backlog.not_replayed));
+        let reported = status.backlog.as_ref().map(|backlog| (backlog.messages, backlog.not_replayed, backlog.provisional));
+        // Only one group has a consumer, so all dead letters are its own.
+        let open = |count| if object.spec.group_id == GROUP { count } else { 0 };
         assert_eq!(
             reported,
-            backlog.map(|count| (count, Some(count))),
+            backlog.map(|count| (count, Some(open(count)), false)),
             "accurate status: {name} has the wrong backlog"
         );
         let lost_conflict = self.api.queues.objects.values().any(|other| wins_conflict(other, object));

@@ -31,11 +31,18 @@ impl CountInputs {
 
     /// Whether a count that was made from these inputs still holds. A source that is no longer needed makes no difference.
     pub fn covers(&self, current: &Self) -> bool {
-        self.has_same_records(current)
-            && self.retention == current.retention
-            && self.recorded_sources == current.recorded_sources
-            && self.source_ids == current.source_ids
+        self.spans == current.spans
+            && self.differs_at_most_in_offsets(current)
             && current.needed_sources.iter().all(|(name, log)| self.needed_sources.get(name) == Some(log))
+    }
+
+    /// Offsets move all the time on a busy queue. The other inputs change only when a user or a replay acts.
+    pub fn differs_at_most_in_offsets(&self, other: &Self) -> bool {
+        self.ledger_id == other.ledger_id
+            && self.ledger_revision == other.ledger_revision
+            && self.retention == other.retention
+            && self.recorded_sources == other.recorded_sources
+            && self.source_ids == other.source_ids
     }
 
     pub fn needs_compacted_source(&self) -> bool {

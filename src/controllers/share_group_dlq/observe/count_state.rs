@@ -79,13 +79,12 @@ impl CountState {
         OpenCount::Counted { summary, is_provisional }
     }
 
-    /// A ledger change can't wait for the next resync, so it always makes a count stale.
+    /// Whether the last count has just finished. Only moved offsets can then wait for the next resync.
     fn is_fresh(&self, inputs: &CountInputs, now: Instant) -> bool {
         let Some(Finished { attempt, .. }) = &self.last else { return false };
         self.is_unreported
             && now - attempt.started_at < FRESH_FOR
-            && attempt.inputs.ledger_id == inputs.ledger_id
-            && attempt.inputs.ledger_revision == inputs.ledger_revision
+            && attempt.inputs.differs_at_most_in_offsets(inputs)
     }
 }
 
