@@ -23,6 +23,8 @@ use uuid::Uuid;
 pub const ADDRESS: (&str, u16) = ("kafka.invalid", 9092);
 pub const CLUSTER: &str = "model";
 pub const GROUP: &str = "billing";
+/// A group that reads the same topic and writes to the same dead-letter topic. Only its dead letters are modeled.
+pub const OTHER_GROUP: &str = "shipping";
 pub const SOURCE: &str = "orders";
 pub const DEAD_LETTERS: &str = "dlq.billing";
 /// A replay target that no group consumes.

@@ -151,6 +151,14 @@ impl Operator {
         });
     }
 
+    /// Runs a task in this process, with the caches that its controller uses.
+    pub fn spawn<F>(&self, task: impl FnOnce(Context) -> F) -> JoinHandle<F::Output>
+    where
+        F: Future<Output: Send> + Send + 'static,
+    {
+        self.runtime.spawn(task(self.context.clone()))
+    }
+
     pub fn term(&self) -> u64 {
         self.context.leadership.term()
     }

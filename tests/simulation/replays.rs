@@ -1,23 +1,28 @@
 //! The replay workload: a user replays the dead letters of a small cluster while faults are injected.
 
+mod cluster;
 mod faults;
 mod invariants;
+mod message_invariants;
+mod messages;
+mod open_count;
 mod oracle;
 mod user;
 
+use self::cluster::EarlierSend;
 use self::invariants::Invariants;
+use self::messages::Messages;
+use self::open_count::OpenCount;
 use self::user::User;
 use super::api_server::{NAMESPACE, kafka_spec, time};
 use super::faults::{Fault, FaultPlan};
-use super::kafka::share_group::ConsumerBehavior::{Accepts, AcceptsLate, Hangs, Random, Rejects, Releases};
-use super::kafka::{ARCHIVE, CLUSTER, DEAD_LETTERS, GROUP, Kafka, LEDGER, SOURCE};
+use super::kafka::{CLUSTER, DEAD_LETTERS, GROUP, LEDGER, SOURCE};
 use super::operators::Operators;
 use super::rng::Rng;
-use super::system::{self, Millis, now, trace};
+use super::system::{Millis, now};
 use super::world::{TICK, Workload, World};
 use kafka_protocol::messages::ApiKey::{self, AddPartitionsToTxn, EndTxn, InitProducerId, Produce};
 use redrive::controllers::context::Context;
-use redrive::kafka::config::CLEANUP;
 use redrive::kafka::topic_id_text;
 use redrive::runtime::Shutdown;
 use serde_json::json;
@@ -33,17 +38,25 @@ const COMPLETION_TIMEOUT: Millis = 180_000;
 pub struct Replays {
     user: User,
     invariants: Invariants,
+    open_count: OpenCount,
+    earlier: Vec<EarlierSend>,
 }
 
 impl Replays {
     /// Builds a world that has dead letters but no replay yet.
     pub fn world(mut rng: Rng) -> World<Self> {
-        let workload = Self { user: User::new(&mut rng), invariants: Invariants::default() };
+        let (kafka, earlier) = cluster::build(&mut rng);
+        let workload = Self {
+            user: User::new(&mut rng),
+            invariants: Invariants::default(),
+            open_count: OpenCount::default(),
+            earlier,
+        };
         // The refresh interval is a day, because no ShareGroupDLQ controller runs to refresh the connections.
         let operators = Operators::new(Duration::from_secs(86_400), |context, shutdown| {
             Box::pin(run_controller(context, shutdown))
         });
-        let mut world = World::new(workload, build_cluster(&mut rng), operators, rng);
+        let mut world = World::new(workload, kafka, operators, rng);
         world.publish_queue();
         world
     }
@@ -54,6 +67,7 @@ impl Workload for Replays {
     const DEFAULT_SEEDS: Range<u64> = 0..1000;
     const EXPECTED_OUTCOMES: &[&str] = &[
         "AllSettled",
+        "WithinTolerance",
         "SentWithoutCheck",
         "Dismissed",
         "Cancelled",
@@ -62,6 +76,9 @@ impl Workload for Replays {
         "SelectionChanged",
         "TargetChanged",
         "LedgerLost",
+        "Unconfirmed",
+        "a returned message was resent",
+        "an unconfirmed message was resent",
     ];
     const FAULTS: &[Fault<Self>] = faults::ALL;
     const WRITE_APIS: &[ApiKey] = &[InitProducerId, AddPartitionsToTxn, Produce, EndTxn];
@@ -73,7 +90,11 @@ impl Workload for Replays {
         world.faults = faults;
         world.begin_replays();
         world.run_until_finished();
+        world.run_until_quiet();
         world.workload.invariants.check_end(&world.kafka, world.api.replays.objects.values());
+        let messages = Messages::new(&world.kafka, &world.workload.earlier);
+        message_invariants::check_no_duplicates(&messages, &world.workload.user);
+        message_invariants::check_origin_order(&messages);
         world
     }
 
@@ -84,7 +105,11 @@ impl Workload for Replays {
         for replay in std::mem::take(&mut world.api.replays.written) {
             world.read_status(&replay);
             world.workload.invariants.check_status(&world.kafka, &replay);
+            if world.rng.one_in(6) {
+                world.begin_open_count();
+            }
         }
+        world.finish_open_count();
     }
 }
 
@@ -106,6 +131,26 @@ impl World<Replays> {
                 now() < self.faults.all_ended_at + COMPLETION_TIMEOUT,
                 "termination: {unfinished:?} did not finish"
             );
+        }
+    }
+
+    /// Gives the watches time to record what was lost, and checks the final open count.
+    fn run_until_quiet(&mut self) {
+        let deadline = now().max(self.faults.all_ended_at) + COMPLETION_TIMEOUT;
+        self.faults = FaultPlan::default();
+        self.workload.user.stop_replaying();
+        loop {
+            let messages = Messages::new(&self.kafka, &self.workload.earlier);
+            let lost = message_invariants::silently_lost(&messages, &self.api.replays.objects);
+            if lost.is_empty() && self.is_open_count_checked() {
+                return;
+            }
+            assert!(now() < deadline || lost.is_empty(), "no silent loss: dead letters {lost:?} count as sent");
+            assert!(now() < deadline, "termination: the open count did not finish");
+            if open_count::is_ledger_stable(&self.kafka) {
+                self.begin_open_count();
+            }
+            self.step();
         }
     }
 
@@ -134,36 +179,4 @@ async fn run_controller(context: Arc<Context>, shutdown: Shutdown) {
     let spec = serde_json::from_value(kafka_spec()).expect("spec.kafka");
     context.connections.resolve(&context.client, NAMESPACE, &spec).await.expect("no Secret is needed");
     redrive::controllers::replay::controller::run(context, shutdown).await;
-}
-
-/// Builds a cluster with a few dead letters, and a consumer that may have been fixed since it rejected them.
-fn build_cluster(rng: &mut Rng) -> Kafka {
-    let mut kafka = Kafka::new(rng.pick(&[1, 1, 2, 2, 3]), rng.fork());
-    for topic in [SOURCE, DEAD_LETTERS, ARCHIVE, LEDGER] {
-        kafka.create_topic(topic, rng.pick(&[1, 1, 2]));
-    }
-    let read_committed = rng.one_in(2);
-    let copy_records = rng.one_in(2);
-    kafka.configure_topic(LEDGER, CLEANUP, "compact");
-    kafka.enable_dead_letters(read_committed, copy_records);
-    kafka.group.duplicates_dead_letters = rng.one_in(5);
-    for _ in 0..rng.within(1..7) {
-        kafka.produce();
-    }
-    for _ in 0..3 {
-        system::advance(3000);
-        kafka.advance(now());
-        kafka.events.drain(..).for_each(trace);
-    }
-    let group = &mut kafka.group;
-    group.behavior =
-        if rng.one_in(2) { Accepts } else { rng.pick(&[AcceptsLate, Random, Random, Rejects, Releases, Hangs]) };
-    trace(format!(
-        "brokers: {}; consumer behavior: {:?}; read_committed: {}; embedded payloads: {}",
-        kafka.brokers.len(),
-        group.behavior,
-        read_committed,
-        copy_records
-    ));
-    kafka
 }

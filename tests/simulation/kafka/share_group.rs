@@ -3,12 +3,13 @@
 use super::configs::{DELIVERY_COUNT_LIMIT, ISOLATION, LOCK_DURATION, Resource};
 use super::log::{Log, record};
 use super::wire::text;
-use super::{DEAD_LETTERS, GROUP, Kafka, SOURCE};
+use super::{DEAD_LETTERS, GROUP, Kafka, OTHER_GROUP, SOURCE};
 use crate::simulation::rng::Rng;
 use crate::simulation::system::Millis;
 use bytes::Bytes;
 use redrive::kafka::config::{COPY_RECORD, DLQ_ENABLED, OFFSET_RESET, TOPIC_NAME};
 use std::collections::{BTreeMap, BTreeSet};
+use std::fmt;
 use uuid::Uuid;
 
 pub const DELIVERY_LIMIT: i64 = 2;
@@ -40,19 +41,33 @@ pub struct ShareGroup {
     pub epoch: i32,
     /// Whether some dead letters are written twice, as can happen after a broker crash.
     pub duplicates_dead_letters: bool,
+    /// Whether some records fail in [`OTHER_GROUP`] too.
+    pub shares_topics: bool,
     /// The records that the consumer accepted. This is for the oracle; Kafka does not expose it.
     pub accepted: BTreeSet<RecordPosition>,
     pub failed: BTreeSet<RecordPosition>,
+    /// The records that an offset reset skipped, each with whether one operator was watching it all the while.
+    pub skipped: BTreeMap<RecordPosition, bool>,
     pub dead_letters: Vec<DeadLetter>,
+    pub other_dead_letters: Vec<DeadLetter>,
     partitions: BTreeMap<(Uuid, usize), SharePartition>,
 }
 
+#[derive(Clone)]
 pub struct DeadLetter {
+    /// The ID of the dead-letter topic.
+    pub topic: Uuid,
     /// The partition and offset in the dead-letter topic.
     pub location: (i32, i64),
     pub written_at: Millis,
     pub source: RecordPosition,
     pub value: Option<Bytes>,
+}
+
+impl fmt::Display for DeadLetter {
+    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(formatter, "dead letter {}@{}", self.location.0, self.location.1)
+    }
 }
 
 #[derive(Default)]
@@ -118,6 +133,20 @@ impl Kafka {
         self.configure_group(ISOLATION, if read_committed { "read_committed" } else { "read_uncommitted" });
     }
 
+    /// Resets the group's offsets to the end of each partition, and returns the records that it skips.
+    pub fn reset_offsets(&mut self) -> Vec<RecordPosition> {
+        assert!(self.group.is_empty, "Kafka resets only the offsets of an empty group");
+        let source = &self.topics[SOURCE];
+        let mut skipped = Vec::new();
+        for (partition, log) in source.partitions.iter().enumerate() {
+            let reset = SharePartition { next: log.end, acquired: BTreeMap::new(), reported_start: log.end };
+            let old = self.group.partitions.insert((source.id, partition), reset).unwrap_or_default();
+            let offsets = old.acquired.into_keys().chain(old.next..log.end);
+            skipped.extend(offsets.map(|offset| (source.id, partition, offset)));
+        }
+        skipped
+    }
+
     fn dead_letter_topic(&self) -> Option<String> {
         let topic = self.config(Resource::Group, GROUP, TOPIC_NAME)?;
         (self.config(Resource::Topic, topic, DLQ_ENABLED)? == "true").then(|| topic.into())
@@ -137,6 +166,7 @@ impl Kafka {
                 let is_done = delivery.due <= self.now && self.acknowledge((id, partition, *offset), delivery);
                 if is_done {
                     share.reported_start = start;
+                    self.maybe_fail_in_other_group((id, partition, *offset), delivery);
                 }
                 !is_done
             });
@@ -188,13 +218,31 @@ impl Kafka {
         }
         let is_duplicated = self.group.duplicates_dead_letters && self.rng.one_in(3);
         for _ in 0..=u8::from(is_duplicated) {
-            let offset = self.write_dead_letter(&topic, partition, source, delivery);
-            self.events.push(format!("{name} fails and becomes dead letter {partition}@{offset}"));
+            let dead_letter = self.write_dead_letter(GROUP, &topic, source, delivery);
+            self.events.push(format!("{name} fails and becomes {dead_letter}"));
+            self.group.dead_letters.push(dead_letter);
         }
         self.group.failed.insert(source)
     }
 
-    fn write_dead_letter(&mut self, topic: &str, partition: usize, source: RecordPosition, delivery: &Delivery) -> i64 {
+    fn maybe_fail_in_other_group(&mut self, source: RecordPosition, delivery: &Delivery) {
+        if !self.group.shares_topics || self.rng.one_in(2) {
+            return;
+        }
+        let Some(topic) = self.dead_letter_topic() else { return };
+        let dead_letter = self.write_dead_letter(OTHER_GROUP, &topic, source, delivery);
+        self.events
+            .push(format!("{SOURCE}-{}@{} fails in {OTHER_GROUP} and becomes {dead_letter}", source.1, source.2));
+        self.group.other_dead_letters.push(dead_letter);
+    }
+
+    fn write_dead_letter(
+        &mut self,
+        group: &str,
+        topic: &str,
+        source: RecordPosition,
+        delivery: &Delivery,
+    ) -> DeadLetter {
         let (deliveries, message) = match delivery.behavior {
             ConsumerBehavior::Rejects => (1, "Offset rejected by client."),
             _ => (DELIVERY_LIMIT, "Offset delivery count exceeded the threshold."),
@@ -203,7 +251,7 @@ impl Kafka {
             ("topic", SOURCE.to_owned()),
             ("partition", source.1.to_string()),
             ("offset", source.2.to_string()),
-            ("group", GROUP.to_owned()),
+            ("group", group.to_owned()),
             ("delivery.count", deliveries.to_string()),
             ("message", message.to_owned()),
         ];
@@ -213,14 +261,15 @@ impl Kafka {
         dead_letter
             .headers
             .extend(headers.map(|(key, value)| (text(&format!("__dlq.errors.{key}")), Some(value.into()))));
-        let offset = self.logs(topic)[partition].append_plain(dead_letter);
-        let location = (partition as i32, offset);
-        self.group.dead_letters.push(DeadLetter {
+        let logs = self.logs(topic);
+        let partition = source.1 % logs.len();
+        let location = (partition as i32, logs[partition].append_plain(dead_letter));
+        DeadLetter {
+            topic: self.topics[topic].id,
             location,
             written_at: self.now,
             source,
             value: delivery.value.clone(),
-        });
-        offset
+        }
     }
 }

@@ -19,6 +19,7 @@ pub const ALL: &[Fault<Replays>] = &[
     ("a topic is recreated", World::recreate_topic),
     ("the dead-letter topic is no longer DLQ-enabled", World::disable_dead_letter_topic),
     ("the consumer leaves", World::empty_group),
+    ("the group's offsets are reset", World::reset_offsets),
     ("new messages arrive", |world, _| (0..2).for_each(|_| world.kafka.produce())),
     ("a replay is paused", World::pause),
     ("the replays are canceled", |world, _| world.cancel()),
@@ -41,6 +42,33 @@ impl World<Replays> {
             trace(format!("all records of {SOURCE} are deleted"));
             world.kafka.logs(SOURCE).iter_mut().for_each(|log| log.start = log.end);
         });
+    }
+
+    /// A reset can be noticed only by an operator that watches the group before and after it, while the group stays empty.
+    fn reset_offsets(&mut self, _: Millis) {
+        self.kafka.group.set_empty(true);
+        let before = self.observers();
+        self.schedule(3000, move |world| {
+            if !world.kafka.group.is_empty {
+                return;
+            }
+            trace("the group's offsets are reset to the end");
+            let skipped = world.kafka.reset_offsets();
+            world.kafka.group.skipped.extend(skipped.iter().map(|position| (*position, false)));
+            world.schedule(3000, move |world| {
+                let is_observed = before.is_some() && world.observers() == before;
+                trace(format!("the consumer is back; one operator watched throughout: {is_observed}"));
+                world.kafka.group.skipped.extend(skipped.into_iter().map(|position| (position, is_observed)));
+                world.kafka.group.set_empty(false);
+            });
+        });
+    }
+
+    /// Returns the leader's term and the number of pauses so far, or `None` if a replay is not being watched right now.
+    fn observers(&mut self) -> Option<(u64, u32)> {
+        let is_paused = self.api.replays.objects.values().any(|replay| replay.spec.suspend);
+        let leader = self.operators.leader().filter(|leader| leader.is_running() && !is_paused)?;
+        Some((leader.term(), self.workload.user.pauses))
     }
 
     fn recreate_topic(&mut self, _: Millis) {

@@ -6,8 +6,9 @@ use crate::simulation::kafka::{DEAD_LETTERS, Kafka, LEDGER};
 use crate::simulation::system::{Millis, now, trace};
 use kube::ResourceExt;
 use redrive::api::outcome::{self, Reason};
-use redrive::api::{DLQReplay, DLQReplayStatus, PartitionRanges, Preview, Progress};
+use redrive::api::{DLQReplay, DLQReplayStatus, PartitionRanges, Preview, Progress, Tolerance};
 use redrive::kafka::offset_set::OffsetSet;
+use redrive::ledger::Outcome;
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 
@@ -47,7 +48,7 @@ impl Invariants {
         let sent = committed(&messages);
         assert!(listed.is_subset(&sent), "accurate sent list: {name} lists {listed:?} but sent {sent:?}");
         check_consistent_counts(status, &progress);
-        check_settled_and_returned(kafka, &messages, &progress, reason(status));
+        check_settled_and_returned(kafka, &messages, &progress, reason(status), replay.spec.canary.max_returned);
         self.check_preview_token(replay, status, &messages);
         if reason(status).is_final() && has_complete_lists(status) {
             let lists = [&status.sent, &status.uncertain, &status.in_doubt];
@@ -58,7 +59,7 @@ impl Invariants {
     }
 
     pub fn check_end<'r>(&self, kafka: &Kafka, replays: impl Iterator<Item = &'r DLQReplay>) {
-        check_no_duplicates(kafka);
+        check_payload_integrity(kafka);
         check_ledger_lists_sent(kafka);
         check_no_writes_after_fencing(kafka);
         self.check_no_writes_after_completion(kafka);
@@ -125,22 +126,20 @@ impl Invariants {
     }
 }
 
-fn check_no_duplicates(kafka: &Kafka) {
-    let mut committed = BTreeSet::new();
-    let mut written = BTreeSet::new();
+fn check_payload_integrity(kafka: &Kafka) {
     for message in kafka.messages() {
         let dead_letter = message.dead_letter();
         let value = &message.record.value;
-        let original = kafka.original(&message);
-        assert!(original.is_some(), "payload integrity: {value:?} is not the message of {dead_letter:?}");
-        assert!(!message.is_committed || committed.insert(original), "no duplicates: {value:?} was committed twice");
-        assert!(written.insert((dead_letter, original)), "no duplicates: {value:?} was resent after an abort");
+        assert!(
+            kafka.original(&message).is_some(),
+            "payload integrity: {value:?} is not the message of {dead_letter:?}"
+        );
     }
 }
 
 fn check_ledger_lists_sent(kafka: &Kafka) {
     let mut listed = BTreeSet::new();
-    for outcome in kafka.outcomes() {
+    for outcome in kafka.latest_entries::<Outcome>("outcome") {
         for moved in &outcome.moves {
             for (dlq_offset, offset) in moved.pairs() {
                 listed.insert((
@@ -191,33 +190,40 @@ fn check_consistent_counts(status: &DLQReplayStatus, progress: &Progress) {
         [progress.sent, progress.uncertain, progress.in_doubt],
         "consistent counts: the lists differ from the counts"
     );
-    let not_returned = progress.settled + progress.expired + progress.unsettled.unwrap_or(0);
+    let unsettled = progress.unsettled.unwrap_or(0);
+    // Expired and uncertain messages are among the unconfirmed ones, unless they have returned.
+    let results = progress.settled + unsettled + progress.returned + progress.unconfirmed.unwrap_or(0);
     assert!(
-        not_returned <= progress.sent && not_returned + progress.returned <= written,
+        progress.settled + unsettled + progress.expired <= progress.sent && results <= written,
         "consistent counts: too many results in {progress:?}"
     );
-    assert!(
-        progress.unsettled.is_none() || not_returned + progress.returned >= progress.sent,
-        "consistent counts: too few results in {progress:?}"
-    );
+    assert!(progress.unsettled.is_none() || results == written, "consistent counts: too few results in {progress:?}");
 }
 
-fn check_settled_and_returned(kafka: &Kafka, messages: &[WrittenRecord<'_>], progress: &Progress, reason: Reason) {
+fn check_settled_and_returned(kafka: &Kafka, messages: &[WrittenRecord<'_>], progress: &Progress, reason: Reason, tolerance: Tolerance) {
     let group = &kafka.group;
+    // An offset reset can go unnoticed. The invariant "no silent loss" checks the resets that must not.
+    let may_settle = |position| group.accepted.contains(position) || group.skipped.contains_key(position);
     let accepted =
-        messages.iter().filter(|message| message.is_committed && group.accepted.contains(&message.position)).count()
-            as i64;
+        messages.iter().filter(|message| message.is_committed && may_settle(&message.position)).count() as i64;
     let failed = messages.iter().filter(|message| group.failed.contains(&message.position)).count() as i64;
     assert!(
         progress.settled <= accepted,
         "accurate settled count: {accepted} accepted, but the status has {progress:?}"
     );
     assert!(progress.returned <= failed, "accurate returned count: {failed} failed, but the status has {progress:?}");
-    if matches!(reason, Reason::AllSettled | Reason::SettledLate) {
+    if reason == Reason::AllSettled || (reason == Reason::SettledLate && tolerance.is_zero()) {
         assert_eq!(
             committed(messages).len() as i64,
             accepted,
             "accurate settled count: the reason is {reason}, but not every message was accepted"
+        );
+    }
+    if matches!(reason, Reason::WithinTolerance | Reason::SettledLate) {
+        let has_result = |position| may_settle(position) || group.failed.contains(position);
+        assert!(
+            messages.iter().all(|message| !message.is_committed || has_result(&message.position)),
+            "accurate settled count: the reason is {reason}, but not every message has a result"
         );
     }
     assert!(reason != Reason::AllSettled || progress.remaining == 0, "consistent counts: AllSettled with {progress:?}");

@@ -1,14 +1,17 @@
 //! The oracle: reads what actually happened from the model's logs, including deleted records and topics.
 
+use super::cluster::EARLIER_REPLAY;
 use crate::simulation::kafka::log::Origin;
 use crate::simulation::kafka::share_group::RecordPosition;
 use crate::simulation::kafka::wire::text;
 use crate::simulation::kafka::{Kafka, LEDGER};
+use crate::simulation::system::Millis;
 use kafka_protocol::records::Record;
 use redrive::kafka::Coordinates;
-use redrive::ledger::Outcome;
+use serde::de::DeserializeOwned;
 use serde_json::Value;
 use std::collections::{BTreeMap, BTreeSet};
+use uuid::Uuid;
 
 /// A set of dead letters, as partitions and offsets in the dead-letter topic.
 pub type DeadLetters = BTreeSet<(i32, i64)>;
@@ -19,6 +22,15 @@ pub struct WrittenRecord<'k> {
     pub position: RecordPosition,
     pub origin: Origin,
     pub is_committed: bool,
+}
+
+/// A ledger entry that an operator wrote during the run.
+pub struct LedgerEntry<T> {
+    pub dlq: Uuid,
+    key: String,
+    pub value: T,
+    /// When its transaction wrote it, or 0 if it had no transaction.
+    pub at: Millis,
 }
 
 impl WrittenRecord<'_> {
@@ -67,12 +79,36 @@ impl Kafka {
         self.transactional_records(|topic| topic == LEDGER).into_iter().filter(|entry| entry.is_committed).collect()
     }
 
-    /// Returns the outcome entries of the ledger that would survive compaction.
-    pub fn outcomes(&self) -> Vec<Outcome> {
-        let last: BTreeMap<_, _> = self.ledger().iter().map(|entry| (&entry.record.key, &entry.record.value)).collect();
-        let entries = last.into_values().flatten().map(|value| serde_json::from_slice::<Value>(value).expect("JSON"));
-        let outcomes = entries.filter(|entry| entry["kind"] == "outcome");
-        outcomes.map(|mut entry| serde_json::from_value(entry["entry"].take()).expect("an outcome")).collect()
+    /// Returns the committed ledger entries of one kind, oldest first within each dead-letter topic.
+    pub fn entries<T: DeserializeOwned>(&self, kind: &str) -> Vec<LedgerEntry<T>> {
+        let ledgers = self.deleted.iter().chain(self.topics.values()).filter(|topic| topic.name == LEDGER);
+        let mut entries = Vec::new();
+        for batch in ledgers.flat_map(|topic| &topic.partitions).flat_map(|log| &log.batches) {
+            if batch.origin.is_some_and(|origin| !self.transactions.committed.contains(&origin.transaction)) {
+                continue;
+            }
+            for record in batch.records.iter().filter(|record| !record.control) {
+                let key = str::from_utf8(record.key.as_deref().expect("a key")).expect("text");
+                let parts: Vec<_> = key.split('/').collect();
+                if parts[1] != kind || parts[2] == EARLIER_REPLAY {
+                    continue;
+                }
+                let mut json: Value = serde_json::from_slice(record.value.as_deref().expect("a value")).expect("JSON");
+                entries.push(LedgerEntry {
+                    dlq: parts[0].parse().expect("a topic ID"),
+                    key: key.into(),
+                    value: serde_json::from_value(json["entry"].take()).expect("an entry of its kind"),
+                    at: batch.origin.map_or(0, |origin| origin.at),
+                });
+            }
+        }
+        entries
+    }
+
+    /// Returns the entries of one kind that would survive compaction.
+    pub fn latest_entries<T: DeserializeOwned>(&self, kind: &str) -> Vec<T> {
+        let latest: BTreeMap<_, _> = self.entries(kind).into_iter().map(|entry| (entry.key, entry.value)).collect();
+        latest.into_values().collect()
     }
 
     /// Finds the original record that failed. Returns `None` if no dead letter at that offset referred to this value.

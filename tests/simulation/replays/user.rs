@@ -9,13 +9,17 @@ use crate::simulation::world::World;
 use kube::ResourceExt;
 use redrive::api::outcome::Reason;
 use redrive::api::{Action, DLQReplay, conditions};
-use serde_json::json;
+use serde_json::{Value, json};
 use std::collections::BTreeSet;
 
 pub struct User {
     /// The replays that are still running, or that were canceled and have not yet listed what they sent.
     pub unfinished: BTreeSet<String>,
+    /// The replays in which the user asked for unconfirmed messages.
+    pub selecting_unconfirmed: BTreeSet<String>,
+    pub pauses: u32,
     started: BTreeSet<String>,
+    has_seen_unconfirmed: bool,
     created: u32,
     max_replays: u32,
     targets_archive: bool,
@@ -25,7 +29,20 @@ impl User {
     pub fn new(rng: &mut Rng) -> Self {
         let max_replays = rng.pick(&[1, 2, 2]);
         let targets_archive = rng.one_in(6);
-        Self { unfinished: BTreeSet::new(), started: BTreeSet::new(), created: 0, max_replays, targets_archive }
+        Self {
+            unfinished: BTreeSet::new(),
+            selecting_unconfirmed: BTreeSet::new(),
+            pauses: 0,
+            started: BTreeSet::new(),
+            has_seen_unconfirmed: false,
+            created: 0,
+            max_replays,
+            targets_archive,
+        }
+    }
+
+    pub fn stop_replaying(&mut self) {
+        self.max_replays = 0;
     }
 }
 
@@ -39,19 +56,41 @@ impl World<Replays> {
     }
 
     fn create_replay(&mut self) {
-        let user = &mut self.workload.user;
-        let rng = &mut self.rng;
+        let user = &self.workload.user;
         if user.created >= user.max_replays {
             return;
         }
+        let remainder_of = (user.created > 0 && self.rng.one_in(3)).then(|| format!("replay-{}", user.created));
+        let limit = self.rng.one_in(6).then_some(2);
+        self.create(json!({"remainderOf": remainder_of, "limit": limit}), 15);
+    }
+
+    /// Sends or dismisses unconfirmed messages, as the status of `replay` advises.
+    fn handle_unconfirmed(&mut self, replay: &str) {
+        if self.workload.user.max_replays > 0 {
+            let remainder_of = self.rng.one_in(2).then_some(replay);
+            let name = self.create(json!({"unconfirmed": true, "remainderOf": remainder_of}), 4);
+            self.workload.user.selecting_unconfirmed.insert(name);
+        }
+    }
+
+    /// Returns the name of the new replay.
+    fn create(&mut self, selection: Value, dismissal_odds: u64) -> String {
+        let user = &mut self.workload.user;
+        let rng = &mut self.rng;
         user.created += 1;
+        let max_returned = [json!(0), json!(0), json!(1), json!(3), json!("2%"), json!("50%")];
         let spec = json!({
             "dlqRef": {"name": GROUP},
-            "action": if rng.one_in(15) { "Dismiss" } else { rng.pick(&["Preview", "Replay", "Replay"]) },
+            "action": if rng.one_in(dismissal_odds) { "Dismiss" } else { rng.pick(&["Preview", "Replay", "Replay"]) },
             "strategy": if user.targets_archive || rng.one_in(3) { "AllAtOnce" } else { "Canary" },
             "target": user.targets_archive.then(|| json!({"topic": ARCHIVE})),
-            "selection": rng.one_in(6).then(|| json!({"limit": 2})),
-            "canary": {"initialStepSize": rng.within(1..4), "stepTimeoutSeconds": rng.within(1..4)},
+            "selection": selection,
+            "canary": {
+                "initialStepSize": rng.within(1..4),
+                "stepTimeoutSeconds": rng.within(1..4),
+                "maxReturned": max_returned[rng.index(max_returned.len())],
+            },
             "messagesPerSecond": rng.pick(&[2, 4, 100, 1_000_000]),
             "onInterruption": rng.pick(&["Stop", "Resume", "Resume"]),
             "onUnsendable": rng.pick(&["Fail", "Skip"]),
@@ -59,7 +98,8 @@ impl World<Replays> {
         let name = format!("replay-{}", user.created);
         trace(format!("the user creates {name}: {spec}"));
         self.api.replays.create(DLQReplay::new(&name, serde_json::from_value(spec).expect("a spec")), &name);
-        user.unfinished.insert(name);
+        user.unfinished.insert(name.clone());
+        name
     }
 
     pub fn read_status(&mut self, replay: &DLQReplay) {
@@ -69,6 +109,13 @@ impl World<Replays> {
         trace(format!("{name} reports {}: {}", summary.reason, summary.message));
         let has_complete_lists =
             status.in_doubt.is_empty() && (status.owner.is_none() || status.sent_truncated.is_some());
+        let has_unconfirmed = status.progress.as_ref().is_some_and(|progress| progress.unconfirmed.is_some());
+        if has_unconfirmed && reason(status).is_final() && !self.workload.user.has_seen_unconfirmed {
+            self.workload.user.has_seen_unconfirmed = true;
+            let delay = self.rng.within(0..2000);
+            let name = name.clone();
+            self.schedule(delay, move |world| world.handle_unconfirmed(&name));
+        }
         match reason(status) {
             Reason::AwaitingReplay if self.workload.user.started.insert(name.clone()) => {
                 let token = status.preview.as_ref().map(|preview| preview.token.clone());
@@ -111,6 +158,7 @@ impl World<Replays> {
         let is_running = |name: &&String| !self.api.replays.objects[*name].spec.suspend;
         let Some(name) = self.workload.user.unfinished.iter().find(is_running).cloned() else { return };
         trace(format!("the user pauses {name}"));
+        self.workload.user.pauses += 1;
         self.api.replays.edit(&name, |spec| spec.suspend = true);
         self.workload.invariants.expect_stop(&name, duration);
         self.schedule(duration, move |world| {
@@ -128,7 +176,7 @@ impl World<Replays> {
     }
 
     pub fn cancel_and_stop_replaying(&mut self) {
-        self.workload.user.max_replays = 0;
+        self.workload.user.stop_replaying();
         self.cancel();
     }
 

@@ -1,0 +1,78 @@
+//! Counts the open messages in the leader while replays run, as the ShareGroupDLQ controller would.
+
+use super::Replays;
+use super::message_invariants::check_open_count;
+use super::messages::Messages;
+use crate::simulation::api_server::NAMESPACE;
+use crate::simulation::kafka::{DEAD_LETTERS, Kafka, LEDGER};
+use crate::simulation::system::trace;
+use crate::simulation::world::World;
+use futures::FutureExt;
+use redrive::api::ShareGroupDLQ;
+use redrive::backlog::OpenMessages;
+use redrive::controllers::context::Context;
+use redrive::queue::Queue;
+use std::sync::Arc;
+use tokio::task::JoinHandle;
+use uuid::Uuid;
+
+/// The topic ID, start offset and end offset of every partition.
+type LogBounds = Vec<(Uuid, i64, i64)>;
+
+#[derive(Default)]
+pub struct OpenCount {
+    /// The count in flight, and the logs when it began.
+    running: Option<(JoinHandle<Result<Arc<OpenMessages>, String>>, LogBounds)>,
+    /// The logs when a count was last compared with the oracle.
+    checked: LogBounds,
+}
+
+impl World<Replays> {
+    pub fn is_open_count_checked(&self) -> bool {
+        // A recreated ledger no longer says what was sent.
+        self.kafka.was_recreated(LEDGER) || self.workload.open_count.checked == log_bounds(&self.kafka)
+    }
+
+    pub fn begin_open_count(&mut self) {
+        if self.workload.open_count.running.is_some() || self.is_open_count_checked() {
+            return;
+        }
+        let Some(leader) = self.operators.leader() else { return };
+        let dlq = self.api.unlisted_queue.as_ref().expect("the queue was published");
+        let dlq = serde_json::from_slice(dlq).expect("a ShareGroupDLQ");
+        let task = leader.spawn(|context| count(context, dlq));
+        self.workload.open_count.running = Some((task, log_bounds(&self.kafka)));
+    }
+
+    /// Compares a finished count with the oracle, provided that nothing changed while it ran.
+    pub fn finish_open_count(&mut self) {
+        let running = &mut self.workload.open_count.running;
+        let Some((task, bounds)) = running.take_if(|(task, _)| task.is_finished()) else { return };
+        match task.now_or_never().expect("the task has finished") {
+            Ok(Ok(open)) if bounds == log_bounds(&self.kafka) && is_ledger_stable(&self.kafka) => {
+                trace(format!("the open count is {}, with dead letters {:?}", open.count, open.dead_letters));
+                check_open_count(&Messages::new(&self.kafka, &self.workload.earlier), &open);
+                self.workload.open_count.checked = bounds;
+            }
+            Ok(Ok(open)) => trace(format!("the open count is {}, and may be out of date", open.count)),
+            Ok(Err(error)) => trace(format!("the open count fails: {error}")),
+            Err(_) => trace("the open count ends with its process"),
+        }
+    }
+}
+
+async fn count(context: Context, dlq: ShareGroupDLQ) -> Result<Arc<OpenMessages>, String> {
+    let settings = context.connections.resolve(&context.client, NAMESPACE, &dlq.spec.kafka).await;
+    let settings = settings.expect("no Secret is needed");
+    let queue = Queue::resolve(&dlq, DEAD_LETTERS.into(), settings, context.services()).expect("a status");
+    context.backlogs.count(&queue).await.map_err(|error| error.to_string())
+}
+
+fn log_bounds(kafka: &Kafka) -> LogBounds {
+    let topics = kafka.topics.values();
+    topics.flat_map(|topic| topic.partitions.iter().map(|log| (topic.id, log.start, log.end))).collect()
+}
+
+pub fn is_ledger_stable(kafka: &Kafka) -> bool {
+    kafka.topics[LEDGER].partitions.iter().all(|log| log.end_for(true) == log.end)
+}
