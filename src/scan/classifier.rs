@@ -136,8 +136,56 @@ impl<'a> Classifier<'a> {
                 replayed.first_failed_at = trace.first_failed_at;
             }
         }
+        self.recheck_log_starts(messages, originals, fetch).await?;
         let rules = self.rules();
         messages.iter_mut().for_each(|message| rules.decide(message, originals, fetch));
         Ok(())
+    }
+
+    /// A record that was deleted between the topic's lookup and the fetch looks like a marker, which would close its message.
+    async fn recheck_log_starts(&mut self, messages: &[Message], originals: &Originals, fetch: Fetch) -> Result<(), ScanError> {
+        let rules = self.rules();
+        let markers = messages.iter().filter(|message| rules.is_marker(message, originals, fetch));
+        let names = markers.map(|message| message.dead_letter.source.topic.clone()).collect();
+        for (name, latest) in look_up(self.scope.admin, &names).await? {
+            if let Some(topic) = self.topics.get_mut(&name) {
+                advance_log_starts(topic, &latest);
+            }
+        }
+        Ok(())
+    }
+}
+
+/// The log ends stay as they are, because nothing beyond them was fetched.
+fn advance_log_starts(topic: &mut TopicInfo, latest: &TopicInfo) {
+    let is_same_topic = topic.found().map(|found| found.id) == latest.found().map(|found| found.id);
+    for (partition, range) in &mut topic.log_ranges {
+        let latest = latest.log_ranges.get(partition).filter(|_| is_same_topic);
+        range.start = latest.map_or(range.end, |latest| latest.start.min(range.end)).max(range.start);
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::kafka::TopicId;
+    use crate::kafka::admin::{Topic, TopicLookup};
+    use crate::scan::samples;
+
+    #[test]
+    fn records_deleted_during_a_scan_leave_the_log() {
+        let log = |offsets| samples::topic_info("orders", offsets, &[]);
+        let recreated = TopicLookup::Found(Topic { id: TopicId::from_u128(2), ..samples::topic("orders") });
+        let rows = [
+            (log(0..20), 0..10),
+            (log(4..20), 4..10),
+            (log(15..20), 10..10),
+            (TopicInfo { lookup: recreated, ..log(0..20) }, 10..10),
+        ];
+        for (latest, expected) in rows {
+            let mut topic = log(0..10);
+            advance_log_starts(&mut topic, &latest);
+            assert_eq!(topic.log_ranges[&0].start..topic.log_ranges[&0].end, expected);
+        }
     }
 }

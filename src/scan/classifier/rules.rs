@@ -94,21 +94,26 @@ impl<'a> Rules<'a> {
         let index = &self.past.index;
         let action = self.last_action(message);
         let is_unavailable = message.resolution.payload == PayloadSource::Unavailable;
-        let may_be_marker = is_unavailable && dead_letter.cause == Cause::DeliveryLimit;
         let source = &dead_letter.source;
-        let is_gap = || self.fetches(dead_letter, fetch) && originals.get(source).is_none();
         let facts = Facts {
             is_in_doubt: index.is_in_doubt(partition, offset),
             last_action: action.map(|action| action.kind),
             has_returned_since: action.is_some_and(|action| self.has_returned_since(message, action)),
-            is_marker: may_be_marker && !message.resolution.replaced && is_gap() && !self.is_compacted(source),
-            may_be_marker,
+            is_marker: self.is_marker(message, originals, fetch),
+            may_be_marker: may_be_marker(message),
             was_redundant: index.is_redundant(partition, offset),
             has_collision: self.has_collision(message),
             is_payload_gone: is_unavailable && (message.resolution.replaced || !self.may_hide(source)),
         };
         message.state = classify(facts);
         message.action = if facts.has_returned_since { None } else { action.cloned() };
+    }
+
+    /// Whether the source offset is within the log and holds no record, in a topic where only a marker can cause that.
+    pub fn is_marker(&self, message: &Message, originals: &Originals, fetch: Fetch) -> bool {
+        let dead_letter = &message.dead_letter;
+        let is_gap = || self.fetches(dead_letter, fetch) && originals.get(&dead_letter.source).is_none();
+        may_be_marker(message) && !message.resolution.replaced && is_gap() && !self.is_compacted(&dead_letter.source)
     }
 
     /// What is known about the source topic without reading the record.
@@ -252,4 +257,8 @@ impl<'a> Rules<'a> {
         let start = self.past.history.replays.get(&action.replay.uid).and_then(|replay| replay.start.as_ref());
         start.is_some_and(|start| by_partition::contains(&start.selected, dead_letter.partition, dead_letter.offset))
     }
+}
+
+fn may_be_marker(message: &Message) -> bool {
+    message.resolution.payload == PayloadSource::Unavailable && message.dead_letter.cause == Cause::DeliveryLimit
 }
