@@ -143,7 +143,12 @@ impl<'a> Classifier<'a> {
     }
 
     /// A record that was deleted between the topic's lookup and the fetch looks like a marker, which would close its message.
-    async fn recheck_log_starts(&mut self, messages: &[Message], originals: &Originals, fetch: Fetch) -> Result<(), ScanError> {
+    async fn recheck_log_starts(
+        &mut self,
+        messages: &[Message],
+        originals: &Originals,
+        fetch: Fetch,
+    ) -> Result<(), ScanError> {
         let rules = self.rules();
         let markers = messages.iter().filter(|message| rules.is_marker(message, originals, fetch));
         let names = markers.map(|message| message.dead_letter.source.topic.clone()).collect();

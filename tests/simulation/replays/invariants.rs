@@ -200,7 +200,13 @@ fn check_consistent_counts(status: &DLQReplayStatus, progress: &Progress) {
     assert!(progress.unsettled.is_none() || results == written, "consistent counts: too few results in {progress:?}");
 }
 
-fn check_settled_and_returned(kafka: &Kafka, messages: &[WrittenRecord<'_>], progress: &Progress, reason: Reason, tolerance: Tolerance) {
+fn check_settled_and_returned(
+    kafka: &Kafka,
+    messages: &[WrittenRecord<'_>],
+    progress: &Progress,
+    reason: Reason,
+    tolerance: Tolerance,
+) {
     let group = &kafka.group;
     // An offset reset can go unnoticed. The invariant "no silent loss" checks the resets that must not.
     let may_settle = |position| group.accepted.contains(position) || group.skipped.contains_key(position);

@@ -44,7 +44,8 @@ pub fn check_no_duplicates(messages: &Messages<'_>, user: &User) {
         // A dead letter that cannot be linked to the others of its message can be unconfirmed on its own.
         let may_be_unconfirmed = !previous.is_committed
             || unconfirmed.iter().any(|entry| previous.is_listed_in(&entry.value))
-            || kafka.was_recreated(SOURCE) || !messages.is_traceable(again.value);
+            || kafka.was_recreated(SOURCE)
+            || !messages.is_traceable(again.value);
         let was_requested = again.replay.as_ref().is_some_and(|name| user.selecting_unconfirmed.contains(name));
         assert!(
             previous.replay != again.replay && (has_returned || (may_be_unconfirmed && was_requested)),

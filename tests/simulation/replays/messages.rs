@@ -85,7 +85,8 @@ impl<'k> Messages<'k> {
     fn was_found(&self, (topic, partition, offset): RecordPosition) -> bool {
         let entries = self.kafka.latest_entries::<Uncertain>("uncertain");
         entries.iter().flat_map(|entry| &entry.moves).any(|found| {
-            (found.target_id, found.target.partition as usize) == (topic, partition) && found.target_offsets.contains(offset)
+            (found.target_id, found.target.partition as usize) == (topic, partition)
+                && found.target_offsets.contains(offset)
         })
     }
 
