@@ -112,16 +112,17 @@ pub async fn sample(
     partitions: &BTreeSet<TopicPartition>,
 ) -> Result<Sample, WatchError> {
     let names: BTreeSet<String> = partitions.iter().map(|partition| partition.topic.clone()).collect();
-    let group = async {
-        match settling_group {
-            Some(settling_group) => settling_group.sample(admin, partitions).await,
-            None => Ok(Default::default()),
-        }
+    // Retention moves the group's start offset too. With a log start read before it, deleted records would count as settled.
+    let group_and_log_starts = async {
+        let group = match settling_group {
+            Some(settling_group) => settling_group.sample(admin, partitions).await?,
+            None => Default::default(),
+        };
+        Ok((group, admin.offsets(partitions, OffsetSpec::Earliest, Isolation::ReadUncommitted).await?))
     };
-    let (topics, (group, offsets), starts, ends, stable) = tokio::try_join!(
+    let (topics, ((group, offsets), starts), ends, stable) = tokio::try_join!(
         admin.topics(&names),
-        group,
-        admin.offsets(partitions, OffsetSpec::Earliest, Isolation::ReadUncommitted),
+        group_and_log_starts,
         admin.offsets(partitions, OffsetSpec::Latest, Isolation::ReadUncommitted),
         admin.offsets(partitions, OffsetSpec::Latest, Isolation::ReadCommitted),
     )?;
