@@ -139,13 +139,15 @@ pub fn progress(account: &Account, step_counts: Option<&StepCounts>, previous: &
     let expired = step_counts.map(|counts| counts.expired).or_else(|| final_count("expired"));
     let dismissed = signed(count(&account.dismissed));
     let unconfirmed = signed(account.unconfirmed_count());
+    // A new owner reopens what the ledger does not list as settled, even if an earlier status counted it.
+    let max_settled = signed(count(&account.sent).saturating_sub(count(&account.unconfirmed.all())));
     Progress {
         unconfirmed: (unconfirmed > 0).then_some(unconfirmed),
         other_open: previous.other_open,
         selected: signed(count(&account.selected)),
         sent: signed(count(&account.sent)),
         uncertain: signed(count(&account.uncertain)),
-        settled: settled.map_or(previous.settled, signed),
+        settled: settled.map_or(previous.settled, signed).min(max_settled),
         unsettled: None,
         expired: expired.map_or(previous.expired, signed),
         returned: signed(account.returned().max(final_count("returned").unwrap_or(0))).max(previous.returned),
@@ -248,6 +250,15 @@ mod tests {
         assert_eq!(status.sent_truncated, Some(false));
         let progress = status.progress.unwrap_or_default();
         assert_eq!((progress.selected, progress.sent, progress.remaining), (40, 11, 29));
+    }
+
+    #[test]
+    fn reopened_message_no_longer_counts_as_settled() {
+        let mut account = Account::default();
+        account.sent = PartitionSets::from([(0, (0..3).collect())]);
+        account.unconfirmed.skipped = PartitionSets::from([(0, (1..3).collect())]);
+        let progress = progress(&account, None, &Progress { settled: 2, ..Progress::default() });
+        assert_eq!((progress.settled, progress.unconfirmed), (1, Some(2)));
     }
 
     #[test]
