@@ -370,6 +370,7 @@ mod tests {
     #[test]
     fn final_counts_fall_back_to_ledger() {
         let mut account = Account::new(PartitionSets::from([(0, (0..9).collect())]), PartitionSets::new());
+        account.sent = account.selected.clone();
         account.final_counts =
             [("settled", 4), ("expired", 3), ("returned", 2)].map(|(name, n)| (name.to_owned(), n)).into();
         let snapshot = Snapshot { step_counts: None, ..snapshot(account) };
