@@ -53,10 +53,11 @@ impl World<Replays> {
                 return;
             }
             trace("the group's offsets are reset to the end");
+            let are_brokers_up = world.kafka.brokers.iter().all(|is_up| *is_up);
             let skipped = world.kafka.reset_offsets();
             world.kafka.group.skipped.extend(skipped.iter().map(|position| (*position, false)));
             world.schedule(3000, move |world| {
-                let is_observed = before.is_some() && world.observers() == before;
+                let is_observed = are_brokers_up && before.is_some() && world.observers() == before;
                 trace(format!("the consumer is back; one operator watched throughout: {is_observed}"));
                 world.kafka.group.skipped.extend(skipped.into_iter().map(|position| (position, is_observed)));
                 world.kafka.group.set_empty(false);
