@@ -42,6 +42,7 @@ async fn documented_install_commands_succeed() {
         cluster.create_namespace(namespace).await;
         strimzi::install_kafka(&cluster, namespace, "plain", false, "kafka.invalid:9092").await;
     }
+    strimzi::install_kafka_topic_crd(&cluster).await;
     user.shell("kubectl create namespace argocd; kubectl -n argocd create configmap argocd-cm", 0).await;
     let supports_mutating_policies = cluster.mutating_policies().await.is_some();
     for command in commands(COMMANDS, &SUBSTITUTIONS) {

@@ -112,8 +112,8 @@ async fn newer_and_lost_messages_are_counted() {
     assert_contains(&rest, &["7 other messages are still open. Messages are failing right now"]);
     assert_contains(&rest, &["Done: 12 messages. None returned. 7 other messages are still open."]);
 
-    // The seven newer messages are at offsets 22 to 28.
-    delete_source_records(&scenario, 25).await;
+    // The seven newer messages are at offsets 23 to 29, after a transaction marker.
+    delete_source_records(&scenario, 26).await;
     let has_lost = |output: &String| contains_phrase(output, "3 messages are lost");
     let queue = until("the lost messages", || user.run("show kr-counts", 0), has_lost).await;
     assert_contains(&queue, &["7 open in kr-counts.", "may delete the first one from kr-counts"]);

@@ -180,13 +180,7 @@ fn all_at_once_uses_one_step() {
 #[test]
 fn all_at_once_resumes_its_step() {
     let policy = Policy { all_at_once: true, ..POLICY };
-    let prior = PriorProgress {
-        sent: 300,
-        left_out: 5,
-        last_step: Some((1, 500)),
-        sent_in_last_step: 300,
-        ..PriorProgress::default()
-    };
+    let prior = PriorProgress { sent: 300, left_out: 5, last_step: Some((1, 500)), sent_in_last_step: 300 };
     let mut canary = Canary::resume(policy, 500, true, prior, 0);
     assert_eq!(canary.next(&observation(0, 300), no_request(), 1), Action::Send { at_most: 195 });
     let all = PriorProgress { sent: 495, sent_in_last_step: 495, ..prior };

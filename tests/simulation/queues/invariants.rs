@@ -52,7 +52,8 @@ impl World<Queues> {
         let actual = topic.map(|topic| (Some(topic_id_text(topic.id)), Some(topic.partitions.len() as i32)));
         assert_eq!(reported, actual, "accurate status: {name} has the wrong topic ID or partition count");
         let backlog = topic.map(|topic| topic.partitions.iter().map(|log| log.end - log.start).sum::<i64>());
-        let reported = status.backlog.as_ref().map(|backlog| (backlog.messages, backlog.not_replayed, backlog.provisional));
+        let reported =
+            status.backlog.as_ref().map(|backlog| (backlog.messages, backlog.not_replayed, backlog.provisional));
         // Only one group has a consumer, so all dead letters are its own.
         let open = |count| if object.spec.group_id == GROUP { count } else { 0 };
         assert_eq!(

@@ -105,12 +105,7 @@ fn dismissal(spec: &DLQReplaySpec, preview: &Preview) -> String {
         Some(selection) if selection.limit.is_some() => "the oldest matches",
         Some(_) => "every match",
     };
-    let later = if spec.selection.as_ref().is_some_and(|selection| selection.include_replayed) {
-        "A returned message stays open unless its newest dead letter is among them."
-    } else {
-        "Later replays skip them."
-    };
-    format!("{} would be dismissed: {scope}. {later}", plural(preview.messages, "message"))
+    format!("{} would be dismissed: {scope}. Later replays skip them.", plural(preview.messages, "message"))
 }
 
 fn add_problem(page: &mut Page, cluster: &Cluster, problem: &Problem, preview: &Preview) {

@@ -7,7 +7,6 @@ use super::{Reason, Warning};
 use crate::api::{Backlog, ShareGroupDLQ};
 use crate::controllers::share_group_dlq::observe::snapshot::KafkaState;
 use crate::kafka::config;
-use kube::ResourceExt;
 
 /// The expiry warning starts when one tenth of the retention is left.
 const EXPIRY_WARNING_DIVISOR: i64 = 10;
@@ -69,11 +68,8 @@ pub fn messages_lost(object: &ShareGroupDLQ, backlog: &Backlog) -> Option<Warnin
         return None;
     }
     let message = format!(
-        "some open messages (status.backlog.lost) cannot be replayed, because their original records are gone and their dead \
-         letters have no payload. Recover them from another system if you can, then dismiss them. To see them: kubectl redrive \
-         messages {} -n {}{}",
-        object.name_any(),
-        object.namespace().unwrap_or_default(),
+        "some open messages cannot be replayed, because their original records are gone and their dead letters have no payload. \
+         Recover them from another system if you can, then dismiss them{}",
         copy_records_hint(object)
     );
     Some(Warning { reason: Reason::MessagesLost, message })
