@@ -174,7 +174,7 @@ async fn backlog_times_follow_oldest_open_dead_letter() {
             name,
             name,
             0,
-            hours,
+            5 - hours,
             json!({"timestamp": (now - hours * HOUR) * 1000, "value": base64("payload")}),
         )
     });

@@ -39,23 +39,23 @@ async fn drift_is_corrected_and_reported_once() {
 #[tokio::test]
 async fn repeatedly_reverted_config_is_not_ready() {
     let kafka = Kafka::shared().await;
-    let world = World::new("dlq-reverted").await;
+    let world = World::new("dlq-flapping").await;
     let _operator = world.operator("a").await;
     let clients = kafka.clients();
-    world.apply("reverted", &kafka.direct(), json!({"topic": {"create": "Always"}})).await;
-    world.reaches("reverted", "Ready").await;
+    world.apply("flapping", &kafka.direct(), json!({"topic": {"create": "Always"}})).await;
+    world.reaches("flapping", "Ready").await;
     let revert = async || {
-        clients.configure("GROUP", "reverted", TOPIC_NAME, None).await;
-        let topic_name = || clients.config("GROUP", "reverted", TOPIC_NAME);
+        clients.configure("GROUP", "flapping", TOPIC_NAME, None).await;
+        let topic_name = || clients.config("GROUP", "flapping", TOPIC_NAME);
         until("the restored config", topic_name, |name| name.as_deref() == Some("dlq.reverted")).await;
     };
     let revert_and_check = async || {
         revert().await;
-        world.events("reverted", "ConfigReverted").await
+        world.events("flapping", "ConfigReverted").await
     };
     until("the Event", revert_and_check, |events| !events.is_empty()).await;
     revert().await;
-    let object = world.reaches("reverted", "ConfigReverted").await;
+    let object = world.reaches("flapping", "ConfigReverted").await;
     assert!(ready(&object).is_some_and(|(_, message)| message.contains(TOPIC_NAME)));
 }
 
