@@ -1,7 +1,9 @@
 //! Runs the plugin session recorded in plugin.tsv, and compares exit codes and the shape of the JSON output.
 
 use super::{C4CC839, dashboard};
+use crate::query::run_query;
 use crate::support::{Cluster, Scenario, accept_except, cache, until};
+use redrive::api::dlq_query::SentQuestion;
 use serde_json::{Value, json};
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
@@ -118,6 +120,11 @@ async fn observed_names(scenario: &Scenario) -> BTreeSet<String> {
 async fn plugin_output_metrics_events_and_dashboard_routes_are_preserved() {
     let scenario = create_queue("compat-current-plugin").await;
     assert_session_matches(&current_plugin(), &scenario).await;
+
+    // The released plugin's `rest` made this query, which the current one leaves to other clients.
+    let replays = scenario.replays().list(&Default::default()).await.expect("the DLQReplays").items;
+    let started = replays.iter().find(|replay| replay.status.as_ref().is_some_and(|status| !status.sent.is_empty()));
+    run_query::<SentQuestion>(&scenario, json!({"replay": started.expect("a replay").metadata.name})).await;
 
     let expected: BTreeSet<_> = C4CC839.read("names.txt").lines().map(String::from).collect();
     let missing = async || &expected - &observed_names(&scenario).await;

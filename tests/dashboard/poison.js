@@ -38,6 +38,10 @@ async function stoppedReplayBlamesTheMessage() {
   await user.press("Replay 60 messages");
   await user.sees("Replay stopped: 1 message returned", "probably this message, not the consumer");
   await user.sees("order-29 returned", `${NAME}-0@29`, "3 other messages are still open", `Show all 34 open in ${NAME}`);
+  // Late results do not rebuild the form, which may hold the user's input.
+  await user.sees("processed 29 others");
+  await user.page.reload();
+  await user.sees("Send the rest");
   await user.audit("stopped-by-message");
   stopped = user.name;
   assert.equal((await user.command("rest")).split(" -n ")[0], `kubectl redrive rest ${stopped} --skip-returned --tolerate 10%`);
