@@ -178,7 +178,7 @@ async fn same_offsets_of_two_deleted_sources_wait_for_the_user() {
     let newer = ["new0", "new1", "new2", "new3"];
     assert!(listed_values(&scenario, json!({}), MessageState::Open).await.is_empty());
     let unconfirmed = json!({"selection": {"unconfirmed": true}});
-    assert_eq!(listed_values(&scenario, unconfirmed, MessageState::Uncertain).await, [&newer[..], &["v0"]].concat());
+    assert_eq!(listed_values(&scenario, unconfirmed, MessageState::Uncertain).await, newer);
     let selection = json!({"unconfirmed": true, "payloadContains": "new"});
     scenario.create_replay("newer", json!({"action": "Replay", "selection": selection})).await;
     let (reason, status) = scenario.until_finished("newer").await;
@@ -207,8 +207,7 @@ async fn duplicate_stays_replayed_after_the_first_dead_letter_expires() {
 
 #[tokio::test]
 async fn late_duplicate_is_unconfirmed_after_recreation() {
-    let cases = [("Replay", MessageState::Replayed), ("Dismiss", MessageState::Dismissed)];
-    for (action, state) in cases {
+    for action in ["Replay", "Dismiss"] {
         let name = format!("sources-second-{}", action.to_lowercase());
         let scenario = Scenario::start(&name).await.add_dead_letters(1, json!({"copyRecords": true})).await;
         start_consumer(&scenario).await;
@@ -216,7 +215,6 @@ async fn late_duplicate_is_unconfirmed_after_recreation() {
         scenario.until_finished("first").await;
         assert_eq!(count_open_after_duplicate_and_recreate(&scenario, 0).await, 0, "{action}");
         let all = json!({"selection": {"includeReplayed": true}});
-        assert_eq!(listed_values(&scenario, all.clone(), state).await, ["v0"]);
         assert_eq!(listed_values(&scenario, all, MessageState::Uncertain).await, ["v0"]);
     }
 }

@@ -16,13 +16,15 @@ use std::sync::Arc;
 use tokio::task::JoinHandle;
 use uuid::Uuid;
 
+type CountTask = JoinHandle<Result<Arc<OpenMessages>, String>>;
+
 /// The topic ID, start offset and end offset of every partition.
 type LogBounds = Vec<(Uuid, i64, i64)>;
 
 #[derive(Default)]
 pub struct OpenCount {
     /// The count in flight, and the logs when it began.
-    running: Option<(JoinHandle<Result<Arc<OpenMessages>, String>>, LogBounds)>,
+    running: Option<(CountTask, LogBounds)>,
     /// The logs when a count was last compared with the oracle.
     checked: LogBounds,
 }
